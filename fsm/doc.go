@@ -29,16 +29,16 @@
 // advance then takes the next step: it looks at levels only (what is to go down, what is due, what is on its way), never at
 // what happened. After a Bump the state is Held: until Released nothing is placed and no stop is acknowledged.
 //
-// The start of many children and the loss of a node that has them go on over several entries (carryon.go): a held slot may so
+// The start of many children and the loss of a node that has them go on over several entries (continuation.go): a held slot may so
 // be that of a session which is over. Large manifests come in parts (stage.go).
 //
 // # The life of a crash
 //
 //	report        report.go      the agent's word; taken only when the slot holds that very incarnation
 //	exited        report.go      the incarnation is over
-//	fateOf        fate.go        what becomes of the child: by its restart type, or by what its supervisor is about
+//	fateOf        exit_action.go        what becomes of the child: by its restart type, or by what its supervisor is about
 //	free          edit.go        the slot is free; child_stopped
-//	meet          fate.go        carries the fate out
+//	meet          exit_action.go        carries the fate out
 //	crashed       crashcount.go  it is to run again
 //	count         crashcount.go  the restart window; when it is full: exceeded (stop.go), or a wait
 //	again         manage.go      it is due, and the restart is counted for the child (S22)

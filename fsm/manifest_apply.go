@@ -8,7 +8,7 @@ import (
 
 // A change of a manifest has two halves, each begun and ended by what the state says, so that any leader goes on with it.
 // First all that the manifest does not name and all whose spec differs goes: in reverse start order, and nothing of the change
-// starts meanwhile; or one by one, where children don't depend on each other (replacing.go). Then the manifest is taken over,
+// starts meanwhile; or one by one, where children don't depend on each other (rolling_update.go). Then the manifest is taken over,
 // with its order, and what is new or differs starts, in order where the strategy wants it. The second half is over when their
 // inits have returned or failed.
 

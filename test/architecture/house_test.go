@@ -1,5 +1,5 @@
 // Package house holds the walls: who may import whom, and what the pure core may not mention.
-package house
+package architecture
 
 import (
 	"go/ast"
