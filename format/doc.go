@@ -1,21 +1,22 @@
-// Package format says which version of supnode reads what: the log, snapshots and messages between nodes have one version, a
-// small number that rises when something is added to them.
+// Package format versions the data that nodes store and exchange. Log entries, snapshots and
+// messages between nodes share one version number. Applications do not need this package.
 //
-// A field that a later version brought says so:
+// A field added after the first release is tagged with the version that introduced it:
 //
 //	StopOrder string `cbor:"14,keyasint,omitempty" since:"2"`
 //
-// An older node refuses fields that it does not know, so nobody ever sends it one. Two things follow from the tags alone:
+// An older node rejects unknown fields, so it must never receive one. The tags drive two functions:
 //
-//   - [For] leaves out of a value what an older reader does not know: answers, and facts that nobody asked for.
-//   - [Needs] names what a request has that an older reader does not know. It is refused then, in words: a request that is
-//     carried out in part would be worse.
+//   - [For] removes the fields that an older reader does not know. It is used for responses and
+//     reports.
+//   - [Needs] returns the version that a request requires. A request that is too new is rejected
+//     rather than partly executed.
 //
-// `since:"2,optional"` marks what may be left out of a request too: without it the request means the same.
+// `since:"2,optional"` marks a field that can be removed from a request without changing its meaning.
 //
-// The replicated state has a version of its own, which an operator raises when all nodes read it (package fsm). Whatever the
-// state does otherwise than before depends on that version, not on the program.
+// The replicated state has its own version, which an operator raises once every node supports it
+// (see package fsm). Changes to the behavior of Apply depend on that version, not on the binary.
 package format
 
-// Version is the latest one: what this program reads and may write. The first release has 1.
-const Version = 2
+// Version is the latest format that this program reads and writes. The first release used 1.
+const Version = 3

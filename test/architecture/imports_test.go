@@ -1,4 +1,4 @@
-// Package house holds the walls: who may import whom, and what the pure core may not mention.
+// Package architecture tests the import rules and the purity of the core.
 package architecture
 
 import (
@@ -15,12 +15,12 @@ import (
 
 const module = "github.com/supnode/supnode"
 
-// rooms lists the rooms from the top of the house down: a room imports only rooms below its own line.
-var rooms = [][]string{
+// layers lists the packages from top to bottom. A package may import only those on later lines.
+var layers = [][]string{
 	{"bench", "packaging"},
 	{"test", "examples", "supnodetest"},
 	{"cmd"},
-	{""}, // the front door, package supnode
+	{""}, // package supnode
 	{"cli"},
 	{"admin"},
 	{"node"},
@@ -34,13 +34,13 @@ var rooms = [][]string{
 	{"fsm"},
 	{"actor"},
 	{"supervisor"},
-	{"actor/ref", "format", "live", "page", "plain", "trust", "tunnel"},
+	{"actor/ref", "format", "internal", "live", "page", "plain", "trust", "tunnel"},
 }
 
-// level is how far down the house a package is; the longest room that holds it counts.
+// level returns the layer of a package. The longest matching prefix wins.
 func level(pkg string) int {
 	best, at := -1, -1
-	for i, line := range rooms {
+	for i, line := range layers {
 		for _, r := range line {
 			if (pkg == r || (r != "" && strings.HasPrefix(pkg, r+"/"))) && len(r) > best {
 				best, at = len(r), i
@@ -50,7 +50,7 @@ func level(pkg string) int {
 	return at
 }
 
-// only says which room may import a library; a room that is not named may not.
+// only restricts libraries to the listed packages.
 var only = map[string][]string{
 	"github.com/hashicorp/raft":         {"fsm/raft.go", "node", "bench", "test"},
 	"github.com/hashicorp/raft-boltdb/": {"node/store", "bench"},
@@ -123,13 +123,13 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		from := level(s.pkg)
 		if from < 0 {
-			t.Errorf("%s: package %q has no room in the house", s.path, s.pkg)
+			t.Errorf("%s: package %q is not listed in layers", s.path, s.pkg)
 		}
 		for _, p := range imports(s.file) {
 			if rest, ok := strings.CutPrefix(p, module); ok {
 				to := strings.TrimPrefix(rest, "/")
-				if to != s.pkg && level(to) <= from && !sameTopRoom(s.pkg, to) {
-					t.Errorf("%s imports %s: arrows point down (architecture)", s.path, p)
+				if to != s.pkg && level(to) <= from && !sameTree(s.pkg, to) {
+					t.Errorf("%s imports %s, which is not in a lower layer", s.path, p)
 				}
 				continue
 			}
@@ -148,8 +148,8 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-// sameTopRoom lets the packages of one room use each other; node is not one room but several.
-func sameTopRoom(a, b string) bool {
+// sameTree lets packages under one top-level directory import each other, except under node.
+func sameTree(a, b string) bool {
 	top := func(p string) string { return strings.SplitN(p, "/", 2)[0] }
 	return top(a) == top(b) && top(a) != "node"
 }
