@@ -28,7 +28,7 @@ type Options struct {
 
 // api is the handler's parts.
 type api struct {
-	node Node
+	node adapter
 	huma huma.API
 	log  hclog.Logger
 
@@ -39,7 +39,7 @@ type api struct {
 }
 
 // New makes the handler of a node's HTTP face.
-func New(n Node, o Options) (http.Handler, error) {
+func New(n Backend, o Options) (http.Handler, error) {
 	_, g, err := newAPI(n, o)
 	if err != nil {
 		return nil, err
@@ -50,7 +50,8 @@ func New(n Node, o Options) (http.Handler, error) {
 	return g, nil
 }
 
-func newAPI(n Node, o Options) (*api, *gate, error) {
+func newAPI(b Backend, o Options) (*api, *gate, error) {
+	n := adapter{b}
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}

@@ -55,9 +55,13 @@ func mustDec() cbor.DecMode {
 	return m
 }
 
-// Encode puts an entry into its envelope, for the log of a state of that version: what servers of that version do not know is left
-// out (package format).
-func Encode(e Entry, version int) ([]byte, error) {
+// Encode returns the log representation of e for a state of the given version, omitting fields that
+// servers of that version do not know. The version is optional and defaults to 1.
+func Encode(e Entry, stateVersion ...int) ([]byte, error) {
+	version := 1
+	if len(stateVersion) > 0 {
+		version = stateVersion[0]
+	}
 	for _, c := range e.Commands {
 		switch { // who reads less than the version that begins here takes no part
 		case c.Upgrade != nil:

@@ -15,8 +15,12 @@ type Prospect struct {
 
 // Prospects are the slots that a command will make want a node, with what is needed to choose one, so that the leader can
 // propose nodes for them in the same entry. It is a prediction: a slot left out is placed by a later entry, one too many is
-// ignored by Apply. most is the Most of the command's entry.
-func (s *State) Prospects(c Command, most int) []Prospect {
+// ignored by Apply. The optional limit is the Most of the command's entry.
+func (s *State) Prospects(c Command, limit ...int) []Prospect {
+	most := 0
+	if len(limit) > 0 {
+		most = limit[0]
+	}
 	if s.held || c.Request != nil && s.requests.get(c.Request.Key) != nil {
 		return nil
 	}

@@ -97,8 +97,15 @@ func (l Lease) Wait() int64 {
 // outlast E + 2H, or, when that is longer, the time in which an agent finds out by itself that its leader's host is gone, a renewal
 // after the last answer, with H + T_stall of silence, and 2H; and D + 2(RTT + commit). D, the time for agents to find a new leader,
 // is taken as 50 ms; RTT and commit together as 25 ms.
-func (l Lease) Outlasts(raft int64) bool {
-	return l.TTL > max(election(raft)+2*l.H, l.Stall()+3*l.H)+50e6+2*25e6
+func (l Lease) Outlasts(raft int64) bool { return l.TTL > l.longestGap(raft) }
+
+// Survives returns the duration that the TTL must exceed.
+//
+// Deprecated: Use [Lease.Outlasts], which allows for servers with other Raft timeouts.
+func (l Lease) Survives() int64 { return l.longestGap(l.RaftTimeout()) }
+
+func (l Lease) longestGap(raft int64) int64 {
+	return max(election(raft)+2*l.H, l.Stall()+3*l.H) + 50e6 + 2*25e6
 }
 
 // Least is the shortest TTL with this H, rounded up, that outlasts elections among servers some of which have this Raft time-out.

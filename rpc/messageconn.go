@@ -22,15 +22,15 @@ import (
 type MessageConn struct {
 	f    *framed
 	peer sup.NodeName
-	look func() (free, over bool)
-	held int // bytes of the parcels that were read last, which are still in the reader
+	look *func() (free, over bool) // a pointer keeps the type comparable
+	held int                       // bytes of the parcels that were read last, which are still in the reader
 }
 
 // parcelRoom is how many bytes of parcels are read at once. Larger parcels are copied.
 const parcelRoom = 64 << 10
 
 func newMessageConn(c *conn, peer sup.NodeName) *MessageConn {
-	m := &MessageConn{f: newFramed(c), peer: peer, look: looker(c.raw)}
+	m := &MessageConn{f: newFramed(c), peer: peer, look: new(looker(c.raw))}
 	m.f.slack = m.f.timeout
 	if m.Parcels() {
 		m.f.r = bufio.NewReaderSize(c, parcelRoom)
@@ -109,13 +109,13 @@ const SmallWrite = 1 << 10
 
 // Free reports whether Write takes SmallWrite bytes without waiting for the peer. It may say no where nobody can tell.
 func (c *MessageConn) Free() bool {
-	free, over := c.look()
+	free, over := (*c.look)()
 	return free && !over
 }
 
 // Over reports whether the peer has ended the stream, which Next tells only when its goroutine runs: what is written then is lost.
 func (c *MessageConn) Over() bool {
-	_, over := c.look()
+	_, over := (*c.look)()
 	return over
 }
 

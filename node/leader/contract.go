@@ -127,7 +127,11 @@ type (
 		Why string
 	}
 	// Resign: drop everything, this machine is over.
-	Resign struct{ Why string }
+	Resign struct {
+		Why string
+		// Deprecated: Stalled is never set; the node detects a stalled log.
+		Stalled bool
+	}
 	// Select calls a custom selector (S29). Selected follows, in bounded time.
 	Select struct {
 		ID       uint64

@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"io"
+	"reflect"
+
+	"github.com/supnode/supnode/node"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// capability returns the backend as a T, an interface of optional methods.
+func capability[T any](a *api) (T, error) { return optional[T](a.node.Backend) }
+
+func optional[T any](b Backend) (T, error) {
+	t, ok := b.(T)
+	if !ok {
+		return t, &sup.Problem{Code: sup.CodeOlderNodes, Node: b.Name(),
+			Detail: "this node does not support the operation: its backend has no method " + reflect.TypeFor[T]().Method(0).Name}
+	}
+	return t, nil
+}
+
+// adapter implements Node for any Backend. A method that the backend lacks returns an error.
+type adapter struct{ Backend }
+
+func (a adapter) Permit(ctx context.Context) error {
+	if b, ok := a.Backend.(interface{ Permit(context.Context) error }); ok {
+		return b.Permit(ctx)
+	}
+	return nil // only the handler's own tokens apply
+}
+
+func (a adapter) SignalChild(ctx context.Context, k sup.Key, signal string) error {
+	b, err := optional[interface {
+		SignalChild(context.Context, sup.Key, string) error
+	}](a.Backend)
+	if err != nil {
+		return err
+	}
+	return b.SignalChild(ctx, k, signal)
+}
+
+func (a adapter) PutCheckpoint(ctx context.Context, child sup.Ref, state []byte) error {
+	b, err := optional[interface {
+		PutCheckpoint(context.Context, sup.Ref, []byte) error
+	}](a.Backend)
+	if err != nil {
+		return err
+	}
+	return b.PutCheckpoint(ctx, child, state)
+}
+
+func (a adapter) Connect(ctx context.Context, k sup.Key, name string, port int) (*node.Tunnel, error) {
+	b, err := optional[interface {
+		Connect(context.Context, sup.Key, string, int) (*node.Tunnel, error)
+	}](a.Backend)
+	if err != nil {
+		return nil, err
+	}
+	return b.Connect(ctx, k, name, port)
+}
+
+func (a adapter) AddServer(ctx context.Context, name sup.NodeName) (sup.ServerInfo, error) {
+	b, err := optional[interface {
+		AddServer(context.Context, sup.NodeName) (sup.ServerInfo, error)
+	}](a.Backend)
+	if err != nil {
+		return sup.ServerInfo{}, err
+	}
+	return b.AddServer(ctx, name)
+}
+
+func (a adapter) ReplaceServer(ctx context.Context, name sup.NodeName) (sup.ServerInfo, error) {
+	b, err := optional[interface {
+		ReplaceServer(context.Context, sup.NodeName) (sup.ServerInfo, error)
+	}](a.Backend)
+	if err != nil {
+		return sup.ServerInfo{}, err
+	}
+	return b.ReplaceServer(ctx, name)
+}
+
+func (a adapter) RemoveServer(ctx context.Context, name sup.NodeName) error {
+	b, err := optional[interface {
+		RemoveServer(context.Context, sup.NodeName) error
+	}](a.Backend)
+	if err != nil {
+		return err
+	}
+	return b.RemoveServer(ctx, name)
+}
+
+func (a adapter) Backup(ctx context.Context) (io.WriterTo, error) {
+	b, err := optional[interface {
+		Backup(context.Context) (io.WriterTo, error)
+	}](a.Backend)
+	if err != nil {
+		return nil, err
+	}
+	return b.Backup(ctx)
+}
