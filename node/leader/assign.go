@@ -45,12 +45,12 @@ func (m *Machine) order(k sup.Key) {
 	}
 	delete(m.orders.of, k)
 	if v := m.members[c.Node]; v != nil && v.connected() && v.session == c.Session {
-		m.give(v, c, stop)
+		m.queueOrder(v, c, stop)
 	}
 	// Otherwise the agent is told when it connects: its Hello is compared with the state.
 }
 
-func (m *Machine) give(v *member, c *fsm.Child, stop bool) {
+func (m *Machine) queueOrder(v *member, c *fsm.Child, stop bool) {
 	o := &order{key: c.Key, inc: c.Inc, stop: stop, now: c.Now}
 	m.orders.of[c.Key] = o
 	v.fresh = append(v.fresh, o)
@@ -82,7 +82,7 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 			continue
 		}
 		if c.Session == v.session && (c.Phase != fsm.Running || held[c.Key] != c.Inc) {
-			m.give(v, c, c.Phase == fsm.Stopping)
+			m.queueOrder(v, c, c.Phase == fsm.Stopping)
 		}
 	}
 	if len(v.strays) > 0 {

@@ -115,8 +115,8 @@ func (m *Machine) reports(s *stream, rs []fsm.Report) {
 		if c := m.st.Child(r.Key); c != nil && c.Inc == r.Inc && c.Node != s.node {
 			continue // a node speaks for its own children alone
 		}
-		m.departs(&r)
-		m.arrives(&r)
+		m.noteMoveStopped(&r)
+		m.noteMoveStarted(&r)
 		if r.Kind.Final() {
 			m.strayEnded(s, &r)
 		}

@@ -9,56 +9,56 @@ import (
 // Instant is a reading of CLOCK_BOOTTIME in nanoseconds.
 type Instant = int64
 
-// Event is what happens to the leader of one term. A machine lives for one leadership, from after the barrier to its loss.
+// Event is an input to a Machine.
 type Event interface{ leaderEvent() }
 
 // The events of the leader machine.
 type (
-	// StreamUp: an agent opened a sync stream. Its first frame is a Hello.
+	// StreamUp reports that an agent opened a sync stream. Its first frame is a Hello.
 	StreamUp struct{ Stream uint64 }
-	// StreamDown: a stream broke (not a proof of death).
+	// StreamDown reports a broken stream, which does not prove that the node is dead.
 	StreamDown struct{ Stream uint64 }
-	// Received: a frame came.
+	// Received carries a frame from an agent.
 	Received struct {
 		Stream uint64
 		Peer   sup.NodeName // who the other side has proven to be; empty = nobody asked
 		Frame  lease.FromAgent
 	}
-	// Asked: a client's request. Answer follows when its outcome is known or it is pending.
+	// Asked carries a client request. The machine responds with Answer once the request commits.
 	Asked struct {
 		ID      uint64
 		Command fsm.Command // with Request set
 	}
-	// ReadAsked: a linearizable read (R1). ReadReady follows.
+	// ReadAsked requests a linearizable read (R1). The machine responds with ReadReady.
 	ReadAsked struct{ ID uint64 }
-	// Committed: a proposal of this machine was applied here; in order of proposal.
+	// Committed reports that a proposal was applied locally. Proposals are reported in order.
 	Committed struct {
 		Proposal uint64
 		Applied  fsm.Applied
 	}
-	// Failed: a proposal's outcome is unknown or it failed: not the leader any more (L4).
+	// Failed reports that a proposal failed or has an unknown outcome, which ends the term (L4).
 	Failed struct {
 		Proposal uint64
 		Why      string
 	}
-	// Probed: the result of a Probe.
+	// Probed carries the result of a Probe.
 	Probed struct {
 		Node    sup.NodeName
 		Session sup.Session
 		Refused bool // the kernel said that nothing listens (P2); anything else is no proof
-		// Crash is what the node's guardian says of the end of its process (S46); nil = nothing.
+		// Crash is the guardian's report of why the node's process exited (S46), or nil.
 		Crash *sup.Crash
 	}
-	// Selected: a custom selector's answer to a Select: a node, or why there is none.
+	// Selected carries the result of a Select: a node, or the reason why none was chosen.
 	Selected struct {
 		ID   uint64
 		Key  sup.Key
 		Node sup.NodeName
 		Why  string
 	}
-	// CaughtUp: the end of a CatchUp.
+	// CaughtUp reports that a CatchUp finished.
 	CaughtUp struct{ Index uint64 }
-	// Tick: a timer fired.
+	// Tick reports that the timer fired.
 	Tick struct{}
 )
 
@@ -74,7 +74,7 @@ func (Selected) leaderEvent()   {}
 func (CaughtUp) leaderEvent()   {}
 func (Tick) leaderEvent()       {}
 
-// Action is what the leader machine wants done.
+// Action is an output of a Machine, to be executed by its driver.
 type Action interface{ leaderAction() }
 
 // The actions of the leader machine.
@@ -109,9 +109,10 @@ type (
 		Session sup.Session
 		Addr    string
 	}
-	// Inquiry is a Probe whose refusal proves nothing: it is for what the node's guardian may say (S46).
+	// Inquiry is a Probe that only collects the guardian's crash report (S46). A refused connection
+	// is not taken as proof of death.
 	Inquiry Probe
-	// ProbeStop ends the probe of that session: its node is heard of again, or the session is over.
+	// ProbeStop cancels a probe because the node reconnected or its session ended.
 	ProbeStop struct {
 		Node    sup.NodeName
 		Session sup.Session
@@ -121,12 +122,12 @@ type (
 		Index   uint64
 		Servers []sup.NodeName
 	}
-	// HandOver offers leadership to a server; when that fails this one goes on leading.
+	// HandOver transfers leadership to a server. If the transfer fails, this node remains leader.
 	HandOver struct {
 		To  sup.NodeName
 		Why string
 	}
-	// Resign: drop everything, this machine is over.
+	// Resign ends the term. The machine ignores all further events.
 	Resign struct {
 		Why string
 		// Deprecated: Stalled is never set; the node detects a stalled log.
@@ -140,7 +141,7 @@ type (
 		Nodes    []sup.SelectorNode
 		Child    sup.SelectorChild
 	}
-	// Wake asks for a Tick at At; it replaces the former one.
+	// Wake schedules a Tick at At, replacing the previous timer.
 	Wake struct{ At Instant }
 )
 

@@ -15,13 +15,13 @@ const (
 	selectAgain = int64(5 * sup.Duration(1e9))
 )
 
-// customs is what the placer knows of the custom selectors that it asked (S29). They are programs' own code and run beside the
+// selectorCalls is what the placer knows of the custom selectors that it asked (S29). They are programs' own code and run beside the
 // machine, which goes on meanwhile; for one supervisor one is asked at a time, so that it sees where the former child went.
-type customs struct {
+type selectorCalls struct {
 	last   uint64 // the number of the last question
 	asking map[sup.Name]question
-	chosen map[sup.Key]verdictOf // answers that no entry has taken yet
-	behind bool                  // others wait until a question is answered
+	chosen map[sup.Key]selectorResult // answers that no entry has taken yet
+	behind bool                       // others wait until a question is answered
 }
 
 // question is one that is asked, about a child in the seat in which it wanted a node then.
@@ -32,25 +32,25 @@ type question struct {
 	given []sup.NodeName
 }
 
-// verdictOf is the answer to a question: a node, or why there is none.
-type verdictOf struct {
+// selectorResult is the answer to a question: a node, or why there is none.
+type selectorResult struct {
 	question
 	node sup.NodeName
 	why  string
 }
 
-func newCustoms() customs {
-	return customs{asking: map[sup.Name]question{}, chosen: map[sup.Key]verdictOf{}}
+func newSelectorCalls() selectorCalls {
+	return selectorCalls{asking: map[sup.Name]question{}, chosen: map[sup.Key]selectorResult{}}
 }
 
-// has reports whether this leader's program has the selector.
+// hasSelector reports whether this leader's program has the selector.
 func (m *Machine) hasSelector(name string) bool {
 	return m.cfg.HasSelector != nil && m.cfg.HasSelector(name)
 }
 
 // custom is the node that a child's custom selector chose. With neither a node nor a problem the child waits for the answer.
 func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
-	m, cu, key := w.m, &w.m.placer.customs, t.child.Key
+	m, cu, key := w.m, &w.m.placer.selectorCalls, t.child.Key
 	switch {
 	case t.predicted: // it is asked once the child is there
 		return "", nil
@@ -73,7 +73,7 @@ func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *s
 }
 
 // takeChoice makes a node or a problem of an answer; neither when it was overtaken by what has happened since.
-func (m *Machine) takeChoice(a verdictOf, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
+func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	refused := func(format string, args ...any) (sup.NodeName, *sup.Problem) {
 		m.placer.againAt = min(m.placer.againAt, m.now+selectAgain)
 		return "", &sup.Problem{Code: sup.CodeNoAvailableNode, Selector: t.sel.Custom,
@@ -94,7 +94,7 @@ func (m *Machine) takeChoice(a verdictOf, t target, eligible []sup.Candidate) (s
 
 // askSelector asks for a child's node.
 func (m *Machine) askSelector(t target, eligible []sup.Candidate) {
-	cu := &m.placer.customs
+	cu := &m.placer.selectorCalls
 	cu.last++
 	q := question{id: cu.last, key: t.child.Key, seat: t.child.Seat}
 	ask := Select{ID: q.id, Selector: t.sel.Custom, Key: q.key, Child: sup.SelectorChild{
@@ -119,17 +119,17 @@ func selectorNode(n *fsm.Node, children int) sup.SelectorNode {
 // selected hears an answer.
 func (m *Machine) selected(ev Selected) {
 	pl := &m.placer
-	q, ok := pl.customs.asking[ev.Key.Supervisor]
+	q, ok := pl.selectorCalls.asking[ev.Key.Supervisor]
 	if !ok || q.id != ev.ID {
 		return
 	}
-	delete(pl.customs.asking, ev.Key.Supervisor)
-	if pl.customs.behind {
-		pl.customs.behind, pl.rescan = false, true
+	delete(pl.selectorCalls.asking, ev.Key.Supervisor)
+	if pl.selectorCalls.behind {
+		pl.selectorCalls.behind, pl.rescan = false, true
 	}
 	if c := m.st.Child(q.key); c == nil || !c.Wants || c.Seat != q.seat {
 		return
 	}
-	pl.customs.chosen[q.key] = verdictOf{question: q, node: ev.Node, why: ev.Why}
-	m.wish(q.key)
+	pl.selectorCalls.chosen[q.key] = selectorResult{question: q, node: ev.Node, why: ev.Why}
+	m.queuePlacement(q.key)
 }

@@ -22,8 +22,8 @@ const (
 	MaxReads = 16384
 )
 
-// ErrOver says that this leadership is over: whether what was asked had an effect is unknown (L4). Ask the next leader, under
-// the same key.
+// ErrOver means that the term ended and the outcome of the request is unknown (L4). Retry on the
+// next leader with the same idempotency key.
 var ErrOver = errors.New("the leadership ended before the outcome was known")
 
 // Future is the outcome of a proposal.
@@ -36,7 +36,7 @@ type Future interface {
 	Wait(ctx context.Context) (fsm.Applied, error)
 }
 
-// Options are what a Driver works with; all are needed.
+// Options holds the dependencies of a Driver. All are required unless noted.
 type Options struct {
 	Machine Config
 	Clock   clock.Clock
@@ -61,8 +61,8 @@ type Options struct {
 	Logger    hclog.Logger
 }
 
-// Driver runs the Machine of one leadership: it owns the goroutine that steps it, its clock, its streams and its probes.
-// Its methods may be called from any goroutine, also before Run; what they bring waits for Run.
+// Driver runs the Machine of one term and owns its goroutine, timer, streams and probes. Its
+// methods are safe for concurrent use; calls made before Run wait for it.
 type Driver struct {
 	o   Options
 	log hclog.Logger
@@ -113,7 +113,7 @@ type pending struct {
 	riding   []renewal
 }
 
-// NewDriver makes the driver of one leadership, whose Establish is applied already. Nothing runs before Run.
+// NewDriver returns the driver for a term whose Establish entry is applied.
 func NewDriver(o Options) *Driver {
 	life, cancel := context.WithCancel(context.Background())
 	o.Machine.Renewals = NewRenewals()
@@ -128,9 +128,9 @@ func NewDriver(o Options) *Driver {
 	}
 }
 
-// Run leads until ctx ends, or until it has to give up, and says why: whoever called it then hands leadership over. It returns
-// nil when ctx ended it. When it returns nothing that it started is left, every stream is closed, and whoever waits for an
-// outcome has ErrOver.
+// Run leads until ctx is done, and then returns nil, or until the machine resigns, and then returns
+// the reason; the caller must give up leadership. On return all goroutines have exited, all streams
+// are closed, and pending calls fail with ErrOver.
 func (d *Driver) Run(ctx context.Context) error {
 	if err := d.begin(); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (d *Driver) begin() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.running || d.closed {
-		return errors.New("a leadership runs once")
+		return errors.New("leader: Run was called twice")
 	}
 	d.running = true
 	return nil
@@ -173,7 +173,7 @@ func (d *Driver) enter() bool {
 	return !d.closed
 }
 
-// task runs f beside the loop, unless the end has come.
+// task runs f in a goroutine that Run waits for, unless the term has ended.
 func (d *Driver) task(f func()) {
 	if d.enter() {
 		go func() {
@@ -192,7 +192,7 @@ func (d *Driver) loop(ctx context.Context) error {
 		var acts []Action
 		d.o.View(func(st *fsm.State) { acts = d.machine.StepAll(turn, d.o.Clock.Now(), st) })
 		for _, a := range acts {
-			if err := d.carryOut(a); err != nil {
+			if err := d.execute(a); err != nil {
 				return err
 			}
 		}
@@ -239,8 +239,9 @@ func (d *Driver) accept(turn []Event, in input) []Event {
 	return append(turn, in.ev)
 }
 
-// carryOut does what the machine wants. It never blocks: entries has room for MaxInFlight, replies for their one answer.
-func (d *Driver) carryOut(a Action) error {
+// execute performs an action. It never blocks: entries has capacity for MaxInFlight proposals, and
+// each reply channel for its one reply.
+func (d *Driver) execute(a Action) error {
 	switch a := a.(type) {
 	case Propose:
 		d.entries <- a
@@ -276,10 +277,10 @@ func (d *Driver) carryOut(a Action) error {
 			d.put(input{ev: CaughtUp{Index: a.Index}})
 		})
 	case HandOver:
-		d.log.Info("handing leadership over", "to", a.To, "why", a.Why)
+		d.log.Info("transferring leadership", "to", a.To, "reason", a.Why)
 		d.task(func() {
 			if err := d.o.HandOver(d.life, a.To); err != nil && d.life.Err() == nil {
-				d.log.Warn("leadership was not handed over", "to", a.To, "error", err)
+				d.log.Warn("leadership transfer failed", "to", a.To, "error", err)
 			}
 		})
 	case Resign:

@@ -53,7 +53,7 @@ func (d *Driver) callSelector(a Select) (s Selected) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.Node, s.Why = "", fmt.Sprintf("it panicked: %v", v)
-			d.log.Error("a custom selector panicked", "selector", a.Selector, "child", a.Key.String(), "panic", v, "stack", string(debug.Stack()))
+			d.log.Error("custom selector panicked", "selector", a.Selector, "child", a.Key.String(), "panic", v, "stack", string(debug.Stack()))
 		}
 	}()
 	f, ok := d.o.Selectors.Get(a.Selector)
@@ -64,7 +64,7 @@ func (d *Driver) callSelector(a Select) (s Selected) {
 	began := time.Now()
 	n, err := f(a.Nodes, a.Child)
 	if took := time.Since(began); took > sup.SelectorTimeout.Std() {
-		d.log.Warn("a custom selector was slow", "selector", a.Selector, "child", a.Key.String(), "took", took)
+		d.log.Warn("custom selector was slow", "selector", a.Selector, "child", a.Key.String(), "took", took)
 	}
 	if err != nil {
 		s.Why = err.Error()

@@ -125,7 +125,7 @@ func (d *Driver) read(id uint64, c Conn) {
 			return
 		}
 		if peer := c.Peer(); peer != "" && (f.Hello != nil && f.Hello.Node != peer || f.Register != nil && f.Register.Node != peer) {
-			d.log.Warn("an agent speaks for another node than its certificate names", "peer", string(peer))
+			d.log.Warn("rejected agent whose node name does not match its certificate", "peer", string(peer))
 			return
 		}
 		if f.Renew != nil && d.renewals.Ask(id, f.Renew, d.o.Clock.Now()) {

@@ -14,7 +14,7 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	case over && g.Done:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 	case over:
-		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the node's session is over"}})
+		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the node's session has ended"}})
 	case g.Done && !v.down:
 		v.down = true // it has stopped everything; it gets no more grants (L4)
 		m.recall(v)
@@ -31,7 +31,7 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 		case !other && silent:
 			return // one may turn up, as after a change of leader, or is declared dead in time; the agent asks again
 		case !other:
-			m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "no other node is up that could take its children"}})
+			m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "no other node is available to run its children"}})
 			return
 		}
 		v.leaving = true

@@ -5,7 +5,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// handover is the leader's wish to be led: its own node is drained.
+// handover tracks attempts to transfer leadership away from a drained node.
 type handover struct {
 	asked Instant // when leadership was offered last
 	once  bool    // it was
@@ -14,9 +14,9 @@ type handover struct {
 // offerAgain is how long a drained leader waits after an offer that came to nothing.
 const offerAgain = 15e9
 
-// mayDepart reports whether the children of a draining node may move now. Those of the leader's own node wait until another
+// mayDrain reports whether the children of a draining node may move now. Those of the leader's own node wait until another
 // server leads, as long as that can be expected: a drained node does not lead when another server can.
-func (m *Machine) mayDepart(n *fsm.Node) bool {
+func (m *Machine) mayDrain(n *fsm.Node) bool {
 	if n.Name != m.cfg.Name || !n.Drained || n.Status != fsm.MemberDraining || n.Leaving() {
 		return true
 	}

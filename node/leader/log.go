@@ -36,7 +36,7 @@ func (m *Machine) propose() {
 		m.log.open = append(m.log.open, p)
 		m.do(Propose{Proposal: p.id, Entry: e, Version: m.st.Version()})
 		if p.part {
-			m.partGoes()
+			m.partProposed()
 		}
 	}
 }
@@ -103,10 +103,10 @@ func (m *Machine) committed(ev Committed) {
 	for _, id := range p.reads {
 		m.do(ReadReady{ID: id, Index: ev.Applied.Index})
 	}
-	m.landed(p)
+	m.placementsApplied(p)
 	for _, k := range ev.Applied.Changed {
 		m.order(k)
-		m.wish(k)
+		m.queuePlacement(k)
 		m.moved(k)
 	}
 	if len(ev.Applied.Changed) > 0 {
@@ -143,14 +143,14 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	case it.asked:
 		m.do(Answer{ID: it.id, Result: res})
 		if c.Rebalance != nil {
-			m.relook()
+			m.rescanMoves()
 		}
 	case c.Move != nil:
 		if res.Status == fsm.OK {
 			m.moves.commit(c.Move.Key, m.now)
 		} else {
 			m.endMove(c.Move.Key)
-			m.relook()
+			m.rescanMoves()
 		}
 	case c.Report != nil:
 		delete(m.queues.reported, idOf(c.Report))

@@ -26,22 +26,23 @@ const (
 // never is later than any instant.
 const never Instant = math.MaxInt64
 
-// Config is what a leader is told of itself.
+// Config configures a Machine.
 type Config struct {
 	Name sup.NodeName
 	Term uint64
-	// Draw draws for the selector random (S29); nil draws zeros.
+	// Draw returns random numbers for the random selector (S29). If nil, zero is used.
 	Draw func() uint64
 	// HasSelector reports whether a custom selector can be asked; nil = none can.
 	HasSelector func(name string) bool
-	// MaxTTL is the largest lease TTL that any configuration of this cluster may have had, in ns; 0 = the state's own. A
-	// restored state is held for its W: the holders of what a backup forgot may have leases of another TTL than the backup's.
+	// MaxTTL is the largest lease TTL that the cluster may ever have used, in ns; 0 means the
+	// current TTL. It determines how long a restored state is held, because leases granted after
+	// the backup may have had a different TTL.
 	MaxTTL int64
-	// Renewals answers renewals beside the machine; nil = nobody does.
+	// Renewals grants lease renewals concurrently with the machine. It may be nil.
 	Renewals *Renewals
-	// Most is how many children one entry concerns at most (F1); 0 = MaxPlacements.
+	// Most limits the children affected by one entry (F1); 0 means MaxPlacements.
 	Most int
-	// Mutant takes out one clause of the protocol, for the simulation's proof only; empty in production.
+	// Mutant disables one clause of the protocol in the simulation. It is empty in production.
 	Mutant Mutant
 }
 
@@ -78,7 +79,7 @@ type Machine struct {
 	parts    parts
 }
 
-// New is the leader of a term whose Establish was just applied to st, at now.
+// New returns the machine for a term whose Establish entry was just applied to st.
 func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m := &Machine{
 		cfg: cfg, start: now, clock: st.Clock(), wake: never,
@@ -123,7 +124,7 @@ func (m *Machine) Step(ev Event, now Instant, st *fsm.State) []Action {
 	return m.StepAll([]Event{ev}, now, st)
 }
 
-// StepAll takes events that came together: what they ask is batched into one entry.
+// StepAll is like Step for several events, whose commands are batched into one entry.
 func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 	if m.over {
 		return nil
@@ -225,7 +226,8 @@ func (m *Machine) clusterTime() int64 { return m.clock + m.now - m.start }
 // instantOf is when the cluster time reaches t.
 func (m *Machine) instantOf(t int64) Instant { return m.start + t - m.clock }
 
-// Lease is until when the agent of a node may hold its lease, as far as this leader granted it; false when it granted none.
+// Lease returns when the last lease that this leader granted to a node expires, or false if it
+// granted none.
 func (m *Machine) Lease(n sup.NodeName) (until Instant, ok bool) {
 	v := m.members[n]
 	if v == nil || !v.live || !v.granted {
@@ -234,7 +236,7 @@ func (m *Machine) Lease(n sup.NodeName) (until Instant, ok bool) {
 	return v.lease, true
 }
 
-// NodeOf is the node whose agent is on a stream; false before its Hello.
+// NodeOf returns the node connected on a stream, or false before its Hello.
 func (m *Machine) NodeOf(id uint64) (n sup.NodeName, ok bool) {
 	s := m.streams[id]
 	if s == nil || s.node == "" {

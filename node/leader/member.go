@@ -145,13 +145,13 @@ func (m *Machine) received(ev Received) {
 
 func (m *Machine) hello(s *stream, h *lease.Hello) {
 	if s.node != "" && s.node != h.Node {
-		m.hangUp(s)
+		m.closeStream(s)
 		return
 	}
 	if why := differs(h.Settings, m.st.Settings()); why != "" && m.st.Version() < 2 { // as leaders of the former version do
-		why += ": make the file as the cluster has it"
+		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})
-		m.hangUp(s)
+		m.closeStream(s)
 		return
 	}
 	s.node, s.hello = h.Node, h
@@ -198,7 +198,7 @@ func (m *Machine) welcome(s *stream) {
 		m.members[s.node] = v
 	}
 	if old := v.stream; old != nil && old != s {
-		m.hangUp(old)
+		m.closeStream(old)
 	}
 	v.stream, s.session = s, h.Session
 	m.send(s, lease.ToAgent{Welcome: w})
@@ -210,8 +210,8 @@ func (m *Machine) welcome(s *stream) {
 	}
 }
 
-// hangUp ends a stream from this side.
-func (m *Machine) hangUp(s *stream) {
+// closeStream ends a stream from this side.
+func (m *Machine) closeStream(s *stream) {
 	delete(m.streams, s.id)
 	m.do(CloseStream{Stream: s.id})
 	if v := m.members[s.node]; v != nil && v.stream == s {
@@ -284,7 +284,7 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 	case fsm.Stale:
 		a.Current = res.Session
 	case fsm.Refused:
-		a.Refused = "the cluster refuses this registration"
+		a.Refused = "the cluster rejected the registration"
 		if res.Problem != nil {
 			a.Refused = res.Problem.Error()
 		}

@@ -6,21 +6,20 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Bounds of the moves from one node at a time: the next one begins when the new incarnation of one before runs. Commands are
-// processes, whose stops and starts take cores from each other: with a few at a time each is missing hardly longer than it
-// takes alone, and all together take no longer. What runs inside supnode stops and starts at once: a whole entry of it moves
-// together.
+// Bounds on concurrent moves from one node. Starting and stopping processes competes for CPU, so
+// moving a few commands at a time minimizes the downtime of each. Go children start and stop
+// immediately, so a whole entry of them moves together.
 const (
 	MaxCommandMoves = 4
 	MaxMoves        = MaxCommands - 1 // and the Leave that they follow
 )
 
-// moveTurn is how long a move keeps its place: one that takes longer waits for something, a child that is slow to stop for
-// instance, keeps no core busy meanwhile, and lets the next begin.
-const moveTurn = 200e6
+// laneHoldTime is how long a move occupies its lane. A slower move is waiting rather than using
+// CPU, so the next one may begin.
+const laneHoldTime = 200e6
 
-// moves is the work of moving children off draining nodes, and to where a Rebalance wants them. It is level-triggered: what
-// is to be done is in the state, and another leader goes on with it; this only bounds how much is under way.
+// moves tracks children that are moving off draining nodes or for a rebalance. The work to do is in
+// the replicated state; this only limits the load on each node.
 type moves struct {
 	open   map[sup.Key]*move
 	busy   map[sup.Name]int // how many of them a supervisor has
@@ -85,7 +84,7 @@ func (m *Machine) moveChildren() {
 	for n := range m.st.Nodes() {
 		v := m.know(n)
 		all := n.Status == fsm.MemberDraining || v.leaving
-		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || !m.mayDepart(n) {
+		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || !m.mayDrain(n) {
 			delete(mv.of, n.Name)
 			continue
 		}
@@ -103,23 +102,23 @@ func (m *Machine) moveChildren() {
 	}
 }
 
-// expireMoves lets moves that take long keep their places no longer. One that is not committed keeps it: a log that stalls
-// must not have one child after another stopped whose next start it can't take.
+// expireMoves releases the lanes of slow moves. An uncommitted move keeps its lane, so that a
+// stalled log does not stop children that it cannot restart.
 func (m *Machine) expireMoves() {
 	for _, o := range m.moves.open { // any order: each by itself
 		switch {
 		case o.late, o.at == never:
-		case m.now < o.at+moveTurn:
-			m.moves.look(o.at + moveTurn)
+		case m.now < o.at+laneHoldTime:
+			m.moves.look(o.at + laneHoldTime)
 		default:
-			m.leavePlace(o)
+			m.releaseLane(o)
 			o.late = true
 		}
 	}
 }
 
-// leavePlace lets another move begin.
-func (m *Machine) leavePlace(o *move) {
+// releaseLane lets another move begin.
+func (m *Machine) releaseLane(o *move) {
 	if d := m.moves.of[o.from]; d != nil && !o.late {
 		d.open[o.lane]--
 	}
@@ -138,7 +137,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 			k := d.todo[lane][0]
 			d.todo[lane] = d.todo[lane][1:]
 			c := m.st.Child(k)
-			if c == nil || c.Node != v.name || m.onItsWay(c) {
+			if c == nil || c.Node != v.name || m.isMoving(c) {
 				continue
 			}
 			switch m.mobility(w, c, all) {
@@ -147,7 +146,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 				if c.Spec.Restart.OnNodeLoss() != sup.Remove { // a temporary one may run by the time of the commit: then it stays
 					stops = append(stops, lease.Stop{Session: v.session, Key: k, Inc: c.Inc, Timeout: int64(c.ShutdownTimeout()), Move: true})
 				}
-			case turnsBack:
+			case cancelsMove:
 				m.begin(c)
 			case stays:
 				d.stays++
@@ -172,7 +171,7 @@ func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	d.todo, d.stays, d.waits = [lanes][]sup.Key{}, 0, 0
 	for c := range m.st.On(v.name) {
 		switch {
-		case m.onItsWay(c):
+		case m.isMoving(c):
 		case c.Phase == fsm.Stopping && c.Why == fsm.WhyMove:
 			m.open(c)
 			m.moves.commit(c.Key, m.now)
@@ -185,8 +184,8 @@ func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	}
 }
 
-// onItsWay reports whether a child is being moved off its node. A move that brought it there is over: it goes on from here.
-func (m *Machine) onItsWay(c *fsm.Child) bool {
+// isMoving reports whether a child is being moved off its node. A move that brought it there is over: it goes on from here.
+func (m *Machine) isMoving(c *fsm.Child) bool {
 	o := m.moves.open[c.Key]
 	if o != nil && o.inc != c.Inc {
 		m.endMove(c.Key)
@@ -206,9 +205,9 @@ func laneOf(c *fsm.Child) int {
 type verdict uint8
 
 const (
-	goes      verdict = iota
-	turnsBack         // the node that a Rebalance chose can't take it any more: Apply notes that
-	stays             // nothing would move it: it runs where it is as long as its node does
+	goes        verdict = iota
+	cancelsMove         // the node that a Rebalance chose can't take it any more: Apply notes that
+	stays               // nothing would move it: it runs where it is as long as its node does
 	waits
 )
 
@@ -225,7 +224,7 @@ func (m *Machine) mobility(w *entryPlan, c *fsm.Child, all bool) verdict {
 		to := m.st.Node(c.Toward)
 		switch {
 		case to == nil || m.st.Ineligible(c, to) != "":
-			return turnsBack
+			return cancelsMove
 		case m.candidate(m.know(to)):
 			return goes
 		}
@@ -261,7 +260,7 @@ func (m *Machine) open(c *fsm.Child) {
 func (mv *moves) commit(k sup.Key, at Instant) {
 	if o := mv.open[k]; o != nil && o.at == never {
 		o.at = at
-		mv.look(at + moveTurn)
+		mv.look(at + laneHoldTime)
 	}
 }
 
@@ -276,7 +275,7 @@ func (m *Machine) endMove(k sup.Key) {
 	if mv.busy[k.Supervisor]--; mv.busy[k.Supervisor] == 0 {
 		delete(mv.busy, k.Supervisor)
 	}
-	m.leavePlace(o)
+	m.releaseLane(o)
 	mv.lookAt = m.now
 }
 
@@ -292,23 +291,22 @@ func (m *Machine) moved(k sup.Key) {
 	}
 }
 
-// departs hears that a child has stopped to be moved. A former leader may have told it, whose Move is lost: then the report
-// stands for that, and takes its place.
-func (m *Machine) departs(r *fsm.Report) {
+// noteMoveStopped tracks a move that a previous leader ordered but did not commit.
+func (m *Machine) noteMoveStopped(r *fsm.Report) {
 	if c := m.st.Child(r.Key); r.Kind == fsm.ReportMoved && m.moves.open[r.Key] == nil && c != nil && c.Inc == r.Inc {
 		m.open(c)
 	}
 }
 
-// arrives hears that the next incarnation of a moving child runs, or failed to: the entry that commits it begins the next
-// move.
-func (m *Machine) arrives(r *fsm.Report) {
+// noteMoveStarted ends a move when the new incarnation reports, so that the next move can share the
+// report's entry.
+func (m *Machine) noteMoveStarted(r *fsm.Report) {
 	if o := m.moves.open[r.Key]; o != nil && r.Inc != o.inc && (r.Kind == fsm.ReportRunning || r.Kind == fsm.ReportInitFailed) {
 		m.endMove(r.Key)
 	}
 }
 
-// departuresWait looks again at the nodes of which something waits, after slots changed.
+// departuresWait schedules a rescan of nodes with blocked moves after slots changed.
 func (m *Machine) departuresWait() {
 	for _, d := range m.moves.of { // any order: each is looked at by itself
 		if d.waits > 0 {
@@ -318,15 +316,15 @@ func (m *Machine) departuresWait() {
 	}
 }
 
-// relook looks again at every departure: what is to be moved has changed.
-func (m *Machine) relook() {
+// rescanMoves looks again at every departure: what is to be moved has changed.
+func (m *Machine) rescanMoves() {
 	for _, d := range m.moves.of { // any order: each is looked at by itself
 		d.next = m.now
 	}
 	m.moves.lookAt = m.now
 }
 
-// stopInPlace tells a node that leaves to stop what nobody takes, once everything else has moved.
+// stopInPlace tells a leaving node to stop its unmovable children once all others have moved.
 func (m *Machine) stopInPlace(v *member, d *departure) {
 	if d.stays == 0 || d.waits > 0 || d.open != [lanes]int{} || v.stream == nil || d.told == v.stream.id || !m.st.Node(v.name).Leaving() {
 		return
@@ -337,5 +335,5 @@ func (m *Machine) stopInPlace(v *member, d *departure) {
 		}
 	}
 	d.told = v.stream.id
-	m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "they are never started again, or no other node can take them"}})
+	m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the remaining children are temporary, or no other node can take them"}})
 }

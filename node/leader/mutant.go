@@ -1,7 +1,7 @@
 package leader
 
-// Mutant names one clause of the protocol that the machine is to break, so that the simulation can prove that it would
-// notice. It is for that proof only: in production it is empty, and the machine breaks none.
+// Mutant names a protocol clause that the machine deliberately violates, so that the simulation can
+// show that it detects the violation. It is empty in production.
 type Mutant string
 
 // The mutants of the leader.

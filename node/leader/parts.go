@@ -5,9 +5,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// parts paces what is done in parts (F1): what of the state CarryOn goes on with, and the manifests that come in parts. One part
-// is under way at a time. The next one waits until this server has applied it, and every other that is up the one before: it
-// hears of a commit with the next entry. So whichever of them leads next has little to catch up with.
+// parts paces work that spans several entries (F1): CarryOn and staged manifests. One part is in
+// flight at a time, and the next waits until all reachable servers have applied the one before it.
+// A new leader therefore has little to catch up on.
 type parts struct {
 	waiting      []*item // the clients' parts of manifests: at most MaxRequests
 	open         bool    // one is proposed, and not applied here
@@ -31,8 +31,8 @@ func (m *Machine) nextPart() *item {
 	return it
 }
 
-// partGoes notes that a part is proposed. Its entry tells the other servers that the one before is committed.
-func (m *Machine) partGoes() {
+// partProposed notes that a part is proposed. Its entry tells the other servers that the one before is committed.
+func (m *Machine) partProposed() {
 	p := &m.parts
 	p.open = true
 	if p.last <= p.caught {

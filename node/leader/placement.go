@@ -64,7 +64,7 @@ func (w *entryPlan) place(t target) {
 		return
 	}
 	from := w.choiceFor(t)
-	eligible, problem, words := w.roomy(t, from.eligible), from.problem, from.words
+	eligible, problem, words := w.withCapacity(t, from.eligible), from.problem, from.words
 	if len(eligible) == 0 && len(from.eligible) > 0 { // what is on its way there leaves no room; looked at again when it has landed
 		pl.crowded = true
 		return
@@ -78,7 +78,7 @@ func (w *entryPlan) place(t target) {
 		node, ok = w.choose(t, eligible)
 	} else if len(eligible) > 0 {
 		if node, problem = w.custom(t, without(eligible, t.child.Avoid)); problem != nil {
-			words = inWords(problem)
+			words = problemLine(problem)
 		}
 		ok = node != ""
 	}
@@ -105,7 +105,7 @@ func (w *entryPlan) place(t target) {
 	}
 	u := fsm.Unplaceable{Key: key, Problem: *problem, Seat: t.child.Seat}
 	if problem.Detail == "" {
-		u.Problem.Detail = nobodyTakes(key, problem.Reasons)
+		u.Problem.Detail = unplaceableDetail(key, problem.Reasons)
 	}
 	w.e.Unplaced = append(w.e.Unplaced, u)
 	w.p.untaken = append(w.p.untaken, key)
@@ -132,8 +132,8 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 	return sup.Choose(t.sel, eligible, t.home, cursor, draw)
 }
 
-// roomy leaves out the nodes that hold max_per_node of the supervisor's children, with those on their way there.
-func (w *entryPlan) roomy(t target, eligible []sup.Candidate) []sup.Candidate {
+// withCapacity leaves out the nodes that hold max_per_node of the supervisor's children, with those on their way there.
+func (w *entryPlan) withCapacity(t target, eligible []sup.Candidate) []sup.Candidate {
 	if t.child.Spec.MaxPerNode == 0 {
 		return eligible
 	}
@@ -224,16 +224,16 @@ func (w *entryPlan) choiceFor(t target) *choice {
 	}
 	c := w.classes[k]
 	if c == nil {
-		c = w.m.survey(t, k)
+		c = w.m.findCandidates(t, k)
 		w.classes[k] = c
 		w.list = append(w.list, c)
 	}
 	return c
 }
 
-// survey looks which nodes may take children of a class. While one may still turn up that could, there is no problem to
-// report: a live node that is silent comes back, or is declared dead in time.
-func (m *Machine) survey(t target, k class) *choice {
+// findCandidates lists the nodes eligible for a class. It reports no problem while a live node is
+// merely disconnected, because that node will either return or be declared dead.
+func (m *Machine) findCandidates(t target, k class) *choice {
 	c := &choice{}
 	var reasons []sup.NodeReason
 	silent, live, able := false, 0, 0
@@ -285,12 +285,12 @@ func (m *Machine) survey(t target, k class) *choice {
 		}
 		c.problem = &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons[:min(len(reasons), maxReasons)]}
 	}
-	c.words = inWords(c.problem)
+	c.words = problemLine(c.problem)
 	return c
 }
 
-// nobodyTakes says which child no node can take, and why: a manifest may have many.
-func nobodyTakes(k sup.Key, reasons []sup.NodeReason) string {
+// unplaceableDetail names the child that cannot be placed and gives each node's reason.
+func unplaceableDetail(k sup.Key, reasons []sup.NodeReason) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "no node can take child %q of supervisor %q now", k.Child, k.Supervisor)
 	between := ": "
@@ -305,8 +305,8 @@ func nobodyTakes(k sup.Key, reasons []sup.NodeReason) string {
 	return b.String()
 }
 
-// inWords is a problem in one line.
-func inWords(p *sup.Problem) string {
+// problemLine is a problem in one line.
+func problemLine(p *sup.Problem) string {
 	var b strings.Builder
 	b.WriteString(p.Error())
 	for _, r := range p.Reasons {

@@ -8,15 +8,15 @@ import (
 // placer finds nodes for the slots that want one. It is level-triggered: todo and ahead only spare it the search; a rescan
 // of all that want a node finds the same.
 type placer struct {
-	placing map[sup.Key]bool          // slots whose placement is proposed
-	planned map[sup.NodeName]int      // how many of them on each node
-	cursors map[sup.Name]sup.NodeName // where round_robin will be once they are applied
-	ahead   []target                  // slots that a proposed command will make want a node, for which its entry had no room
-	todo    []sup.Key                 // slots that began to want a node
-	told    map[sup.Key]string        // what was proposed as the reason why a slot can't be placed
-	rescan  bool                      // look at all that want a node
-	againAt Instant                   // rescan then
-	customs customs
+	placing       map[sup.Key]bool          // slots whose placement is proposed
+	planned       map[sup.NodeName]int      // how many of them on each node
+	cursors       map[sup.Name]sup.NodeName // where round_robin will be once they are applied
+	ahead         []target                  // slots that a proposed command will make want a node, for which its entry had no room
+	todo          []sup.Key                 // slots that began to want a node
+	told          map[sup.Key]string        // what was proposed as the reason why a slot can't be placed
+	rescan        bool                      // look at all that want a node
+	againAt       Instant                   // rescan then
+	selectorCalls selectorCalls
 
 	siblings map[onNode]int    // how many of placing of one supervisor on each node
 	crowded  bool              // a child waits for what is placing to land (max_per_node)
@@ -32,7 +32,7 @@ type onNode struct {
 func newPlacer() placer {
 	return placer{
 		placing: map[sup.Key]bool{}, planned: map[sup.NodeName]int{}, cursors: map[sup.Name]sup.NodeName{},
-		told: map[sup.Key]string{}, againAt: never, customs: newCustoms(), siblings: map[onNode]int{}, full: map[sup.Name]bool{},
+		told: map[sup.Key]string{}, againAt: never, selectorCalls: newSelectorCalls(), siblings: map[onNode]int{}, full: map[sup.Name]bool{},
 	}
 }
 
@@ -89,8 +89,8 @@ func (m *Machine) starts(c *fsm.Command) int {
 	return 0
 }
 
-// plan adds to an entry the placements for what its commands will start and for what wants a node already, and says of
-// those for which there is none why (S19).
+// plan adds placements to an entry, for slots that its commands will free and slots that already
+// need a node, and records why the others cannot be placed (S19).
 func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 	pl := &m.placer
 	if m.st.Held() { // nothing is placed before Released; then all is looked at anew
@@ -135,15 +135,15 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 	}
 }
 
-// wish notes that a slot may want a node since it changed.
-func (m *Machine) wish(k sup.Key) {
+// queuePlacement notes that a slot may want a node since it changed.
+func (m *Machine) queuePlacement(k sup.Key) {
 	pl := &m.placer
 	c := m.st.Child(k)
 	if c == nil || !c.Wants || c.PendingReason == "" {
 		delete(pl.told, k)
 	}
 	if c == nil || !c.Wants {
-		delete(pl.customs.chosen, k)
+		delete(pl.selectorCalls.chosen, k)
 	}
 	if pl.full[k.Supervisor] && (c == nil || !c.Wants) { // there may be room now
 		delete(pl.full, k.Supervisor)
@@ -159,9 +159,9 @@ func (m *Machine) wish(k sup.Key) {
 	pl.todo = append(pl.todo, k)
 }
 
-// landed ends the placements of an applied entry. What Apply ignored although the slot wants a node is tried again within
-// H; when something changed about it, at once.
-func (m *Machine) landed(p *proposal) {
+// placementsApplied clears the bookkeeping for the placements of an applied entry. Placements that
+// Apply ignored are retried within one heartbeat.
+func (m *Machine) placementsApplied(p *proposal) {
 	pl := &m.placer
 	retry := false
 	for _, pm := range p.placed {

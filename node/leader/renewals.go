@@ -7,14 +7,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Renewals answers renewals beside the Machine, so that neither the Machine's work nor that of applying entries holds up a
-// lease (F2).
-//
-// The Machine vouches for a session that it has granted a lease, on the stream of its agent, and takes that back before it
-// proposes the session's end (L4). Meanwhile a renewal is granted by the commit of any entry that went to the log after it
-// came (L1), whatever that entry and those before it are still to do here. What is not vouched for is left to the Machine.
-//
-// It is called from several goroutines; beside its lock it is as pure as the Machine.
+// Renewals grants lease renewals concurrently with the Machine, so that a busy machine or a slow
+// Apply cannot delay a lease (F2). The Machine vouches for a session once it has granted it a
+// lease, and withdraws before it proposes to end the session (L4). In between, the commit of any
+// entry proposed after a renewal arrived grants that renewal (L1). Renewals is safe for concurrent
+// use and deterministic.
 type Renewals struct {
 	mu      sync.Mutex // guards what follows
 	vouched map[uint64]*vouched
@@ -34,10 +31,10 @@ type vouched struct {
 	seq     uint64      // its newest renewal that was granted
 }
 
-// NewRenewals is that of one leadership.
+// NewRenewals returns the Renewals for one term.
 func NewRenewals() *Renewals { return &Renewals{vouched: map[uint64]*vouched{}} }
 
-// Ask takes a renewal that came on a stream; the Machine gets it too. first: none waited.
+// Ask queues a renewal, which the Machine also receives. It reports whether the queue was empty.
 func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (first bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +50,8 @@ func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (first bool) 
 	return first
 }
 
-// Due is when an entry has to go to the log for the renewals that wait, should the Machine have proposed none by then.
+// Due returns when an entry must be proposed for the queued renewals if the Machine has proposed
+// none.
 func (r *Renewals) Due() Instant {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,7 +61,7 @@ func (r *Renewals) Due() Instant {
 	return r.due
 }
 
-// Ride hands the waiting renewals to an entry that is about to go to the log.
+// Ride attaches the queued renewals to an entry that is about to be proposed.
 func (r *Renewals) Ride() (riding []renewal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +76,7 @@ type Granted struct {
 	Until Instant // when the lease is over at the latest
 }
 
-// Commit grants what rode with an entry that is committed in this leader's term.
+// Commit grants the renewals attached to an entry that committed in this term.
 func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,7 +13,8 @@ type Manifest struct {
 	most     int
 }
 
-// Split takes a request apart of whose manifest an entry cannot have all, or more than most children; nil: it goes as it is.
+// Split prepares a request for staging if its manifest exceeds one entry or has more than most
+// children. It returns nil if the request can be proposed as it is.
 func Split(c fsm.Command, most int) *Manifest {
 	spec := manifestOf(&c)
 	if spec == nil || c.Request == nil || c.Request.Key == "" || count(spec) <= most && manifestSize(spec) <= MaxEntryBytes {
@@ -40,7 +41,8 @@ func (m *Manifest) flatten(children []sup.ChildSpec, level byte) {
 	}
 }
 
-// Next is what is to be asked next: the part that follows what is staged, then the request without its children.
+// Next returns the next command to propose: the next unstaged part, or finally the request without
+// its children.
 func (m *Manifest) Next(st *fsm.State) fsm.Command {
 	have := st.Staged(m.request.Request.Key)
 	if _, _, known := st.Outcome(m.request.Request.Key); known || have >= len(m.children) {
