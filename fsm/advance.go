@@ -22,9 +22,9 @@ func (s *State) advanceAll() {
 	}
 }
 
-// advance takes what a supervisor is about as far as it can go now. It looks at nothing but the state, so that a new leader,
-// or a replica that starts from a snapshot, goes on exactly where the last one stopped. While the state is Held nothing
-// stops, and nothing starts in order.
+// advance takes the next steps of a supervisor's operation. It depends only on the state, so a new
+// leader or a restored replica continues where the last one stopped. While the state is Held,
+// stops and ordered starts wait.
 func (s *State) advance(sv *supervisor) {
 	rec := sv.record
 	switch {
@@ -74,7 +74,7 @@ func (s *State) stepInOrder(sv *supervisor) {
 		s.edit(sv).Op = &Op{Kind: OpGroup}
 	}
 	if sv.busy() == 0 && sv.dues > 0 {
-		c := s.wish(sv, sv.nextDue())
+		c := s.requestPlacement(sv, sv.nextDue())
 		if op := *sv.record.Op; op.NotBefore > 0 && c.Wants { // all of the group waits with its first
 			c.NotBefore, op.NotBefore = max(c.NotBefore, op.NotBefore), 0
 			s.edit(sv).Op = &op
@@ -85,7 +85,7 @@ func (s *State) stepInOrder(sv *supervisor) {
 
 // underway reports whether children that start in order are on their way: one starts or stops, is due, or is to go down.
 func (sv *supervisor) underway() bool {
-	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 || sv.record.grows())
+	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 || sv.record.hasUnaddedChildren())
 }
 
 // nextDue is the first child in the start order that is due; nil = none.

@@ -6,9 +6,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Apply changes the state by one log entry: its commands in order, then its placements, then its words on what cannot be
-// placed. It is a pure function of the state and the entry. It panics when an invariant is broken or when a command is
-// empty: a replica that cannot follow the log must stop. The entry is kept in part and may not be changed afterwards.
+// Apply applies one log entry: its commands in order, then its placements, then its placement
+// failures. It is a pure function of the state and the entry. It panics on a broken invariant or
+// an empty command, because a replica that cannot follow the log must stop. The state keeps
+// references to e, which must not be modified afterwards.
 func (s *State) Apply(index uint64, e Entry) Applied {
 	if index <= s.index {
 		panic(fmt.Sprintf("fsm: apply: entry %d after entry %d", index, s.index))
@@ -21,8 +22,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		room:    room(e.Most),
 	}
 	s.requests.expire(s.clock, MaxKeys)
-	s.overdue()
-	s.dropSilent()
+	s.expireDeliveries()
+	s.expireStaged()
 	for i := range e.Commands {
 		s.turn.applied.Results[i] = s.command(i, &e.Commands[i])
 		s.advanceAll()
@@ -80,7 +81,7 @@ func (s *State) command(i int, c *Command) Result {
 	case c.Checkpoint != nil:
 		return s.checkpoint(c.Checkpoint)
 	case c.CarryOn != nil:
-		return s.carryOn()
+		return s.continueBatch()
 	case c.Stage != nil:
 		return s.stage(c.Request, c.Stage)
 	}
@@ -89,8 +90,8 @@ func (s *State) command(i int, c *Command) Result {
 
 // request carries out what a client asked for under key. A Pending one waits under its key until complete ends it.
 func (s *State) request(key string, c *Command) Result {
-	if c = s.whole(c); c == nil {
-		return refused(busy("the parts of this manifest were dropped, since nobody went on with them; ask again", 0))
+	if c = s.withStaged(c); c == nil {
+		return refused(busy("the upload of this manifest expired before it was complete; try again", 0))
 	}
 	if key != "" && s.staged.get(key) != nil {
 		s.staged.drop(key)
@@ -108,7 +109,7 @@ func (s *State) request(key string, c *Command) Result {
 		return s.applyManifest(key, c.ApplyManifest)
 	case c.RestartChild != nil:
 		if c.RestartChild.Now {
-			s.hurryChild(c.RestartChild.Key)
+			s.killChild(c.RestartChild.Key)
 		}
 		return s.askChild(key, c.RestartChild.Key.Supervisor, Queued{Key: key, RestartChild: c.RestartChild})
 	case c.StopChild != nil:

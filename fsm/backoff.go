@@ -6,10 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// waits makes a child that crashed, and wants to run again, wait (S20); c is this turn's copy. The chance in the wait is a hash of the child and of the
-// entry in which it crashed: replicas that apply the entry agree on it, and nothing about it needs to be proposed, which
-// would fail for crashes that the leader does not foresee.
-func (s *State) waits(c *Child) {
+// applyBackoff delays the restart of the editable child c after a crash (S20). The jitter is a
+// hash of the child and the entry, so replicas agree on it without a proposal.
+func (s *State) applyBackoff(c *Child) {
 	b := c.Spec.Backoff
 	if b == nil || c.IsSupervisor() {
 		return
@@ -27,8 +26,8 @@ func (s *State) draw(c *Child) uint64 {
 	return (h.Sum64() ^ s.index) * 0x9E3779B97F4A7C15 >> 32 // spreads the index over the high bits
 }
 
-// ran notes how long an incarnation ran that has ended: after a long run the waits begin anew, and a suspect is trusted (S46).
-func (s *State) ran(c *Child) {
+// recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
+func (s *State) recordRunTime(c *Child) {
 	if b := c.Spec.Backoff; b != nil && c.Since != 0 && b.RanLong(sup.Duration(s.clock-c.Since)) {
 		c.Crashes = 0
 	}

@@ -57,7 +57,7 @@ func (s *State) Check() error {
 		}
 		last = rec.Stopped
 	}
-	if err := s.checkRosters(seats); err != nil {
+	if err := s.checkSlotIndexes(seats); err != nil {
 		return err
 	}
 	if err := s.checkMembers(); err != nil {
@@ -72,7 +72,7 @@ func (s *State) Check() error {
 	return s.checkHistory()
 }
 
-func (s *State) checkRosters(seats int) error {
+func (s *State) checkSlotIndexes(seats int) error {
 	listed, lost := 0, 0
 	var last uint64
 	for c := range s.wanting.all() {
@@ -93,7 +93,7 @@ func (s *State) checkRosters(seats int) error {
 			return fmt.Errorf("C2: member %q has session %s, the last one is %d", m.node.Name, m.node.Session, s.session)
 		}
 		last, lost = 0, lost+m.lost.len()
-		for _, r := range []*roster{&m.lost, &m.slots} {
+		for _, r := range []*slotIndex{&m.lost, &m.slots} {
 			held := 0
 			for c := range r.all() {
 				if c.Phase == Unplaced || c.Node != m.node.Name || s.Child(c.Key) != c || c.Seat <= last || m.holding(c) != r {
@@ -190,7 +190,7 @@ func (s *State) checkRequests(waits map[string]int) error {
 	if replies != s.requests.replies || replies > MaxReplies {
 		return fmt.Errorf("C6: %d bytes of replies are kept; counted %d", replies, s.requests.replies)
 	}
-	for _, q := range []*roll[string, request]{&s.requests.own, &s.requests.client} {
+	for _, q := range []*orderedMap[string, request]{&s.requests.own, &s.requests.client} {
 		born := int64(-1 << 63)
 		for r := range q.all() {
 			if r.Outcome == nil || r.Born < born || r.Born > s.clock {

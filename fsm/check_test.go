@@ -67,16 +67,16 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a wrong count of what is due", "C9", func(s *State) { s.supervisors.get("group").dues++ }},
 		{"a slot that runs and is due", "C1", func(s *State) { edited(s, g1, func(c *Child) { c.Due = true }) }},
 		{"a slot that is due where all start at once", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Due = true }) }},
-		{"a child that is due and not looked for", "C11", func(s *State) { sv := s.supervisors.get("group"); s.due(sv, s.Child(g2)); sv.dueFrom = 99 }},
-		{"a child that is due and not started", "C11", func(s *State) { s.due(s.supervisors.get("group"), s.Child(g2)) }},
+		{"a child that is due and not looked for", "C11", func(s *State) { sv := s.supervisors.get("group"); s.queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
+		{"a child that is due and not started", "C11", func(s *State) { s.queueStart(s.supervisors.get("group"), s.Child(g2)) }},
 		{"two children that start at once", "C11", func(s *State) {
 			sv := s.supervisors.get("group")
-			s.wish(sv, s.Child(g2))
-			s.wish(sv, s.free(sv, s.Child(g3), sup.ExitError, ""))
+			s.requestPlacement(sv, s.Child(g2))
+			s.requestPlacement(sv, s.free(sv, s.Child(g3), sup.ExitError, ""))
 		}},
 		{"a group operation that does nothing", "C11", func(s *State) { record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup} }) }},
 		{"a cursor without a group", "C11", func(s *State) {
-			s.wish(s.supervisors.get("group"), s.Child(g2))
+			s.requestPlacement(s.supervisors.get("group"), s.Child(g2))
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Cursor: 1} })
 		}},
 		{"a cursor before its group", "C11", func(s *State) {

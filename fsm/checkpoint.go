@@ -51,11 +51,11 @@ func (s *State) checkpoint(k *Checkpoint) Result {
 	switch {
 	case c.IsSupervisor():
 		return refused(&sup.Problem{Code: sup.CodeNotAnActor, Supervisor: k.Key.Supervisor, Child: k.Key.Child,
-			Detail: fmt.Sprintf("child %s is a supervisor, which keeps no checkpoint; its children do", k.Key)})
+			Detail: fmt.Sprintf("child %s is a supervisor; only workers have checkpoints", k.Key)})
 	case kept.size() > MaxCheckpoint:
-		return refused(quota(k.Key.Supervisor, k.Key.Child, "bytes of a checkpoint", MaxCheckpoint))
+		return refused(s.quota(k.Key.Supervisor, k.Key.Child, "bytes of a checkpoint", MaxCheckpoint))
 	case sv.kept+kept.size()-c.Kept.size() > MaxCheckpoints:
-		return refused(quota(k.Key.Supervisor, k.Key.Child, "bytes of all checkpoints of a supervisor", MaxCheckpoints))
+		return refused(s.quota(k.Key.Supervisor, k.Key.Child, "bytes of all checkpoints of a supervisor", MaxCheckpoints))
 	}
 	sv.kept += kept.size() - c.Kept.size()
 	s.editChild(sv, c).Kept = kept

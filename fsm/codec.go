@@ -100,10 +100,10 @@ func Decode(b []byte) (Entry, error) {
 		return e, err
 	}
 	if b[1] == 0 || b[1] > format.Version {
-		return e, fmt.Errorf("log entry has format %d, this supnode reads %d at most: run the version that the other servers run: %w", b[1], format.Version, ErrUnknownVersion)
+		return e, fmt.Errorf("log entry has format %d, but this supnode supports at most %d: run the same version as the other servers: %w", b[1], format.Version, ErrUnknownVersion)
 	}
 	if err := decMode.Unmarshal(b[entryHeader:], &e); err != nil {
-		return e, fmt.Errorf("log entry holds what this supnode does not know: %w (%w)", ErrUnknownVersion, err)
+		return e, fmt.Errorf("log entry contains fields unknown to this supnode: %w (%w)", ErrUnknownVersion, err)
 	}
 	return e, nil
 }

@@ -103,7 +103,7 @@ func TestDamagedSnapshotsAreDetected(t *testing.T) {
 	if _, err := Restore(bytes.NewReader(append(bytes.Clone(whole), 0))); !errors.Is(err, ErrCorrupt) {
 		t.Fatalf("one byte more: %v", err)
 	}
-	if _, err := Restore(bytes.NewReader(append([]byte(imageMagic), format.Version+1))); !errors.Is(err, ErrUnknownVersion) {
+	if _, err := Restore(bytes.NewReader(append([]byte(snapshotMagic), format.Version+1))); !errors.Is(err, ErrUnknownVersion) {
 		t.Fatalf("another format: %v", err)
 	}
 }
@@ -136,7 +136,7 @@ func TestFieldsHaveNumbersOfTheirOwn(t *testing.T) {
 			}
 		}
 	}
-	for _, root := range []reflect.Type{reflect.TypeFor[Entry](), reflect.TypeFor[imageHead](), reflect.TypeFor[Node](), reflect.TypeFor[Supervisor](),
+	for _, root := range []reflect.Type{reflect.TypeFor[Entry](), reflect.TypeFor[snapshotHeader](), reflect.TypeFor[Node](), reflect.TypeFor[Supervisor](),
 		reflect.TypeFor[Child](), reflect.TypeFor[request](), reflect.TypeFor[chunk](), reflect.TypeFor[sup.Event]()} {
 		look(root)
 	}

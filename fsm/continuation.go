@@ -40,10 +40,10 @@ func (s *State) growsNext() *supervisor {
 
 // growsStill reports whether a supervisor is still there, and lacks initial children.
 func (s *State) growsStill(sv *supervisor) bool {
-	return sv.record.grows() && s.supervisors.get(sv.record.Name) == sv
+	return sv.record.hasUnaddedChildren() && s.supervisors.get(sv.record.Name) == sv
 }
 
-func (s *State) carryOn() Result {
+func (s *State) continueBatch() Result {
 	if !s.Unfinished() {
 		return stale()
 	}
@@ -55,17 +55,18 @@ func (s *State) carryOn() Result {
 		if sv == nil {
 			break
 		}
-		s.grow(sv)
+		s.addInitialChildren(sv)
 		s.advanceAll()
 	}
 	return Result{Status: OK}
 }
 
-// grows reports whether a supervisor that starts lacks initial children.
-func (rec *Supervisor) grows() bool { return rec.starting() && len(rec.Op.Rest) > 0 }
+// hasUnaddedChildren reports whether a starting supervisor has initial children left to add.
+func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(rec.Op.Rest) > 0 }
 
-// grow adds initial children to a supervisor that starts, as many as the entry has room for.
-func (s *State) grow(sv *supervisor) {
+// addInitialChildren adds as many initial children to a starting supervisor as the entry's budget
+// allows.
+func (s *State) addInitialChildren(sv *supervisor) {
 	op := *sv.record.Op
 	n := max(min(len(op.Rest), s.turn.room), 0)
 	now := op.Rest[:n]
@@ -112,9 +113,9 @@ func (s *State) isLost(c *Child) bool {
 }
 
 // missing is the refusal of what is asked of a child that there is not, or not yet.
-func (sv *supervisor) missing(k sup.Key) *sup.Problem {
-	if sv.record.grows() && slices.ContainsFunc(sv.record.Op.Rest, func(c sup.ChildSpec) bool { return c.ID == k.Child }) {
-		return busy(fmt.Sprintf("child %q of supervisor %q is about to be added, with many others; try again in a moment", k.Child, k.Supervisor), 0)
+func (s *State) missing(sv *supervisor, k sup.Key) *sup.Problem {
+	if sv.record.hasUnaddedChildren() && slices.ContainsFunc(sv.record.Op.Rest, func(c sup.ChildSpec) bool { return c.ID == k.Child }) {
+		return busy(fmt.Sprintf("child %q of supervisor %q has not been added yet because the supervisor is still starting; try again in a moment", k.Child, k.Supervisor), 0)
 	}
-	return childNotFound(k)
+	return s.childNotFound(k)
 }

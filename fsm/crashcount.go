@@ -11,8 +11,8 @@ func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		return
 	}
 	s.edit(sv).TotalRestarts++
-	c = s.again(sv, c, avoid...)
-	s.waits(c)
+	c = s.queueRestart(sv, c, avoid...)
+	s.applyBackoff(c)
 	if _, alone := sv.record.Spec.Strategy.Reach(c.Order); alone {
 		c.NotBefore = max(c.NotBefore, room)
 	}

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -62,20 +60,20 @@ func (s *State) undelivered(n sup.NodeName) {
 		}
 	}
 	for _, r := range lost {
-		s.complete(r.Key, unknownDelivery(r.Deliver))
+		s.complete(r.Key, s.unknownDelivery(r.Deliver))
 	}
 }
 
-// overdue ends the messages of which nothing was heard for too long.
-func (s *State) overdue() {
+// expireDeliveries ends deliveries whose node has not reported a result in time.
+func (s *State) expireDeliveries() {
 	for r := s.requests.delivering.first(); r != nil && s.clock-r.Born > deliverLife; r = s.requests.delivering.first() {
-		s.complete(r.Key, unknownDelivery(r.Deliver))
+		s.complete(r.Key, s.unknownDelivery(r.Deliver))
 	}
 }
 
-func unknownDelivery(d *Deliver) *Outcome {
+func (s *State) unknownDelivery(d *Deliver) *Outcome {
 	return &Outcome{Problem: &sup.Problem{
 		Code: sup.CodeOutcomeUnknown, Supervisor: d.Key.Supervisor, Child: d.Key.Child, Node: d.Node,
-		Detail: fmt.Sprintf("node %s, which was to deliver the message to child %s, was gone before it said what came of it; it is not repeated", d.Node, d.Key),
+		Detail: s.text("node %s was lost while delivering the message to child %s; the outcome is unknown and the message is not retried", d.Node, d.Key),
 	}}
 }

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -42,7 +40,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	if len(changes) > MaxChanges {
 		return nil, &sup.Problem{
 			Code: sup.CodeQuotaExceeded, Supervisor: sv.record.Name, Bound: MaxChanges,
-			Detail: fmt.Sprintf("this is %d changes at once, and there may be %d; make it in several steps, or stop the supervisor and start it anew", len(changes), MaxChanges),
+			Detail: s.text("the manifest makes %d changes and the limit is %d; apply it in several steps, or stop the supervisor first", len(changes), MaxChanges),
 		}
 	}
 	return changes, nil

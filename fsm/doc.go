@@ -1,66 +1,69 @@
-// Package fsm is the replicated state of a supnode cluster and its only way to change: Apply.
+// Package fsm implements the replicated state machine of a supnode cluster.
 //
-// It is a pure function from (state, entry) to (state, results): it knows no clock, no random number, no goroutine, no
-// disk and no network (raft.go alone, which gives a State to Raft, has locks and channels). The OTP rules of package
-// supervisor run inside Apply, on the exact committed state, so that every replica and every later leader comes to the
-// same decision. Placement is data in the entry (S30).
+// [State.Apply] is a pure function from a state and a log entry to a new state and results. It uses
+// no clock, randomness, goroutines or I/O; only raft.go, the adapter to Raft, has locks. The OTP
+// rules of package supervisor run inside Apply, so every replica and every later leader reaches the
+// same decision. Placements are chosen by the leader and carried in the entry.
 //
 // # The log
 //
-// An Entry batches Commands: facts that nodes report, and requests of clients. Each has preconditions that Apply checks and
-// a Result of its own: OK, Stale (the precondition does not hold, nothing changed), Pending (its outcome follows under the
-// request's key) or Refused. After the commands an entry's Placements give nodes to slots that want one, and its Unplaced
-// say for which there is none. Encode and Decode put an entry into an envelope with a version and a checksum; an entry
-// that does not check out stops the node.
+// An [Entry] is a batch of commands: reports from nodes and requests from clients. Apply checks the
+// preconditions of each and returns a [Result]: OK, Stale (a precondition failed and nothing
+// changed), Pending (the outcome follows under the request's key) or Refused. [Encode] and [Decode]
+// wrap an entry with a version and a checksum. An entry that fails verification stops the node.
 //
-// The state has a version (package format). A field that a later one brought has a since tag, and whatever Apply does
-// otherwise than the released program asks for State.Version: TestGoldenLogs replays what that one wrote.
+// # Versions
+//
+// Replicas that run different releases must compute identical bytes. New fields therefore have a
+// since tag (package format), and any change to Apply, including the wording of a stored message,
+// is conditional on [State.Version]. TestGoldenLogs replays logs written by earlier releases.
 //
 // # The slot guard
 //
-// A child's slot goes Unplaced → Placed → Running → Stopping → Unplaced. It is freed only by a report of the very
-// incarnation that it holds, or by the end of its node's session; so there is never a second copy that the state knows of.
-// An incarnation is (generation, index of the entry that placed the child): it rises with every placement.
+// A child's slot moves through Unplaced → Placed → Running → Stopping → Unplaced. It is freed only
+// by a report from the incarnation that holds it or by the end of its node's session, so the state
+// never allows a second copy. An incarnation is the cluster generation and the index of the entry
+// that placed the child.
 //
 // # Operations
 //
-// A supervisor has at most one operation in the state, so a start, a stop, a group restart or a change of its manifest
-// survives its leader. Requests that have to wait for it wait in the supervisor's queue. Whatever changed a supervisor,
-// advance then takes the next step: it looks at levels only (what is to go down, what is due, what is on its way), never at
-// what happened. After a Bump the state is Held: until Released nothing is placed and no stop is acknowledged.
+// A supervisor has at most one operation in progress: a start, a stop, a group restart or an apply.
+// The operation and the requests queued behind it are replicated and survive a leader change. After
+// every change, advance derives the next step from the current state alone. After a [Bump] the state
+// is held: nothing is placed and no stop is acknowledged until [Released].
 //
-// The start of many children and the loss of a node that has them go on over several entries (continuation.go): a held slot may so
-// be that of a session which is over. Large manifests come in parts (stage.go).
+// Starting or losing many children is spread over several entries (continuation.go), so a slot may
+// briefly belong to an expired session. Large manifests are uploaded in parts (stage.go).
 //
-// # The life of a crash
+// # The path of a crash
 //
-//	report        report.go      the agent's word; taken only when the slot holds that very incarnation
-//	exited        report.go      the incarnation is over
-//	fateOf        exit_action.go        what becomes of the child: by its restart type, or by what its supervisor is about
-//	free          edit.go        the slot is free; child_stopped
-//	meet          exit_action.go        carries the fate out
-//	crashed       crashcount.go  it is to run again
-//	count         crashcount.go  the restart window; when it is full: exceeded (stop.go), or a wait
-//	again         manage.go      it is due, and the restart is counted for the child (S22)
-//	wish          edit.go        its turn has come: the slot wants a node
-//	restartGroup  group.go       who goes down and comes up with it, by the strategy
-//	place         placement.go   the node that the leader chose (node/leader/placement.go), in the same entry or a later one
-//	seat          edit.go        the slot holds that node
-//	runs          report.go      its init has returned; child_restarted
+//	report            report.go       accepts the agent's report if the incarnation matches
+//	exited            report.go       ends the incarnation
+//	exitActionOf      exit_action.go  chooses an action from the restart type and the operation
+//	free              edit.go         frees the slot and emits child_stopped
+//	runExitAction     exit_action.go  performs the action
+//	crashed           crashcount.go   handles a counted restart
+//	count             crashcount.go   checks the restart intensity
+//	queueRestart      manage.go       queues the child to start
+//	requestPlacement  edit.go         asks for a node when the child's turn comes
+//	restartGroup      group.go        restarts the siblings that the strategy selects
+//	place             placement.go    validates the node that the leader chose
+//	assignNode        edit.go         records the new incarnation
+//	markRunning       report.go       records that init returned and emits child_restarted
 //
-// # Words
+// # Terms
 //
-//   - supervisor: the working state of one supervisor, its record and its direct children; a child that is a supervisor has one of its own
-//   - slot: a child's right to run on one node; held from Placed on
-//   - due: to start when its turn comes; wants: to be given a node now
-//   - a group goes down, then up: restart of several children in order (one_for_all, rest_for_one)
-//   - change: an apply of a manifest to a supervisor that runs; a child's Part is what the change does to it
-//   - singly: how a change goes about children that don't depend on each other; a child's Swap is what was in its place before
-//   - touched: changed in this entry, so advance has to look at it
-//   - seat: a number that orders slots by when they began to want, or to hold, a node
+//   - slot: a child's exclusive right to run on one node, held from Placed on
+//   - due: waiting for its turn in an ordered start; wanting: waiting for a node
+//   - group: children that restart together under one_for_all or rest_for_one
+//   - change: an apply to a running supervisor; a child's [Part] is its role in the change
+//   - singly: as a rolling update; a child's [Swap] is the data needed to revert it
+//   - touched: modified by this entry and due to be advanced
+//   - seat: a sequence number that orders waiting and placed slots
 //
 // # Reading
 //
-// Records (Node, Supervisor, Child) are immutable: readers may keep them. Capture copies pointers only, so a snapshot is
-// taken between two entries and encoded beside Apply; equal states have equal bytes. Check verifies all invariants.
+// [Node], [Supervisor] and [Child] records are immutable, so readers may keep them. [State.Capture]
+// copies only pointers, and the snapshot is encoded concurrently with Apply. Equal states have equal
+// snapshots. [State.Check] verifies all invariants.
 package fsm

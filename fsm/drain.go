@@ -10,7 +10,7 @@ const byOperator = "drained by an operator"
 func (s *State) drainNode(c *Drain) Result {
 	m := s.member(c.Node)
 	if m == nil {
-		return refused(nodeNotFound(c.Node))
+		return refused(s.nodeNotFound(c.Node))
 	}
 	outcome := Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	if m.node.Drained == !c.Undo {
@@ -26,11 +26,11 @@ func (s *State) drainNode(c *Drain) Result {
 	case leaving || !n.Live():
 	case c.Undo:
 		n.Status = MemberUp
-		s.turned(&n)
+		s.stampStatus(&n)
 		s.emit(sup.Event{Type: sup.EventNodeUndrained, Node: c.Node})
 	default:
 		n.Status = MemberDraining
-		s.turned(&n)
+		s.stampStatus(&n)
 		s.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
 	}
 	return outcome
@@ -53,7 +53,7 @@ func (s *State) Moves(c *Child) Mobility {
 	case sv == nil || s.held || c.Phase != Placed && c.Phase != Running || sv.record.stopping() || s.isLost(c):
 		return Mobility{}
 	case c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
-		return Mobility{Stays: "it is temporary: it is never started again, so it stays until it ends"}
+		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}
 	case sv.record.Spec.Strategy.InOrder():
 		down := sv.record.Op != nil && sv.record.Op.Down != 0
 		return Mobility{Now: !down && c.Phase == Placed || sv.record.Op == nil && !sv.underway()}
@@ -75,7 +75,7 @@ func (s *State) move(c *Move) Result {
 	if child.Toward != "" && !s.reachable(child) {
 		child = s.editChild(sv, child)
 		s.note(child)
-		s.aim(child, "")
+		s.setMoveTarget(child, "")
 		if s.Node(child.Node).Status == MemberUp {
 			return stale()
 		}
@@ -105,7 +105,7 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 		}
 		why := s.Moves(c).Stays
 		if why == "" {
-			why = s.nowhere(c)
+			why = s.unplaceableReason(c)
 		}
 		if why != "" {
 			stay = append(stay, sup.Staying{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Reason: why})
@@ -114,8 +114,8 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 	return stay
 }
 
-// nowhere says why no node can take a child; "" = one can.
-func (s *State) nowhere(c *Child) string {
+// unplaceableReason explains why no node is eligible for a child, or returns "".
+func (s *State) unplaceableReason(c *Child) string {
 	if p := s.unfit(c); p != nil {
 		return pendingReason(p)
 	}

@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxApart bounds what Apart says.
-const maxApart = 20
+// maxDrift bounds what Apart says.
+const maxDrift = 20
 
 // Apart says, for people, where a supervisor is not as its manifest says although an ApplyManifest with these changes does
 // nothing there: children that it leaves alone and that do not run, and supervisors among them whose children were started or
@@ -23,14 +23,14 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 	for _, c := range changes {
 		concerned[c.Child] = true
 	}
-	words := s.apart(sv, concerned, nil)
-	if more := len(words) - maxApart; more > 0 {
-		words = append(words[:maxApart], fmt.Sprintf("and %d more like these", more))
+	words := s.drift(sv, concerned, nil)
+	if more := len(words) - maxDrift; more > 0 {
+		words = append(words[:maxDrift], fmt.Sprintf("and %d more", more))
 	}
 	return words
 }
 
-func (s *State) apart(sv *supervisor, concerned map[sup.ChildID]bool, words []string) []string {
+func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []string) []string {
 	for c := range sv.children.all() {
 		if concerned[c.Key.Child] {
 			continue
@@ -39,23 +39,23 @@ func (s *State) apart(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		switch i.Status {
 		case sup.StatusRunning, sup.StatusStarting, sup.StatusExited: // one that has ended well is to stay so (S2)
 		case sup.StatusPending:
-			words = append(words, fmt.Sprintf("child %s waits for a node: %s", c.Key, i.PendingReason))
+			words = append(words, fmt.Sprintf("child %s is waiting for a node: %s", c.Key, i.PendingReason))
 		case sup.StatusBackoff:
-			words = append(words, fmt.Sprintf("child %s fails, and starts again at %s", c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
+			words = append(words, fmt.Sprintf("child %s is failing; the next restart is at %s", c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
 		case sup.StatusStopped:
-			words = append(words, fmt.Sprintf("child %s was stopped by hand and stays so: restart it to have it run", c.Key))
+			words = append(words, fmt.Sprintf("child %s was stopped manually and stays stopped until you restart it", c.Key))
 		default:
-			words = append(words, fmt.Sprintf("child %s does not run, it is %s", c.Key, i.Status))
+			words = append(words, fmt.Sprintf("child %s is not running: it is %s", c.Key, i.Status))
 		}
 		if !c.IsSupervisor() || i.Status != sup.StatusRunning {
 			continue
 		}
 		sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
 		if what := sub.otherChildren(c.Spec.Supervisor); what != "" {
-			words = append(words, fmt.Sprintf("supervisor %s runs %s, otherwise than its manifest says; that is unchanged, so it is left alone: restart child %s of %s to have all as the manifest says",
+			words = append(words, fmt.Sprintf("supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
 				sub.record.Name, what, c.Key.Child, c.Key.Supervisor))
 		}
-		words = s.apart(sub, nil, words)
+		words = s.drift(sub, nil, words)
 	}
 	return words
 }
@@ -83,8 +83,8 @@ func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 		how string
 		ids []string
 	}{{"without ", gone}, {"with ", added}} {
-		if more := len(l.ids) - maxApart; more > 0 {
-			l.ids = append(l.ids[:maxApart], fmt.Sprintf("%d more", more))
+		if more := len(l.ids) - maxDrift; more > 0 {
+			l.ids = append(l.ids[:maxDrift], fmt.Sprintf("%d more", more))
 		}
 		if len(l.ids) > 0 {
 			words = append(words, l.how+strings.Join(l.ids, ", "))

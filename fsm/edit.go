@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// turn is what one Apply keeps while it runs. Records that it copied carry its rev: it may change those copies in place,
-// since nobody else has seen them.
+// turn holds the scratch state of one Apply call. Records copied during the call carry its rev and
+// may be modified in place, because no reader has seen them.
 type turn struct {
 	rev     uint64 // number of the Apply; never 0, not replicated
 	applied Applied
@@ -33,8 +33,9 @@ func (s *State) edit(sv *supervisor) *Supervisor {
 	return sv.record
 }
 
-// editChild is a copy of a child's record that this turn may change, all but its Key, Seat, Phase, Wants, Due and Node: those
-// go through wish, unwish, seat and free, which keep the indexes.
+// editChild returns a copy of a child's record that this entry may modify. Key, Seat, Phase,
+// Wants, Due and Node are indexed: change them only with requestPlacement, cancelStart, assignNode
+// and free.
 func (s *State) editChild(sv *supervisor, c *Child) *Child {
 	s.touch(sv)
 	if c.rev == s.turn.rev {
@@ -72,8 +73,9 @@ func (s *State) noteNode(n sup.NodeName) {
 	s.turn.applied.Nodes = append(s.turn.applied.Nodes, n)
 }
 
-// wish makes an unplaced slot want a node; a supervisor needs none and starts.
-func (s *State) wish(sv *supervisor, c *Child) *Child {
+// requestPlacement queues an unplaced child for placement. A nested supervisor needs no node and
+// starts immediately.
+func (s *State) requestPlacement(sv *supervisor, c *Child) *Child {
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 {
 		panic("fsm: slot guard: only a free slot can want a node")
 	}
@@ -94,10 +96,11 @@ func (s *State) wish(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// due makes an unplaced slot want a node: at once, or when its turn comes where children start in order (S10).
-func (s *State) due(sv *supervisor, c *Child) *Child {
+// queueStart queues an unplaced child to start: immediately, or in its turn if the strategy orders
+// starts (S10).
+func (s *State) queueStart(sv *supervisor, c *Child) *Child {
 	if !sv.record.Spec.Strategy.InOrder() {
-		return s.wish(sv, c)
+		return s.requestPlacement(sv, c)
 	}
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 || c.Due {
 		panic("fsm: slot guard: only a free slot can be due")
@@ -111,8 +114,8 @@ func (s *State) due(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// unwish takes a slot's wish back, or its turn.
-func (s *State) unwish(sv *supervisor, c *Child) *Child {
+// cancelStart withdraws a child's pending start, whether it waits for a node or for its turn.
+func (s *State) cancelStart(sv *supervisor, c *Child) *Child {
 	if !c.Wants && !c.Due {
 		return c
 	}
@@ -128,8 +131,8 @@ func (s *State) unwish(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// seat places a wanting slot on a member: Unplaced → Placed. The entry's index is its incarnation's.
-func (s *State) seat(sv *supervisor, c *Child, m *member) {
+// assignNode places a waiting child on a member. The entry's index becomes its incarnation.
+func (s *State) assignNode(sv *supervisor, c *Child, m *member) {
 	c = s.editChild(sv, c)
 	s.note(c)
 	s.wanting.drop(c.Seat)
@@ -137,7 +140,7 @@ func (s *State) seat(sv *supervisor, c *Child, m *member) {
 	c.Phase, c.Wants, c.NotBefore, c.PendingReason = Placed, false, 0, ""
 	c.Node, c.Session, c.Inc = m.node.Name, m.node.Session, sup.Incarnation{Gen: s.gen, Index: s.index}
 	c.Seat = s.nextTicket()
-	s.aim(c, "")
+	s.setMoveTarget(c, "")
 	m.slots.add(c)
 	sv.hold(c.Node, 1)
 }
@@ -168,10 +171,10 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 		e.Exit = sup.BareExit(detail)
 	}
 	s.emit(e)
-	s.ran(c)
+	s.recordRunTime(c)
 	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: s.wall}
 	if c.Why != WhyMove {
-		s.aim(c, "")
+		s.setMoveTarget(c, "")
 	}
 	c.Phase, c.Seat, c.Avoid, c.Hanging, c.PID, c.Now = Unplaced, 0, nil, false, 0, false
 	c.Node, c.Session, c.Inc = "", sup.Session{}, sup.Incarnation{}
@@ -201,11 +204,11 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Phase != Unplaced {
 		panic("fsm: slot guard: a held slot is removed")
 	}
-	c = s.editChild(sv, s.unwish(sv, c))
+	c = s.editChild(sv, s.cancelStart(sv, c))
 	s.note(c)
-	s.aim(c, "")
+	s.setMoveTarget(c, "")
 	sv.children.drop(c.Key.Child)
-	s.unname(sv, c)
+	s.releaseNames(sv, c)
 	s.keepEnded(sv, c)
 	s.dropFromChange(sv, c)
 	if c.IsSupervisor() {
@@ -228,8 +231,8 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// answerRunners gives p to the requests that wait for a child to run; the child stays.
-func (s *State) answerRunners(sv *supervisor, c *Child, p *sup.Problem) *Child {
+// answerStartWaiters completes the requests that wait for a child to run; p is nil on success.
+func (s *State) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Child {
 	c, waiters := s.takeWaiters(sv, c, false)
 	for _, w := range waiters {
 		o := &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p}
@@ -268,8 +271,8 @@ func (s *State) await(sv *supervisor, c *Child, key string, gone bool) *Child {
 	return c
 }
 
-// aim sets where a child is to move; c is this turn's copy.
-func (s *State) aim(c *Child, n sup.NodeName) {
+// setMoveTarget records the node to which a rebalance moves c, which must be editable.
+func (s *State) setMoveTarget(c *Child, n sup.NodeName) {
 	if c.Toward != "" {
 		s.aimed--
 	}

@@ -2,38 +2,39 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// fate is what becomes of a child whose incarnation ends. Apply carries it out (meet); by it the leader foresees who will want a
-// node (predict.go).
-type fate uint8
+// exitAction is what happens to a child when its incarnation ends. Apply performs it, and the
+// leader uses it to predict which children will need a node (predict.go).
+type exitAction uint8
 
 const (
-	goesAlong   fate = iota + 1 // its supervisor stops, and takes it along
-	givesWay                    // to what a change of the manifest has in its place
-	rests                       // it is down and stays there (S2)
-	restsByHand                 // likewise, because somebody stopped it (S47)
-	neverBegan                  // its first start failed, and is not tried again (S12, S31)
-	leavesGroup                 // its group comes up without it (S3), which is no end that S38 counts
-	isOver                      // it has ended for good
-	runsAgain                   // by itself
-	fails                       // it runs again, and with it those whom the strategy puts in its reach
+	exitWithSupervisor  exitAction = iota + 1 // removed, because its supervisor is stopping
+	exitReplace                               // replaced or removed by an apply
+	exitStayDown                              // kept but not restarted (S2)
+	exitHalt                                  // kept until it is started manually (S47)
+	exitAbortStart                            // its first start failed and is not retried (S12, S31)
+	exitRemoveFromGroup                       // its group restarts without it (S3); no auto-shutdown
+	exitRemove                                // removed permanently
+	exitRestart                               // restarted alone, uncounted
+	exitCrash                                 // restarted with the siblings that the strategy selects
 )
 
-// fateOf is the fate of a child that holds a slot: its incarnation ends for a reason; init says that it was its init that failed.
-func (sv *supervisor) fateOf(c *Child, reason sup.ExitReason, init bool) fate {
+// exitActionOf returns the action for a placed child that exits with reason. init is set if its
+// init failed.
+func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) exitAction {
 	lost := reason == sup.ExitNodeDown
 	switch {
 	case c.Phase == Stopping:
-		return sv.fateOfStopped(c)
+		return sv.exitActionAfterStop(c)
 	case sv.record.stopping():
-		return goesAlong
+		return exitWithSupervisor
 	case c.goesByChange():
-		return givesWay
+		return exitReplace
 	case init && (!c.Started() || c.Part == PartStarts):
-		return neverBegan
+		return exitAbortStart
 	case lost && !c.Started():
-		return runsAgain
+		return exitRestart
 	case sv.goesDown(c):
-		return fateInGroup(c)
+		return exitActionInGroup(c)
 	}
 	verdict := c.Spec.Restart.OnExit(reason)
 	if lost {
@@ -41,73 +42,75 @@ func (sv *supervisor) fateOf(c *Child, reason sup.ExitReason, init bool) fate {
 	}
 	switch {
 	case verdict == sup.RunAgain:
-		return fails
+		return exitCrash
 	case verdict == sup.StayDown && sv.record.Spec.Strategy.Keeps():
-		return rests
+		return exitStayDown
 	}
-	return isOver
+	return exitRemove
 }
 
-// fateOfStopped is that of a child which was asked to stop, by what that was for.
-func (sv *supervisor) fateOfStopped(c *Child) fate {
+// exitActionAfterStop returns the action for a child that was asked to stop.
+func (sv *supervisor) exitActionAfterStop(c *Child) exitAction {
 	switch {
 	case sv.record.stopping():
-		return goesAlong
+		return exitWithSupervisor
 	case c.Why == WhyTerminate:
-		return isOver
+		return exitRemove
 	case c.goesByChange() || c.Why == WhyChange:
-		return givesWay
+		return exitReplace
 	case c.Why == WhyHalt:
-		return restsByHand
+		return exitHalt
 	case c.Why == WhyGroup || c.Why == WhyMove && sv.goesDown(c): // on its way off a node that leaves, and then its group fails
-		return fateInGroup(c)
+		return exitActionInGroup(c)
 	case c.Why == WhyMove && c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
-		return isOver
+		return exitRemove
 	case c.Why == WhyRestart || c.Why == WhyMove:
-		return runsAgain
+		return exitRestart
 	}
 	panic("fsm: slot guard: a slot was stopped for no reason")
 }
 
-// fateInGroup is that of a child of a group that goes down, however it ended. One whose first init was outstanding starts with the group.
-func fateInGroup(c *Child) fate {
+// exitActionInGroup returns the action for a child whose group is stopping. A child that has never
+// run starts with the group.
+func exitActionInGroup(c *Child) exitAction {
 	if c.Started() && c.Spec.Restart.OnGroupRestart() == sup.Remove {
-		return leavesGroup
+		return exitRemoveFromGroup
 	}
-	return runsAgain
+	return exitRestart
 }
 
-// meet carries out the fate of a child whose slot is free now. When it failed, avoid are the nodes to leave out while another is
-// eligible. p is for those who wait for it to run when it does not; nil = it has ended.
-func (s *State) meet(sv *supervisor, c *Child, f fate, avoid []sup.NodeName, p *sup.Problem) {
-	if p == nil && (f == leavesGroup || f == isOver) {
-		p = endedProblem(c)
+// runExitAction performs the exit action of a child whose slot is now free. avoid lists nodes to
+// skip after a failure while another is eligible. p answers requests that wait for the child to
+// run; nil means that it exited.
+func (s *State) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup.NodeName, p *sup.Problem) {
+	if p == nil && (f == exitRemoveFromGroup || f == exitRemove) {
+		p = s.endedProblem(c)
 	}
 	switch f {
-	case goesAlong:
+	case exitWithSupervisor:
 		s.drop(sv, c, nil)
-	case givesWay:
+	case exitReplace:
 		if c.goesByChange() {
 			s.wentByChange(sv, c)
 		} else {
-			s.succeed(sv, c)
+			s.startReplacement(sv, c)
 		}
-	case rests:
+	case exitStayDown:
 		s.significantEnds(sv, c)
-	case restsByHand:
+	case exitHalt:
 		s.halt(sv, c)
-	case neverBegan:
+	case exitAbortStart:
 		s.giveUpStart(sv, c, p)
-	case leavesGroup:
+	case exitRemoveFromGroup:
 		s.remove(sv, c, p)
-	case isOver:
+	case exitRemove:
 		s.endForGood(sv, c, p)
-	case runsAgain:
-		s.again(sv, c)
-	case fails:
+	case exitRestart:
+		s.queueRestart(sv, c)
+	case exitCrash:
 		s.crashed(sv, c, avoid)
 		if c = sv.children.get(c.Key.Child); p != nil && c != nil && s.version >= 2 {
-			s.answerRunners(sv, c, explained(p, "; it is tried again, as after a crash"))
+			s.answerStartWaiters(sv, c, explained(p, s.text("; it will be retried like a crashed child")))
 		}
 	}
 }

@@ -46,10 +46,10 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 	i, known := s.memberAt(c.Node)
 	if !known {
 		if _, was := s.forgotAt(c.Node); !was || !c.Revoke {
-			return refused(nodeNotFound(c.Node))
+			return refused(s.nodeNotFound(c.Node))
 		}
 		if !s.revoke(c.Node) {
-			return refused(quota("", "", "nodes with revoked certificates", MaxNodes))
+			return refused(s.quota("", "", "nodes with revoked certificates", MaxNodes))
 		}
 		return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	}
@@ -69,7 +69,7 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 		panic("fsm: slot guard: a node without a session holds slots")
 	}
 	if c.Revoke && !s.revoke(c.Node) {
-		return refused(quota("", "", "nodes with revoked certificates", MaxNodes))
+		return refused(s.quota("", "", "nodes with revoked certificates", MaxNodes))
 	}
 	if at, was := s.forgotAt(c.Node); was {
 		s.forgot = slices.Delete(slices.Clone(s.forgot), at, at+1)

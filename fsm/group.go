@@ -24,10 +24,10 @@ func (s *State) restartGroup(sv *supervisor, failed *Child) {
 		}
 		if c.Wants {
 			wait := c.NotBefore // S20
-			c = s.due(sv, s.unwish(sv, c))
+			c = s.queueStart(sv, s.cancelStart(sv, c))
 			c.NotBefore = wait
 		} else {
-			s.again(sv, c) // a transient one that had ended (S2)
+			s.queueRestart(sv, c) // a transient one that had ended (S2)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -15,12 +13,12 @@ func (s *State) stopChild(key string, c *StopChild) Result {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	switch {
 	case sv == nil:
-		return refused(supervisorNotFound(c.Key.Supervisor))
+		return refused(s.supervisorNotFound(c.Key.Supervisor))
 	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
-		return refused(supervisorStopped(sv.record))
+		return refused(s.supervisorStopped(sv.record))
 	}
 	if c.Now {
-		s.hurryChild(c.Key)
+		s.killChild(c.Key)
 	}
 	if child := sv.children.get(c.Key.Child); child != nil && (child.goesByChange() || child.Why == WhyChange) {
 		return s.enqueue(sv, Queued{Key: key, StopChild: c})
@@ -32,19 +30,19 @@ func (s *State) haltChild(sv *supervisor, key string, c *StopChild) Result {
 	child := sv.children.get(c.Key.Child)
 	switch {
 	case child == nil:
-		return refused(childNotFound(c.Key))
+		return refused(s.childNotFound(c.Key))
 	case child.Why == WhyTerminate:
-		return refused(terminated(c.Key))
+		return refused(s.terminated(c.Key))
 	}
-	child = s.answerRunners(sv, child, haltedByHand(c.Key))
+	child = s.answerStartWaiters(sv, child, s.stoppedManually(c.Key))
 	switch {
 	case child.Phase != Unplaced:
 		s.stopSlot(sv, child, WhyHalt)
 		if c.Now {
-			s.hurryChild(c.Key)
+			s.killChild(c.Key)
 		}
 	case s.held: // what it may still run as is not known
-		child = s.editChild(sv, s.unwish(sv, child))
+		child = s.editChild(sv, s.cancelStart(sv, child))
 		s.note(child)
 		child.Why = WhyHalt
 	default:
@@ -58,12 +56,12 @@ func (s *State) haltChild(sv *supervisor, key string, c *StopChild) Result {
 // halt keeps a child down whose slot is free. That is no end that S38 counts, and a start of its supervisor goes on without it.
 func (s *State) halt(sv *supervisor, c *Child) {
 	first := !c.Started()
-	s.doneWith(sv, c, nil)
-	c = s.editChild(sv, s.unwish(sv, sv.children.get(c.Key.Child)))
+	s.finishPart(sv, c, nil)
+	c = s.editChild(sv, s.cancelStart(sv, sv.children.get(c.Key.Child)))
 	s.note(c)
 	c.Halted, c.Ran = true, true
 	if first {
-		s.oneLess(sv)
+		s.countInitDone(sv)
 	}
 }
 
@@ -76,8 +74,8 @@ func (s *State) answerStops(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// hurryChild has a child that is stopping killed at once (S48), and all that is below one that is a supervisor.
-func (s *State) hurryChild(k sup.Key) {
+// killChild kills a stopping child immediately, including its subtree (S48).
+func (s *State) killChild(k sup.Key) {
 	c := s.Child(k)
 	if c == nil || c.Phase != Stopping || c.Now {
 		return
@@ -86,12 +84,12 @@ func (s *State) hurryChild(k sup.Key) {
 	s.note(c)
 	c.Now = true
 	if c.IsSupervisor() {
-		s.hurry(s.supervisors.get(k.Supervisor.Sub(k.Child)))
+		s.killChildren(s.supervisors.get(k.Supervisor.Sub(k.Child)))
 	}
 }
 
-// hurry has a supervisor that is stopping kill all its children at once.
-func (s *State) hurry(sv *supervisor) {
+// killChildren makes a stopping supervisor kill all its children immediately.
+func (s *State) killChildren(sv *supervisor) {
 	if sv.record.Op.Now {
 		return
 	}
@@ -99,14 +97,14 @@ func (s *State) hurry(sv *supervisor) {
 	op.Now, op.Cursor = true, 0 // those that it has not come to are asked too
 	s.edit(sv).Op = &op
 	for c := range sv.children.all() {
-		s.hurryChild(c.Key)
+		s.killChild(c.Key)
 	}
 }
 
-// haltedByHand is for those who wait for a child to run that somebody stops.
-func haltedByHand(k sup.Key) *sup.Problem {
+// stoppedManually is for those who wait for a child to run that somebody stops.
+func (s *State) stoppedManually(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: fmt.Sprintf("child %q of supervisor %q is stopped by another request; restart it to have it run", k.Child, k.Supervisor),
+		Detail: s.text("child %q of supervisor %q was stopped by another request; restart it to run it again", k.Child, k.Supervisor),
 	}
 }

@@ -9,20 +9,20 @@ import (
 
 // How the state itself comes to know that a session is over.
 const (
-	whyAnew          = "registered anew"
+	whyReregistered  = "registered anew"
 	whyLeft          = "left"
 	whyNewGeneration = "new cluster generation"
 )
 
-// lossInWords says to a person what these mean.
-func lossInWords(detail string) string {
+// describeLoss converts the stored reason of a node loss into a message.
+func describeLoss(detail string) string {
 	switch detail {
-	case whyAnew:
-		return "its node was lost: it was started anew, or had let its lease lapse"
+	case whyReregistered:
+		return "its node restarted or its lease expired"
 	case whyLeft:
 		return "its node left"
 	case whyNewGeneration:
-		return "the cluster was restored, and all children with it"
+		return "the cluster was restored, which restarts all children"
 	}
 	return detail
 }
@@ -84,7 +84,7 @@ func (s *State) freeSome(m *member) {
 
 // nextLost are the slots of the oldest session among some that are freed next: about limit, longest there first. Where the
 // children of a supervisor depend on each other, all that it lost go together, since that is one decision (S23).
-func (s *State) nextLost(from *roster, limit int) []*Child {
+func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 	session := from.first().Session
 	slots := make([]*Child, 0, min(limit, from.len()))
 	whole := map[sup.Name]bool{}
@@ -155,7 +155,7 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 	restarts := uint64(0)
 	for _, slot := range slots {
 		c := sv.children.get(slot.Key.Child) // the loss of another one may have changed it: a stop answers who waits for it
-		node, stopped, guilty, f := c.Node, c.Phase == Stopping, s.blames(x, c), sv.fateOf(c, sup.ExitNodeDown, false)
+		node, stopped, guilty, f := c.Node, c.Phase == Stopping, s.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
 		if guilty {
 			c = s.suspect(sv, c, c.Inc)
 		}
@@ -165,13 +165,13 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 			// Nothing is acknowledged before Released: the stop stays owed, in Why.
 		case stopped:
 			s.stoppedSlot(sv, c)
-		case f == runsAgain && !c.Started() && s.lostAtStart(sv, c) > MaxLostAtStart:
-			s.giveUpStart(sv, c, initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
-		case f == runsAgain || f == fails:
-			if c = s.again(sv, c, node); guilty {
-				s.holdBack(c)
+		case f == exitRestart && !c.Started() && s.lostAtStart(sv, c) > MaxLostAtStart:
+			s.giveUpStart(sv, c, s.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
+		case f == exitRestart || f == exitCrash:
+			if c = s.queueRestart(sv, c, node); guilty {
+				s.delaySuspect(c)
 			}
-			if f == runsAgain {
+			if f == exitRestart {
 				continue
 			}
 			if _, alone := sv.record.Spec.Strategy.Reach(c.Order); first == nil || alone {
@@ -181,7 +181,7 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 				first = c
 			}
 		default:
-			s.meet(sv, c, f, nil, nil)
+			s.runExitAction(sv, c, f, nil, nil)
 		}
 	}
 	if first == nil || sv.record.stopping() {

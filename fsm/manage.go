@@ -12,9 +12,9 @@ func (s *State) askChild(key string, name sup.Name, q Queued) Result {
 	sv := s.supervisors.get(name)
 	switch {
 	case sv == nil:
-		return refused(supervisorNotFound(name))
+		return refused(s.supervisorNotFound(name))
 	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
-		return refused(supervisorStopped(sv.record))
+		return refused(s.supervisorStopped(sv.record))
 	}
 	return s.enqueue(sv, q)
 }
@@ -23,11 +23,11 @@ func (s *State) askChild(key string, name sup.Name, q Queued) Result {
 func (s *State) enqueue(sv *supervisor, q Queued) Result {
 	switch {
 	case sv.record.Op == nil && len(sv.record.Queue) == 0 || s.isPending(sv, q):
-		return s.carryOut(sv, q)
+		return s.runQueued(sv, q)
 	case q.ApplyManifest != nil && s.stuck(sv) != nil:
-		return s.carryOut(sv, q)
+		return s.runQueued(sv, q)
 	case len(sv.record.Queue) >= MaxQueue:
-		return refused(busy(fmt.Sprintf("%d requests wait for supervisor %s already; try again later", MaxQueue, sv.record.Name), MaxQueue))
+		return refused(busy(fmt.Sprintf("%d requests are already queued for supervisor %s; try again later", MaxQueue, sv.record.Name), MaxQueue))
 	}
 	rec := s.edit(sv)
 	rec.Queue = append(rec.Queue[:len(rec.Queue):len(rec.Queue)], q)
@@ -45,7 +45,7 @@ func (s *State) isPending(sv *supervisor, q Queued) bool {
 	return c != nil && (c.Wants && op.Kind != OpStarting || s.lacksNode(c))
 }
 
-func (s *State) carryOut(sv *supervisor, q Queued) Result {
+func (s *State) runQueued(sv *supervisor, q Queued) Result {
 	switch {
 	case q.StartChild != nil:
 		return s.startChild(sv, q.Key, q.StartChild)
@@ -65,20 +65,20 @@ func (s *State) startChild(sv *supervisor, key string, c *StartChild) Result {
 	}
 	switch {
 	case c.Spec == nil || len(c.Args) > 0:
-		return refused(wrongStrategy(rec))
+		return refused(s.wrongStrategy(rec))
 	case sv.children.get(c.Spec.ID) != nil:
-		return refused(duplicateChild(rec.Name, c.Spec.ID))
+		return refused(s.duplicateChild(rec.Name, c.Spec.ID))
 	case sv.children.len() >= MaxChildren:
-		return refused(quota(rec.Name, c.Spec.ID, "children of a supervisor", MaxChildren))
+		return refused(s.quota(rec.Name, c.Spec.ID, "children of a supervisor", MaxChildren))
 	}
 	if p := s.mayName(rec.Name, []sup.ChildSpec{*c.Spec}, ""); p != nil {
 		return refused(p)
 	}
 	if sub := c.Spec.Supervisor; sub != nil {
 		if s.running+sub.Supervisors() > MaxSupervisors {
-			return refused(quota(rec.Name, c.Spec.ID, "supervisors", MaxSupervisors))
+			return refused(s.quota(rec.Name, c.Spec.ID, "supervisors", MaxSupervisors))
 		}
-		if p := maySub(rec.Name, c.Spec); p != nil {
+		if p := s.maySub(rec.Name, c.Spec); p != nil {
 			return refused(p)
 		}
 	}
@@ -92,11 +92,11 @@ func (s *State) restartChild(sv *supervisor, key string, ask *RestartChild) Resu
 	c := sv.children.get(k.Child)
 	switch {
 	case c == nil:
-		return refused(childNotFound(k))
+		return refused(s.childNotFound(k))
 	case c.Why == WhyTerminate:
-		return refused(terminated(k))
+		return refused(s.terminated(k))
 	case s.version >= 2 && c.Phase == Running:
-		if p := s.homeless(sv, c, c.Spec, "now"); p != nil {
+		if p := s.checkPlaceable(sv, c, c.Spec, "now"); p != nil {
 			return refused(p)
 		}
 	}
@@ -112,14 +112,14 @@ func (s *State) restartChild(sv *supervisor, key string, ask *RestartChild) Resu
 		s.note(c)
 	case c.Due: // it starts when its turn comes
 	case c.Phase == Unplaced && c.Why == 0:
-		c = s.again(sv, c)
+		c = s.queueRestart(sv, c)
 	case c.Phase == Unplaced:
 		c = s.editChild(sv, c)
 		c.Why = WhyRestart
 	default:
 		s.stopSlot(sv, c, WhyRestart)
 		if ask.Now {
-			s.hurryChild(k)
+			s.killChild(k)
 		}
 		c = sv.children.get(k.Child)
 	}
@@ -131,34 +131,34 @@ func (s *State) restartChild(sv *supervisor, key string, ask *RestartChild) Resu
 func (s *State) terminateChild(key string, c *TerminateChild) Result {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	if sv == nil {
-		return refused(supervisorNotFound(c.Key.Supervisor))
+		return refused(s.supervisorNotFound(c.Key.Supervisor))
 	}
 	if sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped {
-		return refused(supervisorStopped(sv.record))
+		return refused(s.supervisorStopped(sv.record))
 	}
 	child := sv.children.get(c.Key.Child)
 	if child == nil {
 		s.leaveOut(sv, c.Key.Child)
-		return refused(sv.missing(c.Key))
+		return refused(s.missing(sv, c.Key))
 	}
 	if child.Phase != Unplaced {
 		s.stopSlot(sv, child, WhyTerminate)
 		if c.Now {
-			s.hurryChild(c.Key)
+			s.killChild(c.Key)
 		}
-		child = s.answerRunners(sv, sv.children.get(c.Key.Child), terminated(c.Key))
+		child = s.answerStartWaiters(sv, sv.children.get(c.Key.Child), s.terminated(c.Key))
 		s.await(sv, child, key, true)
 		return Result{Status: Pending}
 	}
 	if s.held {
-		child = s.answerRunners(sv, s.unwish(sv, child), terminated(c.Key))
+		child = s.answerStartWaiters(sv, s.cancelStart(sv, child), s.terminated(c.Key))
 		child = s.editChild(sv, child)
 		s.note(child)
 		child.Why = WhyTerminate
 		s.await(sv, child, key, true)
 		return Result{Status: Pending}
 	}
-	s.endForGood(sv, child, terminated(c.Key))
+	s.endForGood(sv, child, s.terminated(c.Key))
 	return done(c.Key.Supervisor, c.Key.Child)
 }
 
@@ -174,13 +174,14 @@ func (s *State) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	first := !c.Started()
 	s.drop(sv, c, p)
 	if first {
-		s.oneLess(sv)
+		s.countInitDone(sv)
 	}
 }
 
-// again makes a child whose slot is free run again, which S22 counts unless it has never run.
-func (s *State) again(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
-	c = s.due(sv, c)
+// queueRestart queues a restart of an unplaced child and counts it, unless the child has never run
+// (S22).
+func (s *State) queueRestart(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
+	c = s.queueStart(sv, c)
 	if c.Started() {
 		c.RestartCount++
 	}

@@ -43,16 +43,16 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	case p != nil:
 		return p
 	case rec.Status == sup.StatusStopping:
-		return supervisorStopped(rec)
+		return s.supervisorStopped(rec)
 	case rec.Spec.Strategy != spec.Strategy:
-		return otherStrategy(rec, spec.Strategy)
+		return s.otherStrategy(rec, spec.Strategy)
 	case s.running-had+spec.Supervisors() > MaxSupervisors:
-		return quota(rec.Name, "", "supervisors", MaxSupervisors)
+		return s.quota(rec.Name, "", "supervisors", MaxSupervisors)
 	}
 	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {
 		return p
 	}
-	return mayHave(rec.Name, spec)
+	return s.mayHave(rec.Name, spec)
 }
 
 // change begins to make a supervisor as a manifest says. Nothing else is under way, but for what waits for a node: it goes on
@@ -85,9 +85,9 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	switch {
 	case waits == nil:
 	case waits.Wants:
-		s.due(sv, s.unwish(sv, waits))
+		s.queueStart(sv, s.cancelStart(sv, waits))
 	case parts[waits.Key.Child] == 0: // one of its own waits, and the change leaves it alone
-		s.tellAnew(waits)
+		s.retryPlacement(waits)
 	}
 	var heirs []sup.ChildID
 	if op.Singly {
@@ -110,17 +110,17 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 
 // takePart makes a child one that is to go down.
 func (s *State) takePart(sv *supervisor, c *Child, part Part) {
-	s.doneWith(sv, c, nil)
+	s.finishPart(sv, c, nil)
 	c = sv.children.get(c.Key.Child)
 	swap := s.swap(c)
-	c = s.editChild(sv, s.unwish(sv, c))
+	c = s.editChild(sv, s.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
-	s.aim(c, "")
+	s.setMoveTarget(c, "")
 	if c.Why != 0 && c.Why != WhyTerminate { // it stops, or owes a stop
 		c.Why = WhyChange
 	}
 	if part == PartGone {
-		c = s.answerRunners(sv, c, unnamed(c.Key))
+		c = s.answerStartWaiters(sv, c, s.removedByApply(c.Key))
 		if c.Phase == Unplaced && c.Why == 0 {
 			s.drop(sv, c, nil)
 		}
@@ -136,7 +136,7 @@ func (s *State) wentByChange(sv *supervisor, c *Child) {
 	case sv.singly():
 		s.turnOf(sv, c)
 	case c.Part == PartGone:
-		s.drop(sv, c, unnamed(c.Key))
+		s.drop(sv, c, s.removedByApply(c.Key))
 	}
 }
 
@@ -149,7 +149,7 @@ func (s *State) changeStep(sv *supervisor) bool {
 	case op.Singly:
 		all := s.takeTurns(sv)
 		if all && sv.record.Op.Next != nil {
-			s.takeOver(sv)
+			s.adoptManifest(sv)
 		}
 		return all
 	case op.Cursor == 0 && sv.record.simple():
@@ -161,7 +161,7 @@ func (s *State) changeStep(sv *supervisor) bool {
 			return false
 		}
 	}
-	s.takeOver(sv)
+	s.adoptManifest(sv)
 	return true
 }
 
@@ -174,8 +174,9 @@ func (s *State) stopReplaced(sv *supervisor) {
 	}
 }
 
-// takeOver ends the first half of a change: the manifest holds from here on, for what runs too.
-func (s *State) takeOver(sv *supervisor) {
+// adoptManifest ends the first phase of an apply: the new manifest takes effect, also for running
+// children.
+func (s *State) adoptManifest(sv *supervisor) {
 	rec := s.edit(sv)
 	op := *rec.Op
 	next := *op.Next
@@ -261,7 +262,7 @@ func (sv *supervisor) replaced() (children []*Child) {
 
 // replace makes a child that is down run again with another spec, uncounted (S16).
 func (s *State) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
-	s.startsByChange(sv, s.again(sv, s.give(sv, c, spec)))
+	s.startsByChange(sv, s.queueRestart(sv, s.setSpec(sv, c, spec)))
 }
 
 // startsByChange notes that a change waits for the init of a child.
@@ -272,8 +273,9 @@ func (s *State) startsByChange(sv *supervisor, c *Child) {
 	s.edit(sv).Op = &op
 }
 
-// doneWith ends what a change does to a child; p says why it could not be started, nil = it runs, or somebody terminated it.
-func (s *State) doneWith(sv *supervisor, c *Child, p *sup.Problem) {
+// finishPart ends a child's part in an apply. p is why it failed to start; nil means that it runs
+// or was terminated.
+func (s *State) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Part != PartStarts {
 		return
 	}
@@ -294,7 +296,7 @@ func (s *State) dropFromChange(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		return
 	}
-	s.doneWith(sv, c, nil)
+	s.finishPart(sv, c, nil)
 	next := sv.record.Op.Next
 	if next == nil || c.Part == PartGone {
 		return
@@ -313,9 +315,9 @@ func (s *State) changeDone(sv *supervisor) {
 	rec.Op = nil
 	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
 	if op.Problem != nil {
-		what := missed(op.Missed)
+		what := s.missed(op.Missed)
 		if op.Early {
-			what = early
+			what = s.endedEarly()
 		}
 		o = Outcome{Supervisor: rec.Name, Child: op.Problem.Child, Problem: explained(op.Problem, what)}
 	}
@@ -324,8 +326,8 @@ func (s *State) changeDone(sv *supervisor) {
 	}
 }
 
-// cutIn ends a change that the stop of its supervisor cuts in on.
-func (s *State) cutIn(sv *supervisor, op *Op, p *sup.Problem) {
+// abortApply fails an apply that is interrupted by the stop of its supervisor.
+func (s *State) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
 	if op == nil || op.Kind != OpApplying {
 		return
 	}

@@ -18,9 +18,9 @@ func (s *State) register(c *Register) Result {
 		case n.ID != c.ID && successor && n.Live(): // not before its former disk's session is over (L2, P2)
 			return Result{Status: Stale, Nonce: c.Nonce, Session: current}
 		case n.ID != c.ID && !successor:
-			remedy := fmt.Sprintf("run `supnode nodes remove %s` when the former one is gone for good", c.Node)
+			remedy := fmt.Sprintf("run `supnode nodes remove %s` if the previous node is permanently gone", c.Node)
 			if n.Voter {
-				remedy = "put the directory back"
+				remedy = "restore the directory"
 				if s.version > 1 {
 					remedy += fmt.Sprintf(", or run `supnode servers replace %s`", c.Node)
 				}
@@ -40,7 +40,7 @@ func (s *State) register(c *Register) Result {
 	}
 	if !known {
 		if len(s.members) >= MaxNodes {
-			return Result{Status: Refused, Nonce: c.Nonce, Problem: quota("", "", "nodes", MaxNodes)}
+			return Result{Status: Refused, Nonce: c.Nonce, Problem: s.quota("", "", "nodes", MaxNodes)}
 		}
 		s.members = slices.Insert(s.members, i, &member{node: &Node{Name: c.Node, Status: MemberLeft}})
 	}
@@ -60,7 +60,7 @@ func (s *State) register(c *Register) Result {
 	if drained {
 		m.node.Status = MemberDraining
 	}
-	s.turned(m.node)
+	s.stampStatus(m.node)
 	s.noteNode(c.Node)
 	s.undelivered(c.Node)
 	switch {
@@ -69,7 +69,7 @@ func (s *State) register(c *Register) Result {
 	case c.Crash != nil:
 		s.loseNode(m, c.Crash.String(), true, c.Crash)
 	default:
-		s.loseNode(m, whyAnew, true, nil)
+		s.loseNode(m, whyReregistered, true, nil)
 	}
 	s.emit(sup.Event{Type: sup.EventNodeJoined, Node: c.Node})
 	if drained {
@@ -131,7 +131,7 @@ func (s *State) setNode(m *member, status NodeStatus) {
 	if n.Status = status; !n.Live() {
 		n.Goodbye = false
 	}
-	s.turned(&n)
+	s.stampStatus(&n)
 	m.node = &n
 	s.noteNode(n.Name)
 }
@@ -139,5 +139,5 @@ func (s *State) setNode(m *member, status NodeStatus) {
 // ReadsLess is the problem of a node whose program does not read the state's version (E2).
 func ReadsLess(n sup.NodeName, reads, version int) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeOlderNodes, Node: n, Detail: fmt.Sprintf(
-		"node %s runs a supnode that reads state version %d, and this cluster is at %d: install the version that the other nodes run", n, reads, version)}
+		"node %s supports state version %d, but this cluster is at %d: install the version that the other nodes run", n, reads, version)}
 }

@@ -98,30 +98,30 @@ func (s *State) setName(c *SetName) Result {
 		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
 	case c.Key == sup.Key{}:
 		if !had {
-			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: fmt.Sprintf("nobody has the name %q; list the names there are", c.Name)})
+			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: s.text("name %q is not registered", c.Name)})
 		}
 		s.names.take(c.Name)
 		return done(k.Supervisor, k.Child)
 	case child == nil:
 		return refused(s.NoChild(c.Key))
 	case child.IsSupervisor():
-		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: fmt.Sprintf("child %s is a supervisor, which has no names; its children may have some", c.Key)}}))
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: s.text("child %s is a supervisor; only workers can have names", c.Key)}}))
 	case had && k != c.Key:
-		return refused(nameTaken(c.Name, k))
+		return refused(s.nameTaken(c.Name, k))
 	case had:
 	case len(s.names.by[c.Key]) >= sup.MaxNamesOfChild:
-		return refused(quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
+		return refused(s.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
 	case len(s.names.of) >= MaxNames:
-		return refused(quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
+		return refused(s.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
 	default:
 		s.names.give(c.Name, c.Key)
 	}
 	return done(c.Key.Supervisor, c.Key.Child)
 }
 
-func nameTaken(name string, k sup.Key) *sup.Problem {
+func (s *State) nameTaken(name string, k sup.Key) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeNameTaken, Name: name, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: fmt.Sprintf("child %s has the name %q, and a name is one child's; use another one, or take it away there first", k, name)}
+		Detail: s.text("child %s already has the name %q; choose another name or unregister it first", k, name)}
 }
 
 // mayName refuses children of a supervisor that are to have names of others. Those of own are free: a change of its manifest moves them.
@@ -132,11 +132,11 @@ func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup
 		case !had:
 			more++
 		case own == "" || !within(k.Supervisor, own):
-			return nameTaken(name, k)
+			return s.nameTaken(name, k)
 		}
 	}
 	if more > 0 && len(s.names.of)+more > MaxNames {
-		return quota(n, "", "names of children", MaxNames)
+		return s.quota(n, "", "names of children", MaxNames)
 	}
 	return nil
 }
@@ -176,9 +176,9 @@ func (s *State) rename(sv *supervisor, next *sup.Spec) {
 		var p *sup.Problem
 		switch was, had := s.names.of[name]; {
 		case had && !within(was.Supervisor, next.Name):
-			p = nameTaken(name, was)
+			p = s.nameTaken(name, was)
 		case !had && len(s.names.of) >= MaxNames:
-			p = quota(k.Supervisor, k.Child, "names of children", MaxNames)
+			p = s.quota(k.Supervisor, k.Child, "names of children", MaxNames)
 		default:
 			s.names.give(name, k)
 			continue
@@ -198,8 +198,9 @@ func hasNames(children []sup.ChildSpec) bool {
 	return false
 }
 
-// unname takes the names of a child that is no more. One that goes with its supervisor, which is a child itself, may be there again soon.
-func (s *State) unname(sv *supervisor, c *Child) {
+// releaseNames releases the names of a removed child. Children of a stopping subtree keep theirs,
+// because the subtree may restart.
+func (s *State) releaseNames(sv *supervisor, c *Child) {
 	if _, sub := sv.record.Name.Parent(); len(s.names.of) == 0 || sub && sv.record.stopping() {
 		return
 	}
@@ -226,7 +227,7 @@ func (s *State) unnameRest(n sup.Name, rest []sup.ChildSpec) {
 // is complete.
 func (s *State) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if c.IsSupervisor() || spec.Supervisor != nil {
-		s.unname(sv, c)
+		s.releaseNames(sv, c)
 		s.giveNames(sv.record.Name, *spec)
 	}
 }
@@ -281,7 +282,7 @@ func (s *State) checkNames() error {
 			continue
 		}
 		sv := s.supervisors.get(k.Supervisor)
-		if _, sub := k.Supervisor.Parent(); !sub && (sv == nil || !sv.record.grows()) || sub && sv != nil && sv.record.Status == sup.StatusRunning {
+		if _, sub := k.Supervisor.Parent(); !sub && (sv == nil || !sv.record.hasUnaddedChildren()) || sub && sv != nil && sv.record.Status == sup.StatusRunning {
 			return fmt.Errorf("C15: child %s has the names %q, and is not there", k, all)
 		}
 	}

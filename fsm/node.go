@@ -31,8 +31,8 @@ type Node struct {
 	Heir string `cbor:"24,keyasint,omitempty" since:"2"`
 }
 
-// turned notes when a new record of a node got its status.
-func (s *State) turned(n *Node) {
+// stampStatus records the time of a node's status change.
+func (s *State) stampStatus(n *Node) {
 	if s.version >= 2 {
 		n.Since = s.wall
 	}
@@ -64,12 +64,12 @@ func (n *Node) Live() bool { return n.Status == MemberUp || n.Status == MemberDr
 // member is a node with the slots that it holds: those of its live session, and those that its Losses still hold.
 type member struct {
 	node  *Node
-	slots roster
-	lost  roster
+	slots slotIndex
+	lost  slotIndex
 }
 
-// holding is the roster that has a slot of the node.
-func (m *member) holding(c *Child) *roster {
+// holding is the slotIndex that has a slot of the node.
+func (m *member) holding(c *Child) *slotIndex {
 	if m.node.Live() && m.node.Session == c.Session {
 		return &m.slots
 	}

@@ -2,26 +2,26 @@ package fsm
 
 import "iter"
 
-// roll keeps records in the order in which they were added and finds them by key. A record that goes leaves a hole; holes
+// orderedMap keeps records in the order in which they were added and finds them by key. A record that goes leaves a hole; holes
 // are squeezed out when they outnumber the records, so every operation is amortised O(1).
-type roll[K comparable, R any] struct {
+type orderedMap[K comparable, R any] struct {
 	rows []*R // nil = a hole; the last one is not a hole
 	head int  // rows before it are holes
 	at   map[K]int
 	key  func(*R) K
 }
 
-func newRoll[K comparable, R any](key func(*R) K) roll[K, R] {
-	return roll[K, R]{at: map[K]int{}, key: key}
+func newOrderedMap[K comparable, R any](key func(*R) K) orderedMap[K, R] {
+	return orderedMap[K, R]{at: map[K]int{}, key: key}
 }
 
-// minHoles is the number of holes below which a roll is not squeezed.
+// minHoles is the number of holes below which a orderedMap is not squeezed.
 const minHoles = 32
 
-func (r *roll[K, R]) len() int { return len(r.at) }
+func (r *orderedMap[K, R]) len() int { return len(r.at) }
 
 // get is the record under k, or nil.
-func (r *roll[K, R]) get(k K) *R {
+func (r *orderedMap[K, R]) get(k K) *R {
 	if i, ok := r.at[k]; ok {
 		return r.rows[i]
 	}
@@ -29,29 +29,29 @@ func (r *roll[K, R]) get(k K) *R {
 }
 
 // add appends a record whose key is not there yet.
-func (r *roll[K, R]) add(x *R) {
+func (r *orderedMap[K, R]) add(x *R) {
 	k := r.key(x)
 	if _, ok := r.at[k]; ok {
-		panic("fsm: roll: a key is added twice")
+		panic("fsm: orderedMap: a key is added twice")
 	}
 	r.at[k] = len(r.rows)
 	r.rows = append(r.rows, x)
 }
 
 // set replaces the record that has the same key.
-func (r *roll[K, R]) set(x *R) {
+func (r *orderedMap[K, R]) set(x *R) {
 	i, ok := r.at[r.key(x)]
 	if !ok {
-		panic("fsm: roll: a record that is not there is replaced")
+		panic("fsm: orderedMap: a record that is not there is replaced")
 	}
 	r.rows[i] = x
 }
 
 // drop removes the record under k, which is there.
-func (r *roll[K, R]) drop(k K) {
+func (r *orderedMap[K, R]) drop(k K) {
 	i, ok := r.at[k]
 	if !ok {
-		panic("fsm: roll: a record that is not there is dropped")
+		panic("fsm: orderedMap: a record that is not there is dropped")
 	}
 	r.rows[i] = nil
 	delete(r.at, k)
@@ -70,7 +70,7 @@ func (r *roll[K, R]) drop(k K) {
 	}
 }
 
-func (r *roll[K, R]) squeeze() {
+func (r *orderedMap[K, R]) squeeze() {
 	rows := make([]*R, 0, len(r.at)+len(r.at)/4)
 	for _, x := range r.rows[r.head:] {
 		if x != nil {
@@ -82,7 +82,7 @@ func (r *roll[K, R]) squeeze() {
 }
 
 // first is the oldest record, or nil.
-func (r *roll[K, R]) first() *R {
+func (r *orderedMap[K, R]) first() *R {
 	if len(r.at) == 0 {
 		return nil
 	}
@@ -90,15 +90,15 @@ func (r *roll[K, R]) first() *R {
 }
 
 // last is the newest record, or nil.
-func (r *roll[K, R]) last() *R {
+func (r *orderedMap[K, R]) last() *R {
 	if len(r.at) == 0 {
 		return nil
 	}
 	return r.rows[len(r.rows)-1]
 }
 
-// all yields the records in order. The roll may not change meanwhile.
-func (r *roll[K, R]) all() iter.Seq[*R] {
+// all yields the records in order. The orderedMap may not change meanwhile.
+func (r *orderedMap[K, R]) all() iter.Seq[*R] {
 	return func(yield func(*R) bool) {
 		for _, x := range r.rows[r.head:] {
 			if x != nil && !yield(x) {
@@ -109,7 +109,7 @@ func (r *roll[K, R]) all() iter.Seq[*R] {
 }
 
 // copyRows is a copy of the rows, holes among them.
-func (r *roll[K, R]) copyRows() []*R { return append([]*R(nil), r.rows[r.head:]...) }
+func (r *orderedMap[K, R]) copyRows() []*R { return append([]*R(nil), r.rows[r.head:]...) }
 
 // place is where the record under k stands in the order.
-func (r *roll[K, R]) place(k K) uint64 { return uint64(r.at[k]) }
+func (r *orderedMap[K, R]) place(k K) uint64 { return uint64(r.at[k]) }

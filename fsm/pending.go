@@ -25,13 +25,13 @@ func (s *State) unplaced(u Unplaceable) {
 	p.Supervisor, p.Child = u.Key.Supervisor, u.Key.Child
 	reason := pendingReason(&p)
 	if p.Detail == "" { // the leader need not find words
-		p.Detail = "no node can take it now: " + strings.TrimPrefix(reason, string(p.Code)+": ")
+		p.Detail = s.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
 	}
 	if !c.Started() && !s.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
 		s.giveUpStart(sv, c, &p)
 		return
 	}
-	p.Detail = truncate(p.Detail, MaxDetail) + "; the child is pending and starts as soon as a node can take it"
+	p.Detail = truncate(p.Detail, MaxDetail) + s.text("; the child is pending until a node is eligible")
 	if c.PendingReason != reason {
 		c = s.editChild(sv, c)
 		c.PendingReason = reason
@@ -60,19 +60,19 @@ func pendingReason(p *sup.Problem) string {
 // change that waits for it ends without it; where children start in order it goes on when a node can take it, which may be
 // long, and another change may help.
 func (s *State) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
-	c = s.answerRunners(sv, c, p)
+	c = s.answerStartWaiters(sv, c, p)
 	failed := 0
 	if sv.record.applying() {
 		failed = sv.record.Op.Missed
 	}
-	s.doneWith(sv, c, p)
+	s.finishPart(sv, c, p)
 	if sv.record.Spec.Strategy.InOrder() {
 		if sv.record.applying() {
 			op := *sv.record.Op
 			waiters := op.Waiters
 			op.Waiters = nil
 			s.edit(sv).Op = &op
-			told := explained(p, "; the change goes on when it has started"+absent(failed))
+			told := explained(p, s.text("; the apply continues once the child has started")+s.absent(failed))
 			for _, key := range waiters {
 				s.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
 			}
@@ -114,7 +114,7 @@ func (s *State) changeStuck(sv *supervisor) {
 		rec := s.edit(sv)
 		q := rec.Queue[i]
 		rec.Queue = slices.Delete(slices.Clone(rec.Queue), i, i+1)
-		if res := s.carryOut(sv, q); res.Status != Pending {
+		if res := s.runQueued(sv, q); res.Status != Pending {
 			s.settle(q.Key, res)
 		}
 	}
@@ -133,8 +133,9 @@ func (s *State) lacksNode(c *Child) bool {
 	return false
 }
 
-// tellAnew has the leader look again at what lacks a node, and say it again to those who wait since it was said.
-func (s *State) tellAnew(c *Child) {
+// retryPlacement clears the pending reason of a child or subtree, so that the leader evaluates it
+// again and answers new waiters.
+func (s *State) retryPlacement(c *Child) {
 	switch {
 	case c.PendingReason != "":
 		c = s.editChild(s.supervisors.get(c.Key.Supervisor), c)
@@ -142,7 +143,7 @@ func (s *State) tellAnew(c *Child) {
 		s.note(c)
 	case c.IsSupervisor() && c.Phase == Placed:
 		for c := range s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)).children.all() {
-			s.tellAnew(c)
+			s.retryPlacement(c)
 		}
 	}
 }

@@ -64,5 +64,5 @@ func (s *State) place(p Placement) {
 	if sel := s.Selector(c); sel.MovesCursor(p.Node) && sv.record.Cursor != p.Node {
 		s.edit(sv).Cursor = p.Node
 	}
-	s.seat(sv, c, m)
+	s.assignNode(sv, c, m)
 }

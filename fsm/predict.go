@@ -26,11 +26,11 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 	}
 	switch {
 	case c.StartSupervisor != nil:
-		if whole := s.whole(&c); whole != nil {
+		if whole := s.withStaged(&c); whole != nil {
 			return s.prospectsOfStart(whole.StartSupervisor, most)
 		}
 	case c.ApplyManifest != nil:
-		if whole := s.whole(&c); whole != nil {
+		if whole := s.withStaged(&c); whole != nil {
 			return s.prospectsOfApply(whole.ApplyManifest, most)
 		}
 	case c.CarryOn != nil:
@@ -173,24 +173,24 @@ func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
 			ends.Phase, ends.Why = Stopping, WhyMove
 		}
 	}
-	f := sv.fateOf(&ends, reason, init)
+	f := sv.exitActionOf(&ends, reason, init)
 	switch {
 	case r.Unfit && init && s.hasAnother(sv, c):
 		return sv.next([]ending{{child: c, again: true, avoid: s.tried(c)}}, 0)
-	case r.Unfit && init && s.version >= 2 && c.Phase == Placed && f == fails:
+	case r.Unfit && init && s.version >= 2 && c.Phase == Placed && f == exitCrash:
 		return nil // it waits
-	case f == goesAlong:
+	case f == exitWithSupervisor:
 		return nil
-	case (f == givesWay || c.goesByChange()) && sv.singly():
+	case (f == exitReplace || c.goesByChange()) && sv.singly():
 		return s.prospectsOfSwap(sv, c)
 	case c.goesByChange(): // it may be the last that the change waits for
 		return sv.prospectsOfTakeOver(c)
-	case f == neverBegan && c.Swap != nil:
+	case f == exitAbortStart && c.Swap != nil:
 		return sv.prospectsOfChildAs(c, c.Swap.Old)
 	case reason == sup.ExitNodeDown:
 		return s.prospectsOfEnds(sv, []*Child{c}, nil)
-	case f != fails:
-		return sv.next([]ending{{child: c, again: f == runsAgain}}, 0)
+	case f != exitCrash:
+		return sv.next([]ending{{child: c, again: f == exitRestart}}, 0)
 	case c.Spec.Backoff != nil || !s.restartsNow(sv, c):
 		return nil
 	}
@@ -246,16 +246,16 @@ func (s *State) prospectsOfEnds(sv *supervisor, slots []*Child, x *sup.Crash) []
 	ends, failed := make([]ending, 0, len(slots)), uint64(0)
 	var swapped []Prospect
 	for _, c := range slots {
-		f := sv.fateOf(c, sup.ExitNodeDown, false)
-		if f == givesWay && sv.singly() {
+		f := sv.exitActionOf(c, sup.ExitNodeDown, false)
+		if f == exitReplace && sv.singly() {
 			swapped = append(swapped, s.prospectsOfSwap(sv, c)...)
 			continue
 		}
-		e := ending{child: c, again: f == runsAgain || f == fails, later: s.blames(x, c)}
+		e := ending{child: c, again: f == exitRestart || f == exitCrash, later: s.blames(x, c)}
 		if c.Phase != Stopping {
 			e.avoid = []sup.NodeName{c.Node}
 		}
-		if f == fails && failed == 0 {
+		if f == exitCrash && failed == 0 {
 			failed = c.Order
 		}
 		ends = append(ends, e)

@@ -83,7 +83,7 @@ func (f *FSM) WaitIndex(ctx context.Context, index uint64) error {
 
 // ErrFormerTerm is the answer to an entry that a leader proposed in an earlier term than that in which Raft took it, as may
 // happen to one that lost its leadership, regained it and has not noticed. The entry changes nothing, on every replica.
-var ErrFormerTerm = errors.New("the entry is of an earlier term")
+var ErrFormerTerm = errors.New("the entry was proposed in an earlier term")
 
 // Apply implements raft.FSM. It answers Applied, ErrFormerTerm, or an error when the FSM is broken.
 func (f *FSM) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }

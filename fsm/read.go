@@ -30,11 +30,11 @@ func (s *State) ChildInfo(k sup.Key) (sup.ChildInfo, bool) {
 
 // WhyHeld says to a person why nothing is started after a recovery, and until when, by the clock of the leader.
 func (s *State) WhyHeld() string {
-	when := fmt.Sprintf("%.0f s after the leader began", HeldFor.Seconds()) // in version 1
+	when := fmt.Sprintf("%.0f s after the leader was elected", HeldFor.Seconds()) // in version 1
 	if s.heldAt > 0 {
 		when = "at " + time.Unix(0, s.wall+s.heldAt-s.clock).Add(HeldFor).UTC().Format("15:04:05Z")
 	}
-	return "held after a recovery: nothing starts before every former lease is over, " + when
+	return "held after a recovery: children start once all previous leases have expired, " + when
 }
 
 // info is a child for readers.

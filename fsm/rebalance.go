@@ -16,13 +16,13 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 	for _, side := range b.sides {
 		for i := len(side.free) - 1; i >= 0 && len(b.moves) < limit; i-- {
 			c := side.free[i]
-			if to := b.rightful(c); to != nil && to != side {
+			if to := b.preferredNode(c); to != nil && to != side {
 				b.shift(c, side, to)
 			}
 		}
 	}
 	for _, side := range b.sides { // who is, or goes, where its selector wants it stays there
-		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return b.rightful(c) != nil })
+		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return b.preferredNode(c) != nil })
 	}
 	for len(b.moves) < limit && b.even() {
 	}
@@ -92,8 +92,8 @@ func (s *State) newBalance() *balance {
 	return b
 }
 
-// rightful is where the selector of a child wants it whatever the load; nil = anywhere.
-func (b *balance) rightful(c *Child) *side {
+// preferredNode returns the node that a child's selector prefers regardless of load, or nil.
+func (b *balance) preferredNode(c *Child) *side {
 	sel := b.s.Selector(c)
 	if sel.Kind == sup.SelectNode {
 		if x := b.open(sel.Node, c); x != nil {
@@ -173,7 +173,7 @@ func (s *State) rebalance(c *Rebalance) Result {
 		}
 		child = s.editChild(sv, child)
 		s.note(child)
-		s.aim(child, m.To)
+		s.setMoveTarget(child, m.To)
 		o.Moves = append(o.Moves, m)
 	}
 	return Result{Status: OK, Outcome: o}

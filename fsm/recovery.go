@@ -33,7 +33,7 @@ type Recovery struct {
 // their children may be old. The other servers are forgotten: whoever comes back under their names has a new disk.
 func (s *State) Recover(r Recovery) error {
 	if s.cluster == "" {
-		return fmt.Errorf("no cluster has begun here: there is nothing to recover")
+		return fmt.Errorf("no cluster was bootstrapped here: there is nothing to recover")
 	}
 	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: []Command{{Bump: &Bump{Gen: max(s.gen, r.Gen) + 1}}, {CarryOn: &CarryOn{}}}})
 	was := Former{Cluster: s.cluster}

@@ -84,7 +84,7 @@ func TestAHoldIsDatedFromVersion2On(t *testing.T) {
 		w.s.Apply(w.s.Index()+1, Entry{Clock: testClock + 5, Wall: int64(time.Hour), Commands: []Command{{Bump: &Bump{Gen: 2}}}})
 		w.s.Apply(w.s.Index()+1, Entry{Clock: testClock + 5 + int64(7*time.Second), Wall: int64(2*time.Hour + 7*time.Second)}) // the leader began an hour later
 		w.reboot()
-		if says, want := w.s.WhyHeld(), map[int]string{1: "77 s after the leader began", 2: "at 02:01:16Z"}[version]; !strings.HasSuffix(says, want) {
+		if says, want := w.s.WhyHeld(), map[int]string{1: "77 s after the leader was elected", 2: "at 02:01:16Z"}[version]; !strings.HasSuffix(says, want) {
 			t.Errorf("version %d: %s, want %s", version, says, want)
 		}
 		if at := w.s.HeldAt(); !w.s.Held() || at != want {

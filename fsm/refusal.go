@@ -7,19 +7,19 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The refusals of the core. Each says what to do.
+// Problems returned by Apply. They are stored as request outcomes; see State.text before rewording one.
 
-func supervisorNotFound(n sup.Name) *sup.Problem {
+func (s *State) supervisorNotFound(n sup.Name) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeSupervisorNotFound, Supervisor: n,
-		Detail: fmt.Sprintf("there is no supervisor %q; list those there are, or start it", n),
+		Detail: s.text("supervisor %q not found", n),
 	}
 }
 
-func childNotFound(k sup.Key) *sup.Problem {
+func (s *State) childNotFound(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: fmt.Sprintf("supervisor %q has no child %q; list its children, or start this one", k.Supervisor, k.Child),
+		Detail: s.text("supervisor %q has no child %q", k.Supervisor, k.Child),
 	}
 }
 
@@ -29,48 +29,48 @@ func (s *State) NoChild(k sup.Key) *sup.Problem {
 	rec := s.Supervisor(k.Supervisor)
 	switch {
 	case rec == nil:
-		return supervisorNotFound(k.Supervisor)
+		return s.supervisorNotFound(k.Supervisor)
 	case rec.Status == sup.StatusStopped:
-		return supervisorStopped(rec)
+		return s.supervisorStopped(rec)
 	}
-	return childNotFound(k)
+	return s.childNotFound(k)
 }
 
 // terminated is for those who wait for a child that somebody terminates.
-func terminated(k sup.Key) *sup.Problem {
+func (s *State) terminated(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: fmt.Sprintf("child %q of supervisor %q is terminated by another request; start it again when it is gone", k.Child, k.Supervisor),
+		Detail: s.text("child %q of supervisor %q is being terminated by another request; start it again after it is removed", k.Child, k.Supervisor),
 	}
 }
 
 // endedProblem is for those who wait for a child to run that ended for good instead.
-func endedProblem(c *Child) *sup.Problem {
+func (s *State) endedProblem(c *Child) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
-		Detail: fmt.Sprintf("child %q of supervisor %q has ended (%s) and is %s, so it was removed; start it again", c.Key.Child, c.Key.Supervisor,
+		Detail: s.text("child %q of supervisor %q exited (%s) and was removed because it is %s; start it again", c.Key.Child, c.Key.Supervisor,
 			c.LastExit.Reason, c.Spec.Restart),
 	}
 }
 
-func duplicateSupervisor(rec *Supervisor) *sup.Problem {
+func (s *State) duplicateSupervisor(rec *Supervisor) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeDuplicateSupervisor, Supervisor: rec.Name,
-		Detail: fmt.Sprintf("there is a supervisor %q already, it is %s; stop it first or choose another name", rec.Name, rec.Status),
+		Detail: s.text("supervisor %q already exists and is %s; stop it first or choose another name", rec.Name, rec.Status),
 	}
 }
 
-func duplicateChild(n sup.Name, id sup.ChildID) *sup.Problem {
+func (s *State) duplicateChild(n sup.Name, id sup.ChildID) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeDuplicateChild, Supervisor: n, Child: id,
-		Detail: fmt.Sprintf("supervisor %q has a child %q already; terminate it first or choose another id", n, id),
+		Detail: s.text("supervisor %q already has a child %q; terminate it first or choose another id", n, id),
 	}
 }
 
-func wrongStrategy(rec *Supervisor) *sup.Problem {
-	want := "send a child spec, without args beside it"
+func (s *State) wrongStrategy(rec *Supervisor) *sup.Problem {
+	want := s.text("send a child spec instead of args")
 	if rec.Spec.Strategy == sup.SimpleOneForOne {
-		want = "send args alone: its children are made from its template"
+		want = s.text("send only args, because its children are created from its template")
 	}
 	return &sup.Problem{
 		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
@@ -79,42 +79,44 @@ func wrongStrategy(rec *Supervisor) *sup.Problem {
 }
 
 // otherStrategy is for a manifest of another strategy than the supervisor's.
-func otherStrategy(rec *Supervisor, want sup.Strategy) *sup.Problem {
+func (s *State) otherStrategy(rec *Supervisor, want sup.Strategy) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
-		Detail: fmt.Sprintf("supervisor %q is %s and cannot become %s; stop it and start it anew, or use another name", rec.Name, rec.Spec.Strategy, want),
+		Detail: s.text("cannot change the strategy of supervisor %q from %s to %s; stop it first or use another name", rec.Name, rec.Spec.Strategy, want),
 	}
 }
 
-// unnamed is for those who wait for a child that the supervisor's new manifest does not name.
-func unnamed(k sup.Key) *sup.Problem {
+// removedByApply is for those who wait for a child that the supervisor's new manifest does not name.
+func (s *State) removedByApply(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: fmt.Sprintf("child %q of supervisor %q goes: a manifest that was applied does not name it", k.Child, k.Supervisor),
+		Detail: s.text("child %q of supervisor %q was removed because the applied manifest omits it", k.Child, k.Supervisor),
 	}
 }
 
-// missed says what there is after a change that could not start so many children.
-func missed(children int) string {
-	text := "; all else is as the manifest says: mend the cause and apply it again"
+// missed is the message suffix for an apply in which some children failed to start.
+func (s *State) missed(children int) string {
+	text := s.text("; the rest of the manifest was applied: fix the cause and apply it again")
 	if children > 1 {
 		text = fmt.Sprintf("; %d more could not be started", children-1) + text
 	}
 	return text
 }
 
-// early says what there is after a change that ended at the first child that did not start with its new spec.
-const early = "; the change has ended there, and what it had not come to is as it was: mend the cause and apply the manifest again"
+// endedEarly is the message suffix for an apply that stopped at its first failure.
+func (s *State) endedEarly() string {
+	return s.text("; the rollout stopped and the remaining children were not updated: fix the cause and apply the manifest again")
+}
 
-// absent says that a change which goes on has left out so many children that could not be started.
-func absent(children int) string {
+// absent is the message suffix for a continuing apply that skipped children.
+func (s *State) absent(children int) string {
 	if children == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; %d before it could not be started and are not there: apply the manifest again then", children)
+	return s.text("; %d earlier children failed to start and were removed: apply the manifest again afterwards", children)
 }
 
-// explained is a problem with more to say.
+// explained returns a copy of p with a suffix added to its detail.
 func explained(p *sup.Problem, more string) *sup.Problem {
 	e := *p
 	e.Detail += more
@@ -122,9 +124,9 @@ func explained(p *sup.Problem, more string) *sup.Problem {
 }
 
 // supervisorStopped is for whatever is asked of a supervisor that stops or has stopped (S45).
-func supervisorStopped(rec *Supervisor) *sup.Problem {
+func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
 	if rec.Exceeded {
-		return maxRestartsExceeded(rec)
+		return s.maxRestartsExceeded(rec)
 	}
 	text := "supervisor %q has stopped (%s); %s"
 	if rec.Status == sup.StatusStopping {
@@ -151,22 +153,21 @@ func cancelled(n sup.Name, reason string) *sup.Problem {
 	}
 }
 
-func maxRestartsExceeded(rec *Supervisor) *sup.Problem {
+func (s *State) maxRestartsExceeded(rec *Supervisor) *sup.Problem {
 	in := rec.intensity()
 	return &sup.Problem{
 		Code: sup.CodeMaxRestartsExceeded, Supervisor: rec.Name, MaxRestarts: in.MaxRestarts, Within: in.Within,
-		Detail: fmt.Sprintf("supervisor %q had more than %d restarts within %s and stopped; its events say on which nodes its "+
-			"children failed, and the logs of these nodes why: mend the cause, and %s", rec.Name, in.MaxRestarts, in.Within, startAgain(rec.Name)),
+		Detail: s.text("supervisor %q stopped after more than %d restarts within %s; check its events and its children's logs, fix the cause, and %s", rec.Name, in.MaxRestarts, in.Within, startAgain(rec.Name)),
 	}
 }
 
-func initFailedProblem(k sup.Key, n sup.NodeName, why string) *sup.Problem {
+func (s *State) initFailedProblem(k sup.Key, n sup.NodeName, why string) *sup.Problem {
 	if why == "" {
 		why = "no reason given"
 	}
 	return &sup.Problem{
 		Code: sup.CodeInitFailed, Supervisor: k.Supervisor, Child: k.Child, Node: n, Reason: why,
-		Detail: fmt.Sprintf("the init of child %q on node %s failed: %s", k.Child, n, why),
+		Detail: s.text("child %q failed to start on node %s: %s", k.Child, n, why),
 	}
 }
 
@@ -174,10 +175,10 @@ func busy(detail string, bound int64) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeBusy, Detail: detail, Bound: bound}
 }
 
-func quota(n sup.Name, id sup.ChildID, of string, bound int64) *sup.Problem {
+func (s *State) quota(n sup.Name, id sup.ChildID, of string, bound int64) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeQuotaExceeded, Supervisor: n, Child: id, Bound: bound,
-		Detail: fmt.Sprintf("there may be %d %s; remove some first", bound, of),
+		Detail: s.text("the limit of %d %s is reached; remove some first", bound, of),
 	}
 }
 
@@ -207,9 +208,9 @@ func mayRun(spec *sup.Spec) *sup.Problem {
 	}
 }
 
-func nodeNotFound(n sup.NodeName) *sup.Problem {
+func (s *State) nodeNotFound(n sup.NodeName) *sup.Problem {
 	return &sup.Problem{
-		Code: sup.CodeNodeNotFound, Node: n, Detail: fmt.Sprintf("there is no node %q; list the nodes there are", n),
+		Code: sup.CodeNodeNotFound, Node: n, Detail: s.text("node %q not found", n),
 	}
 }
 

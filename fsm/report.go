@@ -23,7 +23,7 @@ func (s *State) report(r *Report) Result {
 		if c.Phase != Placed {
 			return stale()
 		}
-		s.runs(sv, c, r.PID)
+		s.markRunning(sv, c, r.PID)
 	case ReportEnded, ReportMoved:
 		reason := r.Reason
 		if !reason.Valid() {
@@ -40,15 +40,15 @@ func (s *State) report(r *Report) Result {
 		if c.Hanging {
 			return stale()
 		}
-		s.hangs(sv, c)
+		s.markHanging(sv, c)
 	default:
 		panic("fsm: report: unknown kind")
 	}
 	return Result{Status: OK}
 }
 
-// runs says that a child's init has returned: Placed → Running (S44); pid is that of a command's first process.
-func (s *State) runs(sv *supervisor, c *Child, pid int) {
+// markRunning records that a child's init returned (S44). pid is the main process of a command.
+func (s *State) markRunning(sv *supervisor, c *Child, pid int) {
 	c = s.editChild(sv, c)
 	s.note(c)
 	e := sup.Event{
@@ -72,15 +72,16 @@ func (s *State) runs(sv *supervisor, c *Child, pid int) {
 		c.Since = s.clock
 	}
 	sv.active++
-	s.answerRunners(sv, c, nil)
-	s.doneWith(sv, c, nil)
+	s.answerStartWaiters(sv, c, nil)
+	s.finishPart(sv, c, nil)
 	if first {
-		s.oneLess(sv)
+		s.countInitDone(sv)
 	}
 }
 
-// hangs says that an incarnation is to be gone and its code has not returned (S14). It holds its slot: nothing replaces it.
-func (s *State) hangs(sv *supervisor, c *Child) {
+// markHanging records that an incarnation outlived its shutdown timeout (S14). It keeps its slot,
+// so no replacement starts.
+func (s *State) markHanging(sv *supervisor, c *Child) {
 	c = s.editChild(sv, c)
 	s.note(c)
 	c.Hanging = true
@@ -93,7 +94,7 @@ func (s *State) hangs(sv *supervisor, c *Child) {
 func (s *State) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, said string) {
 	if c.Phase == Placed && reason != sup.ExitNodeDown {
 		// Its init returned too: an init that does not is reported as such. The word of it was overtaken.
-		s.runs(sv, c, 0)
+		s.markRunning(sv, c, 0)
 		if !c.IsSupervisor() { // whose tree is gone already: nothing may ask it to stop before its record says so
 			s.advanceAll() // as between two reports
 		}
@@ -104,14 +105,14 @@ func (s *State) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, 
 		s.lost(sv, []*Child{c}, detail, true, nil)
 		return
 	}
-	f := sv.fateOf(c, reason, false)
+	f := sv.exitActionOf(c, reason, false)
 	c = s.free(sv, c, reason, detail)
 	c.LastExit.Output = said
 	if stopped { // whoever waits for the stop hears of it
 		s.stoppedSlot(sv, c)
 		return
 	}
-	s.meet(sv, c, f, nil, nil)
+	s.runExitAction(sv, c, f, nil, nil)
 }
 
 // initFailed says that an init did not succeed. A first start fails with it (S12, S31); a restart crashed (S18). When it is its node
@@ -123,25 +124,25 @@ func (s *State) initFailed(sv *supervisor, c *Child, detail string, unfit bool) 
 		return
 	case unfit && s.hasAnother(sv, c):
 		avoid, exit := s.tried(c), c.LastExit
-		c = s.due(sv, s.free(sv, c, sup.ExitError, detail))
+		c = s.queueStart(sv, s.free(sv, c, sup.ExitError, detail))
 		c.Avoid, c.LastExit = avoid, exit
 		return
-	case unfit && s.version >= 2 && c.Phase == Placed && sv.fateOf(c, sup.ExitError, true) == fails:
-		p, avoid := initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), s.tried(c)
-		c = s.again(sv, s.free(sv, c, sup.ExitError, detail), avoid...)
-		if s.waits(c); c.Spec.Backoff == nil {
+	case unfit && s.version >= 2 && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
+		p, avoid := s.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), s.tried(c)
+		c = s.queueRestart(sv, s.free(sv, c, sup.ExitError, detail), avoid...)
+		if s.applyBackoff(c); c.Spec.Backoff == nil {
 			c.NotBefore = s.clock + unfitWait
 		}
-		s.answerRunners(sv, c, explained(p, "; it is tried again"))
+		s.answerStartWaiters(sv, c, explained(p, s.text("; it will be retried")))
 		return
 	}
-	s.startFailed(sv, c, initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), detail)
+	s.startFailed(sv, c, s.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), detail)
 }
 
 // startFailed frees a slot whose start failed with p.
 func (s *State) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
-	f, tried := sv.fateOf(c, sup.ExitError, true), s.tried(c)
-	s.meet(sv, s.free(sv, c, sup.ExitError, detail), f, tried, p)
+	f, tried := sv.exitActionOf(c, sup.ExitError, true), s.tried(c)
+	s.runExitAction(sv, s.free(sv, c, sup.ExitError, detail), f, tried, p)
 }
 
 // tried are the nodes to leave out after a start that failed where it was placed, while another is eligible: all that were tried since
@@ -165,7 +166,7 @@ func (s *State) hasAnother(sv *supervisor, c *Child) bool {
 	if s.version < 2 || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
 		return false
 	}
-	if f := sv.fateOf(c, sup.ExitError, true); f != neverBegan && f != fails && f != isOver {
+	if f := sv.exitActionOf(c, sup.ExitError, true); f != exitAbortStart && f != exitCrash && f != exitRemove {
 		return false
 	}
 	for n := range s.Nodes() {
@@ -178,15 +179,15 @@ func (s *State) hasAnother(sv *supervisor, c *Child) bool {
 
 // stoppedSlot goes on after the stop of a slot, which is free now.
 func (s *State) stoppedSlot(sv *supervisor, c *Child) {
-	f, why := sv.fateOfStopped(c), c.Why
+	f, why := sv.exitActionAfterStop(c), c.Why
 	c = s.editChild(sv, c)
 	c.Why = 0
 	if why == WhyTerminate {
-		s.meet(sv, c, f, nil, terminated(c.Key))
+		s.runExitAction(sv, c, f, nil, s.terminated(c.Key))
 		return
 	}
-	if f != goesAlong {
+	if f != exitWithSupervisor {
 		c = s.answerStops(sv, c)
 	}
-	s.meet(sv, c, f, nil, nil)
+	s.runExitAction(sv, c, f, nil, nil)
 }

@@ -20,15 +20,15 @@ type request struct {
 // requests is the table of idempotency keys: pending ones, and the outcomes of others in the order in which they ended.
 // Keys made by nodes live for minutes, clients' keys for a day; pending ones until they end.
 type requests struct {
-	pending, delivering roll[string, request] // delivering: the messages
-	own, client         roll[string, request]
-	replying            roll[string, request] // those of client whose outcome has a reply
-	replies             int                   // bytes of these
+	pending, delivering orderedMap[string, request] // delivering: the messages
+	own, client         orderedMap[string, request]
+	replying            orderedMap[string, request] // those of client whose outcome has a reply
+	replies             int                         // bytes of these
 }
 
 func newRequests() requests {
 	key := func(r *request) string { return r.Key }
-	return requests{pending: newRoll(key), delivering: newRoll(key), own: newRoll(key), client: newRoll(key), replying: newRoll(key)}
+	return requests{pending: newOrderedMap(key), delivering: newOrderedMap(key), own: newOrderedMap(key), client: newOrderedMap(key), replying: newOrderedMap(key)}
 }
 
 func (q *requests) get(key string) *request {
@@ -60,7 +60,7 @@ func (q *requests) begin(r *request) {
 
 // end takes a pending request out; nil = none is pending under key.
 func (q *requests) end(key string) *request {
-	for _, in := range []*roll[string, request]{&q.pending, &q.delivering} {
+	for _, in := range []*orderedMap[string, request]{&q.pending, &q.delivering} {
 		if r := in.get(key); r != nil {
 			in.drop(key)
 			return r
@@ -135,7 +135,7 @@ func (s *State) begin(r *Request) (Result, bool) {
 	if len(r.Key) > MaxKey {
 		return refused(&sup.Problem{
 			Code: sup.CodeInvalidSpec, Bound: MaxKey,
-			Detail: fmt.Sprintf("an idempotency key may have %d bytes, this one has %d; use a shorter one, a UUID for instance", MaxKey, len(r.Key)),
+			Detail: fmt.Sprintf("an idempotency key is limited to %d bytes, got %d; use a shorter one, such as a UUID", MaxKey, len(r.Key)),
 		}), true
 	}
 	known := s.requests.get(r.Key)

@@ -22,19 +22,19 @@ const maxFrame = 1 << 30
 func Restore(r io.Reader) (_ *State, err error) {
 	defer func() { // by what no State ever wrote, though its checksum is right
 		if wrong := recover(); wrong != nil {
-			err = fmt.Errorf("snapshot contradicts itself: %v: %w", wrong, ErrCorrupt)
+			err = fmt.Errorf("snapshot is inconsistent: %v: %w", wrong, ErrCorrupt)
 		}
 	}()
 	f := &frameReader{r: bufio.NewReaderSize(r, 1<<16), sum: crc32.New(castagnoli)}
-	magic := make([]byte, len(imageMagic)+1)
+	magic := make([]byte, len(snapshotMagic)+1)
 	if err := f.read(magic); err != nil {
 		return nil, err
 	}
-	if string(magic[:len(imageMagic)]) != imageMagic {
-		return nil, fmt.Errorf("this is not a snapshot of supnode: %w", ErrCorrupt)
+	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
+		return nil, fmt.Errorf("not a supnode snapshot: %w", ErrCorrupt)
 	}
-	if v := magic[len(imageMagic)]; v == 0 || v > format.Version {
-		return nil, fmt.Errorf("snapshot has format %d, this supnode reads %d at most: run the version that wrote it, or a later one: %w", v, format.Version, ErrUnknownVersion)
+	if v := magic[len(snapshotMagic)]; v == 0 || v > format.Version {
+		return nil, fmt.Errorf("snapshot has format %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w", v, format.Version, ErrUnknownVersion)
 	}
 	s := New()
 	b := builder{s: s}
@@ -56,7 +56,7 @@ func Restore(r io.Reader) (_ *State, err error) {
 		}
 	}
 	if _, err := f.r.ReadByte(); err != io.EOF {
-		return nil, fmt.Errorf("snapshot has more behind its end: %w", ErrCorrupt)
+		return nil, fmt.Errorf("snapshot has trailing data: %w", ErrCorrupt)
 	}
 	if err := b.index(); err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 	s := b.s
 	switch kind {
 	case frameHead:
-		var h imageHead
+		var h snapshotHeader
 		if err := decMode.Unmarshal(body, &h); err != nil {
 			return err
 		}
@@ -195,7 +195,7 @@ func (b *builder) index() error {
 		s.unfreed += m.lost.len()
 	}
 	for sv := range s.supervisors.all() {
-		if sv.record.grows() {
+		if sv.record.hasUnaddedChildren() {
 			s.growing = append(s.growing, sv)
 		}
 	}
@@ -253,7 +253,7 @@ func (f *frameReader) frame() (frameKind, []byte, error) {
 // torn makes the early end of a snapshot ErrCorrupt.
 func torn(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return fmt.Errorf("snapshot ends early: %w", ErrCorrupt)
+		return fmt.Errorf("snapshot is truncated: %w", ErrCorrupt)
 	}
 	return fmt.Errorf("read a snapshot: %w", err)
 }

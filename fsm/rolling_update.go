@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -102,7 +101,7 @@ func (sv *supervisor) anyLeaves() bool {
 func (s *State) turnOf(sv *supervisor, c *Child) {
 	next := s.successor(sv, c)
 	if c.Phase == Running && next != nil {
-		if p := s.homeless(sv, c, next, "as the manifest has it"); p != nil {
+		if p := s.checkPlaceable(sv, c, next, s.text("with its new spec")); p != nil {
 			s.endEarly(sv, p)
 			return
 		}
@@ -110,7 +109,7 @@ func (s *State) turnOf(sv *supervisor, c *Child) {
 	s.startsByChange(sv, c)
 	switch c = sv.children.get(c.Key.Child); {
 	case c.Phase == Unplaced && c.Why == 0:
-		s.succeed(sv, c)
+		s.startReplacement(sv, c)
 	case c.Phase == Unplaced || c.Phase == Stopping: // it owes a stop, or stops
 		s.editChild(sv, c).Why = WhyChange
 	default:
@@ -147,9 +146,9 @@ func (sv *supervisor) named(id sup.ChildID) *sup.ChildSpec {
 	return nil
 }
 
-// homeless says why no node could take what is to follow a child that runs; nil = one could, as far as the state knows. how says in
-// which respect that is a new child.
-func (s *State) homeless(sv *supervisor, c *Child, next *sup.ChildSpec, how string) *sup.Problem {
+// checkPlaceable returns a problem if no node is eligible for next, the replacement of the running
+// child c. how qualifies the replacement in the message.
+func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, how string) *sup.Problem {
 	if next.Supervisor != nil {
 		return nil
 	}
@@ -158,27 +157,28 @@ func (s *State) homeless(sv *supervisor, c *Child, next *sup.ChildSpec, how stri
 	p := s.unfit(&successor)
 	if p != nil {
 		p.Supervisor, p.Child = c.Key.Supervisor, next.ID
-		p.Detail = fmt.Sprintf("no node can take child %q of supervisor %q %s, so what is there runs on: %s", next.ID, c.Key.Supervisor, how, pendingReason(p))
+		p.Detail = s.text("no node is eligible to run child %q of supervisor %q %s, so it was left running: %s", next.ID, c.Key.Supervisor, how, pendingReason(p))
 	}
 	return p
 }
 
-// succeed puts what is to follow a child in its place, which is free. When the change has ended meanwhile the child comes back.
-func (s *State) succeed(sv *supervisor, c *Child) {
+// startReplacement replaces a stopped child. If the apply has ended meanwhile, the child restarts
+// unchanged.
+func (s *State) startReplacement(sv *supervisor, c *Child) {
 	if sv.record.Op.Next == nil {
-		s.doneWith(sv, c, nil)
-		s.again(sv, sv.children.get(c.Key.Child))
+		s.finishPart(sv, c, nil)
+		s.queueRestart(sv, sv.children.get(c.Key.Child))
 		return
 	}
 	next, swap := s.successor(sv, c), c.Swap
 	if next != nil && next.ID == c.Key.Child {
-		s.again(sv, s.give(sv, c, next))
+		s.queueRestart(sv, s.setSpec(sv, c, next))
 		return
 	}
-	s.doneWith(sv, c, nil)
+	s.finishPart(sv, c, nil)
 	c = s.editChild(sv, sv.children.get(c.Key.Child))
 	c.Part = PartGone
-	s.drop(sv, c, unnamed(c.Key))
+	s.drop(sv, c, s.removedByApply(c.Key))
 	if next != nil && sv.children.get(next.ID) == nil {
 		heir := s.addChild(sv, *next)
 		s.startsByChange(sv, heir)
@@ -186,8 +186,8 @@ func (s *State) succeed(sv *supervisor, c *Child) {
 	}
 }
 
-// give gives a child whose slot is free another spec.
-func (s *State) give(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
+// setSpec replaces the spec of an unplaced child.
+func (s *State) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = s.editChild(sv, c)
 	if sv.record.simple() && s.version >= 2 {
 		c.Own = len(sv.ownArgs(c)) + 1
@@ -221,21 +221,21 @@ func (sv *supervisor) ownArgs(c *Child) [][]byte {
 	return args
 }
 
-// putBack ends a change whose child could not be started: what was there before comes back, and starts.
-func (s *State) putBack(sv *supervisor, c *Child, p *sup.Problem) {
+// revertChild ends an apply whose child failed to start, and restores the child's previous spec.
+func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	old := c.Swap
-	s.doneWith(sv, c, nil)
-	c = s.unwish(sv, sv.children.get(c.Key.Child))
-	rests, what := old.Idle && len(c.Waiters) == 0, "what was there before starts again" // else somebody has asked for its restart meanwhile
+	s.finishPart(sv, c, nil)
+	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
+	rests, what := old.Idle && len(c.Waiters) == 0, s.text("the child was reverted to its previous spec") // else somebody has asked for its restart meanwhile
 	if rests {
-		what = "it is down again, as it was before"
+		what = s.text("the child was reverted and remains stopped")
 	}
 	s.endEarly(sv, explained(p, "; "+what))
 	if old.Old.ID == c.Key.Child || sv.record.simple() {
-		if c = s.give(sv, c, old.Old); rests {
+		if c = s.setSpec(sv, c, old.Old); rests {
 			c.Halted, c.LastExit = old.Halted, old.Exit
 		} else {
-			s.again(sv, c)
+			s.queueRestart(sv, c)
 		}
 		return
 	}
@@ -271,12 +271,12 @@ func (s *State) endEarly(sv *supervisor, p *sup.Problem) {
 			c = s.editChild(sv, c)
 			c.Part, c.Swap = 0, nil
 		case c.Part == PartStarts && c.Due && old != nil:
-			s.doneWith(sv, c, nil)
-			if c = s.give(sv, sv.children.get(c.Key.Child), old.Old); old.Idle && len(c.Waiters) == 0 {
-				s.unwish(sv, c).Halted = old.Halted
+			s.finishPart(sv, c, nil)
+			if c = s.setSpec(sv, sv.children.get(c.Key.Child), old.Old); old.Idle && len(c.Waiters) == 0 {
+				s.cancelStart(sv, c).Halted = old.Halted
 			}
 		case c.Part == PartStarts && c.Due: // a new one
-			s.doneWith(sv, c, nil)
+			s.finishPart(sv, c, nil)
 			s.drop(sv, sv.children.get(c.Key.Child), p)
 		}
 	}

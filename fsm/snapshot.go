@@ -14,7 +14,7 @@ import (
 
 // A snapshot is a magic word, the version of its state, then frames: a kind, the length of the body as a uvarint, the body
 // in core-deterministic CBOR. The last frame ends it with the CRC-32C of all bytes before it. Equal states have equal bytes.
-const imageMagic = "SUPNSNAP"
+const snapshotMagic = "SUPNSNAP"
 
 // frameKind says what a frame of a snapshot holds.
 type frameKind byte
@@ -31,8 +31,8 @@ const (
 	frameStaged     frameKind = 8 // before frameEvents; since version 2
 )
 
-// imageHead is what a state has besides its records.
-type imageHead struct {
+// snapshotHeader is what a state has besides its records.
+type snapshotHeader struct {
 	Index    uint64       `cbor:"1,keyasint"`
 	Clock    int64        `cbor:"2,keyasint"`
 	Wall     int64        `cbor:"3,keyasint"`
@@ -58,7 +58,7 @@ type imageHead struct {
 
 // Image is a state as it was when it was captured. It stays so while the state changes.
 type Image struct {
-	head        imageHead
+	head        snapshotHeader
 	nodes       []*Node
 	supervisors []imageSupervisor
 	requests    []*request
@@ -75,7 +75,7 @@ type imageSupervisor struct {
 // between two entries; WriteTo encodes them later, beside Apply.
 func (s *State) Capture() *Image {
 	m := &Image{
-		head: imageHead{
+		head: snapshotHeader{
 			Index: s.index, Clock: s.clock, Wall: s.wall, Cluster: s.cluster, Gen: s.gen, Session: s.session, Ticket: s.ticket,
 			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.held, Once: s.once,
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.names.list(),
@@ -102,7 +102,7 @@ func (s *State) Capture() *Image {
 // WriteTo writes the snapshot; it implements io.WriterTo.
 func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	f := &frameWriter{w: bufio.NewWriterSize(w, 1<<16), sum: crc32.New(castagnoli)}
-	f.raw([]byte(imageMagic))
+	f.raw([]byte(snapshotMagic))
 	f.raw([]byte{byte(max(m.head.Version, 1))})
 	f.frame(frameHead, &m.head)
 	for _, n := range m.nodes {

@@ -70,7 +70,7 @@ func (s *State) stage(r *Request, c *Stage) Result {
 	case c.After != s.Staged(r.Key):
 		return stale()
 	case g == nil && s.staged.len() >= MaxStaged:
-		return refused(busy("other large manifests are on their way; try again in a moment", MaxStaged))
+		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
 	case g == nil:
 		g = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
 		s.staged.add(g)
@@ -89,8 +89,8 @@ func (s *State) stage(r *Request, c *Stage) Result {
 	return Result{Status: OK}
 }
 
-// dropSilent drops what nobody has gone on with.
-func (s *State) dropSilent() {
+// expireStaged discards abandoned uploads of large manifests.
+func (s *State) expireStaged() {
 	if s.staged.len() == 0 {
 		return
 	}
@@ -101,8 +101,8 @@ func (s *State) dropSilent() {
 	}
 }
 
-// whole is a command with the children that are staged for it; nil when there are others than it says.
-func (s *State) whole(c *Command) *Command {
+// withStaged returns c with its staged children, or nil if the staged parts do not match it.
+func (s *State) withStaged(c *Command) *Command {
 	n, spec := 0, sup.Spec{}
 	switch {
 	case c.StartSupervisor != nil:

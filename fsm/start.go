@@ -44,7 +44,7 @@ func (s *State) beginStart(spec sup.Spec, rec *Supervisor) {
 	}
 	s.keepNames(rec.Name, children)
 	s.giveNames(rec.Name, children...)
-	s.grow(sv)
+	s.addInitialChildren(sv)
 }
 
 func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
@@ -52,29 +52,29 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 		return p
 	}
 	if sv := s.supervisors.get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
-		return duplicateSupervisor(sv.record)
+		return s.duplicateSupervisor(sv.record)
 	}
 	if s.running+spec.Supervisors() > MaxSupervisors {
-		return quota(spec.Name, "", "supervisors", MaxSupervisors)
+		return s.quota(spec.Name, "", "supervisors", MaxSupervisors)
 	}
 	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
 		return p
 	}
-	return mayHave(spec.Name, spec)
+	return s.mayHave(spec.Name, spec)
 }
 
 // mayHave refuses children that a supervisor may not have, at any depth.
-func mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
+func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
 	if len(spec.Children) > MaxChildren {
-		return quota(n, "", "children of a supervisor", MaxChildren)
+		return s.quota(n, "", "children of a supervisor", MaxChildren)
 	}
 	ids := make(map[sup.ChildID]bool, len(spec.Children))
 	for _, c := range spec.Children {
 		if ids[c.ID] {
-			return duplicateChild(n, c.ID)
+			return s.duplicateChild(n, c.ID)
 		}
 		ids[c.ID] = true
-		if p := maySub(n, &c); p != nil {
+		if p := s.maySub(n, &c); p != nil {
 			return p
 		}
 	}
@@ -91,7 +91,7 @@ func (s *State) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
 	if c.IsSupervisor() {
 		sv.subs++
 	}
-	return s.due(sv, c)
+	return s.queueStart(sv, c)
 }
 
 // startDone ends a start.
@@ -109,8 +109,8 @@ func (s *State) startDone(sv *supervisor) {
 	s.subStarted(sv)
 }
 
-// oneLess says that one child less is outstanding in a start.
-func (s *State) oneLess(sv *supervisor) {
+// countInitDone decrements the number of children for which a starting supervisor waits.
+func (s *State) countInitDone(sv *supervisor) {
 	if !sv.record.starting() {
 		return
 	}
@@ -127,10 +127,10 @@ func (s *State) giveUpStart(sv *supervisor, c *Child, p *sup.Problem) {
 		s.undoStart(sv, p)
 		return
 	case c.Part == PartStarts && c.Swap != nil:
-		s.putBack(sv, c, p)
+		s.revertChild(sv, c, p)
 		return
 	}
-	s.doneWith(sv, c, explained(p, "; it is not there now"))
+	s.finishPart(sv, c, explained(p, s.text("; the child was not added")))
 	s.drop(sv, sv.children.get(c.Key.Child), p)
 }
 
@@ -146,7 +146,7 @@ func (s *State) runQueue(sv *supervisor) {
 		rec := s.edit(sv)
 		q := rec.Queue[0]
 		rec.Queue = rec.Queue[1:]
-		if res := s.carryOut(sv, q); res.Status != Pending {
+		if res := s.runQueued(sv, q); res.Status != Pending {
 			s.settle(q.Key, res)
 		}
 	}

@@ -27,10 +27,10 @@ type State struct {
 	heldAt   int64 // cluster time of the Bump that holds; 0 = unknown
 
 	members     []*member // by name
-	supervisors roll[sup.Name, supervisor]
+	supervisors orderedMap[sup.Name, supervisor]
 	stopped     []sup.Name // stopped supervisors, in the order of their stops
 	running     int        // supervisors that are not stopped
-	wanting     roster
+	wanting     slotIndex
 	aimed       int         // children that have a Toward
 	forgot      []forgotten // nodes that were removed, by name
 	revoked     []Revoked   // nodes whose certificates were taken back, by name
@@ -43,7 +43,7 @@ type State struct {
 
 	unfreed int           // slots of sessions that are over
 	growing []*supervisor // supervisors that may lack initial children, by creation
-	staged  roll[string, staged]
+	staged  orderedMap[string, staged]
 
 	turn turn
 }
@@ -54,9 +54,9 @@ func New() *State {
 		version:     1,
 		gen:         1,
 		names:       newNames(),
-		supervisors: newRoll(func(sv *supervisor) sup.Name { return sv.record.Name }),
+		supervisors: newOrderedMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
 		requests:    newRequests(),
-		staged:      newRoll(func(g *staged) string { return g.Key }),
+		staged:      newOrderedMap(func(g *staged) string { return g.Key }),
 	}
 }
 

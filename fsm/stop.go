@@ -13,7 +13,7 @@ import (
 func (s *State) stopSupervisor(key string, c *StopSupervisor) Result {
 	sv := s.supervisors.get(c.Name)
 	if sv == nil {
-		return refused(supervisorNotFound(c.Name))
+		return refused(s.supervisorNotFound(c.Name))
 	}
 	rec := sv.record
 	reason := truncate(c.Reason, MaxReason)
@@ -30,7 +30,7 @@ func (s *State) stopSupervisor(key string, c *StopSupervisor) Result {
 	}
 	switch rec.Status {
 	case sup.StatusStopped:
-		return refused(supervisorStopped(rec))
+		return refused(s.supervisorStopped(rec))
 	case sup.StatusStopping:
 		op := *rec.Op
 		op.Waiters = append(op.Waiters[:len(op.Waiters):len(op.Waiters)], keys(key)...)
@@ -40,7 +40,7 @@ func (s *State) stopSupervisor(key string, c *StopSupervisor) Result {
 		s.stop(sv, reason, keys(key))
 	}
 	if c.Now {
-		s.hurry(sv)
+		s.killChildren(sv)
 	}
 	return Result{Status: Pending}
 }
@@ -64,7 +64,7 @@ func (s *State) exceeded(sv *supervisor) {
 		Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
 	})
 	if rec.starting() {
-		s.undoStart(sv, maxRestartsExceeded(rec))
+		s.undoStart(sv, s.maxRestartsExceeded(rec))
 		return
 	}
 	s.stopAll(sv, sup.ReasonMaxRestartsExceeded, &Op{Kind: OpStopping})
@@ -76,11 +76,11 @@ func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
 	rec := s.edit(sv)
 	queue, before := rec.Queue, rec.Op
 	rec.Status, rec.Reason, rec.Op, rec.Queue = sup.StatusStopping, reason, op, nil
-	p := supervisorStopped(rec)
+	p := s.supervisorStopped(rec)
 	for _, q := range queue {
 		s.complete(q.Key, &Outcome{Supervisor: rec.Name, Problem: p})
 	}
-	s.cutIn(sv, before, p)
+	s.abortApply(sv, before, p)
 	if before != nil {
 		s.unnameRest(rec.Name, before.Rest)
 	}
@@ -91,7 +91,7 @@ func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
 
 // stayDown makes a child of a stopping supervisor not run again.
 func (s *State) stayDown(sv *supervisor, c *Child, p *sup.Problem) {
-	c = s.answerRunners(sv, s.unwish(sv, c), p)
+	c = s.answerStartWaiters(sv, s.cancelStart(sv, c), p)
 	if c.Part != 0 {
 		c = s.editChild(sv, c)
 		c.Part, c.Swap = 0, nil

@@ -34,7 +34,7 @@ func (s *State) passSelector(sv *supervisor) {
 		switch {
 		case !c.IsSupervisor():
 			if c.Spec.Selector == nil {
-				s.tellAnew(c)
+				s.retryPlacement(c)
 			}
 		case c.Phase != Unplaced && c.Spec.Supervisor.Selector == nil:
 			sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
@@ -56,7 +56,7 @@ func (s *State) stopSub(c *Child) {
 // subStarted tells the parent of a supervisor that its start is complete.
 func (s *State) subStarted(sv *supervisor) {
 	if p, c := s.parent(sv.record.Name); p != nil {
-		s.runs(p, c, 0)
+		s.markRunning(p, c, 0)
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *State) parent(n sup.Name) (*supervisor, *Child) {
 }
 
 // maySub refuses a child that is no supervisor for its place: Validate says it with a place in the manifest, before.
-func maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
+func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 	if c.Supervisor == nil {
 		return nil
 	}
@@ -112,5 +112,5 @@ func maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 	if p := mayRun(&spec); p != nil {
 		return p
 	}
-	return mayHave(name, c.Supervisor)
+	return s.mayHave(name, c.Supervisor)
 }

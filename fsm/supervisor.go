@@ -103,7 +103,7 @@ func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == 
 // supervisor is a supervisor with its children. All but the records is derived from them.
 type supervisor struct {
 	record   *Supervisor
-	children roll[sup.ChildID, Child]
+	children orderedMap[sup.ChildID, Child]
 	onNode   map[sup.NodeName]int // held slots by node; without zeros
 	held     int                  // slots that are held
 	active   int                  // slots that are Running
@@ -121,7 +121,7 @@ type supervisor struct {
 func newSupervisor(head *Supervisor) *supervisor {
 	return &supervisor{
 		record:   head,
-		children: newRoll(func(c *Child) sup.ChildID { return c.Key.Child }),
+		children: newOrderedMap(func(c *Child) sup.ChildID { return c.Key.Child }),
 		onNode:   map[sup.NodeName]int{},
 	}
 }

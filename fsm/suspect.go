@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -65,8 +63,8 @@ func (s *State) suspectLate(x *sup.Crash) {
 	s.suspect(s.supervisors.get(c.Key.Supervisor), c, x.Incarnation)
 }
 
-// holdBack has a suspect wait that is to run again; c is this turn's copy.
-func (s *State) holdBack(c *Child) {
+// delaySuspect delays the restart of a suspect; c must be editable.
+func (s *State) delaySuspect(c *Child) {
 	if n := c.Suspect.Ends; n > 1 {
 		c.NotBefore = s.clock + int64(suspectWaits.Wait(n-1, s.draw(c)))
 	}
@@ -92,9 +90,9 @@ func (s *State) tooRisky(n *Node) string {
 	case servers < 3:
 		return ""
 	case n.Name == s.leader:
-		return "it leads, and the child ended the process of its last node"
+		return s.text("it is the leader, and the child crashed its previous node")
 	case safe <= servers/2:
-		return fmt.Sprintf("the child ended the process of its last node, and without this one %d of %d servers are sure to be up", safe, servers)
+		return s.text("the child crashed its previous node, and losing this one could leave only %d of %d servers", safe, servers)
 	}
 	return ""
 }

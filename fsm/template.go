@@ -30,9 +30,9 @@ func (s *State) startFromTemplate(sv *supervisor, key string, c *StartChild) Res
 	spec := rec.next(c.Args)
 	switch {
 	case c.Spec != nil:
-		return refused(wrongStrategy(rec))
+		return refused(s.wrongStrategy(rec))
 	case sv.children.len() >= limit:
-		return refused(quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
+		return refused(s.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}
 	if wrong := spec.ArgsBeyond(); wrong != nil {
 		return refused(sup.InvalidSpec(wrong))
@@ -79,7 +79,7 @@ func (s *State) stopTogether(sv *supervisor) {
 			s.stopSlot(sv, c, WhyShutdown)
 		}
 		if sv.record.Op.Now {
-			s.hurryChild(c.Key)
+			s.killChild(c.Key)
 		}
 	}
 	op := *sv.record.Op

@@ -59,7 +59,7 @@ func TestABackupIsOneFileThatIsChecked(t *testing.T) {
 	if status != 1 {
 		t.Errorf("a backup of a later version: status %d", status)
 	}
-	wantWords(t, said, "has format 3, this supnode reads 2 at most", "run the version that wrote it")
+	wantWords(t, said, "has format 3, but this supnode supports at most 2", "run the version that wrote it")
 	if status, out, _ := supnode(t, "raft", "last", l.data); status != 0 || !regexp.MustCompile(`^term   [2-9]\nindex  `).MatchString(out) {
 		t.Errorf("status %d: %s", status, out)
 	}

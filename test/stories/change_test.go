@@ -263,7 +263,7 @@ func changePutsBack(d *tale) {
 	before := d.lives()
 	_, err := d.apply(d.manifest("one_for_one", nil, kid{id: "a"}, kid{id: "b", flags: []string{"-no-such-flag"}}, kid{id: "c", flags: []string{"-tick", "20ms"}}), false, "")
 	if p, ok := err.(*cluster.Problem); !ok || p.Code != "init_failed" || !strings.Contains(p.Detail, "exit status 2") ||
-		!strings.Contains(p.Detail, "what was there before starts again") {
+		!strings.Contains(p.Detail, "reverted to its previous spec") {
 		d.t.Errorf("a command that does not start answers %v", err)
 	}
 	d.allRun(kids)

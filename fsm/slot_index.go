@@ -5,9 +5,9 @@ import (
 	"sort"
 )
 
-// roster lists slots by their Seat, ascending: those that want a node, or those that a node holds. It is derived from the
+// slotIndex lists slots by their Seat, ascending: those that want a node, or those that a node holds. It is derived from the
 // child records and is rebuilt from them when a state is restored.
-type roster struct {
+type slotIndex struct {
 	rows []seat // ascending; child nil = a hole
 	head int    // rows before it are holes
 	live int
@@ -18,49 +18,49 @@ type seat struct {
 	child *Child
 }
 
-func (r *roster) len() int { return r.live }
+func (r *slotIndex) len() int { return r.live }
 
 // first is the child with the lowest seat, or nil.
-func (r *roster) first() *Child {
+func (r *slotIndex) first() *Child {
 	if r.live == 0 {
 		return nil
 	}
 	return r.rows[r.head].child
 }
 
-// join takes over the children of another roster, whose seats are all higher.
-func (r *roster) join(o *roster) {
+// join takes over the children of another slotIndex, whose seats are all higher.
+func (r *slotIndex) join(o *slotIndex) {
 	if r.live == 0 {
 		*r = *o
 	} else {
 		r.rows = append(r.rows, o.rows[o.head:]...)
 		r.live += o.live
 	}
-	*o = roster{}
+	*o = slotIndex{}
 }
 
 // add appends a child whose seat is the highest yet.
-func (r *roster) add(c *Child) {
+func (r *slotIndex) add(c *Child) {
 	if n := len(r.rows); n > 0 && r.rows[n-1].no >= c.Seat {
-		panic("fsm: roster: seats do not rise")
+		panic("fsm: slotIndex: seats do not rise")
 	}
 	r.rows = append(r.rows, seat{c.Seat, c})
 	r.live++
 }
 
-func (r *roster) find(no uint64) int {
+func (r *slotIndex) find(no uint64) int {
 	i := sort.Search(len(r.rows), func(i int) bool { return r.rows[i].no >= no })
 	if i == len(r.rows) || r.rows[i].no != no || r.rows[i].child == nil {
-		panic("fsm: roster: no such seat")
+		panic("fsm: slotIndex: no such seat")
 	}
 	return i
 }
 
 // set replaces the record of the child in the same seat.
-func (r *roster) set(c *Child) { r.rows[r.find(c.Seat)].child = c }
+func (r *slotIndex) set(c *Child) { r.rows[r.find(c.Seat)].child = c }
 
 // drop empties a seat.
-func (r *roster) drop(no uint64) {
+func (r *slotIndex) drop(no uint64) {
 	r.rows[r.find(no)].child = nil
 	if r.live--; r.live == 0 {
 		r.rows, r.head = nil, 0
@@ -80,8 +80,8 @@ func (r *roster) drop(no uint64) {
 	}
 }
 
-// all yields the children in the order of their seats. The roster may not change meanwhile.
-func (r *roster) all() iter.Seq[*Child] {
+// all yields the children in the order of their seats. The slotIndex may not change meanwhile.
+func (r *slotIndex) all() iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
 		for _, s := range r.rows[r.head:] {
 			if s.child != nil && !yield(s.child) {
