@@ -7,9 +7,8 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// What a manifest says to a command is text, whatever YAML takes it for: a port among the arguments, a version in a variable. So these
-// values are taken as they are typed, wherever a child with the behavior exec stands. An empty one is refused: YAML reads ~ and
-// what begins with # as nothing.
+// commands treats the arguments and environment of every command as text, so that a port or a
+// version such as 1.10 needs no quotes. Empty values are rejected, since YAML reads ~ and #… as null.
 func (r *reader) commands(v *value) {
 	if v == nil {
 		return
@@ -66,6 +65,6 @@ func (r *reader) typed(v *value) {
 	case v.kind == scalar:
 		v.scalar = v.text
 	case v.kind == null && v.text != "null":
-		r.errs = append(r.errs, r.file.at(v.at, `text belongs here, and YAML reads nothing: ~ and what begins with # need quotes, as "~"; nothing at all is ""`))
+		r.errorf(v.at, `expected text but found an empty value; ~ and text that begins with # need quotes, and empty text is ""`)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// withoutComments is a JSON file with its comments (// and /* */) and the commas behind last items taken out, as editors let people
-// write them; each becomes blanks, so that places stay what they were. Anything but JSON is left as it is: // is text in YAML.
+// withoutComments replaces the comments and trailing commas of a JSON file with spaces, preserving
+// positions. Other input is unchanged, because // is text in YAML.
 func withoutComments(src string) string {
 	text := []byte(src)
 	commas := []int{} // that nothing has followed yet

@@ -29,13 +29,16 @@ type decoder struct {
 }
 
 func (d *decoder) refuse(at place, path, format string, args ...any) {
+	if len(d.errs) >= maxErrors {
+		return
+	}
 	e := d.file.at(at, format, args...)
 	e.Field = path
 	d.errs = append(d.errs, e)
 }
 
-// Defaulted is a struct whose missing keys mean other values than zero. Named is called when those that are named are set; it
-// answers a key whose value it refuses, and why.
+// Defaulted is a struct with nonzero defaults. SetDefaults is called before decoding and Named
+// afterwards; Named returns an invalid key and the reason, if any.
 type Defaulted interface {
 	SetDefaults()
 	Named() (key, wrong string)

@@ -1,9 +1,10 @@
-// Package yamlfile reads the YAML and JSON files that people write, strictly, and knows where in the file every value
-// stands, so that whoever finds one wrong can say file, line and column and show the line.
+// Package yamlfile reads YAML and JSON files strictly and records the position of every value, so
+// that errors can show the file, line and column.
 //
-// What it accepts is YAML without surprises: string keys, no tags, no key twice, and several documents only for who asks for them.
+// Keys must be unique strings, and tags are rejected. Anchors and merge keys (<<) are supported;
+// top-level keys that begin with "x-" are ignored so that they can hold anchors.
 //
 //	f, err := yamlfile.Parse("pool.yaml", src)
-//	err = f.Decode(&manifest)                       // unknown keys and wrong types are refused, each with its place
-//	err = f.Errorf("children[2].restart", "…")      // pool.yaml:9:14: …, with an excerpt
+//	err = f.Decode(&manifest)                  // rejects unknown keys and wrong types
+//	err = f.Errorf("children[2].restart", "…") // pool.yaml:9:14: …, with an excerpt
 package yamlfile

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Error says what is wrong at one place of a file. Line and Column count from 1.
+// Error is an error at a position in a file. Line and Column count from 1.
 type Error struct {
 	File         string
 	Line, Column int
@@ -24,7 +24,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Errors are all that is wrong with a file, in the order of the file.
+// Errors lists the errors of a file in source order.
 type Errors []*Error
 
 func (e Errors) Error() string {
@@ -38,13 +38,27 @@ func (e Errors) Error() string {
 // maxExcerpt bounds the width of an excerpt's line, in characters.
 const maxExcerpt = 120
 
-// excerpt shows a line of src with a mark below column; what would move something on a terminal stands as U+FFFD.
+// lineAt returns a line of src, counting from 1.
+func lineAt(src string, line int) string {
+	for text := range strings.Lines(src) {
+		if line--; line == 0 {
+			return strings.TrimRight(text, "\r\n")
+		}
+	}
+	return ""
+}
+
+// excerpt returns a line of src with a caret below column. Control characters become U+FFFD.
 func excerpt(src string, line, column int) string {
-	lines := strings.Split(src, "\n")
-	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
+	whole := lineAt(src, line)
+	if strings.TrimSpace(whole) == "" {
 		return ""
 	}
-	text := []rune(strings.TrimRight(lines[line-1], "\r"))
+	for ; column > maxExcerpt && len(whole) > maxExcerpt; column-- { // minified JSON is one long line
+		_, n := utf8.DecodeRuneInString(whole)
+		whole = whole[n:]
+	}
+	text := []rune(whole[:min(len(whole), 2*maxExcerpt*utf8.UTFMax)])
 	column = min(max(column, 1), len(text)+1)
 	if len(text) > maxExcerpt {
 		from := max(0, min(column-1-maxExcerpt/2, len(text)-maxExcerpt))

@@ -9,52 +9,54 @@ import (
 
 const noBreak = "\u00a0"
 
-// joined is a field whose colon has no space behind it, which makes it text.
+const missingSpace = "add a space after the colon, as in name: web"
+
+// joined matches a key and value with no space after the colon.
 var joined = regexp.MustCompile(`^[\s-]*[a-z_]+:[^\s/:]`)
 
-// cause is what a line shows that YAML cannot read, and what to do.
+// A cause is a likely reason for a syntax error in a line.
 type cause struct {
 	line *regexp.Regexp
-	what string
+	hint string
 }
 
-// unseen are causes that may be in the line before or after the error too.
-var unseen = []cause{
-	{regexp.MustCompile(`^[ \x{a0}]*\t`), "a tab indents this line, and YAML wants spaces"},
-	{regexp.MustCompile(noBreak), "there is a no-break space in this line: write an ordinary one"},
+// invisible causes are also looked for in the adjacent lines.
+var invisible = []cause{
+	{regexp.MustCompile(`^[ \x{a0}]*\t`), "indent with spaces, not tabs"},
+	{regexp.MustCompile(noBreak), "replace the no-break space with an ordinary space"},
+	{regexp.MustCompile(`^(<<<<<<<|=======|>>>>>>>)`), "the file has an unresolved merge conflict"},
 }
 
 var causes = []cause{
-	{regexp.MustCompile("^\\s*```"), "these are marks of Markdown: leave out the lines that begin with ```"},
-	{regexp.MustCompile(`^(<<<<<<<|=======|>>>>>>>)`), "a merge of two versions has left its marks here: choose one"},
-	{regexp.MustCompile(`\{\{|\{%|\$\{`), "a template is not filled in here; text with braces needs quotes"},
-	{joined, "a space belongs behind the colon, as in name: web"},
-	{regexp.MustCompile(`"[^"]*\\[^"\\/bfnrt][^"]*"`), `in double quotes a backslash begins an escape: write '...' or two of them`},
-	{regexp.MustCompile(`[\s\[,][@%` + "`" + `]`), "text that begins like this needs quotes"},
+	{regexp.MustCompile("^\\s*```"), "remove the Markdown code fences"},
+	{regexp.MustCompile(`\{\{|\{%|\$\{`), "templates are not expanded, and text with braces needs quotes"},
+	{joined, missingSpace},
+	{regexp.MustCompile(`"[^"]*\\[^"\\/bfnrt][^"]*"`), "use single quotes or double each backslash"},
+	{regexp.MustCompile(`[\s\[,][@%` + "`" + `]`), "text that begins with this character needs quotes"},
 }
 
-// explain adds to a syntax error what may have caused it, in its line or beside it.
-func (f *File) explain(line int, message string) string {
-	lines := strings.Split(f.src, "\n")
-	look := func(at int, causes []cause) string {
-		for _, c := range causes {
-			if at >= 1 && at <= len(lines) && c.line.MatchString(lines[at-1]) {
-				return "; " + c.what
-			}
+// hint returns the first cause that matches a line, as a suffix for an error message.
+func (f *File) hint(line int, causes []cause) string {
+	text := lineAt(f.src, line)
+	for _, c := range causes {
+		if c.line.MatchString(text[:min(len(text), 4096)]) {
+			return "; " + c.hint
 		}
-		return ""
-	}
-	if why := cmp.Or(look(line, unseen), look(line+1, unseen), look(line-1, unseen), look(line, causes)); why != "" {
-		return why
-	}
-	if strings.Contains(message, "not allowed in this context") || strings.Contains(message, "non-map value") {
-		return `; fields that belong together begin in the same column, and text with a quote or ": " in it needs quotes`
 	}
 	return ""
 }
 
-// hidden reports whether an unquoted word has a no-break space where a space would have ended it.
-func hidden(text string) bool {
+// explain returns the likely cause of a syntax error, as a suffix for its message.
+func (f *File) explain(line int, message string) string {
+	hint := cmp.Or(f.hint(line, invisible), f.hint(line+1, invisible), f.hint(line-1, invisible), f.hint(line, causes))
+	if hint == "" && (strings.Contains(message, "not allowed in this context") || strings.Contains(message, "expected key")) {
+		return cmp.Or(f.hint(line-1, []cause{{joined, missingSpace}}), `; check the indentation, and quote text that contains ": " or quotes`)
+	}
+	return hint
+}
+
+// hasStrayNoBreak reports whether a plain scalar has a no-break space where a space would end it.
+func hasStrayNoBreak(text string) bool {
 	return strings.HasPrefix(text, noBreak) || strings.HasSuffix(text, noBreak) || strings.Contains(text, ":"+noBreak) || strings.Contains(text, noBreak+"#")
 }
 
@@ -71,11 +73,11 @@ var others = []struct{ key, what string }{
 	{"apiVersion", "a Kubernetes manifest"},
 	{"job", "a Nomad job"},
 	{"Job", "a Nomad job"},
-	{"programs", "a list of programs of another tool"},
-	{"processes", "a list of processes of another tool"},
+	{"programs", "another tool's program list"},
+	{"processes", "another tool's process list"},
 }
 
-// Kind says what a file is that is neither a mapping of supnode's nor one with a mistake: "a TOML file". Empty = nothing that is known.
+// Kind describes a file of another format or tool, such as "an HCL file". It is empty otherwise.
 func (f *File) Kind() string {
 	src, root := f.src, f.root
 	switch {
@@ -84,13 +86,13 @@ func (f *File) Kind() string {
 	case root == nil || root.kind == scalar:
 		switch {
 		case strings.Contains(src, "module.exports"):
-			return "a program, as pm2 has them"
+			return "a pm2 JavaScript file"
 		case blockLine.MatchString(src):
 			return "an HCL file"
 		case sectionLine.MatchString(src) && tomlLine.MatchString(src):
 			return "an INI or TOML file"
 		case tomlLine.MatchString(src):
-			return "a TOML file or a file of variables"
+			return "a TOML or environment file"
 		case strings.TrimSpace(src) == "":
 			return "empty"
 		case root != nil:

@@ -109,25 +109,25 @@ func TestErrorsNameThePlace(t *testing.T) {
 		{"bad selector", "list: [{id: x, selector: nearest}]\n", `f:1:26: unknown selector "nearest": a selector is "local_first", "round_robin", "least_loaded", "random", {"node": NAME}, {"node": NAME, "fallback": "least_loaded"} or {"custom": NAME}`},
 		{"a number for a selector", "list: [{id: x, selector: 7}]\n", `f:1:26: 7 is no selector: a selector is "local_first", "round_robin", "least_loaded", "random", {"node": NAME}, {"node": NAME, "fallback": "least_loaded"} or {"custom": NAME}`},
 		{"a list as the file", "- a\n", `f:1:1: the file must be a mapping (key: value), not a list`},
-		{"a key twice", "name: a\nname: b\n", `f:2:1: this is not valid YAML: mapping key "name" already defined at [1:1]`},
-		{"syntax", "name: [a\n", `f:1:7: this is not valid YAML: sequence end token ']' not found`},
-		{"tab", "nested:\n\tkey: x\n", "f:2:1: this is not valid YAML: found character '\t' that cannot start any token; a tab indents this line, and YAML wants spaces"},
-		{"no space behind a colon", "name: a\ncount:3\n", `f:2:1: this is not valid YAML: non-map value is specified; a space belongs behind the colon, as in name: web`},
-		{"no space behind any colon", "name:a\ncount:3\n", `f:1:1: a space belongs behind the colon, as in name: web`},
-		{"another column", "nested:\n  key: x\n wait: 5s\n", `f:3:2: this is not valid YAML: value is not allowed in this context; fields that belong together begin in the same column, and text with a quote or ": " in it needs quotes`},
-		{"a template", "name: {{ .Name }}\n", `f:1:8: this is not valid YAML: could not find flow map content; a template is not filled in here; text with braces needs quotes`},
-		{"Markdown", "```yaml\nname: a\n```\n", "f:1:1: this is not valid YAML: '`' is a reserved character; these are marks of Markdown: leave out the lines that begin with ```"},
-		{"a merge", "<<<<<<< ours\nname: a\n=======\nname: b\n>>>>>>> theirs\n", `f:5:1: this is not valid YAML: invalid header option: ">>>>>> theirs"; a merge of two versions has left its marks here: choose one`},
-		{"a path of Windows", `name: "C:\Users\x"`, `f:1:10: this is not valid YAML: not enough length for escaped UTF-32 character; in double quotes a backslash begins an escape: write '...' or two of them`},
-		{"two documents", "name: a\n---\nname: b\n", `f:3:1: a second document begins here; write one document a file`},
-		{"a part that is no mapping", "x-a: &x [1]\n<<: *x\n", `f:2:5: << takes in a mapping, as *common, or a list of them`},
+		{"a key twice", "name: a\nname: b\n", `f:2:1: key "name" is already defined at line 1`},
+		{"syntax", "name: [a\n", `f:1:7: this is not valid YAML: did not find expected ',' or ']'`},
+		{"tab", "nested:\n\tkey: x\n", `f:2:1: this is not valid YAML: found character that cannot start any token; indent with spaces, not tabs`},
+		{"no space behind a colon", "name: a\ncount:3\n", `f:2:1: this is not valid YAML: could not find expected ':'; add a space after the colon, as in name: web`},
+		{"no space behind any colon", "name:a\ncount:3\n", `f:1:1: add a space after the colon, as in name: web`},
+		{"another column", "nested:\n  key: x\n wait: 5s\n", `f:3:2: this is not valid YAML: did not find expected key; check the indentation, and quote text that contains ": " or quotes`},
+		{"a template", "name: {{ .Name }}\n", `f:1:8: keys must be strings; quote this one; templates are not expanded, and text with braces needs quotes`},
+		{"Markdown", "```yaml\nname: a\n```\n", `f:1:1: this is not valid YAML: found character that cannot start any token; remove the Markdown code fences`},
+		{"a merge", "<<<<<<< ours\nname: a\n=======\nname: b\n>>>>>>> theirs\n", `f:2:5: this is not valid YAML: mapping values are not allowed in this context; the file has an unresolved merge conflict`},
+		{"a path of Windows", `name: "C:\Users\x"`, `f:1:12: this is not valid YAML: did not find expected hexadecimal number; use single quotes or double each backslash`},
+		{"two documents", "name: a\n---\nname: b\n", `f:3:1: a second document begins here; this file must contain only one`},
+		{"a part that is no mapping", "x-a: &x [1]\n<<: *x\n", `f:2:5: << needs a mapping, such as *common, or a list of mappings`},
 		{"text for a part", "part: half\n", `f:1:7: part must be a number, not the text "half"`},
-		{"number as a key", "1: a\n", `f:1:1: keys are strings; put this one in quotes`},
-		{"unknown alias", "name: *x\n", `f:1:7: nothing above is anchored as &x`},
-		{"an alias of itself", "list: &x [*x]\n", `f:1:11: nothing above is anchored as &x`},
-		{"infinity", "count: .inf\n", `f:1:8: .inf is not a number that can be used here`},
+		{"number as a key", "1: a\n", `f:1:1: keys must be strings; quote this one`},
+		{"unknown alias", "name: *x\n", `f:1:7: this is not valid YAML: unknown anchor 'x' referenced`},
+		{"an alias of itself", "list: &x [*x]\n", `f:1:11: anchor &x is not defined before this alias`},
+		{"infinity", "count: .inf\n", `f:1:8: .inf is not a finite number`},
 		{"not text", "name: \xff\n", `f:1:7: this is not UTF-8 text; save the file as UTF-8`},
-		{"a tag", "name: !!str 1\n", `f:1:7: YAML's tag is not supported here`},
+		{"a tag", "name: !!str 1\n", `f:1:7: YAML tags are not supported; quote text that begins with !`},
 		{"nested too deeply", "name: " + strings.Repeat("[", 200) + strings.Repeat("]", 200), `f:1:107: this is nested deeper than 100 levels`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -307,9 +307,6 @@ func FuzzParse(f *testing.F) {
 	f.Add("a: [1, {b: c}]\n")
 	f.Add("{\"a\": \"\\u00e4\"}")
 	f.Fuzz(func(t *testing.T, src string) {
-		if masked := maskColons(src); asTyped(masked) != asTyped(src) || masked != src && !strings.Contains(src, ":") {
-			t.Errorf("%q became %q", src, masked)
-		}
 		file, err := Parse("f", []byte(src))
 		if err != nil {
 			return

@@ -57,7 +57,7 @@ var only = map[string][]string{
 	"go.etcd.io/bbolt":                  {"node/store", "node/identity", "bench"},
 	"github.com/danielgtaylor/huma/":    {"admin"},
 	"github.com/spf13/cobra":            {"cli", "test", "bench", "packaging"},
-	"github.com/goccy/go-yaml":          {"cli"},
+	"go.yaml.in/yaml/v4":                {"cli"},
 	"github.com/chromedp/":              {"test/browser"},
 }
 
