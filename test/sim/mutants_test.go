@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"slices"
@@ -119,18 +120,21 @@ var withADeadlyChild = rough(nil, func(p *Plan) { p.Deadly, p.GoShare, p.Setting
 
 // TestS46AChildThatEndsItsNodeLeavesAMajority looks at more histories than the mutant needs to die.
 func TestS46AChildThatEndsItsNodeLeavesAMajority(t *testing.T) {
-	seeds := make([]uint64, 100)
+	seeds := make([]uint64, budget(5, 30, 100))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 	}
 	if stats, _, _ := swarm(t, seeds, Options{Tune: withADeadlyChild}, time.Time{}); stats.Panics < len(seeds) {
-		t.Errorf("%d processes ended in %d histories: the test has no teeth", stats.Panics, len(seeds))
+		t.Errorf("%d processes ended in %d histories: too few to test the rule", stats.Panics, len(seeds))
 	}
 }
 
 // TestMutantsDie takes one clause of the protocol out at a time: within some seeds an invariant must break, while the same
 // seeds with the clause in place are green.
 func TestMutantsDie(t *testing.T) {
+	if testing.Short() {
+		t.Skip("searches many seeds")
+	}
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
@@ -166,15 +170,15 @@ func TestMutantRate(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
-			died := 0
-			for seed := uint64(1); seed <= uint64(*seedCount); seed++ {
+			died, seeds := 0, cmp.Or(*seedCount, 1500)
+			for seed := uint64(1); seed <= uint64(seeds); seed++ {
 				if r := Run(seed, Options{Tune: m.tune, Mutant: m.name}); r.Violation != nil {
 					if invariant, _, _ := strings.Cut(r.Violation.Error(), " "); slices.Contains(m.want, invariant) {
 						died++
 					}
 				}
 			}
-			t.Logf("%s: %d of %d seeds", m.name, died, *seedCount)
+			t.Logf("%s: %d of %d seeds", m.name, died, seeds)
 		})
 	}
 }
@@ -201,6 +205,9 @@ func TestTuned(t *testing.T) {
 
 // TestWaitIsTight: the faults come so close to L2's inequality that a W shorter by a few hundredths would be noticed.
 func TestWaitIsTight(t *testing.T) {
+	if testing.Short() {
+		t.Skip("searches many seeds")
+	}
 	var seeds []uint64
 	for i := range uint64(80) {
 		seeds = append(seeds, i+1)

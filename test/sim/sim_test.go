@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bufio"
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -13,16 +14,29 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 var (
 	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs")
 	withTrace = flag.Bool("history", false, "write the history's text")
-	seedCount = flag.Int("seeds", 1500, "how many seeds TestShare runs")
+	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 250; 20 with -short; 1500 in a long run)")
 	firstSeed = flag.Uint64("from", 1, "the first of them")
 	timeLimit = flag.Duration("time", 100*time.Second, "stop TestShare after this time")
 	mutant    = flag.String("mutant", "", "the clause that TestSeed takes out")
 )
+
+// budget selects an amount of work for a -short, default or long run.
+func budget(short, normal, long int) int {
+	switch {
+	case testing.Short():
+		return short
+	case machine.Long():
+		return long
+	}
+	return normal
+}
 
 // rerun is the line that runs a seed again.
 func rerun(seed uint64) string {
@@ -49,7 +63,7 @@ func TestSeed(t *testing.T) {
 
 // TestSameSeedSameHistory: the fingerprint of a history depends on its seed alone, not on whether it is told.
 func TestSameSeedSameHistory(t *testing.T) {
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= uint64(budget(2, 8, 20)); seed++ {
 		a, b := Run(seed, Options{}), Run(seed, Options{Trace: io.Discard})
 		if a.Sum != b.Sum || a.Stats != b.Stats {
 			t.Errorf("seed %d: %016x, then %016x", seed, a.Sum, b.Sum)
@@ -81,7 +95,7 @@ func TestRedSeeds(t *testing.T) {
 // TestShare runs seeds in a row, as many as the flags say; no invariant may break, and what happened must be enough to
 // mean something.
 func TestShare(t *testing.T) {
-	seeds := make([]uint64, *seedCount)
+	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 250, 1500)))
 	for i := range seeds {
 		seeds[i] = *firstSeed + uint64(i)
 	}
@@ -117,7 +131,7 @@ func TestShare(t *testing.T) {
 		{"parts of manifests", stats.Parts}, {"entries that went on with others", stats.Carried}, {"servers that got a vote", stats.Joins},
 	} {
 		if c.n < n/10 {
-			t.Errorf("%d %s in %d seeds: the test has no teeth", c.n, c.what, n)
+			t.Errorf("%d %s in %d seeds: too few to test them", c.n, c.what, n)
 		}
 	}
 }
