@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Args are the args of a child spec, each value in its JSON form. A value that has none is told when the spec is used, as
-// what is wrong with that argument.
+// Args encodes values as JSON for ChildSpec.Args. An encoding error is reported when the spec is
+// validated.
 func Args(values ...any) []json.RawMessage {
 	args := make([]json.RawMessage, len(values))
 	for i, v := range values {
@@ -19,10 +19,10 @@ func Args(values ...any) []json.RawMessage {
 	return args
 }
 
-// noJSON begins an argument that is no JSON but the reason why there is none.
+// noJSON prefixes an argument that holds an encoding error instead of JSON.
 const noJSON = "\x00"
 
-// argError says what is wrong with an argument; "" when nothing is.
+// argError returns the reason an argument is invalid, or "".
 func argError(arg json.RawMessage) string {
 	switch {
 	case len(arg) > 0 && arg[0] == noJSON[0]:
@@ -33,7 +33,7 @@ func argError(arg json.RawMessage) string {
 	return ""
 }
 
-// ValidateArgs says what is wrong with the args of a child of simple_one_for_one, as ChildSpec.Validate does.
+// ValidateArgs returns the errors in the args of a simple_one_for_one child.
 func ValidateArgs(args []json.RawMessage) []FieldError {
 	var v validator
 	v.args("", ChildSpec{Args: args})

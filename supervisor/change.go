@@ -8,30 +8,30 @@ import (
 	"strings"
 )
 
-// ChangeAction says what a Change does.
+// ChangeAction is the kind of a Change.
 type ChangeAction string
 
-// What a change of a manifest does, in the order in which it is done.
+// The change actions, in execution order.
 const (
-	ChangeCreate  ChangeAction = "create"  // the supervisor is not there, or has stopped
-	ChangeStop    ChangeAction = "stop"    // a child that the manifest does not name
-	ChangeSet     ChangeAction = "set"     // a setting of the supervisor, or the names of a child, without restarts
-	ChangeReorder ChangeAction = "reorder" // the start order, without restarts (S6)
-	ChangeStart   ChangeAction = "start"   // a child that is not there yet
-	ChangeRestart ChangeAction = "restart" // a child whose spec differs: stopped, and started with the new one
+	ChangeCreate  ChangeAction = "create"  // the supervisor does not exist or has stopped
+	ChangeStop    ChangeAction = "stop"    // a child is no longer in the manifest
+	ChangeSet     ChangeAction = "set"     // a supervisor setting or a child's names changed; no restart
+	ChangeReorder ChangeAction = "reorder" // the start order changed; no restart (S6)
+	ChangeStart   ChangeAction = "start"   // a child is new
+	ChangeRestart ChangeAction = "restart" // a child's spec changed
 )
 
-// Change is one difference between a supervisor and a manifest that it is to be as.
+// Change is one difference between a running supervisor and the manifest applied to it.
 type Change struct {
 	Action ChangeAction `json:"action" enum:"create,stop,set,reorder,start,restart" cbor:"1,keyasint"`
-	Child  ChildID      `json:"child,omitempty" doc:"Of stop, start and restart; of set where it is about a child, whose names change without a restart." cbor:"2,keyasint,omitempty"`
-	Fields []string     `json:"fields,omitempty" doc:"Of restart and set: what differs." cbor:"3,keyasint,omitempty"`
-	// From and To are of a set.
-	From json.RawMessage `json:"from,omitempty" doc:"Of set: what it was." cbor:"4,keyasint,omitempty"`
-	To   json.RawMessage `json:"to,omitempty" doc:"Of set: what it is to be." cbor:"5,keyasint,omitempty"`
+	Child  ChildID      `json:"child,omitempty" doc:"Affected child, for stop, start and restart, and for a set that changes a child's names." cbor:"2,keyasint,omitempty"`
+	Fields []string     `json:"fields,omitempty" doc:"Changed fields, for restart and set." cbor:"3,keyasint,omitempty"`
+	// From and To are used only by ChangeSet.
+	From json.RawMessage `json:"from,omitempty" doc:"Previous value, for set." cbor:"4,keyasint,omitempty"`
+	To   json.RawMessage `json:"to,omitempty" doc:"New value, for set." cbor:"5,keyasint,omitempty"`
 }
 
-// Creation is what there is to do when nothing is there.
+// Creation returns the changes that create the supervisor from scratch.
 func (s Spec) Creation() []Change {
 	changes := []Change{{Action: ChangeCreate}}
 	for _, c := range s.Children {
@@ -40,9 +40,9 @@ func (s Spec) Creation() []Change {
 	return changes
 }
 
-// Changes is what there is to do for a supervisor that is as s, its children in start order, to be as next says; both have
-// their defaults and the same strategy. Of simple_one_for_one the children of s are those that were started from its
-// template. What stops does so first, in reverse start order; what starts, in the new one.
+// Changes returns the steps that turn s into next. Both must have their defaults filled in and the
+// same strategy. For simple_one_for_one, s.Children holds the children started from the template.
+// Stops come first, in reverse start order; starts follow in the new order.
 func (s Spec) Changes(next Spec) []Change {
 	wanted := make(map[ChildID]*ChildSpec, len(next.Children))
 	for i := range next.Children {
@@ -89,7 +89,7 @@ func (s Spec) Changes(next Spec) []Change {
 	return append(changes, starts...)
 }
 
-// reorders reports whether the children of s that next names too stand in another order there, or behind new ones.
+// reorders reports whether next reorders the retained children or inserts new ones before them.
 func (s Spec) reorders(next Spec, wanted map[ChildID]*ChildSpec) bool {
 	if s.Strategy == SimpleOneForOne {
 		return false
@@ -107,7 +107,7 @@ func (s Spec) reorders(next Spec, wanted map[ChildID]*ChildSpec) bool {
 	return false
 }
 
-// settings are the differences that concern no child.
+// settings returns the changes to supervisor-level settings.
 func (s Spec) settings(next Spec) (changes []Change) {
 	set := func(field string, from, to any) {
 		a, b := inJSON(from), inJSON(to)
@@ -145,7 +145,7 @@ func inJSON(v any) json.RawMessage {
 	return b
 }
 
-// listed is a list of names; none is no null.
+// listed encodes names as a JSON array, never as null.
 func listed(names []string) json.RawMessage {
 	if len(names) == 0 {
 		return json.RawMessage("[]")
@@ -153,7 +153,7 @@ func listed(names []string) json.RawMessage {
 	return inJSON(names)
 }
 
-// Differing are the names of the fields in which the specs of two children differ, their ids and global names aside.
+// Differing returns the names of the fields that differ between two specs, ignoring ID and Names.
 func (c ChildSpec) Differing(other ChildSpec) []string { return differing(c, other) }
 
 // specFields are the names of a child spec's fields, in their order.
@@ -165,8 +165,8 @@ var specFields = func() (names []string) {
 	return names
 }()
 
-// differing are the names of the fields in which two specs of a child differ, so that it is restarted: neither its id nor its global
-// names. A manifest may have very many children, of which most fields are empty.
+// differing returns the changed fields that require a restart. It skips empty fields cheaply
+// because a manifest can have many children.
 func differing(a, b ChildSpec) (fields []string) {
 	x, y := reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()
 	for i, name := range specFields {
@@ -193,13 +193,13 @@ func sameArgs(a, b []json.RawMessage) bool {
 		if bytes.Equal(x, y) {
 			return true
 		}
-		v, okX := meaning(x)
-		w, okY := meaning(y)
+		v, okX := decodeArg(x)
+		w, okY := decodeArg(y)
 		return okX && okY && reflect.DeepEqual(v, w)
 	})
 }
 
-func meaning(raw json.RawMessage) (v any, ok bool) {
+func decodeArg(raw json.RawMessage) (v any, ok bool) {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
 	err := d.Decode(&v)

@@ -5,15 +5,15 @@ import "sort"
 // Candidate is a node that may take a child, with its load.
 type Candidate struct {
 	Name     NodeName
-	Children int // slots of all supervisors that it holds, or that are being placed on it
-	// Of a supervisor that spreads its children: whether the node has the tag, and how many of the children are on nodes with
-	// the same value of it.
+	Children int // children of all supervisors, including those being placed
+	// For a supervisor with Spread, Tagged is whether the node has the tag, and Sharing is the
+	// number of its children on nodes with the same tag value.
 	Tagged  bool
 	Sharing int
 }
 
-// Spread are the candidates whose value of the tag fewest children share; nodes without the tag are taken only when no other
-// one is eligible. It keeps the order.
+// Spread returns, in order, the candidates whose tag value has the fewest children. Untagged nodes
+// are returned only if no tagged node is eligible.
 func Spread(eligible []Candidate) []Candidate {
 	var best []Candidate
 	for _, c := range eligible {
@@ -28,9 +28,9 @@ func Spread(eligible []Candidate) []Candidate {
 	return best
 }
 
-// Choose picks a node for a child (S29). The candidates are eligible (S28) and sorted by name; home is the supervisor's home,
-// cursor the name that round_robin chose last, draw the leader's random draw. ok is false when no candidate satisfies the
-// selector: there is none, or the child is pinned elsewhere, or its selector is custom, which is not for this function.
+// Choose picks a node for a child (S29). eligible must be sorted by name. home is the node through
+// which the supervisor was started, cursor is the last round_robin choice, and draw is a random
+// number. ok is false if no candidate matches or the selector is custom.
 func Choose(sel Selector, eligible []Candidate, home, cursor NodeName, draw uint64) (n NodeName, ok bool) {
 	if len(eligible) == 0 {
 		return "", false
@@ -64,7 +64,7 @@ func (s Selector) MovesCursor(n NodeName) bool {
 	return s.Kind == SelectRoundRobin || s.Kind == SelectNode && s.Fallback == SelectRoundRobin && n != s.Node
 }
 
-// Pinned reports whether the selector never takes another node than s.Node (S26).
+// Pinned reports whether the selector allows only s.Node (S26).
 func (s Selector) Pinned() bool { return s.Kind == SelectNode && s.Fallback == "" }
 
 func among(eligible []Candidate, n NodeName) bool {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Clone is a copy that shares nothing with c, for whoever may change it.
+// Clone returns a deep copy of c.
 func (c ChildSpec) Clone() ChildSpec {
 	if c.Args != nil {
 		args := make([]json.RawMessage, len(c.Args))
@@ -25,7 +25,7 @@ func (c ChildSpec) Clone() ChildSpec {
 	return c
 }
 
-// Clone is a copy that shares nothing with s.
+// Clone returns a deep copy of s.
 func (s Spec) Clone() Spec {
 	s.Selector, s.Intensity = clone(s.Selector), clone(s.Intensity)
 	if s.Children != nil {

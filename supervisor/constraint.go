@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Bounds of constraints.
+// Limits on placement constraints.
 const (
 	MaxRequired   = 16 // tags of one child
 	MaxTagKey     = 128
@@ -17,7 +17,8 @@ const (
 	MaxPerNodeTop = 1_000_000
 )
 
-// Unmet says which required tag a node does not have, "" when it has them all; tag looks one of its tags up.
+// Unmet describes the first required tag that a node lacks, or returns "". tag looks up one of the
+// node's tags.
 func (c *ChildSpec) Unmet(tag func(key string) (value string, ok bool)) string {
 	if len(c.Require) == 0 {
 		return ""
@@ -33,10 +34,10 @@ func (c *ChildSpec) Unmet(tag func(key string) (value string, ok bool)) string {
 	return ""
 }
 
-// constraints checks what bounds the choice of nodes.
+// constraints validates placement constraints.
 func (v *validator) constraints(at string, c ChildSpec) {
 	if len(c.Require) > MaxRequired {
-		v.add(at+"require", "%d tags are too many; a child may require %d", len(c.Require), MaxRequired)
+		v.add(at+"require", "too many tags: %d (the limit is %d)", len(c.Require), MaxRequired)
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Require)) {
 		if why := BadTag(key, c.Require[key]); why != "" {
@@ -57,12 +58,12 @@ func (v *validator) spread(at string, s Spec) {
 	}
 }
 
-// BadTag says why a tag of a node can't be named so or have that value; "" when it can.
+// BadTag returns the reason a node tag is invalid, or "".
 func BadTag(key, value string) string {
 	if key != "" && len(key) <= MaxTagKey && len(value) <= MaxTagValue && utf8.ValidString(key) && utf8.ValidString(value) {
 		return ""
 	}
-	return fmt.Sprintf("%q: %q is no tag: its name is text of 1 to %d bytes, its value of at most %d", key, value, MaxTagKey, MaxTagValue)
+	return fmt.Sprintf("invalid tag %q: %q; the key must be 1 to %d bytes of UTF-8 and the value at most %d", key, value, MaxTagKey, MaxTagValue)
 }
 
 // validLabel reports whether a name is text without spaces and control characters, of 1 to limit bytes.

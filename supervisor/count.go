@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Bounds of count.
+// Limits on ChildSpec.Count.
 const (
-	MaxCount       = 10_000  // of one child
-	MaxCounted     = 100_000 // children that the counts of a manifest stand for, all together
-	maxCountedArgs = 8 << 20 // bytes that the args of all these have together
+	MaxCount       = 10_000  // replicas per child spec
+	MaxCounted     = 100_000 // replicas per manifest
+	maxCountedArgs = 8 << 20 // total bytes of args across those replicas
 )
 
-// Prepared is a manifest as a cluster takes it: with its defaults, and each child that has a count written out. Where something is
-// wrong with it that is said instead, with the places that the manifest has.
+// Prepared validates s and returns it with defaults filled in and counts expanded into replicas.
+// Error locations refer to the unexpanded manifest.
 func (s Spec) Prepared() (Spec, []FieldError) {
 	s = s.WithDefaults()
 	if wrong := s.Validate(); len(wrong) > 0 {
@@ -24,7 +24,7 @@ func (s Spec) Prepared() (Spec, []FieldError) {
 	return s.counted(), nil
 }
 
-// counted writes the children out that have a count.
+// counted expands each child that has a count into its replicas.
 func (s Spec) counted() Spec {
 	if !s.counts() {
 		return s
@@ -61,10 +61,10 @@ func (s Spec) counts() bool {
 	return false
 }
 
-// nth is the id of the nth of equal children.
+// nth returns the ID of the nth replica.
 func (id ChildID) nth(n int) ChildID { return ChildID(fmt.Sprintf("%s.%d", id, n)) }
 
-// nthOf is the child of which id may be the nth; n is 0 when it can't.
+// nthOf is the inverse of nth. n is 0 if id does not have the form of a replica ID.
 func (id ChildID) nthOf() (of ChildID, n int) {
 	i := strings.LastIndexByte(string(id), '.')
 	if i < 0 {
@@ -90,7 +90,7 @@ func (v *validator) count(at string, c ChildSpec) {
 		v.add(at+"count", "%d is not between 0 and %d", n, MaxCount)
 		return
 	case c.Count != nil && n > 0 && c.ID.Valid() && !c.ID.nth(n).Valid():
-		v.add(at+"id", "the %d children are named %s.1 to %s.%d, and that is longer than %d bytes", n, c.ID, c.ID, n, MaxChildID)
+		v.add(at+"id", "the IDs of the %d replicas, %s.1 to %s.%d, would be longer than %d bytes", n, c.ID, c.ID, n, MaxChildID)
 	}
 	n *= v.copies
 	v.counted += n
@@ -98,16 +98,16 @@ func (v *validator) count(at string, c ChildSpec) {
 		v.countedArgs += n * len(a)
 	}
 	if v.counted > MaxCounted {
-		v.add(at+"count", "with this one the counts stand for more than %d children; start so many with several manifests", MaxCounted)
-		v.counted = math.MinInt // said once
+		v.add(at+"count", "the counts add up to more than %d children; split them across several manifests", MaxCounted)
+		v.counted = math.MinInt // report only once
 	}
 	if v.countedArgs > maxCountedArgs {
-		v.add(at+"count", "the args of so many children are more than %d bytes; put what is large into a file", maxCountedArgs)
+		v.add(at+"count", "the args of all replicas add up to more than %d bytes; move large values into a file", maxCountedArgs)
 		v.countedArgs = math.MinInt
 	}
 }
 
-// copiesOf is how many times the children of a supervisor are there that is a child.
+// copiesOf returns the number of instances of sub-supervisor c, given the enclosing counts.
 func (v *validator) copiesOf(c ChildSpec) int {
 	if c.Count == nil {
 		return v.copies

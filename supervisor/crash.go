@@ -2,19 +2,20 @@ package supervisor
 
 import "strings"
 
-// Crash is how what a node ran ended the node's process, as its guardian or its next process found it.
+// Crash describes a crash of the node process, as recorded by its guardian or found at its next
+// start.
 type Crash struct {
 	Why string `json:"why" cbor:"1,keyasint,omitempty"` // the panic or fatal error, in one line
-	// Child is whose code it was, and Incarnation its start's; zero = not known.
+	// Child and Incarnation identify the child that caused the crash, if known.
 	Child       Key         `json:"child" cbor:"2,keyasint"`
 	Incarnation Incarnation `json:"incarnation" cbor:"3,keyasint"`
-	// Behavior is whose code it was where the child is not known; empty = that is not known either.
+	// Behavior is the behavior that caused the crash, if only that is known.
 	Behavior string `json:"behavior,omitempty" cbor:"4,keyasint,omitempty"`
-	// Memory says that the kernel ended the process for want of memory.
+	// Memory is true if the process was OOM-killed.
 	Memory bool `json:"memory,omitempty" cbor:"5,keyasint,omitempty"`
 }
 
-// String says it in one line.
+// String returns a one-line description.
 func (c *Crash) String() string {
 	var b strings.Builder
 	b.WriteString("its process ended: " + c.Why)

@@ -7,10 +7,12 @@ import (
 	"sync"
 )
 
-// SelectorFunc chooses one of the nodes for a child, or says in an error why none will do (S29). The leader calls it: on a
-// goroutine of its own, for SelectorTimeout at most, and for one child of a supervisor after the other, so that each call sees
-// where the former ones went. It is called again whenever the child needs a node, and by every later leader, so it is to be
-// registered on every server. nodes are by name, at least one; they and child are the function's own to change.
+// SelectorFunc chooses a node for a child, or returns an error if none is suitable (S29).
+//
+// The leader calls it in a separate goroutine whenever the child needs a node, and waits at most
+// SelectorTimeout. Calls for one supervisor are sequential, so each sees the earlier placements.
+// Register it on every server, since any of them can become leader. nodes is non-empty and sorted
+// by name. The function may modify its arguments.
 type SelectorFunc func(nodes []SelectorNode, child SelectorChild) (NodeName, error)
 
 // SelectorNode is a node that may take the child.
@@ -35,7 +37,8 @@ const (
 	MaxSelectorName = 128 // bytes
 )
 
-// Selectors are the custom selectors of a program, by name. Register them before its node starts. The zero Selectors are none.
+// Selectors is a registry of custom selectors. Register them before starting the node. The zero
+// value is an empty registry.
 type Selectors struct {
 	mu     sync.RWMutex // guards byName
 	byName map[string]SelectorFunc
@@ -44,17 +47,17 @@ type Selectors struct {
 // NewSelectors makes an empty set.
 func NewSelectors() *Selectors { return &Selectors{} }
 
-// Register adds a selector. As a mistake here is one in the program, it panics: when the name is bad or taken.
+// Register adds a selector. It panics if the name is invalid or already registered, or if f is nil.
 func (s *Selectors) Register(name string, f SelectorFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case !validSelectorName(name):
-		panic(fmt.Sprintf("supervisor: %q is no name for a selector", name))
+		panic(fmt.Sprintf("supervisor: invalid selector name %q", name))
 	case f == nil:
 		panic(fmt.Sprintf("supervisor: selector %q is nil", name))
 	case s.byName[name] != nil:
-		panic(fmt.Sprintf("supervisor: selector %q is registered already", name))
+		panic(fmt.Sprintf("supervisor: selector %q is already registered", name))
 	}
 	if s.byName == nil {
 		s.byName = map[string]SelectorFunc{}
@@ -73,7 +76,7 @@ func (s *Selectors) Get(name string) (SelectorFunc, bool) {
 	return f, ok
 }
 
-// Names are the names of all selectors, sorted.
+// Names returns the sorted names of all selectors.
 func (s *Selectors) Names() []string {
 	if s == nil {
 		return nil
@@ -83,7 +86,7 @@ func (s *Selectors) Names() []string {
 	return slices.Sorted(maps.Keys(s.byName))
 }
 
-// Custom is the selector that a program has registered under a name.
+// Custom returns a Selector that calls the function registered under name.
 func Custom(name string) *Selector { return &Selector{Kind: SelectCustom, Custom: name} }
 
 func validSelectorName(name string) bool { return validLabel(name, MaxSelectorName) }

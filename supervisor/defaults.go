@@ -1,15 +1,15 @@
 package supervisor
 
-// The time-outs of a child that names none (S14, S14a).
+// The default timeouts of a child (S14, S14a).
 const (
 	DefaultShutdownTimeout Duration = 5e9
 	DefaultInitTimeout     Duration = 30e9
 )
 
-// DefaultIntensity is the restart intensity of a manifest that names none.
+// DefaultIntensity is the default restart intensity.
 var DefaultIntensity = Intensity{MaxRestarts: 3, Within: 5e9}
 
-// WithDefaults is s with its defaults filled in. It shares nothing with s that it changes.
+// WithDefaults returns s with its defaults filled in. It does not modify s.
 func (s Spec) WithDefaults() Spec {
 	if s.Selector == nil {
 		s.Selector = LocalFirst
@@ -17,7 +17,7 @@ func (s Spec) WithDefaults() Spec {
 	return s.filled()
 }
 
-// filled is s with its defaults filled in, all but the selector: that of a sub-supervisor is its parent's.
+// filled fills in all defaults except the selector, which a sub-supervisor inherits.
 func (s Spec) filled() Spec {
 	if s.Strategy == "" {
 		s.Strategy = OneForOne
@@ -29,12 +29,12 @@ func (s Spec) filled() Spec {
 		if in.Within == 0 {
 			in.Within = DefaultIntensity.Within
 		}
-		if in.Exceeded == ExceededStop { // said or not, it is the same
+		if in.Exceeded == ExceededStop { // normalize the explicit default
 			in.Exceeded = ""
 		}
 		s.Intensity = &in
 	}
-	if s.StopOrder == StopReverse || s.Strategy == SimpleOneForOne { // likewise: the latter has no choice
+	if s.StopOrder == StopReverse || s.Strategy == SimpleOneForOne { // simple_one_for_one always stops concurrently
 		s.StopOrder = ""
 	}
 	if s.AutoShutdown == "" {
@@ -54,8 +54,8 @@ func (s Spec) filled() Spec {
 	return s
 }
 
-// WithDefaults is c with its defaults filled in. A nil Selector stays: it means the supervisor's. A sub-supervisor has no
-// time-outs of its own: it stops when its children have.
+// WithDefaults returns c with its defaults filled in. A nil Selector stays nil and means the
+// supervisor's. A sub-supervisor has no timeouts of its own.
 func (c ChildSpec) WithDefaults() ChildSpec {
 	if c.Restart == "" {
 		c.Restart = Permanent
@@ -74,7 +74,7 @@ func (c ChildSpec) WithDefaults() ChildSpec {
 		c.InitTimeout = &d
 	}
 	if len(c.Require) == 0 {
-		c.Require = nil // as it reads back
+		c.Require = nil // match the decoded form
 	}
 	if len(c.Names) == 0 {
 		c.Names = nil

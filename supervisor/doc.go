@@ -1,19 +1,26 @@
-// Package supervisor is the vocabulary of supnode (child specs, strategies, events, refusals), the OTP rules as pure
-// functions, the selectors that choose nodes, and the Handle that programs hold on a supervisor. It imports the standard
-// library alone, and the name of a child for messages. All but the handle knows no clock, no goroutine and no network: time
-// comes in as numbers, random draws as arguments. Rules are cited by their numbers in docs/supervision.md, as S15.
+// Package supervisor defines supervisors and their children, and provides the [Handle] through which
+// programs manage them.
 //
 //	pool, err := supervisor.Start(ctx, n, supervisor.Options{ // n is a *node.Node
 //		Name: "pool", Strategy: supervisor.OneForOne, Selector: supervisor.RoundRobin,
 //		Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}},
 //	})
-//	ref, err := pool.StartChild(ctx, supervisor.ChildSpec{ID: "w2", Behavior: "pool-worker", Args: supervisor.Args(a)})
-//	result, err := Process.Call(ctx, ref, task)               // a message of package actor
+//	ref, err := pool.StartChild(ctx, supervisor.ChildSpec{ID: "w2", Behavior: "pool-worker"})
+//	result, err := Process.Call(ctx, ref, task) // a message declared with package actor
 //	err = pool.Stop(ctx, supervisor.ReasonShutdown)
 //
-// A manifest (Spec) is read from JSON, filled in by WithDefaults and checked by Validate. Restart.OnExit says what becomes
-// of a child that ended, Intensity.Count whether one more restart is allowed, Strategy.Reach which children it concerns, and
-// Choose where it runs. Package fsm runs these rules on the replicated state.
+// A manifest is a [Spec]. It can be decoded from JSON, completed with [Spec.WithDefaults] and checked
+// with [Spec.Validate].
 //
-// A refusal is a Problem, the same one on every face; errors.As finds in it the type of its code, with the code's fields.
+// # Errors
+//
+// The cluster reports errors as a [*Problem]. Use errors.As to get the typed error for its code, such
+// as [*ChildNotFoundError].
+//
+// # Supervision rules
+//
+// The OTP rules are pure functions that package fsm applies to the replicated state. [Restart.OnExit]
+// decides whether a child restarts, [Intensity.Count] enforces the restart limit, [Strategy.Reach]
+// selects the siblings that restart with it, and [Choose] picks its node. Codes such as S15 refer to
+// docs/supervision.md.
 package supervisor

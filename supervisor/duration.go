@@ -8,13 +8,13 @@ import (
 // Duration is a span of time in nanoseconds that reads and writes as a Go duration ("250ms") or "infinity".
 type Duration int64
 
-// Infinity is the shutdown timeout that waits for ever.
+// Infinity is a timeout that never expires.
 const Infinity Duration = -1
 
 // Of converts a time.Duration.
 func Of(d time.Duration) Duration { return Duration(d) }
 
-// Std is d as a time.Duration; Infinity becomes the largest one.
+// Std converts d to a time.Duration. Infinity becomes the maximum value.
 func (d Duration) Std() time.Duration {
 	if d == Infinity {
 		return 1<<63 - 1
@@ -22,7 +22,7 @@ func (d Duration) Std() time.Duration {
 	return time.Duration(d)
 }
 
-// Round is d in whole units.
+// Round rounds d to the nearest multiple of unit.
 func (d Duration) Round(unit time.Duration) Duration { return Duration(time.Duration(d).Round(unit)) }
 
 func (d Duration) String() string {
@@ -43,10 +43,10 @@ func (d *Duration) UnmarshalText(b []byte) error {
 	}
 	v, err := time.ParseDuration(string(b))
 	if err != nil {
-		return fmt.Errorf(`%q is not a duration; write one like "250ms", "5s" or "infinity"`, b)
+		return fmt.Errorf(`%q is not a duration; use a value such as "250ms", "5s" or "infinity"`, b)
 	}
 	if v < 0 {
-		return fmt.Errorf(`%q is negative; write a duration like "250ms", "5s" or "infinity"`, b)
+		return fmt.Errorf(`%q is negative; use a duration such as "250ms", "5s" or "infinity"`, b)
 	}
 	*d = Duration(v)
 	return nil

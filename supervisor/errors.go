@@ -2,10 +2,10 @@ package supervisor
 
 import "fmt"
 
-// Every code of a Problem has a type that errors.As finds in it, with the code's fields. Programs that decide on a refusal
-// look for the type; people read the Problem, whose Detail says what to do.
+// Each Problem code has an error type for use with errors.As. Programs should branch on the type
+// and display the Problem, whose Detail suggests a remedy.
 
-// Unwrap gives errors.As the typed error of the code; nil for a code of one face alone.
+// Unwrap returns the typed error for p's code, or nil if the code has none.
 func (p *Problem) Unwrap() error {
 	switch p.Code {
 	case CodeInvalidSpec:
@@ -82,7 +82,7 @@ func (p *Problem) Unwrap() error {
 	return nil
 }
 
-// InvalidSpecError says what is wrong with what was asked, place by place.
+// InvalidSpecError lists the invalid fields of a request.
 type InvalidSpecError struct {
 	Errors []FieldError
 }
@@ -97,30 +97,30 @@ func (e *InvalidSpecError) Error() string {
 	return fmt.Sprintf("%s: %s (and %d more)", e.Errors[0].Location, e.Errors[0].Message, len(e.Errors)-1)
 }
 
-// UnauthorizedError says that a token is missing or not known.
+// UnauthorizedError means that a token is missing or not known.
 type UnauthorizedError struct{}
 
 func (*UnauthorizedError) Error() string {
 	return "a valid token is needed"
 }
 
-// ForbiddenError says that the token's role does not allow this.
+// ForbiddenError means that the token's role does not permit the operation.
 type ForbiddenError struct{}
 
 func (*ForbiddenError) Error() string {
-	return "this is not allowed"
+	return "permission denied"
 }
 
-// SupervisorNotFoundError says that there is no supervisor of this name.
+// SupervisorNotFoundError means that there is no supervisor of this name.
 type SupervisorNotFoundError struct {
 	Supervisor Name
 }
 
 func (e *SupervisorNotFoundError) Error() string {
-	return fmt.Sprintf("there is no supervisor %q", e.Supervisor)
+	return fmt.Sprintf("supervisor %q not found", e.Supervisor)
 }
 
-// ChildNotFoundError says that the supervisor has no child with this id.
+// ChildNotFoundError means that the supervisor has no child with this id.
 type ChildNotFoundError struct {
 	Supervisor Name
 	Child      ChildID
@@ -130,44 +130,44 @@ func (e *ChildNotFoundError) Error() string {
 	return fmt.Sprintf("supervisor %q has no child %q", e.Supervisor, e.Child)
 }
 
-// NodeNotFoundError says that there is no node of this name.
+// NodeNotFoundError means that there is no node of this name.
 type NodeNotFoundError struct {
 	Node NodeName
 }
 
 func (e *NodeNotFoundError) Error() string {
-	return fmt.Sprintf("there is no node %q", e.Node)
+	return fmt.Sprintf("node %q not found", e.Node)
 }
 
-// NameNotFoundError says that nobody has this global name.
+// NameNotFoundError means that the global name is not registered.
 type NameNotFoundError struct {
 	Name string
 }
 
 func (e *NameNotFoundError) Error() string {
-	return fmt.Sprintf("nobody has the name %q", e.Name)
+	return fmt.Sprintf("name %q is not registered", e.Name)
 }
 
-// DuplicateSupervisorError says that there is a supervisor of this name, and that it has not stopped.
+// DuplicateSupervisorError means that a supervisor with this name exists and has not stopped.
 type DuplicateSupervisorError struct {
 	Supervisor Name
 }
 
 func (e *DuplicateSupervisorError) Error() string {
-	return fmt.Sprintf("there is a supervisor %q already", e.Supervisor)
+	return fmt.Sprintf("supervisor %q already exists", e.Supervisor)
 }
 
-// DuplicateChildError says that the supervisor has a child with this id already.
+// DuplicateChildError means that the supervisor has a child with this id already.
 type DuplicateChildError struct {
 	Supervisor Name
 	Child      ChildID
 }
 
 func (e *DuplicateChildError) Error() string {
-	return fmt.Sprintf("supervisor %q has a child %q already", e.Supervisor, e.Child)
+	return fmt.Sprintf("supervisor %q already has a child %q", e.Supervisor, e.Child)
 }
 
-// NameTakenError says that another child has this global name.
+// NameTakenError means that another child has this global name.
 type NameTakenError struct {
 	Name string
 }
@@ -176,8 +176,8 @@ func (e *NameTakenError) Error() string {
 	return fmt.Sprintf("the name %q is taken", e.Name)
 }
 
-// WrongStrategyError says that a child was asked for in a way that its supervisor's strategy does not know: by a spec of
-// simple_one_for_one, by args of another.
+// WrongStrategyError means that a child spec was passed to a simple_one_for_one supervisor, or bare
+// args to a supervisor with another strategy.
 type WrongStrategyError struct {
 	Supervisor Name
 	Strategy   Strategy // of the supervisor
@@ -187,7 +187,8 @@ func (e *WrongStrategyError) Error() string {
 	return fmt.Sprintf("supervisor %q is %s", e.Supervisor, e.Strategy)
 }
 
-// SupervisorStoppedError says that the supervisor has stopped, or is stopping, but not by its restart intensity (S45).
+// SupervisorStoppedError means that the supervisor has stopped or is stopping for a reason other
+// than its restart intensity (S45).
 type SupervisorStoppedError struct {
 	Supervisor Name
 	Reason     string
@@ -197,7 +198,8 @@ func (e *SupervisorStoppedError) Error() string {
 	return fmt.Sprintf("supervisor %q has stopped (%s)", e.Supervisor, e.Reason)
 }
 
-// BehaviorNotFoundError says that no live node has the behavior, or that Node, to which the child is pinned, has not.
+// BehaviorNotFoundError means that the behavior is not registered on any live node, or on the node
+// to which the child is pinned.
 type BehaviorNotFoundError struct {
 	Behavior string
 	Node     NodeName // empty: no live node
@@ -205,12 +207,12 @@ type BehaviorNotFoundError struct {
 
 func (e *BehaviorNotFoundError) Error() string {
 	if e.Node == "" {
-		return fmt.Sprintf("behavior %q is registered on no live node", e.Behavior)
+		return fmt.Sprintf("behavior %q is not registered on any live node", e.Behavior)
 	}
 	return fmt.Sprintf("behavior %q is not registered on node %s", e.Behavior, e.Node)
 }
 
-// SelectorNotRegisteredError says that the leader has no custom selector of this name (S29).
+// SelectorNotRegisteredError means that the leader has no custom selector of this name (S29).
 type SelectorNotRegisteredError struct {
 	Selector string
 }
@@ -219,7 +221,7 @@ func (e *SelectorNotRegisteredError) Error() string {
 	return fmt.Sprintf("the leader has no selector %q", e.Selector)
 }
 
-// NoAvailableNodeError says that no node can take the child; Reasons says why for each.
+// NoAvailableNodeError means that no node can take the child; Reasons says why for each.
 type NoAvailableNodeError struct {
 	Child   ChildID
 	Reasons []NodeReason // sorted by node
@@ -229,19 +231,19 @@ func (e *NoAvailableNodeError) Error() string {
 	return fmt.Sprintf("no node can take child %q", e.Child)
 }
 
-// InitFailedError says that the child's init returned an error, panicked, or took too long.
+// InitFailedError means that the child's init returned an error, panicked, or took too long.
 type InitFailedError struct {
 	Supervisor Name
 	Child      ChildID
 	Node       NodeName
-	Reason     string // the init's own words
+	Reason     string // the error returned by init
 }
 
 func (e *InitFailedError) Error() string {
-	return fmt.Sprintf("the init of child %q on node %s failed: %s", e.Child, e.Node, e.Reason)
+	return fmt.Sprintf("child %q failed to start on node %s: %s", e.Child, e.Node, e.Reason)
 }
 
-// MaxRestartsExceededError says that the supervisor stopped because its children restarted too often (S15).
+// MaxRestartsExceededError means that the supervisor stopped because its children restarted too often (S15).
 type MaxRestartsExceededError struct {
 	Supervisor  Name
 	MaxRestarts int
@@ -252,16 +254,16 @@ func (e *MaxRestartsExceededError) Error() string {
 	return fmt.Sprintf("supervisor %q had more than %d restarts within %s", e.Supervisor, e.MaxRestarts, e.Within)
 }
 
-// CallTimeoutError says that a call got no answer in time.
+// CallTimeoutError means that a call timed out.
 type CallTimeoutError struct {
 	Child ChildID
 }
 
 func (e *CallTimeoutError) Error() string {
-	return fmt.Sprintf("the call to child %q got no answer in time", e.Child)
+	return fmt.Sprintf("call to child %q timed out", e.Child)
 }
 
-// CallFailedError says that the child answered a call with an error, Reason.
+// CallFailedError means that the child answered a call with an error, Reason.
 type CallFailedError struct {
 	Child  ChildID
 	Reason string
@@ -271,7 +273,7 @@ func (e *CallFailedError) Error() string {
 	return fmt.Sprintf("the call to child %q failed: %s", e.Child, e.Reason)
 }
 
-// OutcomeUnknownError says that whether a request or call had its effect is not known (S41).
+// OutcomeUnknownError means that a request or call may or may not have taken effect (S41).
 type OutcomeUnknownError struct {
 	Child ChildID // of a call
 }
@@ -280,7 +282,7 @@ func (e *OutcomeUnknownError) Error() string {
 	return "the outcome is unknown"
 }
 
-// NotAnActorError says that the child takes no messages: it is a command.
+// NotAnActorError means that the child is a command and cannot receive messages.
 type NotAnActorError struct {
 	Child ChildID
 }
@@ -289,31 +291,31 @@ func (e *NotAnActorError) Error() string {
 	return fmt.Sprintf("child %q is not an actor", e.Child)
 }
 
-// StopPendingError says that a child hangs in its stop, which goes on (S14).
+// StopPendingError means that a stop was committed but the child has not exited yet (S14).
 type StopPendingError struct {
 	Child ChildID
 	Node  NodeName
 }
 
 func (e *StopPendingError) Error() string {
-	return fmt.Sprintf("child %q on node %s hangs in its stop, which goes on", e.Child, e.Node)
+	return fmt.Sprintf("child %q on node %s has not stopped yet; the stop is still in progress", e.Child, e.Node)
 }
 
-// IdempotencyKeyReusedError says that the key belongs to another request (S36).
+// IdempotencyKeyReusedError means that the key belongs to another request (S36).
 type IdempotencyKeyReusedError struct{}
 
 func (*IdempotencyKeyReusedError) Error() string {
 	return "the idempotency key belongs to another request"
 }
 
-// NodeUnreachableError says that the node that was to answer does not.
+// NodeUnreachableError means that the node needed for the request did not respond.
 type NodeUnreachableError struct {
 	Node NodeName
 }
 
-func (e *NodeUnreachableError) Error() string { return fmt.Sprintf("node %s does not answer", e.Node) }
+func (e *NodeUnreachableError) Error() string { return fmt.Sprintf("node %s is unreachable", e.Node) }
 
-// NodeInUseError says that the node is up, or that its name belongs to another data directory.
+// NodeInUseError means that the node is up, or that its name belongs to another data directory.
 type NodeInUseError struct {
 	Node NodeName
 }
@@ -322,34 +324,35 @@ func (e *NodeInUseError) Error() string {
 	return fmt.Sprintf("node %s is in use", e.Node)
 }
 
-// BusyError says that Bound requests wait already: nothing was done, ask again later.
+// BusyError means that Bound requests are already queued. The request had no effect and can be
+// retried.
 type BusyError struct {
 	Bound int64
 }
 
 func (e *BusyError) Error() string {
-	return "too much is waiting"
+	return "too many pending requests"
 }
 
-// PayloadTooLargeError says that what was sent has more than Bound bytes.
+// PayloadTooLargeError means that the payload exceeds Bound bytes.
 type PayloadTooLargeError struct {
 	Bound int64
 }
 
 func (e *PayloadTooLargeError) Error() string {
-	return fmt.Sprintf("more than %d bytes were sent", e.Bound)
+	return fmt.Sprintf("payload exceeds %d bytes", e.Bound)
 }
 
-// QuotaExceededError says that there are Bound of what was asked for already.
+// QuotaExceededError means that the request would exceed the limit Bound.
 type QuotaExceededError struct {
 	Bound int64
 }
 
 func (e *QuotaExceededError) Error() string {
-	return fmt.Sprintf("there may be no more than %d", e.Bound)
+	return fmt.Sprintf("quota of %d exceeded", e.Bound)
 }
 
-// EventsCompactedError says that events which were asked for are no longer kept.
+// EventsCompactedError means that the requested events are no longer retained.
 type EventsCompactedError struct {
 	Oldest uint64 // id of the oldest event that is kept
 }
@@ -358,16 +361,16 @@ func (e *EventsCompactedError) Error() string {
 	return fmt.Sprintf("events before %d are no longer kept", e.Oldest)
 }
 
-// OlderNodesError says that nodes of the cluster run a supnode that does not know what was asked for yet.
+// OlderNodesError means that the request needs a newer cluster version.
 type OlderNodesError struct {
-	Reasons []NodeReason // by node; none: all could, and the cluster has not been upgraded
+	Reasons []NodeReason // outdated nodes; empty if only the cluster upgrade is missing
 }
 
 func (e *OlderNodesError) Error() string {
-	return "the cluster does not have this yet"
+	return "this feature requires a cluster upgrade"
 }
 
-// NotRunningError says that the child does not run, or was stopped by hand before it did.
+// NotRunningError means that the child is not running, or was stopped manually before it started.
 type NotRunningError struct {
 	Supervisor Name
 	Child      ChildID
@@ -377,17 +380,17 @@ func (e *NotRunningError) Error() string {
 	return fmt.Sprintf("child %q of supervisor %q is not running", e.Child, e.Supervisor)
 }
 
-// NotListeningError says that the child runs, and that none of its processes listens on the port that was asked for.
+// NotListeningError means that the child is running but is not listening on the requested port.
 type NotListeningError struct {
 	Supervisor Name
 	Child      ChildID
 }
 
 func (e *NotListeningError) Error() string {
-	return fmt.Sprintf("child %q of supervisor %q does not listen there", e.Child, e.Supervisor)
+	return fmt.Sprintf("child %q of supervisor %q is not listening on the requested port", e.Child, e.Supervisor)
 }
 
-// NoLeaderError says that no leader was reached in time, or that the node is shutting down.
+// NoLeaderError means that no leader was reached in time, or that the node is shutting down.
 type NoLeaderError struct {
 	Node NodeName // the node that was asked
 }
@@ -396,17 +399,17 @@ func (e *NoLeaderError) Error() string {
 	return "no leader was reached"
 }
 
-// StaleError says that whoever asked is an incarnation that is over: another one has taken its place.
+// StaleError means that the calling incarnation has been superseded.
 type StaleError struct {
 	Supervisor Name
 	Child      ChildID
 }
 
 func (e *StaleError) Error() string {
-	return fmt.Sprintf("this incarnation of %s/%s is over", e.Supervisor, e.Child)
+	return fmt.Sprintf("this incarnation of %s/%s has been superseded", e.Supervisor, e.Child)
 }
 
-// NotAServerError says that a node is an agent, and that servers alone have what was asked for.
+// NotAServerError means that a request that needs a server was sent to an agent.
 type NotAServerError struct{ Node NodeName }
 
-func (e *NotAServerError) Error() string { return fmt.Sprintf("node %s is no server", e.Node) }
+func (e *NotAServerError) Error() string { return fmt.Sprintf("node %s is not a server", e.Node) }

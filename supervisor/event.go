@@ -2,7 +2,8 @@ package supervisor
 
 import "encoding/json"
 
-// MarshalJSON implements json.Marshaler: node_failure_detected always says which children it affects, be it none (S44).
+// MarshalJSON implements json.Marshaler. A node_failure_detected event always includes
+// affected_children, even if empty (S44).
 func (e Event) MarshalJSON() ([]byte, error) {
 	type plain Event
 	if e.Type != EventNodeFailureDetected {

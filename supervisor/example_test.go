@@ -44,8 +44,8 @@ func ExampleSpec_Validate() {
 		fmt.Println(e.Location, "-", e.Message)
 	}
 	// Output:
-	// children[0].args[0].comand - exec knows no field "comand"; it knows command, args, env, env_file, dir, stop_signal, liveness, limits, ready, user, umask, stdin_open, stop_signal_to and normal_exit
-	// children[0].args[0].command - exec needs a command, the path of a program like "/bin/sleep"
+	// children[0].args[0].comand - unknown field "comand"; exec accepts command, args, env, env_file, dir, stop_signal, liveness, limits, ready, user, umask, stdin_open, stop_signal_to and normal_exit
+	// children[0].args[0].command - exec needs a command, such as "/bin/sleep"
 }
 
 func ExampleProblem_Unwrap() {

@@ -12,118 +12,121 @@ import (
 // ExecBehavior is the built-in behavior that runs a command (docs/exec.md).
 const ExecBehavior = "exec"
 
-// WhereIsBehavior says what to do about a behavior that no node has.
+// WhereIsBehavior returns advice for a behavior that no node has registered.
 func WhereIsBehavior(name string) string {
 	switch {
 	case name == ExecBehavior:
-		return "commands run on nodes whose config file says exec.enabled: true, and what may run in exec.allow"
+		return "to run commands, set exec.enabled: true in the node's config file and list the programs in exec.allow"
 	case strings.EqualFold(name, ExecBehavior):
-		return fmt.Sprintf("commands are %q, in small letters", ExecBehavior)
+		return fmt.Sprintf("the behavior for commands is %q, in lowercase", ExecBehavior)
 	}
-	return "start a node whose program registers it, or mend the name"
+	return "check the name, or start a node that registers the behavior"
 }
 
-// MaxEnvFiles bounds the files of env_file.
+// MaxEnvFiles is the maximum number of files in env_file.
 const MaxEnvFiles = 16
 
-// ExecArgs is the first argument of an exec child; those that follow, strings or numbers, are further Args: so the children
-// of one template can differ (S34). A field that is left out has its zero value. The tags are what all faces say of a field:
-// doc to people, want what belongs there where its type does not say it; with text a number is taken as it is written, as in lists.
+// ExecArgs is the first argument of an exec child. Any further arguments, strings or numbers, are
+// appended to Args, so that children of one template can differ (S34).
+//
+// Field tags drive documentation and parsing: doc is the description, want names the expected value
+// in type errors, and text accepts a number as a string.
 type ExecArgs struct {
-	Command      string            `json:"command" doc:"An absolute path, or a name looked up in PATH; its node decides whether it may run."`
-	Args         []string          `json:"args,omitempty" doc:"Its arguments."`
-	Env          map[string]string `json:"env,omitempty" doc:"Variables; they win over those of env_file, and of the node's own environment."`
-	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of a file with variables, or a list of such, read on the node at each start; of two settings the later counts." want:"the path of a file, or a list of paths"`
-	Dir          string            `json:"dir,omitempty" doc:"The absolute path that it starts in; / if left out."`
-	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH" doc:"What asks it to stop; SIGTERM if left out."`
-	Liveness     *Liveness         `json:"liveness,omitempty" doc:"How to see that it hangs; left out: nobody looks."`
-	Limits       *Limits           `json:"limits,omitempty" doc:"What it and its descendants may use."`
-	Ready        *Ready            `json:"ready,omitempty" doc:"When its start is over; left out: as soon as it runs." since:"2"`
-	User         string            `json:"user,omitempty" doc:"Name or id of the user that it runs as; left out: the node's default." text:"any" since:"2"`
-	Umask        string            `json:"umask,omitempty" doc:"Octal, as text: \"022\"; left out: the node's own." want:"text; write it in quotes, like \"022\"" since:"2"`
-	StdinOpen    bool              `json:"stdin_open,omitempty" doc:"Its stdin never ends and never says anything; else it is /dev/null." since:"2"`
-	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Who gets the stop signal: group (the default) or main, its first process alone." since:"2"`
-	NormalExit   []int             `json:"normal_exit,omitempty" doc:"The exit statuses that are a normal end; 0 if left out." since:"2"`
+	Command      string            `json:"command" doc:"Absolute path of the program, or a name to look up in PATH. The node's exec.allow must permit it."`
+	Args         []string          `json:"args,omitempty" doc:"Command arguments."`
+	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment."`
+	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of an environment file, or a list of paths, read on the node at each start. Later settings override earlier ones." want:"the path of a file, or a list of paths"`
+	Dir          string            `json:"dir,omitempty" doc:"Absolute path of the working directory. Default: /."`
+	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH" doc:"Signal that requests a graceful stop. Default: SIGTERM."`
+	Liveness     *Liveness         `json:"liveness,omitempty" doc:"Liveness probe. Default: none."`
+	Limits       *Limits           `json:"limits,omitempty" doc:"Resource limits for the command and its descendants."`
+	Ready        *Ready            `json:"ready,omitempty" doc:"Readiness condition. Default: ready as soon as the process starts." since:"2"`
+	User         string            `json:"user,omitempty" doc:"Name or ID of the user to run as. Default: the node's default user." text:"any" since:"2"`
+	Umask        string            `json:"umask,omitempty" doc:"Umask as an octal string, such as \"022\". Default: the node's umask." want:"a string in quotes, such as \"022\"" since:"2"`
+	StdinOpen    bool              `json:"stdin_open,omitempty" doc:"Keep stdin open instead of connecting it to /dev/null." since:"2"`
+	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Recipient of the stop signal: group (the default) for all processes, or main for the main process only." since:"2"`
+	NormalExit   []int             `json:"normal_exit,omitempty" doc:"Exit statuses that count as a normal exit. Default: 0." since:"2"`
 }
 
-// StopSignal names the signal that asks a command to stop; empty = SIGTERM.
+// StopSignal names the signal that asks a command to stop. The default is SIGTERM.
 type StopSignal string
 
-// DefaultStopSignal is the StopSignal of a command that names none.
+// DefaultStopSignal is used when a command sets no StopSignal.
 const DefaultStopSignal StopSignal = "SIGTERM"
 
-// StopTarget says who gets the stop signal: empty = StopGroup.
+// StopTarget selects the processes that receive the stop signal. The default is StopGroup.
 type StopTarget string
 
 // The StopTargets.
 const (
 	StopGroup StopTarget = "group" // all processes of the command
-	StopMain  StopTarget = "main"  // its first one alone; the rest is killed when that has ended
+	StopMain  StopTarget = "main"  // the main process only; the others are killed when it exits
 )
 
-// StopSignals are those that may be chosen: the ones by which programs are asked to end.
+// StopSignals lists the valid stop signals.
 var StopSignals = []StopSignal{"SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGWINCH"}
 
-// ParseExecArgs reads the arguments of an exec child. The errors are located below the child: args[0].command.
+// ParseExecArgs parses the arguments of an exec child. Error locations are relative to the child,
+// as in args[0].command.
 func ParseExecArgs(args []json.RawMessage) (ExecArgs, []FieldError) {
 	var v validator
 	a := v.exec("", args)
 	return a, v.errors
 }
 
-// ReservedEnv are the variables that the node itself sets for a command.
+// ReservedEnv lists the environment variables that the node sets for every command.
 var ReservedEnv = []string{"SUPNODE_CHILD", "SUPNODE_INCARNATION", "SUPNODE_NODE", "SUPNODE_NODE_ID", "SUPNODE_PROBE", "SUPNODE_SUPERVISOR"}
 
 func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
-	const want = `write one object: [{"command": "/bin/sleep", "args": ["60"]}]`
+	const want = `for example: [{"command": "/bin/sleep", "args": ["60"]}]`
 	if len(args) == 0 {
-		v.add(at+"args", "exec needs an argument and this child has none; %s", want)
+		v.add(at+"args", "exec needs an argument that describes the command; %s", want)
 		return a
 	}
-	o, ok := v.object(at+"args[0]", args[0], "the first argument of exec is an object; "+want)
+	o, ok := v.object(at+"args[0]", args[0], "the first argument of exec must be an object; "+want)
 	if !ok {
 		return a
 	}
 	o.fill("exec", &a)
 	for i, raw := range args[1:] {
-		a.Args = append(a.Args, v.word(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
+		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
 	}
 	v.execValues(o, &a)
 	return a
 }
 
-// word is a further argument of exec as the command gets it.
-func (v *validator) word(at string, raw json.RawMessage) (text string) {
+// extraArg converts an additional exec argument to a command argument.
+func (v *validator) extraArg(at string, raw json.RawMessage) (text string) {
 	var number json.Number
 	switch {
 	case json.Unmarshal(raw, &text) == nil && raw[0] == '"':
 	case json.Unmarshal(raw, &number) == nil && raw[0] != '"' && number != "":
 		text = number.String()
 	default:
-		v.add(at, "what follows the first argument of exec is passed to the command, so it is a string or a number")
+		v.add(at, "an additional exec argument must be a string or a number")
 	}
 	return text
 }
 
-const nul = "a NUL byte cannot be passed to a command"
+const nul = "must not contain a NUL byte"
 
 func (v *validator) execValues(o *object, a *ExecArgs) {
 	switch {
 	case strings.Contains(a.Command, "\x00"):
 		o.wrong("command", nul)
 	case a.Command == "" && !o.bad["command"]:
-		o.wrong("command", `exec needs a command, the path of a program like "/bin/sleep"`)
+		o.wrong("command", `exec needs a command, such as "/bin/sleep"`)
 	case strings.Contains(a.Command, "/") && !path.IsAbs(a.Command):
-		o.wrong("command", "%q is a relative path; give an absolute one, or a name that is looked up in PATH", a.Command)
+		o.wrong("command", "%q is a relative path; use an absolute path or a name to look up in PATH", a.Command)
 	}
 	switch {
 	case strings.Contains(a.Dir, "\x00"):
 		o.wrong("dir", nul)
 	case a.Dir != "" && !path.IsAbs(a.Dir):
-		o.wrong("dir", "%q is a relative path; give an absolute one", a.Dir)
+		o.wrong("dir", "%q is a relative path; use an absolute path", a.Dir)
 	}
 	if strings.ContainsAny(a.User, ": \t\n\x00") {
-		o.wrong("user", "%q is not the name or the id of a user; the groups are those that the user has", a.User)
+		o.wrong("user", "%q is not a user name or ID; groups are taken from the user and cannot be set", a.User)
 	}
 	for i, s := range a.Args {
 		if strings.Contains(s, "\x00") {
@@ -132,20 +135,20 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	}
 	v.execEnv(o, a)
 	if s := a.StopSignal; s != "" && !slices.Contains(StopSignals, s) {
-		o.wrong("stop_signal", "%s", s.why())
+		o.wrong("stop_signal", "%s", s.invalidReason())
 	}
 	if t := a.StopSignalTo; t != "" && t != StopGroup && t != StopMain {
-		o.wrong("stop_signal_to", "%q is neither group, which is all processes of the command, nor main, its first one alone", string(t))
+		o.wrong("stop_signal_to", "unknown value %q; use group (all processes) or main (the main process only)", string(t))
 	}
 	if _, err := strconv.ParseUint(a.Umask, 8, 9); a.Umask != "" && err != nil {
-		o.wrong("umask", `%q is not a umask; write its octal digits, like "022"`, a.Umask)
+		o.wrong("umask", `%q is not a valid umask; use octal digits, such as "022"`, a.Umask)
 	}
 	if o.given("normal_exit") && !o.bad["normal_exit"] && len(a.NormalExit) == 0 {
-		o.wrong("normal_exit", "no status would be a normal end; leave it out, or name one")
+		o.wrong("normal_exit", "must list at least one exit status")
 	}
 	for i, status := range a.NormalExit {
 		if status < 0 || status > 255 || i > 255 {
-			o.wrong(fmt.Sprintf("normal_exit[%d]", i), "%d is not an exit status; these are 0 to 255, each once", status)
+			o.wrong(fmt.Sprintf("normal_exit[%d]", i), "invalid exit status %d; use distinct values from 0 to 255", status)
 			break
 		}
 	}
@@ -153,32 +156,32 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 
 func (v *validator) execEnv(o *object, a *ExecArgs) {
 	if len(a.EnvFile) > MaxEnvFiles {
-		o.wrong("env_file", "%d files are too many; a command may have %d", len(a.EnvFile), MaxEnvFiles)
+		o.wrong("env_file", "too many files: %d (the limit is %d)", len(a.EnvFile), MaxEnvFiles)
 	}
 	for i, file := range a.EnvFile {
 		switch {
 		case strings.Contains(file, "\x00"):
-			o.wrong(fmt.Sprintf("env_file[%d]", i), "the path of a file has no NUL byte")
-		case strings.HasPrefix(file, "-/"): // as systemd has files that may be missing
-			o.wrong(fmt.Sprintf("env_file[%d]", i), "%s has to be there: leave the - out, and make the file, if need be an empty one", file[1:])
+			o.wrong(fmt.Sprintf("env_file[%d]", i), nul)
+		case strings.HasPrefix(file, "-/"): // systemd's syntax for optional files
+			o.wrong(fmt.Sprintf("env_file[%d]", i), "optional files are not supported; remove the leading - and create %s, even if empty", file[1:])
 		case !path.IsAbs(file):
-			o.wrong(fmt.Sprintf("env_file[%d]", i), "%q is not an absolute path; the file is read on the node that runs the command, which has no directory to begin at", file)
+			o.wrong(fmt.Sprintf("env_file[%d]", i), "%q is not an absolute path; the file is read on the node that runs the command", file)
 		}
 	}
 	for _, name := range sortedKeys(a.Env) {
 		switch {
 		case name == "" || strings.ContainsAny(name, "=\x00"):
-			o.wrong("env", "%q is not the name of a variable", name)
+			o.wrong("env", "%q is not a valid variable name", name)
 		case slices.Contains(ReservedEnv, name):
-			o.wrong("env."+name, "%s is set by the node itself", name)
+			o.wrong("env."+name, "%s is reserved: it is set by the node", name)
 		case strings.Contains(a.Env[name], "\x00"):
 			o.wrong("env."+name, nul)
 		}
 	}
 }
 
-// why says what is wrong with a stop signal.
-func (s StopSignal) why() string {
+// invalidReason explains why s is not a valid stop signal.
+func (s StopSignal) invalidReason() string {
 	all := make([]string, len(StopSignals))
 	for i, known := range StopSignals {
 		all[i] = string(known)
@@ -187,7 +190,7 @@ func (s StopSignal) why() string {
 		}
 	}
 	if strings.EqualFold(string(s), "SIGKILL") || strings.EqualFold(string(s), "KILL") {
-		return `a command cannot stop by itself on SIGKILL; to kill it at once set shutdown_timeout to "0s"`
+		return `SIGKILL is not a graceful stop signal; to kill the command immediately, set shutdown_timeout to "0s"`
 	}
-	return fmt.Sprintf("%q is not a signal to stop by; use one of %s", string(s), strings.Join(all, ", "))
+	return fmt.Sprintf("%q is not a supported stop signal; use one of %s", string(s), strings.Join(all, ", "))
 }

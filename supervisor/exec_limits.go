@@ -2,12 +2,13 @@ package supervisor
 
 import "encoding/json"
 
-// Limits bound what a command and its descendants may use, all but OpenFiles by a cgroup of their own. Zero = no limit.
+// Limits restricts the resources of a command and its descendants. All limits except OpenFiles are
+// enforced by a cgroup. Zero means unlimited.
 type Limits struct {
-	Memory    Size    `json:"memory,omitempty" doc:"As \"256MiB\"; beyond it the kernel kills all of them."`
-	CPUs      float64 `json:"cpus,omitempty" doc:"Processors: 0.5 is half the time of one."`
-	PIDs      int     `json:"pids,omitempty" doc:"Processes and threads; beyond it none can be started."`
-	OpenFiles int     `json:"open_files,omitempty" doc:"Of each process, as ulimit -n shows it." since:"2"`
+	Memory    Size    `json:"memory,omitempty" doc:"Memory limit, such as \"256MiB\". Exceeding it kills all of the command's processes."`
+	CPUs      float64 `json:"cpus,omitempty" doc:"CPU limit in cores, such as 0.5."`
+	PIDs      int     `json:"pids,omitempty" doc:"Maximum number of processes and threads."`
+	OpenFiles int     `json:"open_files,omitempty" doc:"Maximum number of open files per process (ulimit -n)." since:"2"`
 }
 
 // The bounds of Limits.
@@ -22,7 +23,7 @@ const (
 
 // limits reads the field of that name.
 func (o *object) limits(raw json.RawMessage) *Limits {
-	in, ok := o.v.object(o.at+".limits", raw, `limits is an object, like {"memory": "256MiB", "cpus": 0.5, "pids": 100}`)
+	in, ok := o.v.object(o.at+".limits", raw, `limits must be an object, such as {"memory": "256MiB", "cpus": 0.5, "pids": 100}`)
 	if !ok {
 		return nil
 	}

@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
-// Liveness is how a command is known to be hung: a probe that fails several times in a row. Exactly one of Command, TCP and HTTP is there.
+// Liveness is a probe that detects a hung command. The command is killed after several consecutive
+// failures. Exactly one of Command, TCP and HTTP must be set.
 type Liveness struct {
-	Command      []string `json:"command,omitempty" doc:"A program, allowed as any command is, and its arguments; status 0 is alive."`
-	TCP          string   `json:"tcp,omitempty" doc:"HOST:PORT that accepts connections."`
-	HTTP         string   `json:"http,omitempty" doc:"A URL that answers a GET with a status of 200 to 399."`
-	Interval     Duration `json:"interval" required:"false" doc:"From the beginning of one probe to that of the next; 10s if left out."`
-	Timeout      Duration `json:"timeout" required:"false" doc:"After which a probe has failed; 1s if left out."`
-	Failures     int      `json:"failures" required:"false" doc:"How many in a row kill the command; 3 if left out."`
-	InitialDelay Duration `json:"initial_delay" required:"false" doc:"From when the command is ready to the first probe; the interval if left out."`
+	Command      []string `json:"command,omitempty" doc:"Probe program and its arguments, subject to exec.allow. Exit status 0 means success."`
+	TCP          string   `json:"tcp,omitempty" doc:"HOST:PORT that must accept a connection."`
+	HTTP         string   `json:"http,omitempty" doc:"URL that must answer a GET request with a status from 200 to 399."`
+	Interval     Duration `json:"interval" required:"false" doc:"Time between the starts of consecutive probes. Default: 10s."`
+	Timeout      Duration `json:"timeout" required:"false" doc:"Timeout of each probe. Default: 1s."`
+	Failures     int      `json:"failures" required:"false" doc:"Number of consecutive failures after which the command is killed. Default: 3."`
+	InitialDelay Duration `json:"initial_delay" required:"false" doc:"Delay between readiness and the first probe. Default: the interval."`
 }
 
-// The defaults of Liveness; that of InitialDelay is Interval.
+// The defaults of Liveness. InitialDelay defaults to Interval.
 const (
 	DefaultProbeInterval Duration = 10e9
 	DefaultProbeTimeout  Duration = 1e9
@@ -36,7 +37,7 @@ const (
 
 // liveness reads the field of that name.
 func (o *object) liveness(raw json.RawMessage) *Liveness {
-	in, ok := o.v.object(o.at+".liveness", raw, `liveness is an object, like {"tcp": "127.0.0.1:8080", "interval": "10s"}`)
+	in, ok := o.v.object(o.at+".liveness", raw, `liveness must be an object, such as {"tcp": "127.0.0.1:8080", "interval": "10s"}`)
 	if !ok {
 		return nil
 	}
@@ -51,13 +52,13 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 	if !in.bad["failures"] && (l.Failures < 1 || l.Failures > maxProbeFailures) {
 		in.wrong("failures", "%d is not between 1 and %d", l.Failures, maxProbeFailures)
 	}
-	if in.one("say how to probe", "command", "tcp", "http") {
+	if in.exactlyOne("command", "tcp", "http") {
 		in.probe(l.Command, l.TCP, l.HTTP)
 	}
 	return l
 }
 
-// probe checks what is asked, one of the three.
+// probe validates the target of a command, TCP or HTTP probe.
 func (o *object) probe(command []string, tcp, http string) {
 	switch {
 	case o.bad["command"] || o.bad["tcp"] || o.bad["http"]:
@@ -65,7 +66,7 @@ func (o *object) probe(command []string, tcp, http string) {
 		o.probeCommand(command)
 	case o.given("tcp"):
 		if !hostPort(tcp) {
-			o.wrong("tcp", `%q is not HOST:PORT, like "127.0.0.1:8080"`, tcp)
+			o.wrong("tcp", `%q is not HOST:PORT, such as "127.0.0.1:8080"`, tcp)
 		}
 	default:
 		host, ok := strings.CutPrefix(http, "http://")
@@ -73,18 +74,18 @@ func (o *object) probe(command []string, tcp, http string) {
 			host, ok = strings.CutPrefix(http, "https://")
 		}
 		if !ok || host == "" || host[0] == '/' || strings.ContainsFunc(http, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-			o.wrong("http", `%q is not a URL, like "http://127.0.0.1:8080/healthz"`, http)
+			o.wrong("http", `%q is not a URL, such as "http://127.0.0.1:8080/healthz"`, http)
 		}
 	}
 }
 
 func (o *object) probeCommand(command []string) {
 	if len(command) == 0 || command[0] == "" {
-		o.wrong("command", `a probe needs a command, like ["/usr/bin/pg_isready", "-q"]`)
+		o.wrong("command", `a probe needs a command, such as ["/usr/bin/pg_isready", "-q"]`)
 		return
 	}
 	if strings.Contains(command[0], "/") && !path.IsAbs(command[0]) {
-		o.wrong("command[0]", "%q is a relative path; give an absolute one, or a name that is looked up in PATH", command[0])
+		o.wrong("command[0]", "%q is a relative path; use an absolute path or a name to look up in PATH", command[0])
 	}
 	for i, s := range command {
 		if strings.Contains(s, "\x00") {

@@ -5,19 +5,19 @@ import (
 	"encoding/json"
 )
 
-// Ready is how a command is known to have started. Exactly one of Notify, After, Command, TCP and HTTP is there; these last three
-// are probes as those of Liveness.
+// Ready is the condition under which a command counts as started. Exactly one of Notify, After,
+// Command, TCP and HTTP must be set. The last three are probes, as in Liveness.
 type Ready struct {
-	Notify   bool     `json:"notify,omitempty" doc:"It says READY=1 to NOTIFY_SOCKET, as systemd's Type=notify has it."`
-	After    Duration `json:"after,omitempty" doc:"It has run for so long."`
-	Command  []string `json:"command,omitempty" doc:"A program and its arguments; status 0 is ready."`
-	TCP      string   `json:"tcp,omitempty" doc:"HOST:PORT that accepts connections."`
-	HTTP     string   `json:"http,omitempty" doc:"A URL that answers a GET with a status of 200 to 399."`
-	Interval Duration `json:"interval,omitempty" doc:"From the beginning of one probe to that of the next, the first being made at once; 250ms if left out."`
-	Timeout  Duration `json:"timeout,omitempty" doc:"After which a probe has failed; 1s if left out."`
+	Notify   bool     `json:"notify,omitempty" doc:"Wait for READY=1 on NOTIFY_SOCKET, like systemd's Type=notify."`
+	After    Duration `json:"after,omitempty" doc:"Wait until the command has run for this long."`
+	Command  []string `json:"command,omitempty" doc:"Probe program and its arguments. Exit status 0 means ready."`
+	TCP      string   `json:"tcp,omitempty" doc:"HOST:PORT that must accept a connection."`
+	HTTP     string   `json:"http,omitempty" doc:"URL that must answer a GET request with a status from 200 to 399."`
+	Interval Duration `json:"interval,omitempty" doc:"Time between the starts of consecutive probes; the first runs immediately. Default: 250ms."`
+	Timeout  Duration `json:"timeout,omitempty" doc:"Timeout of each probe. Default: 1s."`
 }
 
-// The defaults and bounds of Ready's probes; DefaultProbeTimeout is that of Timeout.
+// The default and minimum readiness probe intervals. Timeout defaults to DefaultProbeTimeout.
 const (
 	DefaultReadyInterval Duration = 250e6
 	minReadyInterval     Duration = 10e6
@@ -25,7 +25,7 @@ const (
 
 // ready reads the field of that name.
 func (o *object) ready(raw json.RawMessage) *Ready {
-	in, ok := o.v.object(o.at+".ready", raw, `ready is an object, like {"tcp": "127.0.0.1:8080"}, {"notify": true} or {"after": "2s"}`)
+	in, ok := o.v.object(o.at+".ready", raw, `ready must be an object, such as {"tcp": "127.0.0.1:8080"}, {"notify": true} or {"after": "2s"}`)
 	if !ok {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	in.between("after", r.After, 1e6, maxProbeWait)
 	in.between("interval", r.Interval, minReadyInterval, maxProbeWait)
 	in.between("timeout", r.Timeout, minProbeTimeout, maxProbeWait)
-	if !in.one("say when it is ready", "notify", "after", "command", "tcp", "http") {
+	if !in.exactlyOne("notify", "after", "command", "tcp", "http") {
 		return r
 	}
 	if !in.given("notify") && !in.given("after") {
@@ -48,18 +48,18 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 		return r
 	}
 	if in.given("notify") && !in.bad["notify"] && !r.Notify {
-		in.wrong("notify", "write true, or leave it out")
+		in.wrong("notify", "must be true or omitted")
 	}
 	for _, name := range []string{"interval", "timeout"} {
 		if in.given(name) {
-			in.wrong(name, "this is for command, tcp and http; init_timeout bounds the whole start")
+			in.wrong(name, "applies only to command, tcp and http probes; init_timeout bounds the whole start")
 		}
 	}
 	return r
 }
 
-// namesNormalExits says whether a command has normal_exit; the others are not parsed for that.
-func (c ChildSpec) namesNormalExits() bool {
+// hasNormalExit reports whether a command sets normal_exit. It avoids parsing most commands.
+func (c ChildSpec) hasNormalExit() bool {
 	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte("normal_exit")) {
 		return false
 	}
@@ -67,7 +67,8 @@ func (c ChildSpec) namesNormalExits() bool {
 	return len(a.NormalExit) > 0
 }
 
-// Held is the object of a command, for package format: it has a form of its own, JSON.
+// Held returns the parsed ExecArgs of an exec child and their location. Package format uses it to
+// check the versions of fields that are stored as JSON.
 func (c ChildSpec) Held() (place string, v any) {
 	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
 		return "", nil

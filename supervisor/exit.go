@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// What the end of a command with status 0 means to somebody who did not want it, and what to do. They stand where the detail of an
-// exit does.
+// Hints that serve as the exit detail when a command unexpectedly exits with status 0.
 const (
 	WentToBackground = "it went into the background: its first process ended with status 0 while others ran, which were ended with it; " +
 		"have it stay in the foreground, by an option like --foreground or --no-daemon"
@@ -16,15 +15,16 @@ const (
 
 var hints = []string{WentToBackground, EndedAtOnce, EndedAtOnce + OrWithStdin}
 
-// ForOperators stands for the detail of an exit where whoever reads it may not see what a program has said.
+// ForOperators replaces an exit detail that the reader's role is not allowed to see.
 const ForOperators = "what it said is shown to operators"
 
 var bare = regexp.MustCompile(`^(exit status \d+|signal: [a-z0-9 ()]+|did not stop within \w+|killed at once[a-z0-9_, ]*)?$`)
 
-// isBare reports whether a detail has no word of a program.
+// isBare reports whether a detail is free of program output.
 func isBare(detail string) bool { return bare.MatchString(detail) || slices.Contains(hints, detail) }
 
-// BareExit is how an incarnation ended when its detail says that alone, as "exit status 78"; else empty.
+// BareExit returns detail if it is free of program output, as in "exit status 78", and ""
+// otherwise.
 func BareExit(detail string) string {
 	if isBare(detail) {
 		return detail
@@ -32,7 +32,8 @@ func BareExit(detail string) string {
 	return ""
 }
 
-// Discreet is the exit without what a program, its probe or its code has said: there may be secrets in it.
+// Discreet returns a copy of e with program and probe output redacted, since it may contain
+// secrets.
 func (e *Exit) Discreet() *Exit {
 	if e == nil {
 		return nil

@@ -12,16 +12,17 @@ const (
 	MaxNamesOfChild = 16
 )
 
-// WrongGlobalName says why a text is no global name for a child; empty = it is one. None has a slash or a colon, so that it can
-// stand wherever SUP/CHILD does.
+// WrongGlobalName returns the reason a global name is invalid, or "". Names cannot contain a slash
+// or colon, so they are unambiguous wherever SUP/CHILD is accepted.
 func WrongGlobalName(name string) string {
 	if len(name) <= MaxGlobalName && ChildID(name).Valid() {
 		return ""
 	}
-	return fmt.Sprintf("%q is not a name for a child; use 1 to %d letters, digits, _, - or ., not beginning with a dot", name, MaxGlobalName)
+	return fmt.Sprintf("%q is not a valid global name; use 1 to %d letters, digits, _, - or ., not beginning with a dot", name, MaxGlobalName)
 }
 
-// Named yields the global names that children of supervisor n are to have, at any depth, with who is to have them.
+// Named yields each global name declared by the children of supervisor n, at any depth, with the
+// key of its child.
 func Named(n Name, children []ChildSpec) iter.Seq2[string, Key] {
 	return func(yield func(string, Key) bool) { eachNamed(n, children, yield) }
 }
@@ -41,16 +42,16 @@ func eachNamed(n Name, children []ChildSpec, yield func(string, Key) bool) bool 
 	return true
 }
 
-// names checks the global names of a child; each is one child's.
+// names checks that a child's global names are valid and unique.
 func (v *validator) names(at string, c ChildSpec) {
 	switch {
 	case len(c.Names) == 0:
 		return
 	case len(c.Names) > MaxNamesOfChild:
-		v.add(at+"names", "%d names are too many; a child may have %d", len(c.Names), MaxNamesOfChild)
+		v.add(at+"names", "too many names: %d (the limit is %d)", len(c.Names), MaxNamesOfChild)
 		return
 	case c.Count != nil:
-		v.add(at+"names", "a name is one child's, and this is %d of them; leave names or count out", *c.Count)
+		v.add(at+"names", "a name belongs to one child and cannot be shared by %d replicas; remove names or count", *c.Count)
 		return
 	}
 	for i, name := range c.Names {
@@ -58,7 +59,7 @@ func (v *validator) names(at string, c ChildSpec) {
 		if wrong := WrongGlobalName(name); wrong != "" {
 			v.add(place, "%s", wrong)
 		} else if first := v.named[name]; first != "" {
-			v.add(place, "%q is at %s already, and a name is one child's", name, first)
+			v.add(place, "name %q is already used at %s", name, first)
 		} else {
 			if v.named == nil {
 				v.named = map[string]string{}

@@ -9,58 +9,60 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// Ref names a child for messages, wherever it runs; it is actor.Ref, and what a typed message's Call and Cast take.
+// Ref addresses a child on any node. It is the same type as actor.Ref.
 type Ref = ref.Ref
 
-// Options are what a supervisor is started with: its manifest, as it would stand in a file. Name is optional; zero values
-// mean the defaults, which WithDefaults fills in.
+// Options is the manifest passed to Start. Name is optional, and zero values select the defaults.
 type Options = Spec
 
-// Cluster is what a Handle asks for everything; *node.Node is one. Its errors are *Problem, or the context's.
+// Cluster is the backend of a Handle; *node.Node implements it. Methods return a *Problem or the
+// context's error.
 type Cluster interface {
 	// StartSupervisor returns when all initial children run (S12); a Spec without a name gets one.
 	StartSupervisor(ctx context.Context, s Spec) (Name, error)
-	// ApplyManifest returns when the supervisor is as the Spec says.
+	// ApplyManifest returns when the supervisor matches the Spec.
 	ApplyManifest(ctx context.Context, s Spec) ([]Change, error)
 	// StopSupervisor returns when it has stopped.
 	StopSupervisor(ctx context.Context, n Name, reason string) error
-	// StartChild and StartChildArgs return when the child's init has.
+	// StartChild and StartChildArgs return when the child has started.
 	StartChild(ctx context.Context, n Name, c ChildSpec) (ChildID, error)
 	StartChildArgs(ctx context.Context, n Name, args []json.RawMessage) (ChildID, error)
 	// TerminateChild returns when the child is gone, RestartChild when it runs again.
 	TerminateChild(ctx context.Context, k Key) error
 	RestartChild(ctx context.Context, k Key) error
 
-	// What follows reads the state as of the call or later.
+	// The following reads reflect all changes committed before the call.
 	Supervisor(ctx context.Context, n Name) (Info, error)
 	Children(ctx context.Context, n Name) ([]ChildInfo, error)
 	Child(ctx context.Context, k Key) (ChildInfo, error)
 	CountChildren(ctx context.Context, n Name) (Counts, error)
 
-	// Ref names a child; its messages go out from this node.
+	// Ref returns a reference that sends messages through this node.
 	Ref(n Name, id ChildID) Ref
 }
 
-// Handle is a program's hold on one supervisor of the cluster. The supervisor does not live in the program: it goes on when
-// the program or its node ends, and Find takes hold of it again, on any node. A handle means the name; when that is used
-// again after a stop, the handle is of the new supervisor. Handles may be copied and used by many goroutines.
+// Handle refers to a supervisor by name. The supervisor belongs to the cluster and outlives the
+// program that started it; use Find to get a handle on any node. If the name is reused after a
+// stop, the handle refers to the new supervisor. Handles may be copied and are safe for concurrent
+// use.
 //
-// Every method asks the cluster and may wait for a leader. Errors are *Problem, in which errors.As finds the type for its
-// code (*ChildNotFoundError, *MaxRestartsExceededError, …), or the context's; then the outcome is unknown.
+// Methods may block until the cluster has a leader. They return a *Problem, which errors.As
+// converts to a typed error such as *ChildNotFoundError, or the context's error, in which case the
+// outcome is unknown.
 type Handle struct {
 	at   Cluster
 	name Name
 }
 
-// Child is a child of a supervisor, with the Ref that messages to it take. That of a command or a supervisor takes none.
+// Child is a child's status and its Ref. Commands and sub-supervisors cannot receive messages.
 type Child struct {
 	ChildInfo
 	Ref Ref
 }
 
-// Start starts a supervisor through a node, which is its home, and returns when all its children run. When one of them
-// can't start, those already started are stopped, nothing stays behind, and the error is that child's (S12). What of the
-// options has no effect is in their Warnings, and in the node's log.
+// Start starts a supervisor and returns when all its children are running. If a child fails to
+// start, the others are stopped, the supervisor is removed, and that child's error is returned
+// (S12). The node logs o.Warnings.
 func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	name, err := at.StartSupervisor(ctx, o)
 	if err != nil {
@@ -69,8 +71,9 @@ func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	return &Handle{at, name}, nil
 }
 
-// Find takes hold of a supervisor that somebody has started, one that has stopped too, as long as it is remembered (S37); of a
-// child that is a supervisor by its path, "pool/db". The error is a *SupervisorNotFoundError when there is none.
+// Find returns a handle to an existing supervisor, including a stopped one whose record is retained
+// (S37). A sub-supervisor is named by its path, such as "pool/db". If there is no such supervisor,
+// the error is a *SupervisorNotFoundError.
 func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
 	if _, err := at.Supervisor(ctx, name); err != nil {
 		return nil, err
@@ -78,23 +81,23 @@ func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
 	return &Handle{at, name}, nil
 }
 
-// Apply makes the supervisor as o says, and answers what that changed: it starts what is new, stops what is gone, restarts
-// what differs and leaves the rest alone. One that has stopped is started. o's name may be left out.
+// Apply updates the supervisor to match o and returns the changes. It starts new children, stops
+// removed ones and restarts changed ones. A stopped supervisor is started. o.Name may be empty.
 func (h *Handle) Apply(ctx context.Context, o Options) ([]Change, error) {
 	if o.Name == "" {
 		o.Name = h.name
 	}
 	if o.Name != h.name {
-		return nil, InvalidSpec([]FieldError{{Location: "name", Message: fmt.Sprintf("this is the handle of supervisor %q, and %q is another one", h.name, o.Name)}})
+		return nil, InvalidSpec([]FieldError{{Location: "name", Message: fmt.Sprintf("the handle refers to supervisor %q, not %q", h.name, o.Name)}})
 	}
 	return h.at.ApplyManifest(ctx, o)
 }
 
-// Name is the supervisor's name.
+// Name returns the supervisor's name.
 func (h *Handle) Name() Name { return h.name }
 
-// StartChild adds a child at the end of the start order and returns when its init has (S31). After a failure nothing of it
-// is kept. A simple_one_for_one supervisor takes StartChildArgs.
+// StartChild appends a child to the start order and returns when it has started (S31). A child that
+// fails to start is removed. For simple_one_for_one, use StartChildArgs.
 func (h *Handle) StartChild(ctx context.Context, c ChildSpec) (Ref, error) {
 	id, err := h.at.StartChild(ctx, h.name, c)
 	if err != nil {
@@ -103,7 +106,8 @@ func (h *Handle) StartChild(ctx context.Context, c ChildSpec) (Ref, error) {
 	return h.at.Ref(h.name, id), nil
 }
 
-// StartChildArgs adds a child to a simple_one_for_one supervisor: its args are those of the template, then these (S34).
+// StartChildArgs adds a child to a simple_one_for_one supervisor, appending args to the template's
+// (S34).
 func (h *Handle) StartChildArgs(ctx context.Context, args ...any) (Ref, error) {
 	id, err := h.at.StartChildArgs(ctx, h.name, Args(args...))
 	if err != nil {
@@ -117,8 +121,9 @@ func (h *Handle) TerminateChild(ctx context.Context, id ChildID) error {
 	return h.at.TerminateChild(ctx, Key{Supervisor: h.name, Child: id})
 }
 
-// RestartChild stops a child and starts it again on a newly selected node; it returns once the child runs, or its first start has
-// failed, with init_failed (S33). Restarts by hand are not counted in the intensity window. The Ref is the one that the child had.
+// RestartChild stops a child and starts it on a newly selected node. It returns when the child is
+// running, or with init_failed if the first attempt fails (S33). Manual restarts do not count
+// towards the restart intensity. The child's Ref does not change.
 func (h *Handle) RestartChild(ctx context.Context, id ChildID) (Ref, error) {
 	if err := h.at.RestartChild(ctx, Key{Supervisor: h.name, Child: id}); err != nil {
 		return Ref{}, err
@@ -126,8 +131,8 @@ func (h *Handle) RestartChild(ctx context.Context, id ChildID) (Ref, error) {
 	return h.at.Ref(h.name, id), nil
 }
 
-// Children are all children, in start order. Those of a supervisor with more than a thousand are read in several parts, and
-// what changes meanwhile may show in one of them only.
+// Children returns all children in start order. More than 1,000 children are read in pages, which
+// do not form a consistent snapshot.
 func (h *Handle) Children(ctx context.Context) ([]Child, error) {
 	infos, err := h.at.Children(ctx, h.name)
 	if err != nil {
@@ -140,7 +145,7 @@ func (h *Handle) Children(ctx context.Context) ([]Child, error) {
 	return children, nil
 }
 
-// Child is one child; the error is a *ChildNotFoundError when there is none.
+// Child returns one child, or a *ChildNotFoundError.
 func (h *Handle) Child(ctx context.Context, id ChildID) (Child, error) {
 	c, err := h.at.Child(ctx, Key{Supervisor: h.name, Child: id})
 	if err != nil {
@@ -154,10 +159,10 @@ func (h *Handle) CountChildren(ctx context.Context) (Counts, error) {
 	return h.at.CountChildren(ctx, h.name)
 }
 
-// Stats are the supervisor's statistics; they stay readable after it has stopped (S37).
+// Stats returns the supervisor's statistics, which remain available after it stops (S37).
 func (h *Handle) Stats(ctx context.Context) (Info, error) { return h.at.Supervisor(ctx, h.name) }
 
-// IsRunning reports whether the supervisor is there and neither stops nor has stopped.
+// IsRunning reports whether the supervisor exists and is starting or running.
 func (h *Handle) IsRunning(ctx context.Context) (bool, error) {
 	i, err := h.at.Supervisor(ctx, h.name)
 	if none := (*SupervisorNotFoundError)(nil); errors.As(err, &none) {
@@ -166,9 +171,9 @@ func (h *Handle) IsRunning(ctx context.Context) (bool, error) {
 	return err == nil && (i.Status == StatusStarting || i.Status == StatusRunning), err
 }
 
-// Stop stops the children in reverse start order, then the supervisor, and returns when that is done (S13). The reason is
-// what the event and the record say, 1024 bytes of it; empty means ReasonShutdown. A supervisor that has stopped already gives a
-// *SupervisorStoppedError, or a *MaxRestartsExceededError.
+// Stop stops the children in reverse start order and waits until the supervisor has stopped (S13).
+// reason is recorded, truncated to 1024 bytes, and defaults to ReasonShutdown. If the supervisor
+// has already stopped, the error is a *SupervisorStoppedError or *MaxRestartsExceededError.
 func (h *Handle) Stop(ctx context.Context, reason string) error {
 	return h.at.StopSupervisor(ctx, h.name, reason)
 }

@@ -2,7 +2,7 @@ package supervisor
 
 import "context"
 
-// What a Cluster does beside what every one does: those that somebody wrote against the first release go on to be one.
+// Optional Cluster methods. Adding them to Cluster would break existing implementations.
 type (
 	stopsChildren interface {
 		StopChild(ctx context.Context, k Key) error
@@ -12,22 +12,22 @@ type (
 	}
 )
 
-// StopChild stops a child and keeps it: it stays down, with the status stopped, until RestartChild (S47). That is no end of a significant
-// child, and counts nowhere.
+// StopChild stops a child without removing it. The child stays stopped until RestartChild (S47).
+// The stop affects neither auto_shutdown nor the restart intensity.
 func (h *Handle) StopChild(ctx context.Context, id ChildID) error {
 	at, ok := h.at.(stopsChildren)
 	if !ok {
-		return InvalidSpec([]FieldError{{Location: "cluster", Message: "it stops no child alone"}})
+		return InvalidSpec([]FieldError{{Location: "cluster", Message: "this Cluster does not implement StopChild"}})
 	}
 	return at.StopChild(ctx, Key{Supervisor: h.name, Child: id})
 }
 
-// SignalChild sends a signal, one of Signals, to the first process of a command; what ends on it has ended by itself. The error is a
-// *NotRunningError when it does not run.
+// SignalChild sends one of Signals to a command's main process. A resulting exit is handled like
+// any unrequested exit. If the command is not running, the error is a *NotRunningError.
 func (h *Handle) SignalChild(ctx context.Context, id ChildID, signal string) error {
 	at, ok := h.at.(signalsChildren)
 	if !ok {
-		return InvalidSpec([]FieldError{{Location: "cluster", Message: "it sends no signals"}})
+		return InvalidSpec([]FieldError{{Location: "cluster", Message: "this Cluster does not implement SignalChild"}})
 	}
 	return at.SignalChild(ctx, Key{Supervisor: h.name, Child: id}, signal)
 }

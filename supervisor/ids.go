@@ -15,7 +15,7 @@ type Name string
 // ChildID names a child within its supervisor; it matches [A-Za-z0-9_-][A-Za-z0-9_.-]{0,127}.
 type ChildID string
 
-// Key names a child where the log and the nodes speak of it. A program names it by its Ref, whose actor.Key says the same in plain strings.
+// Key identifies a child in the cluster. actor.Key is the equivalent with plain strings.
 type Key struct {
 	Supervisor Name    `json:"supervisor" cbor:"1,keyasint"`
 	Child      ChildID `json:"child" cbor:"2,keyasint"`
@@ -23,7 +23,7 @@ type Key struct {
 
 func (k Key) String() string { return string(k.Supervisor) + "/" + string(k.Child) }
 
-// KeyOf is the Key of a child as a Ref has it.
+// KeyOf converts the key of a Ref.
 func KeyOf(k ref.Key) Key { return Key{Name(k.Supervisor), ChildID(k.Child)} }
 
 // Session is (g, σ): one registration of a node with the cluster (protocol.md, Names).
@@ -46,8 +46,8 @@ func (s Session) Less(t Session) bool {
 
 func (s Session) String() string { return fmt.Sprintf("%d.%d", s.Gen, s.Seq) }
 
-// Incarnation is (g, e): the placement of a child by the log entry with index e in generation g.
-// It is totally ordered; its Token is the child's fencing token, which is the actor.Incarnation of a program.
+// Incarnation identifies one run of a child by the generation and index of the log entry that
+// placed it. Incarnations are totally ordered.
 type Incarnation struct {
 	Gen   uint64 `json:"gen" cbor:"1,keyasint"`
 	Index uint64 `json:"index" cbor:"2,keyasint"`
@@ -64,13 +64,13 @@ func (i Incarnation) Less(j Incarnation) bool {
 	return i.Index < j.Index
 }
 
-// Token is the incarnation as programs see it: one integer g·2^40 + e, below 2^53.
+// Token returns the fencing token that programs see: Gen·2^40 + Index, which is below 2^53.
 func (i Incarnation) Token() uint64 { return i.Gen<<tokenShift + i.Index }
 
 // tokenShift is where the generation begins in a token.
 const tokenShift = 40
 
-// IncarnationOf is the incarnation with a token.
+// IncarnationOf is the inverse of Token.
 func IncarnationOf(token uint64) Incarnation {
 	return Incarnation{Gen: token >> tokenShift, Index: token & (1<<tokenShift - 1)}
 }

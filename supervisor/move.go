@@ -1,12 +1,12 @@
 package supervisor
 
-// Move is a child that is to run on another node, as a rebalance plans it.
+// Move is one step of a rebalance plan.
 type Move struct {
 	Supervisor Name     `json:"supervisor" cbor:"1,keyasint"`
 	Child      ChildID  `json:"child" cbor:"2,keyasint"`
 	From       NodeName `json:"from_node" cbor:"3,keyasint"`
 	To         NodeName `json:"to_node" cbor:"4,keyasint"`
-	// Incarnation is the one that moves; another one stays where it is.
+	// Incarnation is the run to move. The move is skipped if the child has restarted since.
 	Incarnation Incarnation `json:"-" cbor:"5,keyasint"`
 }
 

@@ -2,7 +2,7 @@ package supervisor
 
 import "fmt"
 
-// The longest names, in bytes.
+// Maximum name lengths, in bytes.
 const (
 	MaxNodeName       = 63
 	MaxSupervisorName = 128
@@ -14,7 +14,7 @@ func (n NodeName) Valid() bool {
 	return matches(string(n), MaxNodeName, func(c byte, _ int) bool { return isLower(c) || isDigit(c) || c == '-' })
 }
 
-// Wrong says in words why n is no name for a node; it is for names that are not Valid.
+// Wrong returns the error message for an invalid node name.
 func (n NodeName) Wrong() string {
 	return fmt.Sprintf("%q is not a node name: use 1 to %d of a-z, 0-9 and -", string(n), MaxNodeName)
 }

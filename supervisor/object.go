@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// An object is a JSON object that is read into a struct, with a word for each thing that is wrong.
+// An object is a JSON object being decoded into a struct. It reports one error per invalid field.
 type object struct {
 	v      *validator
 	at     string
 	fields map[string]json.RawMessage
-	bad    map[string]bool // what was wrong by its type
+	bad    map[string]bool // fields with a type error
 }
 
-// object reads one; want says what to write in its place.
+// object parses raw as a JSON object, and reports the message want if it is another type.
 func (v *validator) object(at string, raw json.RawMessage, want string) (*object, bool) {
 	raw = bytes.TrimSpace(raw)
 	if len(raw) == 0 || raw[0] != '{' {
@@ -27,13 +27,13 @@ func (v *validator) object(at string, raw json.RawMessage, want string) (*object
 	}
 	o := &object{v: v, at: at, bad: map[string]bool{}}
 	if err := json.Unmarshal(raw, &o.fields); err != nil {
-		v.add(at, "this is not JSON: %s", err)
+		v.add(at, "invalid JSON: %s", err)
 		return nil, false
 	}
 	return o, true
 }
 
-// given says that a field is there and not null.
+// given reports whether a field is present and not null.
 func (o *object) given(name string) bool {
 	raw := o.fields[name]
 	return len(raw) > 0 && string(raw) != "null"
@@ -43,14 +43,14 @@ func (o *object) wrong(name, format string, args ...any) {
 	o.v.add(o.at+"."+name, format, args...)
 }
 
-// misfit says that a field is not of its kind.
-func (o *object) misfit(name, kind string) {
+// typeError reports a field of the wrong type.
+func (o *object) typeError(name, kind string) {
 	o.bad[name] = true
-	o.wrong(name, "this is not %s", kind)
+	o.wrong(name, "must be %s", kind)
 }
 
-// fill takes the fields of the struct that into points to, as their tags and types say (ExecArgs), and refuses what else there
-// is; of is what the object describes.
+// fill decodes the object into a struct tagged like ExecArgs and rejects unknown fields. of names
+// the object in messages.
 func (o *object) fill(of string, into any) {
 	s := reflect.ValueOf(into).Elem()
 	known := make([]string, s.NumField())
@@ -64,7 +64,7 @@ func (o *object) fill(of string, into any) {
 	last := len(known) - 1
 	for _, name := range sortedKeys(o.fields) {
 		if !slices.Contains(known, name) {
-			o.wrong(name, "%s knows no field %q; it knows %s and %s", of, name, strings.Join(known[:last], ", "), known[last])
+			o.wrong(name, "unknown field %q; %s accepts %s and %s", name, of, strings.Join(known[:last], ", "), known[last])
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (o *object) read(name string, tag reflect.StructTag, into any) {
 		*p = o.list(name, want, raw)
 	case *map[string]string:
 		var values map[string]json.RawMessage
-		o.decode(name, "an object of strings; write {NAME: value}", &values)
+		o.decode(name, "an object of strings, such as {NAME: value}", &values)
 		*p = make(map[string]string, len(values))
 		for _, key := range sortedKeys(values) {
 			(*p)[key] = o.text(name+"."+key, values[key])
@@ -93,7 +93,7 @@ func (o *object) read(name string, tag reflect.StructTag, into any) {
 		case tag.Get("text") != "":
 			*p = o.text(name, raw)
 		case name == "command" && raw[0] == '[':
-			o.misfit(name, "a string; what follows the program belongs in args")
+			o.typeError(name, "a string; put the program's arguments in args")
 		default:
 			o.decode(name, cmp.Or(want, "a string"), p)
 		}
@@ -102,25 +102,26 @@ func (o *object) read(name string, tag reflect.StructTag, into any) {
 	}
 }
 
-// kinds is what belongs into a field of a type.
+// kinds describes the expected value of each field type.
 var kinds = map[reflect.Type]string{
 	reflect.TypeFor[int]():        "a whole number",
-	reflect.TypeFor[float64]():    "a number, like 0.5",
+	reflect.TypeFor[float64]():    "a number, such as 0.5",
 	reflect.TypeFor[bool]():       "true or false",
-	reflect.TypeFor[[]int]():      "a list of exit statuses, like [0, 3]",
-	reflect.TypeFor[Duration]():   `a duration; write one like "10s"`,
-	reflect.TypeFor[Size]():       `a size; write one like "256MiB"`,
+	reflect.TypeFor[[]int]():      "a list of exit statuses, such as [0, 3]",
+	reflect.TypeFor[Duration]():   `a duration, such as "10s"`,
+	reflect.TypeFor[Size]():       `a size, such as "256MiB"`,
 	reflect.TypeFor[StopSignal](): "the name of a signal",
 	reflect.TypeFor[StopTarget](): "group or main",
 }
 
 func (o *object) decode(name, kind string, into any) {
 	if json.Unmarshal(o.fields[name], into) != nil {
-		o.misfit(name, kind)
+		o.typeError(name, kind)
 	}
 }
 
-// list reads texts or, where something else is wanted, one string or a list of them.
+// list decodes a list of scalars as strings. If want is set, it accepts a string or a list of
+// strings instead.
 func (o *object) list(name, want string, raw json.RawMessage) (list []string) {
 	var one string
 	if want != "" {
@@ -133,21 +134,21 @@ func (o *object) list(name, want string, raw json.RawMessage) (list []string) {
 		return list
 	}
 	var words []json.RawMessage
-	o.decode(name, "a list of strings; write [a, b]", &words)
+	o.decode(name, "a list of strings, such as [a, b]", &words)
 	for i, word := range words {
 		list = append(list, o.text(fmt.Sprintf("%s[%d]", name, i), word))
 	}
 	return list
 }
 
-// text is what a command gets of a value: a string, or a number or boolean as it is written.
+// text returns a string's value, or the literal text of a number or boolean.
 func (o *object) text(name string, raw json.RawMessage) (text string) {
 	switch {
 	case raw[0] == '"' && json.Unmarshal(raw, &text) == nil:
 	case raw[0] == 'n':
-		o.wrong(name, `this is null, and text belongs here; nothing at all is ""`)
+		o.wrong(name, `must be a string, not null; use "" for an empty value`)
 	case raw[0] == '{' || raw[0] == '[':
-		o.wrong(name, "this is not text; write a string")
+		o.wrong(name, "must be a string")
 	default:
 		text = string(raw)
 	}
@@ -159,14 +160,14 @@ func (o *object) between(name string, d, least, most Duration) {
 	switch {
 	case !o.given(name) || o.bad[name]:
 	case d == Infinity:
-		o.misfit(name, kinds[reflect.TypeFor[Duration]()])
+		o.typeError(name, kinds[reflect.TypeFor[Duration]()])
 	case d < least || d > most:
 		o.wrong(name, "%s is not between %s and %s", d, least, most)
 	}
 }
 
-// one refuses an object that has not exactly one of some fields.
-func (o *object) one(what string, names ...string) bool {
+// exactlyOne checks that exactly one of the named fields is set.
+func (o *object) exactlyOne(names ...string) bool {
 	n := 0
 	for _, name := range names {
 		if o.given(name) {
@@ -175,7 +176,7 @@ func (o *object) one(what string, names ...string) bool {
 	}
 	if n != 1 {
 		last := len(names) - 1
-		o.v.add(o.at, "%s: one of %s and %s (here are %d)", what, strings.Join(names[:last], ", "), names[last], n)
+		o.v.add(o.at, "set exactly one of %s and %s (found %d)", strings.Join(names[:last], ", "), names[last], n)
 	}
 	return n == 1
 }

@@ -2,10 +2,10 @@ package supervisor
 
 import "fmt"
 
-// Code names a refusal; it is the `code` of a problem on every face.
+// Code identifies a kind of error. It is the same in the Go API, the HTTP API and the CLI.
 type Code string
 
-// The codes. docs/http.md says which request is answered with which.
+// The error codes. docs/http.md lists the codes that each request can return.
 const (
 	CodeInvalidSpec           Code = "invalid_spec"
 	CodeUnauthorized          Code = "unauthorized"
@@ -44,20 +44,20 @@ const (
 	CodeNotAServer            Code = "not_a_server"
 )
 
-// FieldError says what is wrong with one place of a request or file.
+// FieldError describes an invalid field in a request or file.
 type FieldError struct {
 	Location string `json:"location" cbor:"1,keyasint"` // e.g. children[2].restart
 	Message  string `json:"message" cbor:"2,keyasint"`
 }
 
-// NodeReason says why one node cannot take a child.
+// NodeReason explains why a node is not eligible for a child.
 type NodeReason struct {
 	Node   NodeName `json:"node" cbor:"1,keyasint"`
 	Reason string   `json:"reason" cbor:"2,keyasint"`
 }
 
-// Problem is a refusal by the cluster. It is replicated, crosses the wire, and is the one source of HTTP problems,
-// CLI messages and Go errors. Fields that its code does not use are empty.
+// Problem is an error returned by the cluster. HTTP problem documents, CLI messages and Go errors
+// are all derived from it. Fields that do not apply to its code are empty.
 type Problem struct {
 	Code        Code         `json:"code" cbor:"1,keyasint"`
 	Detail      string       `json:"detail,omitempty" cbor:"2,keyasint,omitempty"`
@@ -83,7 +83,7 @@ func (p *Problem) Error() string {
 	return fmt.Sprintf("%s: %s", p.Code, p.Detail)
 }
 
-// ShuttingDown is what a node that ends answers; n may be empty where nobody asks which one it is.
+// ShuttingDown returns the error for a request to a node that is shutting down. n may be empty.
 func ShuttingDown(n NodeName) *Problem {
 	return &Problem{Code: CodeNoLeader, Node: n, Detail: "this node is shutting down"}
 }

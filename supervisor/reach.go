@@ -1,8 +1,8 @@
 package supervisor
 
-// Reach says which children run again together with the one that is at place failed in the start order, counted from 1, when
-// it is to run again (S4): those from the place from on; alone says that it concerns no other child. One call stands for one
-// decision, be it a crash or a lost node, of which failed is then the first child affected (S23).
+// Reach returns the children to restart when the child at 1-based position failed in the start
+// order fails: all from position from onwards, or only that child if alone is true. For a node
+// failure, failed is the first affected child (S23).
 func (s Strategy) Reach(failed uint64) (from uint64, alone bool) {
 	switch s {
 	case OneForAll: // S8
@@ -19,8 +19,8 @@ func (s Strategy) InOrder() bool { return s == OneForAll || s == RestForOne }
 // MaxAtOnce bounds AtOnce.
 const MaxAtOnce = 256
 
-// AtOnce is how many of a supervisor's children are replaced at a time where they don't depend on each other (S49): a quarter, so that the
-// others do the work.
+// AtOnce returns how many independent children a rollout replaces at a time: a quarter, so that the
+// rest keep serving (S49).
 func AtOnce(children int) int { return min(max(children/4, 1), MaxAtOnce) }
 
 // Valid reports whether s is one of the four strategies.

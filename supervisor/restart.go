@@ -1,19 +1,19 @@
 package supervisor
 
-// Verdict says what becomes of a child whose incarnation has ended.
+// Verdict is the action to take after a child exits.
 type Verdict uint8
 
 // The verdicts on an exit.
 const (
 	RunAgain Verdict = 1 // it is restarted
 	StayDown Verdict = 2 // it stays listed as exited (S2)
-	Remove   Verdict = 3 // its record goes (S3)
+	Remove   Verdict = 3 // it is removed (S3)
 )
 
-// Clean reports whether an exit is an end that a transient child wants (S2).
+// Clean reports whether a transient child stays down after this exit (S2).
 func (r ExitReason) Clean() bool { return r == ExitNormal || r == ExitShutdown }
 
-// OnExit is what the restart type does with an exit that nobody asked for (S1–S3).
+// OnExit returns the action for an unrequested exit (S1–S3).
 func (r Restart) OnExit(reason ExitReason) Verdict {
 	switch {
 	case r == Temporary:
@@ -24,7 +24,7 @@ func (r Restart) OnExit(reason ExitReason) Verdict {
 	return RunAgain
 }
 
-// OnNodeLoss is what the restart type does when the child's node is lost, or leaves (S24).
+// OnNodeLoss returns the action for a child whose node fails or leaves (S24).
 func (r Restart) OnNodeLoss() Verdict {
 	if r == Temporary {
 		return Remove
@@ -32,7 +32,7 @@ func (r Restart) OnNodeLoss() Verdict {
 	return RunAgain
 }
 
-// OnGroupRestart is what the restart type does with a child that is stopped because another one failed (S3, S8, S9).
+// OnGroupRestart returns the action for a child stopped because a sibling failed (S3, S8, S9).
 func (r Restart) OnGroupRestart() Verdict {
 	if r == Temporary {
 		return Remove

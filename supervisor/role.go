@@ -2,23 +2,23 @@ package supervisor
 
 import "slices"
 
-// Role is what a token allows; each role includes those before it.
+// Role is the permission level of a token. Each role includes the lower ones.
 type Role string
 
 // The roles.
 const (
-	RoleViewer   Role = "viewer"   // reads: args and env of children are among what it sees
-	RoleOperator Role = "operator" // writes
-	RoleAdmin    Role = "admin"    // what concerns the cluster itself
+	RoleViewer   Role = "viewer"   // read access, including children's args and env
+	RoleOperator Role = "operator" // manages supervisors and children
+	RoleAdmin    Role = "admin"    // manages the cluster
 )
 
-// Roles are all roles, the least first.
+// Roles lists all roles from least to most privileged.
 var Roles = []Role{RoleViewer, RoleOperator, RoleAdmin}
 
 // Known reports whether there is such a role.
 func (r Role) Known() bool { return slices.Contains(Roles, r) }
 
-// Includes reports whether whoever has this role may do what needs the other.
+// Includes reports whether r grants the permissions of needed.
 func (r Role) Includes(needed Role) bool {
 	return slices.Index(Roles, r) >= slices.Index(Roles, needed)
 }

@@ -23,9 +23,9 @@ const (
 // or {"custom":"NAME"}.
 type Selector struct {
 	Kind     SelectorKind `cbor:"1,keyasint"`
-	Node     NodeName     `cbor:"2,keyasint,omitempty"` // of SelectNode
-	Fallback SelectorKind `cbor:"3,keyasint,omitempty"` // of SelectNode; empty = never elsewhere (S26)
-	Custom   string       `cbor:"4,keyasint,omitempty"` // of SelectCustom
+	Node     NodeName     `cbor:"2,keyasint,omitempty"` // for SelectNode
+	Fallback SelectorKind `cbor:"3,keyasint,omitempty"` // for SelectNode; if empty, the child is pinned (S26)
+	Custom   string       `cbor:"4,keyasint,omitempty"` // for SelectCustom
 }
 
 // The selectors without parameters.
@@ -54,7 +54,7 @@ func (s Selector) MarshalJSON() ([]byte, error) {
 	return json.Marshal(string(s.Kind))
 }
 
-// String says it to people.
+// String returns a human-readable description.
 func (s Selector) String() string {
 	switch {
 	case s.Kind == SelectNode && s.Fallback != "":
@@ -67,7 +67,7 @@ func (s Selector) String() string {
 	return string(s.Kind)
 }
 
-// SelectorForms says to people how a selector is written.
+// SelectorForms describes the selector syntax, for use in error messages.
 const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded", "random", {"node": NAME}, ` +
 	`{"node": NAME, "fallback": "least_loaded"} or {"custom": NAME}`
 
@@ -89,7 +89,7 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&o); err != nil {
-		return fmt.Errorf("%s is no selector: %s", b, SelectorForms)
+		return fmt.Errorf("invalid selector %s: %s", b, SelectorForms)
 	}
 	switch {
 	case o.Node != "" && o.Custom == "":
@@ -97,7 +97,7 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 	case o.Custom != "" && o.Node == "" && o.Fallback == "":
 		*s = Selector{Kind: SelectCustom, Custom: o.Custom}
 	default:
-		return fmt.Errorf("%s is no selector: %s", b, SelectorForms)
+		return fmt.Errorf("invalid selector %s: %s", b, SelectorForms)
 	}
 	return nil
 }

@@ -9,20 +9,20 @@ import (
 	"slices"
 )
 
-// What only a shell reads means nothing to a command that is started without one.
+// Shell syntax has no effect in a command that is not run by a shell.
 var (
 	shellVariable = regexp.MustCompile(`(?:^|[=:/,@])(\$[A-Z_][A-Z0-9_]*|\$\{\w+\}|%\(ENV_\w+\)s)`)
 	shellOperator = regexp.MustCompile(`^(\|\|?|&&?|;|<|[12&]?>>?|2>&1)$`)
 	shells        = []string{"ash", "bash", "busybox", "dash", "fish", "ksh", "sh", "zsh"}
 )
 
-// forAShell warns of words that a command gets as they are, though they look as if a shell were to read them; empty = there are none.
-func (c ChildSpec) forAShell(name string) string {
+// shellSyntaxWarning returns a warning if the command's args or env appear to contain shell syntax.
+func (c ChildSpec) shellSyntaxWarning(name string) string {
 	if c.Behavior != ExecBehavior || !slices.ContainsFunc(c.Args, func(arg json.RawMessage) bool { return bytes.ContainsAny(arg, `$%|&;<>\`) }) {
-		return "" // most are not parsed for this
+		return "" // avoid parsing in the common case
 	}
 	warn := func(word, in string) string {
-		return fmt.Sprintf(`no shell reads %s in %s of %q, so the command gets it as it is: write what it stands for, or {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
+		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; write the value itself, or use {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
 	}
 	a, _ := ParseExecArgs(c.Args)
 	if !slices.Contains(shells, path.Base(a.Command)) {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Signals are those that may be sent to a command by hand.
+// Signals lists the signals that can be sent to a command manually.
 var Signals = append(slices.Clone(StopSignals), "SIGKILL")
 
-// ParseSignal reads the name of one of Signals as people write it: SIGHUP, HUP or hup.
+// ParseSignal parses the name of one of Signals, such as SIGHUP, HUP or hup.
 func ParseSignal(text string) (StopSignal, error) {
 	s := StopSignal("SIG" + strings.TrimPrefix(strings.ToUpper(text), "SIG"))
 	if slices.Contains(Signals, s) {
@@ -19,5 +19,5 @@ func ParseSignal(text string) (StopSignal, error) {
 	for i, s := range Signals {
 		names[i] = string(s)
 	}
-	return "", InvalidSpec([]FieldError{{Location: "signal", Message: fmt.Sprintf("%q is not a signal that can be sent; there are %s", text, strings.Join(names, ", "))}})
+	return "", InvalidSpec([]FieldError{{Location: "signal", Message: fmt.Sprintf("%q is not a signal that can be sent; use one of %s", text, strings.Join(names, ", "))}})
 }

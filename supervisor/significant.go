@@ -10,27 +10,27 @@ func (a AutoShutdown) Valid() bool {
 	return a == NeverShutdown || a == AnySignificant || a == AllSignificant
 }
 
-// Stops decides whether a supervisor stops when a significant child has ended for good; left says that another one that is
-// significant has not (S38).
+// Stops reports whether a supervisor stops after the final exit of a significant child. left is
+// true if other significant children remain (S38).
 func (a AutoShutdown) Stops(left bool) bool {
 	return a == AnySignificant || a == AllSignificant && !left
 }
 
-// Warnings say what of a manifest has no effect although it can be started (S39).
+// Warnings describes valid settings that probably do not have the intended effect (S39).
 func (s Spec) Warnings() []string { return s.warnings("") }
 
 func (s Spec) warnings(at string) (warnings []string) {
 	const shown = 5
 	var ids []string
 	for _, c := range s.Children {
-		if c.Backoff != nil && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.outruns(*s.Intensity) {
-			warnings = append(warnings, fmt.Sprintf("the backoff of %q does not keep it from more than %d restarts within %s when it crashes at once, which stops the supervisor: "+
-				"say exceeded: wait in restart_intensity, or allow more", at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
+		if c.Backoff != nil && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.exceeds(*s.Intensity) {
+			warnings = append(warnings, fmt.Sprintf("the backoff of %q allows more than %d restarts within %s, so a crash loop will stop the supervisor: "+
+				"set exceeded: wait in restart_intensity, or raise max_restarts", at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
 		}
-		if c.namesNormalExits() && (c.Restart == Permanent || c.Restart == "") {
-			warnings = append(warnings, fmt.Sprintf("normal_exit does not keep %q from running again, as it is permanent: make it transient", at+string(c.ID)))
+		if c.hasNormalExit() && (c.Restart == Permanent || c.Restart == "") {
+			warnings = append(warnings, fmt.Sprintf("normal_exit does not prevent restarts of %q because it is permanent; set restart: transient", at+string(c.ID)))
 		}
-		if why := c.forAShell(at + string(c.ID)); why != "" {
+		if why := c.shellSyntaxWarning(at + string(c.ID)); why != "" {
 			warnings = append(warnings, why)
 		}
 		if c.Supervisor != nil {
@@ -41,7 +41,7 @@ func (s Spec) warnings(at string) (warnings []string) {
 		}
 	}
 	if s.ChildTemplate != nil {
-		if why := s.ChildTemplate.forAShell(at + "child_template"); why != "" {
+		if why := s.ChildTemplate.shellSyntaxWarning(at + "child_template"); why != "" {
 			warnings = append(warnings, why)
 		}
 	}

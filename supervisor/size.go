@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Size is a number of bytes; it reads as "256MiB".
+// Size is a number of bytes, written as text such as "256MiB".
 type Size int64
 
 var sizeUnits = []struct {
@@ -29,7 +29,7 @@ func (s *Size) UnmarshalText(b []byte) error {
 		*s = Size(n) * u.bytes
 		return nil
 	}
-	return fmt.Errorf(`%q is not a size; write one like "64MiB" or "1GiB"`, text)
+	return fmt.Errorf(`%q is not a size; use a value such as "64MiB" or "1GiB"`, text)
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -1,6 +1,6 @@
 package supervisor
 
-// Staying is a child of a draining node that nothing moves, and why.
+// Staying is a child that cannot be moved off a draining node, with the reason.
 type Staying struct {
 	Supervisor Name    `json:"supervisor"`
 	Child      ChildID `json:"child"`

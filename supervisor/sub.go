@@ -2,13 +2,13 @@ package supervisor
 
 import "strings"
 
-// MaxDepth is how many levels of supervisors a tree may have.
+// MaxDepth is the maximum number of supervisor levels in a tree.
 const MaxDepth = 16
 
-// Sub is the name of the supervisor that is the child id of n: SUP/ID.
+// Sub returns the name of n's sub-supervisor id: SUP/ID.
 func (n Name) Sub(id ChildID) Name { return n + "/" + Name(id) }
 
-// Parent is the child that a supervisor is; ok is false when it is nobody's child.
+// Parent returns a sub-supervisor's key in its parent. ok is false for a top-level supervisor.
 func (n Name) Parent() (k Key, ok bool) {
 	i := strings.LastIndexByte(string(n), '/')
 	if i < 0 {
@@ -17,10 +17,10 @@ func (n Name) Parent() (k Key, ok bool) {
 	return Key{Supervisor: n[:i], Child: ChildID(n[i+1:])}, true
 }
 
-// Depth is the level of a supervisor in its tree; 1 = nobody's child.
+// Depth returns a supervisor's level in its tree. The top level is 1.
 func (n Name) Depth() int { return 1 + strings.Count(string(n), "/") }
 
-// Levels is how many levels of supervisors a manifest has, itself among them.
+// Levels returns the number of supervisor levels in the manifest, including its own.
 func (s Spec) Levels() int {
 	most := 0
 	for _, c := range s.Children {
@@ -29,7 +29,7 @@ func (s Spec) Levels() int {
 	return 1 + most
 }
 
-// Levels is how many levels of supervisors a child is; 0 = it is none.
+// Levels returns the number of supervisor levels in the child, or 0 for a worker.
 func (c ChildSpec) Levels() int {
 	if c.Supervisor == nil {
 		return 0
@@ -37,7 +37,7 @@ func (c ChildSpec) Levels() int {
 	return c.Supervisor.Levels()
 }
 
-// Supervisors is how many supervisors a manifest makes, itself among them.
+// Supervisors returns the number of supervisors in the manifest, including its own.
 func (s Spec) Supervisors() int {
 	n := 1
 	for _, c := range s.Children {
@@ -46,7 +46,7 @@ func (s Spec) Supervisors() int {
 	return n
 }
 
-// Supervisors is how many supervisors a child makes; 0 = it is none.
+// Supervisors returns the number of supervisors in the child, or 0 for a worker.
 func (c ChildSpec) Supervisors() int {
 	if c.Supervisor == nil {
 		return 0
@@ -54,51 +54,51 @@ func (c ChildSpec) Supervisors() int {
 	return c.Supervisor.Supervisors()
 }
 
-// sub is for a child that is a supervisor: what its children have, it has not.
+// sub validates a sub-supervisor, which cannot have the fields of a worker.
 func (v *validator) sub(at string, c ChildSpec) {
 	if c.Restart != "" && !c.Restart.Valid() {
 		v.add(at+"restart", "%q is not a restart type; use permanent, transient or temporary", c.Restart)
 	}
-	const words = "a supervisor as a child has none; "
+	const notAllowed = "not allowed on a sub-supervisor; "
 	if c.Behavior != "" {
-		v.add(at+"behavior", "a child has a behavior or is a supervisor; leave one of them out")
+		v.add(at+"behavior", "behavior and supervisor are mutually exclusive; remove one of them")
 	}
 	if len(c.Args) > 0 {
-		v.add(at+"args", words+"give them to its children")
+		v.add(at+"args", notAllowed+"set it on its children")
 	}
 	if c.Selector != nil {
-		v.add(at+"selector", words+"write supervisor.selector, for its children")
+		v.add(at+"selector", notAllowed+"set supervisor.selector to place its children")
 	}
 	if c.Backoff != nil {
-		v.add(at+"backoff", words+"give one to its children")
+		v.add(at+"backoff", notAllowed+"set it on its children")
 	}
 	if len(c.Require) > 0 {
-		v.add(at+"require", words+"give it to its children")
+		v.add(at+"require", notAllowed+"set it on its children")
 	}
 	if len(c.Names) > 0 {
-		v.add(at+"names", words+"give them to its children")
+		v.add(at+"names", notAllowed+"set it on its children")
 	}
 	if c.Count != nil {
 		for name := range Named("", c.Supervisor.Children) {
-			v.add(at+"count", "a name is one child's, and %q would be that of %d; leave names or count out", name, *c.Count)
+			v.add(at+"count", "name %q cannot be shared by %d replicas; remove names or count", name, *c.Count)
 			break
 		}
 	}
 	if c.MaxPerNode != 0 {
-		v.add(at+"max_per_node", words+"give it to its children")
+		v.add(at+"max_per_node", notAllowed+"set it on its children")
 	}
 	if c.ShutdownTimeout != nil && *c.ShutdownTimeout != Infinity {
-		v.add(at+"shutdown_timeout", words+"it has stopped when its children have, each within its own")
+		v.add(at+"shutdown_timeout", notAllowed+"set it on its children")
 	}
 	if c.InitTimeout != nil {
-		v.add(at+"init_timeout", words+"it has started when its children have, each within its own")
+		v.add(at+"init_timeout", notAllowed+"set it on its children")
 	}
 	if v.depth >= MaxDepth {
-		v.add(at+"supervisor", "supervisors may be %d levels deep; this one is deeper", MaxDepth)
+		v.add(at+"supervisor", "supervisors can be nested at most %d levels deep", MaxDepth)
 		return
 	}
 	if c.Supervisor.Name != "" {
-		v.add(at+"supervisor.name", "a supervisor as a child has no name of its own: it is addressed as SUP/ID")
+		v.add(at+"supervisor.name", "a sub-supervisor cannot have a name; it is addressed as SUP/ID")
 	}
 	depth, copies := v.depth, v.copies
 	v.depth, v.copies = depth+1, v.copiesOf(c)

@@ -57,15 +57,15 @@ func TestTreesAreBounded(t *testing.T) {
 func TestWhatASubSupervisorHasNot(t *testing.T) {
 	for _, test := range []struct{ field, at, word string }{
 		{`"restart": "always"`, "restart", "permanent"},
-		{`"behavior": "x"`, "behavior", "leave one of them out"},
-		{`"args": [1]`, "args", "to its children"},
+		{`"behavior": "x"`, "behavior", "mutually exclusive"},
+		{`"args": [1]`, "args", "on its children"},
 		{`"selector": "random"`, "selector", "supervisor.selector"},
-		{`"backoff": {}`, "backoff", "to its children"},
-		{`"require": {"zone": "a"}`, "require", "to its children"},
-		{`"max_per_node": 1`, "max_per_node", "to its children"},
-		{`"names": ["a"]`, "names", "to its children"},
-		{`"shutdown_timeout": "1s"`, "shutdown_timeout", "when its children have"},
-		{`"init_timeout": "1s"`, "init_timeout", "when its children have"},
+		{`"backoff": {}`, "backoff", "on its children"},
+		{`"require": {"zone": "a"}`, "require", "on its children"},
+		{`"max_per_node": 1`, "max_per_node", "on its children"},
+		{`"names": ["a"]`, "names", "on its children"},
+		{`"shutdown_timeout": "1s"`, "shutdown_timeout", "on its children"},
+		{`"init_timeout": "1s"`, "init_timeout", "on its children"},
 		{`"shutdown_timeout": "infinity"`, "", ""}, // what it is anyway
 	} {
 		s := parse(t, fmt.Sprintf(`{"name": "pool", "children": [{"id": "db", "supervisor": {"children": []}, %s}]}`, test.field))

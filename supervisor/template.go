@@ -5,10 +5,11 @@ import (
 	"strconv"
 )
 
-// NthChild is the id of the nth child that a simple_one_for_one supervisor starts: child_1, child_2, … (S34).
+// NthChild returns the ID of the nth child of a simple_one_for_one supervisor, such as child_1
+// (S34).
 func NthChild(n uint64) ChildID { return ChildID("child_" + strconv.FormatUint(n, 10)) }
 
-// Make is the spec of a child made from the template c: the template's args, followed by those of the call (S34).
+// Make returns a child spec from the template c, with args appended to the template's (S34).
 func (c ChildSpec) Make(id ChildID, args [][]byte) ChildSpec {
 	c.ID = id
 	c.Args = c.Args[:len(c.Args):len(c.Args)]
@@ -18,5 +19,6 @@ func (c ChildSpec) Make(id ChildID, args [][]byte) ChildSpec {
 	return c
 }
 
-// Keeps reports whether a child that ended for good stays listed as exited (S2); simple_one_for_one removes it (S34).
+// Keeps reports whether a child that will not restart stays listed as exited (S2).
+// simple_one_for_one removes such children (S34).
 func (s Strategy) Keeps() bool { return s != SimpleOneForOne }

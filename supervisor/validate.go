@@ -4,18 +4,18 @@ import (
 	"fmt"
 )
 
-// Bounds of a manifest.
+// Limits on a manifest.
 const (
-	MaxRestartsLimit = 10_000  // of restart_intensity.max_restarts
+	MaxRestartsLimit = 10_000  // upper limit of restart_intensity.max_restarts
 	MaxBehaviorName  = 128     // bytes
-	MaxArgs          = 256     // of one child
-	MaxArgBytes      = 1 << 20 // of one child's args together
+	MaxArgs          = 256     // per child
+	MaxArgBytes      = 1 << 20 // total size of a child's args
 	MaxChildrenLimit = 1_000_000
-	maxFieldErrors   = 100 // told at once
+	maxFieldErrors   = 100 // errors reported per validation
 )
 
-// Validate says what is wrong with a manifest, place by place; nothing when it can be started. What this version does not
-// support is wrong too. Whether a behavior exists is not looked at: nodes know that. Empty fields mean their defaults.
+// Validate returns the errors in a manifest, or nil if it is valid. Empty fields select their
+// defaults. It does not check that behaviors are registered.
 func (s Spec) Validate() []FieldError {
 	v := validator{depth: 1, copies: 1}
 	if s.Name != "" && !s.Name.Valid() {
@@ -25,7 +25,7 @@ func (s Spec) Validate() []FieldError {
 	return v.errors
 }
 
-// spec is all of a manifest but its name.
+// spec validates everything in a manifest except its name.
 func (v *validator) spec(at string, s Spec) {
 	switch s.Strategy {
 	case "", OneForOne, OneForAll, RestForOne:
@@ -42,29 +42,29 @@ func (v *validator) spec(at string, s Spec) {
 			v.add(at+"restart_intensity.max_restarts", "%d is not between 0 and %d", in.MaxRestarts, MaxRestartsLimit)
 		}
 		if in.Within < 0 {
-			v.add(at+"restart_intensity.within", `%s is not a window; write a duration like "5s"`, in.Within)
+			v.add(at+"restart_intensity.within", `invalid window %s; use a positive duration, such as "5s"`, in.Within)
 		}
 		switch in.Exceeded {
 		case "", ExceededStop:
 		case ExceededWait:
 			if in.MaxRestarts == 0 {
-				v.add(at+"restart_intensity.max_restarts", "0 restarts leave nothing to wait for; write at least 1 with exceeded: wait")
+				v.add(at+"restart_intensity.max_restarts", "must be at least 1 with exceeded: wait")
 			}
 		default:
-			v.add(at+"restart_intensity.exceeded", "%q is not known; use stop or wait", in.Exceeded)
+			v.add(at+"restart_intensity.exceeded", "unknown value %q; use stop or wait", in.Exceeded)
 		}
 	}
 	switch s.StopOrder {
 	case "", StopReverse:
 	case StopTogether:
 		if s.Strategy.InOrder() {
-			v.add(at+"stop_order", "children of %s depend on each other, so they stop one after another; leave stop_order out, or use one_for_one", s.Strategy)
+			v.add(at+"stop_order", "children of %s depend on each other and must stop in order; remove stop_order or use one_for_one", s.Strategy)
 		}
 	default:
-		v.add(at+"stop_order", "%q is not known; use reverse or together", s.StopOrder)
+		v.add(at+"stop_order", "unknown value %q; use reverse or together", s.StopOrder)
 	}
 	if s.AutoShutdown != "" && !s.AutoShutdown.Valid() {
-		v.add(at+"auto_shutdown", "%q is not known; use never, any_significant or all_significant", s.AutoShutdown)
+		v.add(at+"auto_shutdown", "unknown value %q; use never, any_significant or all_significant", s.AutoShutdown)
 	}
 	seen := make(map[ChildID]int, len(s.Children))
 	for i, c := range s.Children {
@@ -75,7 +75,7 @@ func (v *validator) spec(at string, s Spec) {
 		v.child(in, c)
 		v.count(in, c)
 		if j, dup := seen[c.ID]; dup && c.ID != "" {
-			v.add(in+"id", "%q is the id of children[%d] already; ids are unique within a supervisor", c.ID, j)
+			v.add(in+"id", "duplicate id %q: already used by children[%d]", c.ID, j)
 			continue
 		}
 		seen[c.ID] = i
@@ -83,29 +83,30 @@ func (v *validator) spec(at string, s Spec) {
 	for i, c := range s.Children {
 		of, n := c.ID.nthOf()
 		if j, there := seen[of]; there && n > 0 && s.Children[j].Count != nil && n <= *s.Children[j].Count {
-			v.add(fmt.Sprintf("%schildren[%d].id", at, i), "%q is the id of one of the %d children that children[%d] stands for", c.ID, *s.Children[j].Count, j)
+			v.add(fmt.Sprintf("%schildren[%d].id", at, i), "id %q conflicts with one of the %d replicas of children[%d]", c.ID, *s.Children[j].Count, j)
 		}
 	}
 }
 
-// Validate says what is wrong with a child spec, as Spec.Validate does.
+// Validate returns the errors in a child spec. See Spec.Validate.
 func (c ChildSpec) Validate() []FieldError {
 	v := validator{depth: 1, copies: 1}
 	if c.Count != nil {
-		v.add("count", "a start_child starts one child; write the count in the supervisor's manifest, and apply that")
+		v.add("count", "start_child starts one child; set count in the supervisor's manifest and apply it")
 	}
 	v.child("", c)
 	return v.errors
 }
 
-// InvalidSpec is the refusal that says what was found, the first hundred in full; nil when nothing was found.
+// InvalidSpec returns an invalid_spec problem listing the first 100 errors, or nil if there are
+// none.
 func InvalidSpec(errors []FieldError) *Problem {
 	if len(errors) == 0 {
 		return nil
 	}
 	detail := errors[0].Location + ": " + errors[0].Message
 	switch {
-	case len(errors) > maxFieldErrors: // who looked has stopped there
+	case len(errors) > maxFieldErrors: // validation stopped at the limit
 		detail += fmt.Sprintf(" (and at least %d more)", len(errors)-1)
 	case len(errors) > 1:
 		detail += fmt.Sprintf(" (and %d more)", len(errors)-1)
@@ -115,11 +116,11 @@ func InvalidSpec(errors []FieldError) *Problem {
 
 type validator struct {
 	errors      []FieldError
-	depth       int               // the level of supervisors that is looked at
-	copies      int               // how often what is looked at is there, by the counts of the supervisors around it
-	counted     int               // children that counts stand for
-	countedArgs int               // bytes that their args have
-	named       map[string]string // the places of global names
+	depth       int               // nesting level of the current supervisor
+	copies      int               // product of the enclosing supervisors' counts
+	counted     int               // replicas so far
+	countedArgs int               // total size of their args
+	named       map[string]string // location of each global name
 }
 
 func (v *validator) add(location, format string, args ...any) {
@@ -128,7 +129,7 @@ func (v *validator) add(location, format string, args ...any) {
 	}
 }
 
-// static is for the strategies whose children are listed one by one.
+// static validates a supervisor whose children are listed in the manifest.
 func (v *validator) static(at string, s Spec) {
 	if s.ChildTemplate != nil {
 		v.add(at+"child_template", "only simple_one_for_one has a child_template; list children instead")
@@ -138,32 +139,32 @@ func (v *validator) static(at string, s Spec) {
 	}
 }
 
-// simple is for simple_one_for_one, whose children are all made from a template (S34).
+// simple validates a simple_one_for_one supervisor (S34).
 func (v *validator) simple(at string, s Spec) {
 	if len(s.Children) > 0 {
-		v.add(at+"children", "simple_one_for_one starts without children; start them from its child_template, one call each")
+		v.add(at+"children", "simple_one_for_one starts without children; add them from child_template with start_child")
 	}
 	if s.MaxChildren < 0 || s.MaxChildren > MaxChildrenLimit {
 		v.add(at+"max_children", "%d is not between 1 and %d", s.MaxChildren, MaxChildrenLimit)
 	}
 	if s.AutoShutdown == AnySignificant || s.AutoShutdown == AllSignificant {
-		v.add(at+"auto_shutdown", "simple_one_for_one has no auto_shutdown: its children come and go; use never")
+		v.add(at+"auto_shutdown", "simple_one_for_one does not support auto_shutdown; use never")
 	}
 	at += "child_template"
 	switch t := s.ChildTemplate; {
 	case t == nil:
-		v.add(at, "simple_one_for_one needs a child_template: a child spec without id, from which its children are made")
+		v.add(at, "simple_one_for_one needs a child_template (a child spec without an id)")
 	case t.Supervisor != nil:
-		v.add(at+".supervisor", "children made from a template have a behavior; list sub-supervisors under another strategy")
+		v.add(at+".supervisor", "a template cannot be a sub-supervisor; use another strategy")
 	case t.ID != "":
-		v.add(at+".id", "a template has no id: the children made from it are child_1, child_2, …")
+		v.add(at+".id", "a template cannot have an id; its children are named child_1, child_2, and so on")
 	case t.Count != nil:
-		v.add(at+".count", "a template has no count: each start_child makes one child of it")
+		v.add(at+".count", "a template cannot have a count; each start_child creates one child")
 	case len(t.Names) > 0:
-		v.add(at+".names", "a template has no names: a name is one child's; give each its own when it is there")
+		v.add(at+".names", "a template cannot have names; assign names to its children after they start")
 	default:
-		v.kept(at+".", *t)
-		if len(t.Args) > 0 { // what a behavior needs may all come with the calls
+		v.worker(at+".", *t)
+		if len(t.Args) > 0 { // start_child may supply all arguments
 			v.args(at+".", *t)
 		}
 		v.count(at+".", *t)
@@ -181,19 +182,19 @@ func (v *validator) child(at string, c ChildSpec) {
 		v.sub(at, c)
 		return
 	}
-	v.kept(at, c)
+	v.worker(at, c)
 	v.args(at, c)
 }
 
-// kept is all of a child but its id and args.
-func (v *validator) kept(at string, c ChildSpec) {
+// worker validates every field of a worker except its ID and args.
+func (v *validator) worker(at string, c ChildSpec) {
 	switch {
 	case c.Behavior == "":
 		v.add(at+"behavior", `a child needs a behavior; "exec" runs a command`)
 	case len(c.Behavior) > MaxBehaviorName:
-		v.add(at+"behavior", "a behavior's name has at most %d bytes", MaxBehaviorName)
+		v.add(at+"behavior", "a behavior name must be at most %d bytes", MaxBehaviorName)
 	case !validLabel(c.Behavior, MaxBehaviorName):
-		v.add(at+"behavior", "%q is not a behavior's name: it has a space, a control character or no valid UTF-8", c.Behavior)
+		v.add(at+"behavior", "invalid behavior name %q; use valid UTF-8 with no space or control character", c.Behavior)
 	}
 	if c.Restart != "" && !c.Restart.Valid() {
 		v.add(at+"restart", "%q is not a restart type; use permanent, transient or temporary", c.Restart)
@@ -203,23 +204,23 @@ func (v *validator) kept(at string, c ChildSpec) {
 	v.backoff(at+"backoff", c)
 	v.constraints(at, c)
 	if d := c.ShutdownTimeout; d != nil && *d < 0 && *d != Infinity {
-		v.add(at+"shutdown_timeout", `%d ns is negative; write a duration like "5s", or "infinity"`, int64(*d))
+		v.add(at+"shutdown_timeout", `%d ns is negative; use a duration such as "5s", or "infinity"`, int64(*d))
 	}
 	if d := c.InitTimeout; d != nil && *d <= 0 {
-		v.add(at+"init_timeout", `%s does not bound an init; write a duration like "30s"`, *d)
+		v.add(at+"init_timeout", `invalid timeout %s; use a positive, finite duration, such as "30s"`, *d)
 	}
 }
 
-// ArgsBeyond says what Validate does of the number, the size and the form of c's args, whatever its behavior makes of them.
+// ArgsBeyond checks the number, size and JSON syntax of c's args, without interpreting them.
 func (c ChildSpec) ArgsBeyond() []FieldError {
 	var v validator
-	v.argsBeyond("", c)
+	v.argLimits("", c)
 	return v.errors
 }
 
 func (v *validator) args(at string, c ChildSpec) {
 	before := len(v.errors)
-	v.argsBeyond(at, c)
+	v.argLimits(at, c)
 	if c.Behavior == ExecBehavior && len(v.errors) == before {
 		a := v.exec(at, c.Args)
 		within := DefaultInitTimeout
@@ -227,12 +228,13 @@ func (v *validator) args(at string, c ChildSpec) {
 			within = *c.InitTimeout
 		}
 		if a.Ready != nil && a.Ready.After >= within && within > 0 {
-			v.add(at+"args[0].ready.after", "%s is not within init_timeout, which is %s; make that longer", a.Ready.After, within)
+			v.add(at+"args[0].ready.after", "%s must be shorter than init_timeout (%s); increase init_timeout", a.Ready.After, within)
 		}
 	}
 }
 
-func (v *validator) argsBeyond(at string, c ChildSpec) {
+// argLimits must keep its wording: Apply stores these messages in the replicated state.
+func (v *validator) argLimits(at string, c ChildSpec) {
 	if len(c.Args) > MaxArgs {
 		v.add(at+"args", "%d args are too many; a child may have %d", len(c.Args), MaxArgs)
 		return
@@ -267,9 +269,9 @@ func (v *validator) selector(at string, s *Selector) {
 		}
 	case SelectCustom:
 		if !validSelectorName(s.Custom) {
-			v.add(at+".custom", "%q is not the name of a selector: it has 1 to %d bytes, and no space or control character", s.Custom, MaxSelectorName)
+			v.add(at+".custom", "invalid selector name %q; use 1 to %d bytes with no space or control character", s.Custom, MaxSelectorName)
 		}
 	default:
-		v.add(at, "%q is no selector: %s", s.Kind, SelectorForms)
+		v.add(at, "invalid selector %q: %s", s.Kind, SelectorForms)
 	}
 }

@@ -18,7 +18,7 @@ const (
 	StatusBackoff    Status = "backoff"
 	StatusExited     Status = "exited"
 	StatusStopped    Status = "stopped"
-	StatusEnded      Status = "ended" // a child that is no more
+	StatusEnded      Status = "ended" // the child was removed
 )
 
 // Info is a supervisor with its statistics.
@@ -26,27 +26,28 @@ type Info struct {
 	Name                Name             `json:"name"`
 	Strategy            Strategy         `json:"strategy"`
 	Status              Status           `json:"status"`
-	Reason              string           `json:"reason,omitempty" doc:"Why it stopped."`
+	Reason              string           `json:"reason,omitempty" doc:"Reason the supervisor stopped."`
 	Selector            *Selector        `json:"selector"`
 	Intensity           Intensity        `json:"restart_intensity"`
 	StopOrder           StopOrder        `json:"stop_order,omitempty" since:"2"`
 	AutoShutdown        AutoShutdown     `json:"auto_shutdown"`
 	ChildCount          int              `json:"child_count"`
 	ChildrenByNode      map[NodeName]int `json:"children_by_node"`
-	TotalRestarts       uint64           `json:"total_restarts" doc:"Of its children, for whatever cause."`
-	NodeFailureRestarts uint64           `json:"node_failure_restarts" doc:"Those whose cause was the loss of a node."`
-	RestartsInWindow    int              `json:"restarts_in_window" doc:"How many count towards restart_intensity now."`
-	RestartsAt          []time.Time      `json:"restarts_at,omitempty" doc:"When those in the window were." since:"2"`
+	TotalRestarts       uint64           `json:"total_restarts" doc:"Total number of child restarts."`
+	NodeFailureRestarts uint64           `json:"node_failure_restarts" doc:"Number of restarts caused by node failures."`
+	RestartsInWindow    int              `json:"restarts_in_window" doc:"Number of restarts that currently count towards restart_intensity."`
+	RestartsAt          []time.Time      `json:"restarts_at,omitempty" doc:"Times of the restarts in the current window." since:"2"`
 	StartedAt           time.Time        `json:"started_at"`
 	UptimeMS            int64            `json:"uptime_ms"`
-	CreatedIndex        uint64           `json:"created_index" doc:"Of the log entry that started it."`
-	Warnings            []string         `json:"warnings,omitempty" doc:"In the answer to its start alone: what in the manifest may not do what it says."`
+	CreatedIndex        uint64           `json:"created_index" doc:"Index of the log entry that created the supervisor."`
+	Warnings            []string         `json:"warnings,omitempty" doc:"Manifest settings that may not work as intended. Present only in the response to a start."`
 	ChildTemplate       *ChildSpec       `json:"child_template,omitempty"` // of simple_one_for_one (S34)
 	MaxChildren         int              `json:"max_children,omitempty"`
 	Spread              string           `json:"spread,omitempty"`
 }
 
-// Shown is the supervisor as its manifest describes it, with defaults filled in. It shares nothing with s.
+// Shown returns the fields of Info that come from the manifest, with defaults filled in. The result
+// shares no memory with s.
 func (s Spec) Shown() Info {
 	s.Children = nil // they are shown one by one
 	s = s.Clone().filled()
@@ -63,21 +64,21 @@ func (s Spec) Shown() Info {
 	}
 }
 
-// Exit is how an incarnation ended.
+// Exit describes how an incarnation exited.
 type Exit struct {
 	Reason ExitReason `json:"reason"`
 	Detail string     `json:"detail,omitempty"`
 	At     time.Time  `json:"at"`
-	Output string     `json:"output,omitempty" doc:"The last words of a command that ended by itself; for operators." since:"2"`
-	// BeforeChange tells the end of a former version from one that the present one has come to.
-	BeforeChange bool `json:"before_change,omitempty" doc:"A change has given the child another spec since." since:"2"`
+	Output string     `json:"output,omitempty" doc:"Last output of a command that exited on its own. Requires the operator role." since:"2"`
+	// BeforeChange distinguishes an exit under a previous spec from one under the current spec.
+	BeforeChange bool `json:"before_change,omitempty" doc:"The child's spec has changed since this exit." since:"2"`
 }
 
-// ChildInfo is a child as users see it: the fields of its spec, whose tags describe them, and how it is.
+// ChildInfo is a child's spec and current status. See ChildSpec for the spec fields.
 type ChildInfo struct {
 	ID              ChildID           `json:"id"`
-	Supervisor      Name              `json:"supervisor" doc:"The supervisor that it is a child of."`
-	Type            ChildType         `json:"type,omitempty" doc:"supervisor; left out: a worker."`
+	Supervisor      Name              `json:"supervisor" doc:"Name of the child's supervisor."`
+	Type            ChildType         `json:"type,omitempty" doc:"supervisor for a sub-supervisor; omitted for a worker."`
 	Behavior        string            `json:"behavior"`
 	Args            []json.RawMessage `json:"args"`
 	Restart         Restart           `json:"restart"`
@@ -86,24 +87,24 @@ type ChildInfo struct {
 	InitTimeout     Duration          `json:"init_timeout,omitempty" since:"2"`
 	Significant     bool              `json:"significant"`
 	Status          Status            `json:"status"`
-	PendingReason   string            `json:"pending_reason,omitempty" doc:"Why there is no node for it."`
-	Node            NodeName          `json:"node,omitempty" doc:"Where it is."`
-	PID             int               `json:"pid,omitempty" doc:"Of a running command's first process, on its node." since:"2"`
-	Incarnation     uint64            `json:"incarnation,omitempty" doc:"Its fencing token, larger at every start."`
-	RestartCount    uint64            `json:"restart_count" doc:"How often it was to run again, for whatever cause."`
+	PendingReason   string            `json:"pending_reason,omitempty" doc:"Reason the child cannot be placed."`
+	Node            NodeName          `json:"node,omitempty" doc:"Node the child is assigned to."`
+	PID             int               `json:"pid,omitempty" doc:"PID of a running command's main process." since:"2"`
+	Incarnation     uint64            `json:"incarnation,omitempty" doc:"Fencing token, which increases with every start."`
+	RestartCount    uint64            `json:"restart_count" doc:"Number of restarts, for any reason."`
 	StartedAt       *time.Time        `json:"started_at,omitempty"`
 	LastExit        *Exit             `json:"last_exit,omitempty"`
-	Hanging         bool              `json:"hanging,omitempty" doc:"It should have ended, and its code still runs."`
+	Hanging         bool              `json:"hanging,omitempty" doc:"The child was stopped, but its code has not returned."`
 	Backoff         *Backoff          `json:"backoff,omitempty"`
-	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"In backoff: when it is to start, should a leader be there."`
+	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
 	Require         map[string]string `json:"require,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty"`
 	Names           []string          `json:"names,omitempty" since:"2"`
-	RestartsAt      []time.Time       `json:"restarts_at,omitempty" doc:"Where it has a restart window of its own: when those in it were; the last may be still to come." since:"2"`
+	RestartsAt      []time.Time       `json:"restarts_at,omitempty" doc:"Times of the restarts in the child's own restart window, if it has one. The last may be in the future." since:"2"`
 }
 
-// Shown is the child as its spec describes it, with defaults filled in. A supervisor has no time-outs and is shown as SUP/ID. It
-// shares nothing with c.
+// Shown returns the fields of ChildInfo that come from the spec, with defaults filled in. The
+// result shares no memory with c.
 func (c ChildSpec) Shown() ChildInfo {
 	i := ChildInfo{ID: c.ID, Restart: c.Restart, Significant: c.Significant, Args: []json.RawMessage{}}
 	if i.Restart == "" {
@@ -125,19 +126,19 @@ func (c ChildSpec) Shown() ChildInfo {
 // NameInfo is a global name and the child that has it (S43).
 type NameInfo struct {
 	Name       string   `json:"name"`
-	Supervisor Name     `json:"supervisor" doc:"With child: whose name it is."`
+	Supervisor Name     `json:"supervisor" doc:"Supervisor of the child that holds the name."`
 	Child      ChildID  `json:"child"`
-	Status     Status   `json:"status,omitempty" doc:"Of the child; left out while it is not there, because its tree starts anew."`
-	Node       NodeName `json:"node,omitempty" doc:"Where the child is."`
+	Status     Status   `json:"status,omitempty" doc:"Status of the child. Omitted while its tree is being recreated."`
+	Node       NodeName `json:"node,omitempty" doc:"Node the child is assigned to."`
 }
 
-// ChildType says what a child is that is not a worker.
+// ChildType distinguishes sub-supervisors from workers, whose type is empty.
 type ChildType string
 
 // TypeSupervisor is the type of a child that is a supervisor, SUP/ID.
 const TypeSupervisor ChildType = "supervisor"
 
-// Counts is what count_children answers (S35).
+// Counts is the result of count_children (S35).
 type Counts struct {
 	Specs       int `json:"specs"`
 	Active      int `json:"active"`
@@ -148,7 +149,7 @@ type Counts struct {
 // EventType names a lifecycle event.
 type EventType string
 
-// The lifecycle events. What each means: docs/supervision.md, Events.
+// The lifecycle events, described in docs/supervision.md.
 const (
 	EventSupervisorStarted        EventType = "supervisor_started"
 	EventSupervisorStopped        EventType = "supervisor_stopped"
@@ -161,82 +162,83 @@ const (
 	EventNodeLeft                 EventType = "node_left"
 	EventNodeDraining             EventType = "node_draining"
 	EventNodeUndrained            EventType = "node_undrained"
-	EventChildHanging             EventType = "child_hanging" // should have ended, and its code still runs (S14)
+	EventChildHanging             EventType = "child_hanging" // stopped, but its code has not returned (S14)
 	EventLeaderChanged            EventType = "leader_changed"
 	EventRestartIntensityExceeded EventType = "restart_intensity_exceeded"
-	EventChangeRequested          EventType = "change_requested" // by somebody with a token; what comes of it follows
+	EventChangeRequested          EventType = "change_requested" // audit record of an authenticated request
 )
 
 // Event is a lifecycle event. ID counts without gaps; Index is the log entry it came from.
 type Event struct {
-	ID               uint64    `json:"id" doc:"It rises by one with each event, and is the same on every node." cbor:"1,keyasint"`
-	Index            uint64    `json:"index" doc:"Of the log entry that it came with." cbor:"2,keyasint"`
+	ID               uint64    `json:"id" doc:"Sequence number, without gaps and identical on every node." cbor:"1,keyasint"`
+	Index            uint64    `json:"index" doc:"Index of the log entry that produced the event." cbor:"2,keyasint"`
 	Time             time.Time `json:"time" cbor:"3,keyasint"`
 	Type             EventType `json:"type" cbor:"4,keyasint"`
 	Supervisor       Name      `json:"supervisor,omitempty" cbor:"5,keyasint,omitempty"`
 	Child            ChildID   `json:"child,omitempty" cbor:"6,keyasint,omitempty"`
-	Node             NodeName  `json:"node,omitempty" doc:"Where it happened; of child_stopped where the child ran." cbor:"7,keyasint,omitempty"`
-	FromNode         NodeName  `json:"from_node,omitempty" doc:"Of child_migrated." cbor:"8,keyasint,omitempty"`
-	ToNode           NodeName  `json:"to_node,omitempty" doc:"Of child_migrated." cbor:"9,keyasint,omitempty"`
-	Incarnation      uint64    `json:"incarnation,omitempty" doc:"The fencing token of that start of the child." cbor:"10,keyasint,omitempty"`
-	Attempt          uint64    `json:"attempt,omitempty" doc:"Of child_restarted: the child's restart_count." cbor:"11,keyasint,omitempty"`
-	Reason           string    `json:"reason,omitempty" doc:"Why, in a word or a sentence." cbor:"12,keyasint,omitempty"`
-	AffectedChildren []Key     `json:"affected_children,omitempty" doc:"Of node_failure_detected: what ran there." cbor:"13,keyasint,omitempty"`
-	Leader           NodeName  `json:"leader,omitempty" doc:"Of leader_changed." cbor:"14,keyasint,omitempty"`
-	Term             uint64    `json:"term,omitempty" doc:"Of leader_changed." cbor:"15,keyasint,omitempty"`
-	MaxRestarts      *int      `json:"max_restarts,omitempty" doc:"Of restart_intensity_exceeded." cbor:"16,keyasint,omitempty"`
-	Within           *Duration `json:"within,omitempty" doc:"Of restart_intensity_exceeded." cbor:"17,keyasint,omitempty"`
-	Exit             string    `json:"exit,omitempty" doc:"Of child_stopped: how it ended where that alone is known, as exit status 78." cbor:"19,keyasint,omitempty" since:"2"`
-	By               string    `json:"by,omitempty" doc:"The name of the token of whoever asked for it; reason is what was asked for." cbor:"18,keyasint,omitempty" since:"2"`
+	Node             NodeName  `json:"node,omitempty" doc:"Node concerned. For child_stopped, the node the child ran on." cbor:"7,keyasint,omitempty"`
+	FromNode         NodeName  `json:"from_node,omitempty" doc:"Previous node, for child_migrated." cbor:"8,keyasint,omitempty"`
+	ToNode           NodeName  `json:"to_node,omitempty" doc:"New node, for child_migrated." cbor:"9,keyasint,omitempty"`
+	Incarnation      uint64    `json:"incarnation,omitempty" doc:"Fencing token of the child's incarnation." cbor:"10,keyasint,omitempty"`
+	Attempt          uint64    `json:"attempt,omitempty" doc:"The child's restart_count, for child_restarted." cbor:"11,keyasint,omitempty"`
+	Reason           string    `json:"reason,omitempty" doc:"Cause of the event." cbor:"12,keyasint,omitempty"`
+	AffectedChildren []Key     `json:"affected_children,omitempty" doc:"Children that ran on the node, for node_failure_detected." cbor:"13,keyasint,omitempty"`
+	Leader           NodeName  `json:"leader,omitempty" doc:"New leader, for leader_changed." cbor:"14,keyasint,omitempty"`
+	Term             uint64    `json:"term,omitempty" doc:"Raft term, for leader_changed." cbor:"15,keyasint,omitempty"`
+	MaxRestarts      *int      `json:"max_restarts,omitempty" doc:"Restart limit, for restart_intensity_exceeded." cbor:"16,keyasint,omitempty"`
+	Within           *Duration `json:"within,omitempty" doc:"Restart window, for restart_intensity_exceeded." cbor:"17,keyasint,omitempty"`
+	Exit             string    `json:"exit,omitempty" doc:"Exit status or signal, such as exit status 78, for child_stopped." cbor:"19,keyasint,omitempty" since:"2"`
+	By               string    `json:"by,omitempty" doc:"Name of the token that made the request described in reason." cbor:"18,keyasint,omitempty" since:"2"`
 }
 
-// ServerInfo is a server of the cluster: it has the log, and a vote unless it is joining.
+// ServerInfo describes a Raft server. A joining server replicates the log but does not vote.
 type ServerInfo struct {
 	Name    NodeName  `json:"name"`
-	Addr    string    `json:"addr" doc:"Where it is asked first."`
-	ID      string    `json:"id" doc:"What Raft calls it: its name and the UUID of its data_dir. Servers of the first release have their name alone."`
+	Addr    string    `json:"addr" doc:"Address that is tried first."`
+	ID      string    `json:"id" doc:"Raft server ID: the name and the UUID of the data_dir. Servers created by the first release use only the name."`
 	Role    string    `json:"role" enum:"leader,follower,joining"`
-	Up      bool      `json:"up" doc:"It answers, and its log has what the others' had a second ago."`
-	Why     string    `json:"why,omitempty" doc:"Why it is not up; or what its vote waits for."`
-	Since   time.Time `json:"since" doc:"Since when it is up, or not, as the node that answers found it."`
-	Behind  uint64    `json:"behind" doc:"How many entries of the log it lacks, when it was heard last."`
-	Version string    `json:"version" doc:"Of its program, when it was heard last."`
+	Up      bool      `json:"up" doc:"The server responds, and its log is at most one second behind."`
+	Why     string    `json:"why,omitempty" doc:"Reason the server is not up or not yet a voter."`
+	Since   time.Time `json:"since" doc:"Time at which the responding node last saw the value of up change."`
+	Behind  uint64    `json:"behind" doc:"Number of log entries the server was missing at last contact."`
+	Version string    `json:"version" doc:"Software version at last contact."`
 }
 
-// ClusterInfo is what holds for the whole cluster.
+// ClusterInfo holds the cluster's identity, version and settings.
 type ClusterInfo struct {
 	ID                string       `json:"id" doc:"UUID of the cluster."`
-	Version           int          `json:"version" doc:"What all nodes can read; POST /v1/cluster/upgrade raises it."`
-	Latest            int          `json:"latest_version" doc:"What the program of the node that answers reads."`
-	Older             []NodeReason `json:"older_nodes" doc:"Nodes that read less than latest_version: with them the cluster cannot be upgraded."`
+	Version           int          `json:"version" doc:"Format version in use. POST /v1/cluster/upgrade raises it."`
+	Latest            int          `json:"latest_version" doc:"Latest format version that the responding node supports."`
+	Older             []NodeReason `json:"older_nodes" doc:"Nodes that do not support latest_version and therefore block an upgrade."`
 	HeartbeatInterval Duration     `json:"heartbeat_interval"`
 	LeaseTTL          Duration     `json:"lease_ttl"`
 	FastFailover      string       `json:"fast_failover"`
-	EventHistory      int64        `json:"event_history" doc:"Bytes."`
-	NodeLostAfter     Duration     `json:"node_lost_after" doc:"For how long a node is silent before its children start elsewhere, where no refused connection proves its end. It follows from lease_ttl."`
-	Revoked           []Revoked    `json:"revoked,omitempty" doc:"Nodes that were removed with their certificates." since:"2"`
+	EventHistory      int64        `json:"event_history" doc:"Size limit of the event history, in bytes."`
+	NodeLostAfter     Duration     `json:"node_lost_after" doc:"Time a node must be unreachable before its children are replaced, unless a refused connection proves that it has exited. Derived from lease_ttl."`
+	Revoked           []Revoked    `json:"revoked,omitempty" doc:"Removed nodes whose certificates are revoked." since:"2"`
 }
 
-// Revoked is a node whose certificates are refused, unless they are valid only from a later time on.
+// Revoked records that a node's certificates are rejected unless their validity starts after Until.
 type Revoked struct {
 	Node  NodeName  `json:"node"`
 	Until time.Time `json:"until"`
 }
 
-// NodeInfo is a member as users see it.
+// NodeInfo describes a cluster member.
 type NodeInfo struct {
 	Name           NodeName          `json:"name"`
-	Addr           string            `json:"addr" doc:"Of its node port."`
+	Addr           string            `json:"addr" doc:"Address of the node port."`
 	Status         string            `json:"status"` // up | down | draining | left
 	Role           string            `json:"role"`   // leader | follower | agent
 	Tags           map[string]string `json:"tags"`
 	Behaviors      []string          `json:"behaviors"`
-	ChildCount     int               `json:"child_count" doc:"How many children run there."`
-	LeaseExpiresIn *Duration         `json:"lease_expires_in" doc:"As the leader knows it; null when not known."`
-	Drained        bool              `json:"drained,omitempty" doc:"An operator drained it; also while it is down, and when it is back."`
-	// Staying are children of a draining node that nothing moves, and why: the first 100, in the answer for one node.
+	ChildCount     int               `json:"child_count" doc:"Number of children on the node."`
+	LeaseExpiresIn *Duration         `json:"lease_expires_in" doc:"Remaining lease time according to the leader, or null if unknown."`
+	Drained        bool              `json:"drained,omitempty" doc:"The node was drained by an operator. This persists across node restarts."`
+	// Staying lists the first 100 children that cannot be moved off a draining node. It is set only
+	// when a single node is requested.
 	Staying     []Staying  `json:"staying,omitempty"`
-	Since       *time.Time `json:"since,omitempty" doc:"When it got its status." since:"2"`
-	Admin       string     `json:"admin,omitempty" doc:"Where its admin address is." since:"2"`
-	Incarnation uint64     `json:"incarnation" doc:"Its session, larger at every registration."`
+	Since       *time.Time `json:"since,omitempty" doc:"Time of the last status change." since:"2"`
+	Admin       string     `json:"admin,omitempty" doc:"Address of the admin API." since:"2"`
+	Incarnation uint64     `json:"incarnation" doc:"Session number, which increases with every registration."`
 }
