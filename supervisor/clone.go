@@ -18,6 +18,7 @@ func (c ChildSpec) Clone() ChildSpec {
 	}
 	c.Selector, c.ShutdownTimeout, c.InitTimeout, c.Backoff = clone(c.Selector), clone(c.ShutdownTimeout), clone(c.InitTimeout), clone(c.Backoff)
 	c.Require, c.Names, c.Count = maps.Clone(c.Require), slices.Clone(c.Names), clone(c.Count)
+	c.ReplaceAfter = clone(c.ReplaceAfter)
 	if c.Supervisor != nil {
 		tree := c.Supervisor.Clone()
 		c.Supervisor = &tree

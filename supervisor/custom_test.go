@@ -20,9 +20,9 @@ func TestSelectorsAreRegisteredOnce(t *testing.T) {
 		t.Error("no selectors have one")
 	}
 	for name, register := range map[string]func(){
-		"already registered": func() { s.Register("a", pick) },
-		"is nil":             func() { s.Register("c", nil) },
-		"invalid selector name":         func() { s.Register("a b", pick) },
+		"already registered":    func() { s.Register("a", pick) },
+		"is nil":                func() { s.Register("c", nil) },
+		"invalid selector name": func() { s.Register("a b", pick) },
 	} {
 		func() {
 			defer func() {

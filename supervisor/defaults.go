@@ -60,6 +60,9 @@ func (c ChildSpec) WithDefaults() ChildSpec {
 	if c.Restart == "" {
 		c.Restart = Permanent
 	}
+	if c.OnDisconnect == DisconnectStop { // normalize the explicit default
+		c.OnDisconnect = ""
+	}
 	if c.Supervisor != nil {
 		s := c.Supervisor.filled()
 		c.Supervisor = &s

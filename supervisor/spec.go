@@ -122,6 +122,8 @@ type ChildSpec struct {
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2"`
+	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node." cbor:"120,keyasint,omitempty" since:"3"`
+	ReplaceAfter    *Duration         `json:"replace_after,omitempty" doc:"With on_disconnect: keep, start a replacement once the node has been down this long. Two copies may then run. Default: never." cbor:"121,keyasint,omitempty" since:"3"`
 	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-"`
 	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty"`
 }

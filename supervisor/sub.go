@@ -59,6 +59,7 @@ func (v *validator) sub(at string, c ChildSpec) {
 	if c.Restart != "" && !c.Restart.Valid() {
 		v.add(at+"restart", "%q is not a restart type; use permanent, transient or temporary", c.Restart)
 	}
+	v.disconnect(at, c)
 	const notAllowed = "not allowed on a sub-supervisor; "
 	if c.Behavior != "" {
 		v.add(at+"behavior", "behavior and supervisor are mutually exclusive; remove one of them")

@@ -74,6 +74,7 @@ func (v *validator) spec(at string, s Spec) {
 		in := fmt.Sprintf("%schildren[%d].", at, i)
 		v.child(in, c)
 		v.count(in, c)
+		v.keepAllowed(in, s, c)
 		if j, dup := seen[c.ID]; dup && c.ID != "" {
 			v.add(in+"id", "duplicate id %q: already used by children[%d]", c.ID, j)
 			continue
@@ -168,6 +169,7 @@ func (v *validator) simple(at string, s Spec) {
 			v.args(at+".", *t)
 		}
 		v.count(at+".", *t)
+		v.keepAllowed(at+".", s, *t)
 	}
 }
 
@@ -203,6 +205,7 @@ func (v *validator) worker(at string, c ChildSpec) {
 	v.names(at, c)
 	v.backoff(at+"backoff", c)
 	v.constraints(at, c)
+	v.disconnect(at, c)
 	if d := c.ShutdownTimeout; d != nil && *d < 0 && *d != Infinity {
 		v.add(at+"shutdown_timeout", `%d ns is negative; use a duration such as "5s", or "infinity"`, int64(*d))
 	}

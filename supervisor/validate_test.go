@@ -56,6 +56,7 @@ func TestInvalidManifests(t *testing.T) {
 	child := func(fields string) string {
 		return `{"name": "pool", "children": [{"id": "w0", "behavior": "x"}, {"id": "w1", "behavior": "x", ` + fields + `}]}`
 	}
+	const keep = `"behavior": "exec", "args": [{"command": "a"}], "on_disconnect": "keep"`
 	exec := func(args string) string {
 		return `{"name": "pool", "children": [{"id": "w0", "behavior": "exec", "args": ` + args + `}]}`
 	}
@@ -106,6 +107,17 @@ func TestInvalidManifests(t *testing.T) {
 		{child(`"backoff": {"jitter": 1.5}`), "children[1].backoff.jitter", "between 0 and 1"},
 		{child(`"backoff": {"jitter": -0.1}`), "children[1].backoff.jitter", "between 0 and 1"},
 		{child(`"restart": "temporary", "backoff": {}`), "children[1].backoff", "never restarted"},
+		{child(`"on_disconnect": "keep"`), "children[1].on_disconnect", "only for commands"},
+		{child(`"on_disconnect": "stay", "replace_after": "1s"`), "children[1].on_disconnect", "stop or keep"},
+		{child(`"replace_after": "1s"`), "children[1].replace_after", "requires on_disconnect: keep"},
+		{`{"children": [{"id": "w", "replace_after": "0s", ` + keep + `}]}`, "children[0].replace_after", "positive"},
+		{`{"children": [{"id": "w", "replace_after": "infinity", ` + keep + `}]}`, "children[0].replace_after", "omit it"},
+		{`{"children": [{"id": "w", "replace_after": "1s", "restart": "temporary", ` + keep + `}]}`, "children[0].replace_after", "temporary"},
+		{`{"strategy": "one_for_all", "children": [{"id": "w", ` + keep + `}]}`, "children[0].on_disconnect", "use one_for_one"},
+		{`{"auto_shutdown": "any_significant", "children": [{"id": "w", ` + keep + `}]}`, "children[0].on_disconnect", "auto_shutdown"},
+		{`{"children": [{"id": "s", "on_disconnect": "keep", "supervisor": {}}]}`, "children[0].on_disconnect", "only for commands"},
+		{`{"children": [{"id": "s", "supervisor": {"strategy": "simple_one_for_one", "child_template": {` + keep + `}}}]}`,
+			"children[0].supervisor.child_template.on_disconnect", "top-level"},
 		{child(`"init_timeout": "0s"`), "children[1].init_timeout", "30s"},
 		{child(`"init_timeout": "infinity"`), "children[1].init_timeout", "30s"},
 		{`{"children": [{"id": ".w", "behavior": "x"}]}`, "children[0].id", "not beginning with a dot"},

@@ -19,6 +19,9 @@ const (
 	StatusExited     Status = "exited"
 	StatusStopped    Status = "stopped"
 	StatusEnded      Status = "ended" // the child was removed
+
+	// StatusDisconnected is a child with on_disconnect: keep whose node is down. It may still be running.
+	StatusDisconnected Status = "disconnected"
 )
 
 // Info is a supervisor with its statistics.
@@ -100,6 +103,8 @@ type ChildInfo struct {
 	Require         map[string]string `json:"require,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty"`
 	Names           []string          `json:"names,omitempty" since:"2"`
+	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" since:"3"`
+	ReplaceAfter    *Duration         `json:"replace_after,omitempty" since:"3"`
 	RestartsAt      []time.Time       `json:"restarts_at,omitempty" doc:"Times of the restarts in the child's own restart window, if it has one. The last may be in the future." since:"2"`
 }
 
@@ -120,6 +125,7 @@ func (c ChildSpec) Shown() ChildInfo {
 	}
 	i.Behavior, i.Selector, i.ShutdownTimeout, i.InitTimeout = c.Behavior, c.Selector, *c.ShutdownTimeout, *c.InitTimeout
 	i.Backoff, i.Require, i.MaxPerNode, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Names
+	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
 	return i
 }
 
@@ -238,6 +244,7 @@ type NodeInfo struct {
 	// Staying lists the first 100 children that cannot be moved off a draining node. It is set only
 	// when a single node is requested.
 	Staying     []Staying  `json:"staying,omitempty"`
+	Orphans     []Orphan   `json:"orphans,omitempty" doc:"Commands that were given up after replace_after and may still be running on the node (the first 100)." since:"3"`
 	Since       *time.Time `json:"since,omitempty" doc:"Time of the last status change." since:"2"`
 	Admin       string     `json:"admin,omitempty" doc:"Address of the admin API." since:"2"`
 	Incarnation uint64     `json:"incarnation" doc:"Session number, which increases with every registration."`
