@@ -19,19 +19,19 @@ func TestAllMistakesOfAManifestAreToldTogether(t *testing.T) {
 	}{
 		{"/v1/supervisors", `{"name": "pool", "strategy": "one", "restart_intensity": {"max_restarts": "3", "exceeded": "wait"}, "children": [
 			{"id": "a", "behavior": "exec", "command": "/bin/true"}, {"id": "b", "behavior": "exec", "args": "x"}, {"id": "c/", "behavior": "exec", "args": [{"command": "x", "dir": "y"}]}]}`, []sup.FieldError{
-			{Location: "children[0].args", Message: `exec needs an argument and this child has none; write one object: [{"command": "/bin/sleep", "args": ["60"]}]`},
+			{Location: "children[0].args", Message: `exec needs an argument that describes the command; for example: [{"command": "/bin/sleep", "args": ["60"]}]`},
 			{Location: "children[0].command", Message: `unknown field "command"; it belongs in a child's args: [{command: …}]`},
 			{Location: "children[1].args", Message: "expected array: write [{command: /bin/sleep, args: [60]}]"},
-			{Location: "children[2].args[0].dir", Message: `"y" is a relative path; give an absolute one`},
+			{Location: "children[2].args[0].dir", Message: `"y" is a relative path; use an absolute path`},
 			{Location: "children[2].id", Message: `"c/" is not a child id; use 1 to 128 letters, digits, _, - or ., not beginning with a dot`},
 			{Location: "restart_intensity.max_restarts", Message: "expected integer: write a whole number, as 3"},
 			{Location: "strategy", Message: `expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"`},
 		}},
 		{"/v1/supervisors", `{"name": "pool", "strategy": "one-for-one", "children": [{"id": 7, "behavior": "exec", "restart": "always",
 			"args": [{"command": ["/bin/sleep", "60"], "args": "60", "env": ["A=b"]}]}]}`, []sup.FieldError{
-			{Location: "children[0].args[0].args", Message: "this is not a list of strings; write [a, b]"},
-			{Location: "children[0].args[0].command", Message: "this is not a string; what follows the program belongs in args"},
-			{Location: "children[0].args[0].env", Message: "this is not an object of strings; write {NAME: value}"},
+			{Location: "children[0].args[0].args", Message: "must be a list of strings, such as [a, b]"},
+			{Location: "children[0].args[0].command", Message: "must be a string; put the program's arguments in args"},
+			{Location: "children[0].args[0].env", Message: "must be an object of strings, such as {NAME: value}"},
 			{Location: "children[0].id", Message: "this is text: put 7 in quotes"},
 			{Location: "children[0].restart", Message: `expected value to be one of "permanent, transient, temporary"; what others call always is permanent here`},
 			{Location: "strategy", Message: `expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"; did you mean one_for_one?`},
