@@ -35,7 +35,7 @@ func build(t *testing.T) string {
 		}
 	}
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", filepath.Join(bin, "supnode"), "../../cmd/supnode").CombinedOutput(); err != nil {
+	if out, err := machine.Build("../../cmd/supnode", filepath.Join(bin, "supnode")).CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	return bin

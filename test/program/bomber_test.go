@@ -29,7 +29,7 @@ func startBombers(t *testing.T, prefix ...string) *bombers {
 	t.Helper()
 	dir, base := t.TempDir(), machine.Base(3)
 	b := &bombers{t: t, path: filepath.Join(dir, "bomber"), nodes: map[sup.NodeName]*process.Process{}}
-	if out, err := exec.Command("go", "build", "-o", b.path, "./bomber").CombinedOutput(); err != nil {
+	if out, err := machine.Build("./bomber", b.path).CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	var servers, addrs []string

@@ -24,7 +24,7 @@ func greeter(t *testing.T) string { return build(t, "./greeter") }
 func build(t *testing.T, from string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), filepath.Base(from))
-	if out, err := exec.Command("go", "build", "-o", path, from).CombinedOutput(); err != nil {
+	if out, err := machine.Build(from, path).CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	return path

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -23,12 +24,18 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-var update = flag.Bool("update", false, "make testdata/data_dir.v1.tar.gz anew, with the released program")
+var update = flag.Bool("update", false, "regenerate testdata/data_dir.vN.tar.gz with the released binaries")
 
-// kept is the data_dir of a server that ran the first release, as it was when its process was killed.
-const kept = "testdata/data_dir.v1.tar.gz"
+// fixture is the data directory of a server that ran the release and was killed.
+func fixture(r cluster.Release) string { return fmt.Sprintf("testdata/data_dir.v%d.tar.gz", r.Format) }
 
-// manifests are what runs in the kept data_dir; "ended" was stopped.
+// tree uses features of format 2.
+const tree = `{"name": "app", "restart_intensity": {"exceeded": "wait"}, "children": [
+	{"id": "db", "names": ["primary"], "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]},
+	{"id": "tier", "supervisor": {"children": [
+		{"id": "w", "count": 2, "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}}]}`
+
+// manifests were started in every fixture; "ended" was stopped.
 var manifests = []map[string]any{
 	{"name": "shop", "strategy": "one_for_all", "restart_intensity": map[string]any{"max_restarts": 7, "within": "1m"}, "children": []any{sleeper("web"), sleeper("mail")}},
 	{"name": "jobs", "strategy": "simple_one_for_one", "child_template": sleeper("")},
@@ -43,20 +50,20 @@ func sleeper(id string) map[string]any {
 	return c
 }
 
-// E1: what the first release wrote opens whole with this program: what ran runs again, what had ended has, a request that was carried out
-// is not carried out twice. Then it may be upgraded, and a backup from before goes on being read.
-func TestDataOfTheFirstRelease(t *testing.T) {
-	t.Parallel()
+// A released version's data opens whole, can be upgraded, and its backups stay readable (E1).
+func TestReleasedDataOpens(t *testing.T) { eachRelease(t, testReleasedData) }
+
+func testReleasedData(t *testing.T, r cluster.Release) {
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
 	defer cancel()
 	if *update {
-		keep(ctx, t)
+		writeFixture(ctx, t, r)
 	}
 	binary, err := cluster.Build(t.TempDir(), false)
 	check(t, err)
 	c := one(t, binary)
 	n := c.Node("n1")
-	unpack(t, n.Data)
+	unpack(t, fixture(r), n.Data)
 	supnode := func(args ...string) string { return run(ctx, t, n, args...) }
 	supnode("node", "adopt", n.Data) // it was copied to another disk
 	check(t, c.Start(ctx))
@@ -94,7 +101,16 @@ func TestDataOfTheFirstRelease(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	supnode("snapshot", "save", backup)
 	supnode("cluster", "upgrade")
-	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, "version      1") {
+	if r.Format >= 2 {
+		for command, want := range map[string]string{
+			"children checkpoint get app/tier/w.1": "offset 42", "children show app/tier/w.2": "stopped", "names list": "primary",
+		} {
+			if got := supnode(strings.Fields(command)...); !strings.Contains(got, want) {
+				t.Errorf("supnode %s printed %q, want %q", command, got, want)
+			}
+		}
+	}
+	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
 	}
 	check(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
@@ -112,9 +128,8 @@ func run(ctx context.Context, t *testing.T, n *cluster.Node, args ...string) str
 	return string(out)
 }
 
-// keep makes the kept data_dir.
-func keep(ctx context.Context, t *testing.T) {
-	c := one(t, buildReleased(t))
+func writeFixture(ctx context.Context, t *testing.T, r cluster.Release) {
+	c := one(t, buildReleased(t, r))
 	check(t, c.Start(ctx))
 	client := c.Client()
 	defer client.Close()
@@ -126,6 +141,13 @@ func keep(ctx context.Context, t *testing.T) {
 		check(t, err)
 	}
 	check(t, client.StopSupervisor(ctx, "ended", ""))
+	if r.Format >= 2 {
+		check(t, client.StartSupervisor(ctx, json.RawMessage(tree), "app"))
+		state := filepath.Join(t.TempDir(), "state")
+		check(t, os.WriteFile(state, []byte("offset 42"), 0o600))
+		run(ctx, t, c.Node("n1"), "children", "checkpoint", "put", "app/tier/w.1", state)
+		run(ctx, t, c.Node("n1"), "children", "stop", "app/tier/w.2")
+	}
 	check(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
@@ -139,12 +161,12 @@ func keep(ctx context.Context, t *testing.T) {
 		_, err = w.Write(b)
 		check(t, err)
 	}
-	check(t, errors.Join(w.Close(), z.Close(), os.WriteFile(kept, packed.Bytes(), 0o644)))
+	check(t, errors.Join(w.Close(), z.Close(), os.WriteFile(fixture(r), packed.Bytes(), 0o644)))
 }
 
-func unpack(t *testing.T, dir string) {
+func unpack(t *testing.T, file, dir string) {
 	t.Helper()
-	f, err := os.Open(kept)
+	f, err := os.Open(file)
 	check(t, err)
 	defer f.Close()
 	z, err := gzip.NewReader(f)

@@ -6,14 +6,18 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/machine"
 )
 
-// A program that was written for the last release compiles with this version, and does the same: the release's own examples, whose output is
-// checked, its tests of a behavior, and a program that is a full supnode, in a module of their own.
-func TestAProgramOfTheLastReleaseRunsUnchanged(t *testing.T) {
-	t.Parallel()
+// The examples and behavior tests of each release compile and pass as an outside module.
+func TestReleasedProgramsRunUnchanged(t *testing.T) { eachRelease(t, testReleasedPrograms) }
+
+func testReleasedPrograms(t *testing.T, r cluster.Release) {
+	if !machine.Long() {
+		t.Skip("compiles two modules; set SUPNODE_TEST_LONG=1")
+	}
 	dir := t.TempDir()
-	err := cluster.Released(dir, "go.mod", "go.sum", "main_test.go", "example_test.go", "scheduler_example_test.go", "actor/example_test.go",
+	err := r.Extract(dir, "go.mod", "go.sum", "main_test.go", "example_test.go", "scheduler_example_test.go", "actor/example_test.go",
 		"actor/actortest/actortest_test.go", "node/example_test.go", "supervisor/example_test.go", "test/program/greeter")
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -19,10 +20,20 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
 
-// buildReleased builds the supnode of the last release.
-func buildReleased(t *testing.T) string {
+// eachRelease runs a parallel subtest for every release.
+func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
+	t.Parallel()
+	for _, r := range cluster.Releases {
+		t.Run(r.Commit, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
-	path, err := cluster.BuildReleased(t.TempDir())
+	path, err := r.Build(t.TempDir())
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
@@ -32,10 +43,10 @@ func buildReleased(t *testing.T) string {
 	return path
 }
 
-// startReleased starts three servers of the last release, and builds the program that they are to have next.
-func startReleased(ctx context.Context, t *testing.T) (c *cluster.Cluster, now string) {
+// startReleased starts three servers of a release and builds the current version.
+func startReleased(ctx context.Context, t *testing.T, r cluster.Release) (c *cluster.Cluster, now string) {
 	t.Helper()
-	old := buildReleased(t)
+	old := buildReleased(t, r)
 	now, err := cluster.Build(t.TempDir(), false)
 	check(t, err)
 	c, err = cluster.New(cluster.Config{Binary: old, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
@@ -55,13 +66,14 @@ func startReleased(ctx context.Context, t *testing.T) (c *cluster.Cluster, now s
 	return c, now
 }
 
-// E1, E2: a cluster goes from the released version to this one, node by node, and back again; nothing that is new gets into its
-// log before all nodes are asked to use it, and afterwards the released version is kept out in words.
-func TestARollingUpgradeAndTheWayBack(t *testing.T) {
-	t.Parallel()
+// A cluster upgrades node by node with commands running, and can downgrade until the upgrade is
+// finalized. Afterwards the old version exits with an explanation (E1, E2).
+func TestRollingUpgradeAndDowngrade(t *testing.T) { eachRelease(t, testRollingUpgrade) }
+
+func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
 	defer cancel()
-	c, now := startReleased(ctx, t)
+	c, now := startReleased(ctx, t, r)
 	old := c.Binary
 	client := c.Client()
 	defer client.Close()
@@ -124,9 +136,11 @@ func TestARollingUpgradeAndTheWayBack(t *testing.T) {
 		t.Errorf("what holds up the upgrade: %+v", info)
 	}
 	refused(upgrade("n1"), "n3")
-	refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/stop", nil, nil, nil, ""), "stop_child")
-	refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/restart", url.Values{"now": {"true"}}, nil, nil, ""), "now")
-	refused(client.Once(ctx, w, http.MethodPatch, "/v1/cluster", nil, map[string]any{"lease_ttl": "5s"}, nil, ""), "cluster set")
+	if r.Format == 1 {
+		refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/stop", nil, nil, nil, ""), "stop_child")
+		refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/restart", url.Values{"now": {"true"}}, nil, nil, ""), "now")
+		refused(client.Once(ctx, w, http.MethodPatch, "/v1/cluster", nil, map[string]any{"lease_ttl": "5s"}, nil, ""), "cluster set")
+	}
 	put("n1", old)
 	put("n1", now)
 	put("n3", now)
@@ -144,7 +158,7 @@ func TestARollingUpgradeAndTheWayBack(t *testing.T) {
 		t.Errorf("the released version takes part in a cluster that was upgraded: status %d, %v", status, err)
 	}
 	// Its own log or the leader says it, whichever comes first.
-	if last := n.Tail(3); !strings.Contains(last, "this supnode knows 1") && !strings.Contains(last, "reads state version 1") {
+	if last := n.Tail(3); !regexp.MustCompile(fmt.Sprintf(`(supnode (knows|reads)|state version) %d`, r.Format)).MatchString(last) {
 		t.Errorf("it does not say why it cannot take part:\n%s", last)
 	}
 	n.Binary = now

@@ -6,63 +6,69 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
-// released is the commit of the release that a cluster must be upgradable from.
-const released = "25dfaaa"
+// A Release is a released version of supnode. Its methods need git and the project's history, and
+// must be called from inside the module.
+type Release struct {
+	Commit string
+	Format int // the latest format that it reads
+}
 
-// ErrNoHistory says that the project's history is not here, out of which the released version is built.
-var ErrNoHistory = errors.New("the project's git history is not here, to build its last release of")
+// Releases lists the versions that a cluster must be able to upgrade from, oldest first.
+var Releases = []Release{{"25dfaaa", 1}, {"bfb5032", 2}}
 
-// Released puts files of the last release into dir; all without names. It needs git, the project's history, and to be called from inside the
-// module.
-func Released(dir string, files ...string) error {
-	if exec.Command("git", "cat-file", "-e", released).Run() != nil {
+// ErrNoHistory is returned when a release's commit is not in the repository.
+var ErrNoHistory = errors.New("building a released version needs the project's git history")
+
+// Extract writes the named files of the release, or all of them, to dir.
+func (r Release) Extract(dir string, files ...string) error {
+	if exec.Command("git", "cat-file", "-e", r.Commit).Run() != nil {
 		return ErrNoHistory
 	}
-	const script = `dir=$1; shift; git -C "$(git rev-parse --show-toplevel)" archive --format=tar ` + released + ` "$@" | tar -x -C "$dir"`
-	if out, err := exec.Command("sh", append([]string{"-ec", script, "unpack", dir}, files...)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("unpack the released version %s: %w\n%s", released, err, out)
+	const script = `dir=$1; shift; git -C "$(git rev-parse --show-toplevel)" archive "$@" | tar -x -C "$dir"`
+	if out, err := exec.Command("sh", append([]string{"-ec", script, "extract", dir, r.Commit}, files...)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("extract release %s: %w\n%s", r.Commit, err, out)
 	}
 	return nil
 }
 
-// BuildReleased builds the supnode of the last release into dir, as Released does.
-func BuildReleased(dir string) (path string, err error) {
-	if dir, err = filepath.EvalSymlinks(dir); err != nil {
-		return "", err
-	}
-	source := filepath.Join(dir, "released")
-	if err := os.Mkdir(source, 0o700); err != nil {
+// Build builds the release's supnode binary in dir and returns its path.
+func (r Release) Build(dir string) (path string, err error) {
+	source, err := os.MkdirTemp(dir, "source")
+	if err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(source)
-	if err := Released(source); err != nil {
+	if err := r.Extract(source); err != nil {
 		return "", err
 	}
-	path = filepath.Join(dir, "supnode-released")
-	build := exec.Command("go", "build", "-trimpath", "-o", path, "./cmd/supnode")
-	build.Dir = source
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build of the released version %s: %w\n%s", released, err, out)
-	}
-	return path, nil
+	// With -trimpath the build cache does not depend on the temporary directory.
+	return build(source, dir, "supnode-"+r.Commit, "-trimpath")
 }
 
-// Build builds the supnode binary into dir and returns its path, free of symbolic links. It needs the go command and to
-// be called from inside the module.
+// BuildReleased builds the latest release in dir.
+func BuildReleased(dir string) (path string, err error) { return Releases[len(Releases)-1].Build(dir) }
+
+// Build builds the current supnode binary in dir and returns its path, with symbolic links
+// resolved. It must be called from inside the module.
 func Build(dir string, race bool) (path string, err error) {
+	return build("", dir, "supnode", fmt.Sprintf("-race=%t", race))
+}
+
+func build(source, dir, name, flag string) (path string, err error) {
 	if dir, err = filepath.EvalSymlinks(dir); err != nil {
 		return "", err
 	}
-	path = filepath.Join(dir, "supnode")
-	args := []string{"build", "-o", path}
-	if race {
-		args = append(args, "-race")
+	if path, err = filepath.Abs(filepath.Join(dir, name)); err != nil {
+		return "", err
 	}
-	out, err := exec.Command("go", append(args, "github.com/supnode/supnode/cmd/supnode")...).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("go build of supnode: %w\n%s", err, out)
+	cmd := machine.Build("github.com/supnode/supnode/cmd/supnode", path, flag)
+	cmd.Dir = source
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w\n%s", name, err, out)
 	}
 	return path, nil
 }

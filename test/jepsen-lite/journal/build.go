@@ -2,8 +2,9 @@ package journal
 
 import (
 	"fmt"
-	"os/exec"
 	"path/filepath"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Build builds the child program into dir and returns its path, free of symbolic links. It needs the go command and to
@@ -13,7 +14,7 @@ func Build(dir string) (path string, err error) {
 		return "", err
 	}
 	path = filepath.Join(dir, "child")
-	out, err := exec.Command("go", "build", "-o", path, "github.com/supnode/supnode/test/jepsen-lite/journal/child").CombinedOutput()
+	out, err := machine.Build("github.com/supnode/supnode/test/jepsen-lite/journal/child", path).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("go build of the child program: %w\n%s", err, out)
 	}
