@@ -17,7 +17,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// applied is what a file changes, in what -o json prints.
+// applied is the result of applying one manifest, as printed by -o json.
 type applied struct {
 	Supervisor string          `json:"supervisor"`
 	File       string          `json:"file"`
@@ -34,12 +34,14 @@ func (c *command) apply() *cobra.Command {
 	var config string
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
-		Short: "Make supervisors as their manifests say, and show the differences first (YAML or JSON, - for stdin)",
-		Long: "Make each supervisor as its manifest says: stop what the manifest does not name, start what is new, restart what differs, leave the\n" +
-			"rest alone, and take the manifest's order as the new start order. One that is not there, or has stopped, is created.\n" +
-			"Children that don't depend on each other are replaced a quarter at a time; one that does not start with its new spec starts\n" +
-			"again with its old one, and the change ends there.\n" +
-			"A file may have several manifests, with --- between them. All files are read and their differences shown before anything changes; then they are applied in turn.",
+		Short: "Create or update supervisors from manifests",
+		Long: "Create or update supervisors from YAML or JSON manifests (- reads stdin). New children are\n" +
+			"started, changed children are restarted, and children missing from the manifest are stopped\n" +
+			"and deleted with their names and checkpoints. The manifest's order becomes the start order.\n\n" +
+			"Independent children are replaced a quarter at a time. If a child fails to start, it reverts\n" +
+			"to its previous spec and the rollout stops.\n\n" +
+			"A file may hold several manifests separated by ---. All differences are shown before\n" +
+			"anything changes; the manifests are then applied in order.",
 		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && config == "" {
@@ -81,10 +83,10 @@ func (c *command) apply() *cobra.Command {
 				c.warn(&files[i], told)
 				but := ""
 				if len(files[i].Warnings) > 0 {
-					but = ", but for what the warnings say"
+					but = " with warnings"
 				}
 				if c.output == "table" {
-					fmt.Fprintf(c.Out, "%s is as %s says%s\n", files[i].Supervisor, files[i].File, but)
+					fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
 				}
 			}
 			if err := c.reportApplied(files); err != nil {
@@ -94,14 +96,14 @@ func (c *command) apply() *cobra.Command {
 		},
 	}
 	watches(cmd, &watch)
-	cmd.Flags().StringVar(&config, "config", "", "a node's config file, whose supervisors are applied too")
+	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the differences")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	c.asks(cmd)
 	return cmd
 }
 
-// refusals says which files the cluster would refuse, since something in them is known to fail: then none is applied.
+// refusals returns the preflight failures. If there is one, no file is applied.
 func refusals(files []applied) error {
 	var all []error
 	for _, f := range files {
@@ -112,14 +114,14 @@ func refusals(files []applied) error {
 	return errors.Join(all...)
 }
 
-// watchApplied tells of children that the files have started and that end again.
+// watchApplied reports newly started children that exit within d.
 func (c *command) watchApplied(ctx context.Context, files []applied, d time.Duration) error {
 	var all []error
 	end := time.Now().Add(d) // for all of them together
 	for _, f := range files {
 		var changes []supervisor.Change
 		if err := json.Unmarshal(f.Changes, &changes); err != nil {
-			return fmt.Errorf("understand the answer: %w", err)
+			return fmt.Errorf("decode response: %w", err)
 		}
 		var started []supervisor.ChildID
 		for _, ch := range changes {
@@ -134,14 +136,14 @@ func (c *command) watchApplied(ctx context.Context, files []applied, d time.Dura
 	return errors.Join(all...)
 }
 
-// stoppedAt ends the command when a file was refused: why, which files were not even tried, and for programs what was changed before.
+// stoppedAt reports a failed file, the files skipped after it and, with -o json, those applied.
 func (c *command) stoppedAt(files []applied, at int, err error) error {
 	var left []string
 	for _, f := range files[at+1:] {
 		left = append(left, f.File)
 	}
 	if len(left) > 0 {
-		err = fmt.Errorf("%w; not applied after it: %s (apply all again: what is as its file says stays untouched)", err, strings.Join(left, ", "))
+		err = fmt.Errorf("%w; skipped: %s (it is safe to apply all files again)", err, strings.Join(left, ", "))
 	}
 	if at == 0 {
 		return err
@@ -149,7 +151,7 @@ func (c *command) stoppedAt(files []applied, at int, err error) error {
 	return errors.Join(err, c.reportApplied(files[:at]))
 }
 
-// warn says what of a file has no effect, and what is not as it says; not what was told before.
+// warn prints the file's warnings, except those already printed.
 func (c *command) warn(f *applied, told []string) {
 	for _, w := range f.Warnings {
 		if !slices.Contains(told, w) {
@@ -168,7 +170,7 @@ func (c *command) readAll(names []string, config string) ([]applied, error) {
 			return err
 		}
 		if first, twice := of[sup]; twice {
-			return usagef("%s and %s are both manifests of supervisor %s", first, name, sup)
+			return usagef("%s and %s both define supervisor %s", first, name, sup)
 		}
 		of[sup] = name
 		files = append(files, applied{Supervisor: sup, File: name, manifest: m})
@@ -202,7 +204,7 @@ func (c *command) readAll(names []string, config string) ([]applied, error) {
 	return files, err
 }
 
-// ask has the cluster apply the file, or say what that would change.
+// ask sends the apply request, or its dry run.
 func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error {
 	query := url.Values{}
 	if dryRun {
@@ -229,7 +231,7 @@ func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error
 	return nil
 }
 
-// reportApplied ends the command with what was changed, for programs.
+// reportApplied prints the changes under -o json.
 func (c *command) reportApplied(files []applied) error {
 	if c.output != "json" {
 		return nil
@@ -246,7 +248,7 @@ func (c *command) printChanges(files []applied) error {
 	for _, f := range files {
 		var changes []supervisor.Change
 		if err := json.Unmarshal(f.Changes, &changes); err != nil {
-			return fmt.Errorf("understand the answer: %w", err)
+			return fmt.Errorf("decode response: %w", err)
 		}
 		if len(changes) == 0 {
 			rows = append(rows, []string{f.Supervisor, "none", "", ""})

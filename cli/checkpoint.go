@@ -19,7 +19,7 @@ func (c *command) checkpoints() *cobra.Command {
 		return client.Request{Method: method, Path: append(childPath(args[0], args[1]), "checkpoint"), Body: body}
 	}
 	get := &cobra.Command{
-		Use: "get SUP CHILD", Short: "Print what a child has kept", Args: takes("SUP", "CHILD"),
+		Use: "get SUP CHILD", Short: "Print a child's checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cl, err := c.cluster()
 			if err != nil {
@@ -31,7 +31,7 @@ func (c *command) checkpoints() *cobra.Command {
 			case err != nil:
 				return err
 			case ans.Status == http.StatusNoContent:
-				return fmt.Errorf("%s/%s has kept nothing", args[0], args[1])
+				return fmt.Errorf("%s/%s has no checkpoint", args[0], args[1])
 			case c.output == "json" && json.Valid(ans.Body):
 				return writeIndented(c.Out, ans.Body)
 			case c.output == "json":
@@ -43,7 +43,7 @@ func (c *command) checkpoints() *cobra.Command {
 		},
 	}
 	put := &cobra.Command{
-		Use: "put SUP CHILD FILE", Short: "Set what the next incarnation of a child finds (- for stdin)", Args: takes("SUP", "CHILD", "FILE"),
+		Use: "put SUP CHILD FILE", Short: "Replace a child's checkpoint (- reads stdin)", Args: takes("SUP", "CHILD", "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from := c.In
 			if args[2] != "-" {
@@ -56,23 +56,23 @@ func (c *command) checkpoints() *cobra.Command {
 			}
 			state, err := io.ReadAll(io.LimitReader(from, fsm.MaxCheckpoint+1))
 			if err != nil {
-				return usagef("read the state: %w", err)
+				return usagef("read checkpoint: %w", err)
 			}
-			return c.show(cmd.Context(), of(args, http.MethodPut, state), c.says("%s/%s starts with this next time", args[0], args[1]))
+			return c.show(cmd.Context(), of(args, http.MethodPut, state), c.says("%s/%s: checkpoint saved for the next start", args[0], args[1]))
 		},
 	}
 	remove := &cobra.Command{
-		Use: "delete SUP CHILD", Short: "Remove what a child has kept", Args: takes("SUP", "CHILD"),
+		Use: "delete SUP CHILD", Short: "Permanently delete a child's checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), of(args, http.MethodDelete, nil), c.says("%s/%s has nothing kept any more", args[0], args[1]))
+			return c.show(cmd.Context(), of(args, http.MethodDelete, nil), c.says("%s/%s: checkpoint deleted", args[0], args[1]))
 		},
 	}
 	namesChild(get, put, remove)
 	c.asks(get, put, remove)
-	return group("checkpoint", "What children keep for their next incarnations", get, put, remove)
+	return group("checkpoint", "Manage the state that children save across restarts", get, put, remove)
 }
 
-// says prints one line for a person.
+// says returns a printer that writes one line in table mode and nothing under -o json.
 func (c *command) says(format string, args ...any) func(client.Answer) error {
 	return func(client.Answer) error {
 		if c.output == "table" {

@@ -10,11 +10,11 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// namesChild has commands whose arguments begin with SUP CHILD take SUP/CHILD too, as events have it.
+// namesChild lets commands whose arguments begin with SUP CHILD also accept SUP/CHILD.
 func namesChild(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
 		words, check, run := len(strings.Fields(cmd.Use))-1, cmd.Args, cmd.RunE
-		apart := func(args []string) []string {
+		split := func(args []string) []string {
 			if len(args) == words-1 {
 				if k, ok := supervisor.Name(args[0]).Parent(); ok {
 					return append([]string{string(k.Supervisor), string(k.Child)}, args[1:]...)
@@ -22,12 +22,12 @@ func namesChild(cmds ...*cobra.Command) {
 			}
 			return args
 		}
-		cmd.Args = func(cmd *cobra.Command, args []string) error { return check(cmd, apart(args)) }
-		cmd.RunE = func(cmd *cobra.Command, args []string) error { return run(cmd, apart(args)) }
+		cmd.Args = func(cmd *cobra.Command, args []string) error { return check(cmd, split(args)) }
+		cmd.RunE = func(cmd *cobra.Command, args []string) error { return run(cmd, split(args)) }
 	}
 }
 
-// knowsChild has commands that change nothing take SUP alone where it has one child.
+// knowsChild lets read-only commands omit CHILD when the supervisor has only one.
 func (c *command) knowsChild(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
 		check, run := cmd.Args, cmd.RunE
@@ -50,7 +50,7 @@ func (c *command) knowsChild(cmds ...*cobra.Command) {
 	}
 }
 
-// onlyChild is the one child that a supervisor has, or had.
+// onlyChild returns the supervisor's single current or ended child.
 func (c *command) onlyChild(ctx context.Context, sup string) (string, error) {
 	cl, err := c.cluster()
 	if err != nil {
@@ -76,7 +76,7 @@ func (c *command) onlyChild(ctx context.Context, sup string) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", usagef("%s has several children: name one, as %s/%s", sup, sup, ids[0])
+	return "", usagef("%s has several children; specify one, such as %s/%s", sup, sup, ids[0])
 }
 
 // elsewhere is what the words of other tools are here.

@@ -15,13 +15,13 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// lastWord is the time in which a node that has waited as long as it was to can still say for what.
-const lastWord = 500 * time.Millisecond
+// timeoutGrace lets the node's own timeout error, which names the cause, arrive before ours.
+const timeoutGrace = 500 * time.Millisecond
 
 func (c *command) children() *cobra.Command {
 	now := false
 	show := &cobra.Command{
-		Use: "show SUP CHILD", Short: "Show one child", Args: takes("SUP", "CHILD"),
+		Use: "show SUP CHILD", Short: "Show a child's status, spec and last exit", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: childPath(args[0], args[1])}, c.printChild)
 			if isNotThere(err) {
@@ -33,7 +33,7 @@ func (c *command) children() *cobra.Command {
 		},
 	}
 	terminate := &cobra.Command{
-		Use: "terminate SUP CHILD", Short: "Stop a child and remove it", Args: takes("SUP", "CHILD"),
+		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: childPath(args[0], args[1]), Query: atOnce(now)}, func(client.Answer) error {
 				if c.output == "table" {
@@ -44,26 +44,26 @@ func (c *command) children() *cobra.Command {
 		},
 	}
 	restart := &cobra.Command{
-		Use: "restart SUP CHILD", Short: "Restart a child by hand, uncounted", Args: takes("SUP", "CHILD"),
+		Use: "restart SUP CHILD", Short: "Restart a child without counting toward the restart intensity", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := cmd.Context(), func() {}
 			if c.timeout > 0 {
-				ctx, cancel = context.WithTimeout(ctx, c.timeout+lastWord)
+				ctx, cancel = context.WithTimeout(ctx, c.timeout+timeoutGrace)
 			}
 			defer cancel()
 			err := c.show(ctx, client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "restart"), Query: atOnce(now)}, c.printChild)
 			if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("%s/%s did not run again within %s; its restart may go on: supnode children show %s %s", args[0], args[1], c.timeout, args[0], args[1])
+				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode children show %s %s", args[0], args[1], c.timeout, args[0], args[1])
 			}
 			return err
 		},
 	}
-	restart.Flags().DurationVar(&c.timeout, "timeout", 0, "how long to wait for a leader (default 10s), and for the child to run (default: as long as it takes)")
+	restart.Flags().DurationVar(&c.timeout, "timeout", 0, "how long to wait for a leader (default 10s) and for the child to start (default: no limit)")
 	stop := &cobra.Command{
-		Use: "stop SUP CHILD", Short: "Stop a child and keep it, until it is restarted", Args: takes("SUP", "CHILD"),
+		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "stop"), Query: atOnce(now)}, func(client.Answer) error {
-				_, err := fmt.Fprintf(c.Out, "%s/%s is stopped; supnode children restart %s %s starts it\n", args[0], args[1], args[0], args[1])
+				_, err := fmt.Fprintf(c.Out, "%s/%s is stopped; to start it: supnode children restart %s %s\n", args[0], args[1], args[0], args[1])
 				return err
 			})
 		},
@@ -79,12 +79,12 @@ func (c *command) children() *cobra.Command {
 	cast.Example = "  supnode children cast pool w1 pool.reset"
 	all := []*cobra.Command{list, show, start, stop, restart, terminate, signal, call, cast, logs}
 	c.asks(all...)
-	return group("children", "Start, stop, ask and look at children", append(all, c.checkpoints())...)
+	return group("children", "Manage children", append(all, c.checkpoints())...)
 }
 
-// killsNow adds the flag of a command that stops something.
+// killsNow adds the --now flag.
 func killsNow(cmd *cobra.Command, now *bool) {
-	cmd.Flags().BoolVar(now, "now", false, "kill at once, also what is being stopped already")
+	cmd.Flags().BoolVar(now, "now", false, "kill immediately, even if a graceful stop is in progress")
 }
 
 func atOnce(now bool) url.Values {
@@ -96,7 +96,7 @@ func atOnce(now bool) url.Values {
 
 func (c *command) signalChild() *cobra.Command {
 	return &cobra.Command{
-		Use: "signal SUP CHILD SIGNAL", Short: "Send a signal, like HUP, to a command's first process", Args: takes("SUP", "CHILD", "SIGNAL"),
+		Use: "signal SUP CHILD SIGNAL", Short: "Send a signal, such as HUP, to a command's main process", Args: takes("SUP", "CHILD", "SIGNAL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			signal, err := supervisor.ParseSignal(args[2])
 			if err != nil {
@@ -116,7 +116,7 @@ func (c *command) signalChild() *cobra.Command {
 	}
 }
 
-// ended are the children that are no more, as far as their supervisor remembers them; none where that cannot be known.
+// ended returns the supervisor's recently removed children, or nil on any error.
 func (c *command) ended(ctx context.Context, sup string) []supervisor.ChildInfo {
 	cl, err := c.cluster()
 	if err != nil {
@@ -130,7 +130,7 @@ func (c *command) ended(ctx context.Context, sup string) []supervisor.ChildInfo 
 	return page.Children
 }
 
-// endedChild is the answer for a child that is no more; false where nobody remembers it.
+// endedChild returns the record of a removed child, if the supervisor still has it.
 func (c *command) endedChild(ctx context.Context, sup, child string) (ans client.Answer, known bool) {
 	for _, ch := range c.ended(ctx, sup) {
 		if string(ch.ID) == child {
@@ -150,7 +150,7 @@ func childPath(sup, child string) []string {
 	return []string{"v1", "supervisors", sup, "children", child}
 }
 
-// pages gets a list to its end: the pages of key, one after the other.
+// pages fetches every page of a list and returns the items under key.
 func (c *command) pages(ctx context.Context, key string, query url.Values, path ...string) ([]json.RawMessage, error) {
 	cl, err := c.cluster()
 	if err != nil {
@@ -166,12 +166,12 @@ func (c *command) pages(ctx context.Context, key string, query url.Values, path 
 		var items []json.RawMessage
 		var next string
 		if err := json.Unmarshal(page[key], &items); err != nil {
-			return nil, fmt.Errorf("understand the answer: %w", err)
+			return nil, fmt.Errorf("decode response: %w", err)
 		}
 		all = append(all, items...)
 		if page["next"] != nil {
 			if err := json.Unmarshal(page["next"], &next); err != nil {
-				return nil, fmt.Errorf("understand the answer: %w", err)
+				return nil, fmt.Errorf("decode response: %w", err)
 			}
 		}
 		if next == "" {
@@ -197,7 +197,7 @@ func (c *command) listChildren() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only children on this node")
 	states := []string{"pending", "starting", "running", "stopping", "restarting", "backoff", "exited", "stopped", "ended"}
-	choose(cmd, &status, "status", "", "only children that are "+oneOf(states)+" (no more: the last 100)", states...)
+	choose(cmd, &status, "status", "", "only children that are "+oneOf(states)+" (the last 100 removed children)", states...)
 	return cmd
 }
 
@@ -218,7 +218,7 @@ func (c *command) printChildren(cmd *cobra.Command, sup string, query url.Values
 	for _, raw := range all {
 		var ch supervisor.ChildInfo
 		if err := json.Unmarshal(raw, &ch); err != nil {
-			return fmt.Errorf("understand the answer: %w", err)
+			return fmt.Errorf("decode response: %w", err)
 		}
 		rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount),
 			string(ch.Restart), orElse(orElse(ch.PendingReason, hanging(ch)), lastExit(ch))})
@@ -239,17 +239,17 @@ func (c *command) printChild(ans client.Answer) error {
 	if ch.RetryAt != nil {
 		retry = clock(*ch.RetryAt)
 	}
-	exit, said := lastExit(ch), ""
+	exit, output := lastExit(ch), ""
 	if ch.LastExit != nil {
 		exit += " at " + clock(ch.LastExit.At)
-		said = ch.LastExit.Output
+		output = ch.LastExit.Output
 	}
 	return pairs(c.Out, [][2]string{
 		{"child", string(ch.Supervisor) + "/" + string(ch.ID)},
 		{"type", string(ch.Type)},
 		{"status", string(ch.Status)},
-		{"why", orElse(ch.PendingReason, hanging(ch))},
-		{"starts again", retry},
+		{"reason", orElse(ch.PendingReason, hanging(ch))},
+		{"next start", retry},
 		{"node", string(ch.Node)},
 		{"pid", when(ch.PID != 0, fmt.Sprint(ch.PID))},
 		{"incarnation", token(ch)},
@@ -259,7 +259,7 @@ func (c *command) printChild(ans client.Answer) error {
 		{"selector", selector(ch.Selector)},
 		{"requires", tags(ch.Require)},
 		{"names", strings.Join(ch.Names, " ")},
-		{"at most per node", when(ch.MaxPerNode != 0, fmt.Sprint(ch.MaxPerNode))},
+		{"max per node", when(ch.MaxPerNode != 0, fmt.Sprint(ch.MaxPerNode))},
 		{"significant", when(ch.Significant, "yes")},
 		{"shutdown timeout", ch.ShutdownTimeout.String()},
 		{"init timeout", when(ch.InitTimeout != 0, ch.InitTimeout.String())},
@@ -267,7 +267,7 @@ func (c *command) printChild(ans client.Answer) error {
 		{"restarts", fmt.Sprint(ch.RestartCount)},
 		{"started", started},
 		{"last exit", exit},
-		{"last words", said},
+		{"last output", output},
 	})
 }
 
@@ -275,10 +275,10 @@ func backoff(b *supervisor.Backoff) string {
 	if b == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, times %g up to %s, %g%% jitter; anew after a run of %s", b.Initial, b.Factor, b.Max, 100*b.Jitter, b.ResetAfter)
+	return fmt.Sprintf("%s, factor %g, max %s, %g%% jitter, reset after %s", b.Initial, b.Factor, b.Max, 100*b.Jitter, b.ResetAfter)
 }
 
-// when is a text where something holds, else nothing.
+// when returns text if the condition holds, and "" otherwise.
 func when(holds bool, text string) string {
 	if !holds {
 		return ""
@@ -286,10 +286,10 @@ func when(holds bool, text string) string {
 	return text
 }
 
-// unescaped undoes what JSON for a web page has escaped; other escapes stay as they are.
+// unescaped undoes encoding/json's HTML escaping.
 var unescaped = strings.NewReplacer(`\\`, `\\`, `\u0026`, "&", `\u003c`, "<", `\u003e`, ">")
 
-// args are in one line what they were given as.
+// args formats a child's arguments on one line.
 func args(values []json.RawMessage) string {
 	text := make([]string, len(values))
 	for i, v := range values {
@@ -302,7 +302,7 @@ func hanging(ch supervisor.ChildInfo) string {
 	if !ch.Hanging {
 		return ""
 	}
-	return "it hangs: it should have ended, and its code still runs"
+	return "hanging: the child was stopped but its code is still running"
 }
 
 func token(ch supervisor.ChildInfo) string {

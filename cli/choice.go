@@ -15,7 +15,7 @@ type choice struct {
 	of    []string
 }
 
-// choose adds a flag that has one of a few values, which are completed too; short may be empty.
+// choose adds an enum flag with shell completion; short may be empty.
 func choose(cmd *cobra.Command, into *string, name, short, usage string, of ...string) {
 	cmd.Flags().VarP(choice{into, of}, name, short, usage)
 	_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(of, cobra.ShellCompDirectiveNoFileComp))
@@ -32,21 +32,21 @@ func (c choice) Set(s string) error {
 	return nil
 }
 
-// oneOf lists what may be written: a, b or c.
+// oneOf formats alternatives as "a, b or c".
 func oneOf(words []string) string {
 	last := len(words) - 1
 	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
-// wrongFlag says what is wrong with a command's flags.
+// wrongFlag turns a flag parsing error into a usage error.
 func wrongFlag(cmd *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
 		switch words := cmd.Flags().Args(); {
 		case len(words) > 1 && (cmd.Name() == "run" || cmd.Flags().Lookup("id") != nil && cmd.Flags().Changed("id")): // the flag is the command's
-			return usagef("%w; write -- before %s, so that what follows is the command's own", err, words[1])
+			return usagef("%w; put -- before %s to pass the remaining flags to the command", err, words[1])
 		case cmd.Name() == "apply" && strings.HasSuffix(err.Error(), " in -f"):
-			return usagef("files are named without -f; usage: %s", cmd.UseLine())
+			return usagef("pass files without -f; usage: %s", cmd.UseLine())
 		}
 		return usagef("%w; see %s --help", err, cmd.CommandPath())
 	}
@@ -55,21 +55,21 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	case (kind == "int" || kind == "uint64") && strings.Trim(bad.GetValue(), "0123456789") == "" && bad.GetValue() != "":
 		want = "a smaller number"
 	case kind == "int":
-		want = "a whole number"
+		want = "an integer"
 	case kind == "uint64":
-		want = "a whole number from 0"
+		want = "a non-negative integer"
 	case kind == "duration":
-		want = "a duration, like 500ms or 10s"
+		want = "a duration, such as 500ms or 10s"
 	case kind == "bool":
 		want = "true or false"
 	}
-	return usagef("--%s %s: write %s", bad.GetFlag().Name, bad.GetValue(), want)
+	return usagef("--%s %s: expected %s", bad.GetFlag().Name, bad.GetValue(), want)
 }
 
 // within refuses a number that is out of a flag's bounds.
 func within(flag string, n, least, most int) error {
 	if n < least || n > most {
-		return usagef("--%s %d: choose one from %d to %d", flag, n, least, most)
+		return usagef("--%s %d: must be between %d and %d", flag, n, least, most)
 	}
 	return nil
 }

@@ -129,7 +129,7 @@ func TestARestartEndsWithItsTimeout(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer s.Close()
 	status, _, errs := run(t, "children restart pool w1 --timeout 10ms --addr "+s.URL, "")
-	if want := "supnode: pool/w1 did not run again within 10ms; its restart may go on: supnode children show pool w1\n"; status != 1 || errs != want {
+	if want := "supnode: pool/w1 did not restart within 10ms; the restart may still complete: supnode children show pool w1\n"; status != 1 || errs != want {
 		t.Errorf("%d %s", status, errs)
 	}
 }
@@ -269,7 +269,7 @@ func TestCompletionAndVersionArePrinted(t *testing.T) {
 	if status, out, _ := run(t, "version", ""); status != 0 || !strings.HasPrefix(out, "supnode ") {
 		t.Errorf("%d %s", status, out)
 	}
-	if status, out, _ := run(t, "", ""); status != 0 || !strings.Contains(out, "Begin with: supnode dev") {
+	if status, out, _ := run(t, "", ""); status != 0 || !strings.Contains(out, "Get started: supnode dev") {
 		t.Errorf("%d %s", status, out)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 func (c *command) clusterGroup() *cobra.Command {
 	show := &cobra.Command{
-		Use: "show", Short: "Show what holds for the whole cluster", Args: takes(),
+		Use: "show", Short: "Show the cluster's ID, version and settings", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}}, func(ans client.Answer) error {
 				var i supervisor.ClusterInfo
@@ -36,9 +36,10 @@ func (c *command) clusterGroup() *cobra.Command {
 		},
 	}
 	upgrade := &cobra.Command{
-		Use: "upgrade", Short: "Use what a new version of supnode brought, once it runs on all nodes",
-		Long: "Install the new version on one node after the other, and look at it: until now each of them can go back to the former one.\n" +
-			"This command is the last step. The cluster then uses what is new, and nodes of the former version can no longer take part.",
+		Use: "upgrade", Short: "Finalize a cluster upgrade",
+		Long: "Enable the features of a new version after installing it on every node. Until this command\n" +
+			"runs, any node can be downgraded. Afterwards, nodes running the previous version can no\n" +
+			"longer join. This cannot be undone.",
 		Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}, func(ans client.Answer) error {
@@ -53,7 +54,7 @@ func (c *command) clusterGroup() *cobra.Command {
 	}
 	set := c.clusterSet()
 	c.asks(show, set, upgrade)
-	return group("cluster", "Look at the whole cluster, change its settings, and upgrade it", show, set, upgrade)
+	return group("cluster", "Manage cluster-wide settings and upgrades", show, set, upgrade)
 }
 
 // settings are those that can be changed.
@@ -62,14 +63,14 @@ var settings = []string{"lease_ttl", "heartbeat_interval", "fast_failover", "eve
 func (c *command) clusterSet() *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
-		Use: "set SETTING=VALUE…", Short: "Change settings of the cluster, for all nodes at once",
-		Long: "Change " + strings.Join(settings[:3], ", ") + " or " + settings[3] + ", for all nodes at once and whatever their config files say.\n" +
-			"No child notices. A longer lease_ttl counts at once; a shorter one may need steps, with a restart of the servers between: the\n" +
-			"refusal says which.",
+		Use: "set SETTING=VALUE…", Short: "Change cluster-wide settings",
+		Long: "Change " + strings.Join(settings[:3], ", ") + " or " + settings[3] + " on all nodes,\noverriding their config files.\n" +
+			"\nChildren are not restarted. A longer lease_ttl takes effect immediately. Shortening it may take\n" +
+			"several steps with server restarts in between; the error message gives the next step.",
 		Example: "  supnode cluster set lease_ttl=10s heartbeat_interval=1s --dry-run",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("SETTING=VALUE is missing; there are: %s", strings.Join(settings, ", "))
+				return usagef("SETTING=VALUE is missing; valid settings: %s", strings.Join(settings, ", "))
 			}
 			return nil
 		},
@@ -90,7 +91,7 @@ func (c *command) clusterSet() *cobra.Command {
 					return err
 				}
 				if len(l.Changes) == 0 {
-					_, err := fmt.Fprintln(c.Out, "it is so already: nothing changes")
+					_, err := fmt.Fprintln(c.Out, "no changes")
 					return err
 				}
 				rows := [][]string{{"SETTING", "FROM", "TO"}}
@@ -108,11 +109,11 @@ func (c *command) clusterSet() *cobra.Command {
 			return names, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would change")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the changes without applying them")
 	return cmd
 }
 
-// settingsBody is a request for SETTING=VALUE…; the values are the cluster's to judge.
+// settingsBody builds the request for SETTING=VALUE arguments. The cluster validates the values.
 func settingsBody(args []string) ([]byte, error) {
 	body := map[string]any{}
 	for _, arg := range args {
@@ -120,9 +121,9 @@ func settingsBody(args []string) ([]byte, error) {
 		_, twice := body[name]
 		switch {
 		case !slices.Contains(settings, name):
-			return nil, usagef("there is no setting %q; there are: %s", name, strings.Join(settings, ", "))
+			return nil, usagef("unknown setting %q; valid settings: %s", name, strings.Join(settings, ", "))
 		case !ok || value == "":
-			return nil, usagef("%s has no value: write %s=VALUE", name, name)
+			return nil, usagef("%s has no value; use %s=VALUE", name, name)
 		case twice:
 			return nil, usagef("%s is given twice", name)
 		}
@@ -143,7 +144,7 @@ func upgradable(i supervisor.ClusterInfo) string {
 	case i.Version >= i.Latest:
 		return ""
 	case len(i.Older) == 0:
-		return fmt.Sprintf(" (all nodes read %d: supnode cluster upgrade)", i.Latest)
+		return fmt.Sprintf(" (all nodes support version %d; run supnode cluster upgrade)", i.Latest)
 	}
-	return fmt.Sprintf(" (this node reads %d; not yet %s)", i.Latest, fsm.Names(i.Older))
+	return fmt.Sprintf(" (this node supports version %d; not yet upgraded: %s)", i.Latest, fsm.Names(i.Older))
 }

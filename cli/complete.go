@@ -10,10 +10,10 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// completeWithin bounds what a shell waits for; a cluster that does not answer in time completes nothing.
+// completeWithin bounds the request behind a shell completion.
 const completeWithin = time.Second
 
-// completes has a shell complete the arguments of a command, and of those below it, by the words of their usage.
+// completes derives argument completion for cmd and its subcommands from their usage lines.
 func (c *command) completes(cmd *cobra.Command) {
 	for _, below := range cmd.Commands() {
 		c.completes(below)
@@ -45,7 +45,7 @@ func (c *command) completes(cmd *cobra.Command) {
 		case "CHILD":
 			return c.named(cmd, "children", "id", "v1", "supervisors", args[len(args)-1], "children"), cobra.ShellCompDirectiveNoFileComp
 		case "NAME":
-			if cmd.Parent().Name() == "names" { // elsewhere it is one that is made up
+			if cmd.Parent().Name() == "names" { // other commands take a new name
 				return c.named(cmd, "names", "name", "v1", "names"), cobra.ShellCompDirectiveNoFileComp
 			}
 		case "NODE":

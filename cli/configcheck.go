@@ -15,7 +15,7 @@ import (
 
 func (c *command) configGroup() *cobra.Command {
 	check := &cobra.Command{
-		Use: "check FILE", Short: "Check a config file and start nothing", Args: takes("FILE"),
+		Use: "check FILE", Short: "Validate a node config file", Args: takes("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			cfg, err := loadConfig(args[0])
 			if err != nil {
@@ -28,14 +28,14 @@ func (c *command) configGroup() *cobra.Command {
 			for _, w := range append(cfg.Warnings, live.Endings(inUse, time.Now())...) {
 				fmt.Fprintf(c.Err, "%s: warning: %s\n", args[0], w)
 			}
-			_, err = fmt.Fprintf(c.Out, "%s is right: %s\n", args[0], describe(cfg))
+			_, err = fmt.Fprintf(c.Out, "%s is valid: %s\n", args[0], describe(cfg))
 			return err
 		},
 	}
-	return group("config", "Check config files", check)
+	return group("config", "Validate config files", check)
 }
 
-// certificates are those that the node would use; an error is what its start would end with.
+// certificates loads the node's certificates, failing as its start would.
 func certificates(cfg *config.Config) (all []live.Certificate, err error) {
 	if f := cfg.Node.RPC.TLS; f != nil {
 		if all, err = rpc.ReadCertificates(rpc.TLSFiles(*f), cfg.Node.Name); err != nil {
@@ -61,7 +61,7 @@ func loadConfig(name string) (*config.Config, error) {
 	return cfg, err
 }
 
-// describe says in a line what a config starts.
+// describe summarizes a config in one line.
 func describe(cfg *config.Config) string {
 	n := cfg.Node
 	role := fmt.Sprintf("an agent of %d servers", len(n.Servers))

@@ -1,4 +1,6 @@
-// Package cli is the supnode command: it starts nodes from config files (start, dev, config check) and asks a cluster
-// over HTTP (everything else). Exit statuses are a contract: 0 done, 1 the cluster said no or could not be asked, 2 wrong
-// usage or a wrong file, with nothing started.
+// Package cli implements the supnode command. It starts nodes from config files and manages a
+// cluster through its HTTP API. Use [Program] to build the same command with your own behaviors.
+//
+// The exit status is 0 on success, 1 if the request failed or the cluster was unreachable, and 2
+// for a usage error or an invalid file.
 package cli

@@ -28,7 +28,7 @@ func (c *command) events() *cobra.Command {
 	var since uint64
 	var follow bool
 	cmd := &cobra.Command{
-		Use: "events", Short: "Print the lifecycle events, one a line (with -o json one JSON object a line)", Args: takes(),
+		Use: "events", Short: "Print cluster events, one per line", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cl, err := c.cluster()
 			if err != nil {
@@ -42,7 +42,7 @@ func (c *command) events() *cobra.Command {
 		},
 	}
 	cmd.Flags().Uint64Var(&since, "since", 0, "only events with a larger id")
-	cmd.Flags().BoolVar(&follow, "follow", false, "go on with new events until interrupted")
+	cmd.Flags().BoolVar(&follow, "follow", false, "stream new events until interrupted")
 	c.asks(cmd)
 	return cmd
 }
@@ -70,8 +70,8 @@ func (c *command) printEvents(ctx context.Context, cl *client.Client, since uint
 	}
 }
 
-// followEvents prints events as they happen until ctx ends. Where a stream breaks off, it goes on after the last event:
-// they come in order and without gaps from each node, also while there is no leader.
+// followEvents streams events until ctx is done, resuming after the last event if the stream
+// breaks. Every node serves the same sequence, even without a leader.
 func (c *command) followEvents(ctx context.Context, cl *client.Client, since uint64) error {
 	lines := eventline.New(c.Out)
 	troubled := false
@@ -89,21 +89,21 @@ func (c *command) followEvents(ctx context.Context, cl *client.Client, since uin
 		case !client.Passing(err):
 			return err
 		case !troubled:
-			fmt.Fprintf(c.Err, "supnode: %s; trying again\n", err)
+			fmt.Fprintf(c.Err, "supnode: %s; retrying\n", err)
 		}
 		troubled = true
 		wait(ctx, retryEvery)
 	}
 }
 
-// passGap says that since is of another history, where a cluster has refused it for being beyond its newest event, and moves it to the
-// oldest event that there is.
+// passGap handles an event ID beyond the cluster's newest, as after a restore: it prints a notice
+// and moves since to the oldest retained event.
 func (c *command) passGap(err error, since *uint64) bool {
 	gap := (*client.Problem)(nil)
 	if !errors.As(err, &gap) || gap.Code != string(supervisor.CodeEventsCompacted) || gap.Bound == 0 || *since < gap.Bound {
 		return false
 	}
-	fmt.Fprintf(c.Err, "supnode: %s; going on with event %d\n", gap, gap.Bound)
+	fmt.Fprintf(c.Err, "supnode: %s; continuing from event %d\n", gap, gap.Bound)
 	*since = gap.Bound - 1
 	return true
 }
@@ -122,7 +122,7 @@ func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage) error
 	}
 	var e supervisor.Event
 	if err := json.Unmarshal(raw, &e); err != nil {
-		return fmt.Errorf("understand an event: %w", err)
+		return fmt.Errorf("decode event: %w", err)
 	}
 	return lines.Write(e)
 }

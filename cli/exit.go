@@ -17,11 +17,11 @@ import (
 // The exit statuses.
 const (
 	exitDone    = 0
-	exitRefused = 1 // the cluster said no, or could not be asked; a node ended by a failure
-	exitUsage   = 2 // wrong usage, or a file that is wrong
+	exitRefused = 1 // the request failed, the cluster was unreachable, or the node failed
+	exitUsage   = 2 // usage error or invalid file
 )
 
-// usageError is what the person at the keyboard got wrong.
+// usageError is a mistake on the command line.
 type usageError struct{ err error }
 
 func (e usageError) Error() string { return e.err.Error() }
@@ -42,12 +42,12 @@ func exitStatus(err error) int {
 	return exitRefused
 }
 
-// complain says on stderr what went wrong. Of a refusal it says title and detail, then each place that is wrong.
-func complain(w io.Writer, err error) {
+// printError prints err. For an API error it adds each invalid field and each node's reason.
+func printError(w io.Writer, err error) {
 	var p *client.Problem
 	if !errors.As(err, &p) {
 		text := err.Error()
-		if own := (*supervisor.Problem)(nil); errors.As(err, &own) && own.Detail != "" { // found here, before a node was asked: its code is for programs
+		if own := (*supervisor.Problem)(nil); errors.As(err, &own) && own.Detail != "" { // local validation: omit the error code
 			text = strings.Replace(text, own.Error(), own.Detail, 1)
 		}
 		fmt.Fprintf(w, "supnode: %s\n", text)

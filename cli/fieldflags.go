@@ -14,10 +14,10 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// fields is an object that flags fill, for the cluster to judge.
+// fields is a JSON object built from flags. The cluster validates it.
 type fields map[string]any
 
-// flags adds a flag for each field of a struct but those that are named, as its tags say: --ready-tcp is the field tcp of ready.
+// flags adds a flag for every struct field except those in but: ready.tcp becomes --ready-tcp.
 func (into fields) flags(cmd *cobra.Command, of reflect.Type, but ...string) {
 	into.below(cmd, of, nil, but)
 }
@@ -53,7 +53,7 @@ func (into fields) below(cmd *cobra.Command, of reflect.Type, at, but []string) 
 	}
 }
 
-// usage is what the tag of a field says, as the other flags say it.
+// usage converts a doc tag to the style of flag help.
 func usage(doc string) string {
 	first, n := utf8.DecodeRuneInString(doc)
 	if second, _ := utf8.DecodeRuneInString(doc[n:]); !unicode.IsUpper(second) {
@@ -64,14 +64,14 @@ func usage(doc string) string {
 
 // fieldFlag is the flag of one field.
 type fieldFlag struct {
-	into fields
-	at   []string // the way to the field
-	kind reflect.Type
-	of   []string // what may be written; nil = anything of its kind
-	said []string
+	into  fields
+	at    []string // JSON path of the field
+	kind  reflect.Type
+	of    []string // allowed values; nil allows any
+	given []string
 }
 
-func (f *fieldFlag) String() string { return strings.Join(f.said, " ") }
+func (f *fieldFlag) String() string { return strings.Join(f.given, " ") }
 
 // Type is what the help calls the value, and what wrongFlag knows to explain.
 func (f *fieldFlag) Type() string {
@@ -90,10 +90,10 @@ func (f *fieldFlag) Type() string {
 	return f.kind.Kind().String()
 }
 
-// Set takes what was written into the object.
+// Set stores the flag's value in the object.
 func (f *fieldFlag) Set(text string) error {
 	if text == "" && f.of == nil && f.kind.Kind() != reflect.Map && f.kind.Kind() != reflect.Bool {
-		return nil // as a variable that is not set: the default
+		return nil // an unset shell variable selects the default
 	}
 	object := f.into
 	for _, name := range f.at[:len(f.at)-1] {
@@ -107,15 +107,15 @@ func (f *fieldFlag) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	object[name], f.said = value, append(f.said, text)
+	object[name], f.given = value, append(f.given, text)
 	return nil
 }
 
-// value is what a text says, with what the flag has said before.
+// value parses text and, for repeatable flags, merges it with the earlier value.
 func (f *fieldFlag) value(before any, text string) (any, error) {
 	if _, ok := reflect.New(f.kind).Interface().(encoding.TextUnmarshaler); ok {
 		if err := reflect.New(f.kind).Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text)); err != nil {
-			return nil, errors.New("a size, like 256MiB")
+			return nil, errors.New("a size, such as 256MiB")
 		}
 		return text, nil
 	}
@@ -127,7 +127,7 @@ func (f *fieldFlag) value(before any, text string) (any, error) {
 	case reflect.Float64:
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			err = errors.New("a number, like 0.5")
+			err = errors.New("a number, such as 0.5")
 		}
 		return n, err
 	case reflect.Map:
@@ -157,7 +157,7 @@ func (f *fieldFlag) list(before any, text string) (any, error) {
 		for part := range strings.SplitSeq(text, ",") {
 			n, err := strconv.Atoi(strings.TrimSpace(part))
 			if err != nil {
-				return nil, errors.New("whole numbers, like 0,3")
+				return nil, errors.New("integers, such as 0,3")
 			}
 			all = append(all, n)
 		}

@@ -82,7 +82,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"name":              {`"one"`, "one", ""},
 	"strategy":          {`"rest_for_one"`, "rest_for_one", ""},
 	"selector":          {`"random"`, "random", ""},
-	"restart_intensity": {`{"max_restarts":7,"within":"8s","exceeded":"wait"}`, "at most 7 in 8s, then they wait", ""},
+	"restart_intensity": {`{"max_restarts":7,"within":"8s","exceeded":"wait"}`, "at most 7 in 8s, then restarts are delayed", ""},
 	"auto_shutdown":     {`"any_significant"`, "any_significant", ""},
 	"child_template":    {`{"behavior":"exec","args":[{"command":"/bin/sleep"}],"restart":"transient","shutdown_timeout":"7s","init_timeout":"9s"}`, "/bin/sleep", `, "strategy": "simple_one_for_one"`},
 	"max_children":      {`77`, "77", `, "strategy": "simple_one_for_one", "child_template": {"behavior": "exec"}`},

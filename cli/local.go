@@ -14,24 +14,25 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// tls makes what rpc.tls of a config file asks for.
+// tls returns the commands that create the files for rpc.tls.
 func (c *command) tls() *cobra.Command {
 	dir := "."
 	cmd := &cobra.Command{
-		Use: "init NODE[=HOST,…]…", Short: "Make certificates for nodes, and the CA when there is none",
-		Long: "Makes ca.pem and ca-key.pem unless they are there, and NODE.pem and NODE-key.pem for every node named.\n" +
-			"A node needs ca.pem and its own pair; ca-key.pem belongs on no node. Nothing is overwritten.",
+		Use: "init NODE[=HOST,…]…", Short: "Create node certificates and, if needed, a CA",
+		Long: "Create NODE.pem and NODE-key.pem for each node, and ca.pem and ca-key.pem if they do not\n" +
+			"exist. Existing files are never overwritten.\n\n" +
+			"Each node needs ca.pem and its own certificate and key. Do not copy ca-key.pem to any node.",
 		Example: "  supnode tls init --dir certs n1 n2 n3=10.0.0.3,n3.example.com",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("name the nodes; usage: %s", cmd.UseLine())
+				return usagef("NODE is missing; usage: %s", cmd.UseLine())
 			}
 			for _, arg := range args {
 				switch name, _, _ := strings.Cut(arg, "="); {
 				case !sup.NodeName(name).Valid():
 					return usagef("%s", sup.NodeName(name).Wrong())
 				case name == rpc.CAName:
-					return usagef("%s and %s are the CA's own files, made when there are none: name nodes only", rpc.CAFile, rpc.CAKeyFile)
+					return usagef("%s and %s are reserved for the CA and created automatically; list only nodes", rpc.CAFile, rpc.CAKeyFile)
 				}
 			}
 			if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -55,22 +56,22 @@ func (c *command) tls() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", dir, "where the files are made")
-	return group("tls", "Make certificates for mutual TLS between nodes", cmd, c.renew())
+	cmd.Flags().StringVar(&dir, "dir", dir, "output directory")
+	return group("tls", "Manage certificates for mutual TLS between nodes", cmd, c.renew())
 }
 
 // renew makes new certificates of nodes.
 func (c *command) renew() *cobra.Command {
 	dir := "."
 	cmd := &cobra.Command{
-		Use: "renew [" + rpc.CAName + "] NODE…", Short: "Make new certificates for nodes, or the CA, with the names and keys that they have",
-		Long: "Replaces NODE.pem by a new certificate for the same names and the same key, signed with ca-key.pem. Copy it to the\n" +
-			"node, which takes it up without a restart.\n" +
-			"No certificate outlives the CA: the name " + rpc.CAName + ", first, renews that. Old and new ca.pem go together; copy it to every node.",
+		Use: "renew [" + rpc.CAName + "] NODE…", Short: "Renew node or CA certificates, keeping their names and keys",
+		Long: "Replace NODE.pem with a new certificate for the same names and the same key, signed with ca-key.pem. Copy it to the\n" +
+			"node, which reloads it without a restart.\n" +
+			"Certificates expire no later than the CA. List " + rpc.CAName + " first to renew the CA too, then copy ca.pem\nto every node. The old and new ca.pem are compatible.",
 		Example: "  supnode tls renew --dir certs n1 n2 n3\n  supnode tls renew --dir certs " + rpc.CAName + " n1 n2 n3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("name the nodes; usage: %s", cmd.UseLine())
+				return usagef("NODE is missing; usage: %s", cmd.UseLine())
 			}
 			ca, err := rpc.LoadCA(dir)
 			if err != nil {
@@ -89,23 +90,23 @@ func (c *command) renew() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", dir, "where the files are")
+	cmd.Flags().StringVar(&dir, "dir", dir, "directory that holds the certificates")
 	return cmd
 }
 
 // node is what an operator does to a node that does not run.
 func (c *command) node() *cobra.Command {
 	adopt := &cobra.Command{
-		Use: "adopt DATA_DIR", Short: "Make a moved or copied data_dir this machine's own; its original may never start again",
+		Use: "adopt DATA_DIR", Short: "Adopt a moved or copied data_dir; the original must never be started again",
 		Args: takes("DATA_DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			a, err := identity.Adopt(args[0])
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.Out, "%s is node %s here now; the directory that it was copied from may never start again\n", args[0], a.Name)
+			_, err = fmt.Fprintf(c.Out, "%s adopted as node %s; never start a node from the original directory again\n", args[0], a.Name)
 			return err
 		},
 	}
-	return group("node", "Mend a node that does not run", adopt)
+	return group("node", "Repair a stopped node", adopt)
 }

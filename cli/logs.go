@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 )
 
-// The lines of a log that are shown: when nothing is said as tail does it, with a little more, and at most what a node gives.
+// The default and maximum of --lines.
 const (
 	defaultLines = 100
 	maxLines     = 1_000_000
@@ -20,11 +20,12 @@ const (
 func (c *command) logs() *cobra.Command {
 	q, raw := client.LogQuery{}, false
 	cmd := &cobra.Command{
-		Use: "logs SUP CHILD", Short: "Print what a command has written to stdout and stderr", Args: takes("SUP", "CHILD"),
-		Long: "Print the last lines of what a command has written to stdout and stderr, from whichever node they lie on. With -f go on with what is\n" +
-			"written until the child is terminated or you interrupt, wherever the child runs: a restart, a move and what is missing are told on\n" +
-			"stderr. It needs the role operator, as there may be secrets in it. With -o json every record is a line.\n" +
-			"On a terminal control characters are made visible, unless --raw is given; a pipe or a file gets the bytes as they are.",
+		Use: "logs SUP CHILD", Short: "Print a command's stdout and stderr", Args: takes("SUP", "CHILD"),
+		Long: "Print the last lines of a command's stdout and stderr, from whichever node holds them. With\n" +
+			"-f, follow the log across restarts and moves until the child is removed; restarts, moves and\n" +
+			"gaps are reported on stderr. Requires the operator role, because logs may contain secrets.\n\n" +
+			"On a terminal, control characters are escaped unless --raw is given. Pipes and files receive\n" +
+			"the original bytes. With -o json, each record is one line.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := within("lines", q.Lines, 0, maxLines); err != nil {
 				return err
@@ -43,15 +44,15 @@ func (c *command) logs() *cobra.Command {
 			return errors.Join(c.printLog(cmd.Context(), cl, q), screen.Finish())
 		},
 	}
-	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "go on with what is written, wherever the child runs")
-	cmd.Flags().IntVarP(&q.Lines, "lines", "n", defaultLines, "how many lines before its end the log begins")
-	cmd.Flags().BoolVar(&raw, "raw", false, "control characters too as they are on a terminal: colours, and what else moves it")
-	cmd.Flags().BoolVarP(&q.Timestamps, "timestamps", "t", false, "print before each line when it was written (UTC), where that is known")
-	cmd.Flags().StringVar(&q.Node, "node", "", "read the log on this node, and stay there")
+	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "follow the log across restarts and moves")
+	cmd.Flags().IntVarP(&q.Lines, "lines", "n", defaultLines, "number of lines to show from the end of the log")
+	cmd.Flags().BoolVar(&raw, "raw", false, "do not escape control characters, such as colors, on a terminal")
+	cmd.Flags().BoolVarP(&q.Timestamps, "timestamps", "t", false, "prefix each line with its time (UTC), if known")
+	cmd.Flags().StringVar(&q.Node, "node", "", "read only the log on this node")
 	return cmd
 }
 
-// printLog prints a log; one that is followed goes on at another node, or later, when it breaks off.
+// printLog prints a log. When following, it reconnects if the stream breaks.
 func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQuery) error {
 	troubled, begun := false, false
 	for {
@@ -67,7 +68,7 @@ func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQ
 		case !q.Follow || !begun && q.After == "" || !client.Passing(err):
 			return err
 		case !troubled:
-			fmt.Fprintf(c.Err, "supnode: %s; trying again\n", err)
+			fmt.Fprintf(c.Err, "supnode: %s; retrying\n", err)
 		}
 		troubled = true
 		wait(ctx, retryEvery)

@@ -61,7 +61,7 @@ func TestLogsOfNothing(t *testing.T) {
 	down := httptest.NewServer(nil)
 	down.Close()
 	for line, want := range map[string]string{
-		"children logs pool a -n -1":                    "--lines -1: choose one from 0 to 1000000",
+		"children logs pool a -n -1":                    "--lines -1: must be between 0 and 1000000",
 		"children logs":                                 "SUP",
 		"children logs pool a -f --addr " + down.URL:    "can't be reached",
 		"children logs pool a --addr " + down.URL:       "can't be reached",

@@ -13,10 +13,10 @@ import (
 	"github.com/supnode/supnode/cli/yamlfile"
 )
 
-// manifest is a file that a cluster is asked to carry out. The cluster judges it; the file knows where its words stand.
+// manifest is a supervisor spec with its source file, so that errors can cite line and column.
 type manifest struct {
 	file *yamlfile.File
-	// Of one that is part of the file, a node's config file: where it stands, and it.
+	// For a manifest embedded in a node config file: its path there and its content.
 	at   string
 	part json.RawMessage
 }
@@ -25,7 +25,7 @@ type manifest struct {
 func (m manifest) supervisors(file string) (all []manifest, err error) {
 	var config struct{ Supervisors []json.RawMessage }
 	if json.Unmarshal(m.file.JSON(), &config) != nil || len(config.Supervisors) == 0 {
-		return nil, usagef("%s has no block `supervisors`", file)
+		return nil, usagef("%s has no `supervisors` section", file)
 	}
 	for i, part := range config.Supervisors {
 		all = append(all, manifest{file: m.file, at: fmt.Sprintf("supervisors[%d]", i), part: part})
@@ -43,7 +43,7 @@ func (c *command) readManifest(name string) (manifest, error) {
 	return manifest{file: f}, err
 }
 
-// readManifests reads those of all documents of a file.
+// readManifests reads every document of a file.
 func (c *command) readManifests(name string) (all []manifest, err error) {
 	name, src, err := c.readFile(name)
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *command) readFile(name string) (called string, src []byte, err error) {
 	return name, src, err
 }
 
-// name is that of the supervisor which the manifest describes. A file that is something else is told what it is.
+// name returns the supervisor's name, or explains why the file is not a manifest.
 func (m manifest) name(file string) (string, error) {
 	var named map[string]json.RawMessage
 	_ = json.Unmarshal(m.body(), &named) // what is no object has no name
@@ -79,15 +79,16 @@ func (m manifest) name(file string) (string, error) {
 	case there && json.Unmarshal(raw, &name) == nil && name != "":
 		return name, nil
 	case there && string(raw) != "null" && string(raw) != `""`:
-		return "", yamlfile.Errors{m.file.Errorf("name", "a name is text, and YAML reads %s as something else: put it in quotes", raw)}
+		return "", yamlfile.Errors{m.file.Errorf("name", "name must be a string; put %s in quotes", raw)}
 	case kind != "":
-		return "", usagef("%s is %s; a manifest is one supervisor: write {name: pool, children: [...]}", file, kind)
+		return "", usagef("%s is %s; a manifest must describe one supervisor, such as {name: pool, children: [...]}", file, kind)
 	case named["supervisors"] != nil:
-		return "", usagef("%s has a block `supervisors`, as a node's config file has: name it with --config, or write each of its entries into a file of its own, beginning with its name", file)
+		return "", usagef("%s has a `supervisors` section like a node config file; pass it with --config, or make each "+
+			"entry a separate manifest", file)
 	case named["node"] != nil:
-		return "", usagef("%s is the config file of a node: it is for `supnode start --config`", file)
+		return "", usagef("%s is a node config file; use it with `supnode start --config`", file)
 	}
-	return "", usagef("%s has no name: which supervisor is it to be?", file)
+	return "", usagef("%s: the manifest has no name", file)
 }
 
 func (m manifest) body() []byte {
@@ -97,7 +98,7 @@ func (m manifest) body() []byte {
 	return m.file.JSON()
 }
 
-// in is the place in the file of a place in the manifest.
+// in converts a path within the manifest to a path within the file.
 func (m manifest) in(location string) string {
 	if m.at == "" || location == "" {
 		return m.at + location
@@ -105,7 +106,7 @@ func (m manifest) in(location string) string {
 	return m.at + "." + location
 }
 
-// place adds to a refusal where in the file each wrong thing stands.
+// place adds file positions to a validation error.
 func (m manifest) place(err error) error {
 	var p *client.Problem
 	if !errors.As(err, &p) || p.Code != "invalid_spec" || len(p.Errors) == 0 {
@@ -129,7 +130,7 @@ func (m manifest) place(err error) error {
 	return refusedFile{p, wrong}
 }
 
-// refusedFile is a cluster's refusal of a file.
+// refusedFile is a validation error from the cluster, with file positions.
 type refusedFile struct {
 	problem *client.Problem
 	wrong   yamlfile.Errors

@@ -34,9 +34,9 @@ func (to addressee) usage(verb string) string {
 func (c *command) call(to addressee) *cobra.Command {
 	var timeout string
 	cmd := &cobra.Command{
-		Use: to.usage("call"), Short: "Call an actor child and print its answer", Args: to.takesMessage,
-		Long: "Call an actor child and print its answer. VALUE is JSON, - is stdin; none is null. The call waits for the child to run, " +
-			"and is carried out at most once.",
+		Use: to.usage("call"), Short: "Call an actor and print its reply", Args: to.takesMessage,
+		Long: "Call an actor and print its reply. VALUE is JSON (default null; - reads stdin). The call\n" +
+			"waits for the actor to start and is delivered at most once.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := map[string]any{}
 			if timeout != "" {
@@ -57,14 +57,15 @@ func (c *command) call(to addressee) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&timeout, "timeout", "", "how long to wait for the child to run and to answer (default 5s)")
+	cmd.Flags().StringVar(&timeout, "timeout", "", "how long to wait for the actor to start and reply (default 5s)")
 	return cmd
 }
 
 func (c *command) cast(to addressee) *cobra.Command {
 	return &cobra.Command{
-		Use: to.usage("cast"), Short: "Send an actor child a message without an answer", Args: to.takesMessage,
-		Long: "Send an actor child a message without an answer. VALUE is JSON, - is stdin; none is null. It is done when the message is queued.",
+		Use: to.usage("cast"), Short: "Send a one-way message to an actor", Args: to.takesMessage,
+		Long: "Send a one-way message to an actor and return once it is queued. VALUE is JSON (default\n" +
+			"null; - reads stdin).",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := c.message(to, "cast", args, map[string]any{})
 			if err != nil {
@@ -103,12 +104,12 @@ func (c *command) message(to addressee, kind string, args []string, body map[str
 				return request, usagef("read the value: %w", err)
 			}
 			if len(value) > maxMessage {
-				return request, usagef("the value has more than %d bytes", maxMessage)
+				return request, usagef("the value exceeds %d bytes", maxMessage)
 			}
 		}
 		if value = bytes.TrimSpace(value); len(value) > 0 {
 			if !json.Valid(value) {
-				return request, usagef("the value is no JSON: %s", shortened(value))
+				return request, usagef("the value is not valid JSON: %s", shortened(value))
 			}
 			body["value"] = json.RawMessage(value)
 		}
@@ -118,12 +119,13 @@ func (c *command) message(to addressee, kind string, args []string, body map[str
 	return request, err
 }
 
-// shortened is the beginning of what somebody typed; a text without its quotes is the usual mistake.
+// shortened truncates an invalid value for display, and hints at the usual mistake: missing
+// quotes.
 func shortened(value []byte) string {
 	const most = 60
 	text := string(value[:min(len(value), most)])
 	if len(value) > most {
 		return text + "…"
 	}
-	return fmt.Sprintf("%s (a text is written as '\"%s\"')", text, text)
+	return fmt.Sprintf("%s (quote a string as '\"%s\"')", text, text)
 }

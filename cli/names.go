@@ -14,7 +14,7 @@ import (
 // names are the commands about global names (S43).
 func (c *command) names() *cobra.Command {
 	list := &cobra.Command{
-		Use: "list", Short: "List the names, and whose they are", Args: takes(),
+		Use: "list", Short: "List global names", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := c.pages(cmd.Context(), "names", url.Values{}, "v1", "names")
 			if err != nil {
@@ -28,15 +28,16 @@ func (c *command) names() *cobra.Command {
 		},
 	}
 	get := &cobra.Command{
-		Use: "get NAME", Short: "Show which child has a name, and where it runs", Args: takes("NAME"),
+		Use: "get NAME", Short: "Resolve a name to its child and node", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: aName.path(args)}, c.printName)
 		},
 	}
 	put := &cobra.Command{
-		Use: "put NAME SUP CHILD", Short: "Give a child a name that no other one has", Args: takes("NAME", "SUP", "CHILD"),
-		Long: "Give a child a name that no other one has. It is the child's as long as that is there, wherever it runs; write it as names in the\n" +
-			"child's manifest too if that is applied again.",
+		Use: "put NAME SUP CHILD", Short: "Register a unique name for a child", Args: takes("NAME", "SUP", "CHILD"),
+		Long: "Register a unique name for a child. The name follows the child until the child is removed.\n" +
+			"If a manifest manages the child, add the name to its names field too, or the next apply\n" +
+			"removes it.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := json.Marshal(map[string]string{"supervisor": args[1], "child": args[2]})
 			if err != nil {
@@ -46,15 +47,15 @@ func (c *command) names() *cobra.Command {
 		},
 	}
 	remove := &cobra.Command{
-		Use: "delete NAME", Short: "Take a name from the child that has it", Args: takes("NAME"),
+		Use: "delete NAME", Short: "Unregister a name; the child keeps running", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: aName.path(args)}, c.says("nobody has the name %s any more", args[0]))
+			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: aName.path(args)}, c.says("name %s unregistered", args[0]))
 		},
 	}
 	call, cast := c.call(aName), c.cast(aName)
 	all := []*cobra.Command{list, get, put, remove, call, cast}
 	c.asks(all...)
-	return group("names", "Names by which children are found, wherever they run", all...)
+	return group("names", "Manage global names of children", all...)
 }
 
 func (c *command) printNames(ans client.Answer) error {
@@ -74,7 +75,7 @@ func (c *command) printName(ans client.Answer) error {
 	if err := ans.Into(&n); err != nil {
 		return err
 	}
-	where := orElse(string(n.Status), "not there now")
+	where := orElse(string(n.Status), "not running")
 	if n.Node != "" {
 		where += " on " + string(n.Node)
 	}

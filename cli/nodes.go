@@ -17,7 +17,7 @@ import (
 
 func (c *command) nodes() *cobra.Command {
 	list := &cobra.Command{
-		Use: "list", Short: "List the members", Args: takes(),
+		Use: "list", Short: "List nodes", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "nodes"}}, func(ans client.Answer) error {
 				var l struct{ Nodes []supervisor.NodeInfo }
@@ -33,7 +33,7 @@ func (c *command) nodes() *cobra.Command {
 		},
 	}
 	show := &cobra.Command{
-		Use: "show NODE", Short: "Show one member", Args: takes("NODE"),
+		Use: "show NODE", Short: "Show a node's status", Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "nodes", args[0]}}, func(ans client.Answer) error {
 				var n supervisor.NodeInfo
@@ -55,25 +55,25 @@ func (c *command) nodes() *cobra.Command {
 			})
 		},
 	}
-	drain := c.changeNode(http.MethodPost, "drain", "Move a node's children off and place none there", func(ans client.Answer) error {
+	drain := c.changeNode(http.MethodPost, "drain", "Move children off a node and stop placing new ones on it", func(ans client.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.Out, "%s is drained; its children move off: supnode nodes show %s\n", n.Name, n.Name)
+		fmt.Fprintf(c.Out, "%s is draining; to see progress: supnode nodes show %s\n", n.Name, n.Name)
 		return nil
 	})
-	undrain := c.changeNode(http.MethodPost, "undrain", "Let a drained node take children again", func(ans client.Answer) error {
+	undrain := c.changeNode(http.MethodPost, "undrain", "Allow children on a drained node again", func(ans client.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.Out, "%s is %s and may take children again; what has moved stays: supnode nodes rebalance\n", n.Name, n.Status)
+		fmt.Fprintf(c.Out, "%s is %s and accepts children again; to move children back: supnode nodes rebalance\n", n.Name, n.Status)
 		return nil
 	})
 	revoke := false
 	remove := &cobra.Command{
-		Use: "remove NODE", Short: "Forget an agent that is down or has left", Args: takes("NODE"),
+		Use: "remove NODE", Short: "Delete the record of an agent that is down or has left", Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{}
 			if revoke {
@@ -82,18 +82,18 @@ func (c *command) nodes() *cobra.Command {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query}, func(client.Answer) error {
 				switch {
 				case c.output == "table" && revoke:
-					fmt.Fprintf(c.Out, "%s is forgotten, and its certificate refused\n", args[0])
+					fmt.Fprintf(c.Out, "%s removed and its certificate revoked\n", args[0])
 				case c.output == "table":
-					fmt.Fprintf(c.Out, "%s is forgotten\n", args[0])
+					fmt.Fprintf(c.Out, "%s removed\n", args[0])
 				}
 				return nil
 			})
 		},
 	}
-	remove.Flags().BoolVar(&revoke, "revoke", false, "refuse the node's certificate from now on, also when it is removed already")
+	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
 	rebalance := c.rebalance()
 	c.asks(list, show, drain, undrain, remove, rebalance)
-	return group("nodes", "Look at the members, drain them, even out their children", list, show, drain, undrain, remove, rebalance)
+	return group("nodes", "Manage nodes", list, show, drain, undrain, remove, rebalance)
 }
 
 // changeNode is a command that asks something of one node.
@@ -110,7 +110,7 @@ func (c *command) rebalance() *cobra.Command {
 	var dry bool
 	var limit int
 	cmd := &cobra.Command{
-		Use: "rebalance", Short: "Even out the children's number over the nodes", Args: takes(),
+		Use: "rebalance", Short: "Distribute children evenly across nodes", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query := url.Values{}
 			if dry {
@@ -128,7 +128,7 @@ func (c *command) rebalance() *cobra.Command {
 					return err
 				}
 				if len(l.Moves) == 0 {
-					fmt.Fprintln(c.Out, "the children are where their selectors want them, and even: nothing moves")
+					fmt.Fprintln(c.Out, "already balanced; nothing to move")
 					return nil
 				}
 				rows := [][]string{{"CHILD", "FROM", "TO"}}
@@ -139,14 +139,14 @@ func (c *command) rebalance() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would move")
-	cmd.Flags().IntVar(&limit, "max", fsm.MaxMoves, "move at most so many")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the moves without making them")
+	cmd.Flags().IntVar(&limit, "max", fsm.MaxMoves, "maximum number of children to move")
 	return cmd
 }
 
 func drained(n supervisor.NodeInfo) string {
 	if n.Drained {
-		return "yes: it takes no children until it is undrained"
+		return "yes (accepts no children until undrained)"
 	}
 	return ""
 }

@@ -15,7 +15,7 @@ import (
 func writeIndented(w io.Writer, body []byte) error {
 	var b bytes.Buffer
 	if err := json.Indent(&b, bytes.TrimSpace(body), "", "  "); err != nil {
-		return fmt.Errorf("understand the answer: %w", err)
+		return fmt.Errorf("decode response: %w", err)
 	}
 	b.WriteByte('\n')
 	_, err := w.Write(b.Bytes())
@@ -44,7 +44,7 @@ func oneLine(text string) string {
 	return text
 }
 
-// pairs prints names and values below each other, leaving out what is empty. Further lines of a value stand below its first.
+// pairs prints aligned name-value rows, skipping empty values.
 func pairs(w io.Writer, rows [][2]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {

@@ -16,17 +16,19 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Program is what a user's program adds to the supnode command; the zero Program is the stock one.
+// Program extends the supnode command with an application's code. The zero value is the standard
+// command.
 type Program struct {
-	// Name is what the program is called in its help; empty = supnode.
+	// Name is the program name shown in help. The default is "supnode".
 	Name string
-	// Behaviors are what its nodes can run, beside commands; nil = none.
+	// Behaviors are the actors that its nodes can run in addition to commands. It may be nil.
 	Behaviors *actor.Registry
-	// Selectors are its custom selectors; nil = none.
+	// Selectors are custom placement selectors. It may be nil.
 	Selectors *supervisor.Selectors
-	// Beside is the program's own part of a node, for instance one that starts supervisors and gives them work: it runs beside
-	// every node that the program starts. ctx ends when the node is to leave, and the node leaves once Beside has returned, or
-	// its shutdown timeout is over. An error makes the node leave. Nil = nothing.
+	// Beside, if set, runs in the background on every node that the program starts, for example to
+	// start supervisors and send them work. ctx is canceled when the node begins to shut down; the
+	// node leaves once Beside returns or the shutdown timeout expires. If Beside returns an error, the
+	// node shuts down.
 	Beside func(ctx context.Context, n *node.Node) error
 }
 
@@ -36,12 +38,12 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err != nil {
-		complain(std.Err, err)
+		printError(std.Err, err)
 	}
 	return exitStatus(err)
 }
 
-// Command is the program's command with all others below it, for what is made from them, like man pages.
+// Command returns the root command, for example to generate man pages.
 func (p Program) Command(std IO) *cobra.Command { return (&command{IO: std, program: p}).root() }
 
 // name is how the program is called in its help.
@@ -52,17 +54,17 @@ func (p Program) name() string {
 	return filepath.Base(p.Name)
 }
 
-// own is the program's own part of a node while it runs.
-type own struct {
+// backgroundTask is a running Program.Beside.
+type backgroundTask struct {
 	cancel context.CancelFunc
 	failed chan error    // the error that it returned
 	done   chan struct{} // closed when it has returned
 }
 
-// begin starts the program's own part of a node.
-func (p Program) begin(ctx context.Context, n *node.Node) *own {
+// begin starts Program.Beside.
+func (p Program) begin(ctx context.Context, n *node.Node) *backgroundTask {
 	ctx, cancel := context.WithCancel(ctx)
-	o := &own{cancel: cancel, failed: make(chan error, 1), done: make(chan struct{})}
+	o := &backgroundTask{cancel: cancel, failed: make(chan error, 1), done: make(chan struct{})}
 	if p.Beside == nil {
 		close(o.done)
 		return o
@@ -70,26 +72,26 @@ func (p Program) begin(ctx context.Context, n *node.Node) *own {
 	go func() {
 		defer close(o.done)
 		if err := p.Beside(ctx, n); err != nil && ctx.Err() == nil {
-			o.failed <- fmt.Errorf("the program's own part: %w", err)
+			o.failed <- fmt.Errorf("background task: %w", err)
 		}
 	}()
 	return o
 }
 
-// end has it end, and waits for it, no longer than patience and until now.
-func (o *own) end(patience time.Duration, now <-chan struct{}, log hclog.Logger) {
+// end cancels the task and waits until it returns, timeout expires or now is closed.
+func (o *backgroundTask) end(timeout time.Duration, now <-chan struct{}, log hclog.Logger) {
 	o.cancel()
-	late := time.NewTimer(patience)
+	late := time.NewTimer(timeout)
 	defer late.Stop()
 	select {
 	case <-o.done:
 	case <-now:
 	case <-late.C:
-		log.Warn("the program's own part does not return", "waited", patience)
+		log.Warn("background task did not stop in time", "waited", timeout)
 	}
 }
 
-// calledAs is what a person types to call this program again.
+// calledAs returns the shell command that runs this program.
 func calledAs(executable, arg0 string) string {
 	if !dev.UnderGoRun(executable) {
 		return arg0

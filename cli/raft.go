@@ -19,7 +19,7 @@ import (
 
 func (c *command) raft() *cobra.Command {
 	peers := &cobra.Command{
-		Use: "peers", Short: "List the servers, as the node asked knows them", Args: takes(),
+		Use: "peers", Short: "List the servers as seen by the queried node", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans client.Answer) error {
 				return c.printPeers(cmd, ans)
@@ -27,7 +27,7 @@ func (c *command) raft() *cobra.Command {
 		},
 	}
 	transfer := &cobra.Command{
-		Use: "transfer-leadership [NODE]", Short: "Hand the leadership to another server; no child is touched",
+		Use: "transfer-leadership [NODE]", Short: "Transfer leadership to another server without affecting children",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return nil
@@ -44,16 +44,16 @@ func (c *command) raft() *cobra.Command {
 				if err := ans.Into(&now); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(c.Out, "%s leads\n", now.Leader)
+				_, err := fmt.Fprintf(c.Out, "%s is the leader\n", now.Leader)
 				return err
 			})
 		},
 	}
 	c.asks(peers, transfer)
-	return group("raft", "Look at Raft, and hand its leadership over", peers, c.raftLast(), c.raftLog(), c.raftRecover(), transfer)
+	return group("raft", "Inspect Raft, transfer leadership and recover from quorum loss", peers, c.raftLast(), c.raftLog(), c.raftRecover(), transfer)
 }
 
-// printPeers prints a node's view. The members' states it asks for too, and does without: there may be no majority.
+// printPeers prints one node's view. Node statuses are optional, as there may be no quorum.
 func (c *command) printPeers(cmd *cobra.Command, ans client.Answer) error {
 	var s node.Status
 	if err := ans.Into(&s); err != nil {
@@ -88,9 +88,10 @@ func (c *command) printPeers(cmd *cobra.Command, ans client.Answer) error {
 
 func (c *command) raftLast() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "last DATA_DIR", Short: "Print how far the log in a server's data_dir has come: its term, then its index",
-		Long: "Print how far the log in a server's data_dir has come, read from this host's disk; the server may run or not. When a majority is lost\n" +
-			"for good, go on with the server whose term is the highest; the index decides only between equal terms.",
+		Use: "last DATA_DIR", Short: "Print the last term and index in a server's data_dir",
+		Long: "Print the term and index of the last Raft entry in a local data_dir. The server may be\n" +
+			"running. After a permanent loss of quorum, recover from the server with the highest term,\n" +
+			"using the index to break ties.",
 		Args: takes("DATA_DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			term, index, err := store.Last(filepath.Join(args[0], identity.RaftDir))
@@ -112,10 +113,10 @@ func (c *command) raftLog() *cobra.Command {
 	var from uint64
 	var limit int
 	cmd := &cobra.Command{
-		Use: "log DATA_DIR", Short: "Print the Raft log in a server's data_dir; the server may run or not",
-		Long: "Print the Raft log in a server's data_dir, read from this host's disk; nothing is written there. The server may run: the log\n" +
-			"is then read from a copy, as it was a moment ago. What is in the newest entries need not be committed.\n" +
-			"With -o json every entry is a line.",
+		Use: "log DATA_DIR", Short: "Print the Raft log in a server's data_dir",
+		Long: "Print the Raft log in a local data_dir without modifying it. If the server is running, a\n" +
+			"copy of the log is read. The newest entries may be uncommitted. With -o json, each entry is\n" +
+			"one line.",
 		Args: takes("DATA_DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := within("limit", limit, 1, store.MaxRead); err != nil {
@@ -128,8 +129,8 @@ func (c *command) raftLog() *cobra.Command {
 			return c.printEntries(entries, c.output == "json")
 		},
 	}
-	cmd.Flags().Uint64Var(&from, "from", 0, "the first entry (default: the newest ones)")
-	cmd.Flags().IntVar(&limit, "limit", 50, "how many entries at most")
+	cmd.Flags().Uint64Var(&from, "from", 0, "index of the first entry (default: show the newest entries)")
+	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of entries")
 	c.prints(cmd)
 	return cmd
 }

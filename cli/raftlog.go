@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/node/store"
 )
 
-// logLine is an entry of the Raft log for people. A command is said by its name and what it concerns.
+// logLine is a readable summary of a Raft entry.
 type logLine struct {
 	Index uint64     `json:"index"`
 	Term  uint64     `json:"term"`
@@ -31,17 +31,17 @@ func logLineOf(e store.Entry) logLine {
 		l.Wrong = err.Error()
 		return l
 	}
-	l.tell(entry)
+	l.addEntry(entry)
 	return l
 }
 
-func (l *logLine) tell(entry fsm.Entry) {
+func (l *logLine) addEntry(entry fsm.Entry) {
 	if entry.Wall != 0 {
 		at := time.Unix(0, entry.Wall).UTC()
 		l.Time = &at
 	}
 	for _, c := range entry.Commands {
-		l.What = append(l.What, commandInWords(c))
+		l.What = append(l.What, describeCommand(c))
 	}
 	for _, p := range entry.Placements {
 		l.What = append(l.What, fmt.Sprintf("place %s on %s", p.Key, p.Node))
@@ -51,20 +51,20 @@ func (l *logLine) tell(entry fsm.Entry) {
 	}
 }
 
-// commandInWords is the name of the command that is set in a union, and what it concerns.
-func commandInWords(c fsm.Command) string {
+// describeCommand is the name of the command that is set in a union, and what it concerns.
+func describeCommand(c fsm.Command) string {
 	v := reflect.ValueOf(c)
 	for i := range v.NumField() {
 		f := v.Field(i)
 		if name := v.Type().Field(i).Name; name != "Request" && f.Kind() == reflect.Pointer && !f.IsNil() {
-			return strings.TrimSpace(snakeCase(name) + " " + concerns(f.Elem()))
+			return strings.TrimSpace(snakeCase(name) + " " + commandSubject(f.Elem()))
 		}
 	}
 	return "nothing"
 }
 
-// concerns looks for what a command is about: a key, or one of the names it has.
-func concerns(v reflect.Value) string {
+// commandSubject returns the key or names that a command refers to.
+func commandSubject(v reflect.Value) string {
 	if v.Kind() != reflect.Struct {
 		return ""
 	}

@@ -18,16 +18,18 @@ func (c *command) raftRecover() *cobra.Command {
 	var name string
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "recover DATA_DIR (--lost SERVER,… | --from FILE)", Short: "Go on with one server when a majority is lost for good, or with a backup",
-		Long: "For a cluster whose servers can't become a majority again. On the host of one of them, while it is stopped, its disk (or a backup)\n" +
-			"becomes the beginning of a new cluster with this one server. Compare `supnode raft last` of all disks that are left, and take the one\n" +
-			"with the highest term; the index decides between equal terms. The other servers join with empty disks: `supnode servers replace`.\n" +
-			"It says what may be missing, and asks before it changes anything.",
+		Use: "recover DATA_DIR (--lost SERVER,… | --from FILE)", Short: "Recover from permanent quorum loss, or restore a backup",
+		Long: "Create a new single-server cluster from a stopped server's data_dir or from a backup. Writes\n" +
+			"that exist only on the lost servers, or that were made after the backup, are lost. The\n" +
+			"command shows what may be lost and asks for confirmation.\n\n" +
+			"Run `supnode raft last` on every surviving disk and use the one with the highest term, then\n" +
+			"the highest index. Afterwards, start the other servers with empty data directories and run\n" +
+			"`supnode servers replace`.",
 		Example: "  supnode raft recover /var/lib/supnode --lost n2,n3\n  supnode raft recover /var/lib/supnode --from backup",
 		Args:    takes("DATA_DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(lost) == 0) == (o.From == "") {
-				return usagef("say either --lost with every other server, or --from with a backup; usage: %s", cmd.UseLine())
+				return usagef("specify either --lost with all other servers, or --from with a backup; usage: %s", cmd.UseLine())
 			}
 			for _, l := range lost {
 				o.Lost = append(o.Lost, supervisor.NodeName(l))
@@ -41,17 +43,17 @@ func (c *command) raftRecover() *cobra.Command {
 				return err
 			}
 			defer r.Close()
-			c.sayRecovery(r, o.From)
-			if !yes && !c.agrees() {
+			c.printRecoveryPlan(r, o.From)
+			if !yes && !c.confirm() {
 				return fmt.Errorf("nothing was changed")
 			}
 			kept, err := r.Commit(time.Now())
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.Out, "%s is the only server of the new cluster %s: start it, with the file that it had.\n", r.Node, r.Cluster)
+			fmt.Fprintf(c.Out, "%s is the only server of the new cluster %s. Start it with its existing config file.\n", r.Node, r.Cluster)
 			if kept != "" {
-				fmt.Fprintf(c.Out, "Its log as it was is kept in %s; delete that when all is well.\n", kept)
+				fmt.Fprintf(c.Out, "The previous log was moved to %s; delete it once the cluster is healthy.\n", kept)
 			}
 			if len(r.Lost) > 0 {
 				fmt.Fprintf(c.Out, "Then, for each of %s: start it with an empty data_dir, and run `supnode servers replace NAME`.\n", nodeList(r.Lost))
@@ -59,34 +61,36 @@ func (c *command) raftRecover() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringSliceVar(&lost, "lost", nil, "every other `server`: their disks are gone for good")
-	cmd.Flags().StringVar(&o.From, "from", "", "a backup `file`, which supnode snapshot save has made, in place of what is on the disk")
-	cmd.Flags().StringVar(&name, "node", "", "the node's name, when a backup is put on a new disk")
-	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask")
+	cmd.Flags().StringSliceVar(&lost, "lost", nil, "all other `servers`, whose data is permanently lost")
+	cmd.Flags().StringVar(&o.From, "from", "", "restore this backup `file` (from supnode snapshot save), replacing the data on disk")
+	cmd.Flags().StringVar(&name, "node", "", "node name, when restoring to an empty data_dir")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
 	return cmd
 }
 
-// sayRecovery says what may be missing, and what will be.
-func (c *command) sayRecovery(r *node.Recovery, from string) {
+// printRecoveryPlan describes the recovery and the data it may lose.
+func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
 	what := fmt.Sprintf("The log of %s", r.Node)
 	if from != "" {
 		what = "The backup"
 	}
 	fmt.Fprintf(c.Out, "%s ends at term %d, index %d, written %s (%s ago).\n", what, r.Term, r.Index, r.Time.Format(time.RFC3339), time.Since(r.Time).Round(time.Second))
 	if from != "" {
-		fmt.Fprint(c.Out, "What was started, stopped or changed since then is lost: the cluster goes back to that moment.\n")
+		fmt.Fprint(c.Out, "All changes made after the backup will be lost.\n")
 	} else {
-		fmt.Fprintf(c.Out, "What %s acknowledged after that is lost. If a disk of theirs can still be read, compare `supnode raft last` first.\n", nodeList(r.Lost))
+		fmt.Fprintf(c.Out, "Later writes acknowledged by %s will be lost. If their disks are readable, compare `supnode raft "+
+			"last` first.\n", nodeList(r.Lost))
 	}
 	if len(r.Lost) > 0 {
-		fmt.Fprintf(c.Out, "%s must be stopped, and never come back with a former disk.\n", nodeList(r.Lost))
+		fmt.Fprintf(c.Out, "%s must be stopped and never restarted with the old data.\n", nodeList(r.Lost))
 	}
-	fmt.Fprintf(c.Out, "All children stop, and start again %s after the first start, when every lease of the former cluster is over.\n", r.Settled.Round(time.Second))
+	fmt.Fprintf(c.Out, "All children will stop. They restart %s after this server starts, once the old cluster's leases "+
+		"have expired.\n", r.Settled.Round(time.Second))
 }
 
-// agrees asks.
-func (c *command) agrees() bool {
-	fmt.Fprint(c.Out, "Go on? Write yes: ")
+// confirm prompts for confirmation.
+func (c *command) confirm() bool {
+	fmt.Fprint(c.Out, "Type yes to continue: ")
 	line, _ := bufio.NewReader(c.In).ReadString('\n')
 	return strings.TrimSpace(line) == "yes"
 }

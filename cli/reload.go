@@ -14,12 +14,13 @@ import (
 	"github.com/supnode/supnode/live"
 )
 
-// closing is how long after a SIGHUP a terminal may take to be gone: a shell that ends tells its jobs first.
-const closing = time.Second
+// hangupGrace is how long the terminal may outlast a SIGHUP: an exiting shell signals its jobs
+// first.
+const hangupGrace = time.Second
 
-// upkeep is what a node that runs takes up again from its files: tokens and certificates when they change, and at a SIGHUP
-// these and the log level at once. A SIGHUP from a terminal that closes is a signal to leave.
-type upkeep struct {
+// reloader reloads tokens and certificates when their files change, and these plus the log level
+// on SIGHUP. A SIGHUP caused by a closing terminal shuts the node down instead.
+type reloader struct {
 	file    string
 	log     hclog.Logger
 	tokens  *admin.Tokens
@@ -27,47 +28,47 @@ type upkeep struct {
 	leave   chan<- os.Signal
 
 	mu    sync.Mutex // guards files
-	files []func()   // that look at files now
+	files []func()   // called on SIGHUP
 }
 
-// keepUp begins the upkeep of the node that a config file describes; end ends it.
-func keepUp(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal) (u *upkeep, end func()) {
-	u = &upkeep{file: file, log: log, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
+// startReloader starts a reloader; end stops it.
+func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal) (r *reloader, end func()) {
+	r = &reloader{file: file, log: log, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
 	attached := !signal.Ignored(syscall.SIGHUP) && hasTerminal() // nohup: the terminal may go
-	signal.Notify(u.hangups, syscall.SIGHUP)
+	signal.Notify(r.hangups, syscall.SIGHUP)
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup
-	tasks.Go(func() { u.run(ctx, attached) })
+	tasks.Go(func() { r.run(ctx, attached) })
 	if path := cfg.Admin.TokensFile; path != "" {
 		f := &live.Files{Name: "admin.tokens_file", Paths: []string{path}, Log: log, Read: func() error {
 			list, warnings, err := config.LoadTokens(path)
 			if err != nil {
 				return err
 			}
-			u.tokens.Set(list)
+			r.tokens.Set(list)
 			for _, w := range warnings {
 				log.Warn(w)
 			}
 			return nil
 		}}
-		u.also(f.Look)
+		r.onReload(f.Look)
 		tasks.Go(func() { f.Run(ctx) })
 	}
-	return u, func() {
-		signal.Stop(u.hangups)
+	return r, func() {
+		signal.Stop(r.hangups)
 		cancel()
 		tasks.Wait()
 	}
 }
 
-// also has a SIGHUP look at further files.
-func (u *upkeep) also(look func()) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.files = append(u.files, look)
+// onReload registers a function to call on SIGHUP.
+func (r *reloader) onReload(look func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.files = append(r.files, look)
 }
 
-func (u *upkeep) run(ctx context.Context, attached bool) {
+func (r *reloader) run(ctx context.Context, attached bool) {
 	var gone <-chan time.Time
 	for {
 		select {
@@ -75,41 +76,41 @@ func (u *upkeep) run(ctx context.Context, attached bool) {
 			return
 		case <-gone:
 			gone = nil
-		case <-u.hangups:
+		case <-r.hangups:
 			if !attached || hasTerminal() {
-				u.reread()
+				r.reread()
 			}
 			if attached {
-				gone = time.After(closing)
+				gone = time.After(hangupGrace)
 			}
 		}
 		if attached && !hasTerminal() {
 			attached = false
 			select {
-			case u.leave <- syscall.SIGHUP:
+			case r.leave <- syscall.SIGHUP:
 			case <-ctx.Done():
 			}
 		}
 	}
 }
 
-// reread takes up what can be taken up while the node runs.
-func (u *upkeep) reread() {
-	u.log.Info("SIGHUP: reading certificates, tokens and the log level again; other changes of the config file need a restart")
-	if cfg, err := config.Load(u.file); err != nil {
-		u.log.Error("the config file cannot be used: the log level stays", "error", err)
+// reread reloads the settings that can change at run time.
+func (r *reloader) reread() {
+	r.log.Info("SIGHUP: reloading certificates, tokens and log level; other config changes require a restart")
+	if cfg, err := config.Load(r.file); err != nil {
+		r.log.Error("invalid config file; log level unchanged", "error", err)
 	} else {
-		u.log.SetLevel(hclog.LevelFromString(cfg.Log.Level))
+		r.log.SetLevel(hclog.LevelFromString(cfg.Log.Level))
 	}
-	u.mu.Lock()
-	files := u.files
-	u.mu.Unlock()
+	r.mu.Lock()
+	files := r.files
+	r.mu.Unlock()
 	for _, look := range files {
 		look()
 	}
 }
 
-// hasTerminal reports whether this process has a terminal that could hang up; one that did is none any more.
+// hasTerminal reports whether the process still has a controlling terminal.
 func hasTerminal() bool {
 	f, err := os.OpenFile("/dev/tty", os.O_RDONLY|syscall.O_NOCTTY|syscall.O_NONBLOCK, 0)
 	if err == nil {

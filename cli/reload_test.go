@@ -12,7 +12,7 @@ import (
 func TestTheLogLevelIsReadAgain(t *testing.T) {
 	t.Parallel()
 	looked := 0
-	u := &upkeep{file: filepath.Join(t.TempDir(), "n1.yaml"), log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: io.Discard})}
+	u := &reloader{file: filepath.Join(t.TempDir(), "n1.yaml"), log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: io.Discard})}
 	u.also(func() { looked++ })
 	for _, c := range []struct {
 		level string

@@ -23,16 +23,16 @@ func (c *command) restartAll() *cobra.Command {
 	var watch time.Duration
 	cmd := &cobra.Command{
 		Use: "restart SUP", Short: "Restart a supervisor's children, a few at a time", Args: takes("SUP"),
-		Long: "Restart the children that run, in start order, a quarter of them at a time, or one after another where they depend on each other: for\n" +
-			"programs and env_files that have changed, though the manifest has not. The next ones wait until those before them run again, and have\n" +
-			"lived for --watch. When one does not, the others are left as they are.",
+		Long: "Restart running children in start order, for example after their program or env_files\n" +
+			"changed. Independent children restart a quarter at a time, dependent ones one by one. Each\n" +
+			"batch must stay up for --watch; otherwise the remaining children are not restarted.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, atOnce, err := c.running(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
 			if len(ids) == 0 {
-				return fmt.Errorf("nothing of %s runs", args[0])
+				return fmt.Errorf("%s has no running children", args[0])
 			}
 			for done := 0; done < len(ids); done += atOnce {
 				some := ids[done:min(done+atOnce, len(ids))]
@@ -41,7 +41,7 @@ func (c *command) restartAll() *cobra.Command {
 					err = c.watch(cmd.Context(), args[0], some, watch)
 				}
 				if left := len(ids) - done - len(some); err != nil && left > 0 {
-					return fmt.Errorf("%w\n%d more of %s were left as they are", err, left, args[0])
+					return fmt.Errorf("%w\n%d remaining children of %s were not restarted", err, left, args[0])
 				}
 				if err != nil {
 					return err
@@ -72,7 +72,7 @@ func (c *command) running(ctx context.Context, sup string) (ids []supervisor.Chi
 	for _, raw := range all {
 		var ch supervisor.ChildInfo
 		if err := json.Unmarshal(raw, &ch); err != nil {
-			return nil, 0, fmt.Errorf("understand the answer: %w", err)
+			return nil, 0, fmt.Errorf("decode response: %w", err)
 		}
 		if ch.Status != supervisor.StatusStopped && ch.Status != supervisor.StatusExited {
 			ids = append(ids, ch.ID)

@@ -15,10 +15,10 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 )
 
-// DefaultAddr is asked when neither --addr nor SUPNODE_ADDR says otherwise.
+// DefaultAddr is the address used when neither --addr nor SUPNODE_ADDR is set.
 const DefaultAddr = client.DefaultAddr
 
-// IO is where a command reads and writes.
+// IO holds a command's standard streams.
 type IO struct {
 	In       io.Reader
 	Out, Err io.Writer
@@ -41,8 +41,8 @@ func (c *command) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   c.program.name(),
 		Short: "OTP-style supervision for a cluster: keeps commands running on exactly one node each",
-		Long: "supnode keeps commands running across a cluster of nodes, restarts those that fail, and moves those of a\n" +
-			"node that is lost, never two copies at a time.\n\nBegin with: " + c.program.name() + " dev",
+		Long: "supnode keeps commands running across a cluster. It restarts them when they fail and moves them\n" +
+			"when a node is lost, without ever running two copies.\n\nGet started: " + c.program.name() + " dev",
 		SilenceUsage: true, SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, args []string) error { return cmd.Help() },
 		Args: unknownCommand,
@@ -79,10 +79,10 @@ func (c *command) root() *cobra.Command {
 	return root
 }
 
-// asks adds the flags of a command that asks a cluster.
+// asks adds the flags shared by commands that call the HTTP API.
 func (c *command) asks(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
-		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "nodes to ask, a `list` that is tried in turn (env SUPNODE_ADDR, default "+DefaultAddr+")")
+		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default "+DefaultAddr+")")
 		cmd.Flags().StringVar(&c.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
 		c.prints(cmd)
 		if cmd.Flags().Lookup("timeout") == nil { // a call has its own
@@ -91,16 +91,16 @@ func (c *command) asks(cmds ...*cobra.Command) {
 	}
 }
 
-// prints adds the flag of a command that prints for people or for programs.
+// prints adds the --output flag.
 func (c *command) prints(cmd *cobra.Command) {
 	c.output = "table"
-	choose(cmd, &c.output, "output", "o", "table or json", "table", "json")
+	choose(cmd, &c.output, "output", "o", "output format: table or json", "table", "json")
 }
 
 // cluster is the client for the nodes that the flags or the environment name.
 func (c *command) cluster() (*client.Client, error) {
 	if c.timeout < 0 || c.timeout > admin.MaxTimeout {
-		return nil, usagef("--timeout %s: write a duration above 0, up to %s", c.timeout, admin.MaxTimeout)
+		return nil, usagef("--timeout %s: must be positive and at most %s", c.timeout, admin.MaxTimeout)
 	}
 	addrs := []string{DefaultAddr}
 	switch env := os.Getenv("SUPNODE_ADDR"); {
@@ -114,7 +114,7 @@ func (c *command) cluster() (*client.Client, error) {
 		token = os.Getenv("SUPNODE_TOKEN")
 	}
 	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, usagef("the token has a space, an end of line or a letter beyond ASCII in it; no token has")
+		return nil, usagef("invalid token: it contains whitespace or non-ASCII characters")
 	}
 	cl, err := client.New(addrs, token)
 	if err != nil {
@@ -124,7 +124,7 @@ func (c *command) cluster() (*client.Client, error) {
 	return cl, nil
 }
 
-// show asks and prints: the answer as it came with -o json, else what print makes of it.
+// show sends a request and prints the response: verbatim under -o json, otherwise with print.
 func (c *command) show(ctx context.Context, r client.Request, print func(client.Answer) error) error {
 	cl, err := c.cluster()
 	if err != nil {
@@ -145,7 +145,7 @@ func (c *command) printAnswer(ans client.Answer, print func(client.Answer) error
 	return print(ans)
 }
 
-// group is a command that only has others below it.
+// group returns a command that only holds subcommands.
 func group(use, short string, below ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{Use: use, Short: short}
 	g.AddCommand(below...)
@@ -156,7 +156,7 @@ func group(use, short string, below ...*cobra.Command) *cobra.Command {
 func asGroup(g *cobra.Command) {
 	g.Args, g.SuggestionsMinimumDistance = unknownCommand, 2
 	g.RunE = func(cmd *cobra.Command, _ []string) error {
-		return usagef("%s needs one of: %s", cmd.CommandPath(), strings.Join(names(cmd), ", "))
+		return usagef("%s requires a subcommand: %s", cmd.CommandPath(), strings.Join(names(cmd), ", "))
 	}
 }
 
@@ -200,18 +200,18 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	if s := cmd.SuggestionsFor(args[0]); len(s) > 0 {
 		return usagef("%s; did you mean %s?", msg, strings.Join(s, " or "))
 	}
-	return usagef("%s; it has: %s", msg, strings.Join(names(cmd), ", "))
+	return usagef("%s; available commands: %s", msg, strings.Join(names(cmd), ", "))
 }
 
-// takes checks that a command gets exactly the arguments that are named, each with something in it: an empty one, like that
-// of a variable that is not set, would ask for something else.
+// takes requires exactly the named arguments. Empty ones are rejected, because an unset shell
+// variable would otherwise address a different resource.
 func takes(arguments ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(arguments):
 			return usagef("%s is missing; usage: %s", arguments[len(args)], cmd.UseLine())
 		case len(args) > len(arguments):
-			return usagef("%q is one argument too many; usage: %s", args[len(arguments)], cmd.UseLine())
+			return usagef("unexpected argument %q; usage: %s", args[len(arguments)], cmd.UseLine())
 		}
 		if i := slices.Index(args, ""); i >= 0 {
 			return usagef("%s is empty; usage: %s", arguments[i], cmd.UseLine())

@@ -19,26 +19,26 @@ func (c *command) run() *cobra.Command {
 	var f *childFlags
 	cmd := &cobra.Command{
 		Use:   "run NAME [flags] -- COMMAND [ARG…]",
-		Short: "Keep one command running",
-		Long: "Start a command on one of the nodes and keep it running: when it ends, or its node is lost, it is started again, after a while if it fails\n" +
-			"again and again. It becomes the child main of a supervisor NAME: look at it with supnode sup show NAME and children logs NAME main, end\n" +
-			"it with sup stop NAME. A command that fails within its first second leaves nothing, and how it ended is told, with status 1. One with\n" +
-			"--restart transient or temporary may come to its end, and its name is free again then.",
+		Short: "Run a command and keep it running",
+		Long: "Run a command on one of the nodes and restart it, with backoff, when it exits or its node is\n" +
+			"lost. The command becomes the child \"main\" of a new supervisor NAME.\n\n" +
+			"If the command fails within its first second, its exit is reported and the status is 1. With\n" +
+			"--restart transient or temporary, NAME can be reused once the command has finished.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
-				return usagef("write a name, then -- and the command; usage: %s", cmd.UseLine())
+				return usagef("expected a name, then -- and the command; usage: %s", cmd.UseLine())
 			}
 			return takes("NAME")(cmd, args[:1])
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.warnOfPlace(f, args[2:])
-			body, err := f.alone(args[0], args[1:])
+			body, err := f.manifest(args[0], args[1:])
 			if err != nil {
 				return err
 			}
-			return c.runs(cmd.Context(), args[0], body)
+			return c.startSupervisor(cmd.Context(), args[0], body)
 		},
 	}
 	f = describeChild(cmd, "id", "behavior", "count", "significant")
@@ -46,8 +46,8 @@ func (c *command) run() *cobra.Command {
 	return cmd
 }
 
-// alone is the manifest of a supervisor with the one child that the flags describe.
-func (f *childFlags) alone(name string, command []string) ([]byte, error) {
+// manifest is the manifest of a supervisor with the one child that the flags describe.
+func (f *childFlags) manifest(name string, command []string) ([]byte, error) {
 	all := fields{"name": name, "restart_intensity": fields{"exceeded": supervisor.ExceededWait}}
 	f.spec["id"] = soleChild
 	if f.exec["ready"] == nil {
@@ -68,8 +68,8 @@ func (f *childFlags) alone(name string, command []string) ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// runs starts a supervisor and prints where its child runs.
-func (c *command) runs(ctx context.Context, name string, manifest []byte) error {
+// startSupervisor starts a supervisor and prints where its child runs.
+func (c *command) startSupervisor(ctx context.Context, name string, manifest []byte) error {
 	cl, err := c.cluster()
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (c *command) runs(ctx context.Context, name string, manifest []byte) error 
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s was started; where it runs is not known: %w", name, err)
+		return fmt.Errorf("%s was started, but its status could not be read: %w", name, err)
 	}
 	return c.printAnswer(ans, func(ans client.Answer) error {
 		var ch supervisor.ChildInfo
@@ -97,7 +97,7 @@ func (c *command) runs(ctx context.Context, name string, manifest []byte) error 
 			return err
 		}
 		if ch.Status == supervisor.StatusEnded {
-			_, err := fmt.Fprintf(c.Out, "%s has run on %s and ended: %s\n", name, ch.Node, lastExit(ch))
+			_, err := fmt.Fprintf(c.Out, "%s ran on %s and exited: %s\n", name, ch.Node, lastExit(ch))
 			return err
 		}
 		_, err := fmt.Fprintf(c.Out, "%s is %s on %s, pid %d\n", name, ch.Status, ch.Node, ch.PID)

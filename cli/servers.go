@@ -12,7 +12,7 @@ import (
 
 func (c *command) servers() *cobra.Command {
 	list := &cobra.Command{
-		Use: "list", Short: "List the servers, and how the leader finds each", Args: takes(),
+		Use: "list", Short: "List servers and their health", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}}, func(ans client.Answer) error {
 				var l struct{ Servers []supervisor.ServerInfo }
@@ -24,8 +24,9 @@ func (c *command) servers() *cobra.Command {
 		},
 	}
 	add := &cobra.Command{
-		Use: "add NODE", Short: "Make a node a server", Args: takes("NODE"),
-		Long: "Make a node a server: start it first. It gets the log, and a vote once all other servers are up.",
+		Use: "add NODE", Short: "Promote an agent to a server", Args: takes("NODE"),
+		Long: "Promote a running agent to a server. It replicates the log first, and becomes a voter once\n" +
+			"all other servers are up.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := json.Marshal(map[string]string{"name": args[0]})
 			if err != nil {
@@ -35,31 +36,32 @@ func (c *command) servers() *cobra.Command {
 		},
 	}
 	replace := &cobra.Command{
-		Use: "replace SERVER", Short: "Put the new disk of a server in the place of its former one", Args: takes("SERVER"),
-		Long: "For a server that was reinstalled, or lost its data_dir: start it with an empty one first. It has forgotten its votes, so it\n" +
-			"joins as another server, and the former one is removed.",
+		Use: "replace SERVER", Short: "Replace a server that lost its data", Args: takes("SERVER"),
+		Long: "Replace a server that was reinstalled or lost its data_dir. Start it with an empty data_dir\n" +
+			"first. It joins with a new Raft identity, and the previous identity is removed.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.joins(cmd, client.Request{Method: http.MethodPost, Path: []string{"v1", "servers", args[0], "replace"}}, "%s is a server again, with its new disk\n")
+			return c.joins(cmd, client.Request{Method: http.MethodPost, Path: []string{"v1", "servers", args[0], "replace"}}, "server %s replaced\n")
 		},
 	}
 	remove := &cobra.Command{
-		Use: "remove SERVER", Short: "Make a server an agent, or end its join", Args: takes("SERVER"),
-		Long: "Make a server an agent: its children run on. It is refused when the servers that stay could not go on.",
+		Use: "remove SERVER", Short: "Demote a server to an agent, or cancel its promotion", Args: takes("SERVER"),
+		Long: "Demote a server to an agent. Its children keep running. The request is rejected if the\n" +
+			"remaining servers would not have quorum.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: []string{"v1", "servers", args[0]}}, func(client.Answer) error {
 				if c.output == "table" {
-					fmt.Fprintf(c.Out, "%s is no server any more; stop it, or let it run on as an agent\n", args[0])
+					fmt.Fprintf(c.Out, "%s is no longer a server; stop it or keep it as an agent\n", args[0])
 				}
 				return nil
 			})
 		},
 	}
 	c.asks(list, add, replace, remove)
-	return group("servers", "Look at the servers, add, replace and remove them", list, add, replace, remove)
+	return group("servers", "Manage Raft servers", list, add, replace, remove)
 }
 
-// joins asks for a join and says how it ended. One that waits for something goes on by itself: that is status 1 here, so that a
-// script does not take it for done.
+// joins requests a promotion. One that is still in progress exits with status 1, so that scripts
+// do not mistake it for complete.
 func (c *command) joins(cmd *cobra.Command, r client.Request, done string) error {
 	var is supervisor.ServerInfo
 	err := c.show(cmd.Context(), r, func(ans client.Answer) error {
@@ -70,7 +72,7 @@ func (c *command) joins(cmd *cobra.Command, r client.Request, done string) error
 		return err
 	})
 	if err == nil && is.Role == "joining" {
-		err = fmt.Errorf("%s has no vote yet; the join goes on by itself: %s; look with `supnode servers list`", is.Name, orElse(is.Why, "it gets the log"))
+		err = fmt.Errorf("%s is not a voter yet: %s; the promotion continues in the background, see `supnode servers list`", is.Name, orElse(is.Why, "replicating the log"))
 	}
 	return err
 }

@@ -10,39 +10,39 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// service is the manager that started this process, where it listens (systemd's Type=notify); else nothing is told to nobody. The
-// process is ready when its admin address answers: the first start of a cluster waits for its other hosts, and what the node
-// waits for is in the status.
+// service reports to systemd (Type=notify), and does nothing outside it. The process counts as
+// ready once its admin address answers, because a new cluster may wait indefinitely for its other
+// hosts; the status line shows what it is waiting for.
 type service struct {
 	log hclog.Logger
 
 	mu    sync.Mutex // guards alive
-	alive func()     // returns as long as the node does its work; nil = it does not run yet
+	alive func()     // blocks if the node hangs; nil until it has started
 }
 
-// tell sends one state; a manager that does not listen any more changes nothing.
-func (s *service) tell(state string) {
+// notify sends one state. Failures are harmless.
+func (s *service) notify(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		s.log.Debug("the service manager was not told", "state", state, "error", err)
+		s.log.Debug("failed to notify the service manager", "state", state, "error", err)
 	}
 }
 
 // status is shown by systemctl status; a state is one line.
-func (s *service) status(text string) { s.tell("STATUS=" + strings.ReplaceAll(text, "\n", " ")) }
+func (s *service) status(text string) { s.notify("STATUS=" + strings.ReplaceAll(text, "\n", " ")) }
 
-// watch has the manager's watchdog look after the node too, once it runs.
+// watch sets the liveness check that precedes each watchdog notification.
 func (s *service) watch(alive func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.alive = alive
 }
 
-// keepAwake answers the manager's watchdog, where it has one, as long as the node does: one that hangs is killed and started again.
-// end waits for it.
-func (s *service) keepAwake(ctx context.Context) (end func()) {
+// startWatchdog notifies systemd's watchdog, if enabled, while the node is responsive. end stops
+// it.
+func (s *service) startWatchdog(ctx context.Context) (end func()) {
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		s.log.Warn("the service manager's watchdog can't be used", "error", err)
+		s.log.Warn("cannot use the service manager's watchdog", "error", err)
 	}
 	if every <= 0 {
 		return func() {}
@@ -59,7 +59,7 @@ func (s *service) keepAwake(ctx context.Context) (end func()) {
 			if alive != nil {
 				alive()
 			}
-			s.tell(daemon.SdNotifyWatchdog)
+			s.notify(daemon.SdNotifyWatchdog)
 			select {
 			case <-ctx.Done():
 				return

@@ -40,7 +40,7 @@ func TestTheServiceManagerIsTold(t *testing.T) {
 		}
 		<-hangs
 	})
-	end := s.keepAwake(t.Context())
+	end := s.startWatchdog(t.Context())
 	<-began
 	if got := heard(200 * time.Millisecond); got != "" {
 		t.Errorf("heard %q of a node that hangs", got)

@@ -17,9 +17,10 @@ import (
 
 func (c *command) snapshot() *cobra.Command {
 	save := &cobra.Command{
-		Use: "save FILE", Short: "Save the whole state of the cluster to a file", Args: takes("FILE"),
-		Long: "Save a backup: the whole state of the cluster, with all that was acknowledged until now. It is read again before it takes the place\n" +
-			"of a file of that name. There may be secrets in it, as in the specs of children, so only you can read it; it needs the role admin.",
+		Use: "save FILE", Short: "Back up the cluster state to a file", Args: takes("FILE"),
+		Long: "Back up the cluster state, including every acknowledged write. The backup is verified before\n" +
+			"it replaces an existing file. It may contain secrets, so only its owner can read it.\n" +
+			"Requires the admin role.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cl, err := c.cluster()
 			if err != nil {
@@ -47,7 +48,7 @@ func (c *command) snapshot() *cobra.Command {
 		},
 	}
 	inspect := &cobra.Command{
-		Use: "inspect FILE", Short: "Check a backup, and say what is in it", Args: takes("FILE"),
+		Use: "inspect FILE", Short: "Verify a backup and summarize its contents", Args: takes("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := os.Open(args[0])
 			if err != nil {
@@ -56,17 +57,17 @@ func (c *command) snapshot() *cobra.Command {
 			defer f.Close()
 			is, err := readBackup(f)
 			if err != nil {
-				return fmt.Errorf("%s can't be used: %w", args[0], err)
+				return fmt.Errorf("invalid backup %s: %w", args[0], err)
 			}
 			return c.printBackup(is)
 		},
 	}
 	c.asks(save)
 	c.prints(inspect)
-	return group("snapshot", "Back the cluster's state up, and look at backups", save, inspect)
+	return group("snapshot", "Create and inspect backups", save, inspect)
 }
 
-// backup says what is in one.
+// backup summarizes a backup file.
 type backup struct {
 	Cluster     string                `json:"cluster"`
 	Time        time.Time             `json:"time"` // of the last change in it
@@ -86,7 +87,7 @@ func readBackup(f *os.File) (b backup, err error) {
 	}
 	s, err := fsm.Restore(f)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return b, fmt.Errorf("it is cut short: %w", err)
+		return b, fmt.Errorf("file is truncated: %w", err)
 	}
 	if err != nil {
 		return b, err
@@ -128,11 +129,11 @@ func (c *command) printBackup(b backup) error {
 	})
 }
 
-// replaceFile has a file written whole, on disk, before it takes its place. Only its owner can read it.
+// replaceFile writes a file atomically, with mode 0600.
 func replaceFile(path string, write func(*os.File) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-") // 0600
 	if named := (*os.PathError)(nil); errors.As(err, &named) {
-		return fmt.Errorf("%s can't be written: %w", path, named.Err)
+		return fmt.Errorf("cannot write %s: %w", path, named.Err)
 	}
 	if err != nil {
 		return err
@@ -146,7 +147,7 @@ func replaceFile(path string, write func(*os.File) error) error {
 		return err
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
-		return fmt.Errorf("%s can't be replaced: %w", path, errors.Unwrap(err))
+		return fmt.Errorf("cannot replace %s: %w", path, errors.Unwrap(err))
 	}
 	return nil
 }

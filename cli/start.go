@@ -24,13 +24,14 @@ const adminGrace = time.Second
 func (c *command) start() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "start --config FILE", Short: "Start a node and keep it running until SIGTERM or SIGINT", Args: takes(),
-		Long: "Start a node. SIGTERM, SIGINT or the end of its terminal makes it leave: its children are handed over to other\n" +
-			"nodes first, for at most node.shutdown_timeout. A second signal stops it at once.\n" +
-			"SIGHUP has it read certificates, tokens and the log level again.",
+		Use: "start --config FILE", Short: "Run a node in the foreground", Args: takes(),
+		Long: "Run a node in the foreground. On SIGTERM, SIGINT or when its terminal closes, the node moves\n" +
+			"its children to other nodes (for up to node.shutdown_timeout) and exits. A second signal\n" +
+			"stops it immediately.\n\n" +
+			"SIGHUP reloads certificates, tokens and the log level.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if file == "" {
-				return usagef("name the node's config file: supnode start --config n1.yaml")
+				return usagef("--config is required, for example: supnode start --config n1.yaml")
 			}
 			cfg, err := loadConfig(file)
 			if err != nil {
@@ -40,9 +41,9 @@ func (c *command) start() *cobra.Command {
 			signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 			defer signal.Stop(signals)
 			log := newLogger(cfg.Log, c.Err)
-			kept, end := keepUp(file, cfg, log, signals)
+			reload, end := startReloader(file, cfg, log, signals)
 			defer end()
-			return c.program.runNode(cmd.Context(), cfg, log, signals, kept)
+			return c.program.runNode(cmd.Context(), cfg, log, signals, reload)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "the node's config file")
@@ -59,8 +60,8 @@ func newLogger(l config.Log, out io.Writer) hclog.Logger {
 
 // runNode runs a node with its admin server until a signal, or until it ends by itself. A first signal makes it leave, a
 // second one stops it now.
-func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logger, signals <-chan os.Signal, kept *upkeep) error {
-	log.Info("starting "+string(cfg.Node.Name), "admin", cfg.Admin.URL(), "node_port", cfg.Node.RPC.Listen,
+func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logger, signals <-chan os.Signal, reload *reloader) error {
+	log.Info("starting node", "node", cfg.Node.Name, "admin", cfg.Admin.URL(), "node_port", cfg.Node.RPC.Listen,
 		"data_dir", cfg.Node.DataDir, "version", build())
 	for _, w := range cfg.Warnings {
 		log.Warn(w)
@@ -73,7 +74,7 @@ func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logg
 	if server == nil {
 		return err
 	}
-	kept.also(server.Reread)
+	reload.onReload(server.Reread)
 	if cfg.Admin.Socket != "" {
 		if err := server.ListenUnix(cfg.Admin.Socket, cfg.Admin.Mode); err != nil {
 			return errors.Join(err, server.Abandon())
@@ -83,31 +84,32 @@ func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logg
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
 	manager := &service{log: log}
-	manager.tell(daemon.SdNotifyReady)
-	defer manager.keepAwake(ctx)()
+	manager.notify(daemon.SdNotifyReady)
+	defer manager.startWatchdog(ctx)()
 	cfg.Node.Logger, cfg.Node.Version, cfg.Node.Behaviors, cfg.Node.Selectors = log, build(), p.Behaviors, p.Selectors
 	cfg.Node.Waits = func(why string) {
 		server.Handle(admin.Starting(why))
-		manager.status("waits: " + why)
+		manager.status("waiting: " + why)
 	}
 	n, err := startUnlessSignalled(ctx, cfg.Node, signals)
 	if n == nil {
 		return errors.Join(err, server.Close(0))
 	}
-	kept.also(n.Reread)
-	handler, err := admin.New(n, admin.Options{Logger: log.Named("admin"), Live: kept.tokens, Server: server})
+	reload.onReload(n.Reread)
+	handler, err := admin.New(n, admin.Options{Logger: log.Named("admin"), Live: reload.tokens, Server: server})
 	if err != nil {
 		return errors.Join(err, n.Close(), server.Close(0))
 	}
 	server.Handle(handler)
-	log.Info(string(cfg.Node.Name) + " runs")
-	manager.status("runs")
+	log.Info("node started", "node", cfg.Node.Name)
+	manager.status("running")
 	manager.watch(func() { n.Status() })
 	err = p.untilEnd(ctx, n, log, signals, served)
 	return errors.Join(err, server.Close(adminGrace))
 }
 
-// listenAdmin opens the admin address, and waits for it where this host does not have it yet. A signal ends that: then there is no server.
+// listenAdmin opens the admin address, waiting for the host to acquire it if necessary. It returns
+// a nil server if a signal interrupts the wait.
 func listenAdmin(addr, cert, key string, log hclog.Logger, signals <-chan os.Signal) (*admin.Server, error) {
 	for began, told := time.Now(), false; ; told = true {
 		server, err := admin.Listen(addr, cert, key, log.Named("admin"))
@@ -115,18 +117,18 @@ func listenAdmin(addr, cert, key string, log hclog.Logger, signals <-chan os.Sig
 			return server, err
 		}
 		if !told {
-			log.Warn("this host does not have the address to listen on yet: waiting for it", "admin.listen", addr, "at_most", rpc.AddressWait, "error", err)
+			log.Warn("listen address is not available yet; waiting", "admin.listen", addr, "timeout", rpc.AddressWait, "error", err)
 		}
 		select {
 		case sig := <-signals:
-			log.Info(sig.String()+" while waiting", "for", err)
+			log.Info("interrupted while waiting for the listen address", "signal", sig.String(), "error", err)
 			return nil, nil
 		case <-time.After(time.Second):
 		}
 	}
 }
 
-// startUnlessSignalled starts a node. A signal ends that: then there is none.
+// startUnlessSignalled starts a node. It returns a nil node if a signal interrupts the start.
 func startUnlessSignalled(ctx context.Context, cfg node.Config, signals <-chan os.Signal) (*node.Node, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -143,7 +145,7 @@ func startUnlessSignalled(ctx context.Context, cfg node.Config, signals <-chan o
 	case s := <-done:
 		return s.node, s.err
 	case sig := <-signals:
-		cfg.Logger.Info(sig.String() + " while starting")
+		cfg.Logger.Info("interrupted while starting", "signal", sig.String())
 		cancel()
 		switch s := <-done; {
 		case s.err == nil:
@@ -156,26 +158,26 @@ func startUnlessSignalled(ctx context.Context, cfg node.Config, signals <-chan o
 	}
 }
 
-// untilEnd runs the program's own part and returns when the node is over.
+// untilEnd runs Program.Beside and returns when the node has stopped.
 func (p Program) untilEnd(ctx context.Context, n *node.Node, log hclog.Logger, signals <-chan os.Signal, served <-chan error) error {
-	own := p.begin(ctx, n)
+	task := p.begin(ctx, n)
 	var failure error
 	select {
 	case <-n.Done():
-		own.end(adminGrace, nil, log)
+		task.end(adminGrace, nil, log)
 		return n.Err()
-	case failure = <-own.failed:
+	case failure = <-task.failed:
 		log.Error("leaving", "error", failure)
 	case failure = <-served:
-		log.Error("the admin server ended", "error", failure)
+		log.Error("admin server failed", "error", failure)
 	case sig := <-signals:
-		log.Info("leaving; a second signal stops at once", "signal", sig.String())
+		log.Info("leaving the cluster; send a second signal to stop immediately", "signal", sig.String())
 	case <-ctx.Done():
 	}
 	left := make(chan error, 1)
 	now := make(chan struct{})
 	go func() {
-		own.end(n.ShutdownTimeout(), now, log)
+		task.end(n.ShutdownTimeout(), now, log)
 		select {
 		case <-now:
 			left <- nil

@@ -189,7 +189,7 @@ func TestASIGHUPIsALeaveOnlyWhenTheTerminalIsGone(t *testing.T) {
 				s.Signal(syscall.SIGTERM)
 				want = "signal=terminated"
 			}
-			if status := s.Ends(); status != 0 || !strings.Contains(s.Said(), "leaving; a second signal stops at once: "+want) {
+			if status := s.Ends(); status != 0 || !strings.Contains(s.Said(), "leaving the cluster; send a second signal to stop immediately: "+want) {
 				t.Errorf("status %d\n%s", status, s.Said())
 			}
 		})
@@ -210,7 +210,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	s.run(0, "sup", "start", manifest)
 	pid := s.pidOf(pidFile)
 	s.Signal(syscall.SIGTERM)
-	s.Says("leaving; a second signal stops at once")
+	s.Says("leaving the cluster; send a second signal to stop immediately")
 	if !alive(pid) {
 		t.Error("the command was killed by the first signal")
 	}
@@ -257,7 +257,7 @@ func TestASignalEndsAStartThatWaits(t *testing.T) {
 		return nil
 	})
 	s.Signal(syscall.SIGTERM)
-	if got := s.Ends(); got != 0 || !strings.Contains(s.Said(), "terminated while starting") {
+	if got := s.Ends(); got != 0 || !strings.Contains(s.Said(), "interrupted while starting") {
 		t.Errorf("status %d\n%s", got, s.Said())
 	}
 }

@@ -16,19 +16,19 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// childFlags describe a child on the command line: what the tags of its spec and of a command say, and two words for a selector.
+// childFlags holds the flags that describe a child, mostly derived from the spec's struct tags.
 type childFlags struct {
 	spec, exec    fields
 	selector, pin string
 }
 
-// describeChild adds the flags, but for fields that the command says otherwise.
+// describeChild adds the child flags, except for the fields in but.
 func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	f := &childFlags{spec: fields{}, exec: fields{}}
 	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "selector", "supervisor")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args")
 	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, or JSON: {\"custom\": NAME} (default: the supervisor's)")
-	cmd.Flags().StringVar(&f.pin, "node", "", "run on this node and never elsewhere")
+	cmd.Flags().StringVar(&f.pin, "node", "", "pin the child to this node")
 	return f
 }
 
@@ -37,7 +37,7 @@ func (c *command) startChild() *cobra.Command {
 	var wait, list string
 	cmd := &cobra.Command{
 		Use:   "start SUP (FILE | --id ID [flags] -- COMMAND [ARG…] | --args JSON)",
-		Short: "Start a child",
+		Short: "Add a child to a supervisor and start it",
 		Example: "  supnode children start pool --id w1 -- /bin/sh -c 'sleep 1000'\n" +
 			"  supnode children start pool w1.yaml\n" +
 			"  supnode children start jobs --args '[\"queue-7\", 3]'    # jobs is simple_one_for_one",
@@ -71,8 +71,7 @@ func (c *command) startChild() *cobra.Command {
 				return m.place(c.show(cmd.Context(), request, c.printChild))
 			}
 			if dash != 1 || len(args) < 2 || f.spec["id"] == nil {
-				return usagef("name the child and its command (--id ID -- COMMAND ARG…), or a FILE with a child spec; " +
-					"a child of simple_one_for_one takes --args alone")
+				return usagef("specify --id ID -- COMMAND [ARG…], or a FILE with a child spec, or --args for a simple_one_for_one supervisor")
 			}
 			c.warnOfPlace(f, args[2:])
 			body, err := f.body(args[1:])
@@ -84,8 +83,8 @@ func (c *command) startChild() *cobra.Command {
 		},
 	}
 	f = describeChild(cmd)
-	choose(cmd, &wait, "wait", "", "committed: answer at the commit instead of when the child has started", "started", "committed")
-	cmd.Flags().StringVar(&list, "args", "", "of simple_one_for_one: the args that follow its template's, a JSON list ([] for none)")
+	choose(cmd, &wait, "wait", "", "return when the child has started (default) or when the request is committed: started or committed", "started", "committed")
+	cmd.Flags().StringVar(&list, "args", "", "JSON array appended to the args of a simple_one_for_one template ([] for none)")
 	return cmd
 }
 
@@ -102,20 +101,20 @@ func describing(cmd *cobra.Command) (names []string) {
 // argsAlone is the body that starts a child of simple_one_for_one.
 func argsAlone(cmd *cobra.Command, args []string, text string) ([]byte, error) {
 	if names := describing(cmd); names != nil {
-		return nil, usagef("--args and --%s exclude each other: a child of simple_one_for_one is made from its template", names[0])
+		return nil, usagef("--args cannot be combined with --%s: a simple_one_for_one child is created from the template", names[0])
 	}
 	if len(args) != 1 {
-		return nil, usagef("with --args nothing else describes the child; name the supervisor alone")
+		return nil, usagef("with --args, the supervisor must be the only argument")
 	}
 	var list []json.RawMessage
 	if err := json.Unmarshal([]byte(text), &list); err != nil || list == nil {
-		return nil, usagef("--args %s: write a JSON list, like '[\"queue-7\", 3]'", text)
+		return nil, usagef("--args %s: expected a JSON array, such as '[\"queue-7\", 3]'", text)
 	}
 	return json.Marshal(map[string]any{"args": list})
 }
 
-// fromHere is the absolute path of a program that was typed as ./app: the command begins in another directory.
-func fromHere(command string) string {
+// absoluteCommand resolves a path like ./app, since the command starts in another directory.
+func absoluteCommand(command string) string {
 	if strings.HasPrefix(command, "./") || strings.HasPrefix(command, "../") {
 		if path, err := filepath.Abs(command); err == nil {
 			return path
@@ -124,7 +123,7 @@ func fromHere(command string) string {
 	return command
 }
 
-// warnOfPlace tells of a file of this directory that a command is to find by its name, though it begins elsewhere.
+// warnOfPlace warns about relative file arguments that the command will not find.
 func (c *command) warnOfPlace(f *childFlags, args []string) {
 	here, err := os.Getwd()
 	if err != nil || f.exec["dir"] != nil {
@@ -132,7 +131,7 @@ func (c *command) warnOfPlace(f *childFlags, args []string) {
 	}
 	for _, word := range args {
 		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !filepath.IsAbs(word) {
-			fmt.Fprintf(c.Err, "warning: %s is a file of this directory, and the command begins in /: give --dir %s, if it is to find it\n", word, here)
+			fmt.Fprintf(c.Err, "warning: %s is in the current directory, but the command starts in /; consider --dir %s\n", word, here)
 			return
 		}
 	}
@@ -141,9 +140,9 @@ func (c *command) warnOfPlace(f *childFlags, args []string) {
 // body is the child spec that the flags describe.
 func (f *childFlags) body(command []string) ([]byte, error) {
 	if f.pin != "" && f.selector != "" {
-		return nil, usagef("--node and --selector exclude each other")
+		return nil, usagef("--node cannot be combined with --selector")
 	}
-	f.exec["command"], f.exec["args"] = fromHere(command[0]), command[1:]
+	f.exec["command"], f.exec["args"] = absoluteCommand(command[0]), command[1:]
 	f.spec["args"] = []any{f.exec}
 	if f.spec["behavior"] == nil {
 		f.spec["behavior"] = supervisor.ExecBehavior

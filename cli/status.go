@@ -26,7 +26,7 @@ func (c *command) printStatus(ans client.Answer) error {
 	if err := ans.Into(&s); err != nil {
 		return err
 	}
-	leader, log := "none is known", fmt.Sprintf("committed %d, applied %d", s.CommitIndex, s.AppliedIndex)
+	leader, log := "none", fmt.Sprintf("committed %d, applied %d", s.CommitIndex, s.AppliedIndex)
 	switch {
 	case s.Leader == "":
 	case s.Role == "agent": // it has no log
@@ -42,14 +42,14 @@ func (c *command) printStatus(ans client.Answer) error {
 	if len(s.Peers) > 0 { // an agent does not look at the servers
 		servers, between = nil, "\n"
 		for _, v := range s.Peers {
-			said := fmt.Sprintf("%s at %s: %s", v.Name, v.Addr, upOrNot(v))
+			line := fmt.Sprintf("%s at %s: %s", v.Name, v.Addr, upOrNot(v))
 			if !v.Since.IsZero() {
-				said += " since " + clock(v.Since)
+				line += " since " + clock(v.Since)
 			}
 			if v.Why != "" {
-				said += ", " + v.Why
+				line += ", " + v.Why
 			}
-			servers = append(servers, said)
+			servers = append(servers, line)
 		}
 	}
 	rows := [][2]string{

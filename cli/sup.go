@@ -18,7 +18,7 @@ import (
 
 func (c *command) sup() *cobra.Command {
 	list := &cobra.Command{
-		Use: "list", Short: "List the supervisors", Args: takes(),
+		Use: "list", Short: "List supervisors", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := c.pages(cmd.Context(), "supervisors", url.Values{}, "v1", "supervisors")
 			if err != nil {
@@ -28,7 +28,7 @@ func (c *command) sup() *cobra.Command {
 		},
 	}
 	show := &cobra.Command{
-		Use: "show SUP", Short: "Show one supervisor, with statistics", Args: takes("SUP"),
+		Use: "show SUP", Short: "Show a supervisor's status and settings", Args: takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", args[0]}}, func(ans client.Answer) error {
 				return c.describeSupervisor(ans, c.whyStopped(cmd.Context(), ans))
@@ -74,10 +74,10 @@ func (c *command) sup() *cobra.Command {
 		},
 	}
 	killsNow(stop, &now)
-	stop.Flags().StringVar(&reason, "reason", "", "why, in the event and in the supervisor's record (default shutdown)")
+	stop.Flags().StringVar(&reason, "reason", "", "reason to record in the event and the supervisor's status (default shutdown)")
 	restart := c.restartAll()
 	c.asks(list, show, start, restart, stop)
-	return group("sup", "Start, stop and look at supervisors", list, show, start, restart, stop)
+	return group("sup", "Manage supervisors", list, show, start, restart, stop)
 }
 
 func (c *command) printSupervisors(all []json.RawMessage) error {
@@ -92,7 +92,7 @@ func (c *command) printSupervisors(all []json.RawMessage) error {
 	for _, raw := range all {
 		var s supervisor.Info
 		if err := json.Unmarshal(raw, &s); err != nil {
-			return fmt.Errorf("understand the answer: %w", err)
+			return fmt.Errorf("decode response: %w", err)
 		}
 		rows = append(rows, []string{string(s.Name), state(s), string(s.Strategy), fmt.Sprint(s.ChildCount),
 			fmt.Sprint(s.TotalRestarts), uptime(s)})
@@ -100,7 +100,7 @@ func (c *command) printSupervisors(all []json.RawMessage) error {
 	return table(c.Out, rows)
 }
 
-// printStarted prints a supervisor that was started; what has no effect in its manifest goes to stderr.
+// printStarted prints a new supervisor, with manifest warnings on stderr.
 func (c *command) printStarted(ans client.Answer) error {
 	if err := c.printWarnings(ans); err != nil {
 		return err
@@ -121,10 +121,10 @@ func (c *command) printWarnings(started client.Answer) error {
 
 func (c *command) printSupervisor(ans client.Answer) error { return c.describeSupervisor(ans, "") }
 
-// maxFailed bounds the children that are told of a supervisor that has stopped by its intensity.
+// maxFailed bounds the failures that whyStopped lists.
 const maxFailed = 5
 
-// whyStopped is how the children of a supervisor failed that has stopped by its intensity, the last first.
+// whyStopped lists the failures, newest first, that exceeded a supervisor's restart intensity.
 func (c *command) whyStopped(ctx context.Context, ans client.Answer) string {
 	var s supervisor.Info
 	if ans.Into(&s) != nil || s.Status != supervisor.StatusStopped || s.Reason != supervisor.ReasonMaxRestartsExceeded {
@@ -166,15 +166,15 @@ func (c *command) describeSupervisor(ans client.Answer, failed string) error {
 		{"selector", selector(s.Selector)},
 		{"spread over", s.Spread},
 		{"children", children},
-		{"at most", limit},
-		{"made from", template},
-		{"restarts", fmt.Sprintf("%d, of which %d for lost nodes; %d in the window (at most %d in %s%s)", s.TotalRestarts, s.NodeFailureRestarts,
-			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within, when(s.Intensity.Exceeded == supervisor.ExceededWait, ", then they wait"))},
+		{"max children", limit},
+		{"template", template},
+		{"restarts", fmt.Sprintf("%d (%d after node loss); %d in the current window (limit %d in %s%s)", s.TotalRestarts, s.NodeFailureRestarts,
+			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within, when(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},
 		{"stop order", string(s.StopOrder)},
 		{"auto shutdown", string(s.AutoShutdown)},
 		{"started", clock(s.StartedAt)},
 		{"uptime", uptime(s)},
-		{"what failed", failed},
+		{"failures", failed},
 	})
 }
 

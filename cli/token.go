@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/cli/config"
 )
 
-// tokenPrefix makes a token that turned up somewhere recognizable.
+// tokenPrefix makes leaked tokens recognizable.
 const tokenPrefix = "supnode_"
 
 var roles = []string{string(admin.Viewer), string(admin.Operator), string(admin.Admin)}
@@ -22,22 +22,23 @@ var roles = []string{string(admin.Viewer), string(admin.Operator), string(admin.
 func (c *command) tokens() *cobra.Command {
 	var role, name, file string
 	cmd := &cobra.Command{
-		Use: "new --role ROLE", Short: "Make a bearer token for the HTTP API", Args: takes(),
-		Long: "Prints a new token and the line that the tokens file of every node needs, which does not tell the token.\n" +
-			"With --file the line is added to that file, and the token alone is printed: it is shown this once.",
+		Use: "new --role ROLE", Short: "Create a bearer token for the HTTP API", Args: takes(),
+		Long: "Print a new token and the entry to add to every node's tokens file. The entry contains only\n" +
+			"a hash, so the token cannot be shown again. With --file, append the entry to that file and\n" +
+			"print only the token.",
 		Example: "  supnode token new --role operator --name ci --file tokens.yaml",
 		RunE: func(*cobra.Command, []string) error {
 			if role == "" {
-				return usagef("--role is missing: write %s", oneOf(roles))
+				return usagef("--role is required: %s", oneOf(roles))
 			}
 			return c.newToken(admin.Role(role), name, file)
 		},
 	}
-	choose(cmd, &role, "role", "", "viewer (reads), operator (writes too) or admin (everything)", roles...)
-	cmd.Flags().StringVar(&name, "name", "", "whose token it is, for people (default the role)")
-	cmd.Flags().StringVar(&file, "file", "", "the tokens file that it is added to; made when there is none")
+	choose(cmd, &role, "role", "", "viewer (read-only), operator (manage workloads) or admin (full access)", roles...)
+	cmd.Flags().StringVar(&name, "name", "", "name shown in logs and events (default: the role)")
+	cmd.Flags().StringVar(&file, "file", "", "tokens file to append to; created if missing")
 	c.prints(cmd)
-	return group("token", "Make tokens for the HTTP API", cmd)
+	return group("token", "Create API tokens", cmd)
 }
 
 // newToken prints a token and its entry, or adds the entry to a file.
@@ -76,7 +77,8 @@ func (c *command) newToken(role admin.Role, name, file string) error {
 	return err
 }
 
-// addLine appends an entry to a tokens file, which keeps its owner, mode and links, unless the file would not be right with it.
+// addLine appends an entry to a tokens file if the result is valid. Writing in place preserves the
+// file's owner, mode and links.
 func addLine(file, line string) (err error) {
 	before, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -85,8 +87,8 @@ func addLine(file, line string) (err error) {
 	if len(before) > 0 && before[len(before)-1] != '\n' {
 		line = "\n" + line
 	}
-	if err := rightTokens(string(before) + line); err != nil {
-		return fmt.Errorf("%s would not be a list of tokens with one more; add the line yourself (without --file): %w", file, err)
+	if err := validateTokens(string(before) + line); err != nil {
+		return fmt.Errorf("appending would make %s invalid; omit --file and add the entry manually: %w", file, err)
 	}
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -99,8 +101,8 @@ func addLine(file, line string) (err error) {
 	return f.Sync()
 }
 
-// rightTokens reports what is wrong with the text of a tokens file.
-func rightTokens(text string) error {
+// validateTokens reports what is wrong with the text of a tokens file.
+func validateTokens(text string) error {
 	f, err := os.CreateTemp("", "supnode-tokens-*")
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Version is set by the linker for a release; else it is what the build knows of itself.
+// Version is set by the linker in release builds. If empty, the module's build info is used.
 var Version = ""
 
 // build is supnode's version, in a program that embeds it too.

@@ -14,8 +14,8 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// A command has started when the kernel has: many that cannot do their work end a moment later. So whoever starts some is told of
-// those that end within --watch.
+// A misconfigured command often exits just after it starts, so commands that start children watch
+// them briefly.
 
 const (
 	watchTime  = time.Second
@@ -23,11 +23,11 @@ const (
 )
 
 func watches(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, "watch", watchTime, "tell of children that end within this time, with status 1; 0 = don't wait")
+	cmd.Flags().DurationVar(d, "watch", watchTime, "fail if a child exits within this time (0 disables the check)")
 }
 
-// watch returns an error when a child of a supervisor ends within d; only those that are named count, or all when none is. What cannot be
-// looked at is no reason to call a start a failure.
+// watch returns an error if one of the listed children (any child, if only is empty) exits within
+// d. A failed status request does not count as a failure.
 func (c *command) watch(ctx context.Context, sup string, only []supervisor.ChildID, d time.Duration) error {
 	cl, err := c.cluster()
 	if err != nil || d <= 0 {
@@ -51,7 +51,7 @@ func (c *command) watch(ctx context.Context, sup string, only []supervisor.Child
 	}
 }
 
-// ended says which child has ended; err that it cannot be known.
+// ended returns the children's failures as died, and a failed request as err.
 func ended(ctx context.Context, cl *client.Client, sup string, only []supervisor.ChildID) (died, err error) {
 	var now supervisor.Info
 	if err := cl.Get(ctx, &now, nil, "v1", "supervisors", sup); err != nil {
@@ -67,11 +67,11 @@ func ended(ctx context.Context, cl *client.Client, sup string, only []supervisor
 	if !stopped {
 		return errors.Join(failures(sup, page.Children, only)...), err
 	}
-	return errors.Join(append(failures(sup, page.Children, nil), fmt.Errorf("%s has stopped again: its children ended more than %d times within %s; "+
-		"see supnode events, and say exceeded: wait in restart_intensity to have it go on", sup, now.Intensity.MaxRestarts, now.Intensity.Within))...), nil
+	return errors.Join(append(failures(sup, page.Children, nil), fmt.Errorf("%s stopped: its children exited more than %d times within %s; see supnode events, or set "+
+		"restart_intensity.exceeded to wait to keep retrying", sup, now.Intensity.MaxRestarts, now.Intensity.Within))...), nil
 }
 
-// failures says of children how those ended that were not to end; only those that are named count, or all when none is.
+// failures returns the unexpected exits of the listed children, or of all if only is empty.
 func failures(sup string, children []supervisor.ChildInfo, only []supervisor.ChildID) (all []error) {
 	for _, child := range children {
 		exit := child.LastExit
@@ -84,9 +84,9 @@ func failures(sup string, children []supervisor.ChildInfo, only []supervisor.Chi
 		}
 		why := eventline.Printable(exit.Detail)
 		if why == "" {
-			why = "status 0, which is no end for a permanent child; a command has to stay in the foreground"
+			why = "exit status 0; a permanent command must stay in the foreground"
 		}
-		all = append(all, fmt.Errorf("%s/%s has started and ended again: %s; what it said: supnode children logs %s %s", sup, child.ID, why, sup, child.ID))
+		all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode children logs %s %s", sup, child.ID, why, sup, child.ID))
 	}
 	return all
 }

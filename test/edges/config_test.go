@@ -133,7 +133,7 @@ func TestTheGoodConfigIsGood(t *testing.T) {
 		t.Errorf("status %d: %s", status, said)
 	}
 	wantWords(t, said, "warning: admin.listen 127.0.0.1:29201 without tokens")
-	wantWords(t, out, file+" is right: node n1, server 1 of 3")
+	wantWords(t, out, file+" is valid: node n1, server 1 of 3")
 }
 
 // Errors of several kinds are said together, each with its place.
@@ -160,5 +160,5 @@ func TestAConfigThatCannotBeRead(t *testing.T) {
 	if status != 2 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "name the node's config file: supnode start --config n1.yaml")
+	wantWords(t, said, "--config is required, for example: supnode start --config n1.yaml")
 }

@@ -48,7 +48,7 @@ func TestAnAddressOfAnotherHost(t *testing.T) {
 	waits := func(field, addr string) {
 		t.Helper()
 		p := start(t, file)
-		p.Says("this host does not have the address to listen on yet: waiting for it")
+		p.Says("listen address is not available yet; waiting")
 		p.Says(field + "=" + addr)
 		p.Signal(syscall.SIGTERM)
 		p.Ends()

@@ -221,7 +221,7 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 		put(t, l.file, strings.Replace(text, "admin: {", fmt.Sprintf("admin: {tls: {cert: %s, key: %s}, ", good.file("n1.pem"), good.file("n1-key.pem")), 1))
 		p := start(t, l.file)
 		await.Nil(t, "HTTPS", func() error {
-			if !strings.Contains(p.Said(), "n1 runs") {
+			if !strings.Contains(p.Said(), "node started") {
 				return errors.New(p.Said())
 			}
 			c, err := tls.Dial("tcp", l.admin, &tls.Config{InsecureSkipVerify: true})
