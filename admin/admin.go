@@ -18,12 +18,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Options of New.
+// Options configures the handler returned by New.
 type Options struct {
-	Logger hclog.Logger // nil: nothing is logged
-	Tokens []Token      // none: whoever reaches the address may do everything
-	Live   *Tokens      // in place of Tokens: they may change meanwhile
-	Server *Server      // that the handler answers at: /readyz and the metrics tell when its certificate ends; nil = not known
+	Logger hclog.Logger // nil disables logging
+	Tokens []Token      // if empty, every client has full access
+	Live   *Tokens      // reloadable tokens; overrides Tokens
+	Server *Server      // optional; /readyz and /metrics report its certificate's expiry
 }
 
 // api is the handler's parts.
@@ -33,19 +33,19 @@ type api struct {
 	log  hclog.Logger
 
 	followers *followers
-	tunnels   chan struct{} // one taken by each
+	tunnels   chan struct{} // semaphore
 	server    *Server
 	routes    map[string]route // by the mux's pattern
 }
 
-// New makes the handler of a node's HTTP face.
+// New returns the handler that serves a node's HTTP API and dashboard.
 func New(n Backend, o Options) (http.Handler, error) {
 	_, g, err := newAPI(n, o)
 	if err != nil {
 		return nil, err
 	}
 	if guards, ok := n.(interface{ Guard(node.Judge) }); ok && g.guarded() {
-		guards.Guard(g.judge)
+		guards.Guard(g.authorizeForwarded)
 	}
 	return g, nil
 }
@@ -64,7 +64,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 			OpenAPI: "3.1.0",
 			Info:    &huma.Info{Title: "supnode", Version: n.Status().Version, Description: "OTP-style supervision for a cluster."},
 			Components: &huma.Components{Schemas: schemas(), SecuritySchemes: map[string]*huma.SecurityScheme{
-				bearer: {Type: "http", Scheme: "bearer", Description: "A token of the node's tokens_file; needed where there is such a file."},
+				bearer: {Type: "http", Scheme: "bearer", Description: "A token from admin.tokens_file. Required if that file is configured."},
 			}},
 		},
 		Formats:       map[string]huma.Format{"application/json": strictJSON, "json": strictJSON},
@@ -90,7 +90,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.eventRoutes()
 	a.describeRest()
 	a.describeProblems()
-	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(a.huma.OpenAPI()) }) // a tenth of a node's start, and few ask for it
+	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(a.huma.OpenAPI()) }) // lazy: it would add 10% to startup
 	mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 		text, err := document()
 		if err != nil {
@@ -111,7 +111,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	}, nil
 }
 
-// describeProblems puts the problem in place of huma's own error.
+// describeProblems replaces huma's error schema with ours.
 func (a *api) describeProblems() {
 	s := a.huma.OpenAPI().Components.Schemas.Map()
 	delete(s, "ErrorModel")
@@ -147,7 +147,7 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 	a.routes[op.Method+" "+op.Path] = to
 }
 
-// problem makes a problem of whatever a handler failed with.
+// problem converts a handler's error to an API error.
 func (a *api) problem(ctx context.Context, method string, err error) *sup.Problem {
 	var p *sup.Problem
 	switch {
@@ -155,17 +155,17 @@ func (a *api) problem(ctx context.Context, method string, err error) *sup.Proble
 	case ctx.Err() != nil && method == http.MethodGet:
 		p = sup.ShuttingDown("")
 	case ctx.Err() != nil:
-		p = &sup.Problem{Code: sup.CodeOutcomeUnknown, Detail: "this node is shutting down; ask again with the same Idempotency-Key to learn the outcome"}
+		p = &sup.Problem{Code: sup.CodeOutcomeUnknown, Detail: "this node is shutting down; retry with the same Idempotency-Key to get the outcome"}
 	default:
-		a.log.Error("a request failed", "method", method, "error", err)
+		a.log.Error("request failed", "method", method, "error", err)
 		p = &sup.Problem{Code: codeInternal, Detail: err.Error()}
 	}
 	return p
 }
 
-// Patience is the parameter of every request that needs the leader.
+// Patience is the timeout parameter of requests that need the leader.
 type Patience struct {
-	Timeout string `query:"timeout" default:"10s" doc:"How long to wait for a leader before no_leader is answered." example:"10s"`
+	Timeout string `query:"timeout" default:"10s" doc:"How long to wait for a leader before failing with no_leader." example:"10s"`
 }
 
 // MaxTimeout bounds ?timeout=.
@@ -174,21 +174,21 @@ const MaxTimeout = 10 * time.Minute
 func (p Patience) apply(ctx context.Context) (context.Context, error) {
 	d, err := time.ParseDuration(p.Timeout)
 	if err != nil || d <= 0 || d > MaxTimeout {
-		return ctx, invalidAt("query.timeout", "%q is not a duration above 0 and up to %s; write one like 10s", p.Timeout, MaxTimeout)
+		return ctx, invalidAt("query.timeout", "invalid timeout %q: expected a positive duration up to %s, such as 10s", p.Timeout, MaxTimeout)
 	}
 	return node.WithLeaderTimeout(ctx, d), nil
 }
 
-// Reading are the parameters of every read.
+// Reading holds the parameters common to all reads.
 type Reading struct {
 	Patience
-	Consistency string `query:"consistency" enum:"linearizable,stale" default:"linearizable" doc:"stale: what the node asked knows, without asking the leader."`
+	Consistency string `query:"consistency" enum:"linearizable,stale" default:"linearizable" doc:"Use stale to read this node's local state without contacting the leader."`
 }
 
-// Writing are the parameters of every write.
+// Writing holds the parameters common to all writes.
 type Writing struct {
 	Patience
-	IdempotencyKey string `header:"Idempotency-Key" maxLength:"255" doc:"The same key and request within 24 h answers the first outcome again instead of acting twice."`
+	IdempotencyKey string `header:"Idempotency-Key" maxLength:"255" doc:"Repeating a request with the same key within 24 hours returns the first outcome instead of running it again."`
 }
 
 // read is the answer to a read.
@@ -213,7 +213,8 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 	return ans, weigh(ctx, ans)
 }
 
-// operates reports whether a read is made for an operator. A node without tokens asks the leader, which may have some.
+// operates reports whether the client has the operator role. A node without tokens asks the
+// leader.
 func (a *api) operates(ctx context.Context) bool {
 	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
 		return who.Role.Includes(Operator)
@@ -232,7 +233,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	writeBody(w, v)
 }
 
-// writeBody writes JSON for a person to read. A client that went away is the only error, and nobody is left to tell.
+// writeBody writes indented JSON. It can fail only if the client has disconnected.
 func writeBody(w io.Writer, v any) {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)

@@ -15,24 +15,25 @@ import (
 type applyManifest struct {
 	Writing
 	Supervisor sup.Name `path:"sup"`
-	DryRun     bool     `query:"dry_run" doc:"Only say what there is to change."`
+	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
 	Body       sup.Spec
 }
 
 type changeList struct {
 	Changes  []sup.Change `json:"changes"`
-	Refused  string       `json:"refused,omitempty" doc:"Of a dry run: why the change would be refused, since something in it is known to fail. Nothing is stopped for such a change."`
-	Warnings []string     `json:"warnings,omitempty" doc:"What the manifest has without effect, and where the supervisor is not as the manifest says although nothing is to change there: children that do not run, children of a sub-supervisor that were started or terminated by hand."`
+	Refused  string       `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
+	Warnings []string     `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
 }
 
 func (a *api) applyRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeDuplicateSupervisor),
-		Summary: "Make a supervisor as a manifest says", Tags: []string{"supervisors"},
-		Description: "Stops what the manifest does not name, starts what is new, restarts what differs, leaves the rest alone, and takes the manifest's order as the new start " +
-			"order; creates the supervisor when it is not there or has stopped. Children that don't depend on each other are replaced a quarter at a time. " +
-			"Answers when all that is done. A change that is known to fail is refused before anything stops. When a child does not start with its new spec, it starts again with the " +
-			"one that it had, and the change ends there, with that child's error.",
+		Summary: "Apply a manifest", Tags: []string{"supervisors"},
+		Description: "Creates the supervisor or updates it to match the manifest: starts new children, restarts " +
+			"changed ones and deletes those that the manifest omits. The manifest's order becomes the start " +
+			"order. Independent children are replaced a quarter at a time. Returns when the change is " +
+			"complete. A change that fails the preflight check is rejected before anything stops. If a child " +
+			"fails to start, it reverts to its previous spec and the rollout stops with that child's error.",
 	}, a.applyManifest)
 }
 
@@ -42,7 +43,7 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 		return nil, err
 	}
 	if k, sub := in.Supervisor.Parent(); sub {
-		return nil, invalid(sup.FieldError{Location: "name", Message: fmt.Sprintf("%q is child %q of supervisor %q: change it in that one's manifest, and apply that", in.Supervisor, k.Child, k.Supervisor)})
+		return nil, invalid(sup.FieldError{Location: "name", Message: fmt.Sprintf("%q is child %q of supervisor %q; apply the parent's manifest instead", in.Supervisor, k.Child, k.Supervisor)})
 	}
 	spec := in.Body
 	var wrong []sup.FieldError
@@ -51,7 +52,7 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 		spec.Name = in.Supervisor
 	case in.Supervisor:
 	default:
-		wrong = append(wrong, sup.FieldError{Location: "name", Message: fmt.Sprintf("the path names supervisor %q and the manifest %q", in.Supervisor, spec.Name)})
+		wrong = append(wrong, sup.FieldError{Location: "name", Message: fmt.Sprintf("the path names supervisor %q, but the manifest names %q", in.Supervisor, spec.Name)})
 	}
 	if spec, err = manifest(ctx, spec, wrong...); err != nil {
 		return nil, err
@@ -73,16 +74,16 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 		return nil, err
 	}
 	list.Changes = append(list.Changes, done.Changes...)
-	list.Warnings = append(list.Warnings, a.apart(ctx, &spec)...)
+	list.Warnings = append(list.Warnings, a.drift(ctx, &spec)...)
 	return &struct{ Body changeList }{list}, nil
 }
 
-// apartWithin bounds the look at what a change has left: what was asked for is done.
-const apartWithin = 2 * time.Second
+// driftWithin bounds the drift check that follows a successful apply.
+const driftWithin = 2 * time.Second
 
-// apart says where a supervisor is not as the manifest says that was applied; nil also when that cannot be learned now.
-func (a *api) apart(ctx context.Context, spec *sup.Spec) []string {
-	ctx, cancel := context.WithTimeout(ctx, apartWithin)
+// drift describes how a supervisor differs from its manifest. It returns nil on any error.
+func (a *api) drift(ctx context.Context, spec *sup.Spec) []string {
+	ctx, cancel := context.WithTimeout(ctx, driftWithin)
 	defer cancel()
 	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The pauses between two log lines about requests that were refused: of one client for one reason, and of any.
+// Minimum intervals between rejection log lines: for the same client and reason, and overall.
 const (
 	refusedAgain = 10 * time.Minute
 	refusedNext  = time.Second
@@ -22,17 +22,17 @@ const (
 // maxLoggedPath bounds what is logged of a request's path, in bytes.
 const maxLoggedPath = 512
 
-// audit says in the log who changed what, by the names of tokens, and who was refused.
+// audit logs writes, by token name, and rejected requests.
 type audit struct {
 	log hclog.Logger
 
-	mu   sync.Mutex // guards what follows
-	row  string     // the client and reason of the last refusal that was logged
-	said time.Time  // when
-	more int        // refusals since
+	mu       sync.Mutex // guards what follows
+	row      string     // the client and reason of the last refusal that was logged
+	loggedAt time.Time  // when
+	more     int        // refusals since
 }
 
-// admitted is a request's context with who asks, for the node and for what the request follows.
+// admitted adds the client's identity to the request's context.
 func admitted(r *http.Request, who *grant) *http.Request {
 	if who == nil {
 		return r
@@ -43,22 +43,22 @@ func admitted(r *http.Request, who *grant) *http.Request {
 // grantKey is the key of a request's context for the token that it was made with.
 type grantKey struct{}
 
-// answered logs a change, or the attempt at one.
+// answered logs an attempted write.
 func (a *audit) answered(r *http.Request, who *grant, status int) {
 	if who == nil || needed(r.Method) == Viewer {
 		return
 	}
 	asked := r.URL.RequestURI()
-	a.log.Info("asked", "by", who.Name, "role", string(who.Role), "client", r.RemoteAddr, "method", r.Method, "path", asked[:min(len(asked), maxLoggedPath)], "status", cmp.Or(status, http.StatusOK))
+	a.log.Info("audit", "by", who.Name, "role", string(who.Role), "client", r.RemoteAddr, "method", r.Method, "path", asked[:min(len(asked), maxLoggedPath)], "status", cmp.Or(status, http.StatusOK))
 }
 
-// refused logs who was refused for the sake of a token. Many in a row are one line, and one more with their number in the end.
+// refused logs an authorization failure, rate-limited, with a count of the suppressed lines.
 func (a *audit) refused(r *http.Request, who *grant, p *sup.Problem, now time.Time) {
 	client, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		client = r.RemoteAddr
 	}
-	kv := []any{"client", client, "why", p.Detail}
+	kv := []any{"client", client, "reason", p.Detail}
 	if who != nil {
 		kv = append(kv, "by", who.Name)
 	}
@@ -68,15 +68,15 @@ func (a *audit) refused(r *http.Request, who *grant, p *sup.Problem, now time.Ti
 	if row == a.row {
 		pause = refusedAgain
 	}
-	if now.Sub(a.said) < pause {
+	if now.Sub(a.loggedAt) < pause {
 		a.more++
 		a.mu.Unlock()
 		return
 	}
 	if a.more > 0 {
-		kv = append(kv, "refused_since_the_last_line", a.more)
+		kv = append(kv, "suppressed", a.more)
 	}
-	a.row, a.said, a.more = row, now, 0
+	a.row, a.loggedAt, a.more = row, now, 0
 	a.mu.Unlock()
-	a.log.Warn("refused a request", kv...)
+	a.log.Warn("request rejected", kv...)
 }

@@ -25,11 +25,11 @@ const MaxBody = 1 << 20
 // bodyTimeout bounds how long a client may take to send a body.
 const bodyTimeout = 10 * time.Second
 
-// unreadTimeout is the same for a body that says nothing: it comes with the header.
+// unreadTimeout is the shorter limit for operations that take no body.
 const unreadTimeout = 2 * time.Second
 
-// boundBody bounds how long the client may take to send its body, whoever reads it: also net/http, which takes in what a
-// handler has left unread before it sends the answer.
+// boundBody sets the deadline for reading the body. It also covers net/http, which drains an
+// unread body before it responds.
 func boundBody(w http.ResponseWriter, r *http.Request) {
 	if r.Body != nil && r.Body != http.NoBody {
 		// Writers that know no deadlines (in tests) refuse; then there is none to lift.
@@ -37,14 +37,14 @@ func boundBody(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// readBody takes the whole body in, so that nothing behind it waits for a client, and lifts the read deadline again:
-// one that strikes later would cancel the request.
+// readBody buffers the body so that handlers never wait for the client. It then clears the read
+// deadline, which would otherwise cancel the request later.
 func readBody(w http.ResponseWriter, r *http.Request, held *share) ([]byte, *sup.Problem) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}
 	tooLarge := &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxBody,
-		Detail: fmt.Sprintf("the body has more than %d bytes", MaxBody)}
+		Detail: fmt.Sprintf("the body exceeds %d bytes", MaxBody)}
 	size := int(r.ContentLength)
 	switch {
 	case r.ContentLength > MaxBody:
@@ -77,12 +77,12 @@ func readBody(w http.ResponseWriter, r *http.Request, held *share) ([]byte, *sup
 	case kind == "" || kind == "application/x-www-form-urlencoded": // what curl -d says unless told otherwise
 		r.Header.Set("Content-Type", "application/json")
 	default:
-		return nil, invalidAt("Content-Type", "%s is not understood; send application/json", kind)
+		return nil, invalidAt("Content-Type", "%s is not supported; use application/json", kind)
 	}
 	return body, nil
 }
 
-// strictJSON is huma's format for bodies. What they are to be the gate has looked at.
+// strictJSON is huma's body format. The gate has already validated the body.
 var strictJSON = huma.Format{
 	Marshal: huma.DefaultJSONFormat.Marshal,
 	Unmarshal: func(data []byte, v any) error {
@@ -99,7 +99,7 @@ func parse(data []byte) (v any, err error) {
 		return nil, explain(data, &v, err)
 	}
 	if !utf8.Valid(data) {
-		return nil, errors.New("this is not UTF-8 text")
+		return nil, errors.New("invalid UTF-8")
 	}
 	return v, noDuplicates(data)
 }
@@ -114,7 +114,7 @@ func explain(data []byte, v any, err error) error {
 	case generic && errors.As(err, &wrong):
 		return fmt.Errorf("the %s is too large", wrong.Value)
 	default:
-		if m := misfitOf(data, reflect.TypeOf(v), "", 0); m != nil {
+		if m := findTypeError(data, reflect.TypeOf(v), "", 0); m != nil {
 			return m
 		}
 		return err
@@ -122,7 +122,7 @@ func explain(data []byte, v any, err error) error {
 	before := data[:max(0, min(int(syntax.Offset)-1, len(data)))]
 	line := 1 + bytes.Count(before, []byte("\n"))
 	column := 1 + utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])
-	return fmt.Errorf("this is not valid JSON: line %d, column %d: %s", line, column, syntax)
+	return fmt.Errorf("invalid JSON: line %d, column %d: %s", line, column, syntax)
 }
 
 // noDuplicates refuses an object that has a key twice: which of the values was meant?
@@ -132,11 +132,11 @@ func noDuplicates(data []byte) error {
 		return err
 	}
 	slices.Reverse(at)
-	return fmt.Errorf("the field %s is there twice", strings.TrimPrefix(strings.Join(at, ""), "."))
+	return fmt.Errorf("duplicate field %s", strings.TrimPrefix(strings.Join(at, ""), "."))
 }
 
-// duplicate reads a value and returns the way to a key that comes twice in an object, the innermost step first. The way is
-// put together on the way back: a client chooses how deep a value is.
+// duplicate reads a value and returns the path of a duplicate key, innermost step first. Building
+// the path only while unwinding keeps the cost linear in the nesting depth.
 func duplicate(d *json.Decoder) (at []string, err error) {
 	t, err := d.Token()
 	if err != nil {

@@ -14,14 +14,13 @@ import (
 )
 
 const (
-	// maxWrong is how many errors of a body are looked for: one more than sup.InvalidSpec tells.
+	// maxWrong bounds the validation errors collected: one more than sup.InvalidSpec reports.
 	maxWrong = 101
-	// largeBody is the size from which on bodies are looked at one at a time, in bytes.
+	// largeBody is the size in bytes from which bodies are validated one at a time.
 	largeBody = 64 << 10
 )
 
-// checkBody refuses a body that is not JSON of the operation's kind. It stops where enough is wrong: what a client sends must
-// not cost more than what it says.
+// checkBody validates a body against the operation's schema, stopping after maxWrong errors.
 func (to route) checkBody(ctx context.Context, body []byte, held *share) *sup.Problem {
 	if len(body) == 0 {
 		return nil // huma says that one is needed
@@ -50,8 +49,8 @@ func (to route) checkBody(ctx context.Context, body []byte, held *share) *sup.Pr
 	return invalid(wrong...)
 }
 
-// rest is what a manifest, or a child's part of one, has wrong besides what is not as described, so that all is told at once. What is known
-// to be wrong is left out of it.
+// rest runs semantic validation on a spec without its schema violations, so that the client learns
+// all errors at once.
 func (to route) rest(body any, known []sup.FieldError) (more []sup.FieldError) {
 	if to.schema.Ref == "" {
 		return nil
@@ -106,7 +105,7 @@ func remove(body any, location string) {
 	}
 }
 
-// wrong is what a body has that the operation's description does not, the first maxWrong of it.
+// wrong returns the first maxWrong schema violations.
 func (to route) wrong(body any) []error {
 	found := &huma.ValidateResult{}
 	func() {
@@ -122,8 +121,8 @@ func (to route) wrong(body any) []error {
 	return found.Errors[:min(len(found.Errors), maxWrong)]
 }
 
-// counting is a registry that ends a validation with a panic when enough was found: huma itself looks through everything, and
-// asks the registry for each item of a list.
+// counting aborts a validation by panicking after maxWrong errors. huma has no limit of its own,
+// but consults the registry for every list item.
 type counting struct {
 	huma.Registry
 	found *huma.ValidateResult

@@ -15,7 +15,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// octets is the type of what is bytes and nothing more.
+// octets is the media type of raw bytes.
 const octets = "application/octet-stream"
 
 type putCheckpoint struct {
@@ -35,12 +35,12 @@ type checkpoint struct {
 	Body   []byte
 }
 
-// checkpointRoutes are about what children keep for their next incarnations (S60).
+// checkpointRoutes registers the checkpoint operations (S60).
 func (a *api) checkpointRoutes() {
 	path, tags := "/v1/supervisors/{sup}/children/{child}/checkpoint", []string{"children"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "get-checkpoint", Summary: "What a child has kept", Tags: tags, Metadata: map[string]any{needs: Operator},
-		Description: "The bytes as the child gave them: of a Go behavior its JSON. 204: it has kept nothing.",
+		Method: http.MethodGet, Path: path, OperationID: "get-checkpoint", Summary: "Get a child's checkpoint", Tags: tags, Metadata: map[string]any{needs: Operator},
+		Description: "Returns the bytes that the child saved; a Go behavior saves JSON. Returns 204 if there is no checkpoint.",
 		Responses:   refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
 	}, func(ctx context.Context, in *getChild) (*checkpoint, error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCheckpoint, Supervisor: in.Supervisor, Child: in.Child})
@@ -55,24 +55,25 @@ func (a *api) checkpointRoutes() {
 	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
 		octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
 	}}
-	a.huma.OpenAPI().Paths[path].Get.Responses["204"] = &huma.Response{Description: "It has kept nothing."}
+	a.huma.OpenAPI().Paths[path].Get.Responses["204"] = &huma.Response{Description: "No checkpoint"}
 	changes := refuses(asking, sup.CodeQuotaExceeded, sup.CodeNotAnActor, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: path, OperationID: "put-checkpoint", Summary: "Set what a child's next incarnation finds", Tags: tags, DefaultStatus: http.StatusNoContent,
-		Description: fmt.Sprintf("The body is kept as it is, %d bytes at most. The incarnation that runs knows nothing of it, and may replace it.", fsm.MaxCheckpoint), Responses: changes,
+		Method: http.MethodPut, Path: path, OperationID: "put-checkpoint", Summary: "Replace a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
+		Description: fmt.Sprintf("Stores the body, up to %d bytes, for the child's next start. A running child is not notified and "+
+			"may overwrite it.", fsm.MaxCheckpoint), Responses: changes,
 	}, func(ctx context.Context, in *putCheckpoint) (*struct{}, error) {
-		return nil, a.keep(ctx, in.Patience, in.OneChild, append([]byte{}, in.RawBody...))
+		return nil, a.saveCheckpoint(ctx, in.Patience, in.OneChild, append([]byte{}, in.RawBody...))
 	})
-	a.huma.OpenAPI().Paths[path].Put.RequestBody.Required = false // nothing is bytes too
+	a.huma.OpenAPI().Paths[path].Put.RequestBody.Required = false // an empty checkpoint is valid
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: path, OperationID: "delete-checkpoint", Summary: "Remove what a child has kept", Tags: tags, DefaultStatus: http.StatusNoContent,
+		Method: http.MethodDelete, Path: path, OperationID: "delete-checkpoint", Summary: "Delete a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
 		Responses: changes,
 	}, func(ctx context.Context, in *deleteCheckpoint) (*struct{}, error) {
-		return nil, a.keep(ctx, in.Patience, in.OneChild, nil)
+		return nil, a.saveCheckpoint(ctx, in.Patience, in.OneChild, nil)
 	})
 }
 
-func (a *api) keep(ctx context.Context, t Patience, of OneChild, state []byte) error {
+func (a *api) saveCheckpoint(ctx context.Context, t Patience, of OneChild, state []byte) error {
 	ctx, err := t.apply(ctx)
 	if err != nil {
 		return err
@@ -80,7 +81,7 @@ func (a *api) keep(ctx context.Context, t Patience, of OneChild, state []byte) e
 	return a.node.PutCheckpoint(ctx, actor.RefTo(string(of.Supervisor), string(of.Child)), state)
 }
 
-// readOctets takes in a body that is bytes, of whatever type it says it is.
+// readOctets buffers a raw body, ignoring its Content-Type.
 func readOctets(w http.ResponseWriter, r *http.Request, held *share) *sup.Problem {
 	if p := held.take(2 * fsm.MaxCheckpoint); p != nil {
 		return p
@@ -95,7 +96,7 @@ func readOctets(w http.ResponseWriter, r *http.Request, held *share) *sup.Proble
 	}
 	if len(body) > fsm.MaxCheckpoint {
 		w.Header().Set("Connection", "close")
-		return &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: fsm.MaxCheckpoint, Detail: fmt.Sprintf("the body has more than %d bytes", fsm.MaxCheckpoint)}
+		return &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: fsm.MaxCheckpoint, Detail: fmt.Sprintf("the body exceeds %d bytes", fsm.MaxCheckpoint)}
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	r.Body = io.NopCloser(bytes.NewReader(body))

@@ -16,7 +16,7 @@ import (
 
 type childList struct {
 	Children []sup.ChildInfo `json:"children"`
-	Next     string          `json:"next" doc:"The after of the next page; empty: this was the last."`
+	Next     string          `json:"next" doc:"Pass as after to get the next page. Empty on the last page."`
 }
 
 type listChildren struct {
@@ -25,18 +25,18 @@ type listChildren struct {
 	Choosing
 }
 
-// Choosing are the parameters of a list of children.
+// Choosing holds the filter and pagination parameters of a child list.
 type Choosing struct {
 	Node   sup.NodeName `query:"node" doc:"Only children on this node."`
-	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,exited,stopped,ended" doc:"Only children in this state; ended: the last 100 of the supervisor that are no more, the newest first."`
+	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
 	Limit  int          `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
-	After  string       `query:"after" doc:"The next of the former page."`
+	After  string       `query:"after" doc:"The next value from the previous page."`
 }
 
 type startChild struct {
 	Writing
 	Supervisor sup.Name      `path:"sup"`
-	Wait       string        `query:"wait" enum:"started,committed" default:"started" doc:"committed: answer at the commit instead of when the child's init has returned."`
+	Wait       string        `query:"wait" enum:"started,committed" default:"started" doc:"Return when the child has started, or as soon as the request is committed."`
 	Body       sup.ChildSpec // or args alone, for simple_one_for_one
 }
 
@@ -59,9 +59,9 @@ type stopOneChild struct {
 	Stopping
 }
 
-// Stopping is the parameter of whatever stops something.
+// Stopping holds the parameter common to operations that stop children.
 type Stopping struct {
-	Now bool `query:"now" doc:"Kill at once, also what is being stopped already; the context of a Go behavior ends, without its Terminate."`
+	Now bool `query:"now" doc:"Kill immediately, even if a graceful stop is in progress. A Go behavior's context is canceled and Terminate is skipped."`
 }
 
 type signalChild struct {
@@ -75,13 +75,13 @@ type signalChild struct {
 func (a *api) childRoutes() {
 	tags := []string{"children"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children", OperationID: "list-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "List the children, in start order", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children", OperationID: "list-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "List a supervisor's children in start order", Tags: tags,
 	}, func(ctx context.Context, in *listChildren) (*read[childList], error) {
 		return a.listChildren(ctx, in.Reading, in.Supervisor, in.Choosing)
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/children", OperationID: "list-all-children", Responses: refuses(asking), Summary: "List the children of all supervisors", Tags: tags,
-		Description: "By the supervisors' creation, and in start order.",
+		Description: "Ordered by supervisor creation, then by start order.",
 	}, func(ctx context.Context, in *struct {
 		Reading
 		Choosing
@@ -90,11 +90,11 @@ func (a *api) childRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children", OperationID: "start-child", Responses: refuses(changing, stopped, placing, sup.CodeDuplicateChild, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Start a child", Tags: tags,
-		Description:   `A child spec, or for simple_one_for_one {"args": […]}. Answers when the child's init has returned.`,
+		Description:   `The body is a child spec, or {"args": […]} for simple_one_for_one. Returns when the child has started.`,
 		DefaultStatus: http.StatusCreated,
 	}, a.startChild)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "get-child", Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "One child", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "get-child", Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Get a child", Tags: tags,
 	}, func(ctx context.Context, in *getChild) (*read[sup.ChildInfo], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryChild, Supervisor: in.Supervisor, Child: in.Child})
 		if err != nil {
@@ -104,7 +104,7 @@ func (a *api) childRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "terminate-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Terminate and remove a child", Tags: tags,
-		Description: "Answers once the child has stopped.", DefaultStatus: http.StatusNoContent,
+		Description: "Deletes the child's spec, names and checkpoint. Returns when the child has stopped.", DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *stopOneChild) (*struct{}, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
@@ -114,8 +114,8 @@ func (a *api) childRoutes() {
 		return nil, err
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/restart", OperationID: "restart-child", Responses: refuses(changing, stopped, placing, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Restart a child by hand", Tags: tags,
-		Description: "Not counted in the intensity window. Answers once the child runs.",
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/restart", OperationID: "restart-child", Responses: refuses(changing, stopped, placing, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Restart a child", Tags: tags,
+		Description: "Does not count toward the restart intensity. Returns when the child is running.",
 	}, func(ctx context.Context, in *stopOneChild) (*struct{ Body sup.ChildInfo }, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
@@ -128,8 +128,9 @@ func (a *api) childRoutes() {
 		return &struct{ Body sup.ChildInfo }{a.childAfter(ctx, done, in.key(), sup.ChildInfo{Status: sup.StatusRunning})}, nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/stop", OperationID: "stop-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Stop a child and keep it", Tags: tags,
-		Description: "It stays down, with the status stopped, until it is restarted by hand, a manifest with another spec for it is applied, or its whole supervisor starts again. Answers once it has stopped.",
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/stop", OperationID: "stop-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Stop a child without removing it", Tags: tags,
+		Description: "The child stays stopped until it is restarted, its spec is changed by an apply, or its " +
+			"supervisor restarts. Returns when the child has stopped.",
 	}, func(ctx context.Context, in *stopOneChild) (*struct{ Body sup.ChildInfo }, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
@@ -148,7 +149,7 @@ func (a *api) childRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/signal", OperationID: "signal-child", Summary: "Send a signal to a command", Tags: tags,
 		Responses:   refuses(asking, sup.CodeNotRunning, sup.CodeNodeUnreachable, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
-		Description: "Its first process gets it, whose pid is in the child. A command that ends on it has ended by itself. All requests with one Idempotency-Key send one signal.", DefaultStatus: http.StatusNoContent,
+		Description: "Signals the command's main process. An exit caused by the signal is handled like any other exit.", DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *signalChild) (*struct{}, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
@@ -199,7 +200,7 @@ func (a *api) startChild(ctx context.Context, in *startChild) (*created[sup.Chil
 	}, nil
 }
 
-// toStart is what a body asks for, and the child as far as the body says it.
+// toStart converts a request body to a command and a provisional view of the child.
 func toStart(of sup.Name, c sup.ChildSpec) (*fsm.StartChild, sup.ChildInfo, error) {
 	cmd := &fsm.StartChild{Supervisor: of}
 	if reflect.DeepEqual(c, sup.ChildSpec{Args: c.Args}) {
@@ -217,8 +218,8 @@ func toStart(of sup.Name, c sup.ChildSpec) (*fsm.StartChild, sup.ChildInfo, erro
 	return cmd, spec.Shown(), nil
 }
 
-// childAfter is the child as a request left it; known is what can be said when it is gone again, or is another incarnation
-// by now.
+// childAfter returns the child as a request left it. It falls back to known if the child has since
+// been removed or restarted.
 func (a *api) childAfter(ctx context.Context, done fsm.Outcome, key sup.Key, known sup.ChildInfo) sup.ChildInfo {
 	now, ok := a.after(ctx, done, node.Query{Kind: node.QueryChild, Supervisor: key.Supervisor, Child: key.Child})
 	if ok && (done.Incarnation == 0 || now.Child.Incarnation == done.Incarnation && now.Child.Status == sup.StatusRunning) {
@@ -258,7 +259,7 @@ func fromTemplate(known sup.ChildInfo, t sup.ChildSpec) sup.ChildInfo {
 	return made
 }
 
-// childView has no null where a list is meant, and times in UTC.
+// childView replaces nil lists with empty ones and converts times to UTC.
 func childView(c sup.ChildInfo) sup.ChildInfo {
 	if c.Args == nil {
 		c.Args = []json.RawMessage{}

@@ -13,7 +13,7 @@ import (
 
 func (a *api) clusterRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/cluster", OperationID: "get-cluster", Responses: refuses(asking), Summary: "What holds for the whole cluster", Tags: []string{"cluster"},
+		Method: http.MethodGet, Path: "/v1/cluster", OperationID: "get-cluster", Responses: refuses(asking), Summary: "Get the cluster's ID, version and settings", Tags: []string{"cluster"},
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[sup.ClusterInfo], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCluster})
 		if err != nil {
@@ -22,15 +22,17 @@ func (a *api) clusterRoutes() {
 		return answered(ans, *ans.Cluster), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPatch, Path: "/v1/cluster", OperationID: "set-cluster", Responses: refuses(changing), Summary: "Change settings of the cluster", Tags: []string{"cluster"},
-		Description: "What is left out stays as it is. The settings count for every node at once, whatever the config files say. A shorter lease_ttl is refused while servers run whose elections it would not outlast: " +
-			"the refusal says which are to be restarted, and how far it can be lowered before.",
+		Method: http.MethodPatch, Path: "/v1/cluster", OperationID: "set-cluster", Responses: refuses(changing), Summary: "Change cluster settings", Tags: []string{"cluster"},
+		Description: "Omitted settings are unchanged. Settings apply to all nodes and override their config files. A " +
+			"lease_ttl too short for a running server's election timeout is rejected; the error names the " +
+			"servers to restart and the lowest value allowed until then.",
 		Metadata: map[string]any{needs: Admin},
 	}, a.setCluster)
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/cluster/upgrade", OperationID: "upgrade-cluster", Responses: refuses(changing), Summary: "Use what the new version of supnode brought", Tags: []string{"cluster"},
-		Description: "The last step of an upgrade: the replicated state goes to the version that the node which is asked reads, for good. Until then the former version can be put back. " +
-			"Refused with older_nodes while a server, or another node that is up, reads less.",
+		Method: http.MethodPost, Path: "/v1/cluster/upgrade", OperationID: "upgrade-cluster", Responses: refuses(changing), Summary: "Finalize a cluster upgrade", Tags: []string{"cluster"},
+		Description: "Permanently raises the state version to the latest that this node supports. Nodes cannot be " +
+			"downgraded afterwards. Fails with older_nodes if any server or live agent does not support that " +
+			"version.",
 		Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *struct{ Writing }) (*struct{ Body sup.ClusterInfo }, error) {
 		ctx, err := in.apply(ctx)
@@ -51,20 +53,20 @@ func (a *api) clusterRoutes() {
 
 type setCluster struct {
 	Writing
-	DryRun bool `query:"dry_run" doc:"Only say what would change."`
+	DryRun bool `query:"dry_run" doc:"Return the changes without applying them."`
 	Body   settings
 }
 
 type settings struct {
-	LeaseTTL          *sup.Duration `json:"lease_ttl,omitempty" doc:"How long a node may be silent before it stops its children itself: 500ms to 1m."`
+	LeaseTTL          *sup.Duration `json:"lease_ttl,omitempty" doc:"How long a node runs its children without renewing its lease: 500ms to 1m."`
 	HeartbeatInterval *sup.Duration `json:"heartbeat_interval,omitempty" doc:"How often nodes renew their leases: at least 10ms, at most a third of lease_ttl."`
-	FastFailover      string        `json:"fast_failover,omitempty" enum:"loopback,refused,off" doc:"Where a refused connection counts as proof of death."`
-	EventHistory      *int64        `json:"event_history,omitempty" doc:"Bytes of lifecycle events that are kept: at least 65536."`
+	FastFailover      string        `json:"fast_failover,omitempty" enum:"loopback,refused,off" doc:"When a refused connection counts as proof that a node is dead."`
+	EventHistory      *int64        `json:"event_history,omitempty" doc:"Size of the retained event history in bytes: at least 65536."`
 }
 
 type clusterSet struct {
 	sup.ClusterInfo
-	Changes []settingChange `json:"changes" doc:"What is other than before, and what follows from it."`
+	Changes []settingChange `json:"changes" doc:"The settings that changed, including derived ones."`
 }
 
 type settingChange struct {
@@ -98,12 +100,12 @@ func (a *api) setCluster(ctx context.Context, in *setCluster) (*struct{ Body clu
 	return &struct{ Body clusterSet }{clusterSet{*after.Cluster, changedSettings(before.Cluster, after.Cluster)}}, nil
 }
 
-// command is what the state is to be told. There zero means that a setting stays, so none can be that.
+// command builds the Set command. Zero means unchanged there, so it is rejected here.
 func (s settings) command() (*fsm.Set, error) {
 	set := &fsm.Set{FastFailover: s.FastFailover}
 	if s.EventHistory != nil {
 		if set.EventHistory = *s.EventHistory; set.EventHistory <= 0 {
-			return nil, invalidAt("event_history", "%d bytes is too little: use at least 64KiB", set.EventHistory)
+			return nil, invalidAt("event_history", "%d bytes is too small; the minimum is 64KiB", set.EventHistory)
 		}
 	}
 	for _, d := range []struct {
@@ -115,11 +117,11 @@ func (s settings) command() (*fsm.Set, error) {
 			continue
 		}
 		if *d.into = int64(*d.is); *d.into <= 0 {
-			return nil, invalidAt(d.name, "%s can't be here; write a duration, as 5s or 500ms", d.is)
+			return nil, invalidAt(d.name, "invalid value %s: expected a positive duration, such as 5s or 500ms", d.is)
 		}
 	}
 	if *set == (fsm.Set{}) {
-		return nil, invalidAt("body", "nothing is to be set: name lease_ttl, heartbeat_interval, fast_failover or event_history")
+		return nil, invalidAt("body", "specify at least one of lease_ttl, heartbeat_interval, fast_failover and event_history")
 	}
 	return set, nil
 }

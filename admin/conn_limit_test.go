@@ -15,7 +15,7 @@ import (
 // Idle connections make way for new ones, those that are served do not.
 func TestACrowdThatWaitsKeepsNobodyOut(t *testing.T) {
 	t.Parallel()
-	present := newCrowd(4)
+	present := newConnLimiter(4)
 	entered, release := make(chan struct{}), make(chan struct{})
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer present.serve(r)()
@@ -57,7 +57,7 @@ func TestACrowdThatWaitsKeepsNobodyOut(t *testing.T) {
 	await.True(t, "connections are counted until they end", func() bool {
 		present.mu.Lock()
 		defer present.mu.Unlock()
-		return len(present.present) <= 4
+		return len(present.conns) <= 4
 	})
 }
 

@@ -8,8 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The mux's patterns of the dashboard. Everybody may have it: it is the same everywhere and tells nothing of the cluster. What it
-// shows it asks the API for, with the token that it is given.
+// The dashboard's files are static and need no token. Its API requests are authorized as usual.
 const (
 	dashboardPage  = "GET /{$}"
 	dashboardFiles = "GET /ui/{file}"

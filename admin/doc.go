@@ -1,9 +1,8 @@
-// Package admin is the HTTP face of a node: JSON in and out, problems as RFC 9457 documents, described by an OpenAPI
-// document that it serves itself. It keeps nothing: what it is asked becomes a command or a query of the node, and every
-// refusal is a *supervisor.Problem that one table (problem.go) turns into a status and its fields.
+// Package admin serves a node's HTTP API: JSON requests and responses, RFC 9457 errors and an
+// OpenAPI document at /openapi.json. It is stateless. Each request becomes a command or a query
+// of the [Node], which forwards it to the leader if necessary.
 //
-// It must not know Raft, the state or the other nodes; the node forwards what needs the leader. Of package fsm it uses only the words
-// in which a change is asked for and answered (Command, Outcome), and their bounds.
+// To serve the API from your own program:
 //
 //	server, err := admin.Listen("127.0.0.1:8101", "", "", logger)
 //	server.Handle(admin.Starting())

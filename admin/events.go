@@ -12,26 +12,27 @@ import (
 
 type listEvents struct {
 	Reading
-	Since  uint64 `query:"since" doc:"The id of the last event seen; 0: from the first that is kept."`
+	Since  uint64 `query:"since" doc:"Return events after this ID; 0 starts at the oldest retained event."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
-	Follow bool   `query:"follow" doc:"When there is no such event yet, wait for one, for 20 s at most; the list is empty when none came."`
+	Follow bool   `query:"follow" doc:"Wait up to 20 seconds for an event if there is none yet."`
 	// LastEventID is read by the stream alone.
-	LastEventID string `header:"Last-Event-ID" doc:"In place of since, for a stream."`
+	LastEventID string `header:"Last-Event-ID" doc:"Overrides since for a stream."`
 }
 
 type eventList struct {
 	Events []sup.Event `json:"events" doc:"In order, without gaps."`
-	Next   uint64      `json:"next" doc:"The since of the next page."`
-	LastID uint64      `json:"last_id" doc:"The newest event that there is."`
+	Next   uint64      `json:"next" doc:"Pass as since to get the next page."`
+	LastID uint64      `json:"last_id" doc:"ID of the newest event."`
 }
 
 func (a *api) eventRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/events", OperationID: "list-events", Summary: "The lifecycle events after an id", Tags: []string{"events"},
-		Description: "With Accept: text/event-stream the events as they happen, as server-sent events: id is the event's id, data the event. " +
-			"A comment line every 5 s says that the stream lives. It resumes after Last-Event-ID, or since. An id whose successors are no longer kept, or " +
-			"that is of another cluster's history, is refused with `events_compacted`: go on at `bound` - 1. A browser, which would not come again after a refusal, " +
-			"is told so by an event named `gap` that has the refusal as its data, and its stream goes on with the oldest event that there is.",
+		Method: http.MethodGet, Path: "/v1/events", OperationID: "list-events", Summary: "List or stream events", Tags: []string{"events"},
+		Description: "With `Accept: text/event-stream`, streams server-sent events starting after Last-Event-ID or " +
+			"since, with a heartbeat comment every 5 seconds. An ID that has been compacted or belongs to " +
+			"another cluster fails with `events_compacted`; continue from `bound` - 1. Browsers do not " +
+			"reconnect after an error, so they instead receive a `gap` event containing the error, followed " +
+			"by the oldest retained event.",
 		Middlewares: huma.Middlewares{a.streamInstead},
 		Responses:   refuses(asking, sup.CodeEventsCompacted),
 	}, func(ctx context.Context, in *listEvents) (*read[eventList], error) {

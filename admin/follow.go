@@ -18,7 +18,7 @@ import (
 
 // The bounds of following events.
 const (
-	// MaxFollowers bounds the streams and long polls that are served at once; one more is refused with busy.
+	// MaxFollowers limits concurrent streams and long polls. Further ones fail with busy.
 	MaxFollowers = 96
 	// heartbeatEvery is the longest silence of a stream; a client that hears nothing for several of them has lost it.
 	heartbeatEvery = 5 * time.Second
@@ -26,13 +26,13 @@ const (
 	longPoll = 20 * time.Second
 	// followTimeout bounds how long a client may take to read what is written at once; a slower one is dropped.
 	followTimeout = 10 * time.Second
-	// comeAgain is after what time a browser that lost its stream asks anew.
-	comeAgain = time.Second
+	// reconnectDelay is the retry interval sent to browsers.
+	reconnectDelay = time.Second
 	// followPage bounds the events that are held for a client.
 	followPage = 100
 )
 
-// followers are those who follow events.
+// followers limits the clients that stream events or logs.
 type followers struct {
 	places    chan struct{} // one taken by each
 	heartbeat time.Duration
@@ -48,7 +48,7 @@ func (f *followers) enter() *sup.Problem {
 	case f.places <- struct{}{}:
 		return nil
 	default:
-		return &sup.Problem{Code: sup.CodeBusy, Bound: MaxFollowers, Detail: fmt.Sprintf("%d clients follow this node's events already", MaxFollowers)}
+		return &sup.Problem{Code: sup.CodeBusy, Bound: MaxFollowers, Detail: fmt.Sprintf("this node is already serving %d streams", MaxFollowers)}
 	}
 }
 
@@ -64,7 +64,7 @@ func wantsStream(accept string) bool {
 	return false
 }
 
-// following is ctx, ended as soon as the server begins to close or the token that the request was made with is none any more.
+// following returns a context that is canceled when the server closes or the token is revoked.
 func following(ctx context.Context) (context.Context, context.CancelFunc) {
 	closing, _ := ctx.Value(closingKey{}).(<-chan struct{})
 	var gone <-chan struct{}
@@ -77,7 +77,7 @@ func following(ctx context.Context) (context.Context, context.CancelFunc) {
 		case <-closing:
 			cancel(sup.ShuttingDown(""))
 		case <-gone:
-			cancel(&sup.Problem{Code: sup.CodeUnauthorized, Detail: "the token that was sent has been taken away"})
+			cancel(&sup.Problem{Code: sup.CodeUnauthorized, Detail: "the token has been revoked"})
 		case <-ctx.Done():
 		}
 	}()
@@ -124,7 +124,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 	beginStream(w)
 	out := eventStream{w: w, control: http.NewResponseController(w), patience: a.followers.patience}
 	if gap != nil {
-		err = out.tell(gap)
+		err = out.writeGap(gap)
 	}
 	for err == nil {
 		if err = out.write(ans.Events); err != nil {
@@ -137,12 +137,12 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		ans, err = a.node.Read(ctx, q)
 	}
 	if ctx.Err() == nil {
-		a.log.Debug("an event stream ended", "client", r.RemoteAddr, "after", q.Since, "why", err)
+		a.log.Debug("event stream closed", "client", r.RemoteAddr, "after", q.Since, "error", err)
 	}
 }
 
-// resume reads the first events of a stream. Where they are gone, or the id is of another history, a browser would give up for good
-// at a refusal: it goes on with what there is, and gap says so.
+// resume reads the first events of a stream. If they were compacted or the ID is from another
+// cluster, a browser gets the oldest retained events and a gap, because it never retries an error.
 func (a *api) resume(r *http.Request, q *node.Query) (ans node.Answer, gap *sup.Problem, err error) {
 	goesOn := isBrowser(r)
 	ans, err = a.node.Read(r.Context(), *q)
@@ -170,15 +170,15 @@ func beginStream(w http.ResponseWriter) {
 	w.WriteHeader(http.StatusOK)
 }
 
-// refuseStream refuses a stream. A browser that resumes gives up for good at any status but 200, so what passes by itself, like the
-// restart of a node, is said in a stream that ends at once: it comes again.
+// refuseStream rejects a stream. EventSource gives up on any status but 200, so transient errors
+// are sent to it as an empty stream, which makes it reconnect.
 func refuseStream(w http.ResponseWriter, r *http.Request, p *sup.Problem) {
 	if !resumes(r) || !wantsStream(r.Header.Get("Accept")) || p.Code != sup.CodeNoLeader && p.Code != sup.CodeBusy {
 		writeProblem(w, p)
 		return
 	}
 	beginStream(w)
-	fmt.Fprintf(w, "retry: %d\n: %s\n\n", comeAgain.Milliseconds(), strings.ReplaceAll(p.Detail, "\n", " "))
+	fmt.Fprintf(w, "retry: %d\n: %s\n\n", reconnectDelay.Milliseconds(), strings.ReplaceAll(p.Detail, "\n", " "))
 }
 
 // resumeAfter is the id of the last event that the client has seen.
@@ -192,7 +192,7 @@ func resumeAfter(r *http.Request) (uint64, *sup.Problem) {
 	}
 	since, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, invalidAt(location, "%q is not the id of an event; write a number", text)
+		return 0, invalidAt(location, "invalid event ID %q: expected a number", text)
 	}
 	return since, nil
 }
@@ -205,8 +205,8 @@ type eventStream struct {
 	page     bytes.Buffer
 }
 
-// tell says that events are missing.
-func (s *eventStream) tell(gap *sup.Problem) error {
+// writeGap says that events are missing.
+func (s *eventStream) writeGap(gap *sup.Problem) error {
 	b, err := json.Marshal(problem{gap})
 	if err != nil {
 		return fmt.Errorf("write a gap: %w", err)
@@ -236,13 +236,13 @@ func (s *eventStream) write(events []sup.Event) error {
 // flush sends the page, which the client must take within its patience.
 func (s *eventStream) flush() error {
 	if err := s.control.SetWriteDeadline(time.Now().Add(s.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return fmt.Errorf("bound a write: %w", err)
+		return fmt.Errorf("set write deadline: %w", err)
 	}
 	if _, err := s.w.Write(s.page.Bytes()); err != nil {
-		return fmt.Errorf("the client does not read: %w", err)
+		return fmt.Errorf("write to client: %w", err)
 	}
 	if err := s.control.Flush(); err != nil {
-		return fmt.Errorf("the client does not read: %w", err)
+		return fmt.Errorf("write to client: %w", err)
 	}
 	return nil
 }

@@ -18,14 +18,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// MaxInFlight bounds the requests that are served at once; there are fewer where this process may open few files.
+// MaxInFlight limits concurrent requests. A low file descriptor limit reduces it.
 const MaxInFlight = 1024
 
 // answerTimeout bounds how long a client may take to read an answer.
 const answerTimeout = 30 * time.Second
 
-// gate is what every request passes first. Without tokens what keeps strangers out is that only this host reaches the
-// address; the gate keeps a web page that this host's browser shows from acting in its place.
+// gate is the middleware in front of every route: concurrency limit, origin check, authorization
+// and body validation.
 type gate struct {
 	node   Node
 	mux    *http.ServeMux
@@ -47,19 +47,19 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() { g.metrics.answered(pattern, out, time.Since(began)) }()
 	if !g.enter(r) {
 		writeProblem(out, &sup.Problem{Code: sup.CodeBusy, Bound: int64(cap(g.slots)),
-			Detail: fmt.Sprintf("%d requests are being served by this node already", cap(g.slots))})
+			Detail: fmt.Sprintf("this node is already serving %d requests", cap(g.slots))})
 		return
 	}
 	defer g.leave(r)
 	g.metrics.inFlight.Inc()
 	defer g.metrics.inFlight.Dec()
 	out.begin()
-	if p := g.stranger(r); p != nil {
+	if p := g.checkOrigin(r); p != nil {
 		g.audit.refused(r, nil, p, began)
 		writeProblem(out, p)
 		return
 	}
-	who, p := g.entitled(r, pattern)
+	who, p := g.authorize(r, pattern)
 	if p != nil {
 		g.audit.refused(r, who, p, began)
 		writeProblem(out, p)
@@ -88,8 +88,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.mux.ServeHTTP(out, r)
 }
 
-// admit refuses what an operation does not take, and takes in the body of one that has one. Of all others none is read: a
-// client chooses what it sends.
+// admit validates the parameters and buffers the body, if the operation takes one.
 func (g *gate) admit(w http.ResponseWriter, r *http.Request, to route, held *share) *sup.Problem {
 	if to.raw {
 		if p := readOctets(w, r, held); p != nil {
@@ -113,8 +112,8 @@ func (g *gate) admit(w http.ResponseWriter, r *http.Request, to route, held *sha
 	return p
 }
 
-// pattern is the mux's pattern for a request; "" when there is none. The mux would send whoever asks for …/children/.. on to the
-// path of the supervisor, and a DELETE that follows would stop it: nothing of the API is at such a path.
+// pattern returns the mux pattern for a request, or "". Unclean paths match nothing: the mux would
+// redirect DELETE …/children/.. to the supervisor and stop it.
 func (g *gate) pattern(r *http.Request) string {
 	asked := r.URL.EscapedPath()
 	if clean := path.Clean(asked); clean != asked && clean+"/" != asked {
@@ -124,7 +123,7 @@ func (g *gate) pattern(r *http.Request) string {
 	return pattern
 }
 
-// enter takes a slot. Whoever asks how the node is needs none: a busy node is not a dead one.
+// enter takes a slot. Health probes are exempt, so that a busy node does not look dead.
 func (g *gate) enter(r *http.Request) bool {
 	if probe(r) {
 		return true
@@ -143,9 +142,8 @@ func (g *gate) leave(r *http.Request) {
 	}
 }
 
-// entitled says with which token a request is made, and refuses whoever has none for it. Whoever asks how the node is needs none,
-// and the dashboard asks for one itself.
-func (g *gate) entitled(r *http.Request, pattern string) (*grant, *sup.Problem) {
+// authorize checks the request's token. Probes, the Unix socket and static files need none.
+func (g *gate) authorize(r *http.Request, pattern string) (*grant, *sup.Problem) {
 	if probe(r) || onSocket(r) || pattern == dashboardPage || pattern == dashboardFiles {
 		return nil, nil
 	}
@@ -158,7 +156,8 @@ func (g *gate) entitled(r *http.Request, pattern string) (*grant, *sup.Problem) 
 
 func probe(r *http.Request) bool { return r.URL.Path == "/healthz" || r.URL.Path == "/readyz" }
 
-// forwarded says for whom this node asks others. What it does by itself for a client the leader may judge first.
+// forwarded attaches the client's identity for forwarded requests, and lets the leader authorize
+// it if this node has no tokens.
 func (g *gate) forwarded(r *http.Request, pattern string) (*http.Request, *sup.Problem) {
 	to, ok := g.routes[pattern]
 	if !ok || onSocket(r) {
@@ -190,9 +189,9 @@ func onSocket(r *http.Request) bool {
 	return is
 }
 
-// stranger refuses what a browser sends for a foreign page, also one whose name was made to point at this host. Where there
-// are tokens, they decide: no page has one, and whoever has may use any name, and a proxy.
-func (g *gate) stranger(r *http.Request) *sup.Problem {
+// checkOrigin blocks cross-site requests and DNS rebinding on a node without tokens. With tokens,
+// any host name or proxy is allowed.
+func (g *gate) checkOrigin(r *http.Request) *sup.Problem {
 	if g.guarded() || onSocket(r) {
 		return nil
 	}
@@ -204,7 +203,7 @@ func (g *gate) stranger(r *http.Request) *sup.Problem {
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodeForbidden,
-		Detail: fmt.Sprintf("the name %q was used for an address without tokens; use the address itself, or localhost", r.Host)}
+		Detail: fmt.Sprintf("host name %q is not allowed without tokens; use the IP address or localhost", r.Host)}
 }
 
 // fromBrowser reports whether a request has what browsers add to those of a page, and other clients do not.
@@ -217,7 +216,7 @@ func fromBrowser(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
-// ownName reports whether a host is named in a way that nobody else can make point here: by an address, or its own name.
+// ownName reports whether host is safe from DNS rebinding: an IP address or this host's name.
 func ownName(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -229,17 +228,17 @@ func ownName(host string) bool {
 	return err == nil && strings.EqualFold(host, own)
 }
 
-// refuse answers what no pattern of the mux is for: the mux knows whether it is the path or the method.
+// refuse responds with 404 or 405 to a request that matches no route.
 func (g *gate) refuse(w http.ResponseWriter, r *http.Request) {
 	answer := &statusOnly{header: http.Header{}}
 	g.mux.ServeHTTP(answer, r)
 	if answer.status == http.StatusMethodNotAllowed {
 		allow := answer.header.Get("Allow")
 		w.Header().Set("Allow", allow)
-		writeProblem(w, &sup.Problem{Code: codeMethodNotAllowed, Detail: fmt.Sprintf("%s has %s, not %s", r.URL.Path, allow, r.Method)})
+		writeProblem(w, &sup.Problem{Code: codeMethodNotAllowed, Detail: fmt.Sprintf("%s supports %s, not %s", r.URL.Path, allow, r.Method)})
 		return
 	}
-	writeProblem(w, &sup.Problem{Code: codeNotFound, Detail: fmt.Sprintf("%s is not a path of this API; /openapi.json describes it", r.URL.Path)})
+	writeProblem(w, &sup.Problem{Code: codeNotFound, Detail: fmt.Sprintf("unknown path %s; see /openapi.json", r.URL.Path)})
 }
 
 // statusOnly keeps an answer's status and header and drops its body.
@@ -252,7 +251,7 @@ func (s *statusOnly) Header() http.Header         { return s.header }
 func (s *statusOnly) Write(b []byte) (int, error) { return len(b), nil }
 func (s *statusOnly) WriteHeader(status int)      { s.status = status }
 
-// answer adds what every answer has: the leader's name when another node leads, and a limit on the client's patience.
+// answer wraps a ResponseWriter to add the leader header and a write deadline.
 type answer struct {
 	http.ResponseWriter
 	node  Node

@@ -57,37 +57,37 @@ var missing = regexp.MustCompile(`^expected required property (\S+) to be presen
 func fieldError(d *huma.ErrorDetail) sup.FieldError {
 	e := sup.FieldError{Location: strings.TrimPrefix(d.Location, "body."), Message: d.Message}
 	if m := missing.FindStringSubmatch(d.Message); m != nil {
-		return sup.FieldError{Location: strings.TrimPrefix(d.Location+"."+m[1], "body."), Message: "this field is missing"}
+		return sup.FieldError{Location: strings.TrimPrefix(d.Location+"."+m[1], "body."), Message: "this field is required"}
 	}
 	if at, why, ok := strings.Cut(d.Message, placed); ok {
 		return sup.FieldError{Location: cmp.Or(at, e.Location), Message: why}
 	}
 	name := e.Location[strings.LastIndexByte(e.Location, '.')+1:]
 	if write := forms[d.Message]; write != "" {
-		e.Message += ": write " + write
+		e.Message += ", such as " + write
 	}
 	text, is := d.Value.(string)
 	if choice := chosen.FindStringSubmatch(d.Message); choice != nil && is {
 		e.Message += meant(text, strings.Split(choice[1], ", "))
 	}
 	if is && (name == "lease_ttl" || name == "heartbeat_interval") { // which are never infinite
-		e.Message = fmt.Sprintf(`%q is not a duration; write one like "5s" or "500ms"`, text)
+		e.Message = fmt.Sprintf(`%q is not a valid duration, such as "5s" or "500ms"`, text)
 	}
 	switch d.Message {
 	case "invalid integer": // of a parameter, which is text
-		e.Message = fmt.Sprintf("%q cannot be here; write a whole number", d.Value)
+		e.Message = fmt.Sprintf("expected an integer, got %q", d.Value)
 	case "invalid boolean":
-		e.Message = fmt.Sprintf("%q is neither true nor false", d.Value)
+		e.Message = fmt.Sprintf("expected true or false, got %q", d.Value)
 	case validation.MsgExpectedString:
 		switch n, number := d.Value.(float64); {
 		case number && slices.Contains(durations, name):
-			e.Message = fmt.Sprintf(`write a duration, as "%vs" or "500ms"`, n)
+			e.Message = fmt.Sprintf(`expected a duration, such as "%vs" or "500ms"`, n)
 		case number || d.Value == true || d.Value == false:
-			e.Message = fmt.Sprintf("this is text: put %v in quotes", d.Value)
+			e.Message = fmt.Sprintf("expected a string; put %v in quotes", d.Value)
 		}
 	case validation.MsgExpectedArray:
 		if name == "args" {
-			e.Message = "expected array: write [{command: /bin/sleep, args: [60]}]"
+			e.Message = "expected array, such as [{command: /bin/sleep, args: [60]}]"
 		}
 	case validation.MsgUnexpectedProperty:
 		e.Message = fmt.Sprintf("unknown field %q", name)
@@ -113,7 +113,7 @@ var restarts = map[string]sup.Restart{
 // meant says which of the known values somebody may have meant.
 func meant(text string, known []string) string {
 	if here := string(restarts[strings.ToLower(text)]); slices.Contains(known, here) {
-		return fmt.Sprintf("; what others call %s is %s here", text, here)
+		return fmt.Sprintf("; the equivalent of %s is %s", text, here)
 	}
 	if like := plain.Closest(text, known); like != "" {
 		return fmt.Sprintf("; did you mean %s?", like)
@@ -121,13 +121,13 @@ func meant(text string, known []string) string {
 	return ""
 }
 
-// forms is what to write where huma says only what it expected.
+// forms adds an example to huma's type errors.
 var forms = map[string]string{
-	validation.MsgExpectedInteger: "a whole number, as 3",
-	validation.MsgExpectedNumber:  "a number, as 0.5",
+	validation.MsgExpectedInteger: "3",
+	validation.MsgExpectedNumber:  "0.5",
 	validation.MsgExpectedBoolean: "true or false",
-	validation.MsgExpectedArray:   "a list, as [a, b]",
-	validation.MsgExpectedObject:  "fields and their values, as {id: w1}",
+	validation.MsgExpectedArray:   "[a, b]",
+	validation.MsgExpectedObject:  "{id: w1}",
 }
 
 // execFields are the names of what a command's args have.
@@ -162,7 +162,7 @@ func fieldsOf(t reflect.Type, names, spans []string) ([]string, []string) {
 	return names, spans
 }
 
-// invalid is the refusal of a request that nobody could carry out.
+// invalid returns an invalid_spec error with the fields sorted by location.
 func invalid(fields ...sup.FieldError) *sup.Problem {
 	slices.SortStableFunc(fields, func(a, b sup.FieldError) int { return cmp.Compare(a.Location, b.Location) })
 	return sup.InvalidSpec(fields)

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// maxLoad bounds what all requests together hold in memory, in bytes, roughly; one that would pass it is busy.
+	// maxLoad is the approximate memory budget of all requests in bytes. Requests beyond it fail with
+	// busy.
 	maxLoad = 192 << 20
 	// bodyWeight is how many bytes a byte of a body takes in the end: as JSON, as a manifest, as an entry of the log.
 	bodyWeight = 8
@@ -36,24 +37,24 @@ func (s *share) take(bytes int) *sup.Problem {
 	n := int64(bytes)
 	if held := s.of.held.Add(n); held > maxLoad && held > n { // alone, a request has room for whatever it may have
 		s.of.held.Add(-n)
-		return &sup.Problem{Code: sup.CodeBusy, Bound: maxLoad, Detail: fmt.Sprintf("what this node is asked at the moment takes %d MiB of memory already", maxLoad>>20)}
+		return &sup.Problem{Code: sup.CodeBusy, Bound: maxLoad, Detail: fmt.Sprintf("requests in progress on this node already use %d MiB of memory", maxLoad>>20)}
 	}
 	s.bytes += n
 	return nil
 }
 
-// look waits for the turn of a large body.
+// look acquires the lock that serializes the validation of large bodies.
 func (s *share) look(ctx context.Context) *sup.Problem {
 	select {
 	case s.of.looking <- struct{}{}:
 		s.looks = true
 		return nil
 	case <-ctx.Done():
-		return &sup.Problem{Code: sup.CodeBusy, Bound: 1, Detail: "the request ended before it was looked at"}
+		return &sup.Problem{Code: sup.CodeBusy, Bound: 1, Detail: "the request was canceled while waiting for validation"}
 	}
 }
 
-// looked ends the turn.
+// looked releases the validation lock.
 func (s *share) looked() {
 	if s.looks {
 		<-s.of.looking
@@ -69,14 +70,14 @@ func (s *share) release() {
 
 type shareKey struct{}
 
-// looked ends the turn of a request's body, which is a valid one.
+// looked releases the validation lock once a request's body is known to be valid.
 func looked(ctx context.Context) {
 	if s, ok := ctx.Value(shareKey{}).(*share); ok {
 		s.looked()
 	}
 }
 
-// weigh takes a share for an answer before it is written.
+// weigh reserves memory for a response before it is written.
 func weigh(ctx context.Context, ans node.Answer) error {
 	s, ok := ctx.Value(shareKey{}).(*share)
 	if !ok {

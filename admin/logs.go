@@ -24,29 +24,30 @@ const ndjson = "application/x-ndjson"
 type readLogs struct {
 	Patience
 	OneChild
-	Lines  int          `query:"lines" minimum:"0" maximum:"1000000" default:"100" doc:"How many lines before its end the log begins."`
-	Follow bool         `query:"follow" doc:"Go on with what is written, wherever the child runs, until the child is no more."`
-	Node   sup.NodeName `query:"node" pattern:"^[a-z0-9-]{1,63}$" doc:"Read the log on this node; left out: on the one where the child runs, or ran last."`
-	Times  bool         `query:"timestamps" doc:"Put before each line when it was written, as 2026-01-31T12:00:00.000Z; lines of which that is not known have none."`
-	After  string       `query:"after" maxLength:"1024" doc:"Go on behind the record whose after this is, in place of lines."`
+	Lines  int          `query:"lines" minimum:"0" maximum:"1000000" default:"100" doc:"Number of lines to return from the end of the log."`
+	Follow bool         `query:"follow" doc:"Follow the log across restarts and moves until the child is removed."`
+	Node   sup.NodeName `query:"node" pattern:"^[a-z0-9-]{1,63}$" doc:"Read the log on this node. Defaults to the child's current or last node."`
+	Times  bool         `query:"timestamps" doc:"Prefix each line with its time, such as 2026-01-31T12:00:00.000Z, if known."`
+	After  string       `query:"after" maxLength:"1024" doc:"Resume from a record's after cursor. Overrides lines."`
 }
 
 // logRecord is a line of a log as records. Exactly one of data, note and alive is there.
 type logRecord struct {
-	Data        []byte       `json:"data,omitempty" doc:"Output, in base64: a piece may end within a character."`
-	Note        string       `json:"note,omitempty" doc:"What happened to the child or its log, for a person."`
-	Alive       bool         `json:"alive,omitempty" doc:"There is nothing to tell."`
-	Node        sup.NodeName `json:"node,omitempty" doc:"Where the output was read."`
-	Incarnation uint64       `json:"incarnation,omitempty" doc:"That ran there."`
-	After       string       `json:"after,omitempty" doc:"With ?after= one goes on behind this record."`
+	Data        []byte       `json:"data,omitempty" doc:"Base64-encoded output. A chunk may end in the middle of a character."`
+	Note        string       `json:"note,omitempty" doc:"A human-readable notice, such as a restart or a gap."`
+	Alive       bool         `json:"alive,omitempty" doc:"Marks a heartbeat."`
+	Node        sup.NodeName `json:"node,omitempty" doc:"The node that holds the output."`
+	Incarnation uint64       `json:"incarnation,omitempty" doc:"The incarnation that ran on that node."`
+	After       string       `json:"after,omitempty" doc:"Cursor for resuming after this record."`
 }
 
 func (a *api) logRoutes() {
 	path := "/v1/supervisors/{sup}/children/{child}/logs"
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "read-logs", Summary: "The output of a command", Tags: []string{"children"},
-		Description: "What the command has written to stdout and stderr, from whichever node it lies on. It may be confidential, so it needs the role operator. " +
-			"With Accept: application/x-ndjson it comes as records, which tell a restart, a move and a loss too; a record with alive comes every 5 s at least while one follows.",
+		Method: http.MethodGet, Path: path, OperationID: "read-logs", Summary: "Read a command's log", Tags: []string{"children"},
+		Description: "Returns stdout and stderr from whichever node holds them. Requires the operator role, because " +
+			"logs may contain secrets. With `Accept: application/x-ndjson`, returns records that also report " +
+			"restarts, moves and gaps, with a heartbeat at least every 5 seconds while following.",
 		Metadata:  map[string]any{needs: Operator},
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable),
 	}, a.readLogs)
@@ -95,8 +96,8 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 			}
 		}
 		if !errors.Is(err, io.EOF) {
-			a.log.Debug("a log stream ended", "client", r.RemoteAddr, "supervisor", in.Supervisor, "child", in.Child, "why", err)
-			panic(http.ErrAbortHandler) // the client is to see that this was not the end
+			a.log.Debug("log stream closed", "client", r.RemoteAddr, "supervisor", in.Supervisor, "child", in.Child, "error", err)
+			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 		}
 	}}, nil
 }
@@ -151,13 +152,13 @@ func (l *logWriter) write(p node.LogPiece) error {
 	}
 	l.wrote = time.Now()
 	if err := l.control.SetWriteDeadline(l.wrote.Add(l.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return fmt.Errorf("bound a write: %w", err)
+		return fmt.Errorf("set write deadline: %w", err)
 	}
 	if _, err := l.w.Write(text); err != nil {
-		return fmt.Errorf("the client does not read: %w", err)
+		return fmt.Errorf("write to client: %w", err)
 	}
 	if err := l.control.Flush(); err != nil {
-		return fmt.Errorf("the client does not read: %w", err)
+		return fmt.Errorf("write to client: %w", err)
 	}
 	return nil
 }

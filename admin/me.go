@@ -10,13 +10,13 @@ import (
 
 // access is what a client may do.
 type access struct {
-	Role  Role   `json:"role" enum:"viewer,operator,admin" doc:"Each includes those before it; x-supnode-role in /openapi.json says what an operation needs."`
-	Token string `json:"token,omitempty" doc:"The name of the token that was sent, where there are tokens."`
+	Role  Role   `json:"role" enum:"viewer,operator,admin" doc:"Each role includes the previous ones. x-supnode-role in /openapi.json gives the role that an operation requires."`
+	Token string `json:"token,omitempty" doc:"The token's name, if tokens are configured."`
 }
 
 func (a *api) meRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/me", OperationID: "me", Responses: refuses(asking), Summary: "What the client that asks may do", Tags: []string{"operations"},
+		Method: http.MethodGet, Path: "/v1/me", OperationID: "me", Responses: refuses(asking), Summary: "Get the client's role", Tags: []string{"operations"},
 	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body access }, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {

@@ -15,14 +15,14 @@ import (
 const callTimeout = sup.Duration(actor.DefaultCallTimeout)
 
 type callMessage struct {
-	Type    string          `json:"type" minLength:"1" maxLength:"128" doc:"The name of the message's type, as its behavior defines it." example:"pool.process"`
-	Value   json.RawMessage `json:"value,omitempty" doc:"What the behavior expects for this type; none is null."`
-	Timeout *sup.Duration   `json:"timeout,omitempty" doc:"How long to wait for the child to run and to answer; default 5s, at most 10m." example:"5s"`
+	Type    string          `json:"type" minLength:"1" maxLength:"128" doc:"The message type, as defined by the behavior." example:"pool.process"`
+	Value   json.RawMessage `json:"value,omitempty" doc:"The message payload. Defaults to null."`
+	Timeout *sup.Duration   `json:"timeout,omitempty" doc:"How long to wait for the child to start and reply: 5s by default, at most 10m." example:"5s"`
 }
 
 type castMessage struct {
-	Type  string          `json:"type" minLength:"1" maxLength:"128" doc:"The name of the message's type, as its behavior defines it." example:"pool.reset"`
-	Value json.RawMessage `json:"value,omitempty" doc:"What the behavior expects for this type; none is null."`
+	Type  string          `json:"type" minLength:"1" maxLength:"128" doc:"The message type, as defined by the behavior." example:"pool.reset"`
+	Value json.RawMessage `json:"value,omitempty" doc:"The message payload. Defaults to null."`
 }
 
 type call struct {
@@ -39,7 +39,7 @@ type cast struct {
 
 // reply is the answer to a call.
 type reply struct {
-	Reply json.RawMessage `json:"reply" doc:"What the behavior answered."`
+	Reply json.RawMessage `json:"reply" doc:"The actor's reply."`
 }
 
 // delivering are the codes of what is delivered, or not, to a child.
@@ -50,17 +50,16 @@ func (a *api) messageRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/call", OperationID: "call-child", Summary: "Call an actor child", Tags: tags,
 		Responses: refuses(delivering, stopped, sup.CodeCallTimeout),
-		Description: "Waits until the child runs and has answered. A call is carried out at most once, and without an Idempotency-Key recorded nowhere: " +
-			"after call_timeout and outcome_unknown it may have been carried out; ask again only what may happen twice. All calls with one key are carried out " +
-			"once, at whatever node they are asked, and answered what the first one was, which they wait for while it is under way. busy and no_leader are " +
-			"no outcome: the key is free again. An answer of more than 64 KiB is given once and not kept: a repeat is outcome_unknown, and so is a call whose " +
-			"node was lost before it said what came of it.",
+		Description: "Waits for the child to start and reply. A call is delivered at most once; after call_timeout or " +
+			"outcome_unknown it may or may not have been processed. Calls that share an Idempotency-Key are " +
+			"processed once, on any node, and all receive the first reply. After busy or no_leader the key " +
+			"can be used again. Replies over 64 KiB are not stored, so a repeat fails with outcome_unknown, " +
+			"as does a call whose node was lost before it recorded the result.",
 	}, a.call)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/cast", OperationID: "cast-to-child", Summary: "Cast to an actor child", Tags: tags,
-		Responses: refuses(delivering, stopped),
-		Description: "Answers when the message is queued, on this node or towards the child's. All casts with one Idempotency-Key queue one message; without a " +
-			"key it is recorded nowhere.", DefaultStatus: http.StatusAccepted,
+		Responses:   refuses(delivering, stopped),
+		Description: "Returns when the message is queued. Casts that share an Idempotency-Key queue one message.", DefaultStatus: http.StatusAccepted,
 	}, a.cast)
 }
 
@@ -79,7 +78,7 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 		timeout = *in.Body.Timeout
 	}
 	if timeout <= 0 || timeout > sup.Duration(MaxTimeout) {
-		return nil, invalidAt("timeout", "%s is not a duration above 0 and up to %s; write one like 5s", timeout, MaxTimeout)
+		return nil, invalidAt("timeout", "invalid timeout %s: expected a positive duration up to %s, such as 5s", timeout, MaxTimeout)
 	}
 	ctx, err := in.apply(ctx)
 	if err != nil {

@@ -23,11 +23,11 @@ func newMetrics(server *Server) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "supnode_http_requests_total",
-			Help: "Requests by route and status; a route that there is not is empty."}, []string{"route", "status"}),
+			Help: "HTTP requests by route and status. The route is empty for unknown paths."}, []string{"route", "status"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_http_request_seconds",
-			Help:    "Time to the end of the answer, by route; event streams are not counted.",
+			Help:    "HTTP request duration by route, excluding event streams.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}}, []string{"route"}),
-		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{Name: "supnode_http_requests_in_flight", Help: "Requests that are being served."}),
+		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{Name: "supnode_http_requests_in_flight", Help: "HTTP requests in progress."}),
 	}
 	m.registry.MustRegister(m.requests, m.seconds, m.inFlight)
 	for _, c := range server.Certificates() {

@@ -12,7 +12,7 @@ import (
 
 type nameList struct {
 	Names []sup.NameInfo `json:"names"`
-	Next  string         `json:"next" doc:"The after of the next page; empty: this was the last."`
+	Next  string         `json:"next" doc:"Pass as after to get the next page. Empty on the last page."`
 }
 
 // OneName names a global name in a path.
@@ -24,7 +24,7 @@ type putName struct {
 	Writing
 	OneName
 	Body struct {
-		Supervisor sup.Name    `json:"supervisor" minLength:"1" doc:"With child: who gets the name."`
+		Supervisor sup.Name    `json:"supervisor" minLength:"1" doc:"The supervisor of the child to name."`
 		Child      sup.ChildID `json:"child" minLength:"1"`
 	}
 }
@@ -38,11 +38,11 @@ type deleteName struct {
 func (a *api) nameRoutes() {
 	path, tags := "/v1/names/{name}", []string{"names"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/names", OperationID: "list-names", Responses: refuses(asking), Summary: "List the global names, and whose they are", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/names", OperationID: "list-names", Responses: refuses(asking), Summary: "List global names", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Reading
 		Limit int    `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
-		After string `query:"after" doc:"The next of the former page."`
+		After string `query:"after" doc:"The next value from the previous page."`
 	}) (*read[nameList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNames, Limit: in.Limit, After: in.After})
 		if err != nil {
@@ -51,7 +51,7 @@ func (a *api) nameRoutes() {
 		return answered(ans, nameList{append([]sup.NameInfo{}, ans.Names...), ans.Next}), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "get-name", Responses: refuses(asking, sup.CodeNameNotFound), Summary: "Whose a global name is, and where that child runs", Tags: tags,
+		Method: http.MethodGet, Path: path, OperationID: "get-name", Responses: refuses(asking, sup.CodeNameNotFound), Summary: "Resolve a global name", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Reading
 		OneName
@@ -63,9 +63,10 @@ func (a *api) nameRoutes() {
 		return answered(ans, ans.Names[0]), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: path, OperationID: "put-name", Summary: "Give a child a global name", Tags: tags,
-		Responses:   refuses(changing, sup.CodeNameTaken, stopped, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
-		Description: "Refused with name_taken when another child has it. It goes with the child; a manifest that is applied and does not say it takes it away.",
+		Method: http.MethodPut, Path: path, OperationID: "put-name", Summary: "Register a global name", Tags: tags,
+		Responses: refuses(changing, sup.CodeNameTaken, stopped, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+		Description: "Fails with name_taken if another child has the name. The name is removed with the child, or by " +
+			"applying a manifest that omits it.",
 	}, func(ctx context.Context, in *putName) (*struct{ Body sup.NameInfo }, error) {
 		done, err := a.setName(ctx, in.Writing, fsm.SetName{Name: in.Name, Key: sup.Key{Supervisor: in.Body.Supervisor, Child: in.Body.Child}})
 		if err != nil {
@@ -78,7 +79,7 @@ func (a *api) nameRoutes() {
 		return &struct{ Body sup.NameInfo }{is}, nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: path, OperationID: "delete-name", Summary: "Take a global name from whoever has it", Tags: tags, DefaultStatus: http.StatusNoContent,
+		Method: http.MethodDelete, Path: path, OperationID: "delete-name", Summary: "Unregister a global name", Tags: tags, DefaultStatus: http.StatusNoContent,
 		Responses: refuses(changing, sup.CodeNameNotFound),
 	}, func(ctx context.Context, in *deleteName) (*struct{}, error) {
 		_, err := a.setName(ctx, in.Writing, fsm.SetName{Name: in.Name})
@@ -89,8 +90,8 @@ func (a *api) nameRoutes() {
 // namedMessageRoutes send messages to whoever has a name at the moment.
 func (a *api) namedMessageRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/names/{name}/call", OperationID: "call-name", Summary: "Call the actor that has a global name", Tags: []string{"messages"},
-		Responses: refuses(delivering, stopped, sup.CodeCallTimeout, sup.CodeNameNotFound), Description: "As a call of the child that has the name when it is asked.",
+		Method: http.MethodPost, Path: "/v1/names/{name}/call", OperationID: "call-name", Summary: "Call an actor by name", Tags: []string{"messages"},
+		Responses: refuses(delivering, stopped, sup.CodeCallTimeout, sup.CodeNameNotFound), Description: "Resolves the name, then calls that child.",
 	}, func(ctx context.Context, in *struct {
 		Writing
 		OneName
@@ -103,8 +104,8 @@ func (a *api) namedMessageRoutes() {
 		return a.call(ctx, &call{in.Writing, who, in.Body})
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/names/{name}/cast", OperationID: "cast-to-name", Summary: "Cast to the actor that has a global name", Tags: []string{"messages"},
-		Responses: refuses(delivering, stopped, sup.CodeNameNotFound), Description: "As a cast to the child that has the name when it is asked.", DefaultStatus: http.StatusAccepted,
+		Method: http.MethodPost, Path: "/v1/names/{name}/cast", OperationID: "cast-to-name", Summary: "Cast to an actor by name", Tags: []string{"messages"},
+		Responses: refuses(delivering, stopped, sup.CodeNameNotFound), Description: "Resolves the name, then casts to that child.", DefaultStatus: http.StatusAccepted,
 	}, func(ctx context.Context, in *struct {
 		Writing
 		OneName

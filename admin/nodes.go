@@ -16,7 +16,7 @@ type nodeList struct {
 
 func (a *api) nodeRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/nodes", OperationID: "list-nodes", Responses: refuses(asking), Summary: "List the members", Tags: []string{"nodes"},
+		Method: http.MethodGet, Path: "/v1/nodes", OperationID: "list-nodes", Responses: refuses(asking), Summary: "List nodes", Tags: []string{"nodes"},
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[nodeList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNodes})
 		if err != nil {
@@ -29,7 +29,7 @@ func (a *api) nodeRoutes() {
 		return answered(ans, list), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/nodes/{node}", OperationID: "get-node", Responses: refuses(asking, sup.CodeNodeNotFound), Summary: "One member", Tags: []string{"nodes"},
+		Method: http.MethodGet, Path: "/v1/nodes/{node}", OperationID: "get-node", Responses: refuses(asking, sup.CodeNodeNotFound), Summary: "Get a node", Tags: []string{"nodes"},
 	}, func(ctx context.Context, in *struct {
 		Reading
 		Node sup.NodeName `path:"node"`
@@ -44,8 +44,10 @@ func (a *api) nodeRoutes() {
 		name, summary, description string
 		undo                       bool
 	}{
-		{"drain", "Move a node's children off and place none there", "The children that can run elsewhere are moved, some at a time; follow it with GET /v1/nodes/{node}. A child that no other node can take, and one that is temporary, keeps running: `staying` says why. It lasts until undrain, also when the node starts again.", false},
-		{"undrain", "Let a drained node take children again", "What has moved stays where it is; see rebalance.", true},
+		{"drain", "Drain a node", "Moves children to other nodes in batches and places no new ones on this node; GET " +
+			"/v1/nodes/{node} shows progress. Temporary children and those that no other node accepts keep " +
+			"running and are listed in `staying`. The drain survives node restarts.", false},
+		{"undrain", "Undrain a node", "The node accepts children again. Use rebalance to move children back.", true},
 	} {
 		register(a, huma.Operation{
 			Method: http.MethodPost, Path: "/v1/nodes/{node}/" + op.name, OperationID: op.name + "-node", Responses: refuses(changing, sup.CodeNodeNotFound), Summary: op.summary, Tags: []string{"nodes"},
@@ -67,13 +69,13 @@ func (a *api) nodeRoutes() {
 		})
 	}
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: "/v1/nodes/{node}", OperationID: "remove-node", Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse), Summary: "Forget an agent that is down or has left", Tags: []string{"nodes"},
-		Description:   "Another node may have its name then. The servers of the cluster, and nodes that are up or draining, are node_in_use.",
+		Method: http.MethodDelete, Path: "/v1/nodes/{node}", OperationID: "remove-node", Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse), Summary: "Remove an agent that is down or has left", Tags: []string{"nodes"},
+		Description:   "Frees the node's name. Fails with node_in_use for servers and for nodes that are up or draining.",
 		DefaultStatus: http.StatusNoContent, Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *struct {
 		Writing
 		Node   sup.NodeName `path:"node"`
-		Revoke bool         `query:"revoke" doc:"Refuse the node's certificates from now on, also when it is removed already."`
+		Revoke bool         `query:"revoke" doc:"Revoke the node's certificates, even if the node is already removed."`
 	}) (*struct{}, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
@@ -83,8 +85,10 @@ func (a *api) nodeRoutes() {
 		return nil, err
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/rebalance", OperationID: "rebalance", Responses: refuses(changing), Summary: "Even out the children's number over the nodes", Tags: []string{"nodes"},
-		Description:   "As far as their selectors permit: a pinned child stays, one that is local_first goes home, the others even the nodes out. The children move some at a time, after the answer; ask again when there were more than max.",
+		Method: http.MethodPost, Path: "/v1/rebalance", OperationID: "rebalance", Responses: refuses(changing), Summary: "Distribute children evenly across nodes", Tags: []string{"nodes"},
+		Description: "Pinned children stay, local_first children return to their home node, and the rest are spread " +
+			"evenly. The moves happen in batches after the response. Repeat the request if more than max " +
+			"moves are needed.",
 		DefaultStatus: http.StatusAccepted,
 	}, a.rebalance)
 }
@@ -96,8 +100,8 @@ type changeNode struct {
 
 type rebalance struct {
 	Writing
-	DryRun bool `query:"dry_run" doc:"Only say what would move."`
-	Max    int  `query:"max" minimum:"1" maximum:"1000" default:"1000" doc:"Move at most so many."`
+	DryRun bool `query:"dry_run" doc:"Return the moves without making them."`
+	Max    int  `query:"max" minimum:"1" maximum:"1000" default:"1000" doc:"Maximum number of moves."`
 }
 
 type moveList struct {
@@ -126,7 +130,7 @@ func (a *api) rebalance(ctx context.Context, in *rebalance) (*struct{ Body moveL
 	return &struct{ Body moveList }{list}, nil
 }
 
-// nodeView has no null where a list or an object is meant.
+// nodeView replaces nil lists and maps with empty ones.
 func nodeView(n sup.NodeInfo) sup.NodeInfo {
 	if n.Tags == nil {
 		n.Tags = map[string]string{}

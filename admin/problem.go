@@ -10,62 +10,62 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Codes of this face alone: what goes wrong before the cluster is asked.
+// Error codes specific to HTTP.
 const (
 	codeNotFound         sup.Code = "not_found"
 	codeMethodNotAllowed sup.Code = "method_not_allowed"
 	codeInternal         sup.Code = "internal"
 )
 
-// refusal is how a code looks on HTTP: its status, its title, and the fields that its problems have besides the standard
-// ones. All of them are always there; what is unknown is null.
+// refusal maps an error code to its HTTP status, title and extra fields. Those fields are always
+// present, and null if unknown.
 type refusal struct {
 	status int
 	title  string
 	fields []string
-	again  bool // worth asking again soon: Retry-After
+	again  bool // send Retry-After
 }
 
 // refusals is the one table from codes to HTTP.
 var refusals = map[sup.Code]refusal{
-	sup.CodeInvalidSpec:           {http.StatusBadRequest, "The request is not valid", []string{"errors"}, false},
-	sup.CodeUnauthorized:          {http.StatusUnauthorized, "A valid token is needed", nil, false},
-	sup.CodeForbidden:             {http.StatusForbidden, "This is not allowed", nil, false},
+	sup.CodeInvalidSpec:           {http.StatusBadRequest, "Invalid request", []string{"errors"}, false},
+	sup.CodeUnauthorized:          {http.StatusUnauthorized, "A valid token is required", nil, false},
+	sup.CodeForbidden:             {http.StatusForbidden, "Permission denied", nil, false},
 	sup.CodeSupervisorNotFound:    {http.StatusNotFound, "No such supervisor", []string{"supervisor"}, false},
 	sup.CodeChildNotFound:         {http.StatusNotFound, "No such child", []string{"child"}, false},
 	sup.CodeNodeNotFound:          {http.StatusNotFound, "No such node", []string{"node"}, false},
 	sup.CodeNameNotFound:          {http.StatusNotFound, "No such name", []string{"name"}, false},
-	sup.CodeDuplicateSupervisor:   {http.StatusConflict, "A supervisor of this name exists", []string{"supervisor"}, false},
-	sup.CodeDuplicateChild:        {http.StatusConflict, "A child of this id exists", []string{"supervisor", "child"}, false},
+	sup.CodeDuplicateSupervisor:   {http.StatusConflict, "Supervisor already exists", []string{"supervisor"}, false},
+	sup.CodeDuplicateChild:        {http.StatusConflict, "Child already exists", []string{"supervisor", "child"}, false},
 	sup.CodeNameTaken:             {http.StatusConflict, "The name is taken", []string{"name"}, false},
 	sup.CodeWrongStrategy:         {http.StatusConflict, "The supervisor's strategy does not allow this", []string{"strategy"}, false},
 	sup.CodeSupervisorStopped:     {http.StatusConflict, "The supervisor is stopped", []string{"reason"}, false},
 	sup.CodeBehaviorNotFound:      {http.StatusUnprocessableEntity, "No node has this behavior", []string{"behavior", "node"}, false},
-	sup.CodeSelectorNotRegistered: {http.StatusUnprocessableEntity, "The leader does not have this selector", []string{"selector"}, false},
-	sup.CodeNoAvailableNode:       {http.StatusServiceUnavailable, "No node can take the child", []string{"child", "reasons"}, false},
-	sup.CodeInitFailed:            {http.StatusBadGateway, "The child's init failed", []string{"child", "node", "reason"}, false},
+	sup.CodeSelectorNotRegistered: {http.StatusUnprocessableEntity, "Selector not registered on the leader", []string{"selector"}, false},
+	sup.CodeNoAvailableNode:       {http.StatusServiceUnavailable, "No eligible node", []string{"child", "reasons"}, false},
+	sup.CodeInitFailed:            {http.StatusBadGateway, "The child failed to start", []string{"child", "node", "reason"}, false},
 	sup.CodeMaxRestartsExceeded:   {http.StatusConflict, "The supervisor stopped: too many restarts", []string{"max_restarts", "within"}, false},
-	sup.CodeCallTimeout:           {http.StatusGatewayTimeout, "The call got no answer in time", []string{"child"}, false},
+	sup.CodeCallTimeout:           {http.StatusGatewayTimeout, "The call timed out", []string{"child"}, false},
 	sup.CodeCallFailed:            {http.StatusBadGateway, "The call failed", []string{"child"}, false},
 	sup.CodeOutcomeUnknown:        {http.StatusBadGateway, "The outcome is unknown", []string{"child"}, false},
 	sup.CodeNotAnActor:            {http.StatusConflict, "The child is not an actor", []string{"child"}, false},
-	sup.CodeStopPending:           {http.StatusGatewayTimeout, "A child hangs in its stop, which goes on", []string{"child", "node"}, false},
+	sup.CodeStopPending:           {http.StatusGatewayTimeout, "A child has not stopped yet", []string{"child", "node"}, false},
 	sup.CodeIdempotencyKeyReused:  {http.StatusUnprocessableEntity, "The idempotency key belongs to another request", nil, false},
 	sup.CodeNodeUnreachable:       {http.StatusServiceUnavailable, "The node cannot be reached", []string{"node"}, false},
 	sup.CodeNodeInUse:             {http.StatusConflict, "The node is in use", nil, false},
-	sup.CodeBusy:                  {http.StatusTooManyRequests, "Too much is waiting", []string{"bound"}, true},
+	sup.CodeBusy:                  {http.StatusTooManyRequests, "Too many requests", []string{"bound"}, true},
 	sup.CodePayloadTooLarge:       {http.StatusRequestEntityTooLarge, "The body is too large", []string{"bound"}, false},
-	sup.CodeQuotaExceeded:         {http.StatusConflict, "A quota is exhausted", []string{"bound"}, false},
-	sup.CodeEventsCompacted:       {http.StatusGone, "These events are no longer kept", []string{"bound"}, false},
+	sup.CodeQuotaExceeded:         {http.StatusConflict, "Quota exceeded", []string{"bound"}, false},
+	sup.CodeEventsCompacted:       {http.StatusGone, "Events are no longer retained", []string{"bound"}, false},
 	sup.CodeNoLeader:              {http.StatusServiceUnavailable, "The cluster has no leader", nil, true},
-	sup.CodeOlderNodes:            {http.StatusConflict, "The cluster does not have this yet", []string{"reasons"}, false},
-	sup.CodeStale:                 {http.StatusConflict, "Another incarnation runs", []string{"child"}, false},
+	sup.CodeOlderNodes:            {http.StatusConflict, "Cluster upgrade required", []string{"reasons"}, false},
+	sup.CodeStale:                 {http.StatusConflict, "Stale incarnation", []string{"child"}, false},
 	sup.CodeNotRunning:            {http.StatusConflict, "The child is not running", []string{"child"}, false},
-	sup.CodeNotListening:          {http.StatusConflict, "The child runs and does not listen there", []string{"child"}, false},
-	sup.CodeNotAServer:            {http.StatusConflict, "The node is no server", []string{"node"}, false},
-	codeNotFound:                  {http.StatusNotFound, "There is nothing at this path", nil, false},
-	codeMethodNotAllowed:          {http.StatusMethodNotAllowed, "The path does not have this method", nil, false},
-	codeInternal:                  {http.StatusInternalServerError, "Something went wrong inside the node", nil, false},
+	sup.CodeNotListening:          {http.StatusConflict, "The child is not listening on this port", []string{"child"}, false},
+	sup.CodeNotAServer:            {http.StatusConflict, "The node is not a server", []string{"node"}, false},
+	codeNotFound:                  {http.StatusNotFound, "Not found", nil, false},
+	codeMethodNotAllowed:          {http.StatusMethodNotAllowed, "Method not allowed", nil, false},
+	codeInternal:                  {http.StatusInternalServerError, "Internal error", nil, false},
 }
 
 func refusalOf(c sup.Code) refusal {
@@ -82,7 +82,7 @@ func (p problem) GetStatus() int              { return refusalOf(p.Code).status 
 func (p problem) ContentType(_ string) string { return "application/problem+json" }
 func (p problem) Unwrap() error               { return p.Problem }
 
-// GetHeaders makes the problem say when to come again, and with what.
+// GetHeaders returns Retry-After and WWW-Authenticate where they apply.
 func (p problem) GetHeaders() http.Header {
 	h := http.Header{}
 	if refusalOf(p.Code).again {

@@ -10,19 +10,19 @@ import (
 
 type transferLeadership struct {
 	Patience
-	To sup.NodeName `query:"to" maxLength:"63" doc:"The server that is to lead; left out: one that is up to date."`
+	To sup.NodeName `query:"to" maxLength:"63" doc:"The new leader. Defaults to any up-to-date server."`
 }
 
 type transferred struct {
-	Leader sup.NodeName `json:"leader" doc:"Who leads now."`
+	Leader sup.NodeName `json:"leader" doc:"The current leader."`
 }
 
 func (a *api) raftRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/raft/transfer-leadership", OperationID: "transfer-leadership", Tags: []string{"nodes"},
-		Responses: refuses(asking, sup.CodeOutcomeUnknown, sup.CodeNodeNotFound, sup.CodeNodeUnreachable), Summary: "Hand the leadership to another server",
-		Description: "Answers when another server leads, or at once when the one that is named leads already. No child is touched. " +
-			"It is recorded nowhere, and an Idempotency-Key has no effect: asked again with `to`, it finds that one leading.",
+		Responses: refuses(asking, sup.CodeOutcomeUnknown, sup.CodeNodeNotFound, sup.CodeNodeUnreachable), Summary: "Transfer leadership",
+		Description: "Returns when another server is the leader, or immediately if the named server already is. " +
+			"Children are not affected.",
 		Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *transferLeadership) (*struct{ Body transferred }, error) {
 		ctx, err := in.apply(ctx)

@@ -142,10 +142,11 @@ func sentence(parts ...string) string {
 
 func (d *described) markdown() string {
 	var b strings.Builder
-	b.WriteString("# The HTTP API\n\nMade from `/openapi.json`, which every node serves (OpenAPI 3.1), by `go test ./admin -run TestTheHTTPReference -update`.\n" +
-		"Errors are RFC 9457 `application/problem+json`; each status names its codes. `Idempotency-Key` makes a repeated write have its effect once.\n")
+	b.WriteString("# HTTP API reference\n\nGenerated from the OpenAPI 3.1 document that every node serves at " +
+		"`/openapi.json`.\nErrors use RFC 9457 (`application/problem+json`); each status lists its error " +
+		"codes.\n")
 	everywhere := d.everywhere()
-	b.WriteString("\nEvery request can be answered with:\n\n")
+	b.WriteString("\nAny request can fail with:\n\n")
 	for _, answer := range slices.Sorted(maps.Keys(everywhere)) {
 		fmt.Fprintf(&b, "- %s\n", answer)
 	}
@@ -158,7 +159,7 @@ func (d *described) markdown() string {
 			d.endpoint(&b, strings.ToUpper(m)+" "+path, d.Paths[path][m], everywhere)
 		}
 	}
-	b.WriteString("\n## What is sent and answered\n")
+	b.WriteString("\n## Schemas\n")
 	for _, name := range slices.Sorted(maps.Keys(d.Components.Schemas)) {
 		s := d.Components.Schemas[name]
 		fmt.Fprintf(&b, "\n### %s\n\n", name)
@@ -169,11 +170,11 @@ func (d *described) markdown() string {
 			fmt.Fprintf(&b, "%s\n", s.name())
 			continue
 		}
-		b.WriteString("| field | type | |\n|---|---|---|\n")
+		b.WriteString("| Field | Type | Description |\n|---|---|---|\n")
 		for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
 			p, always := s.Properties[field], ""
 			if slices.Contains(s.Required, field) {
-				always = "always there"
+				always = "required"
 			}
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", field, p.name(), sentence(p.Description, p.limits(), always))
 		}
@@ -190,7 +191,7 @@ func (d *described) endpoint(b *strings.Builder, title string, o endpoint, every
 		fmt.Fprintf(b, "%s\n\n", o.Description)
 	}
 	if len(o.Parameters) > 0 {
-		b.WriteString("| parameter | in | type | |\n|---|---|---|---|\n")
+		b.WriteString("| Parameter | In | Type | Description |\n|---|---|---|---|\n")
 		for _, p := range o.Parameters {
 			required := ""
 			if p.Required && p.In != "path" {

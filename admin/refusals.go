@@ -20,7 +20,7 @@ var (
 	placing  = []sup.Code{sup.CodeBehaviorNotFound, sup.CodeSelectorNotRegistered, sup.CodeNoAvailableNode, sup.CodeInitFailed}
 )
 
-// refuses is what an operation may refuse with, besides what anybody may be refused with.
+// refuses describes an operation's error responses: the given codes and those common to all.
 func refuses(codes ...any) map[string]*huma.Response {
 	all := slices.Clone(anybody)
 	for _, c := range codes {
@@ -58,11 +58,11 @@ func refuses(codes ...any) map[string]*huma.Response {
 	return responses
 }
 
-// describeRest describes what huma does not know of.
+// describeRest adds the routes and constraints that huma cannot derive.
 func (a *api) describeRest() {
 	node := a.huma.OpenAPI().Components.Schemas.Map()["Node"]
 	lease := *node.Properties["lease_expires_in"]
-	lease.Nullable, lease.Description = true, "As the leader knows it; null where it is not known."
+	lease.Nullable, lease.Description = true, "Remaining lease time according to the leader; null if unknown."
 	node.Properties["lease_expires_in"] = &lease
 	children, most := a.huma.OpenAPI().Components.Schemas.Map()["Manifest"].Properties["children"], fsm.MaxChanges
 	children.MaxItems = &most // a body has no room for so many that are right
@@ -85,13 +85,13 @@ func (a *api) describeRest() {
 		return responses
 	}
 	for _, op := range []*huma.Operation{
-		{Path: "/healthz", OperationID: "healthz", Summary: "The process is alive", Security: open,
+		{Path: "/healthz", OperationID: "healthz", Summary: "Liveness check", Security: open,
 			Responses: with(map[string]*huma.Response{"200": plain("OK", "application/json", any)})},
-		{Path: "/readyz", OperationID: "readyz", Summary: "The node can do its work, check by check", Security: open,
+		{Path: "/readyz", OperationID: "readyz", Summary: "Readiness check", Security: open,
 			Responses: with(map[string]*huma.Response{"200": plain("Ready", "application/json", ready), "503": plain("Not ready", "application/json", ready)})},
-		{Path: "/metrics", OperationID: "metrics", Summary: "Metrics for Prometheus", Security: guarded,
+		{Path: "/metrics", OperationID: "metrics", Summary: "Prometheus metrics", Security: guarded,
 			Responses: with(map[string]*huma.Response{"200": plain("OK", "text/plain", text)})},
-		{Path: "/openapi.json", OperationID: "openapi", Summary: "This document", Security: guarded,
+		{Path: "/openapi.json", OperationID: "openapi", Summary: "OpenAPI document", Security: guarded,
 			Responses: with(map[string]*huma.Response{"200": plain("OK", "application/openapi+json", any)})},
 	} {
 		op.Method, op.Tags = http.MethodGet, []string{"operations"}

@@ -15,21 +15,21 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// route is what the gate knows of an operation: who may ask for it, and what a request to it may say. What nobody would read
-// is refused, rather than taken for something else: ?limt=10 would list everything.
+// route holds an operation's required role and accepted input. Unknown parameters are rejected
+// rather than ignored: ?limt=10 would list everything.
 type route struct {
 	role  Role
 	query []string // the parameters there are, sorted
 	text  []string // those of them that may be empty
 	keyed bool     // it takes an Idempotency-Key
-	own   bool     // it tells of this node alone
+	own   bool     // it reads only local state
 	raw   bool     // its body is bytes
 
 	schema  *huma.Schema // of its body; nil = it takes none
 	schemas huma.Registry
 }
 
-// keyHeader is the header that makes requests one.
+// keyHeader carries the idempotency key.
 const keyHeader = "Idempotency-Key"
 
 func routeOf(role Role, api *huma.OpenAPI, at, method string) route {
@@ -54,32 +54,31 @@ func routeOf(role Role, api *huma.OpenAPI, at, method string) route {
 	return r
 }
 
-// check refuses parameters that there are not, ones that are given twice or without a value, a key likewise:
-// ?dry_run alone would be no dry run.
+// check rejects unknown, repeated and empty parameters; a bare ?dry_run must not apply a change.
 func (to route) check(r *http.Request) *sup.Problem {
 	given, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return invalidAt("query", "%s; write NAME=VALUE&…, with anything else than letters and digits escaped as %%XX", err)
+		return invalidAt("query", "%s; expected NAME=VALUE&… with special characters escaped as %%XX", err)
 	}
 	var wrong []sup.FieldError
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		at := sup.FieldError{Location: "query." + name}
 		switch {
 		case !slices.Contains(to.query, name) && len(to.query) == 0:
-			at.Message = fmt.Sprintf("unknown parameter %q; this request has none", name)
+			at.Message = fmt.Sprintf("unknown parameter %q; this operation takes none", name)
 		case !slices.Contains(to.query, name):
-			at.Message = fmt.Sprintf("unknown parameter %q; there are: %s", name, strings.Join(to.query, ", "))
+			at.Message = fmt.Sprintf("unknown parameter %q; valid parameters: %s", name, strings.Join(to.query, ", "))
 		case len(given[name]) > 1:
-			at.Message = fmt.Sprintf("%s is given %d times; give it once", name, len(given[name]))
+			at.Message = fmt.Sprintf("%s is given %d times, but may appear only once", name, len(given[name]))
 		case given.Get(name) == "" && !slices.Contains(to.text, name):
-			at.Message = fmt.Sprintf("%s has no value; write %s=VALUE or leave it out", name, name)
+			at.Message = fmt.Sprintf("%s has no value; use %s=VALUE or omit it", name, name)
 		default:
 			continue
 		}
 		wrong = append(wrong, at)
 	}
 	if keys := r.Header.Values(keyHeader); to.keyed && (len(keys) > 1 || len(keys) == 1 && keys[0] == "") {
-		wrong = append(wrong, sup.FieldError{Location: "header." + keyHeader, Message: "give one key, or leave the header out"})
+		wrong = append(wrong, sup.FieldError{Location: "header." + keyHeader, Message: "expected exactly one non-empty key"})
 	}
 	if len(wrong) == 0 {
 		return nil
@@ -90,12 +89,12 @@ func (to route) check(r *http.Request) *sup.Problem {
 // maxUnread is how much is read of a body that a request is not to have, to say what is wrong with it.
 const maxUnread = 4 << 10
 
-// unread refuses a body that says something to a request that has none; an empty object says nothing.
+// unread rejects a body, other than {}, sent to an operation that takes none.
 func unread(w http.ResponseWriter, r *http.Request) *sup.Problem {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
-	none := invalidAt("body", "this request has no body: send none, or {}")
+	none := invalidAt("body", "this operation takes no body")
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(unreadTimeout))
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxUnread+1))
@@ -114,7 +113,7 @@ func unread(w http.ResponseWriter, r *http.Request) *sup.Problem {
 	}
 	var wrong []sup.FieldError
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		wrong = append(wrong, sup.FieldError{Location: name, Message: fmt.Sprintf("unknown field %q; this request has none", name)})
+		wrong = append(wrong, sup.FieldError{Location: name, Message: fmt.Sprintf("unknown field %q; this operation takes none", name)})
 	}
 	if len(wrong) == 0 {
 		return nil

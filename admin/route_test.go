@@ -33,7 +33,7 @@ func TestAParameterWithoutAValueIsRefused(t *testing.T) {
 	f.must(http.StatusOK, http.MethodGet, "/v1/supervisors/pool/children?after=", "")                      // what the last page's next says
 	for _, keys := range [][]string{{"Idempotency-Key: "}, {"Idempotency-Key: a", "Idempotency-Key: b"}} { // a script's variable was not set
 		w := f.ask(http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "", keys...)
-		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "give one key, or leave the header out") {
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "expected exactly one non-empty key") {
 			t.Errorf("%q: %d %s", keys, w.Code, w.Body)
 		}
 	}

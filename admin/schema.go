@@ -8,8 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// schemas describes the vocabulary to huma: package supervisor knows nothing of it. What it describes wrongly would be
-// refused wrongly, for huma checks bodies by it.
+// schemas registers the types of package supervisor. Request bodies are validated against them.
 func schemas() huma.Registry {
 	r := huma.NewMapRegistry("#/components/schemas/", schemaName)
 	alias := func(t, described reflect.Type) { r.RegisterTypeAlias(t, described) }
@@ -74,7 +73,7 @@ func (selectorSchema) Schema(huma.Registry) *huma.Schema {
 		oneOf("", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom),
 		object(map[string]*huma.Schema{
 			"node":     text(),
-			"fallback": oneOf("Where to run when the node can't; left out: never elsewhere.", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom),
+			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom),
 		}, "node"),
 		object(map[string]*huma.Schema{"custom": text()}, "custom"),
 	}
@@ -111,10 +110,10 @@ func problemSchema() *huma.Schema {
 		Type: huma.TypeObject,
 		Properties: map[string]*huma.Schema{
 			"type":   text("A URI that names the code."),
-			"title":  text("What the code means."),
+			"title":  text("A summary of the error code."),
 			"status": {Type: huma.TypeInteger, Description: "The HTTP status."},
-			"detail": text("What happened this time, for a person."),
-			"code":   {Type: huma.TypeString, Enum: codes, Description: "What a program decides on; further fields depend on it."},
+			"detail": text("A human-readable explanation."),
+			"code":   {Type: huma.TypeString, Enum: codes, Description: "The machine-readable error code. It determines the additional fields."},
 		},
 		Required:             []string{"type", "title", "status", "detail", "code"},
 		AdditionalProperties: true,

@@ -35,23 +35,24 @@ type Server struct {
 	socket   net.Listener // likewise
 	http     *http.Server
 	handler  atomic.Pointer[http.Handler]
-	pair     *pair
+	pair     *keyPair
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when Serve has returned
 }
 
-// Listen opens an address; empty = none. With cert and key files it speaks TLS. Nothing is answered before Serve.
+// Listen opens a TCP address, or none if addr is empty. If cert and key are set, the server uses
+// TLS. Call Handle and Serve to start serving.
 func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 	var l net.Listener
 	var err error
 	if addr != "" {
 		if l, err = net.Listen("tcp", addr); err != nil {
-			return nil, unable(addr, err)
+			return nil, listenError(addr, err)
 		}
 	}
 	s := &Server{done: make(chan struct{})}
 	if l != nil && cert != "" {
-		if s.pair, err = openPair(cert, key, logger); err != nil {
+		if s.pair, err = openKeyPair(cert, key, logger); err != nil {
 			l.Close()
 			return nil, err
 		}
@@ -60,50 +61,49 @@ func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 	closing := make(chan struct{})
 	base, cancel := context.WithCancel(context.WithValue(context.Background(), closingKey{}, (<-chan struct{})(closing)))
 	s.listener, s.cancel = l, cancel
-	present := newCrowd(maxConnections())
+	conns := newConnLimiter(maxConnections())
 	s.http = &http.Server{
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			defer present.serve(r)()
+			defer conns.serve(r)()
 			boundBody(w, r)
 			(*s.handler.Load()).ServeHTTP(w, r)
 		}),
-		ConnState: present.changed, ConnContext: present.with,
+		ConnState: conns.changed, ConnContext: conns.with,
 		BaseContext: func(net.Listener) context.Context { return base },
 		ErrorLog:    log.New(logger.StandardWriter(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}), "", 0),
 	}
 	s.http.RegisterOnShutdown(sync.OnceFunc(func() {
 		close(closing)
-		present.disperse()
+		conns.closeIdle()
 	}))
 	return s, nil
 }
 
-// unable says why an address can't be listened on, and what would help.
-func unable(addr string, err error) error {
+// listenError says why an address can't be listened on, and what would help.
+func listenError(addr string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("admin.listen %s is in use by another process: stop it, or choose another port", addr)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("admin.listen %s is not allowed to this user: choose a port from 1024 on", addr)
+		return fmt.Errorf("admin.listen %s: permission denied; choose a port of 1024 or above", addr)
 	}
-	return fmt.Errorf("admin.listen %s: %w; write host:port with an address of this host", addr, err)
+	return fmt.Errorf("admin.listen %s: %w; expected host:port with an address of this host", addr, err)
 }
 
-// closingKey is the key of a request's context under which a channel is closed when the server begins to close: what
-// would go on for ever ends then.
+// closingKey is the context key of a channel that is closed at shutdown, to end streams.
 type closingKey struct{}
 
-// Addr is the address that is listened on.
+// Addr returns the TCP listen address.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// Handle makes h answer from now on. It is called before Serve, and again as often as one likes.
+// Handle sets the handler. It must be called before Serve, and may be called again at any time.
 func (s *Server) Handle(h http.Handler) { s.handler.Store(&h) }
 
-// Serve answers until Close; then it returns nil.
+// Serve serves requests until Close is called, then returns nil.
 func (s *Server) Serve() error {
 	defer close(s.done)
-	defer s.pair.keep()()
+	defer s.pair.watch()()
 	served := make(chan error, 2)
 	open := 0
 	for _, l := range []net.Listener{s.listener, s.socket} {
@@ -122,8 +122,8 @@ func (s *Server) Serve() error {
 	return failed
 }
 
-// Close stops listening, lets requests end for as long as grace, then cancels them. It returns when Serve has returned;
-// Serve must have been called.
+// Close stops listening, waits up to grace for active requests and then cancels them. It waits for
+// Serve to return, so Serve must have been called.
 func (s *Server) Close(grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()

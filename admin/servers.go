@@ -14,7 +14,7 @@ type serverList struct {
 }
 
 type newServer struct {
-	Name sup.NodeName `json:"name" minLength:"1" maxLength:"63" doc:"A node that is up, or that waits with an empty data_dir."`
+	Name sup.NodeName `json:"name" minLength:"1" maxLength:"63" doc:"A running agent, or a node started with an empty data_dir."`
 }
 
 type oneServer struct {
@@ -22,14 +22,14 @@ type oneServer struct {
 	Server sup.NodeName `path:"server" maxLength:"63"`
 }
 
-// joinsLater is said of what makes a server.
-const joinsLater = " It answers when the server votes, or after `timeout`: then `role` is joining, `why` says what the vote waits for, and the join goes on by itself. " +
-	"An Idempotency-Key has no effect: asked again it is the same join."
+// joinsLater is shared by the descriptions of add and replace.
+const joinsLater = " Returns when the server is a voter, or after `timeout` with `role` set to joining and the " +
+	"reason in `why`; the promotion then continues in the background."
 
 func (a *api) serverRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/servers", OperationID: "list-servers", Responses: refuses(asking), Summary: "List the servers, and how each is", Tags: []string{"servers"},
-		Description: "As the leader finds them; with consistency=stale as the node asked does, which needs no leader.",
+		Method: http.MethodGet, Path: "/v1/servers", OperationID: "list-servers", Responses: refuses(asking), Summary: "List servers and their health", Tags: []string{"servers"},
+		Description: "Returns the leader's view, or with consistency=stale this node's view, which needs no leader.",
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[serverList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryServers})
 		if err != nil {
@@ -39,8 +39,8 @@ func (a *api) serverRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/servers", OperationID: "add-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(asking, sup.CodeNodeInUse, sup.CodeNodeUnreachable, sup.CodeOlderNodes), Summary: "Make a node a server",
-		Description: "It gets the log first, then a vote, once all other servers are up." + joinsLater,
+		Responses: refuses(asking, sup.CodeNodeInUse, sup.CodeNodeUnreachable, sup.CodeOlderNodes), Summary: "Promote an agent to a server",
+		Description: "The node replicates the log, then becomes a voter once all other servers are up." + joinsLater,
 	}, func(ctx context.Context, in *struct {
 		Patience
 		Body newServer
@@ -49,15 +49,16 @@ func (a *api) serverRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/servers/{server}/replace", OperationID: "replace-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(asking, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeNodeUnreachable, sup.CodeOlderNodes), Summary: "Put the new disk of a server in the place of its former one",
-		Description: "For a server that was reinstalled, or lost its data_dir: it has forgotten its votes, so it joins as another server, and the former one is removed." + joinsLater,
+		Responses: refuses(asking, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeNodeUnreachable, sup.CodeOlderNodes), Summary: "Replace a server that lost its data",
+		Description: "The server joins with a new Raft identity, and its previous identity is removed." + joinsLater,
 	}, func(ctx context.Context, in *oneServer) (*struct{ Body sup.ServerInfo }, error) {
 		return changed(ctx, in.Patience, in.Server, a.node.ReplaceServer)
 	})
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/servers/{server}", OperationID: "remove-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(asking, sup.CodeOutcomeUnknown, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeOlderNodes), Summary: "Make a server an agent, or end its join",
-		Description:   "Its node runs on with its children. Refused with node_in_use unless a majority of the servers that stay are up and have the whole log. A leader hands over first.",
+		Responses: refuses(asking, sup.CodeOutcomeUnknown, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeOlderNodes), Summary: "Demote a server to an agent, or cancel its promotion",
+		Description: "The node and its children keep running. Fails with node_in_use unless a majority of the " +
+			"remaining servers are up and caught up. A leader transfers leadership first.",
 		DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *oneServer) (*struct{}, error) {
 		ctx, err := in.apply(ctx)

@@ -15,9 +15,11 @@ import (
 func (a *api) snapshotRoutes() {
 	path := "/v1/snapshot"
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "save-snapshot", Summary: "A backup: the whole state of the cluster", Tags: []string{"cluster"},
-		Description: "One file with a checksum, which holds all that was acknowledged before the request: supervisors, children, nodes, settings, events. What a child has in its spec is in it, secrets too. " +
-			"`supnode snapshot inspect` looks at it, `supnode raft recover --from` puts it back. Agents have no state and name the servers.",
+		Method: http.MethodGet, Path: path, OperationID: "save-snapshot", Summary: "Back up the cluster state", Tags: []string{"cluster"},
+		Description: "Returns a checksummed file with every write acknowledged before the request: supervisors, " +
+			"children, nodes, settings and events, including any secrets in child specs. Verify it with " +
+			"`supnode snapshot inspect` and restore it with `supnode raft recover --from`. Agents respond " +
+			"with not_a_server.",
 		Metadata: map[string]any{needs: Admin}, Responses: refuses(asking, sup.CodeNotAServer),
 	}, func(ctx context.Context, in *struct{ Patience }) (*huma.StreamResponse, error) {
 		ctx, err := in.apply(ctx)
@@ -32,9 +34,9 @@ func (a *api) snapshotRoutes() {
 			r, w := humago.Unwrap(c)
 			w.Header().Set("Content-Type", octets)
 			w.Header().Set("Cache-Control", "no-store")
-			if _, err := state.WriteTo(&patientWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience}); err != nil {
-				a.log.Warn("a backup broke off", "client", r.RemoteAddr, "why", err)
-				panic(http.ErrAbortHandler) // the client is to see that this was not the end
+			if _, err := state.WriteTo(&deadlineWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience}); err != nil {
+				a.log.Warn("backup transfer failed", "client", r.RemoteAddr, "error", err)
+				panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 			}
 		}}, nil
 	})
@@ -43,16 +45,16 @@ func (a *api) snapshotRoutes() {
 	}}
 }
 
-// patientWriter writes to a client that must take each piece within its patience.
-type patientWriter struct {
+// deadlineWriter gives every write its own deadline.
+type deadlineWriter struct {
 	w        http.ResponseWriter
 	control  *http.ResponseController
 	patience time.Duration
 }
 
-func (p *patientWriter) Write(b []byte) (int, error) {
+func (p *deadlineWriter) Write(b []byte) (int, error) {
 	if err := p.control.SetWriteDeadline(time.Now().Add(p.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return 0, fmt.Errorf("bound a write: %w", err)
+		return 0, fmt.Errorf("set write deadline: %w", err)
 	}
 	return p.w.Write(b)
 }

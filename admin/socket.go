@@ -11,22 +11,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ListenUnix has the server answer at a Unix socket too. Its mode says who may connect, and whoever does may do everything: it
-// takes no tokens. It is called before Serve.
+// ListenUnix adds a Unix socket listener and must be called before Serve. Clients on the socket
+// have full access without a token; mode controls who can connect.
 func (s *Server) ListenUnix(path string, mode fs.FileMode) error {
 	switch info, err := os.Lstat(path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return fmt.Errorf("admin.socket: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("admin.socket %s is there already, and is no socket: name another path", path)
+		return fmt.Errorf("admin.socket %s exists and is not a socket; choose another path", path)
 	default:
 		if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 			c.Close()
-			return fmt.Errorf("admin.socket %s is in use by another process: stop it, or name another path", path)
+			return fmt.Errorf("admin.socket %s is in use by another process: stop it, or choose another path", path)
 		}
 		if err := os.Remove(path); err != nil {
-			return fmt.Errorf("admin.socket: a former process has left it: %w", err)
+			return fmt.Errorf("admin.socket: remove stale socket: %w", err)
 		}
 	}
 	before := unix.Umask(0o177) // nobody connects before the mode is right
@@ -39,13 +39,13 @@ func (s *Server) ListenUnix(path string, mode fs.FileMode) error {
 		if l != nil {
 			l.Close()
 		}
-		return fmt.Errorf("admin.socket %s: %w; name a path in a directory that is there", path, err)
+		return fmt.Errorf("admin.socket %s: %w; the directory must exist", path, err)
 	}
 	s.socket = l
 	return nil
 }
 
-// Abandon closes a server that was never served.
+// Abandon releases a server on which Serve was never called.
 func (s *Server) Abandon() error {
 	s.cancel()
 	if s.listener == nil {

@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Starting answers for a node that has not started yet: it is alive, it is not ready, and whoever asks anything else is
-// told to come again. waits says what it waits for (node.Config.Waits), if anything.
+// Starting returns the handler to use while a node starts: /healthz succeeds, and all other
+// requests fail with 503. waits describes what the node is waiting for (see node.Config.Waits).
 func Starting(waits ...string) http.Handler {
 	detail := strings.Join(append([]string{"the node is starting"}, waits...), "; ")
 	mux := http.NewServeMux()

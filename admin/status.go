@@ -13,8 +13,8 @@ import (
 
 func (a *api) statusRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/status", OperationID: "status", Responses: refuses(), Summary: "This node's view", Tags: []string{"nodes"},
-		Description: "What the node asked knows by itself: it neither waits for a leader nor asks one, whatever timeout and consistency say.",
+		Method: http.MethodGet, Path: "/v1/status", OperationID: "status", Responses: refuses(), Summary: "Get this node's status", Tags: []string{"nodes"},
+		Description: "Returns local state without contacting the leader. The timeout and consistency parameters have no effect.",
 	}, func(ctx context.Context, in *struct{ Reading }) (*struct{ Body node.Status }, error) {
 		if _, err := in.apply(ctx); err != nil {
 			return nil, err

@@ -13,7 +13,7 @@ import (
 
 type supervisorList struct {
 	Supervisors []sup.Info `json:"supervisors"`
-	Next        string     `json:"next,omitempty" doc:"The after of the next page, where the list is long; left out: this was the last."`
+	Next        string     `json:"next,omitempty" doc:"Pass as after to get the next page. Omitted on the last page."`
 }
 
 type startSupervisor struct {
@@ -25,7 +25,7 @@ type stopSupervisor struct {
 	Writing
 	Supervisor sup.Name `path:"sup"`
 	Stopping
-	Reason string `query:"reason" default:"shutdown" maxLength:"256" doc:"Why, in the event and in the supervisor's record."`
+	Reason string `query:"reason" default:"shutdown" maxLength:"256" doc:"The reason to record in the event and the supervisor's status."`
 }
 
 type getSupervisor struct {
@@ -42,14 +42,14 @@ func (a *api) supervisorRoutes() {
 	tags := []string{"supervisors"}
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors", OperationID: "start-supervisor", Responses: refuses(changing, stopped, placing, sup.CodeDuplicateSupervisor, sup.CodeNameTaken, sup.CodeStopPending), Summary: "Start a supervisor", Tags: tags,
-		Description:   "Answers when all initial children run. Nothing is left behind when one of them cannot start.",
+		Description:   "Returns when all initial children are running. If one fails to start, the supervisor is not created.",
 		DefaultStatus: http.StatusCreated,
 	}, a.startSupervisor)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors", OperationID: "list-supervisors", Responses: refuses(asking), Summary: "List the supervisors", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors", OperationID: "list-supervisors", Responses: refuses(asking), Summary: "List supervisors", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Reading
-		After string `query:"after" doc:"The next of the former page."`
+		After string `query:"after" doc:"The next value from the previous page."`
 	}) (*read[supervisorList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QuerySupervisors, After: in.After})
 		if err != nil {
@@ -62,7 +62,7 @@ func (a *api) supervisorRoutes() {
 		return answered(ans, list), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}", OperationID: "get-supervisor", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "One supervisor, with statistics", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}", OperationID: "get-supervisor", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Get a supervisor", Tags: tags,
 	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Info], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor})
 		if err != nil {
@@ -72,10 +72,11 @@ func (a *api) supervisorRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}", OperationID: "stop-supervisor", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound), Summary: "Stop a supervisor", Tags: tags,
-		Description: "Stops its children in reverse start order (simple_one_for_one, and stop_order together: all at once), or with now=true kills them, then itself. It stays readable until its name is used again.",
+		Description: "Stops the children in reverse start order, or all at once for simple_one_for_one and " +
+			"`stop_order: together`. The stopped supervisor remains readable until its name is reused.",
 	}, a.stopSupervisor)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/count", OperationID: "count-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Count the children", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/count", OperationID: "count-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Count a supervisor's children", Tags: tags,
 	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Counts], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCount, Supervisor: in.Supervisor})
 		if err != nil {
@@ -110,7 +111,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	return &created[sup.Info]{Location: "/v1/supervisors/" + url.PathEscape(string(spec.Name)), Body: supervisorView(info)}, nil
 }
 
-// manifest is a valid manifest as the cluster takes it.
+// manifest validates a spec and fills in its defaults.
 func manifest(ctx context.Context, spec sup.Spec, wrong ...sup.FieldError) (sup.Spec, error) {
 	spec, more := spec.Prepared()
 	if wrong = append(wrong, more...); len(wrong) > 0 {
@@ -140,8 +141,8 @@ func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*struct{ 
 	return &struct{ Body sup.Info }{supervisorView(info)}, nil
 }
 
-// asStarted is a supervisor as the start says it whose outcome is done: now is how it is by now, made how it was made. A
-// repeated request must be answered with the first outcome, whatever became of what it started.
+// asStarted picks the view that answers a start request: now, if that supervisor is still running,
+// otherwise made. A repeated request must get the first outcome.
 func asStarted(made, now sup.Info, done fsm.Outcome) sup.Info {
 	switch {
 	case reused(now, done):
@@ -156,8 +157,8 @@ func asStarted(made, now sup.Info, done fsm.Outcome) sup.Info {
 // reused reports whether a supervisor is another one, that was given the name after a request was done.
 func reused(now sup.Info, done fsm.Outcome) bool { return now.CreatedIndex > done.Index }
 
-// after looks at what a request has done. The local replica will do when it has come as far as the outcome. When nothing
-// can be read any more (the leader just went, or what was made is gone again), the answer is what the outcome says.
+// after reads the state that a write produced, locally if this replica has caught up. It reports
+// false if the read fails; callers then respond from the outcome alone.
 func (a *api) after(ctx context.Context, done fsm.Outcome, q node.Query) (node.Answer, bool) {
 	q.Stale = true
 	if ans, err := a.node.Read(ctx, q); err == nil && ans.Index >= done.Index {
@@ -168,7 +169,7 @@ func (a *api) after(ctx context.Context, done fsm.Outcome, q node.Query) (node.A
 	return ans, err == nil
 }
 
-// supervisorView has no null where an object is meant, and times in UTC.
+// supervisorView replaces nil maps with empty ones and converts times to UTC.
 func supervisorView(i sup.Info) sup.Info {
 	if i.ChildrenByNode == nil {
 		i.ChildrenByNode = map[sup.NodeName]int{}

@@ -12,14 +12,14 @@ import (
 	"github.com/supnode/supnode/live"
 )
 
-// pair is the certificate that an address is served with, and its key, as their files say now; nil = plain HTTP.
-type pair struct {
+// keyPair is the server's reloadable certificate and key; nil means plain HTTP.
+type keyPair struct {
 	files live.Files
 	inUse atomic.Pointer[tls.Certificate]
 }
 
-func openPair(cert, key string, log hclog.Logger) (*pair, error) {
-	p := &pair{}
+func openKeyPair(cert, key string, log hclog.Logger) (*keyPair, error) {
+	p := &keyPair{}
 	p.files = live.Files{Name: "admin.tls", Paths: []string{cert, key}, Certificates: p.certificates, Log: log, Read: func() error {
 		c, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
@@ -32,13 +32,13 @@ func openPair(cert, key string, log hclog.Logger) (*pair, error) {
 }
 
 // listener speaks TLS on l.
-func (p *pair) listener(l net.Listener) net.Listener {
+func (p *keyPair) listener(l net.Listener) net.Listener {
 	return tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.inUse.Load(), nil }})
 }
 
-// keep has the files taken up when they change, until end is called.
-func (p *pair) keep() (end func()) {
+// watch reloads the files when they change, until end is called.
+func (p *keyPair) watch() (end func()) {
 	if p == nil {
 		return func() {}
 	}
@@ -51,22 +51,22 @@ func (p *pair) keep() (end func()) {
 	}
 }
 
-func (p *pair) certificates() []live.Certificate {
+func (p *keyPair) certificates() []live.Certificate {
 	leaf := p.inUse.Load().Leaf
 	return []live.Certificate{{Field: "admin.tls.cert", Path: p.files.Paths[0], From: leaf.NotBefore, Until: leaf.NotAfter,
-		Renew: "make a new one; it is taken up without a restart"}}
+		Renew: "replace the file; it is reloaded without a restart"}}
 }
 
-// ReadCertificates reads the files of admin.tls as the start does, and says which certificate it would use.
+// ReadCertificates loads a certificate and key as Listen does and describes the certificate.
 func ReadCertificates(cert, key string) ([]live.Certificate, error) {
-	p, err := openPair(cert, key, hclog.NewNullLogger())
+	p, err := openKeyPair(cert, key, hclog.NewNullLogger())
 	if err != nil {
 		return nil, err
 	}
 	return p.certificates(), nil
 }
 
-// Certificates are those that the address is served with; none without TLS.
+// Certificates returns the certificates in use, or nil without TLS.
 func (s *Server) Certificates() []live.Certificate {
 	if s == nil || s.pair == nil {
 		return nil
@@ -74,7 +74,7 @@ func (s *Server) Certificates() []live.Certificate {
 	return s.pair.certificates()
 }
 
-// Reread looks at the certificate's files now; the server does so every second by itself.
+// Reread reloads the certificate now. The server also checks for changes every second.
 func (s *Server) Reread() {
 	if s.pair != nil {
 		s.pair.files.Look()

@@ -20,7 +20,7 @@ const (
 	Admin    = sup.RoleAdmin
 )
 
-// Roles are all roles, the least first.
+// Roles lists the roles from least to most privileged.
 var Roles = sup.Roles
 
 // needs is the key of an operation's metadata for the role it needs; without it reads need Viewer, writes Operator.
@@ -34,31 +34,31 @@ func needed(method string) Role {
 	return Operator
 }
 
-// Token lets whoever sends it act in a role. Only its digest is kept.
+// Token is a bearer token that grants a role. Only its digest is stored.
 type Token struct {
-	Name   string // for people
+	Name   string // shown in logs and events
 	Role   Role
 	Digest [sha256.Size]byte
 }
 
-// NewToken makes a Token of its text.
+// NewToken returns the Token for the secret text.
 func NewToken(name string, role Role, text string) Token {
 	return Token{Name: name, Role: role, Digest: sha256.Sum256([]byte(text))}
 }
 
-// Tokens are the tokens in force: they may be replaced while requests are served.
+// Tokens is a set of tokens that can be replaced while requests are being served.
 type Tokens struct {
-	open  bool // there never were any: whoever reaches the address may do everything
+	open  bool // authentication is disabled
 	inUse atomic.Pointer[map[[sha256.Size]byte]*grant]
 }
 
 // grant is a token in force.
 type grant struct {
 	Token
-	gone chan struct{} // closed when it is no longer, or has another role
+	gone chan struct{} // closed when the token is revoked or its role changes
 }
 
-// NewTokens makes the tokens that a handler begins with. With none everybody may do everything: the address is the protection.
+// NewTokens returns a token set. An empty list disables authentication.
 func NewTokens(list []Token) *Tokens {
 	t := &Tokens{open: len(list) == 0}
 	t.inUse.Store(&map[[sha256.Size]byte]*grant{})
@@ -66,8 +66,8 @@ func NewTokens(list []Token) *Tokens {
 	return t
 }
 
-// Set replaces the tokens. Whoever follows events or a log with one that is gone, or has another role now, follows no longer.
-// It must not be called twice at a time.
+// Set replaces the tokens and closes the streams of any that were removed or changed role. It must
+// not be called concurrently.
 func (t *Tokens) Set(list []Token) {
 	before, next := *t.inUse.Load(), map[[sha256.Size]byte]*grant{}
 	for _, token := range list {
@@ -85,22 +85,22 @@ func (t *Tokens) Set(list []Token) {
 	}
 }
 
-// check says with which token a request may be made that needs a role; nil and no problem where there are no tokens. They are
-// looked up by digest, so that how long a look takes says nothing of a token.
+// check returns the request's token if it has the needed role, and nil, nil if authentication is
+// disabled. Lookup is by digest, so its timing reveals nothing about a token.
 func (t *Tokens) check(r *http.Request, needed Role) (*grant, *sup.Problem) {
 	if t.open {
 		return nil, nil
 	}
 	scheme, text, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if text = strings.TrimSpace(text); text == "" || !strings.EqualFold(scheme, "Bearer") {
-		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "send a token: Authorization: Bearer TOKEN"}
+		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "missing header Authorization: Bearer TOKEN"}
 	}
 	token := (*t.inUse.Load())[sha256.Sum256([]byte(text))]
 	switch {
 	case token == nil:
-		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "this node does not know the token that was sent"}
+		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "unknown token"}
 	case !token.Role.Includes(needed):
-		return token, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("%s %s needs the role %s; the token %q has the role %s",
+		return token, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("%s %s requires the %s role; token %q has the %s role",
 			r.Method, r.URL.Path, needed, token.Name, token.Role)}
 	}
 	return token, nil

@@ -53,7 +53,7 @@ func TestTokensDecideWhoMayDoWhat(t *testing.T) {
 		}
 	}
 	w := f.ask(http.MethodDelete, "/v1/supervisors/pool", "", "Authorization: Bearer v-secret")
-	if want := `DELETE /v1/supervisors/pool needs the role operator; the token \"eyes\" has the role viewer`; !strings.Contains(w.Body.String(), want) {
+	if want := `DELETE /v1/supervisors/pool requires the operator role; token \"eyes\" has the viewer role`; !strings.Contains(w.Body.String(), want) {
 		t.Errorf("%s", w.Body)
 	}
 }
@@ -104,7 +104,7 @@ func TestTokensChangeWhileTheyAreUsed(t *testing.T) {
 	for range 20 {
 		f.must(http.StatusUnauthorized, http.MethodGet, "/v1/status", "", "Authorization: Bearer guess")
 	}
-	for word, want := range map[string]int{"by=hands": 1, "path=/v1/supervisors status=201": 1, "refused a request": 1, "secret": 0, "guess": 0} {
+	for word, want := range map[string]int{"by=hands": 1, "path=/v1/supervisors status=201": 1, "request rejected": 1, "secret": 0, "guess": 0} {
 		if n := strings.Count(said.String(), word); n != want {
 			t.Errorf("%q is said %d times, not %d:\n%s", word, n, want, &said)
 		}

@@ -32,8 +32,8 @@ func TestAllMistakesOfAManifestAreToldTogether(t *testing.T) {
 			{Location: "children[0].args[0].args", Message: "must be a list of strings, such as [a, b]"},
 			{Location: "children[0].args[0].command", Message: "must be a string; put the program's arguments in args"},
 			{Location: "children[0].args[0].env", Message: "must be an object of strings, such as {NAME: value}"},
-			{Location: "children[0].id", Message: "this is text: put 7 in quotes"},
-			{Location: "children[0].restart", Message: `expected value to be one of "permanent, transient, temporary"; what others call always is permanent here`},
+			{Location: "children[0].id", Message: "expected a string; put 7 in quotes"},
+			{Location: "children[0].restart", Message: `expected value to be one of "permanent, transient, temporary"; the equivalent of always is permanent`},
 			{Location: "strategy", Message: `expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"; did you mean one_for_one?`},
 		}},
 		{"/v1/supervisors/pool/children", `{"id": "a/", "behavior": "exec", "args": [{"command": "/bin/true"}], "user": "app"}`, []sup.FieldError{

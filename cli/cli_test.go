@@ -31,7 +31,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.asked = append(c.asked, strings.TrimSpace(line+" "+string(body)))
 	answer, ok := c.answers[line]
 	if !ok {
-		answer = `404 {"title": "There is nothing at this path", "status": 404, "detail": "` + r.URL.Path + `", "code": "not_found"}`
+		answer = `404 {"title": "Not found", "status": 404, "detail": "` + r.URL.Path + `", "code": "not_found"}`
 	}
 	var status int
 	fmt.Sscanf(answer, "%d", &status)
@@ -239,7 +239,7 @@ func (w *watched) Write(b []byte) (int, error) {
 // An id of another cluster is beyond the newest event of this one: it is told, and what there is is printed.
 func TestEventsOfAnotherHistory(t *testing.T) {
 	t.Parallel()
-	gone := `410 {"title":"These events are no longer kept","status":410,"detail":"event 900 is of another history","code":"events_compacted","bound":3}`
+	gone := `410 {"title":"Events are no longer retained","status":410,"detail":"event 900 is of another history","code":"events_compacted","bound":3}`
 	c := &cluster{answers: map[string]string{
 		"GET /v1/events?since=900": gone, "GET /v1/events?since=2": `200 {"events":[{"id":3,"type":"node_joined","node":"n1"}],"next":3,"last_id":3}`,
 	}}
@@ -253,10 +253,10 @@ func TestEventsOfAnotherHistory(t *testing.T) {
 
 func TestFollowingEndsWithARefusal(t *testing.T) {
 	t.Parallel()
-	c := &cluster{answers: map[string]string{"GET /v1/events?since=1": `410 {"title":"These events are no longer kept","status":410,"detail":"begin at since=3","code":"events_compacted","bound":4}`}}
+	c := &cluster{answers: map[string]string{"GET /v1/events?since=1": `410 {"title":"Events are no longer retained","status":410,"detail":"begin at since=3","code":"events_compacted","bound":4}`}}
 	s := httptest.NewServer(c)
 	defer s.Close()
-	if status, _, errs := run(t, "events --follow --since 1 --addr "+s.URL, ""); status != 1 || errs != "supnode: These events are no longer kept: begin at since=3\n" {
+	if status, _, errs := run(t, "events --follow --since 1 --addr "+s.URL, ""); status != 1 || errs != "supnode: Events are no longer retained: begin at since=3\n" {
 		t.Errorf("%d %s", status, errs)
 	}
 }

@@ -13,7 +13,7 @@ func TestTheLogLevelIsReadAgain(t *testing.T) {
 	t.Parallel()
 	looked := 0
 	u := &reloader{file: filepath.Join(t.TempDir(), "n1.yaml"), log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: io.Discard})}
-	u.also(func() { looked++ })
+	u.onReload(func() { looked++ })
 	for _, c := range []struct {
 		level string
 		want  hclog.Level

@@ -119,7 +119,7 @@ func TestANodeRunsUntilItIsTold(t *testing.T) {
 			if out := s.run(0, "children", "list", "pool"); !strings.Contains(out, "w1  running  n1") {
 				t.Errorf("%s", out)
 			}
-			if out := s.run(1, "sup", "start", manifest); !strings.Contains(out, "A supervisor of this name exists") {
+			if out := s.run(1, "sup", "start", manifest); !strings.Contains(out, "Supervisor already exists") {
 				t.Errorf("%s", out)
 			}
 			s.run(0, "children", "start", "pool", "--id", "w2", "--", "/bin/sleep", "1000")

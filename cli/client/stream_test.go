@@ -27,7 +27,7 @@ func streaming(t *testing.T, text string) *httptest.Server {
 }
 
 func TestAStreamGoesOnAtTheNextNode(t *testing.T) {
-	full, _ := answering(t, 429, `{"title": "Too much is waiting", "status": 429, "detail": "", "code": "busy"}`)
+	full, _ := answering(t, 429, `{"title": "Too many requests", "status": 429, "detail": "", "code": "busy"}`)
 	first, _ := answering(t, 200, "id: 1\ndata: {\"a\":1}\n\nid: 2\ndata: {}\n\nid: 3\ndata: cut")
 	mute := streaming(t, ": heartbeat\n\n")
 	second, asked := answering(t, 200, ": heartbeat\n\nid: 3\ndata: {}\n\n")
