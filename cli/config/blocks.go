@@ -24,10 +24,10 @@ import (
 func (l *loader) node() {
 	in, n := l.in.Node, &l.out.Node
 	if in.Name == "" {
-		l.missingf("node.name", "node.name is missing: give this node a name of its own, like n1")
+		l.missingf("node.name", "node.name is missing: set a unique name, such as n1")
 	}
 	if in.DataDir == "" {
-		l.missingf("node.data_dir", "node.data_dir is missing: name a directory of this node's own, like ./data/%s", orElse(in.Name, "n1"))
+		l.missingf("node.data_dir", "node.data_dir is missing: set a directory used only by this node, such as ./data/%s", orElse(in.Name, "n1"))
 	}
 	if n := sup.NodeName(in.Name); in.Name != "" && !n.Valid() {
 		l.badName("node.name", n)
@@ -51,9 +51,9 @@ func (l *loader) cluster() {
 		at := fmt.Sprintf("cluster.servers[%d]", i)
 		switch {
 		case s.Name == "":
-			l.missingf(at, "this server has no name; write {name: n%d, addr: HOST:PORT}", i+1)
+			l.missingf(at, "this server has no name; expected {name: n%d, addr: HOST:PORT}", i+1)
 		case s.Addr == "":
-			l.missingf(at, "server %s has no addr; write {name: %s, addr: HOST:PORT}", s.Name, s.Name)
+			l.missingf(at, "server %s has no addr; expected {name: %s, addr: HOST:PORT}", s.Name, s.Name)
 		default:
 			if n := sup.NodeName(s.Name); !n.Valid() {
 				l.badName(at+".name", n)
@@ -87,23 +87,23 @@ func (l *loader) rpc() {
 	if !unclear() {
 		l.listens()
 	}
-	if unclear() { // who knows where it listens: no more of it
+	if unclear() { // avoid follow-on errors about an unknown address
 		l.wrong["rpc.listen"], l.wrong["rpc.advertise"] = true, true
 	}
 	out.Insecure = in.Insecure
 	if out.Agents = sup.Role(orElse(in.Agents, string(sup.RoleOperator))); out.Agents != sup.RoleOperator && out.Agents != sup.RoleViewer {
-		l.errorf("rpc.agents", "%q is not what agents may be: write operator or viewer", in.Agents)
+		l.errorf("rpc.agents", "invalid role %q: expected operator or viewer", in.Agents)
 	}
 	switch {
 	case in.TLS != nil:
 		out.TLS = &node.TLSFiles{CA: l.abs("rpc.tls.ca", in.TLS.CA), Cert: l.abs("rpc.tls.cert", in.TLS.Cert), Key: l.abs("rpc.tls.key", in.TLS.Key)}
 		l.rpcTLS(in.TLS, out.TLS)
 	case in.Insecure:
-		l.warn("rpc.insecure: anyone who reaches %s can control this cluster and run what exec allows", out.Listen)
+		l.warn("rpc.insecure: anyone who can reach %s can control this cluster and run any allowed command", out.Listen)
 	default:
 		for i, s := range l.out.Node.Servers {
 			if !plain.IsLoopback(s.Addr) {
-				l.errorf(fmt.Sprintf("cluster.servers[%d].addr", i), "%s is not a loopback address: give rpc.tls {ca, cert, key}, or rpc.insecure: true for a closed test network", s.Addr)
+				l.errorf(fmt.Sprintf("cluster.servers[%d].addr", i), "%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", s.Addr)
 			}
 		}
 	}
@@ -120,16 +120,17 @@ func (l *loader) listens() {
 	}
 	switch {
 	case own == "" && in.Listen == "":
-		l.missingf("rpc.listen", "rpc.listen is missing: %s is not among cluster.servers, so name HOST:PORT where it listens for the other nodes", name)
+		l.missingf("rpc.listen", "rpc.listen is missing: %s is not in cluster.servers, so it needs a HOST:PORT to listen on", name)
 	case own == "":
 		out.Listen, out.Advertise = in.Listen, orElse(in.Advertise, in.Listen)
 		if wildcard(out.Advertise) {
-			l.errorf("rpc.listen", "rpc.listen %s names no address that other nodes could dial: give rpc.advertise: HOST:PORT", in.Listen)
+			l.errorf("rpc.listen", "other nodes cannot dial rpc.listen %s: set rpc.advertise to a reachable HOST:PORT", in.Listen)
 		}
 	case in.Advertise != "" && in.Advertise != own:
-		l.errorf("rpc.advertise", "rpc.advertise %s differs from the addr %s of %s in cluster.servers, where the other nodes dial it: make them equal", in.Advertise, own, name)
+		l.errorf("rpc.advertise", "rpc.advertise %s must match the addr %s of %s in cluster.servers", in.Advertise, own, name)
 	case in.Advertise == "" && in.Listen != "" && in.Listen != own && !wildcard(in.Listen):
-		l.errorf("rpc.listen", "rpc.listen %s differs from the addr %s of %s in cluster.servers, where the other nodes dial it: make them equal, or say rpc.advertise: %s if that address leads here", in.Listen, own, name, own)
+		l.errorf("rpc.listen", "rpc.listen %s differs from the addr %s of %s in cluster.servers: make them equal, or set "+
+			"rpc.advertise: %s if that address is forwarded here", in.Listen, own, name, own)
 	default:
 		out.Listen, out.Advertise = orElse(in.Listen, own), own
 	}
@@ -144,7 +145,7 @@ func (l *loader) rpcTLS(in *rpcTLSPart, files *node.TLSFiles) {
 	}
 	switch pem, err := os.ReadFile(files.CA); {
 	case err != nil:
-		l.errorf("rpc.tls.ca", "rpc.tls.ca can't be read: %s", err)
+		l.errorf("rpc.tls.ca", "rpc.tls.ca cannot be read: %s", err)
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
 		l.errorf("rpc.tls.ca", "rpc.tls.ca: %s holds no PEM certificate", files.CA)
 	}
@@ -156,14 +157,14 @@ func (l *loader) keyPair(block, cert, key string) {
 	for _, a := range [][2]string{{"cert", cert}, {"key", key}} {
 		field, name := a[0], a[1]
 		if _, err := os.ReadFile(name); err != nil {
-			l.errorf(block+"."+field, "%s.%s can't be read: %s", block, field, err)
+			l.errorf(block+"."+field, "%s.%s cannot be read: %s", block, field, err)
 		}
 	}
 	if l.within(block+".cert") || l.within(block+".key") {
 		return
 	}
 	if _, err := tls.LoadX509KeyPair(cert, key); err != nil {
-		l.errorf(block, "%s: cert and key do not fit: %s", block, strings.TrimPrefix(err.Error(), "tls: "))
+		l.errorf(block, "%s: cert and key do not match: %s", block, strings.TrimPrefix(err.Error(), "tls: "))
 	}
 }
 
@@ -172,7 +173,7 @@ func (l *loader) admin() {
 	l.socket()
 	if in.Listen == "off" {
 		if in.Socket == "" {
-			l.errorf("admin.listen", "admin.listen is off and there is no admin.socket: nobody could ask this node for anything")
+			l.errorf("admin.listen", "admin.listen is off, so admin.socket is required")
 		}
 		l.plainNodePort(false)
 		return
@@ -188,17 +189,19 @@ func (l *loader) admin() {
 	}
 	switch loopback := plain.IsLoopback(listen); {
 	case loopback && !guarded:
-		l.warn("admin.listen %s without tokens: every local user can control this cluster, and run what exec allows as supnode's user: give admin.tokens_file, or admin.socket and admin.listen: off", listen)
+		l.warn("admin.listen %s has no tokens: any local user can control this cluster and run allowed commands "+
+			"as supnode's user; set admin.tokens_file, or use admin.socket with admin.listen: off", listen)
 	case loopback || in.TLS != nil && guarded:
 	case guarded:
-		l.warn("admin.listen %s without admin.tls: tokens, args and env can be read on the way", listen)
+		l.warn("admin.listen %s without admin.tls: tokens, args and env are sent unencrypted", listen)
 	case !in.Insecure:
-		l.errorf("admin.listen", "admin.listen %s is not a loopback address, and anyone who reaches it would control the cluster: listen on 127.0.0.1, give admin.tokens_file, or say admin.insecure: true for a closed test network", listen)
+		l.errorf("admin.listen", "admin.listen %s is not a loopback address and has no authentication: listen on 127.0.0.1, set "+
+			"admin.tokens_file, or set admin.insecure: true on an isolated test network", listen)
 	default:
-		l.warn("admin.insecure: anyone who reaches %s can control this cluster and run what exec allows", listen)
+		l.warn("admin.insecure: anyone who can reach %s can control this cluster and run any allowed command", listen)
 	}
 	if port := l.out.Node.RPC.Listen; meet(listen, port) {
-		l.errorf("admin.listen", "admin.listen %s meets the node port, %s: give it a port of its own", listen, port)
+		l.errorf("admin.listen", "admin.listen %s conflicts with the node port %s; choose another port", listen, port)
 	}
 	l.out.Admin.Listen, l.out.Node.Admin = listen, listen
 	if in.TLS == nil {
@@ -214,7 +217,8 @@ func (l *loader) admin() {
 	l.keyPair("admin.tls", l.out.Admin.TLS.Cert, l.out.Admin.TLS.Key)
 }
 
-// plainNodePort looks at a node port without TLS where the admin address lets in some alone: whoever reaches it needs nothing.
+// plainNodePort reports a node port without TLS, which would bypass the admin address's access
+// control.
 func (l *loader) plainNodePort(tokens bool) {
 	if l.in.RPC.TLS != nil || l.within("rpc.listen") {
 		return
@@ -222,9 +226,9 @@ func (l *loader) plainNodePort(tokens bool) {
 	at := l.out.Node.RPC.Listen
 	switch {
 	case plain.IsLoopback(at):
-		l.warn("the node port %s speaks plain text: every local user can act as a node, without any token: give rpc.tls", at)
+		l.warn("the node port %s has no TLS: any local user can act as a node without a token; set rpc.tls", at)
 	case tokens:
-		l.errorf("rpc.insecure", "the node port %s speaks plain text, so whoever reaches it needs none of the tokens in admin.tokens_file: give rpc.tls", at)
+		l.errorf("rpc.insecure", "the node port %s has no TLS, so anyone who can reach it bypasses admin.tokens_file; set rpc.tls", at)
 	}
 }
 
@@ -233,27 +237,27 @@ func (l *loader) socket() {
 	in, out := l.in.Admin, &l.out.Admin
 	if in.Socket == "" {
 		if in.SocketMode != "" {
-			l.errorf("admin.socket_mode", "admin.socket_mode is given and admin.socket is not")
+			l.errorf("admin.socket_mode", "admin.socket_mode requires admin.socket")
 		}
 		return
 	}
 	out.Socket = l.abs("admin.socket", in.Socket)
 	if len(out.Socket) > maxSocketPath {
-		l.errorf("admin.socket", "admin.socket %s is too long: the path of a socket has at most %d bytes", out.Socket, maxSocketPath)
+		l.errorf("admin.socket", "admin.socket %s is too long: the limit is %d bytes", out.Socket, maxSocketPath)
 	}
 	mode, err := strconv.ParseUint(orElse(in.SocketMode, "0600"), 8, 32)
 	if err != nil || mode > 0o777 {
-		l.errorf("admin.socket_mode", "%q is not a mode; write one like \"0660\"", in.SocketMode)
+		l.errorf("admin.socket_mode", "invalid mode %q: expected octal digits, such as \"0660\"", in.SocketMode)
 	}
 	if out.Mode = os.FileMode(mode); mode&0o002 != 0 {
-		l.warn("admin.socket_mode %s: every local user can control this cluster, and run what exec allows as supnode's user", in.SocketMode)
+		l.warn("admin.socket_mode %s: any local user can control this cluster and run allowed commands as supnode's user", in.SocketMode)
 	}
 }
 
 // maxSocketPath is the kernel's, without the zero in the end.
 const maxSocketPath = 107
 
-// others warns of what somebody else may change, or read though it is a secret.
+// others warns about files that other users can modify, and secrets that they can read.
 func (l *loader) others() {
 	changeable := func(field, path string) {
 		if path == "" {
@@ -314,13 +318,13 @@ func (l *loader) exec() {
 	for i, glob := range in.Allow {
 		at := fmt.Sprintf("exec.allow[%d]", i)
 		if !strings.HasPrefix(glob, "/") {
-			l.errorf(at, "%q can't match: commands are matched by their resolved absolute path; begin with /", glob)
+			l.errorf(at, "%q must start with /: commands are matched by their resolved absolute path", glob)
 		}
 		if _, err := path.Match(glob, "/"); err != nil {
-			l.errorf(at, "%q is not a glob: %s; * stands for anything within one element, ** across elements", glob, err)
+			l.errorf(at, "invalid glob %q: %s; * matches within one path element, ** across elements", glob, err)
 		}
 		if strings.HasSuffix(glob, "/") {
-			l.warn("exec.allow: %s matches no command: write %s* for those in it, %s** for those below it too", glob, glob, glob)
+			l.warn("exec.allow: %s matches no command: use %s* for the directory's files, or %s** to include subdirectories", glob, glob, glob)
 		}
 	}
 	l.notZero("exec.logs.max_size", int64(in.Logs.MaxSize), "64KiB to 1TiB")
@@ -338,7 +342,9 @@ func (l *loader) exec() {
 	case in.Enabled && len(in.Allow) == 0:
 		l.warn("exec.enabled without exec.allow: no command may run")
 	case in.Enabled && len(in.DenyEnv) == 0 && slices.ContainsFunc(in.Allow, narrow):
-		l.warn("exec.allow without exec.deny_env: variables that a manifest sets, as BASH_ENV, LD_PRELOAD or PYTHONPATH, can have an allowed command run something else; give exec.deny_env: [BASH_ENV, ENV, LD_*, …]")
+		l.warn("exec.allow without exec.deny_env: a manifest can use variables such as BASH_ENV, LD_PRELOAD or " +
+			"PYTHONPATH to make an allowed command run other code; set exec.deny_env: [BASH_ENV, ENV, LD_*, " +
+			"…]")
 	}
 }
 
@@ -363,7 +369,7 @@ func (l *loader) supervisors() {
 	for i, m := range l.in.Supervisors {
 		at := fmt.Sprintf("supervisors[%d]", i)
 		if m.Name == "" {
-			l.missingf(at, "this supervisor has no name; without one a cluster couldn't know that it has been created")
+			l.missingf(at, "this supervisor has no name; a name is required in a config file")
 		}
 		if names[m.Name] {
 			l.errorf(at+".name", "supervisor %q is listed twice", m.Name)
@@ -373,7 +379,7 @@ func (l *loader) supervisors() {
 	l.out.Node.Manifests, l.out.Node.File = l.in.Supervisors, l.path
 }
 
-// valid asks the node itself: the inequalities of the lease and whatever else it requires.
+// valid runs the node's own validation, which includes the lease timing constraints.
 func (l *loader) valid() {
 	if heartbeat, ttl := "cluster.heartbeat_interval", "cluster.lease_ttl"; l.within(heartbeat) || l.within(ttl) {
 		l.wrong[heartbeat], l.wrong[ttl] = true, true // they are compared with each other

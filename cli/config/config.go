@@ -7,38 +7,38 @@ import (
 	"github.com/supnode/supnode/node"
 )
 
-// DefaultAdmin is the admin address of a file that names none.
+// DefaultAdmin is the default of admin.listen.
 const DefaultAdmin = "127.0.0.1:8101"
 
-// Config is what a file says, checked and with its defaults filled in.
+// Config is a validated config file with defaults filled in.
 type Config struct {
 	Node  node.Config // without Logger
 	Admin Admin
 	Log   Log
-	// Warnings are what the file allows though it is dangerous; to be said at every start.
+	// Warnings describe valid but unsafe settings. They are logged at every start.
 	Warnings []string
 }
 
-// Admin is the HTTP face.
+// Admin configures the HTTP API.
 type Admin struct {
 	Listen     string // empty: no TCP
 	Socket     string // path of a Unix socket; empty: none
 	Mode       os.FileMode
 	TLS        *TLS // nil: plain HTTP
 	TokensFile string
-	Tokens     []admin.Token // none: whoever reaches the address may do everything
+	Tokens     []admin.Token // if empty, every client has full access
 }
 
-// TLS are PEM files.
+// TLS names a certificate and key in PEM files.
 type TLS struct{ Cert, Key string }
 
-// Log says what is logged, and how.
+// Log configures logging.
 type Log struct {
 	Level string // trace | debug | info | warn | error
 	JSON  bool
 }
 
-// URL is where the admin address is asked.
+// URL returns the base URL of the HTTP API.
 func (a Admin) URL() string {
 	if a.Listen == "" {
 		return "unix:" + a.Socket

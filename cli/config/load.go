@@ -29,7 +29,7 @@ func parse(name string, src []byte, dir string) (*Config, error) {
 		return nil, err
 	}
 	if f.Has("children") && !f.Has("node") {
-		return nil, yamlfile.Errors{f.Errorf("", "this is the manifest of a supervisor: it is for supnode apply %s", name)}
+		return nil, yamlfile.Errors{f.Errorf("", "this is a supervisor manifest; use it with supnode apply %s", name)}
 	}
 	l := loader{file: f, path: filepath.Join(dir, filepath.Base(name)), dir: dir, wrong: map[string]bool{}, holes: map[string]bool{}}
 	var undecoded yamlfile.Errors
@@ -51,7 +51,7 @@ func parse(name string, src []byte, dir string) (*Config, error) {
 	return &l.out, nil
 }
 
-// loader turns the file's blocks into a Config one after another, and keeps all that is wrong with them, each field once.
+// loader builds a Config section by section and collects at most one error per field.
 type loader struct {
 	file *yamlfile.File
 	path string // of the file
@@ -73,7 +73,7 @@ func (l *loader) undecoded(errs yamlfile.Errors) {
 	}
 }
 
-// errorf keeps what is wrong with a field, unless it, or what it is part of, is known to be wrong.
+// errorf records an error, unless the field or one of its parents already has one.
 func (l *loader) errorf(field, format string, args ...any) {
 	if l.isWrong(field) {
 		return
@@ -100,10 +100,10 @@ func (l *loader) isWrong(field string) bool {
 	return l.wrong[field]
 }
 
-// notZero refuses a zero that the file says: the node would take it for the default.
+// notZero rejects an explicit zero, which the node would replace with the default.
 func (l *loader) notZero(field string, n int64, hint string) {
 	if n == 0 && l.file.Has(field) {
-		l.errorf(field, "%s: 0 is too little: use %s", field, hint)
+		l.errorf(field, "%s: 0 is too small: use %s", field, hint)
 	}
 }
 
@@ -124,10 +124,10 @@ func (l *loader) warn(format string, args ...any) {
 	l.out.Warnings = append(l.out.Warnings, fmt.Sprintf(format, args...))
 }
 
-// abs is a path of the file, seen from anywhere. Only a shell knows ~ and $HOME.
+// abs resolves a path against the config file's directory. It rejects ~ and $HOME.
 func (l *loader) abs(field, p string) string {
 	if p == "~" || strings.HasPrefix(p, "~/") || strings.HasPrefix(p, "$") {
-		l.errorf(field, "%s: %s is not expanded here: write the whole path, or ./%s if a directory of that name is meant", field, p, p)
+		l.errorf(field, "%s: %s is not expanded: use an absolute path, or ./%s for a directory with that name", field, p, p)
 	}
 	if p == "" || filepath.IsAbs(p) {
 		return p
@@ -148,7 +148,7 @@ func checkAddr(addr string, mayBeWildcard bool) string {
 		return fmt.Sprintf("%q has no port between 1 and 65535", addr)
 	}
 	if !mayBeWildcard && wildcard(net.JoinHostPort(host, port)) {
-		return fmt.Sprintf("%q names no address that other nodes could dial; write its own, like 10.0.0.1:%s", addr, port)
+		return fmt.Sprintf("other nodes cannot dial %q; use the host's address, such as 10.0.0.1:%s", addr, port)
 	}
 	return ""
 }
@@ -159,12 +159,12 @@ func checkHost(host string) string {
 		return ""
 	}
 	if strings.Trim(host, "0123456789.") == "" {
-		return host + " is not an IP address: it has four numbers from 0 to 255"
+		return host + " is not an IP address: expected four numbers from 0 to 255"
 	}
 	if at := strings.IndexFunc(host, func(r rune) bool {
 		return !(r == '-' || r == '_' || r == '.' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0x80)
 	}); at >= 0 {
-		return fmt.Sprintf("%s is neither a name nor an address of a host: %q cannot be in it", host, host[at:at+1])
+		return fmt.Sprintf("%s is not a valid host name or address: unexpected %q", host, host[at:at+1])
 	}
 	return ""
 }

@@ -109,8 +109,8 @@ func TestAnAgentIsNotAmongTheServers(t *testing.T) {
 func TestAnAgentMustSayWhereItIsReached(t *testing.T) {
 	agent := strings.Replace(good, "name: n1\n", "name: a7\n", 1)
 	for _, c := range []struct{ rpc, want string }{
-		{"", "a7.yaml:15:1: rpc.listen is missing: a7 is not among cluster.servers, so name HOST:PORT where it listens for the other nodes\n"},
-		{"  listen: 0.0.0.0:7107\n", "a7.yaml:16:11: rpc.listen 0.0.0.0:7107 names no address that other nodes could dial: give rpc.advertise: HOST:PORT\n"},
+		{"", "a7.yaml:15:1: rpc.listen is missing: a7 is not in cluster.servers, so it needs a HOST:PORT to listen on\n"},
+		{"  listen: 0.0.0.0:7107\n", "a7.yaml:16:11: other nodes cannot dial rpc.listen 0.0.0.0:7107: set rpc.advertise to a reachable HOST:PORT\n"},
 	} {
 		_, err := parse("a7.yaml", []byte(strings.Replace(agent, "  listen: 127.0.0.1:7101\n  advertise: 127.0.0.1:7101\n", c.rpc, 1)), "/")
 		if err == nil || !strings.HasPrefix(err.Error(), c.want) {
@@ -137,8 +137,8 @@ func TestWhatIsDangerousIsWarnedOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"rpc.insecure: anyone who reaches 127.0.0.1:7101 can control this cluster and run what exec allows",
-		"admin.insecure: anyone who reaches 0.0.0.0:8101 can control this cluster and run what exec allows",
+		"rpc.insecure: anyone who can reach 127.0.0.1:7101 can control this cluster and run any allowed command",
+		"admin.insecure: anyone who can reach 0.0.0.0:8101 can control this cluster and run any allowed command",
 		"exec.enabled without exec.allow: no command may run",
 	}
 	if diff := cmp.Diff(want, c.Warnings); diff != "" {
@@ -159,17 +159,17 @@ func TestAManifestIsNoConfigFile(t *testing.T) {
 
 func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
-		{"no name", "  name: n1\n", "", `n1.yaml:1:1: node.name is missing: give this node a name of its own, like n1`},
+		{"no name", "  name: n1\n", "", `n1.yaml:1:1: node.name is missing: set a unique name, such as n1`},
 		{"bad name", "name: n1\n", "name: N_1\n", `n1.yaml:2:9: node.name: "N_1" is not a node name: use 1 to 63 of a-z, 0-9 and -`},
-		{"no data_dir", "  data_dir: ./data/n1\n", "", `n1.yaml:1:1: node.data_dir is missing: name a directory of this node's own, like ./data/n1`},
-		{"empty data_dir", "data_dir: ./data/n1", "data_dir:", `n1.yaml:3:3: node.data_dir is missing: name a directory of this node's own, like ./data/n1`},
+		{"no data_dir", "  data_dir: ./data/n1\n", "", `n1.yaml:1:1: node.data_dir is missing: set a directory used only by this node, such as ./data/n1`},
+		{"empty data_dir", "data_dir: ./data/n1", "data_dir:", `n1.yaml:3:3: node.data_dir is missing: set a directory used only by this node, such as ./data/n1`},
 		{"unknown block", "exec:\n", "exce:\n", `n1.yaml:22:1: unknown key "exce"; did you mean "exec"?`},
 		{"unknown key", "lease_ttl", "leasettl", `n1.yaml:12:3: unknown key "leasettl" in cluster; did you mean "lease_ttl"?`},
 		{"tag that is no text", "zone: a", "zone: 7", `n1.yaml:4:16: node.tags.zone must be text, and 7 is the number 7; put it in quotes`},
 		{"duration without unit", "400ms", "400", `n1.yaml:11:23: "400" is not a duration; use a value such as "500ms", "3s" or "1m30s"`},
 		{"negative duration", "20s", "-20s", `n1.yaml:5:21: "-20s" is not above zero; write a duration like "500ms" or "3s"`},
 		{"size without unit", "32MiB", "32", `n1.yaml:14:18: "32" is not a size; use a value such as "64MiB" or "1GiB"`},
-		{"tiny history", "32MiB", "1KiB", `n1.yaml:14:18: cluster.event_history: 1024 bytes is too little: use at least 64KiB`},
+		{"tiny history", "32MiB", "1KiB", `n1.yaml:14:18: cluster.event_history: 1024 bytes is too small; the minimum is 64KiB`},
 		{"two servers", "    - {name: n3, addr: 127.0.0.1:7103}\n", "", `n1.yaml:8:5: cluster.servers: has 2 servers: list 1, 3 or 5, the same on every node`},
 		{"no servers", "  servers:\n    - {name: n1, addr: 127.0.0.1:7101}\n    - {name: n2, addr: 127.0.0.1:7102}\n    - {name: n3, addr: 127.0.0.1:7103}\n", "", `n1.yaml:6:1: cluster.servers: has 0 servers: list 1, 3 or 5, the same on every node`},
 		{"a server twice", "name: n3", "name: n2", `n1.yaml:10:14: cluster.servers[2].name: "n2" is listed twice`},
@@ -183,16 +183,16 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 		{"L5: heartbeat above ttl/3", "400ms", "1500ms", `n1.yaml:11:23: cluster.heartbeat_interval: 1.5s is more than a third of lease_ttl 4s: lower it, or raise lease_ttl`},
 		{"L5: ttl below an election", "heartbeat_interval: 400ms\n  lease_ttl: 4s", "heartbeat_interval: 150ms\n  lease_ttl: 500ms", `n1.yaml:12:14: cluster.lease_ttl: 500ms does not outlast an election: with heartbeat_interval 150ms use at least 910ms`},
 		{"fast_failover", "fast_failover: off", "fast_failover: maybe", `n1.yaml:13:18: cluster.fast_failover: "maybe" is not one of loopback, refused, off`},
-		{"listen differs from servers", "  listen: 127.0.0.1:7101\n  advertise: 127.0.0.1:7101\n", "  listen: 127.0.0.1:7199\n", `n1.yaml:16:11: rpc.listen 127.0.0.1:7199 differs from the addr 127.0.0.1:7101 of n1 in cluster.servers, where the other nodes dial it: make them equal, or say rpc.advertise: 127.0.0.1:7101 if that address leads here`},
-		{"advertise differs from servers", "advertise: 127.0.0.1:7101", "advertise: 127.0.0.1:7199", `n1.yaml:17:14: rpc.advertise 127.0.0.1:7199 differs from the addr 127.0.0.1:7101 of n1 in cluster.servers, where the other nodes dial it: make them equal`},
-		{"listen beyond loopback", "  listen: 127.0.0.1:7101\n", "  listen: 0.0.0.0:7101\n", `n1.yaml:16:11: rpc.listen: 0.0.0.0:7101 is not a loopback address: give rpc.tls {ca, cert, key}, or rpc.insecure: true for a closed test network`},
-		{"a server beyond loopback", "addr: 127.0.0.1:7103", "addr: 10.0.0.3:7103", `n1.yaml:10:24: 10.0.0.3:7103 is not a loopback address: give rpc.tls {ca, cert, key}, or rpc.insecure: true for a closed test network`},
+		{"listen differs from servers", "  listen: 127.0.0.1:7101\n  advertise: 127.0.0.1:7101\n", "  listen: 127.0.0.1:7199\n", `n1.yaml:16:11: rpc.listen 127.0.0.1:7199 differs from the addr 127.0.0.1:7101 of n1 in cluster.servers: make them equal, or set rpc.advertise: 127.0.0.1:7101 if that address is forwarded here`},
+		{"advertise differs from servers", "advertise: 127.0.0.1:7101", "advertise: 127.0.0.1:7199", `n1.yaml:17:14: rpc.advertise 127.0.0.1:7199 must match the addr 127.0.0.1:7101 of n1 in cluster.servers`},
+		{"listen beyond loopback", "  listen: 127.0.0.1:7101\n", "  listen: 0.0.0.0:7101\n", `n1.yaml:16:11: rpc.listen: 0.0.0.0:7101 is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network`},
+		{"a server beyond loopback", "addr: 127.0.0.1:7103", "addr: 10.0.0.3:7103", `n1.yaml:10:24: 10.0.0.3:7103 is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network`},
 		{"half of rpc.tls", "  insecure: false\nadmin", "  tls: {ca: ca.pem, cert: n1.pem}\nadmin", `n1.yaml:18:8: rpc.tls.key is missing: mutual TLS needs ca, cert and key`},
 		{"no ca file", "  insecure: false\nadmin", "  tls: {ca: ca.pem, cert: n1.pem, key: k.pem}\nadmin", `n1.yaml:18:13: rpc.tls.ca can't be read: open /nowhere/ca.pem: no such file or directory`},
-		{"admin beyond loopback", "listen: 127.0.0.1:8101", "listen: 10.0.0.1:8101", `n1.yaml:20:11: admin.listen 10.0.0.1:8101 is not a loopback address, and anyone who reaches it would control the cluster: listen on 127.0.0.1, give admin.tokens_file, or say admin.insecure: true for a closed test network`},
-		{"admin on every address", "listen: 127.0.0.1:8101", "listen: :8101", `n1.yaml:20:11: admin.listen :8101 is not a loopback address, and anyone who reaches it would control the cluster: listen on 127.0.0.1, give admin.tokens_file, or say admin.insecure: true for a closed test network`},
-		{"admin on the node port", "listen: 127.0.0.1:8101", "listen: 127.0.0.1:7101", `n1.yaml:20:11: admin.listen 127.0.0.1:7101 meets the node port, 127.0.0.1:7101: give it a port of its own`},
-		{"admin on every address of the node port's port", "listen: 127.0.0.1:8101\n  insecure: false", "listen: 0.0.0.0:7101\n  insecure: true", `n1.yaml:20:11: admin.listen 0.0.0.0:7101 meets the node port, 127.0.0.1:7101: give it a port of its own`},
+		{"admin beyond loopback", "listen: 127.0.0.1:8101", "listen: 10.0.0.1:8101", `n1.yaml:20:11: admin.listen 10.0.0.1:8101 is not a loopback address and has no authentication: listen on 127.0.0.1, set admin.tokens_file, or set admin.insecure: true on an isolated test network`},
+		{"admin on every address", "listen: 127.0.0.1:8101", "listen: :8101", `n1.yaml:20:11: admin.listen :8101 is not a loopback address and has no authentication: listen on 127.0.0.1, set admin.tokens_file, or set admin.insecure: true on an isolated test network`},
+		{"admin on the node port", "listen: 127.0.0.1:8101", "listen: 127.0.0.1:7101", `n1.yaml:20:11: admin.listen 127.0.0.1:7101 conflicts with the node port 127.0.0.1:7101; choose another port`},
+		{"admin on every address of the node port's port", "listen: 127.0.0.1:8101\n  insecure: false", "listen: 0.0.0.0:7101\n  insecure: true", `n1.yaml:20:11: admin.listen 0.0.0.0:7101 conflicts with the node port 127.0.0.1:7101; choose another port`},
 		{"heartbeat too short", "heartbeat_interval: 400ms", "heartbeat_interval: 1ms", `n1.yaml:11:23: cluster.heartbeat_interval: 1ms is too short: use at least 10ms`},
 		{"ttl too short", "heartbeat_interval: 400ms\n  lease_ttl: 4s", "heartbeat_interval: 20ms\n  lease_ttl: 400ms", `n1.yaml:12:14: cluster.lease_ttl: 400ms is too short: use at least 500ms`},
 		{"no history", "32MiB", "0B", `n1.yaml:14:18: cluster.event_history: 0 is too little: use at least 64KiB`},
@@ -212,7 +212,7 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 		{"bad glob", "/opt/**", "'/opt/['", `n1.yaml:25:23: "/opt/[" is not a glob: syntax error in pattern; * stands for anything within one element, ** across elements`},
 		{"log level", "level: warn", "level: loud", `n1.yaml:27:14: "loud" is not a log level: use one of trace, debug, info, warn, error`},
 		{"log format", "format: json", "format: xml", `n1.yaml:27:28: "xml" is not a log format: use text or json`},
-		{"a supervisor without name", "- name: pool\n    children", "- children", `n1.yaml:29:5: this supervisor has no name; without one a cluster couldn't know that it has been created`},
+		{"a supervisor without name", "- name: pool\n    children", "- children", `n1.yaml:29:5: this supervisor has no name; a name is required in a config file`},
 		{"a child without id", "{id: w1, behavior", "{behavior", `n1.yaml:31:9: supervisors[0].children[0].id: a child needs an id`},
 		{"a strategy that is not", "- name: pool\n", "- name: pool\n    strategy: best_of_all\n", `n1.yaml:30:15: supervisors[0].strategy: "best_of_all" is not a strategy; use one_for_one`},
 		{"a field that children do not have", "{id: w1, behavior", "{id: w1, depends_on: w0, behavior", `n1.yaml:31:18: unknown key "depends_on" in supervisors[0].children[0]; `},
@@ -283,7 +283,7 @@ supervisors:
 		`n1.yaml:8:14: "3" is not a duration; use a value such as "500ms", "3s" or "1m30s"`,
 		`n1.yaml:9:18: cluster.fast_failover: "perhaps" is not one of loopback, refused, off`,
 		`n1.yaml:12:3: unknown key "listn" in rpc; did you mean "listen"?`,
-		`n1.yaml:13:17: admin.listen 10.0.0.1:8101 is not a loopback address, and anyone who reaches it would control the cluster: listen on 127.0.0.1, give admin.tokens_file, or say admin.insecure: true for a closed test network`,
+		`n1.yaml:13:17: admin.listen 10.0.0.1:8101 is not a loopback address and has no authentication: listen on 127.0.0.1, set admin.tokens_file, or set admin.insecure: true on an isolated test network`,
 		`n1.yaml:14:19: exec.isolation: "vm" is not one of group, pid_namespace`,
 		`n1.yaml:14:31: "bin/*" can't match: commands are matched by their resolved absolute path; begin with /`,
 		`n1.yaml:15:14: "loud" is not a log level: use one of trace, debug, info, warn, error`,
@@ -326,7 +326,7 @@ func TestCertificatesMustFit(t *testing.T) {
 	for _, c := range []struct{ tls, want string }{
 		{"{ca: " + cert + ", cert: " + cert + ", key: " + key + "}", ""},
 		{"{ca: empty.pem, cert: " + cert + ", key: " + key + "}", "n1.yaml:18:13: rpc.tls.ca: " + dir + "/empty.pem holds no PEM certificate"},
-		{"{ca: " + cert + ", cert: " + cert + ", key: " + other + "}", "n1.yaml:18:8: rpc.tls: cert and key do not fit: private key does not match public key"},
+		{"{ca: " + cert + ", cert: " + cert + ", key: " + other + "}", "n1.yaml:18:8: rpc.tls: cert and key do not match: private key does not match public key"},
 	} {
 		_, err := parse("n1.yaml", []byte(file(c.tls)), dir)
 		if c.want == "" {

@@ -21,8 +21,8 @@ func TestTheReferenceIsTheCode(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`# The config file
 
-Made from the code by ` + "`go test ./cli/config -run TestTheReference -update`" + `. ` + "`supnode config check FILE`" + ` says what is wrong with a file, with line and column; unknown keys are refused.
-Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`" + `. Paths are relative to the file. What the command cluster set changes is taken from the files when a cluster begins, and is the cluster's from then on: a file that differs is warned of.
+` + "`supnode config check FILE`" + ` validates a file and reports each error with its line and column. Unknown keys are errors.
+Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`" + `. Paths are relative to the file. Cluster-wide settings are read from the file only when the cluster is first created; afterwards, a differing value only logs a warning.
 
 | field | type | default | |
 |---|---|---|---|
@@ -37,7 +37,8 @@ Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Key, f.Type, def, f.Doc)
 	}
-	b.WriteString("\nThe manifests of `supervisors` are those of the API: [supervision.md](supervision.md). The fields of a command: [exec.md](exec.md).\n")
+	b.WriteString("\nEntries of `supervisors` are ordinary [manifests](supervision.md). See [exec.md](exec.md) for " +
+		"the fields of a command.\n")
 	expect.File(t, filepath.Join("..", "..", "docs", "config.md"), b.String())
 }
 

@@ -2,84 +2,83 @@ package config
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// schema is the config file as it is written. What it leaves out is nil or zero and gets its default in load.go; the tags
-// default and doc are what docs/config.md tells.
+// schema mirrors the config file. docs/config.md is generated from the default and doc tags.
 type schema struct {
-	Node        nodeBlock    `yaml:"node" doc:"this node"`
-	Cluster     clusterBlock `yaml:"cluster" doc:"the cluster: the same on every node"`
-	RPC         rpcBlock     `yaml:"rpc" doc:"the node port: Raft and what nodes say to each other"`
-	Admin       adminBlock   `yaml:"admin" doc:"HTTP: the API and the metrics"`
-	Exec        execBlock    `yaml:"exec" doc:"the built-in behavior that runs commands"`
-	Log         logBlock     `yaml:"log" doc:"what the process says on stderr"`
-	Supervisors []sup.Spec   `yaml:"supervisors" doc:"manifests; each is created once in the cluster's life, and never again after a stop; later edits take supnode apply --config"`
+	Node        nodeBlock    `yaml:"node" doc:"This node's identity and storage."`
+	Cluster     clusterBlock `yaml:"cluster" doc:"Cluster settings. Use the same values on every node."`
+	RPC         rpcBlock     `yaml:"rpc" doc:"The node port, which carries Raft and other traffic between nodes."`
+	Admin       adminBlock   `yaml:"admin" doc:"The HTTP API, dashboard and metrics."`
+	Exec        execBlock    `yaml:"exec" doc:"Running commands as children."`
+	Log         logBlock     `yaml:"log" doc:"The node's own log, written to stderr."`
+	Supervisors []sup.Spec   `yaml:"supervisors" doc:"Manifests to create once in the cluster's lifetime; a stopped supervisor is not recreated. Apply later edits with supnode apply --config."`
 }
 
 type nodeBlock struct {
-	Name            string            `yaml:"name" doc:"unique in the cluster and stable: 1 to 63 of a-z, 0-9 and -"`
-	DataDir         string            `yaml:"data_dir" doc:"the node's own directory, made with mode 0700 and locked; relative to this file"`
-	Tags            map[string]string `yaml:"tags" doc:"for selectors and constraints: TAG: VALUE"`
-	ShutdownTimeout duration          `yaml:"shutdown_timeout" default:"30s" doc:"bounds the graceful leave after SIGTERM: what is not handed over by then is stopped in place"`
+	Name            string            `yaml:"name" doc:"Unique, stable name: 1 to 63 characters from a-z, 0-9 and -."`
+	DataDir         string            `yaml:"data_dir" doc:"Data directory. It is created with mode 0700 and locked while the node runs."`
+	Tags            map[string]string `yaml:"tags" doc:"TAG: VALUE pairs for selectors and placement constraints."`
+	ShutdownTimeout duration          `yaml:"shutdown_timeout" default:"30s" doc:"Time allowed for moving children to other nodes after SIGTERM. Remaining children are then stopped."`
 }
 
 type clusterBlock struct {
-	Servers           []serverEntry `yaml:"servers" doc:"1, 3 or 5 nodes that have the log and vote, the same list on every node: the cluster begins with them, and is found by them later, when supnode servers may have made others servers; any other node is an agent"`
-	HeartbeatInterval duration      `yaml:"heartbeat_interval" default:"500ms" doc:"how often an agent renews its lease; at least 10ms, at most a third of lease_ttl; cluster set changes it"`
-	LeaseTTL          duration      `yaml:"lease_ttl" default:"3s" doc:"a node that is silent for this long stops its children itself; 500ms to 1m; Raft's time-outs and the leader's wait follow from it; cluster set changes it"`
-	FastFailover      string        `yaml:"fast_failover" default:"loopback" doc:"when a refused connection counts as proof of death: loopback (only there), refused (everywhere; not behind address translation or firewalls that answer for a host), off; cluster set changes it"`
-	EventHistory      sup.Size      `yaml:"event_history" default:"64MiB" doc:"lifecycle events kept for replay; at least 64KiB; cluster set changes it"`
+	Servers           []serverEntry `yaml:"servers" doc:"The 1, 3 or 5 initial Raft voters. Nodes also use this list to find the cluster after supnode servers has changed the voters. Unlisted nodes are agents."`
+	HeartbeatInterval duration      `yaml:"heartbeat_interval" default:"500ms" doc:"How often a node renews its lease: from 10ms to a third of lease_ttl. Change it with supnode cluster set."`
+	LeaseTTL          duration      `yaml:"lease_ttl" default:"3s" doc:"How long a node runs its children without renewing its lease: 500ms to 1m. Raft timeouts and the failover delay are derived from it. Change it with supnode cluster set."`
+	FastFailover      string        `yaml:"fast_failover" default:"loopback" doc:"When a refused connection proves that a node is dead: loopback (only on loopback), refused (always; unsafe behind NAT or a firewall that rejects connections) or off. Change it with supnode cluster set."`
+	EventHistory      sup.Size      `yaml:"event_history" default:"64MiB" doc:"Size of the retained event history: at least 64KiB. Change it with supnode cluster set."`
 }
 
 type serverEntry struct {
-	Name string `yaml:"name" doc:"the server's node.name"`
-	Addr string `yaml:"addr" doc:"HOST:PORT at which the other nodes dial it"`
+	Name string `yaml:"name" doc:"The server's node.name."`
+	Addr string `yaml:"addr" doc:"HOST:PORT that other nodes dial."`
 }
 
 type rpcBlock struct {
-	Listen    string      `yaml:"listen" doc:"HOST:PORT; by default the addr of this node in cluster.servers"`
-	Advertise string      `yaml:"advertise" doc:"HOST:PORT at which other nodes reach this one; by default the addr in cluster.servers, for an agent rpc.listen"`
-	TLS       *rpcTLSPart `yaml:"tls" doc:"mutual TLS; without it only loopback addresses are accepted; supnode tls init makes the files"`
-	Insecure  bool        `yaml:"insecure" default:"false" doc:"true: any address in plain text, for a closed test network; warned of at each start"`
-	Agents    string      `yaml:"agents" default:"operator" doc:"where this node has tokens: what programs on agents may ask of it by themselves, without a client's token: operator or viewer; docs/security.md"`
+	Listen    string      `yaml:"listen" doc:"HOST:PORT to listen on. Defaults to this node's addr in cluster.servers."`
+	Advertise string      `yaml:"advertise" doc:"HOST:PORT that other nodes dial. Defaults to the addr in cluster.servers, or to rpc.listen on an agent."`
+	TLS       *rpcTLSPart `yaml:"tls" doc:"Mutual TLS, required for non-loopback addresses. Create the files with supnode tls init."`
+	Insecure  bool        `yaml:"insecure" default:"false" doc:"Allow non-loopback addresses without TLS. For isolated test networks only; logs a warning at startup."`
+	Agents    string      `yaml:"agents" default:"operator" doc:"With tokens enabled, the role of requests that programs on agents make without a client token: operator or viewer. See docs/security.md."`
 }
 
 type rpcTLSPart struct {
-	CA   string `yaml:"ca" doc:"PEM file of the authority that signed all nodes' certificates"`
-	Cert string `yaml:"cert" doc:"PEM file of this node's certificate, which names node.name"`
-	Key  string `yaml:"key" doc:"PEM file of its key"`
+	CA   string `yaml:"ca" doc:"PEM file of the CA that signed all node certificates."`
+	Cert string `yaml:"cert" doc:"PEM file of this node's certificate, issued for node.name."`
+	Key  string `yaml:"key" doc:"PEM file of the private key."`
 }
 
 type adminBlock struct {
-	Listen     string        `yaml:"listen" default:"127.0.0.1:8101" doc:"HOST:PORT, or off where socket is enough; without tokens_file only loopback addresses are accepted, where every user of the host may do everything"`
-	Socket     string        `yaml:"socket" doc:"path of a Unix socket for people on this host: its mode says who may do everything, without a token; supnode --addr unix:PATH"`
-	SocketMode string        `yaml:"socket_mode" doc:"the socket's mode, as text; 0600 when left out; with \"0660\" its group may use it too, that of a directory with the setgid bit"`
-	Insecure   bool          `yaml:"insecure" default:"false" doc:"true: any address without tokens, for a closed test network; warned of at each start"`
-	TLS        *adminTLSPart `yaml:"tls" doc:"HTTPS"`
-	TokensFile string        `yaml:"tokens_file" doc:"bearer tokens with a role: viewer, operator or admin; supnode token new makes one"`
+	Listen     string        `yaml:"listen" default:"127.0.0.1:8101" doc:"HOST:PORT, or off to use only the socket. Without tokens_file it must be a loopback address, and every local user has full access."`
+	Socket     string        `yaml:"socket" doc:"Path of a Unix socket that grants full access without a token. Connect with --addr unix:PATH."`
+	SocketMode string        `yaml:"socket_mode" doc:"Socket permissions as a string; the default is \"0600\". Use \"0660\" in a setgid directory to admit that directory's group."`
+	Insecure   bool          `yaml:"insecure" default:"false" doc:"Allow non-loopback addresses without tokens. For isolated test networks only; logs a warning at startup."`
+	TLS        *adminTLSPart `yaml:"tls" doc:"Serve HTTPS."`
+	TokensFile string        `yaml:"tokens_file" doc:"File of bearer tokens and their roles: viewer, operator or admin. Create tokens with supnode token new."`
 }
 
 type adminTLSPart struct {
-	Cert string `yaml:"cert" doc:"PEM file of the certificate"`
-	Key  string `yaml:"key" doc:"PEM file of its key"`
+	Cert string `yaml:"cert" doc:"PEM file of the certificate."`
+	Key  string `yaml:"key" doc:"PEM file of the private key."`
 }
 
 type execBlock struct {
-	Enabled   bool     `yaml:"enabled" default:"false" doc:"true: children may be commands; they run as this process's user, or as one of exec.users"`
-	Isolation string   `yaml:"isolation" default:"group" doc:"group: a process group for each command; pid_namespace (root): the kernel kills all commands with their guardian"`
-	Allow     []string `yaml:"allow" doc:"globs on the resolved absolute path of a command, * within one element, ** across them; none: nothing may run"`
-	Users     []string `yaml:"users" doc:"names or ids of the users as whom commands may run, the first being the default (root only); none: this process's user alone"`
-	DenyEnv   []string `yaml:"deny_env" doc:"globs on names of variables that no child may set, in env or env_file, as BASH_ENV and LD_*: they have an allowed command do something else"`
-	Logs      logsPart `yaml:"logs" doc:"what commands write to stdout and stderr: DATA_DIR/logs/SUP/CHILD.log"`
-	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"where commands with limits get their cgroups: auto (the cgroup v2 that supnode runs in, where it is its own), off, or the directory of one; docs/exec.md"`
+	Enabled   bool     `yaml:"enabled" default:"false" doc:"Allow commands. They run as supnode's user or as one of exec.users."`
+	Isolation string   `yaml:"isolation" default:"group" doc:"With group, each command gets a process group. With pid_namespace (requires root), the kernel also kills all commands if their guardian dies."`
+	Allow     []string `yaml:"allow" doc:"Globs that a command's resolved absolute path must match: * within a path element, ** across elements. An empty list allows nothing."`
+	Users     []string `yaml:"users" doc:"Names or IDs of the users that commands may run as; the first is the default. Requires root. If empty, commands run as supnode's user."`
+	DenyEnv   []string `yaml:"deny_env" doc:"Globs of variables that children may not set in env or env_file, such as BASH_ENV and LD_*, which can make an allowed command run other code."`
+	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
+	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/exec.md."`
 }
 
 type logsPart struct {
-	MaxSize  sup.Size `yaml:"max_size" default:"10MiB" doc:"a log that has grown to this size is rotated; 64KiB to 1TiB"`
-	MaxFiles int      `yaml:"max_files" default:"3" doc:"how many files of a child's log are kept, the one that is written among them; 1 to 1000"`
-	MaxAge   duration `yaml:"max_age" default:"720h" doc:"the log of a command that does not run here goes when nothing was written to it for so long; at least 1m"`
-	MaxTotal sup.Size `yaml:"max_total" doc:"bytes that the logs of a node may take together before the oldest of those go; by default a tenth of the disk"`
+	MaxSize  sup.Size `yaml:"max_size" default:"10MiB" doc:"Size at which a log is rotated: 64KiB to 1TiB."`
+	MaxFiles int      `yaml:"max_files" default:"3" doc:"Log files kept per child, including the current one: 1 to 1000."`
+	MaxAge   duration `yaml:"max_age" default:"720h" doc:"Delete the log of a command that no longer runs on this node after this long without output: at least 1m."`
+	MaxTotal sup.Size `yaml:"max_total" doc:"Total log size above which the oldest inactive logs are deleted. Defaults to a tenth of the disk."`
 }
 
 type logBlock struct {
-	Level  string `yaml:"level" default:"info" doc:"trace, debug, info, warn or error"`
-	Format string `yaml:"format" default:"text" doc:"text or json"`
+	Level  string `yaml:"level" default:"info" doc:"One of trace, debug, info, warn or error."`
+	Format string `yaml:"format" default:"text" doc:"Either text or json."`
 }

@@ -21,8 +21,8 @@ type tokenEntry struct {
 	Name   string `yaml:"name"`
 }
 
-// LoadTokens reads a tokens file: a YAML list of {token or sha256, role, name}. The warnings are what it allows though
-// it is dangerous. What is wrong with its content is a yamlfile.Errors.
+// LoadTokens reads a tokens file: a YAML list of {token or sha256, role, name}. It also returns
+// warnings about unsafe entries. Validation errors are of type yamlfile.Errors.
 func LoadTokens(name string) (list []admin.Token, warnings []string, err error) {
 	src, err := yamlfile.Read(name)
 	if err != nil {
@@ -41,7 +41,7 @@ func LoadTokens(name string) (list []admin.Token, warnings []string, err error) 
 		return nil, nil, err
 	}
 	if len(entries) == 0 {
-		return nil, nil, yamlfile.Errors{f.Errorf("", "there is no token in this file: write a list of {sha256, role, name}; `supnode token new` makes one")}
+		return nil, nil, yamlfile.Errors{f.Errorf("", "the file has no tokens: expected a list of {sha256, role, name}; create one with `supnode token new`")}
 	}
 	seen := map[[32]byte]int{}
 	plain := false
@@ -51,7 +51,7 @@ func LoadTokens(name string) (list []admin.Token, warnings []string, err error) 
 			return nil, nil, yamlfile.Errors{wrong}
 		}
 		if other, twice := seen[token.Digest]; twice {
-			return nil, nil, yamlfile.Errors{f.Errorf(fmt.Sprintf("[%d]", i), "this is the token of entry %d again", other+1)}
+			return nil, nil, yamlfile.Errors{f.Errorf(fmt.Sprintf("[%d]", i), "duplicate of the token in entry %d", other+1)}
 		}
 		seen[token.Digest] = i
 		list = append(list, token)
@@ -60,11 +60,11 @@ func LoadTokens(name string) (list []admin.Token, warnings []string, err error) 
 		}
 		plain = true
 		if len(e.Token) < shortToken {
-			warnings = append(warnings, fmt.Sprintf("%s: the token %q has less than %d characters and could be guessed", name, token.Name, shortToken))
+			warnings = append(warnings, fmt.Sprintf("%s: the token %q has fewer than %d characters and could be guessed", name, token.Name, shortToken))
 		}
 	}
 	if mode := info.Mode().Perm(); plain && mode&0o077 != 0 {
-		warnings = append(warnings, fmt.Sprintf("%s holds tokens and others may read it (mode %04o): chmod 600, or keep sha256 in place of token", name, mode))
+		warnings = append(warnings, fmt.Sprintf("%s contains tokens and is readable by other users (mode %04o): run chmod 600, or store sha256 instead of token", name, mode))
 	}
 	return list, warnings, nil
 }
@@ -73,25 +73,25 @@ func (e tokenEntry) parse(f *yamlfile.File, i int) (admin.Token, *yamlfile.Error
 	at := fmt.Sprintf("[%d]", i)
 	role := admin.Role(e.Role)
 	if !role.Known() {
-		return admin.Token{}, f.Errorf(at+".role", "%q is not a role: write viewer, operator or admin", e.Role)
+		return admin.Token{}, f.Errorf(at+".role", "%q is not a role: expected viewer, operator or admin", e.Role)
 	}
 	if e.Name == "" {
 		e.Name = fmt.Sprintf("token %d", i+1)
 	}
 	switch {
 	case e.Token != "" && e.SHA256 != "":
-		return admin.Token{}, f.Errorf(at+".sha256", "give token or sha256, not both")
+		return admin.Token{}, f.Errorf(at+".sha256", "set token or sha256, not both")
 	case e.Token != "" && strings.ContainsFunc(e.Token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return admin.Token{}, f.Errorf(at+".token", "a token has no spaces, and ASCII only: it is sent in a header")
+		return admin.Token{}, f.Errorf(at+".token", "a token must be ASCII without spaces")
 	case e.Token != "":
 		return admin.NewToken(e.Name, role, e.Token), nil
 	case e.SHA256 == "":
-		return admin.Token{}, f.Errorf(at, "give this token's sha256 (64 hexadecimal digits), or the token itself")
+		return admin.Token{}, f.Errorf(at, "either sha256 (64 hexadecimal digits) or token is required")
 	}
 	token := admin.Token{Name: e.Name, Role: role}
 	digest, err := hex.DecodeString(e.SHA256)
 	if err != nil || len(digest) != len(token.Digest) {
-		return admin.Token{}, f.Errorf(at+".sha256", "%q is not a SHA-256 digest: write its 64 hexadecimal digits", e.SHA256)
+		return admin.Token{}, f.Errorf(at+".sha256", "%q is not a SHA-256 digest: expected 64 hexadecimal digits", e.SHA256)
 	}
 	copy(token.Digest[:], digest)
 	return token, nil

@@ -48,16 +48,16 @@ func TestTokensAreGivenPlainOrAsDigests(t *testing.T) {
 
 func TestAWrongTokensFileSaysWhere(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"", "1:1: there is no token in this file: write a list of {sha256, role, name}; `supnode token new` makes one"},
+		{"", "1:1: the file has no tokens: expected a list of {sha256, role, name}; create one with `supnode token new`"},
 		{"[]\n", "1:1: there is no token in this file"},
 		{"tokens: []\n", "1:1: "},
 		{"- {token: x, role: root}\n", `1:20: "root" is not a role: write viewer, operator or admin`},
 		{"- {token: x}\n", `1:3: "" is not a role: write viewer, operator or admin`},
-		{"- {role: viewer}\n", "1:3: give this token's sha256 (64 hexadecimal digits), or the token itself"},
-		{"- {role: viewer, token: x, sha256: ab}\n", "1:36: give token or sha256, not both"},
+		{"- {role: viewer}\n", "1:3: either sha256 (64 hexadecimal digits) or token is required"},
+		{"- {role: viewer, token: x, sha256: ab}\n", "1:36: set token or sha256, not both"},
 		{"- {role: viewer, sha256: abcd}\n", `1:26: "abcd" is not a SHA-256 digest: write its 64 hexadecimal digits`},
 		{"- {role: viewer, token: a b}\n", "1:25: a token has no spaces"},
-		{"- {role: viewer, token: x}\n- {role: admin, token: x}\n", "2:3: this is the token of entry 1 again"},
+		{"- {role: viewer, token: x}\n- {role: admin, token: x}\n", "2:3: duplicate of the token in entry 1"},
 		{"- {role: viewer, tokn: x}\n", `1:18: unknown key "tokn"`},
 	} {
 		file := writeTokens(t, c.text)

@@ -22,43 +22,43 @@ const (
 	calmFor   = 4 * time.Second // after a fault, and again before the next one
 	faultyFor = 6 * time.Second // longer than a lease: the others take over
 
-	lookForAll = 500 * time.Millisecond // whether all nodes are back
-	evenWithin = 2 * time.Second        // the cluster is to even out the nodes
+	recoveryPoll     = 500 * time.Millisecond // whether all nodes are back
+	rebalanceTimeout = 2 * time.Second        // the cluster is to even out the nodes
 )
 
-// chaos kills, pauses and cuts off nodes, one at a time, and has the demo's commands watch that none of them ever runs twice. It
-// belongs to the goroutine of Run.
+// chaos kills, pauses and partitions one node at a time, while the demo's commands check for
+// duplicates of themselves. It is owned by Run's goroutine.
 type chaos struct {
-	cluster *cluster
-	wires   wires
-	witness string // a directory: each command locks its own file there, and notes its starts in it
-	next    *time.Timer
-	todo    []func(member) // the faults of this round
-	even    func()         // evens out the nodes
-	heal    func()         // ends the fault that there is; nil = none
-	away    map[sup.NodeName]bool
-	faults  int
-	settled bool // the nodes were evened out after the last fault
+	cluster   *cluster
+	proxies   proxies
+	witness   string // a directory: each command locks its own file there, and notes its starts in it
+	next      *time.Timer
+	todo      []func(member) // the faults of this round
+	rebalance func()         // evens out the nodes
+	heal      func()         // ends the fault that there is; nil = none
+	away      map[sup.NodeName]bool
+	faults    int
+	settled   bool // the nodes were evened out after the last fault
 }
 
 func newChaos(c *cluster) (*chaos, error) {
 	x := &chaos{cluster: c, witness: filepath.Join(c.Dir, "witness"), next: time.NewTimer(0), away: map[sup.NodeName]bool{}}
 	x.next.Stop()
 	if _, err := exec.LookPath("flock"); err != nil && runsCommands {
-		return nil, errors.New("--chaos needs flock, with which each command sees whether another copy of it runs: install util-linux")
+		return nil, errors.New("--chaos requires flock to detect duplicate commands; install util-linux")
 	}
 	if err := errors.Join(os.RemoveAll(x.witness), os.MkdirAll(x.witness, 0o700)); err != nil {
-		return nil, fmt.Errorf("make a directory for what the commands see: %w", err)
+		return nil, fmt.Errorf("create lock directory: %w", err)
 	}
 	var err error
-	x.wires, err = newWires(c.members)
+	x.proxies, err = newProxies(c.members)
 	return x, err
 }
 
 // begin lets the first fault come.
 func (x *chaos) begin(ctx context.Context, all *client.Client) {
-	x.even = func() {
-		ctx, cancel := context.WithTimeout(ctx, evenWithin)
+	x.rebalance = func() {
+		ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 		defer cancel()
 		// Without it each node would come back empty, and the next fault would move nothing. It is asked again after that one.
 		_, _ = all.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}})
@@ -84,10 +84,10 @@ func (x *chaos) turn() {
 		x.heal = nil
 		x.next.Reset(x.cluster.calm)
 	case len(x.away) > 0 || len(x.cluster.processes) < len(x.cluster.members):
-		x.next.Reset(lookForAll)
+		x.next.Reset(recoveryPoll)
 	case x.faults > 0 && !x.settled:
 		x.cluster.note("%s", x.verdict())
-		x.even()
+		x.rebalance()
 		x.settled = true
 		x.next.Reset(x.cluster.calm)
 	default:
@@ -104,28 +104,28 @@ func (x *chaos) turn() {
 }
 
 func (x *chaos) kill(m member) {
-	x.cluster.note("chaos: kill -9 of %s", m.name)
+	x.cluster.note("chaos: killing %s", m.name)
 	_ = x.cluster.processes[m.name].cmd.Process.Kill()
 	x.next.Reset(restartAfter + x.cluster.calm)
 }
 
 func (x *chaos) pause(m member) {
 	p := x.cluster.processes[m.name].cmd.Process
-	x.cluster.note("chaos: %s is paused for %s, as a machine that hangs", m.name, faultyFor)
+	x.cluster.note("chaos: pausing %s for %s", m.name, faultyFor)
 	_ = p.Signal(syscall.SIGSTOP)
 	x.heal = func() {
-		x.cluster.note("chaos: %s goes on", m.name)
+		x.cluster.note("chaos: resuming %s", m.name)
 		_ = p.Signal(syscall.SIGCONT)
 	}
 	x.next.Reset(faultyFor)
 }
 
 func (x *chaos) cut(m member) {
-	x.cluster.note("chaos: %s is cut off from the others for %s", m.name, faultyFor)
-	x.wires.cut(m.name)
+	x.cluster.note("chaos: partitioning %s for %s", m.name, faultyFor)
+	x.proxies.cut(m.name)
 	x.heal = func() {
-		x.cluster.note("chaos: %s is connected again", m.name)
-		x.wires.join()
+		x.cluster.note("chaos: reconnecting %s", m.name)
+		x.proxies.join()
 	}
 	x.next.Reset(faultyFor)
 }
@@ -140,16 +140,16 @@ func (x *chaos) verdict() string {
 	for _, f := range files {
 		b, err := os.ReadFile(f)
 		if filepath.Base(f) == twice && len(b) > 0 {
-			return "chaos: A COMMAND RAN TWICE AT A TIME: " + strings.TrimSpace(string(b))
+			return "chaos: DUPLICATE COMMAND DETECTED: " + strings.TrimSpace(string(b))
 		}
 		if err == nil {
 			starts += strings.Count(string(b), "\n")
 		}
 	}
-	return fmt.Sprintf("chaos: all is well again after fault %d; of %d starts none was of a command that still ran", x.faults, starts)
+	return fmt.Sprintf("chaos: recovered from fault %d; no duplicates in %d starts", x.faults, starts)
 }
 
 func (x *chaos) close() {
 	x.next.Stop()
-	x.wires.close()
+	x.proxies.close()
 }

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Options of Run.
+// Options configures Run.
 type Options struct {
 	Nodes    int    // 1, 3 or 5
 	Dir      string // empty: a fresh temporary directory, removed at the end
@@ -33,7 +33,7 @@ type Options struct {
 	Out        io.Writer
 }
 
-// The patience of Run.
+// Timeouts of Run.
 const (
 	readyWithin  = time.Minute
 	restartAfter = 3 * time.Second // long enough to see the others take over
@@ -79,7 +79,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	return orInterrupted(ctx, c.run(ctx))
 }
 
-// orInterrupted: what fails because the person stopped it has not failed.
+// orInterrupted drops errors caused by the user's interrupt.
 func orInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
@@ -93,18 +93,18 @@ func (c *cluster) prepare() (cleanup func() error, err error) {
 	if c.Dir == "" {
 		c.fresh = true
 		if c.Dir, err = os.MkdirTemp("", "supnode-dev-"); err != nil {
-			return cleanup, fmt.Errorf("make a directory for the data: %w", err)
+			return cleanup, fmt.Errorf("create data directory: %w", err)
 		}
 		cleanup = func() error { return removeAll(c.Dir) }
 	} else {
 		if c.Dir, err = filepath.Abs(c.Dir); err != nil {
-			return cleanup, fmt.Errorf("find the directory for the data: %w", err)
+			return cleanup, fmt.Errorf("find data directory: %w", err)
 		}
 		if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-			return cleanup, fmt.Errorf("make the directory for the data: %w", err)
+			return cleanup, fmt.Errorf("create data directory: %w", err)
 		}
 	}
-	release, err := takeDir(c.Dir)
+	release, err := lockDir(c.Dir)
 	if err != nil {
 		return cleanup, err
 	}
@@ -138,27 +138,27 @@ func (c *cluster) prepare() (cleanup func() error, err error) {
 	return cleanup, nil
 }
 
-// found is where a member finds another one, or itself is found.
+// found returns the address at which from dials to.
 func (c *cluster) found(from, to member) string {
 	if c.chaos != nil {
-		return c.chaos.wires.addr(from.name, to.name)
+		return c.chaos.proxies.addr(from.name, to.name)
 	}
 	return to.port
 }
 
-// takeDir keeps a second cluster out of a directory: it would write its own config files over those that the first one
+// lockDir keeps a second cluster out of a directory: it would write its own config files over those that the first one
 // still starts its nodes from.
-func takeDir(dir string) (release func() error, err error) {
+func lockDir(dir string) (release func() error, err error) {
 	d, err := os.Open(dir)
 	if err != nil {
-		return nil, fmt.Errorf("open the directory for the data: %w", err)
+		return nil, fmt.Errorf("open data directory: %w", err)
 	}
 	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		d.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("another supnode dev runs in %s: stop it, or choose another --dir", dir)
+			return nil, fmt.Errorf("another supnode dev is running in %s: stop it, or choose another --dir", dir)
 		}
-		return nil, fmt.Errorf("lock the directory for the data: %w", err)
+		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
 	return d.Close, nil
 }
@@ -224,9 +224,9 @@ func (c *cluster) awaitReady(ctx context.Context) error {
 			select {
 			case p := <-c.exits:
 				delete(c.processes, p.member.name)
-				return fmt.Errorf("%s %s while starting; the end of its log:\n%s", p.member.name, p.ended, tail(p.member.log))
+				return fmt.Errorf("%s %s while starting; last log lines:\n%s", p.member.name, p.ended, tail(p.member.log))
 			case <-ctx.Done():
-				return fmt.Errorf("%s is not ready after %s: %w; the end of its log:\n%s", m.name, readyWithin, err, tail(m.log))
+				return fmt.Errorf("%s is not ready after %s: %w; last log lines:\n%s", m.name, readyWithin, err, tail(m.log))
 			case <-time.After(lookEvery):
 			}
 		}
@@ -288,11 +288,11 @@ func (c *cluster) run(ctx context.Context) error {
 		defer close(following)
 		follow(ctx, nodes, since, c.events)
 	}()
-	return c.tell(ctx, all)
+	return c.supervise(ctx, all)
 }
 
-// tell prints events and brings dead nodes back until ctx ends.
-func (c *cluster) tell(ctx context.Context, all *client.Client) error {
+// supervise prints events and brings dead nodes back until ctx ends.
+func (c *cluster) supervise(ctx context.Context, all *client.Client) error {
 	again := make(chan member, len(c.members))
 	orphan := time.NewTicker(time.Second)
 	defer orphan.Stop()
@@ -304,7 +304,7 @@ func (c *cluster) tell(ctx context.Context, all *client.Client) error {
 	for {
 		select {
 		case <-ctx.Done():
-			fmt.Fprintf(c.Out, "\nstopping everything\n")
+			fmt.Fprintf(c.Out, "\nstopping the cluster\n")
 			return nil
 		case e := <-c.events:
 			if c.chaos != nil {
@@ -317,13 +317,13 @@ func (c *cluster) tell(ctx context.Context, all *client.Client) error {
 			c.chaos.turn()
 		case p := <-c.exits:
 			delete(c.processes, p.member.name)
-			c.note("%s (pid %d) %s; it is started again in %s", p.member.name, p.pid(), p.ended, restartAfter)
+			c.note("%s (pid %d) %s; restarting in %s", p.member.name, p.pid(), p.ended, restartAfter)
 			time.AfterFunc(restartAfter, func() { again <- p.member })
 		case m := <-again:
 			if err := c.launch(m); err != nil {
 				return err
 			}
-			c.note("%s is started again, pid %d", m.name, c.processes[m.name].pid())
+			c.note("%s restarted, pid %d", m.name, c.processes[m.name].pid())
 		case <-orphan.C:
 			// go run does not pass a TERM on: when it is gone, nobody is left who could stop this.
 			if UnderGoRun(c.Executable) && os.Getppid() != c.parent {

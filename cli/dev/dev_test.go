@@ -166,10 +166,10 @@ func TestALostNodeIsWatchedAndBroughtBackAndNothingIsLeft(t *testing.T) {
 	if err := syscall.Kill(victim, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	s.await(fmt.Sprintf(`-- n2 \(pid %d\) was killed by signal 9 \(killed\); it is started again in 3s`, victim))
+	s.await(fmt.Sprintf(`-- n2 \(pid %d\) was killed by signal 9 \(killed\); restarting in 3s`, victim))
 	s.await(`node_failure_detected  n2 was lost with 2 children: demo/w\d, demo/w\d`)
 	s.await(`child_migrated +demo/w\d from n2 to n[13]`)
-	again, err := strconv.Atoi(s.await(`-- n2 is started again, pid (\d+)`)[1])
+	again, err := strconv.Atoi(s.await(`-- n2 restarted, pid (\d+)`)[1])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,8 +243,8 @@ func TestAPausedNodeDoesNotKeepItFromStopping(t *testing.T) {
 func TestChaosMovesCommandsAndNoneRunsTwice(t *testing.T) {
 	t.Parallel()
 	s := begin(t, dev.Options{Nodes: 3, BasePort: machine.Base(3), Chaos: true}.Hurry())
-	s.await(`^Watch it in a browser: http://127.0.0.1:\d+\n`)
-	for _, fault := range []string{"kill -9 of n", `n\d is paused`, `n\d is cut off`} {
+	s.await(`^Dashboard: http://127.0.0.1:\d+\n`)
+	for _, fault := range []string{"killing n", "pausing n", "partitioning n"} {
 		s.await("-- chaos: " + fault)
 	}
 	s.await(`all is well again after fault 3; of (\d\d|[6-9]) starts none was of a command that still ran`)
@@ -291,7 +291,7 @@ func TestASecondClusterIsKeptOutOfTheDirectoryOfAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	second := dev.Options{Nodes: 1, Dir: dir, BasePort: machine.Base(1), Executable: "supnode", Out: io.Discard}
-	if err := dev.Run(context.Background(), second); err == nil || !strings.Contains(err.Error(), "another supnode dev runs in "+dir) {
+	if err := dev.Run(context.Background(), second); err == nil || !strings.Contains(err.Error(), "another supnode dev is running in "+dir) {
 		t.Errorf("told: %v", err)
 	}
 	after, err := os.ReadFile(filepath.Join(dir, "n1.yaml"))
@@ -312,7 +312,7 @@ func TestATakenPortIsToldBeforeAnythingStarts(t *testing.T) {
 	}
 	defer l.Close()
 	err = dev.Run(context.Background(), dev.Options{Nodes: 3, BasePort: base, Out: &bytes.Buffer{}})
-	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("127.0.0.1:%d is taken", base+1002)) || !strings.Contains(err.Error(), "--base-port") {
+	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("127.0.0.1:%d is in use", base+1002)) || !strings.Contains(err.Error(), "--base-port") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -327,7 +327,7 @@ func TestANodeThatCannotStartSaysWhy(t *testing.T) {
 	s := begin(t, dev.Options{Nodes: 1, BasePort: machine.Base(1), Dir: dir})
 	err := <-s.done
 	s.done = nil
-	if err == nil || !strings.Contains(err.Error(), "n1 ended with status 1 while starting; the end of its log:") {
+	if err == nil || !strings.Contains(err.Error(), "n1 exited with status 1 while starting; last log lines:") {
 		t.Errorf("got %v", err)
 	}
 }

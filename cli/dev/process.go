@@ -84,20 +84,20 @@ func (l *launcher) fork(m member) (*process, error) {
 	p := &process{member: m, cmd: cmd, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		p.ended = how(cmd.Wait(), cmd.ProcessState)
+		p.ended = describeExit(cmd.Wait(), cmd.ProcessState)
 	}()
 	return p, nil
 }
 
-// how says in words how a process ended.
-func how(err error, state *os.ProcessState) string {
+// describeExit describes how a process exited.
+func describeExit(err error, state *os.ProcessState) string {
 	if state == nil {
 		return err.Error()
 	}
 	if ws, ok := state.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
 		return fmt.Sprintf("was killed by signal %d (%s)", ws.Signal(), ws.Signal())
 	}
-	return fmt.Sprintf("ended with status %d", state.ExitCode())
+	return fmt.Sprintf("exited with status %d", state.ExitCode())
 }
 
 // The patience of stopAll.

@@ -1,4 +1,4 @@
-// Package eventline prints lifecycle events for a person, one a line, coloured on a terminal.
+// Package eventline formats events for display, one per line, and escapes text for terminals.
 package eventline
 
 import (
@@ -65,8 +65,8 @@ func (w *Writer) Write(e sup.Event) error {
 	return err
 }
 
-// Printable is a text with its control characters made visible, those that turn its direction too, but for the ends of lines: what a command has said or a
-// client has asked is shown on a terminal, and moves nothing there.
+// Printable escapes control and bidirectional formatting characters, except newlines, so that
+// untrusted text cannot manipulate a terminal.
 func Printable(text string) string {
 	if !strings.ContainsFunc(text, hidden) {
 		return text
@@ -87,7 +87,7 @@ func hidden(r rune) bool {
 	return (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && r != '\n'
 }
 
-// About says what an event concerns, after its type.
+// About describes an event, without its time and type.
 func About(e sup.Event) string {
 	child := string(e.Supervisor) + "/" + string(e.Child)
 	run := fmt.Sprintf("%s on %s, incarnation %d", child, e.Node, e.Incarnation)
@@ -118,7 +118,7 @@ func About(e sup.Event) string {
 	case sup.EventChangeRequested:
 		return requested(e)
 	case sup.EventLeaderChanged:
-		return fmt.Sprintf("%s leads, term %d", e.Leader, e.Term)
+		return fmt.Sprintf("%s is the leader, term %d", e.Leader, e.Term)
 	case sup.EventRestartIntensityExceeded:
 		about := string(e.Supervisor)
 		if e.MaxRestarts != nil && e.Within != nil {

@@ -7,15 +7,15 @@ import (
 	"unicode/utf8"
 )
 
-// Screen passes text on to a terminal with what would move or turn something there made visible. What goes elsewhere, to a pipe
-// or a file, stays as it is.
+// Screen is a writer that escapes control characters if its output is a terminal. Pipes and files
+// receive the original bytes.
 type Screen struct {
 	out    io.Writer
 	escape func(r rune, raw []byte) string // "" = as it is
 	rest   []byte                          // the beginning of a letter
 }
 
-// ForLog is out for what a program has printed.
+// ForLog returns a Screen for a command's output.
 func ForLog(out io.Writer) *Screen {
 	return screen(out, func(r rune, raw []byte) string {
 		switch {
@@ -28,7 +28,7 @@ func ForLog(out io.Writer) *Screen {
 	})
 }
 
-// ForJSON is out for JSON, which means the same with a letter written as \uXXXX.
+// ForJSON returns a Screen that uses \uXXXX escapes, so that JSON keeps its meaning.
 func ForJSON(out io.Writer) *Screen {
 	return screen(out, func(r rune, _ []byte) string {
 		if r == '\t' || !hidden(r) {
@@ -45,7 +45,7 @@ func screen(out io.Writer, escape func(rune, []byte) string) *Screen {
 	return &Screen{out: out, escape: escape}
 }
 
-// Finish shows the beginning of a letter whose end never came.
+// Finish flushes an incomplete UTF-8 sequence.
 func (s *Screen) Finish() error {
 	for _, b := range s.rest {
 		if _, err := fmt.Fprintf(s.out, `\x%02x`, b); err != nil {

@@ -12,22 +12,22 @@ import (
 // anyone stands for whoever dials the address that a node announces.
 const anyone = ""
 
-// wires are the network between the nodes when there is to be chaos: one for each pair and direction, so that a node can be cut
-// off. Nodes are told the addresses of their wires in place of each other's.
-type wires map[[2]string]*wire
+// proxies are the network between the nodes when there is to be chaos: one for each pair and direction, so that a node can be cut
+// off. Nodes are told the addresses of their proxies in place of each other's.
+type proxies map[[2]string]*proxy
 
-// newWires lays a wire from each member to each other one, and one from anyone to each.
-func newWires(ms []member) (wires, error) {
-	all := wires{}
+// newProxies lays a proxy from each member to each other one, and one from anyone to each.
+func newProxies(ms []member) (proxies, error) {
+	all := proxies{}
 	for _, to := range ms {
 		for _, from := range append([]member{{name: anyone}}, ms...) {
 			if from.name == to.name {
 				continue
 			}
-			w, err := newWire(to.port)
+			w, err := newProxy(to.port)
 			if err != nil {
 				all.close()
-				return nil, fmt.Errorf("lay a wire to %s: %w", to.name, err)
+				return nil, fmt.Errorf("start proxy to %s: %w", to.name, err)
 			}
 			all[[2]string{from.name, to.name}] = w
 		}
@@ -36,16 +36,16 @@ func newWires(ms []member) (wires, error) {
 }
 
 // addr is where a node finds another one, or itself is found.
-func (ws wires) addr(from, to string) string {
+func (ws proxies) addr(from, to string) string {
 	if from == to {
 		from = anyone
 	}
 	return ws[[2]string{from, to}].addr
 }
 
-// cut holds all that a node and the others send to each other, until join. Who comes on the wires of anyone is not known, so
+// cut holds all that a node and the others send to each other, until join. Who comes on the proxies of anyone is not known, so
 // these are held too.
-func (ws wires) cut(node string) {
+func (ws proxies) cut(node string) {
 	for ends, w := range ws {
 		if ends[0] == node || ends[1] == node || ends[0] == anyone {
 			w.hold()
@@ -53,21 +53,21 @@ func (ws wires) cut(node string) {
 	}
 }
 
-func (ws wires) join() {
+func (ws proxies) join() {
 	for _, w := range ws {
 		w.release()
 	}
 }
 
-func (ws wires) close() {
+func (ws proxies) close() {
 	for _, w := range ws {
 		w.close()
 	}
 }
 
-// wire passes connections on to an address. Where nobody listens it does not listen either: that a port refuses is how nodes on
+// proxy passes connections on to an address. Where nobody listens it does not listen either: that a port refuses is how nodes on
 // one host know that another has ended.
-type wire struct {
+type proxy struct {
 	addr, target string
 	over         chan struct{} // closed by close
 	served       sync.WaitGroup
@@ -84,17 +84,17 @@ const (
 	pieces    = 32 << 10              // bytes that are on their way at once
 )
 
-func newWire(target string) (*wire, error) {
+func newProxy(target string) (*proxy, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	w := &wire{addr: l.Addr().String(), target: target, over: make(chan struct{}), listener: l, conns: map[net.Conn]bool{}}
+	w := &proxy{addr: l.Addr().String(), target: target, over: make(chan struct{}), listener: l, conns: map[net.Conn]bool{}}
 	w.served.Go(func() { w.accept(l) })
 	return w, nil
 }
 
-func (w *wire) hold() {
+func (w *proxy) hold() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.held == nil {
@@ -102,7 +102,7 @@ func (w *wire) hold() {
 	}
 }
 
-func (w *wire) release() {
+func (w *proxy) release() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.held != nil {
@@ -111,7 +111,7 @@ func (w *wire) release() {
 	}
 }
 
-func (w *wire) close() {
+func (w *proxy) close() {
 	close(w.over)
 	w.mu.Lock()
 	w.listener.Close()
@@ -122,8 +122,8 @@ func (w *wire) close() {
 	w.served.Wait()
 }
 
-// passes waits until what is sent may pass; false: the wire is closed.
-func (w *wire) passes() bool {
+// passes waits until what is sent may pass; false: the proxy is closed.
+func (w *proxy) passes() bool {
 	for {
 		w.mu.Lock()
 		held := w.held
@@ -139,7 +139,7 @@ func (w *wire) passes() bool {
 	}
 }
 
-func (w *wire) closed() bool {
+func (w *proxy) closed() bool {
 	select {
 	case <-w.over:
 		return true
@@ -148,7 +148,7 @@ func (w *wire) closed() bool {
 	}
 }
 
-func (w *wire) accept(l net.Listener) {
+func (w *proxy) accept(l net.Listener) {
 	for {
 		near, err := l.Accept()
 		if err != nil {
@@ -175,8 +175,8 @@ func (w *wire) accept(l net.Listener) {
 	}
 }
 
-// keep has a connection end with the wire; false: it has ended.
-func (w *wire) keep(c net.Conn) bool {
+// keep has a connection end with the proxy; false: it has ended.
+func (w *proxy) keep(c net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed() {
@@ -187,7 +187,7 @@ func (w *wire) keep(c net.Conn) bool {
 	return true
 }
 
-func (w *wire) drop(c net.Conn) {
+func (w *proxy) drop(c net.Conn) {
 	c.Close()
 	w.mu.Lock()
 	delete(w.conns, c)
@@ -195,7 +195,7 @@ func (w *wire) drop(c net.Conn) {
 }
 
 // pump passes on what comes from src, and its end.
-func (w *wire) pump(dst, src net.Conn) {
+func (w *proxy) pump(dst, src net.Conn) {
 	defer w.drop(dst)
 	piece := make([]byte, pieces)
 	for {
@@ -210,7 +210,7 @@ func (w *wire) pump(dst, src net.Conn) {
 }
 
 // refuse stops listening until somebody listens at the target again.
-func (w *wire) refuse(l net.Listener) {
+func (w *proxy) refuse(l net.Listener) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.listener != l || l.Close() != nil {
@@ -235,8 +235,8 @@ func (w *wire) refuse(l net.Listener) {
 	})
 }
 
-// listen listens where the wire did before.
-func (w *wire) listen() bool {
+// listen listens where the proxy did before.
+func (w *proxy) listen() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed() {

@@ -36,10 +36,10 @@ func echo(t *testing.T, addr string) net.Listener {
 	return l
 }
 
-func TestAWirePassesHoldsAndRefusesAsItsNodeDoes(t *testing.T) {
+func TestAProxyPassesHoldsAndRefusesAsItsNodeDoes(t *testing.T) {
 	t.Parallel()
 	node := echo(t, "127.0.0.1:0")
-	w, err := newWire(node.Addr().String())
+	w, err := newProxy(node.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestAWirePassesHoldsAndRefusesAsItsNodeDoes(t *testing.T) {
 		}
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
-	await.True(t, "the wire to refuse as the port does", refused)
+	await.True(t, "the proxy to refuse as the port does", refused)
 	defer echo(t, node.Addr().String()).Close()
-	await.True(t, "the wire to pass again", func() bool { return !refused() })
+	await.True(t, "the proxy to pass again", func() bool { return !refused() })
 }
