@@ -143,7 +143,7 @@ func TestALostNodeIsWatchedAndBroughtBackAndNothingIsLeft(t *testing.T) {
 	dir := s.await(`logs are in (\S+) \(removed at exit\)`)[1]
 	s.await(`supervisor_started +demo`)
 	victim := s.pid("n2")
-	cl, err := client.New([]string{s.await(`in a browser: (\S+)`)[1]}, "")
+	cl, err := client.New([]string{s.await(`Dashboard: (\S+)`)[1]}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestALostNodeIsWatchedAndBroughtBackAndNothingIsLeft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.await(`(?s)started again, pid.*node_joined +n2`)
+	s.await(`(?s)restarted, pid.*node_joined +n2`)
 	for _, line := range readme(t) {
 		s.await(line)
 	}
@@ -247,7 +247,7 @@ func TestChaosMovesCommandsAndNoneRunsTwice(t *testing.T) {
 	for _, fault := range []string{"killing n", "pausing n", "partitioning n"} {
 		s.await("-- chaos: " + fault)
 	}
-	s.await(`all is well again after fault 3; of (\d\d|[6-9]) starts none was of a command that still ran`)
+	s.await(`recovered from fault 3; no duplicates in (\d\d|[6-9]) starts`)
 	s.await(`child_migrated +demo/w\d from`)
 	if strings.Contains(s.text(), "TWICE") {
 		t.Error(s.text())
@@ -262,7 +262,7 @@ func TestADirectoryOfOnesOwnStays(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	o := dev.Options{Nodes: 1, BasePort: machine.Base(1), Dir: dir}
 	s := begin(t, o)
-	s.await(`data and logs are in ` + regexp.QuoteMeta(dir) + ` \(it stays\)`)
+	s.await(`data and logs are in ` + regexp.QuoteMeta(dir) + ` \(kept at exit\)`)
 	s.await(`supervisor_started +demo`)
 	if err := s.end(); err != nil {
 		t.Error(err)
