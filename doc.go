@@ -1,12 +1,19 @@
-// Package supnode is the front door: Main makes a program a full supnode, with its command line, its nodes and its guardian.
+// Package supnode builds a supnode binary that can run your Go actors.
 //
 //	func main() { supnode.Main(poolWorker, scheduler) }
 //
-// Such a program is started on every host like the stock binary (myprog start --config n1.yaml), and its nodes can run the
-// behaviors that it was given; myprog dev runs three of them here, to play with. Manifests name the behaviors:
+// The program has the same commands as the stock binary: run "myprog start --config n1.yaml" on
+// each host, or "myprog dev" for a local three-node cluster. Manifests refer to behaviors by name:
 //
 //	{"name": "pool", "children": [{"id": "w1", "behavior": "pool-worker"}]}
 //
-// A program that wants no command line starts a node with package node, and holds supervisors with package supervisor.
-// Behaviors are made with package actor. docs/go-api.md has it all at a glance.
+// Applications also use these packages:
+//
+//   - actor defines behaviors and messages.
+//   - supervisor starts and manages supervisors.
+//   - node embeds a node without the command line.
+//   - client connects to a cluster without joining it.
+//   - supnodetest runs a cluster inside a test.
+//
+// See docs/go-api.md for a guide.
 package supnode

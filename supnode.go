@@ -9,27 +9,28 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian"
 )
 
-// Program is what a program adds to the supnode command: behaviors, and a part of its own that runs beside its nodes.
+// Program describes what an application adds to the supnode command. Its fields are:
 //
-//	Name      string                 // what the program is called in its help; empty = supnode
-//	Behaviors *actor.Registry        // what its nodes can run, beside commands
-//	Selectors *supervisor.Selectors  // its custom selectors
+//	Name      string                 // program name in help text
+//	Behaviors *actor.Registry        // Go behaviors that its nodes can run
+//	Selectors *supervisor.Selectors  // custom placement rules
 //	Beside    func(ctx context.Context, n *node.Node) error
 //
-// Beside is the program's own part of a node, for instance one that starts supervisors and gives them work. It runs beside every
-// node that the program starts, and is over before the node leaves: ctx ends then. An error makes the node leave.
+// Beside, if set, runs concurrently with each node, for example to start supervisors or serve
+// requests. Its context is canceled at shutdown, and the node waits for it to return before
+// leaving the cluster. If it returns an error, the node shuts down.
 type Program = cli.Program
 
-// Main makes a program a full supnode whose nodes can run these behaviors: its command line is supnode's (start, dev, sup,
-// children, …). It ends the process with the exit status: 0 done, 1 the cluster said no, 2 wrong usage. It must be the first
-// thing that main does: the same program is also started as the guardian that keeps a node's commands.
+// Main runs the supnode command line with the given behaviors and exits the process, with status
+// 0 on success, 1 on failure or 2 on a usage error. Call it first in main, because nodes re-execute
+// the program as their guardian process.
 func Main(behaviors ...actor.Behavior) {
 	registry := actor.NewRegistry()
 	registry.Register(behaviors...)
 	MainWith(Program{Behaviors: registry})
 }
 
-// MainWith is Main for a program that has more than behaviors.
+// MainWith is like [Main] but takes a [Program].
 func MainWith(p Program) {
 	Guard()
 	if p.Name == "" {
@@ -38,6 +39,7 @@ func MainWith(p Program) {
 	os.Exit(p.Run(context.Background(), os.Args[1:], cli.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
 }
 
-// Guard is for programs that start nodes themselves, with node.Start, and let them run commands: it must be the first thing
-// that main does. When the program was started as a node's guardian it is that, and does not return. Main calls it.
+// Guard runs the guardian and never returns if the process was started as a node's guardian.
+// Otherwise it does nothing. Programs that call node.Start and run commands must call Guard first
+// in main. [Main] calls it automatically.
 func Guard() { guardian.RunIfGuardian() }

@@ -90,7 +90,7 @@ func TestRule_S5_Ends(t *testing.T) {
 			}
 		}},
 		{"asked to stop", "", actor.Shutdown, true, func(r *rig, ref actor.Ref) { r.s.Stop(key("w"), 1, time.Minute) }},
-		{"stopped at once", "stopped at once", actor.Killed, false, func(r *rig, ref actor.Ref) { r.s.Stop(key("w"), 1, 0) }},
+		{"stopped immediately", "stopped immediately", actor.Killed, false, func(r *rig, ref actor.Ref) { r.s.Stop(key("w"), 1, 0) }},
 		{"killed", "killed", actor.Killed, false, func(r *rig, ref actor.Ref) { r.s.Kill(key("w"), 1) }},
 		{"its goroutine ends", "runtime.Goexit", actor.Error, false, func(r *rig, ref actor.Ref) {
 			_, err := r.run(ref, func(*actor.Context, *state) (int, error) { goexit(); return 0, nil })
@@ -124,8 +124,8 @@ func TestRule_S14a_Inits(t *testing.T) {
 		ended        string
 	}{
 		{"error", "no such table", "ended w 1 error in init"},
-		{"nil pointer", "a nil *actor_test.mishap, which is an error all the same", "ended w 1 error in init"},
-		{"stop", "it stopped itself in its init", "ended w 1 normal in init"},
+		{"nil pointer", "nil *actor_test.mishap returned as a non-nil error", "ended w 1 error in init"},
+		{"stop", "Stop was called during init", "ended w 1 normal in init"},
 		{"panic", "panic in init: init went wrong", "ended w 1 error in init"},
 		{"hang", "init did not return within 1s", "ended w 1 error in init"},
 		{"late", "init did not return within 1s", "ended w 1 error in init"},
@@ -155,9 +155,9 @@ func TestArgsReachTheInit(t *testing.T) {
 	}{
 		{`[]`, "", 0},
 		{`[{"start": 3}]`, "", 3},
-		{`[{"strat": 3}]`, `behavior "worker": args[0] does not fit actor_test.settings: json: unknown field "strat"`, 0},
-		{`[{"start": "x"}]`, `start is a JSON string, and a Go int is wanted`, 0},
-		{`[1, 2]`, `2 args, and one of type actor_test.settings is taken`, 0},
+		{`[{"strat": 3}]`, `behavior "worker": cannot decode args[0] into actor_test.settings: json: unknown field "strat"`, 0},
+		{`[{"start": "x"}]`, `start is a JSON string, expected Go type int`, 0},
+		{`[1, 2]`, `got 2 args`, 0},
 	} {
 		r := newRig(t)
 		sp := r.spec("w", 1)
@@ -426,9 +426,9 @@ func TestJSON(t *testing.T) {
 	for _, c := range []struct{ typ, value, problem string }{
 		{"test.none", "1", "does not handle"},
 		{"test.note", "1", "it is a cast"},
-		{"test.add", `"x"`, "the value is a JSON string, and a Go int is wanted"},
-		{"test.add", `1 2`, "something follows"},
-		{"", `1`, "it is empty"},
+		{"test.add", `"x"`, "the value is a JSON string, expected Go type int"},
+		{"test.add", `1 2`, "unexpected data"},
+		{"", `1`, "name is empty"},
 	} {
 		if _, err := call(c.typ, c.value); err == nil || !strings.Contains(err.Error(), c.problem) {
 			t.Errorf("%s %s: %v, want %q", c.typ, c.value, err, c.problem)
@@ -464,7 +464,7 @@ func TestAnswersInJSONAreTheActorsOwn(t *testing.T) {
 		wantErr(t, err, nil)
 	}
 	_, err := call("test.fuss", "{}")
-	if err == nil || !strings.Contains(err.Error(), "panic as its value was read: read me not") {
+	if err == nil || !strings.Contains(err.Error(), "panic while decoding the value: read me not") {
 		t.Errorf("a value that panics as it is read: %v", err)
 	}
 	want(t, "ended", len(r.ends), 0)
@@ -562,13 +562,13 @@ func TestMistakesOfTheProgramPanic(t *testing.T) {
 	var reg actor.Registry
 	reg.Register(b("b"), b("a"))
 	for what, f := range map[string]func(){
-		"registered already":  func() { reg.Register(b("a")) },
-		"built in":            func() { reg.Register(b("exec")) },
-		"it is empty":         func() { b("") },
+		"already registered":  func() { reg.Register(b("a")) },
+		"reserved":            func() { reg.Register(b("exec")) },
+		"name is empty":       func() { b("") },
 		"is nil":              func() { reg.Register(nil) },
 		`behavior "p" is nil`: func() { actor.Plain("p", nil) },
 		`behavior "t" is nil`: func() { actor.New[int, int]("t", nil) },
-		"by DefineCall":       func() { actor.CallMessage[int, int]{}.Call(t.Context(), actor.RefTo("s", "w"), 1) },
+		"with DefineCall":     func() { actor.CallMessage[int, int]{}.Call(t.Context(), actor.RefTo("s", "w"), 1) },
 		"handler for": func() {
 			actor.OnCast[int](actor.New("w", func(*actor.Context, struct{}) (int, error) { return 0, nil }), note, nil)
 		},

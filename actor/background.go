@@ -6,12 +6,14 @@ import (
 	"time"
 )
 
-// Go runs f beside the handlers, as part of this incarnation: a panic of f, or an error, is its crash, and it has ended only when f
-// has returned. ctx ends when the incarnation is to stop; an error that f returns then is none. Terminate is called while f may
-// still run, so it can end what does not look at ctx. With ctx f sends messages as any program does; what it found out it tells the
-// actor with a cast to c.Self().
+// Go runs f in a goroutine that belongs to this incarnation. If f panics or returns an error, the
+// actor crashes. The incarnation does not exit until f has returned. f must not access the actor's
+// state; it reports results with a cast to [Context.Self].
 //
-// A goroutine that is started with go is on its own: its panic ends the whole process, and every child in it.
+// ctx is canceled when the incarnation stops, and errors that f returns after that are ignored.
+// Terminate may run before f returns, so it can interrupt work that does not watch ctx.
+//
+// A panic in a goroutine started with a plain go statement crashes the whole node.
 func (c *Context) Go(f func(ctx context.Context) error) {
 	cl := c.cell
 	cl.mu.Lock()
@@ -19,78 +21,80 @@ func (c *Context) Go(f func(ctx context.Context) error) {
 	if cl.is(over) {
 		return
 	}
-	cl.extra().beside++
-	go cl.runBeside(f)
+	cl.extra().background++
+	go cl.runBackground(f)
 }
 
-func (c *cell) runBeside(f func(context.Context) error) {
+func (c *cell) runBackground(f func(context.Context) error) {
 	c.label()
 	returned := false
 	defer func() {
 		if v := recover(); v != nil {
-			c.leave(Error, fmt.Sprintf("panic beside its handlers: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
+			c.stopSelf(Error, fmt.Sprintf("panic in Context.Go: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
 		} else if !returned {
-			c.leave(Error, "its code called runtime.Goexit")
+			c.stopSelf(Error, "actor called runtime.Goexit")
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.more.beside--; c.more.beside == 0 && c.more.alone != nil {
-			close(c.more.alone)
-			c.more.alone = nil
+		if c.more.background--; c.more.background == 0 && c.more.backgroundDone != nil {
+			close(c.more.backgroundDone)
+			c.more.backgroundDone = nil
 		}
 	}()
-	err := f(beside{c})
+	err := f(backgroundContext{c})
 	returned = true
 	if err != nil && !c.ending() {
-		c.leave(Error, text(err))
+		c.stopSelf(Error, text(err))
 	}
 }
 
-// ending reports whether the incarnation was asked to stop, or is to end by itself.
+// ending reports whether the incarnation is stopping or has stopped.
 func (c *cell) ending() bool { return phase(c.phase.Load()) >= stopping }
 
-// awaitBeside waits until nothing runs beside the handlers. mu is held, and released meanwhile.
-func (c *cell) awaitBeside() {
-	for m := c.more; m.beside > 0; {
-		if m.alone == nil {
-			m.alone = make(chan struct{})
+// awaitBackground waits for the goroutines started with Go. mu is held, and released while waiting.
+func (c *cell) awaitBackground() {
+	for m := c.more; m.background > 0; {
+		if m.backgroundDone == nil {
+			m.backgroundDone = make(chan struct{})
 		}
-		alone := m.alone
+		backgroundDone := m.backgroundDone
 		c.mu.Unlock()
-		<-alone
+		<-backgroundDone
 		c.mu.Lock()
 	}
 }
 
-// beside is the context of what runs beside the handlers. No handler waits for the calls that it makes.
-type beside struct{ cell *cell }
+// backgroundContext is the context passed to functions started with Go. Their calls do not block a
+// handler, so they are exempt from deadlock detection.
+type backgroundContext struct{ cell *cell }
 
-type besideKey struct{}
+type backgroundKey struct{}
 
-func (b beside) Done() <-chan struct{} { return b.cell.done(false) }
+func (b backgroundContext) Done() <-chan struct{} { return b.cell.done(false) }
 
-func (b beside) Err() error { return b.cell.ctx.Err() }
+func (b backgroundContext) Err() error { return b.cell.ctx.Err() }
 
-func (b beside) Deadline() (time.Time, bool) { return time.Time{}, false }
+func (b backgroundContext) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-func (b beside) Value(key any) any {
-	if _, ok := key.(besideKey); ok {
+func (b backgroundContext) Value(key any) any {
+	if _, ok := key.(backgroundKey); ok {
 		return &b.cell.ctx
 	}
-	return b.cell.box.labels.Value(key)
+	return b.cell.behavior.labels.Value(key)
 }
 
-// From is the Context of the actor whose handler, or whose work beside it, has ctx; nil when it is no actor's.
+// From returns the Context of the actor that ctx derives from, or nil if there is none.
 func From(ctx context.Context) *Context {
 	if c, ok := ctx.Value(contextKey{}).(*Context); ok {
 		return c
 	}
-	c, _ := ctx.Value(besideKey{}).(*Context)
+	c, _ := ctx.Value(backgroundKey{}).(*Context)
 	return c
 }
 
-// Func makes a function a behavior: it runs as long as the child, and begins when that has started. The child ends as the function
-// returns: with reason normal, or with its error. ctx ends when the child is to stop; From(ctx) is its Context. Args are decoded as for New.
+// Func returns a behavior that runs f once the child has started. The child exits when f returns,
+// with reason normal or with f's error. ctx is canceled when the child is asked to stop, and
+// From(ctx) returns its Context. Arguments are decoded as in [New].
 func Func[A any](name string, f func(ctx context.Context, args A) error) Behavior {
 	mustBehavior(name, f != nil)
 	b := New(name, func(c *Context, args A) (A, error) {

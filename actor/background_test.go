@@ -18,9 +18,9 @@ func TestWhatRunsBesideTheHandlersIsPartOfTheIncarnation(t *testing.T) {
 		reason actor.Reason
 		detail string
 	}{
-		"a panic":  {func(context.Context) error { panic("boom") }, actor.Error, "panic beside its handlers: boom\ngithub.com/supnode/supnode/actor_test."},
+		"a panic":  {func(context.Context) error { panic("boom") }, actor.Error, "panic in Context.Go: boom\ngithub.com/supnode/supnode/actor_test."},
 		"an error": {func(context.Context) error { return errors.New("no such table") }, actor.Error, "no such table"},
-		"Goexit":   {func(context.Context) error { goexit(); return nil }, actor.Error, "its code called runtime.Goexit"},
+		"Goexit":   {func(context.Context) error { goexit(); return nil }, actor.Error, "actor called runtime.Goexit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -237,7 +237,7 @@ func TestLaterAnswers(t *testing.T) {
 	if err := tell.Cast(r.bounded(), w, doing{func(c *actor.Context, _ *state) (int, error) { actor.Later[int](c); return 0, nil }}); err != nil {
 		t.Fatal(err)
 	}
-	if e := r.exit("w", 2); !strings.Contains(e.Detail, "Later outside of the handler of a call") {
+	if e := r.exit("w", 2); !strings.Contains(e.Detail, "Later must be called from a call handler") {
 		t.Error(e)
 	}
 }

@@ -6,81 +6,81 @@ import (
 	"reflect"
 )
 
-// Behavior is what children can be: a name and a maker of servers. New makes one with typed handlers, Plain one of the
-// plain interface.
+// Behavior is a named kind of actor that supervisors can run as a child. Create one with [New],
+// [Func] or [Plain].
 type Behavior interface {
-	// Name is what child specs say.
+	// Name returns the name that child specs refer to.
 	Name() string
-	// New makes the server of one incarnation.
+	// New returns the server for one incarnation.
 	New() Server
-	// Mailbox says how many messages may wait.
+	// Mailbox returns the mailbox limits.
 	Mailbox() Mailbox
 }
 
-// Server is one incarnation of a behavior. Its methods are called one at a time; a panic ends the incarnation with reason
-// error and is told to the caller.
+// Server is one incarnation of a behavior. Its methods are never called concurrently. A panic stops
+// the incarnation with reason error and is reported to the caller.
 type Server interface {
-	// Init prepares it. c ends at the init timeout and when the child is to be stopped (S14a). Its error is the reason why
-	// the child could not start.
+	// Init initializes the server. c is canceled at the init timeout or when the child is stopped.
+	// An error fails the start.
 	Init(c *Context, args Args) error
-	// HandleCall answers a call. Its error goes to the caller; the actor goes on.
+	// HandleCall handles a call. An error is returned to the caller and does not stop the actor.
 	HandleCall(c *Context, m Message) (reply any, err error)
-	// HandleCast takes a message that nobody waits for. An error, but for ErrUnhandled, ends the actor with reason error.
+	// HandleCast handles a cast. Any error other than ErrUnhandled crashes the actor.
 	HandleCast(c *Context, m Message) error
-	// Terminate is called at the end of an incarnation that is not killed, and whose Init succeeded; c ends when it takes
-	// too long.
+	// Terminate is called when the incarnation stops, unless it is killed or Init failed. c is
+	// canceled at the shutdown timeout.
 	Terminate(c *Context, reason Reason)
 }
 
 // Args are the arguments of a child spec.
 type Args []json.RawMessage
 
-// Decode reads the arguments strictly: none leaves into as it is, one is decoded into it; more are an error, because only
-// an init that takes Args itself knows what they mean.
+// Decode decodes a single argument and rejects unknown fields. Without arguments it leaves into
+// unchanged. More than one argument is an error; to accept several, take Args in the init function.
 func (a Args) Decode(into any) error {
 	switch len(a) {
 	case 0:
 		return nil
 	case 1:
 		if err := decodeStrict(a[0], into); err != nil {
-			return fmt.Errorf("args[0] does not fit %s: %w", reflect.TypeOf(into).Elem(), err)
+			return fmt.Errorf("cannot decode args[0] into %s: %w", reflect.TypeOf(into).Elem(), err)
 		}
 		return nil
 	}
-	return fmt.Errorf("%d args, and one of type %s is taken", len(a), reflect.TypeOf(into).Elem())
+	return fmt.Errorf("got %d args, expected one of type %s", len(a), reflect.TypeOf(into).Elem())
 }
 
-// Policy says what happens to a message for which the mailbox has no room.
+// Policy determines what happens when a mailbox is full.
 type Policy uint8
 
-// The policies of a mailbox.
+// Mailbox policies.
 const (
 	RefuseNew  Policy = iota // the sender gets ErrBusy
 	DropOldest               // the oldest waiting cast is dropped and counted as lost; a waiting call gets ErrBusy
 )
 
-// DefaultMailbox is how many messages wait at most where a behavior says nothing else.
+// DefaultMailbox is the default mailbox capacity, in messages.
 const DefaultMailbox = 10_000
 
-// Mailbox bounds the messages that wait for an actor. The ones of the batch at which it works come on top.
+// Mailbox limits the messages queued for an actor, not counting the batch being handled.
 type Mailbox struct {
 	Size   int // 0 = DefaultMailbox
 	Policy Policy
 }
 
-// Plain makes a behavior of the plain interface; server makes that of one incarnation. It panics when the name is bad or
-// server is nil.
+// Plain returns a behavior that dispatches messages itself. server is called once per incarnation.
+// Plain panics if the name is invalid or server is nil.
 func Plain(name string, server func() Server) Behavior {
 	mustBehavior(name, server != nil)
 	return &plain{name, server}
 }
 
-// mustBehavior panics when a behavior can't be called so, or does nothing.
-func mustBehavior(name string, does bool) {
+// mustBehavior panics if the name is invalid or the behavior has no implementation.
+func mustBehavior(name string, implemented bool) {
 	if why := badName(name); why != "" {
-		panic(fmt.Sprintf("actor: %q is no name for a behavior: %s", name, why))
+		panic(fmt.Sprintf("actor: invalid behavior name %q: %s", name, why))
 	}
-	if !does {
+	if !implemented {
 		panic(fmt.Sprintf("actor: behavior %q is nil", name))
 	}
 }

@@ -2,29 +2,29 @@ package actor
 
 import "sync"
 
-// buffer holds the messages of a mailbox. A cell at rest has none.
+// buffer holds the messages of a mailbox. An idle cell has no buffer.
 type buffer struct {
-	s   []envelope
-	far []share
+	s      []envelope
+	remote []remoteShare
 }
 
-// share is how many of the messages came from another node.
-type share struct {
+// remoteShare counts the buffered messages that came from one other node.
+type remoteShare struct {
 	*Room
 	n int
 }
 
-// buffers keeps those of mailboxes that went to rest for those that wake up. Some large ones are kept for good: to let them grow again after each
-// garbage collection would take longer than what is done with their messages.
+// buffers recycles mailbox buffers. A few large ones bypass the sync.Pool, because regrowing them
+// after every garbage collection would cost more than handling their messages.
 type buffers struct {
 	pool  sync.Pool // of *buffer
 	large chan *buffer
 }
 
 const (
-	largeBuffer = 1 << 10 // messages, at least
-	fewMessages = 1 << 6  // that are no reason to use one
-	keptBuffers = 8       // large ones, of up to 16 times that
+	largeBuffer = 1 << 10 // minimum capacity of a large buffer
+	fewMessages = 1 << 6  // smaller batches are copied instead of taking a large buffer
+	keptBuffers = 8       // large buffers retained
 )
 
 func newBuffers() buffers { return buffers{large: make(chan *buffer, keptBuffers)} }
@@ -46,7 +46,7 @@ func (b *buffers) getLarge() *buffer {
 	}
 }
 
-// put takes a buffer whose messages are done with, or none.
+// put recycles f, which may be nil.
 func (b *buffers) put(f *buffer) {
 	if f == nil {
 		return
@@ -67,11 +67,11 @@ func (f *buffer) empty() {
 	f.s = f.s[:0]
 }
 
-// leave tells the rooms that their messages are in the mailbox no more.
-func (f *buffer) leave() {
-	for _, x := range f.far {
+// releaseCredits lets remote senders reuse the mailbox space of the buffered messages.
+func (f *buffer) releaseCredits() {
+	for _, x := range f.remote {
 		x.took(x.n)
 	}
-	clear(f.far)
-	f.far = f.far[:0]
+	clear(f.remote)
+	f.remote = f.remote[:0]
 }

@@ -6,35 +6,36 @@ import (
 	"time"
 )
 
-// call is a caller's wait for an answer. Whoever moves its state on from queued or started owns what follows.
+// call is a pending call. The goroutine that moves its state from queued or started to answered
+// owns the result fields.
 type call struct {
-	state    atomic.Uint64 // a callState below the number of the wait: a call is used for many, one after another
+	state    atomic.Uint64 // generation<<stateBits | callState; calls are pooled
 	answered chan struct{} // one value, when state is answered
 	reply    any
 	err      error
-	form     form      // in which the answer is wanted
-	typ      string    // of the message
-	deadline time.Time // zero = none but expires
+	form     form      // encoding of the reply
+	typ      string    // message type
+	deadline time.Time // zero if only expires applies
 	chain    *chain
 
-	// Of calls without a deadline of their own: when they end by themselves, as time since epoch, and the timer that sees to it.
-	// The timer is left to run from one wait to the next: to set it anew for each would cost more than a mailbox does.
+	// The default timeout of calls without a deadline, as time since epoch. The timer keeps running
+	// across reuses, because resetting it would cost more than the rest of a local call.
 	expires atomic.Int64 // 0 = never
-	due     atomic.Int64 // when the timer fires; 0 = it does not
+	due     atomic.Int64 // when the timer fires; 0 = not armed
 	timer   *time.Timer
 
 	pool *calls
-	by   Asker // who is told the answer; nil = whoever waits for answered
+	by   Asker // receives the reply; nil = signal answered instead
 	id   uint64
 }
 
-// form is how an answer leaves the actor.
+// form is the encoding of a reply.
 type form uint8
 
 const (
 	asValue form = iota // as the handler returned it
 	asJSON
-	asWire // as it travels to other nodes
+	asWire // encoded with package wire
 )
 
 type callState = uint64
@@ -51,8 +52,8 @@ const (
 // epoch is the zero of call.expires.
 var epoch = time.Now()
 
-// calls keeps those that were answered: nobody else knows them any more. Each System has its own, as tests that fake time
-// must not share channels.
+// calls is a pool of finished calls. It is per System because testing/synctest bubbles must not
+// share channels.
 type calls struct{ pool sync.Pool }
 
 func (p *calls) get(deadline time.Time, ch *chain) *call {
@@ -71,14 +72,14 @@ func (p *calls) put(k *call) {
 	p.pool.Put(k)
 }
 
-// move moves the state of this wait on, if it is from.
+// move changes the state if it equals from.
 func (k *call) move(from, to callState) bool {
 	s := k.state.Load()
 	return s&stateMask == from && k.state.CompareAndSwap(s, s&^stateMask|to)
 }
 
-// tell hands over the answer, which is set.
-func (k *call) tell() {
+// notify delivers the result to the caller.
+func (k *call) notify() {
 	if k.by == nil {
 		k.answered <- struct{}{}
 		return
@@ -89,7 +90,7 @@ func (k *call) tell() {
 	by.Answered(id, value, json, err)
 }
 
-// begin reports whether a handler may start on the call: its caller still waits and its deadline is not over.
+// begin marks the call as started. It reports false if the caller gave up or the deadline passed.
 func (k *call) begin() bool {
 	if !k.deadline.IsZero() && time.Until(k.deadline) <= 0 {
 		k.refuse(ErrTimeout)
@@ -98,83 +99,83 @@ func (k *call) begin() bool {
 	return k.move(queued, started)
 }
 
-// refuse answers a call that no handler has seen.
+// refuse fails a call that no handler has seen.
 func (k *call) refuse(err error) {
 	if k.move(queued, answered) {
 		k.err = err
-		k.tell()
+		k.notify()
 	}
 }
 
-// answer answers a call on which a handler has worked.
+// answer completes a started call.
 func (k *call) answer(reply any, err error) {
 	if k.move(started, answered) {
 		k.reply, k.err = reply, err
-		k.tell()
+		k.notify()
 	}
 }
 
-// answerWait is answer for a call whose handler has returned: it may be another one's by now.
+// answerWait is like answer, but does nothing if k has been reused since wait was read.
 func (k *call) answerWait(wait uint64, reply any, err error) {
 	if wait&stateMask == started && k.state.CompareAndSwap(wait, wait&^stateMask|answered) {
 		k.reply, k.err = reply, err
-		k.tell()
+		k.notify()
 	}
 }
 
-// abandon gives up waiting. It reports false when the answer is there.
+// abandon stops waiting. It reports false if the reply has already arrived.
 func (k *call) abandon() bool { return k.move(queued, abandoned) || k.move(started, abandoned) }
 
-// abandonWait is abandon for who knows the wait by its number: the call may be another one's by now.
+// abandonWait is like abandon, but does nothing if k has been reused since wait was read.
 func (k *call) abandonWait(wait uint64) bool {
 	wait &^= stateMask
 	return k.state.CompareAndSwap(wait, wait|abandoned) || // it was queued, which is 0
 		k.state.CompareAndSwap(wait|started, wait|abandoned)
 }
 
-// expireIn has the call end by itself after d.
+// expireIn makes the call time out after d.
 func (k *call) expireIn(d time.Duration) {
 	at := int64(time.Since(epoch) + d)
 	k.expires.Store(at)
 	if due := k.due.Load(); due != 0 && due <= at {
-		return // the timer will look
+		return // expire re-arms the timer
 	}
 	k.due.Store(at)
 	if k.timer == nil {
-		k.timer = time.AfterFunc(time.Hour, k.expire) // which uses it, so it must not fire before it is known
+		k.timer = time.AfterFunc(time.Hour, k.expire) // expire reads k.timer, so assign it before it can fire
 		k.timer.Stop()
 	}
 	k.timer.Reset(d)
 }
 
-// expire ends the wait of now if it is over, and looks again when it, or the next, may be.
+// expire times out the current call if it is due, and otherwise re-arms the timer.
 func (k *call) expire() {
 	s, at := k.state.Load(), k.expires.Load()
 	k.due.Store(0)
 	if at != 0 && time.Since(epoch) >= time.Duration(at) && s&stateMask <= started && k.state.CompareAndSwap(s, s&^stateMask|answered) {
-		k.err = ErrTimeout // of that very wait: its number says so
-		k.tell()
+		k.err = ErrTimeout // the generation shows that k was not reused
+		k.notify()
 		return
 	}
-	at = k.expires.Load() // of a wait that goes on, or that has begun meanwhile and found the timer running
+	at = k.expires.Load() // a new call may be relying on this timer
 	if at != 0 && k.state.Load()&stateMask <= started && k.due.CompareAndSwap(0, at) {
 		k.timer.Reset(max(0, time.Duration(at)-time.Since(epoch)))
 	}
 }
 
-// chain is who waits for a handler's answer, nearest first. Chains are immutable.
+// chain lists the actors that are blocked on a call, nearest first.
 type chain struct {
 	Hop
 	up *chain
 }
 
-// Hop is one waiting caller in the chain of a call.
+// Hop identifies a blocked caller. Calls carry a chain of hops to detect deadlocks.
 type Hop struct {
 	Key
 	Incarnation Incarnation `json:"incarnation"`
 }
 
-// chain is who would wait for the answer to a call that c makes; nil for a caller that is no actor.
+// chain returns the chain for a call made by c, or nil if the caller is not an actor.
 func (c *cell) chain() *chain {
 	if c == nil {
 		return nil
@@ -182,7 +183,7 @@ func (c *cell) chain() *chain {
 	return &chain{Hop{c.slot.key, c.inc}, c.waiting.Load()}
 }
 
-// waits reports whether a child is among those that wait: this incarnation of it, or, when none runs, any.
+// waits reports whether the chain contains the incarnation, or any incarnation of k if inc is 0.
 func (ch *chain) waits(k Key, inc Incarnation) bool {
 	for ; ch != nil; ch = ch.up {
 		if (inc == 0 || ch.Incarnation == inc) && ch.Key == k {

@@ -17,28 +17,28 @@ type phase uint32
 const (
 	starting phase = iota // its init has not returned
 	running
-	stopping // no message is taken any more; Terminate follows
-	killed   // nothing more is called
+	stopping // messages are rejected; Terminate runs next
+	killed   // no more callbacks run
 	over
 )
 
-// cell is one incarnation on this node. It has a goroutine only while there is something to do: the one that finds the
-// mailbox idle starts it. A million of them idle are meant to fit.
+// cell is one local incarnation. It has a goroutine only while it has work, and is kept small so
+// that a node can hold a million idle actors.
 type cell struct {
-	slot    *slot
-	inc     Incarnation
-	server  Server
-	box     *box
-	ctx     Context
-	waiting atomic.Pointer[chain] // who waits for the handler that runs
-	serving atomic.Pointer[call]  // which a handler has begun; whoever takes it answers it
-	phase   atomic.Uint32         // a phase; written under mu
+	slot     *slot
+	inc      Incarnation
+	server   Server
+	behavior *behaviorInfo
+	ctx      Context
+	waiting  atomic.Pointer[chain] // callers blocked on the running handler
+	serving  atomic.Pointer[call]  // the call being handled; whoever swaps it out replies
+	phase    atomic.Uint32         // a phase; written under mu
 
 	mu    sync.Mutex // guards what follows
-	busy  bool       // a goroutine works on it
-	grace grace      // for a Terminate of its own accord; never changes
+	busy  bool       // a goroutine is processing the mailbox
+	grace grace      // shutdown timeout when the actor stops itself; immutable
 	in    *buffer    // nil = empty
-	more  *more
+	more  *cellExtra
 }
 
 // envelope is a message in a mailbox.
@@ -47,45 +47,45 @@ type envelope struct {
 	call *call // nil = cast
 }
 
-// more is what most cells at rest do without.
-type more struct {
-	done, gone chan struct{} // of Context.Done and of Terminate's; made when asked for
+// cellExtra holds the state that most idle cells do not need.
+type cellExtra struct {
+	done, gone chan struct{} // Done channels of the handler and Terminate contexts; created lazily
 	exit       Exit
 	cause      error
-	deadline   time.Time   // of the init
-	timer      *time.Timer // kills at the end of a shutdown timeout; before, ends the init
-	killAt     time.Time   // of a stopping one; zero = never
-	killed     time.Time   // since when it is to be gone
+	deadline   time.Time   // init deadline
+	timer      *time.Timer // enforces the init timeout, later the shutdown timeout
+	killAt     time.Time   // shutdown deadline; zero = none
+	killed     time.Time   // when it was killed or its init timed out
 
-	beside int           // how many functions run beside the handlers
-	alone  chan struct{} // closed when none does any more; made when asked for
-	owned  map[owned]struct{}
-	later  map[*later]struct{} // calls that are not answered yet
+	background     int           // goroutines started with Go
+	backgroundDone chan struct{} // closed when they have all returned; created lazily
+	owned          map[owned]struct{}
+	deferred       map[*deferredReply]struct{} // calls deferred with Later
 
-	restored []byte // what former incarnations kept
+	restored []byte // the checkpoint at startup
 }
 
-// extra is c.more; mu is held.
-func (c *cell) extra() *more {
+// extra returns c.more, allocating it if necessary. mu is held.
+func (c *cell) extra() *cellExtra {
 	if c.more == nil {
-		c.more = &more{}
+		c.more = &cellExtra{}
 	}
 	return c.more
 }
 
 func (c *cell) is(p phase) bool { return c.phase.Load() == uint32(p) }
 
-// post queues a message and has it handled.
+// post queues a message and schedules the cell.
 func (c *cell) post(e envelope) error {
-	rested, err := c.queue(e)
-	if rested {
+	wasIdle, err := c.queue(e)
+	if wasIdle {
 		c.slot.sys.workers.work(c)
 	}
 	return err
 }
 
-// queue queues a message. rested says that nobody works on the mailbox: the caller is to see to that.
-func (c *cell) queue(e envelope) (rested bool, err error) {
+// queue queues a message. If wasIdle is true, the caller must schedule the cell.
+func (c *cell) queue(e envelope) (wasIdle bool, err error) {
 	c.mu.Lock()
 	if !c.is(running) {
 		c.mu.Unlock()
@@ -96,21 +96,22 @@ func (c *cell) queue(e envelope) (rested bool, err error) {
 		in = c.slot.sys.buffers.get()
 		c.in = in
 	}
-	if n := len(in.s) + 1; n > c.box.Size {
-		if c.box.Policy == RefuseNew {
+	if n := len(in.s) + 1; n > c.behavior.Size {
+		if c.behavior.Policy == RefuseNew {
 			c.mu.Unlock()
 			return false, ErrBusy
 		}
-		c.drop(n - c.box.Size)
+		c.drop(n - c.behavior.Size)
 	}
 	in.s = append(in.s, e)
-	rested = !c.busy
+	wasIdle = !c.busy
 	c.busy = true
 	c.mu.Unlock()
-	return rested, nil
+	return wasIdle, nil
 }
 
-// postAll queues casts of another node, for which there is room. The buffer is not the caller's any more.
+// postAll queues casts from another node that already passed flow control. On success it takes
+// ownership of the buffer.
 func (c *cell) postAll(r *Room, more *buffer) error {
 	n := len(more.s)
 	c.mu.Lock()
@@ -123,13 +124,13 @@ func (c *cell) postAll(r *Room, more *buffer) error {
 	}
 	if len(c.in.s) == 0 && n > fewMessages {
 		c.in, more = more, c.in
-	} else { // a large buffer is not for few
+	} else { // do not tie up a large buffer for a few messages
 		c.in.s = append(c.in.s, more.s...)
 	}
-	if c.box.Policy == RefuseNew {
-		c.in.far = append(c.in.far, share{r, n})
+	if c.behavior.Policy == RefuseNew {
+		c.in.remote = append(c.in.remote, remoteShare{r, n})
 	} else { // there is always room
-		c.drop(len(c.in.s) - c.box.Size)
+		c.drop(len(c.in.s) - c.behavior.Size)
 		r.took(n)
 	}
 	start := !c.busy
@@ -142,7 +143,7 @@ func (c *cell) postAll(r *Room, more *buffer) error {
 	return nil
 }
 
-// drop drops the oldest n messages that wait, if that is more than none. mu is held.
+// drop discards the n oldest queued messages. mu is held.
 func (c *cell) drop(n int) {
 	if n <= 0 {
 		return
@@ -153,9 +154,9 @@ func (c *cell) drop(n int) {
 	c.in.s = slices.Delete(c.in.s, 0, n)
 }
 
-// work is the goroutine of a cell. Should the behavior's code end it, the incarnation ends with it.
+// work processes the mailbox. If the behavior calls runtime.Goexit, the incarnation crashes.
 func (c *cell) work() {
-	pprof.SetGoroutineLabels(c.box.labels) // it has those of who sent the message
+	pprof.SetGoroutineLabels(c.behavior.labels) // replace the labels inherited from the sender
 	returned := false
 	defer func() {
 		if !returned {
@@ -166,8 +167,8 @@ func (c *cell) work() {
 	returned = true
 }
 
-// batches takes what has come until the mailbox is empty or the incarnation is to end. Between batches the two buffers
-// change places; an idle actor keeps neither.
+// batches handles messages until the mailbox is empty or the incarnation stops. It alternates
+// between two buffers and releases both when it goes idle.
 func (c *cell) batches() {
 	var spare *buffer
 	for {
@@ -187,7 +188,7 @@ func (c *cell) batches() {
 		}
 		c.in = spare
 		c.mu.Unlock()
-		in.leave()
+		in.releaseCredits()
 		done := c.handle(in.s)
 		c.slot.sys.dropAll(in.s[done:])
 		in.empty()
@@ -195,7 +196,8 @@ func (c *cell) batches() {
 	}
 }
 
-// handle gives the messages of a batch to the server, and says how many it took before the incarnation had to end.
+// handle dispatches a batch and returns how many messages it consumed before the incarnation
+// stopped.
 func (c *cell) handle(batch []envelope) (done int) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -209,7 +211,7 @@ func (c *cell) handle(batch []envelope) (done int) {
 			return done
 		}
 		if open != nil && !open() { // A2
-			c.kill("the lease of its node is over")
+			c.kill("node lease expired")
 			return done
 		}
 		e := &batch[done]
@@ -235,7 +237,7 @@ func (c *cell) castFailed(e *envelope, err error) {
 		c.slot.sys.unhandled(c, e.Type())
 		return
 	}
-	c.leave(Error, fmt.Sprintf("%s: %s", e.Type(), text(err)))
+	c.stopSelf(Error, fmt.Sprintf("%s: %s", e.Type(), text(err)))
 }
 
 // serve answers a call.
@@ -245,7 +247,7 @@ func (c *cell) serve(e *envelope) {
 		return // its caller has given up
 	}
 	callers, form := k.chain, k.form
-	c.serving.Store(k) // from here on a kill may answer it, and k be another call
+	c.serving.Store(k) // from here on a kill may complete and recycle k
 	if !c.is(running) {
 		if k := c.serving.Swap(nil); k != nil {
 			k.answer(nil, errUndelivered) // no handler has seen it
@@ -272,21 +274,21 @@ func (c *cell) serve(e *envelope) {
 	}
 }
 
-// panicked ends the incarnation because its code panicked, and tells the caller.
+// panicked crashes the incarnation and reports the panic to the caller.
 func (c *cell) panicked(v any, typ string) {
 	value, stack := clipped(fmt.Sprint(v)), stackOfPanic()
 	k := c.serving.Swap(nil)
 	c.waiting.Store(nil)
-	c.leave(Error, fmt.Sprintf("panic at %s: %s\n%s", typ, value, stack))
+	c.stopSelf(Error, fmt.Sprintf("panic at %s: %s\n%s", typ, value, stack))
 	if k != nil {
 		k.answer(nil, &PanicError{c.slot.key, typ, value, stack})
 	}
 }
 
-// maxPanic bounds what is told of the value of a panic, in bytes: the stack behind it in the detail of the exit is worth more.
+// maxPanic limits a panic value, in bytes, so that the stack still fits in the exit detail.
 const maxPanic = 1024
 
-// clipped cuts what a panic says to maxPanic bytes, as valid UTF-8: it goes to the caller and into the log.
+// clipped truncates s to maxPanic bytes of valid UTF-8.
 func clipped(s string) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
 	if len(s) > maxPanic {
@@ -295,18 +297,18 @@ func clipped(s string) string {
 	return s
 }
 
-// leave has the incarnation end for a reason of its own, after the handler of now.
-func (c *cell) leave(r Reason, detail string) {
+// stopSelf stops the incarnation after the current handler returns.
+func (c *cell) stopSelf(r Reason, detail string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch phase(c.phase.Load()) {
 	case starting:
 		if r == Normal {
-			detail = "it stopped itself in its init"
+			detail = "Stop was called during init"
 		}
 	case running:
 	case stopping:
-		if r == Error && c.more.exit.Reason != Error { // a panic on the way out
+		if r == Error && c.more.exit.Reason != Error { // a failure during shutdown
 			c.more.exit.Reason, c.more.exit.Detail = r, detail
 		}
 		return
@@ -316,14 +318,14 @@ func (c *cell) leave(r Reason, detail string) {
 	c.end(stopping, r, detail, context.Canceled)
 	if d := c.grace.span(); d > 0 {
 		c.more.killAt = time.Now().Add(d)
-		c.more.timer = time.AfterFunc(d, func() { c.kill(fmt.Sprintf("its Terminate did not return within %s", d)) })
+		c.more.timer = time.AfterFunc(d, func() { c.kill(fmt.Sprintf("Terminate did not return within %s", d)) })
 	}
 }
 
-// DefaultTerminate bounds the Terminate of an incarnation that ends by itself where its Spec says nothing else.
+// DefaultTerminate is the default shutdown timeout of an actor that stops itself.
 const DefaultTerminate = 5 * time.Second
 
-// grace is a span in tenths of a second, so that a cell at rest has room for it; the largest one means none.
+// grace is a timeout in tenths of a second, compact enough for an idle cell.
 type grace uint16
 
 const (
@@ -342,7 +344,7 @@ func graceOf(d time.Duration) grace {
 	return grace((d + tenth - 1) / tenth)
 }
 
-// span is 0 for a grace without limit.
+// span returns the timeout, or 0 if it is unlimited.
 func (g grace) span() time.Duration {
 	if g == unlimited {
 		return 0
@@ -350,11 +352,11 @@ func (g grace) span() time.Duration {
 	return time.Duration(g) * tenth
 }
 
-// stop asks the incarnation to stop, and kills it after timeout: 0 at once, negative never. Of two stops the nearer end
-// counts.
+// stop asks the incarnation to stop and kills it after timeout (0: immediately, negative: never).
+// If it is called twice, the earlier deadline applies.
 func (c *cell) stop(timeout time.Duration) {
 	if timeout == 0 {
-		c.kill("stopped at once")
+		c.kill("stopped immediately")
 		return
 	}
 	c.mu.Lock()
@@ -378,8 +380,8 @@ func (c *cell) stop(timeout time.Duration) {
 	m.timer = time.AfterFunc(timeout, func() { c.kill(fmt.Sprintf("did not stop within %s", timeout)) })
 }
 
-// kill ends the incarnation without Terminate. A handler that runs cannot be ended: its context is, and until it returns
-// the incarnation is not over (S14).
+// kill stops the incarnation without calling Terminate. Go cannot interrupt a running handler, so
+// its context is canceled and the exit is reported only when it returns (S14).
 func (c *cell) kill(why string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -390,10 +392,10 @@ func (c *cell) kill(why string) {
 	if k := c.serving.Swap(nil); k != nil {
 		k.answer(nil, ErrOutcomeUnknown)
 	}
-	c.more.giveUp()
+	c.more.failDeferred()
 }
 
-// end moves a living incarnation on to stopping or killed: from here on nobody finds it. mu is held.
+// end moves the incarnation to stopping or killed and unpublishes it. mu is held.
 func (c *cell) end(p phase, r Reason, detail string, cause error) {
 	m := c.extra()
 	c.slot.cell.CompareAndSwap(c, nil)
@@ -420,10 +422,10 @@ func (c *cell) end(p phase, r Reason, detail string, cause error) {
 	}
 }
 
-// overdue notes that the incarnation is to be gone by now. mu is held.
+// overdue starts the timer that reports a hung incarnation. mu is held.
 func (c *cell) overdue() {
 	c.more.killed = time.Now()
-	if w := c.slot.sys.o.Watch; w != nil && (c.busy || c.more.beside > 0) {
+	if w := c.slot.sys.o.Watch; w != nil && (c.busy || c.more.background > 0) {
 		c.more.timer = time.AfterFunc(HangAfter, func() {
 			if !c.is(over) {
 				w.Hanging(c.slot.key, c.inc)

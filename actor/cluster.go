@@ -6,18 +6,18 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Cluster is the cluster as a behavior has it: what package supervisor starts and finds supervisors through, the global
-// names (S43), and the events.
+// Cluster gives an actor access to supervisors, global names and lifecycle events.
 type Cluster interface {
 	supervisor.Cluster
-	// Named is the child that has a name now; the error is a *supervisor.NameNotFoundError when none has.
+	// Named returns the child that holds a global name, or a *supervisor.NameNotFoundError.
 	Named(ctx context.Context, name string) (Ref, error)
-	// PutName gives a child a name, DeleteName takes it from whoever has it. The error is a *supervisor.NameTakenError when another one has it.
+	// PutName assigns a global name. It returns a *supervisor.NameTakenError if another child holds
+	// the name. DeleteName releases it.
 	PutName(ctx context.Context, name string, child Ref) error
 	DeleteName(ctx context.Context, name string) error
-	// Follow gives the events after an id to f, one at a time, until ctx ends or f fails.
+	// Follow calls f for each event after the given ID until ctx is done or f returns an error.
 	Follow(ctx context.Context, after uint64, f func(supervisor.Event) error) error
-	// OnLifecycleEvent gives the events from now on to f, one at a time, until stop is called.
+	// OnLifecycleEvent calls f for each new event, in order, until stop is called.
 	OnLifecycleEvent(f func(supervisor.Event)) (stop func())
 }
 

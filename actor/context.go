@@ -5,46 +5,48 @@ import (
 	"time"
 )
 
-// Context is what a handler is called with. It is the context.Context of its incarnation: done once that is asked to stop,
-// killed, or fenced by the end of its node's lease; in Terminate, only once it is killed; in Init, also at the init timeout.
-// Pass it, or a context made from it, to the calls that the handler makes. It is valid as long as the incarnation.
+// Context is passed to init and to every handler, and is valid for the life of the incarnation.
+//
+// It implements context.Context. It is canceled when the incarnation stops, is killed or loses its
+// node's lease, and at the init timeout. The Context passed to Terminate is canceled only when the
+// incarnation is killed. Pass it, or a context derived from it, to the calls that a handler makes.
 type Context struct {
 	cell *cell
 }
 
-// final reports whether c is Terminate's: the only one that is not part of its cell.
+// final reports whether c was passed to Terminate, the only Context not embedded in its cell.
 func (c *Context) final() bool { return c != &c.cell.ctx }
 
 type contextKey struct{}
 
-// Self is the ref of this child; PinnedTo(c.Incarnation()) makes it mean this incarnation. What a handler leaves to a goroutine
-// or a timer comes back as a cast to it. In Init the child does not run yet: a cast to it is refused, a call waits in vain.
+// Self returns a ref to this child. Use PinnedTo(c.Incarnation()) to address only this incarnation.
+// Casts that the actor sends to itself during init are handled after init returns.
 func (c *Context) Self() Ref { return c.cell.slot.ref(0) }
 
-// Incarnation is the fencing token of this start of the child.
+// Incarnation returns the fencing token of this incarnation.
 func (c *Context) Incarnation() Incarnation { return c.cell.inc }
 
-// Node is the name of the node that runs this incarnation.
+// Node returns the name of the local node.
 func (c *Context) Node() string { return c.cell.slot.sys.o.Node }
 
-// Ref makes a ref to a child by its name.
+// Ref returns a ref to a child, bound to the local node.
 func (c *Context) Ref(supervisor, child string) Ref {
 	return c.cell.slot.sys.Ref(supervisor, child)
 }
 
-// Bind binds a ref that came in a message from another node, or was made by RefTo, to this node: so that it can be compared
-// with ==, and used by goroutines and timers, whose context is not this one.
+// Bind binds a ref that was decoded or created with [RefTo] to the local node. A bound ref can be
+// compared with == and used with any context.
 func (c *Context) Bind(r Ref) Ref { return c.cell.slot.sys.Bind(r) }
 
-// Stop ends this incarnation once the handler has returned: with reason normal, or with reason error when err is given.
-// What waits in the mailbox then is not taken: casts are lost and counted, calls wait for the next incarnation. An init that
-// calls it has failed.
+// Stop stops the incarnation when the current handler returns, with reason normal if err is nil and
+// reason error otherwise. Queued casts are dropped and counted as lost; queued calls wait for the
+// next incarnation. Calling Stop in init fails the start.
 func (c *Context) Stop(err error) {
 	if err != nil {
-		c.cell.leave(Error, text(err))
+		c.cell.stopSelf(Error, text(err))
 		return
 	}
-	c.cell.leave(Normal, "")
+	c.cell.stopSelf(Normal, "")
 }
 
 // Done implements context.Context.
@@ -59,7 +61,7 @@ func (c *Context) Err() error {
 	return c.cell.cause()
 }
 
-// Deadline implements context.Context: of an init, its timeout.
+// Deadline implements context.Context. Only init has a deadline.
 func (c *Context) Deadline() (time.Time, bool) { return c.cell.initDeadline() }
 
 // Value implements context.Context.
@@ -67,7 +69,7 @@ func (c *Context) Value(key any) any {
 	if _, ok := key.(contextKey); ok {
 		return c
 	}
-	return c.cell.box.labels.Value(key)
+	return c.cell.behavior.labels.Value(key)
 }
 
 var _ context.Context = (*Context)(nil)

@@ -1,18 +1,18 @@
 package actor
 
-// later is a call whose handler has returned without its answer.
-type later struct {
+// deferredReply is a call whose handler returned without replying.
+type deferredReply struct {
 	cell *cell
-	call *call  // nil = it is answered
-	wait uint64 // which of the call's waits
+	call *call  // nil if already completed
+	wait uint64 // call.state when it was deferred
 	form form
 	typ  string
 }
 
-// Later lets the handler of a call return before the answer is known: what the handler returns is left out, and the caller waits
-// until answer is called, from another handler or from what c.Go runs. Only the first answer counts; should there be none, the
-// call ends with its caller's deadline, or with the incarnation (ErrOutcomeUnknown). R is the answer's type. Outside of a call's
-// handler Later panics.
+// Later defers the reply to the current call. The handler's return values are ignored, and the
+// caller waits until answer is called, from another handler or from [Context.Go]. Only the first
+// answer counts. Without one the call times out, or fails with ErrOutcomeUnknown when the
+// incarnation exits. Later panics outside a call handler.
 //
 //	actor.OnCall(b, Fetch, func(c *actor.Context, s *state, url string) (Page, error) {
 //		answer := actor.Later[Page](c)
@@ -24,33 +24,33 @@ func Later[R any](c *Context) (answer func(R, error)) {
 	return func(r R, err error) { l.answer(r, err) }
 }
 
-// postpone takes the call that is being handled from its handler.
-func (c *cell) postpone() *later {
+// postpone detaches the current call from its handler.
+func (c *cell) postpone() *deferredReply {
 	k := c.serving.Swap(nil)
 	if k == nil {
 		if c.ending() {
-			return &later{cell: c} // it was killed, and has answered
+			return &deferredReply{cell: c} // a kill already failed the call
 		}
-		panic("actor: Later outside of the handler of a call, or twice in one")
+		panic("actor: Later must be called from a call handler, at most once per call")
 	}
-	l := &later{cell: c, call: k, wait: k.state.Load(), form: k.form, typ: k.typ}
+	l := &deferredReply{cell: c, call: k, wait: k.state.Load(), form: k.form, typ: k.typ}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.extra()
-	if m.later == nil {
-		m.later = map[*later]struct{}{}
+	if m.deferred == nil {
+		m.deferred = map[*deferredReply]struct{}{}
 	}
-	m.later[l] = struct{}{}
+	m.deferred[l] = struct{}{}
 	return l
 }
 
-func (l *later) answer(reply any, err error) {
+func (l *deferredReply) answer(reply any, err error) {
 	if l.call == nil {
 		return
 	}
 	c := l.cell
 	c.mu.Lock()
-	delete(c.more.later, l)
+	delete(c.more.deferred, l)
 	c.mu.Unlock()
 	reply, err = c.outgoing(l.form, l.typ, reply, err)
 	if open := c.slot.sys.o.Open; open != nil && !open() { // A2
@@ -59,10 +59,10 @@ func (l *later) answer(reply any, err error) {
 	l.call.answerWait(l.wait, reply, err)
 }
 
-// giveUp ends the calls that are not answered. mu is held.
-func (m *more) giveUp() {
-	for l := range m.later {
+// failDeferred fails all deferred calls. mu is held.
+func (m *cellExtra) failDeferred() {
+	for l := range m.deferred {
 		l.call.answerWait(l.wait, nil, ErrOutcomeUnknown)
 	}
-	m.later = nil
+	m.deferred = nil
 }

@@ -1,5 +1,5 @@
-// Package actor is the programmer's side of supnode: behaviors that supervisors run as children, typed messages to them,
-// and refs that name a child wherever it runs.
+// Package actor provides behaviors that supervisors run as children, typed messages, and refs that
+// address a child on any node.
 //
 //	var Process = actor.DefineCall[Task, Result]("pool.process")
 //	var Reset = actor.DefineCast[struct{}]("pool.reset")
@@ -13,36 +13,35 @@
 //
 //	res, err := Process.Call(ctx, ref, Task{…})
 //
-// # What it keeps
+// # Guarantees
 //
-//   - An incarnation handles one message at a time, and none before its init has returned, after it was asked to stop, or
-//     while its node's lease is over (A2).
-//   - Nothing is dropped silently: a call ends with an answer or an error, a cast is queued or refused, and casts that an
-//     ending incarnation did not take are counted.
-//   - A call is carried out at most once (S41). One that reached no handler is tried again with the next incarnation.
-//   - An actor at rest has no goroutine and no buffer.
+//   - An incarnation (one start of a child) handles one message at a time, only after its init has
+//     returned and only while its node holds a lease.
+//   - A call is executed at most once. If it reached no handler, it is retried on the next
+//     incarnation.
+//   - Messages from one goroutine to one incarnation arrive in order.
+//   - A call returns a reply or an error. A cast is queued or rejected. Casts that are dropped
+//     after being queued are counted.
+//   - An idle actor holds no goroutine and no buffer.
 //
-// # Values
+// # Message values
 //
-// On one node the Go value itself is handed over, so nobody changes what it points to once it is sent. Between nodes it is written and read
-// again, 8 MiB at most, and arrives the same; what would not, as a field that is set and not exported, is refused with a *MessageError. An
-// answer to another node is written before the next message is handled: it may be the actor's own state. Options.Encode has a test on one
-// node find what would be refused between two.
+// Local messages are not copied, so do not modify a value after sending it. Between nodes, values
+// of up to 8 MiB are encoded with package wire. A value that would not arrive intact, such as a
+// struct with a nonzero unexported field, is rejected with a [*MessageError]. Package supnodetest
+// encodes local messages too, so that tests find such values regardless of placement.
 //
-// # Work beside a handler
+// # Background work
 //
-// What takes long is left to Context.Go, which tells the actor with a cast to Context.Self; Later answers a call from there.
-// Context.After and Context.Every send messages in time. All of it ends with the incarnation. The panic of a goroutine that a plain
-// go statement started ends the whole process.
+// Run slow work with [Context.Go], and report the result with a cast to [Context.Self] or with
+// [Later]. [Context.After] and [Context.Every] schedule messages. All of these end with the
+// incarnation.
 //
-// # What Go cannot do
+// Go cannot interrupt a goroutine. A killed child counts as stopped only when its handler returns,
+// so long-running handlers must watch their [Context].
 //
-// A handler that does not return cannot be ended from outside (S14): its context is done, no message reaches it, its refs
-// do not find it, but the child counts as ended only once the handler has returned. Handlers that may take long watch their
-// Context.
+// # Runtime types
 //
-// # What it does not know
-//
-// There is no cluster here. A System runs the actors of one node; whoever makes it says when actors may run (Options.Open),
-// listens to what starts and ends (Options.Watch), and carries messages to other nodes (Options.Router).
+// [System], [Router], [Room] and related types connect actors to a node. Applications do not
+// normally use them.
 package actor

@@ -22,7 +22,7 @@ func TestEncodedMessages(t *testing.T) {
 	act := doing{func(*actor.Context, *state) (int, error) { return 0, nil }}
 	var wrong *actor.MessageError
 	for _, err := range []error{tell.Cast(t.Context(), ref, act), func() error { _, err := do.Call(r.bounded(), ref, act); return err }()} {
-		if !errors.As(err, &wrong) || wrong.Answer || !strings.Contains(err.Error(), "fn is set and not exported") {
+		if !errors.As(err, &wrong) || wrong.Answer || !strings.Contains(err.Error(), "fn is set but not exported") {
 			t.Errorf("a message with a function: %v", err)
 		}
 	}

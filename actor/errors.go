@@ -6,61 +6,61 @@ import (
 	"fmt"
 )
 
-// NoAnswerError is why a message has no answer, or was not queued: it is the type of the errors below, and errors.As also finds it in a
-// *PanicError and a *MessageError. What a handler did answer is a *HandlerError: look for that first, as a handler may answer with the error
-// of a call of its own. Both are so wherever the child runs.
+// NoAnswerError reports that a call got no reply or a cast was not queued. The sentinel errors of
+// this package have this type, and errors.As also finds it in a [*PanicError] or [*MessageError].
+// Check for [*HandlerError] first, because a handler may return the error of a call that it made.
 type NoAnswerError struct {
 	text string
-	// Begun says that a handler may have worked on the call. Otherwise it may be sent again without acting twice.
+	// Begun reports whether a handler may have run. If false, the message is safe to resend.
 	Begun bool
 }
 
 func (e *NoAnswerError) Error() string { return e.text }
 
-// Timeout reports whether it is ErrTimeout, as that of a net.Error.
+// Timeout reports whether e is ErrTimeout, like net.Error.
 func (e *NoAnswerError) Timeout() bool { return error(e) == ErrTimeout }
 
-// Is makes ErrTimeout a context.DeadlineExceeded too.
+// Is makes ErrTimeout match context.DeadlineExceeded.
 func (e *NoAnswerError) Is(target error) bool {
 	return target == context.DeadlineExceeded && e.Timeout()
 }
 
 func noAnswer(text string) error { return &NoAnswerError{text: text} }
 
-// What a call or cast may end with, to be told apart with errors.Is.
+// Errors returned by calls and casts. Test for them with errors.Is.
 var (
-	// ErrBusy: the mailbox is full. Nothing was queued.
+	// ErrBusy means that the mailbox is full. The message was not queued.
 	ErrBusy = noAnswer("the mailbox is full")
-	// ErrGone: the child is known not to run; of a call, that there is no such child. Nothing was queued.
+	// ErrGone means that the child does not exist or, for a cast, is not running.
 	ErrGone = noAnswer("the child is not running")
-	// ErrNotActor: the child is a command or a supervisor, which take no messages.
-	ErrNotActor = noAnswer("the child is no actor: it takes no messages")
-	// ErrNoNode: no node is known, or can be reached, that has the child. Nothing was queued.
-	ErrNoNode = noAnswer("no node with this child can be reached")
-	// ErrStale: the incarnation that a pinned ref means does not run any more.
-	ErrStale = noAnswer("this incarnation of the child has ended")
-	// ErrDeadlock: the callee waits for the caller, directly or through others: the call could never be answered.
-	ErrDeadlock = noAnswer("deadlock: the child that is called waits for its caller")
-	// ErrTimeout: no answer within the deadline. It is also a context.DeadlineExceeded.
-	ErrTimeout error = &NoAnswerError{"call timeout: no answer within the deadline", true}
-	// ErrOutcomeUnknown: the callee was stopped, or its node lost, while it worked on the call (S41).
-	ErrOutcomeUnknown error = &NoAnswerError{"outcome unknown: the child was stopped while it worked on the call", true}
-	// ErrUnhandled: the behavior has no handler for a message of this type. A plain behavior returns it as well.
+	// ErrNotActor means that the child is a command or a supervisor.
+	ErrNotActor = noAnswer("the child is not an actor and cannot receive messages")
+	// ErrNoNode means that the child's node is unknown or unreachable. The message was not queued.
+	ErrNoNode = noAnswer("the child's node is unreachable")
+	// ErrStale means that the incarnation of a pinned ref is no longer running.
+	ErrStale = noAnswer("this incarnation of the child has exited")
+	// ErrDeadlock means that the callee is waiting for the caller, directly or indirectly.
+	ErrDeadlock = noAnswer("deadlock: the callee is waiting for the caller")
+	// ErrTimeout means that the deadline passed. It also matches context.DeadlineExceeded.
+	ErrTimeout error = &NoAnswerError{"call timeout: no reply before the deadline", true}
+	// ErrOutcomeUnknown means that the callee was killed or became unreachable during the call.
+	ErrOutcomeUnknown error = &NoAnswerError{"outcome unknown: the child was killed or became unreachable during the call", true}
+	// ErrUnhandled means that the behavior has no handler for the message type. Plain behaviors
+	// should return it for unknown messages.
 	ErrUnhandled = noAnswer("the behavior does not handle this message")
-	// ErrUnbound: the ref was made from its name, and the context is no actor's: bind it with System.Bind.
-	ErrUnbound = noAnswer("the ref belongs to no node: bind it first")
-	// ErrClosed: the node has stopped, or its lease is over: it takes no message and starts nothing.
-	ErrClosed = noAnswer("this node runs no actors now")
-	// ErrHere is for routers: the child runs on the node that asks.
-	ErrHere = errors.New("the child runs on the node that asks")
+	// ErrUnbound means that an unbound ref was used outside an actor. See [System.Bind].
+	ErrUnbound = noAnswer("the ref is not bound to a node")
+	// ErrClosed means that the node has stopped or its lease has expired.
+	ErrClosed = noAnswer("the node has stopped or its lease has expired")
+	// ErrHere is returned by a Router when the child runs on the local node.
+	ErrHere = errors.New("the child runs on the local node")
 )
 
-// cause lists the errors above by the number that they have on their way to another node, which never changes. A handler may answer with
-// one, as that of a call of its own: its caller finds it with errors.Is, near and far.
+// cause maps wire codes to errors. The codes must never change.
 var cause = [...]error{1: ErrBusy, 2: ErrGone, 3: ErrNotActor, 4: ErrNoNode, 5: ErrStale, 6: ErrDeadlock, 7: ErrTimeout, 8: ErrOutcomeUnknown,
 	9: ErrUnhandled, 10: ErrUnbound, 11: ErrClosed}
 
-// CauseOf is the number of the error of this package that err wraps; 0 = none.
+// CauseOf returns the wire code of the sentinel error of this package that err wraps, or 0.
 func CauseOf(err error) uint8 {
 	for i, e := range cause {
 		if e != nil && errors.Is(err, e) {
@@ -70,7 +70,7 @@ func CauseOf(err error) uint8 {
 	return 0
 }
 
-// Cause is the error with a number of CauseOf; nil = none that this version knows.
+// Cause is the inverse of CauseOf. It returns nil for an unknown code.
 func Cause(n uint8) error {
 	if int(n) < len(cause) {
 		return cause[n]
@@ -78,21 +78,21 @@ func Cause(n uint8) error {
 	return nil
 }
 
-// errEnded and errUndelivered say that a message reached no handler: it may be sent again without acting twice.
+// These errors mean that no handler saw the message, so it is safe to resend.
 var (
-	errEnded = errors.New("the incarnation has ended")
-	// errElsewhere says that the child does not run here, and that a router may know where it does.
+	errEnded = errors.New("the incarnation has exited")
+	// errElsewhere means that the message must go through the Router.
 	errElsewhere   = errors.New("the child runs elsewhere")
-	errUndelivered = errors.New("the incarnation ended before it took the message")
+	errUndelivered = errors.New("the incarnation exited before handling the message")
 )
 
-// isUnhandled reports whether a behavior says that it has no handler, and not that one which its handler called has none.
+// isUnhandled reports whether the behavior itself lacks a handler, as opposed to an actor it
+// called.
 func isUnhandled(err error) bool {
 	return err != nil && errors.Is(err, ErrUnhandled) && !errors.As(err, new(*MessageError))
 }
 
-// text is what an error of a behavior says. Its Error may panic, as that of a nil pointer does which a function has returned
-// as an error.
+// text formats an error from application code, whose Error method may panic on a nil pointer.
 func text(err error) string {
 	if err == nil {
 		return ""
@@ -100,25 +100,25 @@ func text(err error) string {
 	if s := fmt.Sprint(err); s != "<nil>" {
 		return s
 	}
-	return fmt.Sprintf("a nil %T, which is an error all the same", err)
+	return fmt.Sprintf("nil %T returned as a non-nil error", err)
 }
 
-// PanicError is what a caller gets whose call made the actor panic. The actor has ended with reason error.
+// PanicError reports that a call made the actor panic. The actor exited with reason error.
 type PanicError struct {
 	Key   Key
-	Type  string // of the message
-	Value string // of the panic
+	Type  string // message type
+	Value string // panic value
 	Stack string
 }
 
 func (e *PanicError) Error() string {
-	return fmt.Sprintf("%s panicked at %s: %s", e.Key, e.Type, e.Value)
+	return fmt.Sprintf("%s panicked while handling %s: %s", e.Key, e.Type, e.Value)
 }
 
-// As finds a *NoAnswerError: no handler has answered.
+// As lets errors.As find a *NoAnswerError.
 func (e *PanicError) As(target any) bool { return isNoAnswer(target, true) }
 
-// isNoAnswer is the As of errors that are a kind of NoAnswerError.
+// isNoAnswer implements As for errors that are a kind of NoAnswerError.
 func isNoAnswer(target any, begun bool) bool {
 	to, ok := target.(**NoAnswerError)
 	if ok {
@@ -127,34 +127,37 @@ func isNoAnswer(target any, begun bool) bool {
 	return ok
 }
 
-// HandlerError is what a handler answered: an error. The actor goes on. Error gives the handler's own words. Err is the handler's own error on
-// the node of the child; elsewhere it is the error of this package that the handler's wraps, or nil.
+// HandlerError wraps an error returned by a call handler. The actor keeps running.
+//
+// On the child's node, Err is the handler's error itself. On other nodes it matches the errors of
+// this package and those passed to [RegisterError], and is nil if the handler's error wraps none.
 type HandlerError struct {
 	Node string
 	Key  Key
-	Type string // of the message
+	Type string // message type
 	Text string
 	Err  error
 }
 
 func (e *HandlerError) Error() string { return e.Text }
 
-// Unwrap gives Err.
+// Unwrap returns Err.
 func (e *HandlerError) Unwrap() error { return e.Err }
 
-// afar is e as it arrives on another node.
-func (e *HandlerError) afar() error {
-	far := *e
-	far.Err = Cause(CauseOf(e.Err))
-	return &far
+// remote returns e as a caller on another node sees it.
+func (e *HandlerError) remote() error {
+	remote := *e
+	remote.Err = Cause(CauseOf(e.Err))
+	return &remote
 }
 
-// MessageError says why a message could not be taken: its type has no handler, or its value does not fit. The child goes on.
+// MessageError reports that a message has no handler or could not be encoded or decoded. The actor
+// keeps running.
 type MessageError struct {
 	Node string
 	Key  Key
 	Type string
-	// Answer says that the call was carried out and that it is the answer that could not be taken.
+	// Answer is true if the call was executed and only its reply could not be transferred.
 	Answer bool
 	Err    error
 }
@@ -163,8 +166,8 @@ func (e *MessageError) Error() string {
 	return fmt.Sprintf("message %q to %s on node %s: %s", e.Type, e.Key, e.Node, e.Err)
 }
 
-// Unwrap gives errors.Is the cause: ErrUnhandled, or what is wrong with the value.
+// Unwrap returns ErrUnhandled or the encoding error.
 func (e *MessageError) Unwrap() error { return e.Err }
 
-// As finds a *NoAnswerError: no handler has answered, or not so that it could be taken.
+// As lets errors.As find a *NoAnswerError.
 func (e *MessageError) As(target any) bool { return isNoAnswer(target, e.Answer) }

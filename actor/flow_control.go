@@ -7,97 +7,99 @@ import (
 	"sync/atomic"
 )
 
-// Room is what the senders of one other node have in the mailbox of a child: as much as the mailbox has, beside what is in it. That node
-// counts what it sends, and sends no more than there is room for, so that nothing that it has sent is refused. So a full mailbox is
-// ErrBusy for senders everywhere. Of a node that does not count DefaultMailbox messages may wait, or as many as the mailbox has.
+// Room is the flow-control window of one remote node for one local child. Each node may queue as
+// many casts as the mailbox holds. The sender counts them and returns ErrBusy itself, so casts in
+// transit are never rejected. A sender that does not count is cut off at the larger of
+// DefaultMailbox and the mailbox size.
 type Room struct {
-	slot  *slot
-	taken atomic.Uint64
-	due   atomic.Uint64 // at how many taken tell is called
-	tell  func()
+	slot   *slot
+	taken  atomic.Uint64
+	due    atomic.Uint64 // value of taken at which notify is called
+	notify func()
 
-	// Of the goroutine that casts:
-	came uint64  // messages
-	to   *cell   // whose mailbox they are for that wait for Post
-	wait *buffer // nil = none does
-	gone int     // that waited in vain
+	// Owned by the goroutine that calls Cast:
+	came uint64  // messages received
+	to   *cell   // recipient of wait
+	wait *buffer // casts not yet posted; nil if none
+	gone int     // casts whose recipient had exited
 }
 
 const never = math.MaxUint64
 
-// Room makes a room of a child of this node. tell is called when the other node should hear of Taken; as an Asker it neither waits nor calls
-// the System.
-func (s *System) Room(of Key, tell func()) *Room {
-	r := &Room{slot: s.slot(of), tell: tell}
+// Room returns a new window for a local child. notify is called when the sender should get a new
+// value of Taken. It must not block or call the System.
+func (s *System) Room(of Key, notify func()) *Room {
+	r := &Room{slot: s.slot(of), notify: notify}
 	r.due.Store(never)
 	return r
 }
 
-// Ref is the ref of the child.
+// Ref returns the child's ref.
 func (r *Room) Ref() Ref { return r.slot.ref(0) }
 
-// Size is how many messages may wait; 0 = any number, as the mailbox drops old ones.
+// Size returns the window size, or 0 if it is unlimited because the mailbox drops old messages.
 func (r *Room) Size() int {
 	c := r.slot.cell.Load()
 	switch {
 	case c == nil:
 		return DefaultMailbox
-	case c.box.Policy == DropOldest:
+	case c.behavior.Policy == DropOldest:
 		return 0
 	}
-	return c.box.Size
+	return c.behavior.Size
 }
 
-// Taken is how many messages have left the mailbox, or never were in it. tell is called once when that many more have.
+// Taken returns the number of messages dequeued or rejected so far, and requests one notification
+// when that number has grown by more.
 func (r *Room) Taken(more int) uint64 {
 	for {
 		n := r.taken.Load()
 		due := n + uint64(max(1, more))
 		r.due.Store(due)
 		if r.taken.Load() < due || !r.due.CompareAndSwap(due, never) {
-			return n // else so many have left meanwhile, and nobody noticed
+			return n // otherwise the threshold was crossed unnoticed; retry
 		}
 	}
 }
 
-// took notes that messages have left the mailbox, or never were in it.
+// took counts messages that were dequeued or rejected.
 func (r *Room) took(more int) {
 	n := r.taken.Add(uint64(more))
 	if due := r.due.Load(); n >= due && r.due.CompareAndSwap(due, never) {
-		r.tell()
+		r.notify()
 	}
 }
 
-// Type is a type of messages that come from another node. It remembers what the behavior that got the last one makes of it; it is for one
-// goroutine.
+// Type caches the decoder for one type of remote cast. It is not safe for concurrent use.
 type Type struct {
-	name string
-	box  *box
-	def  *definition
-	read func([]byte) (any, error)
+	name     string
+	behavior *behaviorInfo
+	def      *definition
+	read     func([]byte) (any, error)
 }
 
-// TypeOf is the type of casts with a name.
+// TypeOf returns a Type for casts with the given name.
 func TypeOf(name string) *Type { return &Type{name: name} }
 
-// as finds out what the behavior of a cell makes of the type.
+// as looks up the decoder in c's behavior.
 func (t *Type) as(c *cell) (err error) {
-	t.box = nil
+	t.behavior = nil
 	if t.def, err = c.handles(t.name, false); err != nil {
 		if errors.Is(err, ErrUnhandled) {
 			c.slot.sys.unhandled(c, t.name)
 		}
 		return err
 	}
-	t.box, t.read = c.box, t.def.read
+	t.behavior, t.read = c.behavior, t.def.read
 	if t.def.reader != nil {
 		t.read = t.def.reader()
 	}
 	return nil
 }
 
-// Cast takes a message whose value Message.Append has written, or one in JSON. inc is the only incarnation that is meant; 0 = whichever
-// runs. Errors are those of System.CastJSON. What it took is in the mailbox after Post, at the latest. Both are for one goroutine.
+// Cast accepts a message encoded by Message.Append, or as JSON. A nonzero inc selects one
+// incarnation. It returns the same errors as System.CastJSON. Accepted messages may be buffered
+// until Post. Cast and Post must be called from one goroutine.
 func (r *Room) Cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage) error {
 	r.came++
 	err := r.cast(inc, t, value, raw)
@@ -112,12 +114,12 @@ func (r *Room) cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage)
 	if err != nil {
 		return err
 	}
-	if r.came-r.taken.Load() > uint64(max(c.box.Size, DefaultMailbox)) {
+	if r.came-r.taken.Load() > uint64(max(c.behavior.Size, DefaultMailbox)) {
 		return ErrBusy
 	}
-	if t.box != c.box {
+	if t.behavior != c.behavior {
 		if err := t.as(c); err != nil {
-			return c.notTaken(t.name, err)
+			return c.messageError(t.name, err)
 		}
 	}
 	var v any
@@ -127,7 +129,7 @@ func (r *Room) cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage)
 		v, err = t.def.from(raw, nil)
 	}
 	if err != nil {
-		return c.notTaken(t.name, err)
+		return c.messageError(t.name, err)
 	}
 	if r.wait != nil && (r.to != c || len(r.wait.s) == cap(r.wait.s)) {
 		r.gone = r.Post()
@@ -139,7 +141,8 @@ func (r *Room) cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage)
 	return nil
 }
 
-// Post puts what was cast into the mailbox. It returns how many found nobody, as their incarnation had ended meanwhile.
+// Post moves buffered casts to the mailbox. It returns how many were dropped because their
+// recipient had exited.
 func (r *Room) Post() (gone int) {
 	gone, r.gone = r.gone, 0
 	if r.wait != nil && r.to.postAll(r, r.wait) != nil {

@@ -11,17 +11,17 @@ import (
 	"github.com/supnode/supnode/actor/wire"
 )
 
-// Incoming is a message that came from elsewhere, by the name of its type.
+// Incoming is an encoded message from another node or the HTTP API.
 type Incoming struct {
 	Type  string
 	Value json.RawMessage
-	Chain []Hop // who waits for the caller, nearest first, the caller itself included
-	// Wire is the value as Message.Append wrote it on another node, in place of Value. The answer comes in that form then.
+	Chain []Hop // blocked callers, nearest first, including the sender
+	// Wire replaces Value with the output of Message.Append. The reply uses the same encoding.
 	Wire []byte
 }
 
-// CallJSON carries out a call that came as JSON, to a child of this node, and answers in JSON. Errors are those of
-// CallMessage.Call.
+// CallJSON calls a local child with a JSON message and returns the JSON reply. It returns the same
+// errors as CallMessage.Call.
 func (s *System) CallJSON(ctx context.Context, to Ref, in Incoming) (json.RawMessage, error) {
 	sl := s.slot(to.Key())
 	deadline, ok := ctx.Deadline()
@@ -48,48 +48,48 @@ func (s *System) CallJSON(ctx context.Context, to Ref, in Incoming) (json.RawMes
 	}
 }
 
-// Asker gets the answers to calls that came from elsewhere, as JSON or as package wire has it. It is told from within actors, so it neither
-// waits nor calls the System.
+// Asker receives the replies to incoming calls. Answered runs on the actor's goroutine and must not
+// block or call the System.
 type Asker interface {
 	Answered(id uint64, value []byte, isJSON bool, err error)
 }
 
-// Delivered is a call in the mailbox of a child of this node.
+// Delivered is a call queued for a local child.
 type Delivered struct {
 	s    *System
 	call *call
-	wait uint64 // which of the call's waits
+	wait uint64 // call.state when it was queued
 }
 
-// Deliver puts a call that came from elsewhere into the mailbox of a child of this node, without waiting: so calls and casts that
-// are delivered one after another are taken in that order (S42). A call that is not begun by the deadline (zero = none) is
-// not carried out. ErrGone says that the child does not run here; after any error the call has had no effect.
+// Deliver queues an incoming call without waiting for the reply, which preserves its order relative
+// to other messages. The call is skipped if it has not started by a nonzero deadline. ErrGone means
+// that the child is not running locally. After any error the call has had no effect.
 func (s *System) Deliver(deadline time.Time, to Ref, in Incoming) (Delivered, error) {
 	d, turn, err := s.DeliverFor(nil, 0, deadline, to, in)
 	turn.Start()
 	return d, err
 }
 
-// Turn is the work on a mailbox that was at rest. Whoever has it runs it, or has it run.
+// Turn is the obligation to process a mailbox that was idle. Its holder must call Start or Run.
 type Turn struct{ cell *cell }
 
-// None says that there is nothing to run: the mailbox was not at rest.
+// None reports whether there is nothing to run.
 func (t Turn) None() bool { return t.cell == nil }
 
-// Start has the work done on another goroutine.
+// Start processes the mailbox on another goroutine.
 func (t Turn) Start() {
 	if t.cell != nil {
 		t.cell.slot.sys.workers.work(t.cell)
 	}
 }
 
-// Run does the work on this goroutine. It takes as long as the actor's code does, which may also end the goroutine.
+// Run processes the mailbox on the calling goroutine. The actor may block or call runtime.Goexit.
 func (t Turn) Run() {
 	t.cell.work()
 	pprof.SetGoroutineLabels(context.Background())
 }
 
-// DeliverFor is Deliver for an Asker that is told the answer to call id once, in place of Wait. Nothing happens before the turn is run.
+// DeliverFor is like Deliver, but passes the reply to by. The caller must run the returned Turn.
 func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in Incoming) (Delivered, Turn, error) {
 	c, err := s.slotOf(to).runs(to.Incarnation())
 	if err != nil {
@@ -108,10 +108,10 @@ func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in 
 	if in.Wire != nil {
 		k.form = asWire
 	}
-	d := Delivered{s, k, k.state.Load()} // once it is queued, the call may be another one's
-	rested, err := c.queue(envelope{Message: m, call: k})
+	d := Delivered{s, k, k.state.Load()} // k may be recycled as soon as it is queued
+	wasIdle, err := c.queue(envelope{Message: m, call: k})
 	switch {
-	case err == nil && rested:
+	case err == nil && wasIdle:
 		return d, Turn{c}, nil
 	case err == nil:
 		return d, Turn{}, nil
@@ -129,15 +129,15 @@ func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in 
 	}
 }
 
-// Pending reports whether the answer is still to come.
+// Pending reports whether the reply is outstanding.
 func (d Delivered) Pending() bool { return d.call.state.Load()&^started == d.wait }
 
-// GiveUp says that the answer is not wanted any more: a call that is not begun will not be. It reports false when the answer was
-// there first.
+// GiveUp abandons the call, which is skipped if it has not started. It reports false if the reply
+// has already arrived.
 func (d Delivered) GiveUp() bool { return d.call.abandonWait(d.wait) }
 
-// Wait waits for the answer until ctx ends, and is called once. Errors are those of CallMessage.Call, and one that Undelivered
-// knows.
+// Wait waits for the reply. It may be called only once. It returns the errors of CallMessage.Call,
+// or an error recognized by [Undelivered].
 func (d Delivered) Wait(ctx context.Context) (json.RawMessage, error) {
 	k := d.call
 	select {
@@ -154,14 +154,14 @@ func (d Delivered) Wait(ctx context.Context) (json.RawMessage, error) {
 	return b, err
 }
 
-// outgoing makes of what a handler answered what its caller gets. It is called by the cell's goroutine: an answer may be the
-// actor's own state, which the next handler changes.
+// outgoing encodes a handler's result. It runs on the cell's goroutine, because the reply may alias
+// state that the next handler modifies.
 func (c *cell) outgoing(form form, typ string, reply any, err error) (any, error) {
 	node, key := c.slot.sys.o.Node, c.slot.key
 	if err != nil {
 		failed := &HandlerError{node, key, typ, text(err), err}
 		if form == asWire {
-			return nil, failed.afar()
+			return nil, failed.remote()
 		}
 		return nil, failed
 	}
@@ -171,11 +171,11 @@ func (c *cell) outgoing(form form, typ string, reply any, err error) (any, error
 		return reply, nil
 	case asJSON:
 		if b, err = json.Marshal(reply); err != nil {
-			err = fmt.Errorf("the answer has no JSON form: %w", err)
+			err = fmt.Errorf("cannot encode the reply as JSON: %w", err)
 		}
 	case asWire:
 		if b, err = wire.AppendAny(nil, reply); err != nil {
-			err = fmt.Errorf("the answer would change on its way: %w", err)
+			err = fmt.Errorf("cannot encode the reply: %w", err)
 		}
 	}
 	if err != nil {
@@ -184,12 +184,12 @@ func (c *cell) outgoing(form form, typ string, reply any, err error) (any, error
 	return b, nil
 }
 
-// Undelivered reports whether an error of Delivered.Wait says that the incarnation ended before it took the call: it may
-// be sent again without acting twice.
+// Undelivered reports whether an error from Delivered.Wait means that no handler saw the call, so
+// it is safe to resend.
 func Undelivered(err error) bool { return errors.Is(err, errUndelivered) }
 
-// CastJSON queues a message that came from elsewhere, for a child of this node. Errors are those of CastMessage.Cast, and a
-// *MessageError for a message that the behavior does not know.
+// CastJSON queues an incoming cast for a local child. It returns the errors of CastMessage.Cast,
+// and a *MessageError if the behavior cannot handle the message.
 func (s *System) CastJSON(to Ref, in Incoming) error {
 	c, err := s.slotOf(to).runs(to.Incarnation())
 	if err != nil {
@@ -205,7 +205,7 @@ func (s *System) CastJSON(to Ref, in Incoming) error {
 	return c.take(envelope{Message: m})
 }
 
-// runs is the cell of the child that runs here; inc = 0 means any.
+// runs returns the running local cell. An inc of 0 matches any incarnation.
 func (sl *slot) runs(inc Incarnation) (*cell, error) {
 	c := sl.cell.Load()
 	switch {
@@ -217,7 +217,7 @@ func (sl *slot) runs(inc Incarnation) (*cell, error) {
 	return c, nil
 }
 
-// take queues a cast that came from elsewhere.
+// take queues an incoming cast.
 func (c *cell) take(e envelope) error {
 	err := c.post(e)
 	switch err {
@@ -238,36 +238,37 @@ func (s *System) slotOf(to Ref) *slot {
 	return s.slot(to.Key())
 }
 
-// decode makes a message as the behavior of a cell wants it.
+// decode decodes an incoming message for c's behavior.
 func (s *System) decode(c *cell, in Incoming, isCall bool) (m Message, err error) {
 	if m.def, err = c.handles(in.Type, isCall); err == nil {
 		m.Value, err = m.def.from(in.Value, in.Wire)
 	}
 	if err != nil {
-		return m, c.notTaken(in.Type, err)
+		return m, c.messageError(in.Type, err)
 	}
 	return m, nil
 }
 
-func (c *cell) notTaken(typ string, err error) error {
+func (c *cell) messageError(typ string, err error) error {
 	return &MessageError{Node: c.slot.sys.o.Node, Key: c.slot.key, Type: typ, Err: err}
 }
 
-// from reads a value in either form. One that panics as it is read fails that message alone.
+// from decodes either encoding. A panic in an unmarshaler fails only this message.
 func (d *definition) from(raw json.RawMessage, b []byte) (v any, err error) {
 	if b != nil {
 		return d.read(b)
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			err = errors.New("panic as its value was read: " + clipped(fmt.Sprint(p)))
+			err = errors.New("panic while decoding the value: " + clipped(fmt.Sprint(p)))
 		}
 	}()
 	return d.decode(raw)
 }
 
-// handles finds out what a type of messages is to a cell's behavior. A plain one takes any: with the sender's Go value, if it came from another
-// node and this program has defined the type, else with JSON.
+// handles returns the definition of a message type in c's behavior. A plain behavior accepts any
+// type: it gets a Go value if the message is wire-encoded and this program defines the type, and
+// JSON otherwise.
 func (c *cell) handles(typ string, call bool) (*definition, error) {
 	t, ok := c.server.(interface {
 		handles(string, bool) (*definition, error)
@@ -278,7 +279,7 @@ func (c *cell) handles(typ string, call bool) (*definition, error) {
 		}
 	}
 	if why := badName(typ); why != "" {
-		return nil, errors.New("the name of the type is bad: " + why)
+		return nil, errors.New("invalid message type: " + why)
 	}
 	d := &definition{name: typ, id: -1, call: call, decode: func(raw json.RawMessage) (any, error) { return raw, nil },
 		read: func(b []byte) (any, error) { return wire.JSON(b) }}

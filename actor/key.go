@@ -6,35 +6,36 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// Key names a child of a supervisor, whichever incarnation of it runs.
+// Key identifies a child across its incarnations.
 type Key = ref.Key
 
-// Incarnation is the fencing token of one start of a child: larger at every start, below 2^53. A resource that remembers
-// the largest one it has seen, and refuses lower ones, is safe from a paused predecessor.
+// Incarnation is the fencing token of one start of a child. It increases with every start and stays
+// below 2^53. A resource that rejects tokens lower than the highest it has seen is safe from a
+// paused predecessor.
 type Incarnation = ref.Incarnation
 
-// Reason says how an incarnation ended, or why it is to end (S5).
+// Reason is the reason an incarnation exited or is stopping.
 type Reason string
 
-// The reasons of S5 that an actor knows.
+// Exit reasons.
 const (
-	Normal   Reason = "normal"   // it stopped itself without an error
-	Shutdown Reason = "shutdown" // it was asked to stop and did
-	Killed   Reason = "killed"   // it did not stop in time, or was stopped at once
-	Error    Reason = "error"    // an error, a panic, or an init that failed
+	Normal   Reason = "normal"   // stopped itself without an error
+	Shutdown Reason = "shutdown" // stopped on request
+	Killed   Reason = "killed"   // exceeded its shutdown timeout or was killed
+	Error    Reason = "error"    // returned an error, panicked or failed in init
 
-	// Of what is monitored:
+	// Reported only to monitors:
 	NodeDown Reason = "node_down" // its node was lost
-	Gone     Reason = "gone"      // it did not run any more, or there is no such child
+	Gone     Reason = "gone"      // was not running when the monitor was created
 )
 
-// Exit is the end of an incarnation: nothing of it runs any more.
+// Exit describes an incarnation that has stopped completely.
 type Exit struct {
 	Key         Key
 	Incarnation Incarnation
 	Reason      Reason
-	Detail      string // of Error: the error, or the panic with its stack
-	InitFailed  bool   // its init did not succeed
+	Detail      string // the error, or the panic and its stack
+	InitFailed  bool   // init did not succeed
 }
 
 func (e Exit) String() string {

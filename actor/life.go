@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// begin runs the init on the cell's first goroutine, makes the child known, and goes on with its first messages.
+// begin runs init, publishes the child and handles its first messages.
 func (c *cell) begin(b Behavior, args Args, timeout time.Duration) {
 	c.label()
 	returned := false
@@ -32,13 +32,13 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		c.mu.Unlock()
 	}
 	err := c.callInit(b, args)
-	why := text(err) // the behavior's code: not under the lock
+	why := text(err) // application code must not run under the lock
 	c.mu.Lock()
 	switch {
 	case !c.is(starting):
 		if err != nil && c.more.exit.Reason != Error {
-			// It was asked to stop before it ran: what its init says then is no failure of it.
-			c.more.exit.Detail = "during its init: " + why
+			// An init that was interrupted by a stop request has not crashed.
+			c.more.exit.Detail = "during init: " + why
 		}
 		if err != nil {
 			c.phase.Store(uint32(killed)) // there is no state to terminate
@@ -49,7 +49,7 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		if c.more != nil && c.more.timer != nil {
 			c.more.timer.Stop()
 			c.more.timer, c.more.deadline = nil, time.Time{}
-			if m := c.more; m.done == nil && m.beside == 0 && len(m.owned) == 0 {
+			if m := c.more; m.done == nil && m.background == 0 && len(m.owned) == 0 {
 				c.more = nil
 			}
 		}
@@ -71,17 +71,17 @@ func (c *cell) callInit(b Behavior, args Args) (err error) {
 		}
 	}()
 	if c.server = b.New(); c.server == nil {
-		return fmt.Errorf("behavior %q made no server", b.Name())
+		return fmt.Errorf("behavior %q returned a nil server", b.Name())
 	}
 	return c.server.Init(&c.ctx, args)
 }
 
-// exited is called when the goroutine ends because the behavior's code called runtime.Goexit: another one finishes.
+// exited handles runtime.Goexit in application code by finishing on a new goroutine.
 func (c *cell) exited() {
 	k := c.serving.Swap(nil)
 	c.mu.Lock()
 	if phase(c.phase.Load()) < killed {
-		c.end(killed, Error, "its code called runtime.Goexit", context.Canceled)
+		c.end(killed, Error, "actor called runtime.Goexit", context.Canceled)
 	}
 	c.mu.Unlock()
 	if k != nil {
@@ -90,7 +90,7 @@ func (c *cell) exited() {
 	go c.finish()
 }
 
-// initTimeout asks an init that takes too long to end (S14a).
+// initTimeout cancels an init that exceeded its timeout (S14a).
 func (c *cell) initTimeout(limit time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +100,7 @@ func (c *cell) initTimeout(limit time.Duration) {
 	}
 }
 
-// finish is the last that happens to an incarnation: on its goroutine, with no message at work.
+// finish runs Terminate, releases the incarnation's resources and reports its exit.
 func (c *cell) finish() {
 	c.mu.Lock()
 	terminate, reason := c.is(stopping), c.more.exit.Reason
@@ -109,7 +109,7 @@ func (c *cell) finish() {
 		c.callTerminate(reason)
 	}
 	c.mu.Lock()
-	c.awaitBeside()
+	c.awaitBackground()
 	rest := c.in
 	c.in = nil
 	m := c.more
@@ -121,14 +121,14 @@ func (c *cell) finish() {
 	closeOnce(&m.gone)
 	exit, owned := m.exit, m.owned
 	m.owned = nil
-	m.giveUp()
+	m.failDeferred()
 	c.mu.Unlock()
 	for o := range owned {
 		o.end()
 	}
 	exit.Key, exit.Incarnation = c.slot.key, c.inc
 	if rest != nil {
-		rest.leave()
+		rest.releaseCredits()
 		c.slot.sys.dropAll(rest.s)
 	}
 	c.slot.sys.ended(c, exit)
@@ -137,7 +137,7 @@ func (c *cell) finish() {
 func (c *cell) callTerminate(reason Reason) {
 	defer func() {
 		if v := recover(); v != nil {
-			c.leave(Error, fmt.Sprintf("panic in terminate: %v\n%s", v, stackOfPanic()))
+			c.stopSelf(Error, fmt.Sprintf("panic in terminate: %v\n%s", v, stackOfPanic()))
 		}
 	}()
 	c.server.Terminate(&Context{cell: c}, reason)
@@ -157,8 +157,8 @@ func stackOfPanic() string {
 		case f.Function == "runtime.gopanic":
 			seen = true
 		case !seen || f.Function == "":
-		case strings.HasPrefix(f.Function, "runtime.") && n == 0: // how the runtime came to panic
-		case strings.HasSuffix(f.Function, "(*cell).handle"), strings.HasSuffix(f.Function, "(*cell).callInit"), strings.HasSuffix(f.Function, "(*cell).callTerminate"), strings.HasSuffix(f.Function, "(*cell).runBeside"):
+		case strings.HasPrefix(f.Function, "runtime.") && n == 0: // runtime frames above the panic site
+		case strings.HasSuffix(f.Function, "(*cell).handle"), strings.HasSuffix(f.Function, "(*cell).callInit"), strings.HasSuffix(f.Function, "(*cell).callTerminate"), strings.HasSuffix(f.Function, "(*cell).runBackground"):
 			return b.String()
 		default:
 			fmt.Fprintf(&b, "%s\n\t%s:%d\n", f.Function, f.File, f.Line)

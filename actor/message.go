@@ -16,39 +16,40 @@ import (
 	"github.com/supnode/supnode/actor/wire"
 )
 
-// Message is what a plain behavior is handed: the type's name and the value, which is the sender's Go value, or a
-// json.RawMessage when it came as JSON.
+// Message is a typed message as a plain behavior receives it. Value is the sender's Go value, or a
+// json.RawMessage if the message arrived as JSON.
 type Message struct {
 	def   *definition
 	Value any
 }
 
-// Type is the name of the message's type.
+// Type returns the name of the message type.
 func (m Message) Type() string { return m.def.name }
 
-// JSON is the value as it travels to other nodes.
+// JSON returns the value encoded as JSON.
 func (m Message) JSON() (json.RawMessage, error) {
 	if raw, ok := m.Value.(json.RawMessage); ok {
 		return raw, nil
 	}
 	raw, err := json.Marshal(m.Value)
 	if err != nil {
-		return nil, fmt.Errorf("the value of %s has no JSON form: %w", m.def.name, err)
+		return nil, fmt.Errorf("cannot encode %s as JSON: %w", m.def.name, err)
 	}
 	return raw, nil
 }
 
-// Append writes the value behind b as it travels to other nodes. It fails when the value would not arrive as it is.
+// Append appends the wire encoding of the value to b. It fails if the value would not arrive
+// intact.
 func (m Message) Append(b []byte) ([]byte, error) {
 	b, err := m.def.codec.Append(b, m.Value)
 	if err != nil {
-		err = fmt.Errorf("it would change on its way to another node: %w", err)
+		err = fmt.Errorf("cannot encode the message: %w", err)
 	}
 	return b, err
 }
 
-// again is the message as it arrives on another node.
-func (m Message) again() (Message, error) {
+// roundTrip encodes and decodes the message, as if it were sent to another node.
+func (m Message) roundTrip() (Message, error) {
 	b, err := m.Append(nil)
 	if err == nil {
 		m.Value, err = m.def.read(b)
@@ -56,7 +57,7 @@ func (m Message) again() (Message, error) {
 	return m, err
 }
 
-// definition is what one DefineCall or DefineCast made.
+// definition describes a message type created by DefineCall or DefineCast.
 type definition struct {
 	name   string
 	id     int // index into the handlers of a behavior
@@ -64,16 +65,16 @@ type definition struct {
 	value  reflect.Type
 	codec  wire.Codec
 	decode func(json.RawMessage) (any, error)
-	read   func([]byte) (any, error)        // what Append has written
-	reader func() func([]byte) (any, error) // a read for one goroutine; nil = read is to do
+	read   func([]byte) (any, error)        // decodes the output of Append
+	reader func() func([]byte) (any, error) // optional; returns a faster read for one goroutine
 }
 
-var definitions atomic.Int64 // how many there are
+var definitions atomic.Int64 // number of definitions
 
-// byName has the definitions of calls and of casts by their names; nil where two differ.
+// byName indexes cast and call definitions by name. Conflicting names map to nil.
 var byName [2]sync.Map
 
-// defined is this program's definition of a message; nil when there is none, or more than one.
+// defined returns the definition of a message type, or nil if it is unknown or ambiguous.
 func defined(name string, call bool) *definition {
 	d, _ := byName[index(call)].Load(name)
 	known, _ := d.(*definition)
@@ -87,12 +88,12 @@ func index(call bool) int {
 	return 0
 }
 
-// MaxNameBytes bounds the names of behaviors and of message types.
+// MaxNameBytes is the maximum length of a behavior or message type name.
 const MaxNameBytes = 128
 
 func define[Q any](name string, call bool) *definition {
 	if why := badName(name); why != "" {
-		panic(fmt.Sprintf("actor: %q is no name for a message: %s", name, why))
+		panic(fmt.Sprintf("actor: invalid message name %q: %s", name, why))
 	}
 	d := &definition{
 		name: name, id: int(definitions.Add(1)) - 1, call: call, value: reflect.TypeFor[Q](), codec: wire.Of(reflect.TypeFor[Q]()),
@@ -104,7 +105,7 @@ func define[Q any](name string, call bool) *definition {
 	}
 	d.reader = func() func([]byte) (any, error) {
 		var none Q
-		into := new(Q) // a value is read there, and copied once
+		into := new(Q) // reused to save an allocation
 		at := reflect.ValueOf(into).Elem()
 		return func(b []byte) (any, error) {
 			err := d.codec.ReadValue(b, at)
@@ -129,49 +130,51 @@ func define[Q any](name string, call bool) *definition {
 // mustDefine panics when a message was not made by DefineCall or DefineCast.
 func mustDefine(d *definition) {
 	if d == nil {
-		panic("actor: a message that was not made by DefineCall or DefineCast")
+		panic("actor: message type was not created with DefineCall or DefineCast")
 	}
 }
 
 func badName(name string) string {
 	switch {
 	case name == "":
-		return "it is empty"
+		return "name is empty"
 	case len(name) > MaxNameBytes:
-		return fmt.Sprintf("it has more than %d bytes", MaxNameBytes)
+		return fmt.Sprintf("name is longer than %d bytes", MaxNameBytes)
 	case !utf8.ValidString(name):
-		return "it is not valid UTF-8"
+		return "name is not valid UTF-8"
 	}
 	for _, r := range name {
 		if unicode.IsControl(r) || unicode.IsSpace(r) {
-			return "it has a space or a control character"
+			return "name contains a space or a control character"
 		}
 	}
 	return ""
 }
 
-// CallMessage is a type of message that is answered: Q asks, R answers. Make one with DefineCall.
+// CallMessage is a message type with request Q and reply R. Create one with [DefineCall].
 type CallMessage[Q, R any] struct{ def *definition }
 
-// DefineCall names a type of message that is answered. The name is what other nodes, HTTP and the CLI know it by, so it is
-// to be the same on every node; it panics when the name is bad. It is meant for package variables.
+// DefineCall defines a request-reply message type, usually as a package variable. Other nodes, the
+// HTTP API and the CLI identify the type by name. DefineCall panics if the name is invalid.
 //
-// To another node Q and R travel as package wire has it: they arrive the same, or are refused with a *MessageError that names the part which
-// would not. On one node the value itself is handed over, so the sender does not change any more what it points to.
+// See the package documentation for the values that can be sent.
 func DefineCall[Q, R any](name string) CallMessage[Q, R] {
 	return CallMessage[Q, R]{define[Q](name, true)}
 }
 
-// Name is the name of the type.
+// Name returns the name of the message type.
 func (t CallMessage[Q, R]) Name() string { return t.def.name }
 
-// Call sends q to the child that to names and waits for the answer, until ctx ends; a ctx without a deadline gets the
-// node's default one. A child that does not run is waited for (S40). A call is carried out at most once (S41). An error is the
-// handler's answer, a *HandlerError; or there is no answer, a *NoAnswerError: ErrTimeout, ErrBusy, ErrGone, ErrNotActor, ErrNoNode, ErrStale,
-// ErrDeadlock, ErrOutcomeUnknown, ErrClosed, ErrUnbound, a *PanicError or a *MessageError; or ctx was cancelled.
+// Call sends q to a child and waits for the reply. If ctx has no deadline, DefaultCallTimeout
+// applies. Call waits for a child that is starting, restarting or moving. The handler runs at most
+// once.
 //
-// Inside a handler, ctx is the handler's Context or made from it: so a call back into a waiting caller is told
-// (ErrDeadlock), and ends when this actor must. A goroutine that a handler leaves behind uses a context of its own.
+// If the handler returns an error, Call returns a [*HandlerError]. Otherwise the error is
+// context.Canceled or matches [*NoAnswerError].
+//
+// In a handler, pass the handler's Context or one derived from it, so that a call back to a waiting
+// caller fails with ErrDeadlock. Two actors that call each other independently at the same time are
+// not detected; those calls time out.
 func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 	mustDefine(t.def)
 	var none R
@@ -182,14 +185,14 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 	_, inc := to.Aim()
 	m := Message{t.def, q}
 	if s.o.Encode {
-		if m, err = m.again(); err != nil {
+		if m, err = m.roundTrip(); err != nil {
 			return none, s.notSent(sl, m, err)
 		}
 	}
 	for {
 		v, err := s.call(ctx, sl, inc, from, m)
 		if err == errElsewhere {
-			if r, here, err := callAway[R](ctx, s, sl, inc, from, m); !here {
+			if r, here, err := callRemote[R](ctx, s, sl, inc, from, m); !here {
 				return r, err
 			}
 			continue // it runs here
@@ -203,31 +206,32 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 		}
 		r, ok := v.(R)
 		if err == nil && !ok && v != nil {
-			err = &MessageError{Node: s.o.Node, Key: sl.key, Type: t.def.name, Answer: true, Err: fmt.Errorf("the answer is a %T, and the caller expects %s", v, reflect.TypeFor[R]())}
+			err = &MessageError{Node: s.o.Node, Key: sl.key, Type: t.def.name, Answer: true, Err: fmt.Errorf("reply has type %T, expected %s", v, reflect.TypeFor[R]())}
 		}
 		return r, err
 	}
 }
 
-// CastMessage is a type of message without an answer. Make one with DefineCast.
+// CastMessage is a one-way message type. Create one with [DefineCast].
 type CastMessage[Q any] struct{ def *definition }
 
-// DefineCast names a type of message without an answer, as DefineCall does.
+// DefineCast defines a one-way message type. See [DefineCall].
 func DefineCast[Q any](name string) CastMessage[Q] { return CastMessage[Q]{define[Q](name, false)} }
 
-// Name is the name of the type.
+// Name returns the name of the message type.
 func (t CastMessage[Q]) Name() string { return t.def.name }
 
-// With is a message of this type, for a timer: c.After(time.Minute, Remind.With(x)).
+// With returns a message for use with a timer: c.After(time.Minute, Remind.With(x)).
 func (t CastMessage[Q]) With(q Q) Message {
 	mustDefine(t.def)
 	return Message{t.def, q}
 }
 
-// Cast queues q for the child that to names. Nil says that it is queued, on this node or towards the child's; messages of
-// one goroutine to one incarnation arrive in order (S42). Errors: ErrBusy, ErrGone, ErrNotActor, ErrNoNode, ErrStale,
-// ErrClosed, ErrUnbound, and a *MessageError for a value that would not arrive as it is. It does not wait, but for the leader's word when
-// this node does not know the child to run, and for that of the child's node when its mailbox may be full.
+// Cast sends q to a child without waiting for it to be handled. A nil error means that the message
+// is queued, in the mailbox or for the child's node. Errors match [*NoAnswerError] and mean that it
+// was not queued.
+//
+// Cast blocks only to look up the child, or to ask its node whether a mailbox has space.
 func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 	mustDefine(t.def)
 	s, sl, _, err := resolve(ctx, &to)
@@ -237,14 +241,14 @@ func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 	_, inc := to.Aim()
 	m := Message{t.def, q}
 	if s.o.Encode {
-		if m, err = m.again(); err != nil {
+		if m, err = m.roundTrip(); err != nil {
 			return s.notSent(sl, m, err)
 		}
 	}
 	return s.cast(ctx, sl, inc, m)
 }
 
-// notSent says why a message can't travel.
+// notSent wraps an encoding error.
 func (s *System) notSent(sl *slot, m Message, err error) error {
 	return &MessageError{Node: s.o.Node, Key: sl.key, Type: m.def.name, Err: err}
 }
@@ -263,12 +267,12 @@ func decodeStrict(raw json.RawMessage, into any) error {
 			if at == "" {
 				at = "the value"
 			}
-			return fmt.Errorf("%s is a JSON %s, and a Go %s is wanted", at, wrong.Value, wrong.Type)
+			return fmt.Errorf("%s is a JSON %s, expected Go type %s", at, wrong.Value, wrong.Type)
 		}
 		return err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("something follows the JSON value")
+		return errors.New("unexpected data after the JSON value")
 	}
 	return nil
 }

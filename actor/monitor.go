@@ -28,9 +28,9 @@ func (c *Context) Monitor(child Ref) (cancel func()) {
 	if cancel, here := s.monitor(m); here {
 		m.then(cancel)
 	} else if s.o.Monitor != nil {
-		m.then(s.o.Monitor(child, m.tell))
+		m.then(s.o.Monitor(child, m.notify))
 	} else {
-		m.tell(Exit{Key: m.key, Incarnation: m.inc, Reason: Gone})
+		m.notify(Exit{Key: m.key, Incarnation: m.inc, Reason: Gone})
 	}
 	return m.end
 }
@@ -47,7 +47,7 @@ func (m *monitor) then(cancel func()) {
 }
 
 // tell casts the end to the actor, once.
-func (m *monitor) tell(e Exit) {
+func (m *monitor) notify(e Exit) {
 	m.mu.Lock()
 	if m.over {
 		m.mu.Unlock()

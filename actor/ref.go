@@ -7,11 +7,11 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// Ref names a child wherever it runs, through restarts and moves; a pinned one means one incarnation only. See package ref
-// for its methods.
+// Ref addresses a child on any node, across restarts and moves. A pinned ref addresses a single
+// incarnation. See [ref.Ref] for its methods.
 type Ref = ref.Ref
 
-// RefTo makes a ref from a name.
+// RefTo returns an unbound ref. It works inside actors; elsewhere, get refs from a node or client.
 func RefTo(supervisor, child string) Ref { return ref.To(supervisor, child) }
 
 // Here implements ref.Place.
@@ -22,10 +22,10 @@ func (sl *slot) Here() (Incarnation, bool) {
 	return 0, false
 }
 
-// ref is a ref to the slot's child; inc pins it, 0 does not.
+// ref returns a ref to the slot's child, pinned if inc is nonzero.
 func (sl *slot) ref(inc Incarnation) Ref { return ref.At(sl.key, inc, sl) }
 
-// resolve finds the node whose messages these are, and who sends.
+// resolve returns the System and slot that r is sent through, and the calling actor, if any.
 func resolve(ctx context.Context, r *Ref) (*System, *slot, *cell, error) {
 	var from *cell
 	if c, ok := ctx.(*Context); ok {
@@ -38,12 +38,12 @@ func resolve(ctx context.Context, r *Ref) (*System, *slot, *cell, error) {
 		return sl.sys, sl, from, nil
 	}
 	at := from
-	if c, ok := ctx.Value(besideKey{}).(*Context); ok && at == nil {
+	if c, ok := ctx.Value(backgroundKey{}).(*Context); ok && at == nil {
 		at = c.cell
 	}
 	switch {
 	case r.IsZero():
-		return nil, nil, nil, fmt.Errorf("%w: it names no child", ErrUnbound)
+		return nil, nil, nil, fmt.Errorf("%w: zero Ref", ErrUnbound)
 	case at == nil:
 		return nil, nil, nil, fmt.Errorf("%w: %s", ErrUnbound, *r)
 	}

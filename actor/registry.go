@@ -9,17 +9,17 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Registry holds the behaviors that a node can run. Register them on every node that is to run them, before it starts. The
-// zero Registry is empty.
+// Registry holds the behaviors that a node can run. Register them before the node starts. The zero
+// value is an empty registry.
 type Registry struct {
 	mu     sync.RWMutex // guards byName
 	byName map[string]Behavior
 }
 
-// NewRegistry makes an empty registry.
+// NewRegistry returns an empty registry.
 func NewRegistry() *Registry { return &Registry{} }
 
-// Register adds behaviors. As a mistake here is one in the program, it panics: when one is nil, or its name bad or taken.
+// Register adds behaviors. It panics if a behavior is nil or its name is invalid or taken.
 func (r *Registry) Register(behaviors ...Behavior) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -28,15 +28,15 @@ func (r *Registry) Register(behaviors ...Behavior) {
 	}
 	for _, b := range behaviors {
 		if b == nil {
-			panic("actor: a behavior that is registered is nil")
+			panic("actor: Register: behavior is nil")
 		}
 		name := b.Name()
 		mustBehavior(name, true)
 		switch {
 		case name == supervisor.ExecBehavior:
-			panic(fmt.Sprintf("actor: behavior %q is built in: it runs commands", name))
+			panic(fmt.Sprintf("actor: behavior name %q is reserved for commands", name))
 		case r.byName[name] != nil:
-			panic(fmt.Sprintf("actor: behavior %q is registered already", name))
+			panic(fmt.Sprintf("actor: behavior %q is already registered", name))
 		}
 		r.byName[name] = b
 	}

@@ -10,7 +10,7 @@ import (
 func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, m Message) error {
 	c := sl.cell.Load()
 	if c == nil {
-		return s.castAway(ctx, sl, inc, m)
+		return s.castRemote(ctx, sl, inc, m)
 	}
 	if inc != 0 && c.inc != inc {
 		return ErrStale
@@ -21,13 +21,13 @@ func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, m Message)
 	case ErrBusy:
 		s.busy.Add(1)
 	case errEnded:
-		return s.castAway(ctx, sl, inc, m)
+		return s.castRemote(ctx, sl, inc, m)
 	}
 	return err
 }
 
-// castAway casts to a child that does not run here.
-func (s *System) castAway(ctx context.Context, sl *slot, inc Incarnation, m Message) error {
+// castRemote casts to a child that is not running locally.
+func (s *System) castRemote(ctx context.Context, sl *slot, inc Incarnation, m Message) error {
 	gone := ErrGone
 	if inc != 0 {
 		gone = ErrStale
@@ -42,7 +42,7 @@ func (s *System) castAway(ctx context.Context, sl *slot, inc Incarnation, m Mess
 	return err
 }
 
-// call carries a call out, wherever the child is.
+// call calls a local child. It returns errElsewhere if the Router must be used.
 func (s *System) call(ctx context.Context, sl *slot, inc Incarnation, from *cell, m Message) (any, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, ended(err)
@@ -123,13 +123,13 @@ func (s *System) ask(ctx context.Context, c *cell, deadline time.Time, ch *chain
 		}
 	}
 	v, err := k.reply, k.err
-	if err != ErrTimeout { // else its cell may still know it
+	if err != ErrTimeout { // after a timeout the mailbox may still refer to k
 		s.calls.put(k)
 	}
 	return v, err
 }
 
-// ended says why a caller's context ended a call.
+// ended converts a context error to a call error.
 func ended(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, ErrTimeout) {
 		return ErrTimeout
@@ -137,8 +137,8 @@ func ended(err error) error {
 	return err
 }
 
-// callAway has the router carry a call; here says that the child runs on this node by now.
-func callAway[R any](ctx context.Context, s *System, sl *slot, inc Incarnation, from *cell, m Message) (r R, here bool, err error) {
+// callRemote calls through the Router. here reports that the child has moved to this node.
+func callRemote[R any](ctx context.Context, s *System, sl *slot, inc Incarnation, from *cell, m Message) (r R, here bool, err error) {
 	_, has := ctx.Deadline()
 	keeper, keeps := s.o.Router.(Timekeeper)
 	switch limit := s.o.CallTimeout; {
@@ -157,14 +157,14 @@ func callAway[R any](ctx context.Context, s *System, sl *slot, inc Incarnation, 
 	return r, false, ended(err)
 }
 
-// wake is a channel that is closed once a slot has a cell, and how many wait for that.
+// wake is a reference-counted channel that is closed when a slot gets a cell.
 type wake struct {
 	ch      chan struct{}
 	waiting int
 }
 
-// Woken gives a channel that is closed once a child runs on this node, which may be at once, or once the System is closed,
-// when it also fails. release is to be called when nobody waits any more.
+// Woken returns a channel that is closed when the child runs on this node or the System closes. The
+// caller must call release when it stops waiting.
 func (s *System) Woken(to Ref) (woken <-chan struct{}, release func(), err error) {
 	return s.woken(s.slot(to.Key()))
 }

@@ -10,82 +10,81 @@ import (
 	"weak"
 )
 
-// DefaultCallTimeout bounds calls whose context has no deadline, where Options say nothing else.
+// DefaultCallTimeout applies to calls whose context has no deadline.
 const DefaultCallTimeout = 5 * time.Second
 
-// Options are what a System works with.
+// Options configures a System.
 type Options struct {
 	Node     string
 	Registry *Registry
-	// Watch is told of every incarnation that starts and ends. It is set before anything runs, so nothing can run unseen; its
-	// methods do not block. Nil = nobody.
+	// Watch, if set, is notified of every start and exit. Its methods must not block.
 	Watch Watch
-	// Open says whether actors may run now: it is asked before each dispatch and each reply (A2), from many goroutines. An
-	// incarnation that meets a closed gate is killed. Nil = always.
+	// Open, if set, reports whether the node holds its lease. It is called concurrently, before
+	// each dispatch and each reply. If it returns false, the incarnation is killed.
 	Open func() bool
-	// Router carries messages to children that do not run on this node. Nil = they are waited for here.
+	// Router sends messages to children on other nodes. If nil, calls wait for a local start.
 	Router Router
-	// Monitor tells of the end of an incarnation that is not on this node, or that none runs; once, and not after cancel. Neither
-	// waits. Nil = what is not on this node does not run.
-	Monitor func(child Ref, tell func(Exit)) (cancel func())
-	// Keep keeps what an incarnation wants its successors to have, for good when it returns nil; ErrStale when another one runs. Of two the
-	// larger seq counts. Nil = nothing is kept.
+	// Monitor calls notify once when a remote incarnation exits or is found not to be running,
+	// unless canceled first. It must not block. If nil, remote children are reported as Gone.
+	Monitor func(child Ref, notify func(Exit)) (cancel func())
+	// Keep durably stores a checkpoint. The highest seq wins. It returns ErrStale if the
+	// incarnation has been replaced. If nil, checkpoints are unsupported.
 	Keep func(ctx context.Context, k Key, inc Incarnation, seq uint64, state []byte) error
-	// Cluster is what Context.Cluster gives to behaviors; nil = nothing.
+	// Cluster backs Context.Cluster. It may be nil.
 	Cluster Cluster
-	// Encode has messages and answers between the actors of this node travel as they would to another one, so that a test on one node finds
-	// what would break there.
+	// Encode makes local messages and replies go through the wire encoding, for tests.
 	Encode bool
-	// CallTimeout bounds calls whose context has no deadline; 0 = DefaultCallTimeout, negative = they wait for ever.
+	// CallTimeout applies to calls without a deadline. 0 means DefaultCallTimeout, and a negative
+	// value means no timeout.
 	CallTimeout time.Duration
 }
 
 // Watch observes incarnations.
 type Watch interface {
-	// Started: an init has returned. It comes before the incarnation takes its first message.
+	// Started is called after init returns and before the first message is handled.
 	Started(Key, Incarnation)
-	// Ended: nothing of an incarnation is left.
+	// Ended is called when an incarnation has stopped completely.
 	Ended(Exit)
-	// Unhandled: a cast came that the behavior has no handler for.
+	// Unhandled is called for a cast that has no handler.
 	Unhandled(Key, string)
-	// Hanging: an incarnation should have ended HangAfter ago, and its code still runs (S14). Ended follows if it ever does.
+	// Hanging is called if an incarnation still runs HangAfter after it should have stopped.
 	Hanging(Key, Incarnation)
 }
 
-// HangAfter is how long the code of an incarnation that is killed, or whose init timed out, may go on before that is told.
+// HangAfter is how long code may run after a kill or init timeout before it is reported as hung.
 const HangAfter = time.Second
 
-// Router carries messages to children elsewhere. Order from one goroutine to one incarnation is to be kept (S42), a call
-// carried out at most once (S41).
+// Router sends messages to other nodes. It must preserve the order of messages from one goroutine
+// to one incarnation, and deliver each call at most once.
 type Router interface {
-	// Cast queues a message towards the child's node: nil, ErrBusy, ErrGone, ErrNoNode, ErrStale, ErrNotActor, or ErrHere.
+	// Cast queues a message for the child's node. It may return ErrBusy, ErrGone, ErrNoNode,
+	// ErrStale, ErrNotActor or ErrHere.
 	Cast(ctx context.Context, to Ref, m Message) error
-	// Call sends a message and decodes the answer into reply, a pointer, until ctx ends; it waits for a child that does not
-	// run (S40). ErrHere = the child runs on this node now, which System.Woken tells: the call is to go to it. Chain is who
-	// waits for the caller, nearest first, the caller itself included; the callee's node is to give it to Deliver.
+	// Call waits for the child to run, sends m and decodes the result into reply. It returns
+	// ErrHere if the child now runs locally; see System.Woken. chain must be passed to Deliver.
 	Call(ctx context.Context, to Ref, m Message, chain []Hop, reply any) error
 }
 
-// Timekeeper is a Router that can bound calls itself: one whose context has no deadline needs no timer of its own then.
+// Timekeeper is a Router that enforces timeouts itself, which saves a timer per call.
 type Timekeeper interface {
-	// CallWithin is Call that ends with ErrTimeout, soon after limit.
+	// CallWithin is like Call, but returns ErrTimeout shortly after limit.
 	CallWithin(ctx context.Context, limit time.Duration, to Ref, m Message, chain []Hop, reply any) error
 }
 
-// Spec is an incarnation to be started.
+// Spec describes an incarnation to start.
 type Spec struct {
 	Key         Key
 	Incarnation Incarnation
 	Behavior    string
 	Args        Args
-	State       []byte        // what former incarnations kept; nil = nothing
+	State       []byte        // checkpoint to restore, or nil
 	InitTimeout time.Duration // 0 = none
-	// ShutdownTimeout bounds the Terminate of an incarnation that ends by itself, as Stop's bounds that of one that is asked
-	// to; 0 = DefaultTerminate, negative = none. It is kept in tenths of a second.
+	// ShutdownTimeout applies when the actor stops itself, rounded up to 100 ms. 0 means
+	// DefaultTerminate, and a negative value means no timeout.
 	ShutdownTimeout time.Duration
 }
 
-// Stats counts what a System has seen since it was made.
+// Stats holds a System's counters.
 type Stats struct {
 	Actors    int
 	Busy      uint64 // messages refused because a mailbox was full
@@ -93,7 +92,7 @@ type Stats struct {
 	Unhandled uint64 // casts without a handler
 }
 
-// Hang is an incarnation that should have ended and whose code still runs (S14).
+// Hang describes an incarnation whose code still runs after it should have stopped.
 type Hang struct {
 	Key         Key
 	Incarnation Incarnation
@@ -102,7 +101,7 @@ type Hang struct {
 
 // System runs the actors of one node.
 type System struct {
-	kept atomic.Uint64 // how many checkpoints were made
+	kept atomic.Uint64 // checkpoint sequence number
 	o    Options
 
 	calls                 calls
@@ -110,25 +109,25 @@ type System struct {
 	workers               workers
 	busy, lost, noHandler atomic.Uint64
 
-	mu     sync.RWMutex               // guards what follows
-	cells  table                      // those that are not over
-	loose  map[Key]weak.Pointer[slot] // that refs know and no cell has
-	wakes  map[*slot]*wake            // of slots that have no cell, and for whose next one somebody waits
-	boxes  map[string]*box
-	closed bool
-	empty  chan struct{} // closed when closed and no cell is left
+	mu        sync.RWMutex               // guards what follows
+	cells     table                      // incarnations that have not exited
+	weakSlots map[Key]weak.Pointer[slot] // slots that only refs point to
+	wakes     map[*slot]*wake            // waiters for empty slots
+	behaviors map[string]*behaviorInfo
+	closed    bool
+	empty     chan struct{} // closed when closed and no cell is left
 
-	monitors map[*cell]map[*monitor]struct{} // of incarnations that are here
+	monitors map[*cell]map[*monitor]struct{} // monitors of local incarnations
 }
 
-// slot is where a ref finds the incarnation that runs here. There is one for each key, as long as a ref or a cell has it.
+// slot links refs to the local incarnation of a child. It lives as long as a ref or cell uses it.
 type slot struct {
 	sys  *System
 	key  Key
 	cell atomic.Pointer[cell]
 }
 
-// NewSystem makes a System that runs nothing yet.
+// NewSystem returns an empty System.
 func NewSystem(o Options) *System {
 	if o.Registry == nil {
 		o.Registry = NewRegistry()
@@ -136,12 +135,12 @@ func NewSystem(o Options) *System {
 	if o.CallTimeout == 0 {
 		o.CallTimeout = DefaultCallTimeout
 	}
-	return &System{o: o, cells: newTable(), loose: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
-		buffers: newBuffers(), boxes: map[string]*box{}, empty: make(chan struct{}),
+	return &System{o: o, cells: newTable(), weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
+		buffers: newBuffers(), behaviors: map[string]*behaviorInfo{}, empty: make(chan struct{}),
 		monitors: map[*cell]map[*monitor]struct{}{}}
 }
 
-// Ref makes a ref to a child, whether or not it runs here.
+// Ref returns a ref to a local or remote child.
 func (s *System) Ref(supervisor, child string) Ref {
 	k := Key{Supervisor: supervisor, Child: child}
 	return s.slot(k).ref(0)
@@ -155,13 +154,13 @@ func (s *System) Bind(r Ref) Ref {
 	return r
 }
 
-// Spawn starts an incarnation; its init runs on a goroutine of its own, and Started or Ended follows. One that is here
-// already is left alone, and an error says why another one of the same child cannot start: a lower one never may, a higher
-// one when its predecessor has ended. Which ones have ended is not kept here: that is the node agent's memory (A5).
+// Spawn starts an incarnation asynchronously; Watch.Started or Watch.Ended follows. Spawning the
+// current incarnation again does nothing. Spawn fails while another incarnation of the child
+// exists. The caller must not respawn an incarnation that has exited.
 func (s *System) Spawn(sp Spec) error {
 	b, ok := s.o.Registry.Get(sp.Behavior)
 	if !ok {
-		return fmt.Errorf("this node has no behavior %q", sp.Behavior)
+		return fmt.Errorf("behavior %q is not registered on this node", sp.Behavior)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,54 +171,54 @@ func (s *System) Spawn(sp Spec) error {
 		case old.inc > sp.Incarnation:
 			return ErrStale
 		}
-		return fmt.Errorf("incarnation %d of %s has not ended", old.inc, sp.Key)
+		return fmt.Errorf("incarnation %d of %s has not exited", old.inc, sp.Key)
 	}
 	if s.closed {
 		return ErrClosed
 	}
-	c := &cell{inc: sp.Incarnation, box: s.box(b), busy: true, grace: graceOf(sp.ShutdownTimeout)}
+	c := &cell{inc: sp.Incarnation, behavior: s.behaviorInfo(b), busy: true, grace: graceOf(sp.ShutdownTimeout)}
 	c.ctx.cell = c
-	if w, ok := s.loose[sp.Key]; ok {
+	if w, ok := s.weakSlots[sp.Key]; ok {
 		c.slot = w.Value()
 	}
 	if c.slot == nil {
 		c.slot = &slot{sys: s, key: sp.Key}
 	}
 	if sp.State != nil {
-		c.more = &more{restored: sp.State}
+		c.more = &cellExtra{restored: sp.State}
 	}
 	s.cells.add(c)
 	go c.begin(b, sp.Args, sp.InitTimeout)
 	return nil
 }
 
-// box is the box of a behavior. mu is held.
-func (s *System) box(b Behavior) *box {
-	x := s.boxes[b.Name()]
+// behaviorInfo returns the shared data of a behavior. mu is held.
+func (s *System) behaviorInfo(b Behavior) *behaviorInfo {
+	x := s.behaviors[b.Name()]
 	if x == nil {
-		x = newBox(b)
-		s.boxes[b.Name()] = x
+		x = newBehaviorInfo(b)
+		s.behaviors[b.Name()] = x
 	}
 	return x
 }
 
-// Stop asks an incarnation to stop and kills it after timeout: 0 at once, negative never. One that is not here is ignored;
-// of two stops the nearer end counts.
+// Stop stops an incarnation gracefully and kills it after timeout (0: immediately, negative:
+// never). Unknown incarnations are ignored. If Stop is called twice, the earlier deadline applies.
 func (s *System) Stop(k Key, inc Incarnation, timeout time.Duration) {
 	if c := s.find(k, inc); c != nil {
 		c.stop(timeout)
 	}
 }
 
-// Kill ends an incarnation as far as that is possible: no message reaches it, its context is done, nobody finds it. Ended
-// follows when its goroutine has returned (S14). One that is not here is ignored.
+// Kill cancels an incarnation's context and stops delivering its messages. Watch.Ended follows when
+// its code has returned. Unknown incarnations are ignored.
 func (s *System) Kill(k Key, inc Incarnation) {
 	if c := s.find(k, inc); c != nil {
 		c.kill("killed")
 	}
 }
 
-// KillAll kills everything that runs, for why.
+// KillAll kills all incarnations, with why as the exit detail.
 func (s *System) KillAll(why string) {
 	s.mu.RLock()
 	all := make([]*cell, 0, s.cells.len())
@@ -230,7 +229,7 @@ func (s *System) KillAll(why string) {
 	}
 }
 
-// Close kills everything and waits until nothing is left; hanging code makes it wait.
+// Close kills all incarnations and waits for their code to return.
 func (s *System) Close() {
 	s.mu.Lock()
 	if !s.closed {
@@ -244,12 +243,12 @@ func (s *System) Close() {
 		}
 	}
 	s.mu.Unlock()
-	s.KillAll("its node stops")
+	s.KillAll("node is shutting down")
 	<-s.empty
 	s.workers.close()
 }
 
-// Open reports whether actors may run now (A2): an answer must not leave the node once they may not.
+// Open reports whether the node holds its lease. Replies must not leave the node without one.
 func (s *System) Open() bool { return s.o.Open == nil || s.o.Open() }
 
 // Stats returns the counters.
@@ -259,7 +258,7 @@ func (s *System) Stats() Stats {
 	return Stats{Actors: s.cells.len(), Busy: s.busy.Load(), Lost: s.lost.Load(), Unhandled: s.noHandler.Load()}
 }
 
-// Hanging lists the incarnations that should have ended at least a time ago and whose code still runs, in no order.
+// Hanging lists, in no particular order, the incarnations that have hung for the given duration.
 func (s *System) Hanging(atLeast time.Duration) (all []Hang) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -282,7 +281,7 @@ func (s *System) find(k Key, inc Incarnation) *cell {
 	return nil
 }
 
-// slot is the one slot of a key.
+// slot returns the unique slot of a key, creating it if necessary.
 func (s *System) slot(k Key) *slot {
 	s.mu.RLock()
 	sl := s.known(k)
@@ -296,7 +295,7 @@ func (s *System) slot(k Key) *slot {
 		return sl
 	}
 	sl = &slot{sys: s, key: k}
-	s.loosen(sl)
+	s.holdWeakly(sl)
 	return sl
 }
 
@@ -305,34 +304,35 @@ func (s *System) known(k Key) *slot {
 	if c := s.cells.get(k); c != nil {
 		return c.slot
 	}
-	if w, ok := s.loose[k]; ok {
+	if w, ok := s.weakSlots[k]; ok {
 		return w.Value()
 	}
 	return nil
 }
 
-// loosen keeps a slot only as long as a ref or a cell has it. mu is held.
-func (s *System) loosen(sl *slot) {
-	if w, ok := s.loose[sl.key]; ok && w.Value() == sl {
+// holdWeakly indexes a slot without keeping it alive. mu is held.
+func (s *System) holdWeakly(sl *slot) {
+	if w, ok := s.weakSlots[sl.key]; ok && w.Value() == sl {
 		return
 	}
-	s.loose[sl.key] = weak.Make(sl)
+	s.weakSlots[sl.key] = weak.Make(sl)
 	runtime.AddCleanup(sl, s.forget, sl.key)
 }
 
 func (s *System) forget(k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w, ok := s.loose[k]; ok && w.Value() == nil {
-		delete(s.loose, k)
+	if w, ok := s.weakSlots[k]; ok && w.Value() == nil {
+		delete(s.weakSlots, k)
 	}
 }
 
-// publish lets an incarnation be found, and tells its watcher. Its messages wait until its goroutine returns from here.
+// publish makes an incarnation reachable and notifies Watch. No message is handled until it
+// returns.
 func (s *System) publish(c *cell) {
 	s.mu.Lock()
 	c.mu.Lock()
-	if c.is(running) { // otherwise it was stopped meanwhile, and is not to be found any more
+	if c.is(running) { // it may have been stopped in the meantime
 		c.slot.cell.Store(c)
 		if w := s.wakes[c.slot]; w != nil {
 			close(w.ch)
@@ -346,17 +346,17 @@ func (s *System) publish(c *cell) {
 	}
 }
 
-// ended forgets an incarnation and tells its watcher.
+// ended removes an incarnation and notifies its monitors and Watch.
 func (s *System) ended(c *cell, e Exit) {
 	s.mu.Lock()
 	s.cells.drop(c)
-	s.loosen(c.slot)
+	s.holdWeakly(c.slot)
 	last := s.closed && s.cells.len() == 0
 	monitors := s.monitors[c]
 	delete(s.monitors, c)
 	s.mu.Unlock()
 	for m := range monitors {
-		m.tell(e)
+		m.notify(e)
 	}
 	if s.o.Watch != nil {
 		s.o.Watch.Ended(e)

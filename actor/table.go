@@ -2,12 +2,12 @@ package actor
 
 import "hash/maphash"
 
-// table finds the cells by their keys. It keeps a key's hash in place of its two strings, which the cell's slot has anyway: of
-// what an actor at rest costs that is a sixth.
+// table indexes cells by the hash of their key. Not storing the key again saves a sixth of an idle
+// actor's memory.
 type table struct {
 	seed   maphash.Seed
 	byHash map[uint64]*cell
-	others map[Key]*cell // whose hash is another one's
+	others map[Key]*cell // hash collisions
 }
 
 func newTable() table { return table{seed: maphash.MakeSeed(), byHash: map[uint64]*cell{}} }

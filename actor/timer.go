@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// timerRetry is the pause before a timer tries again whose actor has no room, or has not started.
+// timerRetry is the retry interval of a timer whose actor is starting or has a full mailbox.
 const timerRetry = 5 * time.Millisecond
 
-// timer is a message that an actor sends itself when it is due. In the mailbox it is there once at most.
+// timer sends a delayed message to its actor. At most one copy is in the mailbox at a time.
 type timer struct {
 	cell    *cell
 	message Message
@@ -18,24 +18,24 @@ type timer struct {
 
 	queued atomic.Bool
 
-	mu    sync.Mutex // guards what follows; it is locked before that of the cell
+	mu    sync.Mutex // guards what follows; acquired before cell.mu
 	clock *time.Timer
 	next  time.Time
 	over  bool
 }
 
-// timed is the type of the envelope in which a timer travels.
+// timed is the message type that carries a timer through the mailbox.
 var timed = DefineCast[*timer]("actor.timer")
 
-// After sends this actor a message when d is over: Remind.With(x), of a type that is cast. It ends with the incarnation. In a full
-// mailbox it waits for room. cancel takes it back, also out of the mailbox.
+// After sends the cast m to this actor after d, waiting for space if the mailbox is full. The timer
+// ends with the incarnation. cancel also withdraws a message that is already queued.
 func (c *Context) After(d time.Duration, m Message) (cancel func()) { return c.cell.sendIn(d, 0, m) }
 
-// Every sends this actor a message every d, until the incarnation ends or cancel is called. One that comes while the last one still waits
-// in the mailbox is left out. It panics when d is not above zero.
+// Every sends the cast m to this actor every d, until the incarnation exits or cancel is called. A
+// tick is skipped if the previous one is still queued. Every panics if d is not positive.
 func (c *Context) Every(d time.Duration, m Message) (cancel func()) {
 	if d <= 0 {
-		panic(fmt.Sprintf("actor: Every %s: the time between two messages must be above zero", d))
+		panic(fmt.Sprintf("actor: Every requires a positive interval, got %s", d))
 	}
 	return c.cell.sendIn(d, d, m)
 }
@@ -43,7 +43,7 @@ func (c *Context) Every(d time.Duration, m Message) (cancel func()) {
 func (c *cell) sendIn(d, every time.Duration, m Message) (cancel func()) {
 	mustDefine(m.def)
 	if m.def.call {
-		panic(fmt.Sprintf("actor: a timer sends casts, and %q is a call", m.def.name))
+		panic(fmt.Sprintf("actor: timers can only send casts, but %q is a call", m.def.name))
 	}
 	x := &timer{cell: c, message: m, every: every, next: time.Now().Add(d)}
 	x.mu.Lock()
@@ -52,13 +52,13 @@ func (c *cell) sendIn(d, every time.Duration, m Message) (cancel func()) {
 		return func() {}
 	}
 	x.clock = time.AfterFunc(d, x.fire)
-	if d <= 0 { // it comes before what is sent after it
+	if d <= 0 { // keep the order relative to later messages
 		x.put()
 	}
 	return x.end
 }
 
-// fire sends the message when it is due, and again while it finds no room.
+// fire queues the message, retrying while the mailbox is full.
 func (x *timer) fire() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -66,7 +66,7 @@ func (x *timer) fire() {
 		return
 	}
 	if !x.put() {
-		x.clock.Reset(timerRetry) // until the incarnation ends, with which its timers do
+		x.clock.Reset(timerRetry)
 		return
 	}
 	if x.every == 0 {
@@ -79,7 +79,7 @@ func (x *timer) fire() {
 	x.clock.Reset(x.next.Sub(now))
 }
 
-// put has the message in the mailbox; false when there is no room for it.
+// put queues the message and reports whether it is in the mailbox.
 func (x *timer) put() bool {
 	if !x.queued.CompareAndSwap(false, true) {
 		return true
@@ -91,7 +91,7 @@ func (x *timer) put() bool {
 	return err == nil
 }
 
-// take is the message as the handler gets it; false when it was taken back.
+// take returns the message to handle, or false if the timer was canceled.
 func (x *timer) take() (Message, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -106,7 +106,7 @@ func (x *timer) take() (Message, bool) {
 	return x.message, true
 }
 
-// dropped says that the mailbox gave the message up for newer ones. The cell is locked.
+// dropped is called when a DropOldest mailbox evicts the message. cell.mu is held.
 func (x *timer) dropped() {
 	x.queued.Store(false)
 	if x.every == 0 {
@@ -114,7 +114,7 @@ func (x *timer) dropped() {
 	}
 }
 
-// end takes the message back.
+// end cancels the timer.
 func (x *timer) end() {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -2,8 +2,8 @@ package actor
 
 import "fmt"
 
-// Typed is a behavior with state S and one handler for each type of message. Make it with New, then give it its handlers,
-// all before it is registered.
+// Typed is a behavior with state S and one handler per message type. Create it with [New] and add
+// all handlers before registering it.
 type Typed[S any] struct {
 	name      string
 	init      func(*Context, Args) (S, error)
@@ -19,9 +19,9 @@ type handler[S any] struct {
 	cast func(*Context, S, any) error
 }
 
-// New makes a behavior whose state is what init returns, usually a pointer. The child spec's args are decoded into A: none
-// leave it zero, one is decoded strictly; an A of type Args gets them as they are. It panics when the name is bad or
-// init is nil.
+// New returns a behavior whose state is the result of init, usually a pointer. The child's single
+// argument is decoded into A, rejecting unknown fields. Without an argument A is zero, and if A is
+// [Args] it receives the raw arguments. New panics if the name is invalid or init is nil.
 func New[A, S any](name string, init func(c *Context, args A) (S, error)) *Typed[S] {
 	mustBehavior(name, init != nil)
 	return &Typed[S]{
@@ -38,9 +38,9 @@ func New[A, S any](name string, init func(c *Context, args A) (S, error)) *Typed
 	}
 }
 
-// OnCall handles calls of one type: what h returns is what the caller gets; an error leaves the actor running. A caller on
-// the same node gets that very value: what it points to is not to be changed any more. OnCall panics when the type has a
-// handler already.
+// OnCall sets the handler for a call. An error from h goes to the caller and does not stop the
+// actor. Local callers receive the reply itself, so it must not alias state that changes later.
+// OnCall panics if the message type already has a handler.
 func OnCall[S, Q, R any](b *Typed[S], t CallMessage[Q, R], h func(c *Context, state S, q Q) (R, error)) {
 	b.add(t.def, h != nil, &handler[S]{call: func(c *Context, s S, v any) (any, error) {
 		q, _ := v.(Q) // a nil interface is the zero value
@@ -48,8 +48,8 @@ func OnCall[S, Q, R any](b *Typed[S], t CallMessage[Q, R], h func(c *Context, st
 	}})
 }
 
-// OnCast handles casts of one type: an error ends the actor with reason error. It panics when the type has a handler
-// already.
+// OnCast sets the handler for a cast. An error from h crashes the actor. OnCast panics if the
+// message type already has a handler.
 func OnCast[S, Q any](b *Typed[S], t CastMessage[Q], h func(c *Context, state S, q Q) error) {
 	b.add(t.def, h != nil, &handler[S]{cast: func(c *Context, s S, v any) error {
 		q, _ := v.(Q)
@@ -57,10 +57,10 @@ func OnCast[S, Q any](b *Typed[S], t CastMessage[Q], h func(c *Context, state S,
 	}})
 }
 
-// OnTerminate is called at the end of an incarnation whose init succeeded, unless it is killed.
+// OnTerminate sets a function to run when an incarnation stops, unless it is killed or init failed.
 func OnTerminate[S any](b *Typed[S], h func(c *Context, state S, reason Reason)) { b.terminate = h }
 
-// SetMailbox sets the bound of the mailbox and what happens at it.
+// SetMailbox sets the mailbox capacity and overflow policy.
 func (b *Typed[S]) SetMailbox(m Mailbox) { b.mailbox = m }
 
 // Name implements Behavior.
@@ -72,13 +72,13 @@ func (b *Typed[S]) New() Server { return &typed[S]{b: b} }
 // Mailbox implements Behavior.
 func (b *Typed[S]) Mailbox() Mailbox { return b.mailbox }
 
-func (b *Typed[S]) add(def *definition, does bool, h *handler[S]) {
+func (b *Typed[S]) add(def *definition, implemented bool, h *handler[S]) {
 	mustDefine(def)
 	switch {
-	case !does:
+	case !implemented:
 		panic(fmt.Sprintf("actor: behavior %q: the handler for %q is nil", b.name, def.name))
 	case b.byName[def.name] != nil:
-		panic(fmt.Sprintf("actor: behavior %q has a handler for %q already", b.name, def.name))
+		panic(fmt.Sprintf("actor: behavior %q already has a handler for %q", b.name, def.name))
 	}
 	h.def = def
 	b.byName[h.def.name] = h
@@ -88,8 +88,8 @@ func (b *Typed[S]) add(def *definition, does bool, h *handler[S]) {
 	b.handlers[h.def.id] = h
 }
 
-// handler finds the handler of a message, by its definition; one of the same name that was defined elsewhere will do when
-// it has the same type.
+// handler returns the handler for m. Separate definitions with the same name and type are
+// equivalent.
 func (b *Typed[S]) handler(m Message) (*handler[S], error) {
 	if id := m.def.id; id >= 0 && id < len(b.handlers) && b.handlers[id] != nil {
 		return b.handlers[id], nil
@@ -99,7 +99,7 @@ func (b *Typed[S]) handler(m Message) (*handler[S], error) {
 	case h == nil || h.def.call != m.def.call:
 		return nil, ErrUnhandled
 	case h.def.value != m.def.value:
-		return nil, fmt.Errorf("%w: its value is a %s, and %s is wanted", ErrUnhandled, m.def.value, h.def.value)
+		return nil, fmt.Errorf("%w: value has type %s, expected %s", ErrUnhandled, m.def.value, h.def.value)
 	}
 	return h, nil
 }
@@ -137,7 +137,7 @@ func (t *typed[S]) Terminate(c *Context, reason Reason) {
 	}
 }
 
-// handles finds the definition of a message that came from elsewhere, by its name.
+// handles returns the definition of an incoming message type.
 func (t *typed[S]) handles(typ string, call bool) (*definition, error) {
 	h := t.b.byName[typ]
 	switch {

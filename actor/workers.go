@@ -2,17 +2,17 @@ package actor
 
 import "sync"
 
-// keptWorkers is how many goroutines without work a System keeps.
+// keptWorkers is the maximum number of idle worker goroutines.
 const keptWorkers = 64
 
-// workers are the goroutines on which cells work. A few are kept for the next ones that wake up, as their stacks have grown already.
+// workers is a goroutine pool. Reusing goroutines avoids growing their stacks again.
 type workers struct {
 	mu     sync.Mutex // guards what follows
 	idle   []chan *cell
 	closed bool
 }
 
-// work has a cell work on a goroutine of its own.
+// work processes c's mailbox on a worker goroutine.
 func (w *workers) work(c *cell) {
 	w.mu.Lock()
 	if n := len(w.idle); n > 0 {
@@ -34,7 +34,7 @@ func (w *workers) work(c *cell) {
 	}()
 }
 
-// keep keeps a goroutine that has no work; false = it is to end.
+// keep parks an idle worker. It reports false if the worker should exit.
 func (w *workers) keep(next chan *cell) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -45,7 +45,7 @@ func (w *workers) keep(next chan *cell) bool {
 	return true
 }
 
-// close ends those that are kept.
+// close stops the idle workers.
 func (w *workers) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -213,7 +213,7 @@ func TestFollowingGoesOnUntilInterrupted(t *testing.T) {
 	var errs bytes.Buffer
 	status := Run(ctx, []string{"events", "--follow", "--since", "7", "--addr", s.URL}, IO{In: strings.NewReader(""), Out: out, Err: &errs})
 	want := "2026-01-02\n03:04:05.000  node_joined            n1\n03:04:06.000  node_left              n1\n"
-	if status != 0 || out.String() != want || strings.ReplaceAll(errs.String(), s.URL, "NODE") != "supnode: NODE broke off: its stream has ended; trying again\n" {
+	if status != 0 || out.String() != want || strings.ReplaceAll(errs.String(), s.URL, "NODE") != "supnode: connection to NODE lost: event stream ended; trying again\n" {
 		t.Errorf("%d\n%s%s", status, out, &errs)
 	}
 	if diff := cmp.Diff([]string{"7", "8", "8"}, resumed); diff != "" {

@@ -6,13 +6,12 @@ import (
 	"github.com/supnode/supnode/node/clock"
 )
 
-// pausable is a clock whose alarms don't ring while it is paused, and do so, late, when it goes on: what timers do in a process
-// that is stopped.
+// pausable is a clock whose timers are delayed while it is paused, as in a stopped process.
 type pausable struct {
 	boot *clock.BootClock
 
-	mu   sync.Mutex    // guards goes
-	goes chan struct{} // closed while the clock goes
+	mu      sync.Mutex    // guards resumed
+	resumed chan struct{} // closed while the clock runs
 }
 
 func newPausable() (*pausable, error) {
@@ -20,9 +19,9 @@ func newPausable() (*pausable, error) {
 	if err != nil {
 		return nil, err
 	}
-	goes := make(chan struct{})
-	close(goes)
-	return &pausable{boot: boot, goes: goes}, nil
+	resumed := make(chan struct{})
+	close(resumed)
+	return &pausable{boot: boot, resumed: resumed}, nil
 }
 
 func (c *pausable) close() { c.boot.Close() }
@@ -31,8 +30,8 @@ func (c *pausable) pause() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	select {
-	case <-c.goes:
-		c.goes = make(chan struct{})
+	case <-c.resumed:
+		c.resumed = make(chan struct{})
 	default:
 	}
 }
@@ -41,16 +40,16 @@ func (c *pausable) resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	select {
-	case <-c.goes:
+	case <-c.resumed:
 	default:
-		close(c.goes)
+		close(c.resumed)
 	}
 }
 
 func (c *pausable) running() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.goes
+	return c.resumed
 }
 
 // Now implements clock.Clock.

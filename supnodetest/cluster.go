@@ -14,26 +14,27 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Patience bounds what Start, Join and Wait wait for.
+// Patience is the timeout of Start, Join and Wait.
 const Patience = time.Minute
 
-// Cluster is a cluster in a test. Its servers are n1, n2, …, its agents a1, a2, …. One goroutine uses it, that of the test.
+// Cluster is a test cluster with servers n1, n2, ... and agents a1, a2, .... Its methods must be
+// called from the test's goroutine.
 type Cluster struct {
 	t       testing.TB
 	net     *network
 	servers []supervisor.NodeName
 	configs []node.Config
 	nodes   map[supervisor.NodeName]*running
-	said    map[supervisor.NodeName]*said
+	logTail map[supervisor.NodeName]*logTail
 }
 
-// running is a node that runs.
+// running is a started node.
 type running struct {
 	*node.Node
 	clock *pausable
 }
 
-// Option changes what a cluster is.
+// Option configures a Cluster.
 type Option func(*options)
 
 type options struct {
@@ -41,7 +42,7 @@ type options struct {
 	change []func(*node.Config)
 }
 
-// Behaviors are Go behaviors that all nodes can run.
+// Behaviors registers Go behaviors on all nodes.
 func Behaviors(b ...actor.Behavior) Option {
 	return Config(func(c *node.Config) {
 		if c.Behaviors == nil {
@@ -51,10 +52,10 @@ func Behaviors(b ...actor.Behavior) Option {
 	})
 }
 
-// Agents adds nodes that are no servers.
+// Agents adds n nodes that are not Raft servers.
 func Agents(n int) Option { return func(o *options) { o.agents += n } }
 
-// Config changes the configuration of each node before it starts, by its Name if need be.
+// Config calls change with the configuration of each node before it starts.
 func Config(change func(*node.Config)) Option {
 	return func(o *options) { o.change = append(o.change, change) }
 }
@@ -67,15 +68,16 @@ func Start(t testing.TB, servers int, with ...Option) *Cluster {
 	return c
 }
 
-// New prepares a cluster whose nodes Join starts. A test that fails shows what they logged last; SUPNODE_TEST_LOG=1 shows all of it, at once.
+// New prepares a cluster without starting it; see [Cluster.Join]. If the test fails, the end of
+// each node's log is printed. Set SUPNODE_TEST_LOG=1 to stream the full logs.
 func New(t testing.TB, servers int, with ...Option) *Cluster {
 	t.Helper()
 	var o options
 	for _, f := range with {
 		f(&o)
 	}
-	dir := t.TempDir() // first: what is asked for last is cleaned up first, and nodes must not outlive their data
-	c := &Cluster{t: t, net: newNetwork(), nodes: map[supervisor.NodeName]*running{}, said: map[supervisor.NodeName]*said{}}
+	dir := t.TempDir() // cleanups run in reverse order, and nodes must stop before their data is removed
+	c := &Cluster{t: t, net: newNetwork(), nodes: map[supervisor.NodeName]*running{}, logTail: map[supervisor.NodeName]*logTail{}}
 	t.Cleanup(c.close)
 	var list []node.Server
 	for i := range servers {
@@ -95,7 +97,7 @@ func New(t testing.TB, servers int, with ...Option) *Cluster {
 			Name: name, DataDir: filepath.Join(dir, string(name)), Servers: list, Version: "test",
 			HeartbeatInterval: 300 * time.Millisecond, LeaseTTL: 3 * time.Second, ShutdownTimeout: 10 * time.Second, EncodeMessages: true,
 			RPC:    node.RPCConfig{Listen: c.net.addr(name), Dial: c.net.dialFrom(name)},
-			Exit:   func(why string) { t.Errorf("node %s would end its process: %s", name, why) },
+			Exit:   func(why string) { t.Errorf("node %s tried to exit the process: %s", name, why) },
 			Logger: c.logger(name),
 		}
 		for _, change := range o.change {
@@ -106,7 +108,7 @@ func New(t testing.TB, servers int, with ...Option) *Cluster {
 	return c
 }
 
-// Names are those of all nodes, the servers first.
+// Names returns the names of all nodes, servers first.
 func (c *Cluster) Names() (names []supervisor.NodeName) {
 	for _, cfg := range c.configs {
 		names = append(names, cfg.Name)
@@ -114,7 +116,7 @@ func (c *Cluster) Names() (names []supervisor.NodeName) {
 	return names
 }
 
-// Change changes the configuration with which a node starts from its next Join on.
+// Change modifies the configuration that a node uses from its next Join.
 func (c *Cluster) Change(name supervisor.NodeName, change func(*node.Config)) {
 	c.t.Helper()
 	change(c.config(name))
@@ -124,13 +126,14 @@ func (c *Cluster) config(name supervisor.NodeName) *node.Config {
 	c.t.Helper()
 	i := slices.IndexFunc(c.configs, func(cfg node.Config) bool { return cfg.Name == name })
 	if i < 0 {
-		c.t.Fatalf("there is no node %s", name)
+		c.t.Fatalf("unknown node %s", name)
 	}
 	return &c.configs[i]
 }
 
-// Join starts nodes together, with what is on their disks, and waits until they are ready, which takes a majority of the servers. A new cluster
-// begins with all of its servers. A node that has left, or has ended otherwise, may join again.
+// Join starts nodes concurrently from their existing data and, if a majority of the servers is
+// running, waits until they are ready. The first Join must include all servers. Stopped nodes can
+// join again.
 func (c *Cluster) Join(names ...supervisor.NodeName) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
@@ -144,13 +147,13 @@ func (c *Cluster) Join(names ...supervisor.NodeName) {
 	for _, name := range names {
 		cfg, r := *c.config(name), &running{}
 		if c.runs(name) {
-			c.t.Fatalf("node %s runs already", name)
+			c.t.Fatalf("node %s is already running", name)
 		}
 		go func() {
 			clock, err := newPausable()
 			if err == nil {
 				r.clock = clock
-				if cfg.Clock = clock; cfg.RPC.Dial != nil { // else it is to have real sockets
+				if cfg.Clock = clock; cfg.RPC.Dial != nil { // otherwise the test wants real sockets
 					cfg.RPC.Listener = c.net.listen(name)
 				}
 				r.Node, err = node.Start(ctx, cfg)
@@ -174,7 +177,7 @@ func (c *Cluster) Join(names ...supervisor.NodeName) {
 	}
 }
 
-// runs reports whether a node runs. One that has ended by itself is let go of.
+// runs reports whether a node is running, and releases one that stopped by itself.
 func (c *Cluster) runs(name supervisor.NodeName) bool {
 	n := c.nodes[name]
 	if n == nil {
@@ -182,8 +185,8 @@ func (c *Cluster) runs(name supervisor.NodeName) bool {
 	}
 	select {
 	case <-n.Done():
-		c.net.die(name)
-		_ = n.end() // why it has ended is its test's business
+		c.net.disconnect(name)
+		_ = n.end() // the test checks the reason if it cares
 		delete(c.nodes, name)
 		return false
 	default:
@@ -202,22 +205,22 @@ func (c *Cluster) majority() bool {
 	return n > len(c.servers)/2
 }
 
-// Node is a node that runs; the test fails when it does not.
+// Node returns a running node, or fails the test.
 func (c *Cluster) Node(name supervisor.NodeName) *node.Node {
 	c.t.Helper()
 	n := c.nodes[name]
 	if n == nil {
-		c.t.Fatalf("node %s does not run", name)
+		c.t.Fatalf("node %s is not running", name)
 	}
 	return n.Node
 }
 
-// Leader is the node that leads, once one does.
+// Leader waits for a leader and returns its name.
 func (c *Cluster) Leader() (name supervisor.NodeName) {
 	c.t.Helper()
 	c.Wait("a leader", func() bool {
 		for n, x := range c.nodes {
-			if s := x.Status(); s.Role == "leader" && s.Leader == n && c.runs(n) && !c.net.isSilent(n) {
+			if s := x.Status(); s.Role == "leader" && s.Leader == n && c.runs(n) && !c.net.isPartitioned(n) {
 				name = n
 				return true
 			}
@@ -227,24 +230,24 @@ func (c *Cluster) Leader() (name supervisor.NodeName) {
 	return name
 }
 
-// Follower is a server that runs and does not lead.
+// Follower returns the name of a running server that is not the leader.
 func (c *Cluster) Follower() supervisor.NodeName {
 	c.t.Helper()
 	leader := c.Leader()
 	for _, s := range c.servers {
-		if c.runs(s) && s != leader && !c.net.isSilent(s) {
+		if c.runs(s) && s != leader && !c.net.isPartitioned(s) {
 			return s
 		}
 	}
-	c.t.Fatal("no other server runs")
+	c.t.Fatal("no follower is running")
 	return ""
 }
 
-// Kill ends a node without a goodbye, as kill -9 does: its connections break, and whoever dials it is refused.
+// Kill stops a node abruptly, like kill -9. Its connections break and new ones are refused.
 func (c *Cluster) Kill(name supervisor.NodeName) {
 	c.t.Helper()
 	n := c.Node(name)
-	c.net.die(name)
+	c.net.disconnect(name)
 	if err := c.nodes[name].end(); err != nil {
 		c.t.Errorf("kill %s: %v", n.Name(), err)
 	}
@@ -257,34 +260,34 @@ func (r *running) end() error {
 	return r.Close()
 }
 
-// CutOff lets nothing through to a node or from it, as a network that fails, until Heal. Nobody is told: what is sent waits.
-func (c *Cluster) CutOff(name supervisor.NodeName) { c.Node(name); c.net.silence(name) }
+// CutOff partitions a node from all others until Heal. Traffic stalls without errors.
+func (c *Cluster) CutOff(name supervisor.NodeName) { c.Node(name); c.net.partition(name) }
 
 // Heal ends a CutOff.
 func (c *Cluster) Heal(name supervisor.NodeName) { c.net.heal(name) }
 
-// Pause has a node do nothing, as SIGSTOP or a virtual machine that is frozen, until Resume: its timers stand still and nobody
-// hears from it. What its behaviors are just doing goes on, as code in a test can't be frozen.
+// Pause freezes a node's lease timers and network until Resume, like SIGSTOP. Handlers that are
+// already running continue.
 func (c *Cluster) Pause(name supervisor.NodeName) {
 	c.Node(name)
-	c.net.silence(name)
+	c.net.partition(name)
 	c.nodes[name].clock.pause()
 }
 
-// Resume ends a Pause. The node finds that its lease is over, if it was long.
+// Resume ends a Pause. After a long pause, the node finds that its lease has expired.
 func (c *Cluster) Resume(name supervisor.NodeName) {
 	c.Node(name)
 	c.nodes[name].clock.resume()
 	c.net.heal(name)
 }
 
-// Wait waits until something holds; the test fails when it never does.
+// Wait polls until holds returns true, and fails the test after Patience.
 func (c *Cluster) Wait(what string, holds func() bool) {
 	c.t.Helper()
 	pause := time.Millisecond
 	for until := time.Now().Add(Patience); !holds(); pause = min(2*pause, 20*time.Millisecond) {
 		if time.Now().After(until) {
-			c.t.Fatalf("waited in vain for: %s", what)
+			c.t.Fatalf("timed out waiting for: %s", what)
 		}
 		time.Sleep(pause)
 	}
@@ -296,7 +299,7 @@ func (c *Cluster) close() {
 		if a, err := n.Read(context.Background(), node.Query{Kind: node.QueryEvents, Stale: true}); !told && err == nil {
 			told = true
 			events, _ := json.MarshalIndent(a.Events, "", " ")
-			c.t.Logf("events as %s has them: %s", name, events)
+			c.t.Logf("events on %s: %s", name, events)
 		}
 		c.net.heal(name)
 		if !c.runs(name) {
@@ -308,8 +311,8 @@ func (c *Cluster) close() {
 	}
 	c.net.close()
 	if c.t.Failed() {
-		for name, s := range c.said {
-			c.t.Logf("%s logged last:\n%s", name, s)
+		for name, s := range c.logTail {
+			c.t.Logf("end of the log of %s:\n%s", name, s)
 		}
 	}
 }

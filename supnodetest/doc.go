@@ -1,7 +1,7 @@
-// Package supnodetest runs a whole cluster inside a test: nodes with real Raft and real disks, on a network in memory, so that a
-// test may kill nodes, cut them off, pause them, and let them join again.
+// Package supnodetest runs a cluster inside a test. The nodes use real Raft and real disks on an
+// in-memory network, and can be killed, partitioned, paused and restarted.
 //
-//	func TestTheWorkersOutliveANode(t *testing.T) {
+//	func TestWorkersSurviveNodeFailure(t *testing.T) {
 //		c := supnodetest.Start(t, 3, supnodetest.Behaviors(worker))
 //		pool, err := supervisor.Start(t.Context(), c.Node("n1"), supervisor.Options{Name: "pool", …})
 //		…
@@ -10,6 +10,6 @@
 //		c.Join("n2")
 //	}
 //
-// A cluster starts in about a second, and ends with its test. All nodes are in the process of the test, so nothing stops the code
-// of a behavior when its node is killed or paused, but the end of its context.
+// A cluster starts in about a second and stops when the test ends. All nodes share the test's
+// process, so killing a node cancels the contexts of its actors but cannot interrupt their code.
 package supnodetest

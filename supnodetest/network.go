@@ -11,8 +11,8 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// network connects the nodes of one cluster, in memory. The addresses look like those of this host, where a refused connection is
-// proof of a node's death.
+// network is an in-memory network. It uses loopback addresses, on which a refused connection proves
+// that a node is down.
 type network struct {
 	links sync.WaitGroup
 
@@ -22,11 +22,11 @@ type network struct {
 	open   map[*link]bool
 }
 
-// host is one node's place in the network.
+// host is a node's network endpoint.
 type host struct {
-	addr     string
-	listener *listener     // nil = the node does not run: nobody listens there, and nothing it says is heard
-	heard    chan struct{} // closed while the node is heard
+	addr      string
+	listener  *listener     // nil while the node is down
+	reachable chan struct{} // closed unless the node is partitioned
 }
 
 // link is a connection between two nodes.
@@ -39,20 +39,20 @@ func newNetwork() *network {
 	return &network{hosts: map[string]*host{}, byName: map[supervisor.NodeName]*host{}, open: map[*link]bool{}}
 }
 
-// addr is where a node is; it has a place from then on.
+// addr returns a node's address, allocating one on first use.
 func (n *network) addr(name supervisor.NodeName) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.byName[name]
 	if h == nil {
-		h = &host{addr: fmt.Sprintf("127.0.0.1:%d", 1+len(n.hosts)), heard: make(chan struct{})}
-		close(h.heard)
+		h = &host{addr: fmt.Sprintf("127.0.0.1:%d", 1+len(n.hosts)), reachable: make(chan struct{})}
+		close(h.reachable)
 		n.hosts[h.addr], n.byName[name] = h, h
 	}
 	return h.addr
 }
 
-// listen begins to listen for a node.
+// listen creates a node's listener.
 func (n *network) listen(name supervisor.NodeName) net.Listener {
 	l := &listener{addr: n.addr(name), calls: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
@@ -61,7 +61,7 @@ func (n *network) listen(name supervisor.NodeName) net.Listener {
 	return l
 }
 
-// listener takes what the network brings.
+// listener implements net.Listener.
 type listener struct {
 	addr   string
 	calls  chan net.Conn
@@ -85,13 +85,13 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return address(l.addr) }
 
-// address is a host's.
+// address implements net.Addr.
 type address string
 
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// dialFrom is how a node dials.
+// dialFrom returns a node's dial function.
 func (n *network) dialFrom(name supervisor.NodeName) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
 		n.mu.Lock()
@@ -104,7 +104,7 @@ func (n *network) dialFrom(name supervisor.NodeName) func(ctx context.Context, n
 		if !runs {
 			return nil, net.ErrClosed
 		}
-		if err := n.untilHeard(ctx, from, to); err != nil {
+		if err := n.awaitReachable(ctx, from, to); err != nil {
 			return nil, err
 		}
 		n.mu.Lock()
@@ -127,12 +127,12 @@ func (n *network) dialFrom(name supervisor.NodeName) func(ctx context.Context, n
 	}
 }
 
-// refused is what a kernel says where nobody listens.
+// refused returns the error of a connection to a closed port.
 func refused(addr string) error {
 	return &net.OpError{Op: "dial", Net: "tcp", Addr: address(addr), Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 }
 
-// named is a connection that says between whom it is.
+// named is a connection with addresses.
 type named struct {
 	net.Conn
 	remote, local string
@@ -141,7 +141,7 @@ type named struct {
 func (c named) RemoteAddr() net.Addr { return address(c.remote) }
 func (c named) LocalAddr() net.Addr  { return address(c.local) }
 
-// connect carries what two nodes say to each other.
+// connect starts relaying data in both directions.
 func (n *network) connect(l *link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -151,7 +151,7 @@ func (n *network) connect(l *link) {
 		both.Add(1)
 		n.links.Go(func() {
 			defer both.Done()
-			n.carry(l, l.ends[i], l.ends[1-i])
+			n.relay(l, l.ends[i], l.ends[1-i])
 		})
 	}
 	n.links.Go(func() {
@@ -162,12 +162,12 @@ func (n *network) connect(l *link) {
 	})
 }
 
-// carry brings what one node says to the other one, while both are heard.
-func (n *network) carry(l *link, from, to net.Conn) {
+// relay copies data in one direction, stalling during partitions.
+func (n *network) relay(l *link, from, to net.Conn) {
 	b := make([]byte, 32<<10)
 	for {
 		k, err := from.Read(b)
-		_ = n.untilHeard(context.Background(), l.from, l.to)
+		_ = n.awaitReachable(context.Background(), l.from, l.to)
 		if err == nil {
 			_, err = to.Write(b[:k])
 		}
@@ -179,14 +179,14 @@ func (n *network) carry(l *link, from, to net.Conn) {
 	}
 }
 
-// untilHeard waits until two nodes hear each other.
-func (n *network) untilHeard(ctx context.Context, hosts ...*host) error {
+// awaitReachable waits until none of the hosts is partitioned.
+func (n *network) awaitReachable(ctx context.Context, hosts ...*host) error {
 	for _, h := range hosts {
 		n.mu.Lock()
-		heard := h.heard
+		reachable := h.reachable
 		n.mu.Unlock()
 		select {
-		case <-heard:
+		case <-reachable:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -194,24 +194,24 @@ func (n *network) untilHeard(ctx context.Context, hosts ...*host) error {
 	return nil
 }
 
-func (n *network) isSilent(name supervisor.NodeName) bool {
+func (n *network) isPartitioned(name supervisor.NodeName) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	select {
-	case <-n.byName[name].heard:
+	case <-n.byName[name].reachable:
 		return false
 	default:
 		return true
 	}
 }
 
-func (n *network) silence(name supervisor.NodeName) {
+func (n *network) partition(name supervisor.NodeName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.byName[name]
 	select {
-	case <-h.heard:
-		h.heard = make(chan struct{})
+	case <-h.reachable:
+		h.reachable = make(chan struct{})
 	default:
 	}
 }
@@ -221,14 +221,14 @@ func (n *network) heal(name supervisor.NodeName) {
 	defer n.mu.Unlock()
 	h := n.byName[name]
 	select {
-	case <-h.heard:
+	case <-h.reachable:
 	default:
-		close(h.heard)
+		close(h.reachable)
 	}
 }
 
-// die breaks a node's connections; from now on it is refused.
-func (n *network) die(name supervisor.NodeName) {
+// disconnect closes a node's connections and its listener.
+func (n *network) disconnect(name supervisor.NodeName) {
 	n.heal(name)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -245,7 +245,7 @@ func (n *network) die(name supervisor.NodeName) {
 	}
 }
 
-// close ends all connections, and waits for what carries them.
+// close closes all connections and waits for their goroutines.
 func (n *network) close() {
 	n.mu.Lock()
 	for l := range n.open {

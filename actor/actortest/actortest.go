@@ -1,11 +1,11 @@
-// Package actortest runs one incarnation of a behavior for a test, without a cluster: each message is handled before the
-// function that sends it returns, and what the handlers send to others is captured.
+// Package actortest runs a single actor in a test, without a cluster. Each message is handled
+// before the function that sends it returns, and messages to other children are recorded.
 //
 //	a := actortest.Start(t, worker, Args{Size: 3})
 //	res, err := actortest.Call(a, Process, Task{ID: "t1"})
 //	for _, m := range a.Sent() { … }
 //
-// For a behavior that looks at the clock, run the test in a bubble of package testing/synctest.
+// Use testing/synctest for behaviors that depend on time.
 package actortest
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// The name of the child under test, and its node.
+// The identity of the actor under test.
 const (
 	Supervisor = "test"
 	Child      = "actor"
@@ -36,7 +36,7 @@ type Sent struct {
 	Call  bool
 }
 
-// Actor is the incarnation under test. Its functions are for one goroutine.
+// Actor is the incarnation under test. It is not safe for concurrent use.
 type Actor struct {
 	t       testing.TB
 	system  *actor.System
@@ -53,15 +53,14 @@ type Actor struct {
 	watched []*watching
 }
 
-// Start runs the init of a behavior with args, of which each becomes JSON as in a child spec. The test ends when the init
-// fails. The incarnation ends with the test.
+// Start starts b with args, each encoded as JSON as in a child spec. It fails the test if init
+// fails. The actor is stopped when the test ends.
 func Start(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
 	return started(t, b)(begin(t, b, actor.Options{}, nil, args))
 }
 
-// Far is Start of an actor all of whose messages and answers, to it and from it, travel as between two nodes: what would not arrive as it is
-// fails the call or cast.
+// Far is like Start, but encodes all messages and replies as if they crossed nodes.
 func Far(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
 	return started(t, b)(begin(t, b, actor.Options{Encode: true}, nil, args))
@@ -72,23 +71,23 @@ func started(t testing.TB, b actor.Behavior) func(*Actor, error) *Actor {
 	return func(a *Actor, err error) *Actor {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("the init of behavior %q failed: %s", b.Name(), err)
+			t.Fatalf("init of behavior %q failed: %s", b.Name(), err)
 		}
 		return a
 	}
 }
 
-// Resume is Start of an incarnation that comes after one which kept state (Context.Checkpoint).
+// Resume is like Start, but passes state to the actor as its checkpoint.
 func Resume(t testing.TB, b actor.Behavior, state any, args ...any) *Actor {
 	t.Helper()
 	raw, err := json.Marshal(state)
 	if err != nil {
-		t.Fatalf("the state has no JSON form: %s", err)
+		t.Fatalf("cannot encode the state as JSON: %s", err)
 	}
 	return started(t, b)(begin(t, b, actor.Options{}, raw, args))
 }
 
-// Init is Start for inits that may fail.
+// Init is like Start, but returns the error if init fails.
 func Init(t testing.TB, b actor.Behavior, args ...any) (*Actor, error) {
 	t.Helper()
 	return begin(t, b, actor.Options{}, nil, args)
@@ -109,7 +108,7 @@ func begin(t testing.TB, b actor.Behavior, o actor.Options, state []byte, args [
 	for i, v := range args {
 		raw, err := json.Marshal(v)
 		if err != nil {
-			return nil, fmt.Errorf("args[%d] has no JSON form: %w", i, err)
+			return nil, fmt.Errorf("cannot encode args[%d] as JSON: %w", i, err)
 		}
 		spec.Args = append(spec.Args, raw)
 	}
@@ -124,21 +123,20 @@ func begin(t testing.TB, b actor.Behavior, o actor.Options, state []byte, args [
 	}
 }
 
-// Ref is the ref of the child under test.
+// Ref returns the ref of the actor under test.
 func (a *Actor) Ref() actor.Ref { return a.ref }
 
-// Call has the actor handle a call and returns its answer. When it returns, an incarnation that ends because of it has
-// ended.
+// Call calls the actor and returns its reply. If the call stops the actor, Call waits for the exit.
 func Call[Q, R any](a *Actor, m actor.CallMessage[Q, R], q Q) (R, error) {
 	a.t.Helper()
-	ctx, done := a.while()
+	ctx, done := a.untilExit()
 	defer done()
 	r, err := m.Call(ctx, a.ref, q)
 	a.settle(1)
 	return r, err
 }
 
-// Cast has the actor handle a cast. When it returns, an incarnation that ends because of it has ended.
+// Cast sends a cast and waits until it is handled. If it stops the actor, Cast waits for the exit.
 func Cast[Q any](a *Actor, m actor.CastMessage[Q], q Q) error {
 	a.t.Helper()
 	if err := m.Cast(context.Background(), a.ref, q); err != nil {
@@ -148,20 +146,20 @@ func Cast[Q any](a *Actor, m actor.CastMessage[Q], q Q) error {
 	return nil
 }
 
-// settled is a call that comes after all messages that were sent before it.
+// settled is a no-op call used as a mailbox barrier.
 var settled = actor.DefineCall[struct{}, struct{}]("actortest.settled")
 
-// settle waits until what is in the mailbox is handled, so many times: what handlers send to their own actor comes later.
+// settle waits for the queued messages. Each extra round also covers what they sent to Self.
 func (a *Actor) settle(times int) {
-	ctx, done := a.while()
+	ctx, done := a.untilExit()
 	defer done()
 	for range times {
 		settled.Call(ctx, a.ref, struct{}{})
 	}
 }
 
-// while is a context that is done once the incarnation has ended: no other one comes after it.
-func (a *Actor) while() (ctx context.Context, done func()) {
+// untilExit returns a context that is canceled when the actor exits.
+func (a *Actor) untilExit() (ctx context.Context, done func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -177,8 +175,8 @@ func (a *Actor) while() (ctx context.Context, done func()) {
 	}
 }
 
-// Sent returns what the handlers have sent to other children since the last time, in order. What an actor sends to itself
-// it handles, before the next message of the test.
+// Sent returns the messages sent to other children since the previous call, in order. Messages that
+// the actor sends to itself are handled rather than recorded.
 func (a *Actor) Sent() []Sent {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -187,7 +185,7 @@ func (a *Actor) Sent() []Sent {
 	return sent
 }
 
-// Kept decodes the last checkpoint of the actor into state, a pointer; false = it has made none.
+// Kept decodes the actor's latest checkpoint into state. It reports false if there is none.
 func (a *Actor) Kept(state any) bool {
 	a.t.Helper()
 	a.mu.Lock()
@@ -196,7 +194,7 @@ func (a *Actor) Kept(state any) bool {
 		return false
 	}
 	if err := json.Unmarshal(a.kept, state); err != nil {
-		a.t.Fatalf("the checkpoint does not fit %T: %s", state, err)
+		a.t.Fatalf("cannot decode the checkpoint into %T: %s", state, err)
 	}
 	return true
 }
@@ -208,22 +206,22 @@ func (a *Actor) keep(_ context.Context, _ actor.Key, _ actor.Incarnation, _ uint
 	return nil
 }
 
-// Answer says what calls of the handlers to other children are answered with; without it they fail with actor.ErrNoNode.
-// The answer is of the type that the caller expects.
+// Answer sets the function that replies to the actor's outgoing calls. f must return the reply type
+// that the caller expects. By default calls fail with actor.ErrNoNode.
 func (a *Actor) Answer(f func(Sent) (any, error)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.answer = f
 }
 
-// Stop asks the actor to stop, as its supervisor would, and returns its end.
+// Stop stops the actor gracefully and returns its exit.
 func (a *Actor) Stop() actor.Exit {
 	a.system.Stop(a.ref.Key(), 1, -1)
 	<-a.over
 	return a.exit
 }
 
-// Exit returns the end of the incarnation; false while it runs.
+// Exit returns the actor's exit, or false if it is still running.
 func (a *Actor) Exit() (actor.Exit, bool) {
 	select {
 	case <-a.over:
@@ -233,7 +231,7 @@ func (a *Actor) Exit() (actor.Exit, bool) {
 	}
 }
 
-// watched is the behavior under test, which also says when it has settled.
+// watched wraps the behavior under test to handle the settled barrier.
 type watched struct{ actor.Behavior }
 
 func (w watched) New() actor.Server { return &server{w.Behavior.New()} }
@@ -259,10 +257,10 @@ func (w watch) Ended(e actor.Exit) {
 func (w watch) Unhandled(actor.Key, string) {}
 
 func (w watch) Hanging(k actor.Key, _ actor.Incarnation) {
-	w.a.t.Logf("%s hangs: its code does not return", k)
+	w.a.t.Logf("%s is hung: its code has not returned", k)
 }
 
-// router captures what goes to other children.
+// router records outgoing messages.
 type router struct{ a *Actor }
 
 func (r router) Cast(_ context.Context, to actor.Ref, m actor.Message) error {
@@ -276,7 +274,7 @@ func (r router) Cast(_ context.Context, to actor.Ref, m actor.Message) error {
 }
 
 func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []actor.Hop, reply any) error {
-	if to.Key() == r.a.ref.Key() { // it has ended, and nothing starts it again
+	if to.Key() == r.a.ref.Key() { // the actor has exited and will not restart
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -298,7 +296,7 @@ func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []act
 		return nil
 	}
 	if t := reflect.TypeOf(v); !t.AssignableTo(into.Type()) {
-		return fmt.Errorf("the test answers %s with a %s, and a %s is expected", m.Type(), t, into.Type())
+		return fmt.Errorf("the test replied to %s with type %s, expected %s", m.Type(), t, into.Type())
 	}
 	into.Set(reflect.ValueOf(v))
 	return nil

@@ -12,16 +12,16 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Cluster is what c.Cluster() gives to a behavior under test: supervisors whose children run at once and never end by themselves. Nothing
-// runs for them; what they are sent is captured.
+// Cluster is the fake behind Context.Cluster. Its children start immediately, run no code and never
+// exit on their own. Messages to them are recorded.
 type Cluster struct {
 	system *actor.System
 
-	mu    sync.Mutex // guards what follows
-	pools []*pool
-	made  uint64 // incarnations
-	heard map[*listener]bool
-	past  []supervisor.Event
+	mu        sync.Mutex // guards what follows
+	pools     []*pool
+	made      uint64 // incarnations
+	listeners map[*listener]bool
+	events    []supervisor.Event
 }
 
 type pool struct {
@@ -39,46 +39,46 @@ type child struct {
 	names    []string
 }
 
-type listener struct{ hear func(supervisor.Event) }
+type listener struct{ callback func(supervisor.Event) }
 
 var _ actor.Cluster = (*Cluster)(nil)
 
-// Cluster is the cluster that the actor asks.
+// Cluster returns the actor's fake cluster.
 func (a *Actor) Cluster() *Cluster { return a.cluster }
 
-// Emit has an event happen: whoever follows the events hears of it before Emit returns.
+// Emit publishes an event. OnLifecycleEvent callbacks run before it returns.
 func (f *Cluster) Emit(e supervisor.Event) {
 	f.mu.Lock()
-	e.ID = uint64(len(f.past)) + 1
-	f.past = append(f.past, e)
-	heard := make([]*listener, 0, len(f.heard))
-	for l := range f.heard {
-		heard = append(heard, l)
+	e.ID = uint64(len(f.events)) + 1
+	f.events = append(f.events, e)
+	listeners := make([]*listener, 0, len(f.listeners))
+	for l := range f.listeners {
+		listeners = append(listeners, l)
 	}
 	f.mu.Unlock()
-	for _, l := range heard {
-		l.hear(e)
+	for _, l := range listeners {
+		l.callback(e)
 	}
 }
 
 // OnLifecycleEvent implements actor.Cluster.
-func (f *Cluster) OnLifecycleEvent(hear func(supervisor.Event)) (stop func()) {
-	l := &listener{hear}
+func (f *Cluster) OnLifecycleEvent(callback func(supervisor.Event)) (stop func()) {
+	l := &listener{callback}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.heard == nil {
-		f.heard = map[*listener]bool{}
+	if f.listeners == nil {
+		f.listeners = map[*listener]bool{}
 	}
-	f.heard[l] = true
+	f.listeners[l] = true
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		delete(f.heard, l)
+		delete(f.listeners, l)
 	}
 }
 
 // Follow implements actor.Cluster.
-func (f *Cluster) Follow(ctx context.Context, after uint64, hear func(supervisor.Event) error) error {
+func (f *Cluster) Follow(ctx context.Context, after uint64, callback func(supervisor.Event) error) error {
 	news := make(chan struct{}, 1)
 	defer f.OnLifecycleEvent(func(supervisor.Event) {
 		select {
@@ -88,10 +88,10 @@ func (f *Cluster) Follow(ctx context.Context, after uint64, hear func(supervisor
 	})()
 	for {
 		f.mu.Lock()
-		next := slices.Clone(f.past[min(after, uint64(len(f.past))):])
+		next := slices.Clone(f.events[min(after, uint64(len(f.events))):])
 		f.mu.Unlock()
 		for _, e := range next {
-			if err := hear(e); err != nil {
+			if err := callback(e); err != nil {
 				return err
 			}
 			after = e.ID
@@ -104,17 +104,17 @@ func (f *Cluster) Follow(ctx context.Context, after uint64, hear func(supervisor
 	}
 }
 
-// find is a supervisor that is there; f.mu is held.
+// find looks up a supervisor. f.mu is held.
 func (f *Cluster) find(n supervisor.Name) (*pool, error) {
 	for _, p := range f.pools {
 		if p.spec.Name == n {
 			return p, nil
 		}
 	}
-	return nil, &supervisor.Problem{Code: supervisor.CodeSupervisorNotFound, Supervisor: n, Detail: fmt.Sprintf("there is no supervisor %q", n)}
+	return nil, &supervisor.Problem{Code: supervisor.CodeSupervisorNotFound, Supervisor: n, Detail: fmt.Sprintf("supervisor %q not found", n)}
 }
 
-// findRunning is one whose children can be changed; f.mu is held.
+// findRunning looks up a supervisor that has not stopped. f.mu is held.
 func (f *Cluster) findRunning(n supervisor.Name) (*pool, error) {
 	p, err := f.find(n)
 	if err == nil && p.stopped {
@@ -140,7 +140,7 @@ func (f *Cluster) StartSupervisor(_ context.Context, s supervisor.Spec) (supervi
 	}
 	if p, err := f.find(s.Name); err == nil {
 		if !p.stopped {
-			return "", &supervisor.Problem{Code: supervisor.CodeDuplicateSupervisor, Supervisor: s.Name, Detail: fmt.Sprintf("there is a supervisor %q already", s.Name)}
+			return "", &supervisor.Problem{Code: supervisor.CodeDuplicateSupervisor, Supervisor: s.Name, Detail: fmt.Sprintf("supervisor %q already exists", s.Name)}
 		}
 		f.pools = slices.DeleteFunc(f.pools, func(o *pool) bool { return o == p })
 	}
@@ -218,7 +218,7 @@ func (f *Cluster) StartChild(_ context.Context, n supervisor.Name, c supervisor.
 	case len(wrong) > 0:
 		return "", supervisor.InvalidSpec(wrong)
 	case p.child(c.ID) != nil:
-		return "", &supervisor.Problem{Code: supervisor.CodeDuplicateChild, Supervisor: n, Child: c.ID, Detail: fmt.Sprintf("supervisor %q has a child %q already", n, c.ID)}
+		return "", &supervisor.Problem{Code: supervisor.CodeDuplicateChild, Supervisor: n, Child: c.ID, Detail: fmt.Sprintf("supervisor %q already has a child %q", n, c.ID)}
 	}
 	f.run(p, c.WithDefaults())
 	return c.ID, nil
@@ -247,7 +247,7 @@ func (f *Cluster) StartChildArgs(_ context.Context, n supervisor.Name, args []js
 
 func wrongStrategy(p *pool) error {
 	return &supervisor.Problem{Code: supervisor.CodeWrongStrategy, Supervisor: p.spec.Name, Strategy: p.spec.Strategy,
-		Detail: fmt.Sprintf("supervisor %q has strategy %s: its children are started otherwise", p.spec.Name, p.spec.Strategy)}
+		Detail: fmt.Sprintf("supervisor %q has strategy %s, which does not support this operation", p.spec.Name, p.spec.Strategy)}
 }
 
 func (p *pool) child(id supervisor.ChildID) *child {
@@ -259,7 +259,7 @@ func (p *pool) child(id supervisor.ChildID) *child {
 	return nil
 }
 
-// with does something to a child that is there.
+// with calls do for an existing child, under the lock.
 func (f *Cluster) with(k supervisor.Key, do func(*pool, *child)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -269,7 +269,7 @@ func (f *Cluster) with(k supervisor.Key, do func(*pool, *child)) error {
 	}
 	c := p.child(k.Child)
 	if c == nil {
-		return &supervisor.Problem{Code: supervisor.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child, Detail: fmt.Sprintf("there is no child %s", k)}
+		return &supervisor.Problem{Code: supervisor.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child, Detail: fmt.Sprintf("child %s not found", k)}
 	}
 	do(p, c)
 	return nil

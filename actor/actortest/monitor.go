@@ -6,15 +6,15 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// watching is one monitor that the actor keeps on another child.
+// watching is a monitor held by the actor.
 type watching struct {
-	child actor.Ref
-	tell  func(actor.Exit)
+	child  actor.Ref
+	notify func(actor.Exit)
 }
 
-// monitor is what other nodes do for the monitors of a real one.
-func (a *Actor) monitor(child actor.Ref, tell func(actor.Exit)) (cancel func()) {
-	w := &watching{child, tell}
+// monitor implements actor.Options.Monitor.
+func (a *Actor) monitor(child actor.Ref, notify func(actor.Exit)) (cancel func()) {
+	w := &watching{child, notify}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.watched = append(a.watched, w)
@@ -25,7 +25,8 @@ func (a *Actor) monitor(child actor.Ref, tell func(actor.Exit)) (cancel func()) 
 	}
 }
 
-// Monitored are the children that the actor monitors, which all run until End.
+// Monitored returns the children that the actor monitors. They count as running until End is
+// called.
 func (a *Actor) Monitored() (children []actor.Ref) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -35,14 +36,14 @@ func (a *Actor) Monitored() (children []actor.Ref) {
 	return children
 }
 
-// End has a child end that the actor may monitor, and returns when the actor has handled that.
+// End simulates the exit of a child and waits until the actor has handled the notification.
 func (a *Actor) End(child actor.Ref, reason actor.Reason) {
 	a.mu.Lock()
 	watched := slices.Clone(a.watched)
 	a.mu.Unlock()
 	for _, w := range watched {
 		if w.child.Key() == child.Key() {
-			w.tell(actor.Exit{Key: child.Key(), Incarnation: child.Incarnation(), Reason: reason})
+			w.notify(actor.Exit{Key: child.Key(), Incarnation: child.Incarnation(), Reason: reason})
 		}
 	}
 	a.settle(2)

@@ -8,7 +8,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// whoIs is the child that has a name; f.mu is held.
+// whoIs returns the holder of a name. f.mu is held.
 func (f *Cluster) whoIs(name string) (k supervisor.Key, c *child, err error) {
 	for _, p := range f.pools {
 		for _, c := range p.children {
@@ -17,7 +17,7 @@ func (f *Cluster) whoIs(name string) (k supervisor.Key, c *child, err error) {
 			}
 		}
 	}
-	return k, nil, &supervisor.Problem{Code: supervisor.CodeNameNotFound, Name: name, Detail: fmt.Sprintf("nobody has the name %q", name)}
+	return k, nil, &supervisor.Problem{Code: supervisor.CodeNameNotFound, Name: name, Detail: fmt.Sprintf("name %q not found", name)}
 }
 
 // Named implements actor.Cluster.
@@ -39,7 +39,7 @@ func (f *Cluster) PutName(_ context.Context, name string, to supervisor.Ref) (er
 		case none != nil:
 			c.names = append(slices.Clone(c.names), name)
 		case has != k:
-			err = &supervisor.Problem{Code: supervisor.CodeNameTaken, Name: name, Detail: fmt.Sprintf("the name %q is %s's", name, has)}
+			err = &supervisor.Problem{Code: supervisor.CodeNameTaken, Name: name, Detail: fmt.Sprintf("name %q is taken by %s", name, has)}
 		}
 	})
 	if missing != nil {

@@ -1,6 +1,3 @@
-// Package ref is what names a child for messages: Key, Incarnation and Ref. Package actor sends to a Ref, and the handle of
-// package supervisor hands them out; neither knows the other, so the name lies below both. It knows no node: where a ref
-// leads is the business of its Place.
-//
-// Programs use these types under their names in package actor and package supervisor: actor.Ref, supervisor.Ref.
+// Package ref defines the types that identify a child. It has no dependencies, so packages actor
+// and supervisor can both use it. Applications use the aliases actor.Ref and supervisor.Ref.
 package ref

@@ -1,6 +1,6 @@
 package ref
 
-// Key names a child of a supervisor, whichever incarnation of it runs.
+// Key identifies a child across its incarnations.
 type Key struct {
 	Supervisor string `json:"supervisor"`
 	Child      string `json:"child"`
@@ -8,6 +8,6 @@ type Key struct {
 
 func (k Key) String() string { return k.Supervisor + "/" + k.Child }
 
-// Incarnation is the fencing token of one start of a child: larger at every start, below 2^53. A resource that remembers
-// the largest one it has seen, and refuses lower ones, is safe from a paused predecessor.
+// Incarnation is the fencing token of one start of a child. It increases with every start and stays
+// below 2^53.
 type Incarnation uint64

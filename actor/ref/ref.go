@@ -6,47 +6,50 @@ import (
 	"fmt"
 )
 
-// Ref names a child wherever it runs, through restarts and moves; a pinned one means one incarnation only. Refs of one node
-// can be compared with == and be keys of maps. A ref that was unmarshaled, or made by To, knows no node yet: inside an
-// actor it works as it is, elsewhere actor's System.Bind gives it one; to compare such refs use Equal.
+// Ref addresses a child on any node, across restarts and moves. A pinned ref addresses a single
+// incarnation.
+//
+// Refs bound to the same node can be compared with == and used as map keys. A ref that was decoded
+// or created with [To] is unbound: it works inside an actor, must be bound before use elsewhere,
+// and is compared with [Ref.Equal].
 type Ref struct {
 	key         Key
-	incarnation Incarnation // 0 = whichever runs
+	incarnation Incarnation // 0 = any
 	place       Place       // nil = unbound
 }
 
-// Place is where a bound ref's messages go; it belongs to one node, and is the same for all refs of that node to one child.
+// Place is the destination of a bound ref. All refs to one child on one node share a Place.
 type Place interface {
-	// Here is the incarnation of the child that runs on this node now; false when none does.
+	// Here returns the incarnation running on the local node, if any.
 	Here() (Incarnation, bool)
 }
 
-// To makes a ref from a name. It is not bound to a node.
+// To returns an unbound ref.
 func To(supervisor, child string) Ref { return Ref{key: Key{supervisor, child}} }
 
-// At is a ref bound to a place; inc pins it, 0 does not.
+// At returns a ref bound to p, pinned if inc is nonzero.
 func At(k Key, inc Incarnation, p Place) Ref { return Ref{k, inc, p} }
 
-// Key is the name of the child.
+// Key returns the child's key.
 func (r Ref) Key() Key { return r.key }
 
-// Incarnation is the one that a pinned ref means; 0 for a ref that is not pinned.
+// Incarnation returns the pinned incarnation, or 0.
 func (r Ref) Incarnation() Incarnation { return r.incarnation }
 
-// Place is where the messages of a bound ref go; nil for one that is not bound.
+// Place returns the ref's binding, or nil if it is unbound.
 func (r Ref) Place() Place { return r.place }
 
-// Aim is Place and Incarnation without a copy of r, which takes longer than to find its mailbox.
+// Aim returns Place and Incarnation without copying r, for the send path.
 func (r *Ref) Aim() (Place, Incarnation) { return r.place, r.incarnation }
 
-// IsZero reports whether r names no child.
+// IsZero reports whether r is the zero Ref.
 func (r Ref) IsZero() bool { return r.key == Key{} }
 
-// Equal reports whether two refs name the same child, and the same incarnation if they are pinned.
+// Equal reports whether both refs have the same key and pinned incarnation.
 func (r Ref) Equal(o Ref) bool { return r.key == o.key && r.incarnation == o.incarnation }
 
-// Pinned returns a ref to the incarnation that runs on this node now; once that has ended, it answers ErrStale. It reports
-// false when none runs here. The ref of an actor's own Context pins that actor's incarnation.
+// Pinned returns a ref to the incarnation currently running on the local node, or false if there is
+// none. Messages to a pinned ref fail with ErrStale once the incarnation has exited.
 func (r Ref) Pinned() (Ref, bool) {
 	if r.incarnation != 0 {
 		return r, true
@@ -90,7 +93,7 @@ func (r *Ref) UnmarshalJSON(raw []byte) error {
 		return err
 	}
 	if (j.Supervisor == "") != (j.Child == "") {
-		return errors.New("a ref names a supervisor and a child")
+		return errors.New("a ref requires both a supervisor and a child")
 	}
 	*r = Ref{key: j.Key, incarnation: j.Incarnation}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// What a value begins with.
+// Every encoded value starts with a tag.
 const (
 	tagNil byte = iota
 	tagFalse
@@ -24,18 +24,18 @@ const (
 	tagBytes  // length, bytes
 	tagList   // count, values
 	tagMap    // count, keys and values in turn
-	tagStruct // of each field that is set: name's length, name, value; then a zero
-	tagSome   // a pointer to what may be nil itself; its value follows
-	tagHeld   // of an interface: its type's length, type, value
+	tagStruct // name length, name and value of each nonzero field, then a zero
+	tagSome   // non-nil pointer to a nilable value, which follows
+	tagHeld   // interface: descriptor length, type descriptor, value
 	tagJSON   // length, JSON
 	tagTime   // length, bytes of time.Time
 	tagRef    // supervisor, child, incarnation
 )
 
-// MaxDepth bounds how many values are in each other.
+// MaxDepth is the maximum nesting depth of a value.
 const MaxDepth = 10_000
 
-// Append writes v, which is of the codec's type, behind b.
+// Append appends the encoding of v, which must have the codec's type, to b.
 func (c Codec) Append(b []byte, v any) ([]byte, error) {
 	if c.form == asHeld {
 		return c.appendHeld(b, v)
@@ -43,12 +43,12 @@ func (c Codec) Append(b []byte, v any) ([]byte, error) {
 	return c.append(b, reflect.ValueOf(v), 0)
 }
 
-// appendHeld is a function of its own, as its v is moved to the heap.
+// appendHeld is separate so that v does not escape to the heap in Append.
 func (c Codec) appendHeld(b []byte, v any) ([]byte, error) {
 	return c.append(b, reflect.ValueOf(&v).Elem(), 0)
 }
 
-// AppendAny writes a value whose type only the reader may know behind b.
+// AppendAny appends the encoding of a value of any type to b.
 func AppendAny(b []byte, v any) ([]byte, error) {
 	if v == nil {
 		return append(b, tagNil), nil
@@ -62,7 +62,7 @@ func AppendAny(b []byte, v any) ([]byte, error) {
 
 func (p *plan) append(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if depth > MaxDepth {
-		return b, fmt.Errorf("it is nested deeper than %d levels: does it point to itself?", MaxDepth)
+		return b, fmt.Errorf("value is cyclic or nested deeper than %d levels", MaxDepth)
 	}
 	if p.nilable && v.IsZero() {
 		return append(b, tagNil), nil
@@ -124,11 +124,11 @@ func (p *plan) append(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	case asHeld:
 		held := planOf(v.Elem().Type())
 		if held.held == "" {
-			return b, refused{fmt.Sprintf("is a %s in %s: give it that type, as the other node can't know it", held.t, article(p.t))}
+			return b, unsupportedError{fmt.Sprintf("is a %s stored in an interface; use the concrete type so that the receiver can decode it", held.t)}
 		}
 		return held.append(appendText(append(b, tagHeld), held.held), v.Elem(), depth+1)
 	case asJSON:
-		at := reflect.New(p.t) // its methods may be the pointer's
+		at := reflect.New(p.t) // the methods may have pointer receivers
 		at.Elem().Set(v)
 		raw, err := json.Marshal(at.Interface())
 		return append(binary.AppendUvarint(append(b, tagJSON), uint64(len(raw))), raw...), err
@@ -140,7 +140,7 @@ func (p *plan) append(b []byte, v reflect.Value, depth int) ([]byte, error) {
 		b = appendText(appendText(append(b, tagRef), r.Key().Supervisor), r.Key().Child)
 		return binary.AppendUvarint(b, uint64(r.Incarnation())), nil
 	}
-	return b, refused{fmt.Sprintf("is a %s, which has no meaning on another node", p.t)}
+	return b, unsupportedError{fmt.Sprintf("is a %s, which cannot be sent to another node", p.t)}
 }
 
 func (p *plan) appendFields(b []byte, v reflect.Value, depth int) ([]byte, error) {
@@ -151,7 +151,7 @@ func (p *plan) appendFields(b []byte, v reflect.Value, depth int) ([]byte, error
 			continue
 		}
 		if f.plan == nil {
-			return b, within(f.name, refused{"is set and not exported, so it would not arrive: export it"})
+			return b, within(f.name, unsupportedError{"is set but not exported; export it or implement a marshaler"})
 		}
 		var err error
 		if b, err = f.plan.append(appendText(b, f.name), in, depth+1); err != nil {
@@ -165,46 +165,39 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// refused is why a value can't travel; the words follow its place.
-type refused struct{ why string }
+// unsupportedError explains why a value cannot be encoded. why follows the value's path.
+type unsupportedError struct{ why string }
 
-func (r refused) Error() string { return "the value " + r.why }
+func (r unsupportedError) Error() string { return "the value " + r.why }
 
-// placed is an error with the place in the value at which it arose.
-type placed struct {
+// pathError locates an error within a value.
+type pathError struct {
 	at  string
 	err error
 }
 
-func (p *placed) Error() string {
-	if r, ok := p.err.(refused); ok {
+func (p *pathError) Error() string {
+	if r, ok := p.err.(unsupportedError); ok {
 		return p.at + " " + r.why
 	}
 	return p.at + ": " + p.err.Error()
 }
 
-func (p *placed) Unwrap() error { return p.err }
+func (p *pathError) Unwrap() error { return p.err }
 
-// maxPlace bounds the words about a place.
-const maxPlace = 200
+// maxPath limits the length of a path in an error.
+const maxPath = 200
 
 func within(at string, err error) error {
-	var p *placed
+	var p *pathError
 	if !errors.As(err, &p) {
-		return &placed{at, err}
+		return &pathError{at, err}
 	}
-	if len(p.at) < maxPlace {
+	if len(p.at) < maxPath {
 		if p.at[0] != '[' {
 			at += "."
 		}
 		p.at = at + p.at
 	}
 	return p
-}
-
-func article(t reflect.Type) string {
-	if t.NumMethod() == 0 {
-		return "an any"
-	}
-	return "a " + t.String()
 }

@@ -1,21 +1,16 @@
-// Package wire writes Go values as they travel between nodes, and reads them.
+// Package wire encodes the Go values that actors send between nodes.
 //
 //	b, err := wire.Of(reflect.TypeFor[Task]()).Append(nil, task)
 //	err = wire.Read(b, &task)
 //
-// # What it keeps
+// A value either arrives intact or is rejected by Append with the path of the offending part, such
+// as a nonzero unexported field, a function, a channel or a struct stored in an interface. Read is
+// safe on arbitrary input: the result is no deeper or longer than the input.
 //
-//   - A value arrives the same, or Append refuses it and says which part would change: an unexported field that is set, a function, a
-//     channel, a struct in an interface.
-//   - Whatever bytes Read is given, it returns. What it reads into is at most as deep and as long as they are.
+// # Format
 //
-// # The form
-//
-// Each value begins with a byte that says what follows, and fields go by their JSON names: two versions of a program understand
-// each other as long as a field that one of them lacks is not set. Zero fields are left out. A struct that keeps its state to itself
-// and has JSON methods (big.Int, netip.Addr) travels in that form.
-//
-// # What it does not know
-//
-// Messages, nodes, and who may read what.
+// Each value starts with a tag byte. Struct fields are identified by their JSON names and omitted
+// when zero, so two versions of a program interoperate as long as the sender sets no field that the
+// receiver lacks. A struct with unexported state and JSON or text marshalers, such as big.Int or
+// netip.Addr, is encoded with those methods.
 package wire

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// letters say the types that an interface's value may have; those of lists, maps and pointers follow '[', '{' and '*'.
+// letters maps the types allowed in an interface to their descriptors. Slices, maps and pointers
+// add the prefixes '[', '{' and '*'.
 var letters = map[reflect.Type]byte{
 	reflect.TypeFor[bool](): 'b', reflect.TypeFor[string](): 's', reflect.TypeFor[float32](): 'f', reflect.TypeFor[float64](): 'F',
 	reflect.TypeFor[int](): 'i', reflect.TypeFor[int8](): '1', reflect.TypeFor[int16](): '2', reflect.TypeFor[int32](): '4', reflect.TypeFor[int64](): '8',
@@ -24,10 +25,10 @@ var types = func() map[byte]reflect.Type {
 	return m
 }()
 
-// maxHeld bounds how much says the type of an interface's value.
+// maxHeld is the maximum length of a type descriptor.
 const maxHeld = 16
 
-// describe says a type that every program knows; empty = it is not one.
+// describe returns the descriptor of t, or "" if t cannot be sent in an interface.
 func describe(t reflect.Type) string {
 	if c, ok := letters[t]; ok {
 		return string(c)
@@ -55,9 +56,9 @@ func describe(t reflect.Type) string {
 	return s + elem
 }
 
-var errHeld = errors.New("a type that this node does not know")
+var errHeld = errors.New("unknown type in an interface value")
 
-// described is the type that describe has said, and what follows it.
+// described parses a type descriptor and returns the remaining bytes.
 func described(s []byte) (t reflect.Type, rest []byte, err error) {
 	if len(s) == 0 || len(s) > maxHeld {
 		return nil, nil, errHeld

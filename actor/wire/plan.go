@@ -12,11 +12,11 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// form is how values of a type are written.
+// form selects the encoding of a type.
 type form uint8
 
 const (
-	asNothing form = iota // functions, channels and the like: only their zero value travels
+	asNothing form = iota // functions, channels and the like: only nil can be sent
 	asBool
 	asInt
 	asUint
@@ -33,13 +33,13 @@ const (
 	asRef
 )
 
-// plan is what is worked out once for a type.
+// plan is the cached encoding strategy for a type.
 type plan struct {
 	t         reflect.Type
 	form      form
 	elem, key *plan
 	fields    []field
-	held      string // the type as an interface's value says it; empty = it can't
+	held      string // see describe
 	nilable   bool   // its zero value is written as nil
 }
 
@@ -50,12 +50,12 @@ type field struct {
 	plan  *plan
 }
 
-// Codec writes values of one type.
+// Codec encodes and decodes values of one type.
 type Codec struct{ *plan }
 
-var plans sync.Map // reflect.Type → *plan, of finished ones
+var plans sync.Map // reflect.Type to completed *plan
 
-// Of is the codec of a type.
+// Of returns the codec for t.
 func Of(t reflect.Type) Codec { return Codec{planOf(t)} }
 
 func planOf(t reflect.Type) *plan {
@@ -87,7 +87,8 @@ var (
 	}
 )
 
-// newPlan makes the plan of a type, and of all that it consists of. making has those that are not in plans yet.
+// newPlan builds the plans for t and its components. making holds unfinished plans, for recursive
+// types.
 func newPlan(t reflect.Type, making map[reflect.Type]*plan) *plan {
 	if p, ok := plans.Load(t); ok {
 		return p.(*plan)
@@ -108,7 +109,7 @@ func newPlan(t reflect.Type, making map[reflect.Type]*plan) *plan {
 		p.elem = newPlan(t.Elem(), making)
 	case p.form == asMap:
 		p.key, p.elem = newPlan(t.Key(), making), newPlan(t.Elem(), making)
-	case p.form == asStruct && !open(t, nil) && writesItself(t):
+	case p.form == asStruct && !transparent(t, nil) && hasMarshalers(t):
 		p.form = asJSON
 	case p.form == asStruct:
 		p.fields = fieldsOf(t, making)
@@ -122,8 +123,9 @@ func newPlan(t reflect.Type, making map[reflect.Type]*plan) *plan {
 	return p
 }
 
-// open reports whether all of a type's values can be read and made from outside. above has the types that it is part of.
-func open(t reflect.Type, above []reflect.Type) bool {
+// transparent reports whether reflection can read and rebuild every value of t. above lists the
+// enclosing types.
+func transparent(t reflect.Type, above []reflect.Type) bool {
 	if t == timeType || t == refType || slices.Contains(above, t) {
 		return true
 	}
@@ -132,12 +134,12 @@ func open(t reflect.Type, above []reflect.Type) bool {
 	case reflect.Interface, reflect.Func, reflect.Chan, reflect.UnsafePointer, reflect.Complex64, reflect.Complex128:
 		return false
 	case reflect.Slice, reflect.Array, reflect.Pointer:
-		return open(t.Elem(), above)
+		return transparent(t.Elem(), above)
 	case reflect.Map:
-		return open(t.Key(), above) && open(t.Elem(), above)
+		return transparent(t.Key(), above) && transparent(t.Elem(), above)
 	case reflect.Struct:
 		for i := range t.NumField() {
-			if f := t.Field(i); !reachable(f) || !open(f.Type, above) && !writesItself(f.Type) {
+			if f := t.Field(i); !reachable(f) || !transparent(f.Type, above) && !hasMarshalers(f.Type) {
 				return false
 			}
 		}
@@ -150,13 +152,13 @@ func reachable(f reflect.StructField) bool {
 	return f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct
 }
 
-// writesItself reports whether a type can write itself as JSON and read that again.
-func writesItself(t reflect.Type) bool {
+// hasMarshalers reports whether t can both marshal and unmarshal itself as JSON or text.
+func hasMarshalers(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
 	return p.Implements(jsonWriter) && p.Implements(jsonReader) || p.Implements(textWriter) && p.Implements(textReader)
 }
 
-// fieldsOf names the fields as JSON does. Where two would have one name, both go by that of Go.
+// fieldsOf names fields as encoding/json does, falling back to the Go names on a conflict.
 func fieldsOf(t reflect.Type, making map[reflect.Type]*plan) []field {
 	fields, named := make([]field, t.NumField()), map[string]int{}
 	for i := range fields {

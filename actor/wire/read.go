@@ -10,15 +10,15 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// Read reads the one value that b is into what a pointer points to, which is its zero value. Nothing of it shares memory with b.
+// Read decodes b into the zero value that into points to. The result does not alias b.
 func Read(b []byte, into any) error {
 	return Of(reflect.TypeOf(into).Elem()).Read(b, into)
 }
 
-// Read is the function Read for a pointer to a value of the codec's type.
+// Read decodes b into a pointer to the codec's type.
 func (c Codec) Read(b []byte, into any) error { return c.ReadValue(b, reflect.ValueOf(into).Elem()) }
 
-// ReadValue is Read for a zero value that can be set.
+// ReadValue decodes b into a settable zero value.
 func (c Codec) ReadValue(b []byte, into reflect.Value) error {
 	r := reader{b}
 	if err := c.read(&r, into, 0); err != nil {
@@ -27,13 +27,13 @@ func (c Codec) ReadValue(b []byte, into reflect.Value) error {
 	return r.end()
 }
 
-// firstElements is for how many elements of a list there is room before they have been read.
+// firstElements limits preallocation, because the element count is untrusted.
 const firstElements = 1024
 
 // read reads a value into v, which is zero and can be set.
 func (p *plan) read(r *reader, v reflect.Value, depth int) error {
 	tag, err := r.tag()
-	if err == nil && tag == tagHeld && p.form != asHeld { // whoever wrote it did not know what it is read into
+	if err == nil && tag == tagHeld && p.form != asHeld { // AppendAny did not know the target type
 		if _, err = r.bytes(); err == nil {
 			tag, err = r.tag()
 		}
@@ -51,7 +51,7 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 	if tag == tagNil {
 		return nil
 	}
-	wrong := func() error { return fmt.Errorf("it is %s, and a Go %s is wanted", said(tag), p.t) }
+	wrong := func() error { return fmt.Errorf("got %s, expected Go type %s", tagName(tag), p.t) }
 	switch p.form {
 	case asBool:
 		if tag != tagTrue && tag != tagFalse {
@@ -94,7 +94,7 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 		case v.Kind() == reflect.Slice:
 			v.SetBytes(append([]byte{}, b...))
 		case len(b) != v.Len():
-			return fmt.Errorf("it has %d bytes, and a Go %s is wanted", len(b), p.t)
+			return fmt.Errorf("got %d bytes, expected Go type %s", len(b), p.t)
 		default:
 			reflect.Copy(v, reflect.ValueOf(b))
 		}
@@ -155,17 +155,17 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 	return nil
 }
 
-// unmarshal is json.Unmarshal into a type with methods of its own, which may panic.
+// unmarshal calls json.Unmarshal and recovers from panics in custom unmarshalers.
 func unmarshal(b []byte, into any) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = fmt.Errorf("panic as its JSON was read: %.1000v", v)
+			err = fmt.Errorf("panic in unmarshaler: %.1000v", v)
 		}
 	}()
 	return json.Unmarshal(b, into)
 }
 
-// cmpErr prefers the reader's error to that about the kind.
+// cmpErr prefers a read error to a type mismatch.
 func cmpErr(err error, wrong func() error) error {
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (p *plan) readList(r *reader, v reflect.Value, depth int) error {
 		first := min(n, firstElements)
 		v.Set(reflect.MakeSlice(p.t, first, first))
 	case n != v.Len():
-		return fmt.Errorf("it has %d elements, and a Go %s is wanted", n, p.t)
+		return fmt.Errorf("got %d elements, expected Go type %s", n, p.t)
 	}
 	for i := range n {
 		if i == v.Len() {
@@ -205,10 +205,10 @@ func (p *plan) readMap(r *reader, v reflect.Value, depth int) error {
 	for range n {
 		key, elem := reflect.New(p.key.t).Elem(), reflect.New(p.elem.t).Elem()
 		if err := p.key.read(r, key, depth+1); err != nil {
-			return within("a key", err)
+			return within("map key", err)
 		}
 		if !key.Comparable() {
-			return errors.New("a key that can't be compared")
+			return errors.New("map key is not comparable")
 		}
 		if err := p.elem.read(r, elem, depth+1); err != nil {
 			return within(fmt.Sprintf("[%.40v]", key), err)
@@ -236,7 +236,7 @@ func (p *plan) readFields(r *reader, v reflect.Value, depth int) error {
 	}
 }
 
-// field finds a field, which is likely to be that one.
+// field looks up a field by name, starting at the likely index next.
 func (p *plan) field(name []byte, next int) *field {
 	for i := range p.fields {
 		f := &p.fields[(next+i)%len(p.fields)]
@@ -264,7 +264,7 @@ func (p *plan) readHeld(r *reader, v reflect.Value, depth int) error {
 	return nil
 }
 
-// JSON is the value that b is as JSON, for those who do not know its type: zero fields are left out.
+// JSON converts an encoded value to JSON without knowing its type. Zero fields are omitted.
 func JSON(b []byte) (json.RawMessage, error) {
 	r := reader{b}
 	v, err := r.any(0)
@@ -277,7 +277,7 @@ func JSON(b []byte) (json.RawMessage, error) {
 	return json.Marshal(v)
 }
 
-// any reads a value as what JSON makes of it.
+// any decodes a value into generic JSON types.
 func (r *reader) any(depth int) (any, error) {
 	tag, err := r.tag()
 	if err != nil {
@@ -353,7 +353,7 @@ func (r *reader) any(depth int) (any, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("byte %d begins no value", tag)
+	return nil, fmt.Errorf("unknown tag %d", tag)
 }
 
 // ref reads a ref, which is bound to no node.

@@ -7,16 +7,16 @@ import (
 )
 
 var (
-	errShort = errors.New("it ends too early")
-	errDeep  = errors.New("it is nested too deep")
+	errShort = errors.New("unexpected end of data")
+	errDeep  = errors.New("value is nested too deeply")
 )
 
-// reader reads from what is left.
+// reader holds the unread input.
 type reader struct{ b []byte }
 
 func (r *reader) end() error {
 	if len(r.b) > 0 {
-		return errors.New("something follows the value")
+		return errors.New("unexpected data after the value")
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (r *reader) float() (float64, error) {
 	return math.Float64frombits(n), nil
 }
 
-// count reads how many values or bytes follow: each is one byte at least.
+// count reads an element count. Every element takes at least one byte.
 func (r *reader) count() (int, error) {
 	n, err := r.uint()
 	if err == nil && n > uint64(len(r.b)) {
@@ -66,7 +66,7 @@ func (r *reader) count() (int, error) {
 	return int(n), err
 }
 
-// bytes reads a length and as many bytes, which are r's.
+// bytes reads a length-prefixed byte string that aliases the input.
 func (r *reader) bytes() ([]byte, error) {
 	n, err := r.count()
 	if err != nil {
@@ -77,7 +77,7 @@ func (r *reader) bytes() ([]byte, error) {
 	return b, nil
 }
 
-// asInt, asUint and asFloat read a number of any kind; false = it is none, or does not fit.
+// asInt, asUint and asFloat convert a number. They report false on a type mismatch or overflow.
 func (r *reader) asInt(tag byte) (int64, bool, error) {
 	switch tag {
 	case tagInt:
@@ -117,13 +117,13 @@ func (r *reader) asFloat(tag byte) (float64, bool, error) {
 	return 0, false, nil
 }
 
-// said are the words for what a tag begins.
-func said(tag byte) string {
-	words := [...]string{tagNil: "nothing", tagFalse: "a bool", tagTrue: "a bool", tagInt: "an integer", tagUint: "an integer", tagFloat: "a float",
-		tagText: "a text", tagBytes: "a row of bytes", tagList: "a list", tagMap: "a map", tagStruct: "a struct", tagSome: "a pointer",
-		tagHeld: "of a type of its own", tagJSON: "of a form of its own", tagTime: "a time", tagRef: "a ref"}
+// tagName describes a tag for error messages.
+func tagName(tag byte) string {
+	words := [...]string{tagNil: "nil", tagFalse: "a bool", tagTrue: "a bool", tagInt: "an integer", tagUint: "an integer", tagFloat: "a float",
+		tagText: "a string", tagBytes: "bytes", tagList: "a list", tagMap: "a map", tagStruct: "a struct", tagSome: "a pointer",
+		tagHeld: "an interface value", tagJSON: "a custom encoding", tagTime: "a time", tagRef: "a ref"}
 	if int(tag) < len(words) {
 		return words[tag]
 	}
-	return "nothing known"
+	return "an unknown tag"
 }

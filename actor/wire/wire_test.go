@@ -122,14 +122,14 @@ func TestWhatWouldChangeIsRefused(t *testing.T) {
 		v    any
 		want string
 	}{
-		{shy{1}, "secret is set and not exported, so it would not arrive: export it"},
-		{locked, "[1].mu is set and not exported"},
-		{order{Held: shy{}}, "Held is a wire_test.shy in an any: give it that type, as the other node can't know it"},
-		{[]any{map[string]any{"a": level(1)}}, "[0][a] is a wire_test.level in an any"},
-		{struct{ Err error }{errors.New("x")}, "Err is a *errors.errorString in a error"},
-		{func() {}, "the value is a func(), which has no meaning on another node"},
+		{shy{1}, "secret is set but not exported; export it"},
+		{locked, "[1].mu is set but not exported"},
+		{order{Held: shy{}}, "Held is a wire_test.shy stored in an interface; use the concrete type"},
+		{[]any{map[string]any{"a": level(1)}}, "[0][a] is a wire_test.level stored in an interface"},
+		{struct{ Err error }{errors.New("x")}, "Err is a *errors.errorString stored in an interface"},
+		{func() {}, "the value is a func(), which cannot be sent to another node"},
 		{struct{ Done chan int }{make(chan int)}, "Done is a chan int"},
-		{ring, "does it point to itself?"},
+		{ring, "cyclic"},
 	} {
 		if _, err := there(c.v); err == nil || !strings.Contains(err.Error(), c.want) || len(err.Error()) > 400 {
 			t.Errorf("%T: %.500v, want %q", c.v, err, c.want)
@@ -166,10 +166,10 @@ func TestAnotherVersionOfAType(t *testing.T) {
 		want string
 	}{
 		{after{Added: []int{1}}, &before{}, `unknown field "Added"`},
-		{before{N: 256}, &after{}, "N: it is an integer, and a Go uint8 is wanted"},
-		{before{N: -1}, &after{}, "N: it is an integer, and a Go uint8 is wanted"},
-		{"x", new(int), "it is a text, and a Go int is wanted"},
-		{[]int{1, 2}, new([3]int), "it has 2 elements, and a Go [3]int is wanted"},
+		{before{N: 256}, &after{}, "N: got an integer, expected Go type uint8"},
+		{before{N: -1}, &after{}, "N: got an integer, expected Go type uint8"},
+		{"x", new(int), "got a string, expected Go type int"},
+		{[]int{1, 2}, new([3]int), "got 2 elements, expected Go type [3]int"},
 	} {
 		b, err := wire.AppendAny(nil, c.v)
 		if err != nil {

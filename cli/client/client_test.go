@@ -59,11 +59,11 @@ func TestAPausedNodeIsPassedOver(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer paused.Close()
-	patience := machine.Stretch(500 * time.Millisecond)
+	healthInterval := machine.Stretch(500 * time.Millisecond)
 	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/healthz" {
 			select {
-			case <-time.After(3 * patience / 2):
+			case <-time.After(3 * healthInterval / 2):
 			case <-r.Context().Done():
 			}
 		}
@@ -75,10 +75,10 @@ func TestAPausedNodeIsPassedOver(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.patience = patience
+		c.healthInterval = healthInterval
 		_, err = c.Do(context.Background(), Request{Method: http.MethodPost, Path: []string{"v1", "x"}, Body: []byte("{}")})
 		c.Close()
-		if want := paused.URL + " can't be reached: it accepts connections and answers nothing, not even /healthz"; len(addrs) == 1 && (err == nil || err.Error() != want) || len(addrs) == 2 && err != nil {
+		if want := paused.URL + " can't be reached: the node accepts connections but does not respond, even to /healthz"; len(addrs) == 1 && (err == nil || err.Error() != want) || len(addrs) == 2 && err != nil {
 			t.Errorf("%v", err)
 		}
 	}
@@ -155,7 +155,7 @@ func TestNothingIsDoneElsewhere(t *testing.T) {
 		}
 		defer c.Close()
 		_, err = c.Do(context.Background(), Request{Method: http.MethodDelete, Path: []string{"v1", "supervisors", "pool", "children", ".."}})
-		if want := moved.URL + " answered with status 307: it points to " + s.URL + "/v1/supervisors/pool, and is no node"; addr == moved.URL && (err == nil || err.Error() != want) {
+		if want := moved.URL + " returned status 307: not a supnode address: it redirects to " + s.URL + "/v1/supervisors/pool"; addr == moved.URL && (err == nil || err.Error() != want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"net/http"
 )
 
-// Connect makes a request that becomes a connection of another protocol, at the first node that takes it.
+// Connect upgrades a request to the given protocol on the first node that accepts it.
 func (c *Client) Connect(ctx context.Context, r Request, protocol string) (conn io.ReadWriteCloser, err error) {
-	err = c.inTurn(ctx, elsewhere, func(addr string) (err error) {
+	err = c.failover(ctx, retryStream, func(addr string) (err error) {
 		conn, err = c.connect(ctx, addr, r, protocol)
 		return err
 	})
@@ -27,7 +27,7 @@ func (c *Client) connect(ctx context.Context, addr string, r Request, protocol s
 	req.Header.Set("Upgrade", protocol)
 	res, err := c.http.Do(req)
 	if err != nil {
-		return nil, unreachable(addr, lost(ctx, err))
+		return nil, unreachable(addr, causeOf(ctx, err))
 	}
 	if conn, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
 		return conn, nil
@@ -35,7 +35,7 @@ func (c *Client) connect(ctx context.Context, addr string, r Request, protocol s
 	defer res.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
 	if err == nil && res.StatusCode < http.StatusMultipleChoices {
-		err = errors.New("it answers, and does not change the protocol")
+		err = errors.New("the server did not switch protocols")
 	}
 	if err != nil {
 		return nil, unreachable(addr, err)

@@ -1,3 +1,5 @@
-// Package client asks a cluster over HTTP: it tries a list of addresses in turn until one gives an answer that counts,
-// and repeats a write under one idempotency key, so that it happens once however many nodes are asked.
+// Package client is the untyped HTTP transport for the admin API. It fails over between addresses
+// and repeats writes with the same idempotency key, so that they take effect once.
+//
+// Applications should use the typed client in github.com/supnode/supnode/client.
 package client

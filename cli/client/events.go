@@ -12,20 +12,20 @@ import (
 	"strings"
 )
 
-// maxEvent bounds one event, in bytes: the loss of a node names every child that ran there.
+// maxEvent limits the size of an event. A node failure event lists every affected child.
 const maxEvent = 64 << 20
 
-// Event is one event of a stream: its id, and its JSON.
+// Event is a lifecycle event in JSON, with its ID.
 type Event struct {
 	ID   uint64
 	Data []byte
 }
 
-// Stream follows the events after since at one node after the other: it gives each to take, in order, and returns when
-// the last node of the list has refused or ended its stream, when take fails, or when ctx ends. It returns the id of the
-// last event that was taken, to go on after. The error is never nil.
+// Stream calls take for each event after since, failing over between addresses. It returns when all
+// addresses have failed, take returns an error or ctx is done. It returns the ID to resume after,
+// and an error that is never nil.
 func (c *Client) Stream(ctx context.Context, since uint64, take func(Event) error) (uint64, error) {
-	err := c.inTurn(ctx, elsewhere, func(addr string) error {
+	err := c.failover(ctx, retryStream, func(addr string) error {
 		query := url.Values{"since": {strconv.FormatUint(since, 10)}}
 		return c.listen(ctx, addr, "text/event-stream", Request{Method: http.MethodGet, Path: []string{"v1", "events"}, Query: query}, func(in io.Reader) error {
 			return readEvents(in, &since, take)
@@ -34,7 +34,7 @@ func (c *Client) Stream(ctx context.Context, since uint64, take func(Event) erro
 	return since, err
 }
 
-// readEvents reads server-sent events, and moves since along.
+// readEvents reads server-sent events and advances since.
 func readEvents(from io.Reader, since *uint64, take func(Event) error) error {
 	in := bufio.NewScanner(from)
 	in.Buffer(nil, maxEvent)
@@ -45,13 +45,13 @@ func readEvents(from io.Reader, since *uint64, take func(Event) error) error {
 		switch {
 		case in.Text() == "" && e.Data != nil:
 			if err := take(e); err != nil {
-				return taking{err}
+				return callbackError{err}
 			}
 			*since, e = e.ID, Event{}
 		case name == "id":
 			id, err := strconv.ParseUint(value, 10, 64)
 			if err != nil {
-				return fmt.Errorf("the id of an event is %q", value)
+				return fmt.Errorf("invalid event ID %q", value)
 			}
 			e.ID = id
 		case name == "data":
@@ -61,5 +61,5 @@ func readEvents(from io.Reader, since *uint64, take func(Event) error) error {
 	if err := in.Err(); err != nil {
 		return err
 	}
-	return errors.New("its stream has ended")
+	return errors.New("event stream ended")
 }

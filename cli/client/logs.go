@@ -10,17 +10,17 @@ import (
 	"strconv"
 )
 
-// LogQuery says which log, and from where.
+// LogQuery selects a child's log and the starting position.
 type LogQuery struct {
 	Supervisor, Child string
-	Node              string // empty = where the child runs, or ran last
+	Node              string // default: the child's current or last node
 	Lines             int
-	After             string // in place of Lines: behind the record with this After
+	After             string // resume after the record with this cursor; overrides Lines
 	Follow            bool
-	Timestamps        bool // before each line
+	Timestamps        bool // prefix each line with its time
 }
 
-// LogRecord is a piece of a log: output, or a note for a person, or neither.
+// LogRecord is a chunk of output, a note for the reader or a keepalive.
 type LogRecord struct {
 	Data        []byte `json:"data,omitempty"`
 	Note        string `json:"note,omitempty"`
@@ -30,10 +30,11 @@ type LogRecord struct {
 	After       string `json:"after,omitempty"`
 }
 
-// Logs reads a log at one node after the other, and gives its records to take, in order. It returns nil at the log's end, and an error
-// when the last node of the list has refused or lost the log, when take fails, or when ctx ends. q.After is moved along, to go on there.
+// Logs calls take for each log record, failing over between addresses. It returns nil at the end of
+// the log, and an error when all addresses have failed, take fails or ctx is done. It advances
+// q.After so that the caller can resume.
 func (c *Client) Logs(ctx context.Context, q *LogQuery, take func(LogRecord) error) error {
-	return c.inTurn(ctx, elsewhere, func(addr string) error {
+	return c.failover(ctx, retryStream, func(addr string) error {
 		return c.listen(ctx, addr, "application/x-ndjson", q.request(), func(in io.Reader) error { return q.read(in, take) })
 	})
 }
@@ -51,7 +52,7 @@ func (q *LogQuery) request() Request {
 	return Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", q.Supervisor, "children", q.Child, "logs"}, Query: query}
 }
 
-// read reads records, and moves q.After along.
+// read decodes records and advances q.After.
 func (q *LogQuery) read(from io.Reader, take func(LogRecord) error) error {
 	for in := json.NewDecoder(from); ; {
 		var rec LogRecord
@@ -63,7 +64,7 @@ func (q *LogQuery) read(from io.Reader, take func(LogRecord) error) error {
 		}
 		if !rec.Alive {
 			if err := take(rec); err != nil {
-				return taking{err}
+				return callbackError{err}
 			}
 		}
 		if rec.After != "" {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// Problem is a cluster's refusal, as application/problem+json says it.
+// Problem is an API error in application/problem+json format.
 type Problem struct {
 	Title  string  `json:"title"`
 	Status int     `json:"status"`
@@ -18,7 +18,7 @@ type Problem struct {
 	Bound   uint64            `json:"bound"`
 }
 
-// Wrong is one place of a request that is wrong.
+// Wrong describes an invalid field in a request.
 type Wrong struct {
 	Location string `json:"location"`
 	Message  string `json:"message"`
@@ -28,26 +28,26 @@ func (p *Problem) Error() string {
 	switch {
 	case p.Detail == "":
 		return p.Title
-	case p.Code == "init_failed": // whose detail says it all
+	case p.Code == "init_failed": // the title would only repeat the detail
 		return p.Detail
 	}
 	return p.Title + ": " + p.Detail
 }
 
-// problemOf reads a refusal; an answer that is none becomes one that shows it.
+// problemOf decodes an error response. Other bodies become a Problem without a code.
 func problemOf(addr string, res *http.Response, body []byte) *Problem {
 	p := &Problem{}
 	if json.Unmarshal(body, p) == nil && p.Code != "" {
 		return p
 	}
-	p = &Problem{Title: fmt.Sprintf("%s answered with status %d", addr, res.StatusCode), Status: res.StatusCode, Detail: firstLine(body)}
+	p = &Problem{Title: fmt.Sprintf("%s returned status %d", addr, res.StatusCode), Status: res.StatusCode, Detail: firstLine(body)}
 	if to := res.Header.Get("Location"); to != "" {
-		p.Detail = fmt.Sprintf("it points to %s, and is no node", to)
+		p.Detail = fmt.Sprintf("not a supnode address: it redirects to %s", to)
 	}
 	return p
 }
 
-// maxShown bounds what is shown of an answer that is not understood, in bytes.
+// maxShown limits how much of an unrecognized response is quoted, in bytes.
 const maxShown = 200
 
 func firstLine(b []byte) string {

@@ -9,26 +9,25 @@ import (
 	"time"
 )
 
-// silence is how long an answer that goes on may pause; a node sends a sign of life every few seconds.
+// silence is the idle timeout of a stream. Nodes send a keepalive every few seconds.
 const silence = 15 * time.Second
 
-// elsewhere reports whether the next node is worth a try: a node has a bound on those who follow it.
-func elsewhere(err error) bool {
+// retryStream reports whether to try the next node. Each node limits its number of streams.
+func retryStream(err error) bool {
 	var p *Problem
 	return Passing(err) || (errors.As(err, &p) && p.Code == "busy")
 }
 
-// taking is an error of whoever takes what a stream brings.
-type taking struct{ error }
+// callbackError wraps an error from the stream's consumer, which must not cause a failover.
+type callbackError struct{ error }
 
-func (e taking) Unwrap() error { return e.error }
+func (e callbackError) Unwrap() error { return e.error }
 
-// listen asks a node for an answer that goes on, of the content type kind, and has read read it. The node is lost when it
-// says nothing for too long.
+// listen requests a stream of content type kind and passes its body to read.
 func (c *Client) listen(ctx context.Context, addr, kind string, r Request, read func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	quiet := time.AfterFunc(c.silence, func() { cancel(fmt.Errorf("it said nothing for %s", c.silence)) })
+	quiet := time.AfterFunc(c.silence, func() { cancel(fmt.Errorf("no data received for %s", c.silence)) })
 	defer quiet.Stop()
 	req, err := c.request(ctx, addr, r)
 	if err != nil {
@@ -37,12 +36,12 @@ func (c *Client) listen(ctx context.Context, addr, kind string, r Request, read 
 	req.Header.Set("Accept", kind)
 	res, err := c.http.Do(req)
 	if err != nil {
-		return unreachable(addr, lost(ctx, err))
+		return unreachable(addr, causeOf(ctx, err))
 	}
 	defer res.Body.Close()
-	heard := reading(func(p []byte) (int, error) {
+	heard := readerFunc(func(p []byte) (int, error) {
 		quiet.Reset(c.silence)
-		defer quiet.Stop() // whoever takes what it says may be slow
+		defer quiet.Stop() // a slow consumer must not trigger the timeout
 		return res.Body.Read(p)
 	})
 	if res.StatusCode != http.StatusOK {
@@ -55,20 +54,20 @@ func (c *Client) listen(ctx context.Context, addr, kind string, r Request, read 
 		}
 	}
 	switch err := read(heard); {
-	case err == nil, errors.As(err, &taking{}), errors.As(err, new(*Problem)):
+	case err == nil, errors.As(err, &callbackError{}), errors.As(err, new(*Problem)):
 		return err
 	default:
-		return fmt.Errorf("%s broke off: %w", addr, lost(ctx, err))
+		return fmt.Errorf("connection to %s lost: %w", addr, causeOf(ctx, err))
 	}
 }
 
-// reading is a Reader.
-type reading func(p []byte) (int, error)
+// readerFunc adapts a function to io.Reader.
+type readerFunc func(p []byte) (int, error)
 
-func (r reading) Read(p []byte) (int, error) { return r(p) }
+func (r readerFunc) Read(p []byte) (int, error) { return r(p) }
 
-// lost is why a stream broke off.
-func lost(ctx context.Context, err error) error {
+// causeOf prefers the reason for which ctx was canceled to err.
+func causeOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}

@@ -58,7 +58,7 @@ func TestAStreamThatSaysNothingIsLost(t *testing.T) {
 	}
 	defer c.Close()
 	c.silence = 50 * time.Millisecond
-	if _, err := c.Stream(context.Background(), 0, nil); err == nil || !Passing(err) || !strings.Contains(err.Error(), "it said nothing for 50ms") {
+	if _, err := c.Stream(context.Background(), 0, nil); err == nil || !Passing(err) || !strings.Contains(err.Error(), "no data received for 50ms") {
 		t.Errorf("%v", err)
 	}
 }

@@ -9,13 +9,14 @@ import (
 	"strings"
 )
 
-// A Unix socket is asked as a host whose name is its path in hexadecimal digits, below unixHost: connections are kept by host.
+// The HTTP transport pools connections by host, so a Unix socket is addressed as a host name made
+// of its hex-encoded path and unixHost.
 const (
 	unixPrefix = "unix:"
 	unixHost   = ".unix.invalid"
 )
 
-// urlOf is where an address is asked.
+// urlOf returns the base URL of an address.
 func urlOf(addr string) string {
 	if path, ok := strings.CutPrefix(addr, unixPrefix); ok {
 		return "http://" + hex.EncodeToString([]byte(path)) + unixHost
@@ -23,7 +24,7 @@ func urlOf(addr string) string {
 	return addr
 }
 
-// socketAt is the path of the socket that a host stands for; "" = it is a real one.
+// socketAt returns the socket path encoded in host, or "" for an ordinary host.
 func socketAt(host string) string {
 	if digits, ok := strings.CutSuffix(host, unixHost); ok {
 		if path, err := hex.DecodeString(digits); err == nil {

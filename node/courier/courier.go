@@ -15,23 +15,23 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The bounds of a courier.
+// Limits. A message that would exceed a queue or call limit fails with ErrBusy.
 const (
-	// MaxValue bounds the value of one message and of one answer that travel between nodes, in bytes.
+	// MaxValue is the maximum size of an encoded message or reply, in bytes.
 	MaxValue = 8 << 20
-	// MaxQueued and MaxQueuedBytes bound what waits to be sent to one node; one more is ErrBusy.
+	// MaxQueued and MaxQueuedBytes limit the send queue for each peer.
 	MaxQueued      = 16 << 10
 	MaxQueuedBytes = 64 << 20
-	// MaxCalls bounds the calls of this node's actors and clients that are under way to one node; one more is ErrBusy.
+	// MaxCalls limits the outstanding calls to each peer.
 	MaxCalls = 16 << 10
-	// MaxServed bounds the calls of other nodes that are under way here; one more is answered busy.
+	// MaxServed limits the incoming calls in progress.
 	MaxServed = 16 << 10
 )
 
-// askTimeout bounds the question whether a child runs, which a cast may have to ask, where its context has no deadline.
+// askTimeout limits a cast's directory lookup if its context has no deadline.
 const askTimeout = time.Second
 
-// retryEvery is the pause before a node that was not reached is tried again.
+// retryEvery is the delay before redialing an unreachable peer.
 const retryEvery = 50 * time.Millisecond
 
 // Port opens message streams; *rpc.Port is one.
@@ -39,7 +39,7 @@ type Port interface {
 	DialMessages(ctx context.Context, addr string, to sup.NodeName) (*rpc.MessageConn, error)
 }
 
-// Config is what a Courier works with; all but Logger is needed.
+// Config configures a Courier. Only Logger is optional.
 type Config struct {
 	Node      sup.NodeName
 	Port      Port
@@ -47,7 +47,7 @@ type Config struct {
 	Logger    hclog.Logger
 }
 
-// Courier carries messages to other nodes and takes theirs. It implements actor.Router.
+// Courier exchanges actor messages with other nodes. It implements actor.Router.
 type Courier struct {
 	node   sup.NodeName
 	port   Port
@@ -58,16 +58,16 @@ type Courier struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
-	served atomic.Int64 // calls of other nodes that are under way
+	served atomic.Int64 // incoming calls in progress
 
 	received, lost atomic.Uint64
-	latest         atomic.Pointer[route] // that was used
+	latest         atomic.Pointer[route] // most recently used route
 
-	mu     sync.Mutex // guards what follows
-	closed bool
-	lines  map[target]*line
-	routes map[ref.Place]*route    // by what all refs of this node to a child have in common
-	inlets map[sup.NodeName]*inlet // the newest of each node that sends here
+	mu        sync.Mutex // guards what follows
+	closed    bool
+	peers     map[target]*peerConn
+	routes    map[ref.Place]*route
+	receivers map[sup.NodeName]*receiver // newest stream from each peer
 }
 
 // target is a node at an address.
@@ -76,20 +76,21 @@ type target struct {
 	addr string
 }
 
-// New makes a courier; Use completes it.
+// New returns a Courier. Call Use before sending or serving messages.
 func New(c Config) *Courier {
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
-	r := &Courier{node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, lines: map[target]*line{}, routes: map[ref.Place]*route{}, inlets: map[sup.NodeName]*inlet{}}
+	r := &Courier{node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, peers: map[target]*peerConn{}, routes: map[ref.Place]*route{}, receivers: map[sup.NodeName]*receiver{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
 
-// Use gives the courier the actors of its node, before any message.
+// Use connects the Courier to the local actors.
 func (c *Courier) Use(s *actor.System) { c.system = s }
 
-// Close breaks every line and waits for their goroutines. Streams that are served end with the port.
+// Close closes all outgoing streams and waits for their goroutines. Incoming streams end with the
+// port.
 func (c *Courier) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -98,36 +99,37 @@ func (c *Courier) Close() {
 	c.tasks.Wait()
 }
 
-// Drop breaks the streams to a node that the cluster has declared lost: what was sent there has an unknown outcome, and
-// nobody waits for an answer that a frozen host will not give.
+// Drop closes the streams to a failed node, so that outstanding calls return ErrOutcomeUnknown
+// instead of waiting for a frozen host.
 func (c *Courier) Drop(node sup.NodeName) {
-	for _, l := range c.allLines() {
+	for _, l := range c.allPeers() {
 		if l.t.node == node {
 			l.cut()
 		}
 	}
 }
 
-// allLines are the lines of now. The lock of a line is taken before that of its courier, so it is not held for them.
-func (c *Courier) allLines() []*line {
+// allPeers returns a snapshot of the connections, because peerConn.mu is acquired before
+// Courier.mu.
+func (c *Courier) allPeers() []*peerConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Collect(maps.Values(c.lines))
+	return slices.Collect(maps.Values(c.peers))
 }
 
-// Stats counts what a courier has seen since it was made, and what waits now.
+// Stats holds a Courier's counters and queue lengths.
 type Stats struct {
 	Sent, Received uint64 // messages to and from other nodes
-	Lost           uint64 // casts that were queued for another node, or came from one, and reached no mailbox
-	Queued         int    // messages that wait to be sent
-	Calls          int    // calls of this node that wait for an answer of another
-	Served         int    // calls of other nodes that are under way here
+	Lost           uint64 // accepted casts that never reached a mailbox
+	Queued         int    // messages waiting to be sent
+	Calls          int    // outgoing calls waiting for a reply
+	Served         int    // incoming calls in progress
 }
 
 // Stats returns the counters.
 func (c *Courier) Stats() Stats {
 	s := Stats{Received: c.received.Load(), Lost: c.lost.Load(), Served: int(c.served.Load())}
-	for _, l := range c.allLines() {
+	for _, l := range c.allPeers() {
 		posted, queued, calls := l.load()
 		s.Sent += posted
 		s.Queued += queued

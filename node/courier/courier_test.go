@@ -391,7 +391,7 @@ func TestQueuesAreBoundedAndLossesAreCounted(t *testing.T) {
 	if !errors.Is(err, actor.ErrBusy) || taken > 2000 {
 		t.Errorf("after %d: %v", taken, err)
 	}
-	if err := wall.Cast(t.Context(), ref, text+text); !errors.As(err, &wrong) || !strings.Contains(err.Error(), "8388608 travel between nodes at most") {
+	if err := wall.Cast(t.Context(), ref, text+text); !errors.As(err, &wrong) || !strings.Contains(err.Error(), "the limit between nodes is 8388608") {
 		t.Errorf("a value that is too large: %v", err)
 	}
 	b.close()

@@ -10,21 +10,21 @@ import (
 // Place is where an incarnation of a child runs.
 type Place struct {
 	Node        sup.NodeName
-	Addr        string // of its node port
+	Addr        string // RPC address
 	Incarnation actor.Incarnation
 }
 
-// Directory knows where children run. Its errors are actor.ErrGone and actor.ErrNotActor, wrapped with words, or ctx's.
+// Directory locates children. Its errors wrap actor.ErrGone, actor.ErrNotActor or a context error.
 type Directory interface {
-	// Version changes with whatever Known may say; 0 = it is to be asked each time.
+	// Version changes whenever a result of Known may change. 0 disables caching.
 	Version() uint64
-	// Known is what this node knows, at once. It reports false when it does not know the child to run.
+	// Known returns the location of a running child from local knowledge, without blocking.
 	Known(k actor.Key) (Place, bool)
-	// Find waits until an incarnation larger than not runs, until ctx ends, or until woken is closed: then it reports false.
-	// It fails with ErrGone when the cluster has no such child.
+	// Find waits for a running incarnation newer than not. It reports false if woken is closed
+	// first, and returns ErrGone if the child does not exist.
 	Find(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (Place, bool, error)
-	// Ask asks whoever knows best whether a child runs, once: ErrGone when it does not.
+	// Ask queries the leader. It returns ErrGone if the child is not running.
 	Ask(ctx context.Context, k actor.Key) (Place, error)
-	// Missed says that an incarnation does not run where it did.
+	// Missed invalidates the cached location of an incarnation.
 	Missed(k actor.Key, inc actor.Incarnation)
 }

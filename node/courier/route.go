@@ -11,23 +11,23 @@ import (
 	"github.com/supnode/supnode/actor/ref"
 )
 
-// maxRoutes bounds the children whose places a courier keeps.
+// maxRoutes limits the route cache.
 const maxRoutes = 64 << 10
 
-// route is where a child was found last.
+// route is the cached location of a child.
 type route struct {
-	place   ref.Place     // of the child's refs
-	version atomic.Uint64 // of the directory that said so
-	at      Place
-	line    *line
-	lane    *lane // guarded by the line's mu
+	place    ref.Place     // of the child's refs
+	version  atomic.Uint64 // Directory.Version at the last check
+	at       Place
+	peerConn *peerConn
+	window   *window // guarded by peerConn.mu
 }
 
-// known is the route to a child that this node knows to run on another one; nil = it does not.
+// known returns the route to a child known to run on another node, or nil.
 func (c *Courier) known(to *actor.Ref) *route {
 	place, _ := to.Aim()
 	version := c.dir.Version()
-	r := c.latest.Load() // who sends much often sends to one child
+	r := c.latest.Load() // consecutive messages often have the same recipient
 	if r == nil || r.place != place {
 		c.mu.Lock()
 		r = c.routes[place]
@@ -44,22 +44,22 @@ func (c *Courier) known(to *actor.Ref) *route {
 	return c.route(*to, at, version)
 }
 
-// route is the route to a child that runs at a place, as that version of the directory says; 0 = whatever it says.
+// route caches and returns a route. With version 0 it is revalidated on the next use.
 func (c *Courier) route(to actor.Ref, at Place, version uint64) *route {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.routes[to.Place()]
 	if r == nil || r.at != at {
 		t := target{at.Node, at.Addr}
-		l := c.lines[t]
+		l := c.peers[t]
 		if l == nil {
-			l = newLine(c, t)
-			c.lines[t] = l
+			l = newPeerConn(c, t)
+			c.peers[t] = l
 		}
 		if len(c.routes) >= maxRoutes {
 			clear(c.routes)
 		}
-		r = &route{place: to.Place(), at: at, line: l}
+		r = &route{place: to.Place(), at: at, peerConn: l}
 		c.routes[to.Place()] = r
 		c.latest.Store(r)
 	}
@@ -67,8 +67,7 @@ func (c *Courier) route(to actor.Ref, at Place, version uint64) *route {
 	return r
 }
 
-// find asks where a child runs with an incarnation larger than not, and waits for it. A pinned incarnation is not waited
-// for: it has run.
+// find waits for an incarnation newer than not. Pinned refs do not wait.
 func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation) (*route, error) {
 	if to.Incarnation() != 0 {
 		return c.ask(ctx, to, not)
@@ -92,7 +91,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 	}
 }
 
-// ask asks where a pinned incarnation, or one of a child that a cast is for, runs.
+// ask looks up a child without waiting for it to restart.
 func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) (*route, error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
@@ -101,7 +100,7 @@ func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) 
 	}
 	at, err := c.dir.Ask(ctx, to.Key())
 	if err == nil && (at.Incarnation <= not || at.Node == c.node) {
-		err = actor.ErrGone // it does not run there, whatever is not known yet
+		err = actor.ErrGone // the directory has not seen the exit yet
 	}
 	switch {
 	case err == nil:
@@ -112,8 +111,8 @@ func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) 
 	return nil, err
 }
 
-// late is the end of a call's patience, with why it was in vain.
-func late(ctx context.Context, why error) error {
+// timeoutError returns ctx's error, with why attached to a timeout.
+func timeoutError(ctx context.Context, why error) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", actor.ErrTimeout, why)
 	}

@@ -19,14 +19,14 @@ type message struct {
 	typ   string
 	chain []actor.Hop
 	value
-	deadline time.Time // of a call; zero = that of its context alone
+	deadline time.Time // for calls; zero = only the context's
 
-	of     actor.Message // whose value that is to be
-	buffer *[]byte       // of value.wire; nil = value has JSON, and is complete
-	wait   *waiting      // of the last call; nil = none can be used again
+	of     actor.Message // the message to encode
+	buffer *[]byte       // backs value.wire; nil if value is already JSON
+	wait   *pendingCall  // reusable state of the previous attempt, or nil
 }
 
-// buffers keeps those in which values are written, until a line has them.
+// buffers is a pool of encoding buffers.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func (m *message) release() {
@@ -38,8 +38,8 @@ func (m *message) release() {
 	}
 }
 
-// write writes the value as the node of a line reads it.
-func (m *message) write(l *line) (err error) {
+// write encodes the value in the protocol of the peer.
+func (m *message) write(l *peerConn) (err error) {
 	if m.buffer != nil {
 		if m.wire, err = m.of.Append((*m.buffer)[:0]); err == nil && !l.modern.Load() {
 			m.json, err = m.of.JSON()
@@ -59,10 +59,10 @@ func (m *message) write(l *line) (err error) {
 func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error {
 	buffer := buffers.Get().(*[]byte)
 	_, inc := to.Aim()
-	if r := c.known(&to); r != nil && r.line.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
+	if r := c.known(&to); r != nil && r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
 		value, err := m.Append((*buffer)[:0])
 		*buffer = value
-		if err == nil && r.line.castOn(r, m.Type(), inc, value) {
+		if err == nil && r.peerConn.castFast(r, m.Type(), inc, value) {
 			buffers.Put(buffer)
 			return nil
 		}
@@ -72,8 +72,8 @@ func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error
 	return c.cast(ctx, &post)
 }
 
-// CastJSON queues a message that came as JSON, wherever the child runs. Errors are those of CastMessage.Cast; one about the
-// type or value is known only when the child runs on this node.
+// CastJSON casts a JSON message to a child on any node. It returns the errors of CastMessage.Cast.
+// An invalid type or value is reported only for a local child.
 func (c *Courier) CastJSON(ctx context.Context, to actor.Ref, in actor.Incoming) error {
 	err := c.system.CastJSON(to, in)
 	if !errors.Is(err, actor.ErrGone) {
@@ -99,10 +99,10 @@ func (c *Courier) cast(ctx context.Context, m *message) error {
 	if _, inc := m.to.Aim(); inc != 0 && inc != r.at.Incarnation {
 		return actor.ErrStale
 	}
-	if err := m.write(r.line); err != nil {
+	if err := m.write(r.peerConn); err != nil {
 		return err
 	}
-	return r.line.cast(ctx, r, m)
+	return r.peerConn.cast(ctx, r, m)
 }
 
 // Call implements actor.Router.
@@ -119,7 +119,7 @@ func (c *Courier) CallWithin(ctx context.Context, limit time.Duration, to actor.
 func (c *Courier) call(ctx context.Context, deadline time.Time, to actor.Ref, m actor.Message, chain []actor.Hop, reply any) error {
 	post := message{to: to, typ: m.Type(), chain: chain, deadline: deadline, of: m, buffer: buffers.Get().(*[]byte)}
 	defer post.release()
-	a, err := c.carry(ctx, &post)
+	a, err := c.deliver(ctx, &post)
 	if err != nil {
 		return err
 	}
@@ -129,12 +129,13 @@ func (c *Courier) call(ctx context.Context, deadline time.Time, to actor.Ref, m 
 		err = wire.Read(a.wire, reply)
 	}
 	if err != nil {
-		return &actor.MessageError{Node: string(c.node), Key: to.Key(), Type: m.Type(), Answer: true, Err: fmt.Errorf("the answer does not fit %T: %w", reply, err)}
+		return &actor.MessageError{Node: string(c.node), Key: to.Key(), Type: m.Type(), Answer: true, Err: fmt.Errorf("cannot decode the reply into %T: %w", reply, err)}
 	}
 	return nil
 }
 
-// CallJSON carries out a call that came as JSON, wherever the child runs. Errors are those of CallMessage.Call. ctx has a deadline.
+// CallJSON calls a child on any node with a JSON message. ctx must have a deadline. It returns the
+// errors of CallMessage.Call.
 func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming) (json.RawMessage, error) {
 	to = c.system.Bind(to)
 	deadline, _ := ctx.Deadline()
@@ -148,21 +149,21 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 		} else if !errors.Is(err, actor.ErrGone) {
 			return nil, err
 		}
-		a, err := c.carry(ctx, &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: ofJSON(in)})
+		a, err := c.deliver(ctx, &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: ofJSON(in)})
 		if !errors.Is(err, actor.ErrHere) {
 			return a.json, err
 		}
 	}
 }
 
-// carry finds the child and has its node carry out a call, again and again until a node has taken it. ErrHere: it runs on
-// this node.
-func (c *Courier) carry(ctx context.Context, m *message) (a answer, err error) {
+// deliver locates the child and sends the call, retrying until a node accepts it. It returns
+// ErrHere if the child runs locally.
+func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error) {
 	var not actor.Incarnation // is known not to run
 	for {
 		r := c.known(&m.to)
 		if r == nil || r.at.Incarnation <= not {
-			if _, has := ctx.Deadline(); !has && !m.deadline.IsZero() { // from here on it may take long
+			if _, has := ctx.Deadline(); !has && !m.deadline.IsZero() { // only the slow path needs a timer
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithDeadline(ctx, m.deadline)
 				defer cancel()
@@ -174,14 +175,14 @@ func (c *Courier) carry(ctx context.Context, m *message) (a answer, err error) {
 		if _, pinned := m.to.Aim(); pinned != 0 && pinned != r.at.Incarnation {
 			return a, actor.ErrStale
 		}
-		if err := m.write(r.line); err != nil {
+		if err := m.write(r.peerConn); err != nil {
 			return a, err
 		}
-		a, err = r.line.call(ctx, r, m)
+		a, err = r.peerConn.call(ctx, r, m)
 		switch {
 		case errors.Is(err, errUnsent):
 			if pause(ctx, retryEvery) != nil {
-				return a, late(ctx, err)
+				return a, timeoutError(ctx, err)
 			}
 			if !m.deadline.IsZero() && time.Now().After(m.deadline) {
 				return a, fmt.Errorf("%w: %w", actor.ErrTimeout, err)

@@ -9,10 +9,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxStack bounds the stack of a panic that travels.
+// maxStack limits the panic stack sent to a caller, in bytes.
 const maxStack = 16 << 10
 
-// answered says what became of a call: what a handler answered, or why none did. v has the form that the caller wants.
+// answered converts the result of a call to an answer.
 func answered(id uint64, v value, err error) answer {
 	if err == nil && v.size() <= MaxValue {
 		return answer{id: id, value: v}
@@ -52,10 +52,10 @@ func answered(id uint64, v value, err error) answer {
 }
 
 func tooLong(n int) string {
-	return fmt.Sprintf("it has %d bytes, and %d travel between nodes at most", n, MaxValue)
+	return fmt.Sprintf("encoded value is %d bytes; the limit between nodes is %d", n, MaxValue)
 }
 
-// err is what an answer of a node says to the caller; nil = the handler's value.
+// err converts an answer to the caller's error, or nil for a reply.
 func (a *answer) err(node sup.NodeName, k actor.Key, typ string) error {
 	wrong := func(answer bool) error {
 		e := &actor.MessageError{Node: string(node), Key: k, Type: typ, Answer: answer, Err: errors.New(a.text)}
@@ -86,12 +86,12 @@ func (a *answer) err(node sup.NodeName, k actor.Key, typ string) error {
 	case rpc.VerdictPanic:
 		return &actor.PanicError{Key: k, Type: typ, Value: a.text, Stack: a.stack}
 	case rpc.VerdictUnknown:
-		return fmt.Errorf("%w: node %s says so", actor.ErrOutcomeUnknown, node)
+		return fmt.Errorf("%w (reported by node %s)", actor.ErrOutcomeUnknown, node)
 	}
-	return fmt.Errorf("%w: node %s gave the verdict %d, which this node does not know", actor.ErrOutcomeUnknown, node, a.verdict)
+	return fmt.Errorf("%w: node %s returned unknown verdict %d", actor.ErrOutcomeUnknown, node, a.verdict)
 }
 
-// unhandled is actor.ErrUnhandled in another node's words.
+// unhandled is actor.ErrUnhandled with the peer's message.
 type unhandled struct{ text string }
 
 func (e unhandled) Error() string { return e.text }

@@ -119,7 +119,7 @@ func TestRule_S14a_InitsThatFail(t *testing.T) {
 		r.spawn(one, "-1")
 		r.ended(one, sup.ExitError, true, "it must not be negative")
 		r.spawn(one, `"x"`)
-		r.ended(one, sup.ExitError, true, "args[0] does not fit int")
+		r.ended(one, sup.ExitError, true, "cannot decode args[0] into int")
 		r.spawn(one, "999")
 		r.ended(one, sup.ExitError, true, "init did not return within 1s")
 		r.runner.Spawn(agent.Spawn{Spawn: lease.Spawn{Key: key, Inc: one, Behavior: "ghost"}})
@@ -165,7 +165,7 @@ func TestRule_A2_NothingRunsAfterTheLease(t *testing.T) {
 		if _, err := get.Call(ctx, r.ref(), struct{}{}); !errors.Is(err, actor.ErrTimeout) {
 			t.Fatalf("a call after the lease: %v", err)
 		}
-		r.ended(one, sup.ExitKilled, false, "the lease of its node is over")
+		r.ended(one, sup.ExitKilled, false, "node lease expired")
 	})
 }
 
@@ -174,7 +174,7 @@ func TestRule_A3_TheFenceKillsAndANewLeaseRunsAgain(t *testing.T) {
 		r.spawn(one, "0")
 		r.started(one)
 		r.runner.Fence()
-		r.ended(one, sup.ExitKilled, false, "the lease of its node is over")
+		r.ended(one, sup.ExitKilled, false, "node lease expired")
 		r.lease(10 * time.Second)
 		two := sup.Incarnation{Gen: 2, Index: 3}
 		r.spawn(two, "5")

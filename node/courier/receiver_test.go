@@ -20,7 +20,7 @@ func TestWhoTakesNoAnswersIsNotRead(t *testing.T) {
 		for _, full := range []struct {
 			count, size int
 		}{{maxAnswers, 0}, {MaxQueuedBytes / MaxValue, MaxValue}} {
-			in := newInlet(c, "a", silent{})
+			in := newReceiver(c, "a", silent{})
 			content := make([]byte, full.size)
 			for range full.count {
 				if !in.awaitRoom() {
@@ -41,7 +41,7 @@ func TestWhoTakesNoAnswersIsNotRead(t *testing.T) {
 				in.answer(answer{value: value{wire: content}})
 			}
 			go func() { reads <- in.awaitRoom() }()
-			close(in.mute)
+			close(in.writerDone)
 			if synctest.Wait(); len(reads) != 1 || <-reads {
 				t.Fatal("who is gone is not waited for")
 			}
@@ -55,19 +55,19 @@ func TestNothingIsForgottenWhileSomebodyWrites(t *testing.T) {
 	defer c.Close()
 	c.Use(actor.NewSystem(actor.Options{Node: "b"}))
 	defer c.system.Close()
-	in := newInlet(c, "a", silent{})
-	if err := in.hear(appendKey([]byte{sayChild}, actor.Key{Supervisor: "s", Child: "w"})); err != nil {
+	in := newReceiver(c, "a", silent{})
+	if err := in.handleFrame(appendKey([]byte{frameChild}, actor.Key{Supervisor: "s", Child: "w"})); err != nil {
 		t.Fatal(err)
 	}
-	for what, say := range map[string]func(){
+	for what, queueFrame := range map[string]func(){
 		"an answer": func() { in.answer(answer{id: 1}) },
-		"room":      func() { in.tellRoom(in.children[0], true) },
+		"room":      func() { in.sendWindow(in.children[0], true) },
 	} {
 		in.answer(answer{id: 2})
 		in.mu.Lock()
 		out := in.take()
 		in.mu.Unlock()
-		say()
+		queueFrame()
 		<-in.kick // the writer looks, and somebody writes
 		in.mu.Lock()
 		if len(in.take()) > 0 {
@@ -101,13 +101,13 @@ func (e ended) Write([]byte) error {
 func TestRule_S41_NothingIsSentInVain(t *testing.T) {
 	c := New(Config{Node: "a", Directory: nowhere{}})
 	defer c.Close()
-	l, conn := newLine(c, target{"b", ""}), ended{t: t}
+	l, conn := newPeerConn(c, target{"b", ""}), ended{t: t}
 	l.conn, l.runs = conn, true
 	failed := make(chan error)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	go func() {
-		_, err := l.call(ctx, &route{line: l}, &message{to: actor.RefTo("s", "w"), typ: "x", value: value{wire: []byte{0}}})
+		_, err := l.call(ctx, &route{peerConn: l}, &message{to: actor.RefTo("s", "w"), typ: "x", value: value{wire: []byte{0}}})
 		failed <- err
 	}()
 	err := l.write(conn, nil)
@@ -124,12 +124,12 @@ func TestRule_S41_NothingIsSentInVain(t *testing.T) {
 type silent struct{}
 
 func (silent) Write([]byte) error    { return nil }
-func (silent) Next() ([]byte, error) { return nil, errParcel }
+func (silent) Next() ([]byte, error) { return nil, errFrame }
 func (silent) Free() bool            { return false }
 func (silent) Over() bool            { return false }
 func (silent) Close()                {}
 
-func takeAll(in *inlet) {
+func takeAll(in *receiver) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.written(in.take(), nil)
@@ -141,8 +141,8 @@ var (
 )
 
 // What the fuzz tests begin with: parcels with a length before each.
-func say(parcels ...[]byte) (all []byte) {
-	for _, p := range parcels {
+func queueFrame(frames ...[]byte) (all []byte) {
+	for _, p := range frames {
 		all = append(append(all, byte(len(p))), p...)
 	}
 	return all
@@ -181,14 +181,14 @@ func FuzzWhatAnInletHears(f *testing.F) {
 	}
 	<-woken
 	release()
-	call := letter{id: 1, left: time.Second, chain: []actor.Hop{{Key: key, Incarnation: 2}}, value: value{wire: []byte{8, 1, 3, 2}}}
-	cast := letter{typ: 1, value: value{json: []byte(`{"a": 1}`)}}
-	begin := say(appendKey([]byte{sayChild}, key), append([]byte{sayType}, sum.Name()...), append([]byte{sayType}, seen.Name()...))
+	call := request{id: 1, left: time.Second, chain: []actor.Hop{{Key: key, Incarnation: 2}}, value: value{wire: []byte{8, 1, 3, 2}}}
+	cast := request{typ: 1, value: value{json: []byte(`{"a": 1}`)}}
+	begin := queueFrame(appendKey([]byte{frameChild}, key), append([]byte{frameType}, sum.Name()...), append([]byte{frameType}, seen.Name()...))
 	f.Add(begin)
-	f.Add(append(begin, say([]byte{sayAge, 0, 0, 0, 9}, call.appendTo(nil), cast.appendTo(nil), []byte{sayCancel, 1}, []byte{sayAsk, 0}, []byte{sayForget}, cast.appendTo(nil))...))
+	f.Add(append(begin, queueFrame([]byte{frameAge, 0, 0, 0, 9}, call.appendTo(nil), cast.appendTo(nil), []byte{frameCancel, 1}, []byte{frameWindowRequest, 0}, []byte{frameReset}, cast.appendTo(nil))...))
 	f.Fuzz(func(t *testing.T, said []byte) {
-		in := newInlet(c, "a", silent{})
-		each(said, in.hear)
+		in := newReceiver(c, "a", silent{})
+		each(said, in.handleFrame)
 		takeAll(in)
 		in.giveUp()
 		if _, err := sum.Call(context.Background(), to, []int{1}); err != nil {
@@ -202,12 +202,12 @@ func FuzzWhatALineHears(f *testing.F) {
 	f.Cleanup(c.Close)
 	key := actor.Key{Supervisor: "s", Child: "w"}
 	a, failed := answer{id: 1, value: value{wire: []byte{3, 2}}}, answer{id: 2, verdict: 10, text: "x", stack: "y", cause: 3}
-	f.Add(say(a.appendTo(nil), failed.appendTo(nil), appendKey([]byte{sayMissed}, key), append(appendKey([]byte{sayRoom}, key), 1, 2, 1)))
+	f.Add(queueFrame(a.appendTo(nil), failed.appendTo(nil), appendKey([]byte{frameMissed}, key), append(appendKey([]byte{frameWindow}, key), 1, 2, 1)))
 	f.Fuzz(func(t *testing.T, said []byte) {
-		l := newLine(c, target{"b", ""})
-		w := &waiting{done: make(chan struct{}, 1)}
-		l.calls[1], l.children[key] = w, &lane{sent: 3, size: 1}
-		each(said, l.hear)
+		l := newPeerConn(c, target{"b", ""})
+		w := &pendingCall{done: make(chan struct{}, 1)}
+		l.calls[1], l.children[key] = w, &window{sent: 3, size: 1}
+		each(said, l.handleFrame)
 		if _, waits := l.calls[1]; !waits && len(w.done) != 1 {
 			t.Error("a call is forgotten without an answer")
 		}

@@ -12,82 +12,81 @@ import (
 )
 
 const (
-	// maxAnswers and MaxQueuedBytes are how much may wait to be answered before no more is read: who asks without taking the
-	// answers waits.
+	// A receiver stops reading when maxAnswers replies or MaxQueuedBytes are waiting to be sent.
 	maxAnswers = MaxServed
-	// lastWords is how long the stream that a newer one follows may take to end by itself.
-	lastWords = time.Second
+	// oldStreamTimeout is how long a superseded stream may take to finish.
+	oldStreamTimeout = time.Second
 )
 
-// inlet takes the messages of one stream of another node, and answers them.
-type inlet struct {
-	c    *Courier
-	peer sup.NodeName
-	conn stream
-	old  bool          // the other node has an earlier version
-	kick chan struct{} // wakes the writer
-	room chan struct{} // wakes the reader: the writer took something
-	mute chan struct{} // closed when the writer has ended
-	over chan struct{} // closed when nothing more is read
+// receiver serves one incoming stream.
+type receiver struct {
+	c          *Courier
+	peer       sup.NodeName
+	conn       stream
+	old        bool          // the peer uses the legacy protocol
+	kick       chan struct{} // wakes the writer
+	room       chan struct{} // wakes the reader: the writer took something
+	writerDone chan struct{} // closed when the writer has ended
+	over       chan struct{} // closed when nothing more is read
 
-	// What the other node has said, of the reader:
+	// Owned by the reader:
 	children []*child // by their numbers
 	types    []*kind
 	age      time.Duration
-	casting  *child // whose casts may not be in its mailbox yet
-	last     bool   // nothing has come after the parcel that is heard
-	turns
+	casting  *child // has buffered casts that are not in its mailbox yet
+	last     bool   // the current frame is the last of its batch
+	inlineState
 
 	mu     sync.Mutex // guards what follows
-	out    []byte     // parcels that wait to be written
+	out    []byte     // frames waiting to be written
 	spare  []byte     // for out, when that is being written
 	waits  int        // answers in out
-	writes bool       // somebody writes
-	broken bool       // nothing gets out any more
+	writes bool       // a write is in progress
+	broken bool       // a write has failed
 	calls  map[uint64]actor.Delivered
-	rooms  []*child // of which the other node is to hear
+	rooms  []*child // children with a pending window update
 }
 
-// kind is a type of messages.
+// kind is a message type registered on the stream.
 type kind struct {
 	name  string
 	casts *actor.Type
 }
 
-// child is a child of this node to which the other one sends.
+// child is a local recipient registered on the stream.
 type child struct {
 	*actor.Room
 
-	rests      time.Time // until then it does not get the reader
-	due, asked bool      // the other node is to hear of the room, and waits for that; guarded by the inlet's mu
+	inlineAfter time.Time // calls are not run inline before this time
+	due, asked  bool      // a window update is pending, and was requested; guarded by receiver.mu
 }
 
-// Serve takes the messages of a stream until it ends. A message is in its mailbox before the next is read (S42).
+// Serve delivers the messages of a stream, in order, until the stream ends.
 func (c *Courier) Serve(conn *rpc.MessageConn) {
 	if conn.Parcels() {
-		newInlet(c, conn.Peer(), conn).serve()
+		newReceiver(c, conn.Peer(), conn).serve()
 		return
 	}
-	in := newInlet(c, conn.Peer(), &oldSender{MessageConn: conn})
+	in := newReceiver(c, conn.Peer(), &oldSender{MessageConn: conn})
 	in.old = true
 	in.serve()
 }
 
-func newInlet(c *Courier, peer sup.NodeName, conn stream) *inlet {
-	in := &inlet{c: c, peer: peer, conn: conn, kick: make(chan struct{}, 1), room: make(chan struct{}, 1), mute: make(chan struct{}),
+func newReceiver(c *Courier, peer sup.NodeName, conn stream) *receiver {
+	in := &receiver{c: c, peer: peer, conn: conn, kick: make(chan struct{}, 1), room: make(chan struct{}, 1), writerDone: make(chan struct{}),
 		over: make(chan struct{}), calls: map[uint64]actor.Delivered{}}
-	in.timer = time.AfterFunc(longTurn, in.oversee)
+	in.timer = time.AfterFunc(longTurn, in.watchdog)
 	in.timer.Stop()
 	return in
 }
 
-func (in *inlet) serve() {
+func (in *receiver) serve() {
 	stop := context.AfterFunc(in.c.ctx, in.conn.Close)
 	quit := make(chan struct{})
 	var writer sync.WaitGroup
 	writer.Go(func() { in.write(quit) })
 	in.follow()
-	go in.read() // which an actor may keep for good
+	go in.read() // not awaited: an inline handler may never return
 	<-in.over
 	stop()
 	in.conn.Close()
@@ -96,15 +95,15 @@ func (in *inlet) serve() {
 	in.giveUp()
 }
 
-// read takes parcels until the stream ends, or another goroutine reads on.
-func (in *inlet) read() {
+// read handles frames until the stream ends or another goroutine takes over.
+func (in *receiver) read() {
 	for {
 		all, err := in.conn.Next()
 		for len(all) > 0 && err == nil {
 			var b []byte
 			b, all = rpc.CutParcel(all)
 			in.last = len(all) == 0
-			err = in.hear(b)
+			err = in.handleFrame(b)
 		}
 		if err = errors.Join(err, in.post()); err != nil {
 			in.next.Start()
@@ -117,16 +116,16 @@ func (in *inlet) read() {
 	}
 }
 
-// follow waits until nothing more is read from the peer's former stream, which may hold what was sent before (S42).
-func (in *inlet) follow() {
+// follow waits for the peer's previous stream, which may still hold earlier messages (S42).
+func (in *receiver) follow() {
 	in.c.mu.Lock()
-	old := in.c.inlets[in.peer]
-	in.c.inlets[in.peer] = in
+	old := in.c.receivers[in.peer]
+	in.c.receivers[in.peer] = in
 	in.c.mu.Unlock()
 	if old == nil {
 		return
 	}
-	t := time.NewTimer(lastWords)
+	t := time.NewTimer(oldStreamTimeout)
 	defer t.Stop()
 	select {
 	case <-old.over:
@@ -136,18 +135,18 @@ func (in *inlet) follow() {
 	}
 }
 
-// leave says that nothing more is read.
-func (in *inlet) leave() {
+// leave marks the end of reading.
+func (in *receiver) leave() {
 	close(in.over)
 	in.c.mu.Lock()
 	defer in.c.mu.Unlock()
-	if in.c.inlets[in.peer] == in {
-		delete(in.c.inlets, in.peer)
+	if in.c.receivers[in.peer] == in {
+		delete(in.c.receivers, in.peer)
 	}
 }
 
-// giveUp takes back the calls that are not answered: what is not begun will not be.
-func (in *inlet) giveUp() {
+// giveUp abandons all outstanding calls.
+func (in *receiver) giveUp() {
 	in.mu.Lock()
 	calls := in.calls
 	in.calls = nil
@@ -157,15 +156,15 @@ func (in *inlet) giveUp() {
 	}
 }
 
-// giveUp takes a call back that is served here.
+// giveUp abandons an incoming call.
 func (c *Courier) giveUp(d actor.Delivered) {
 	if d.GiveUp() {
 		c.served.Add(-1)
 	}
 }
 
-// awaitRoom waits until there is room for another answer; false when none will be sent any more.
-func (in *inlet) awaitRoom() bool {
+// awaitRoom waits for space in the reply queue. It reports false if the writer has stopped.
+func (in *receiver) awaitRoom() bool {
 	for {
 		in.mu.Lock()
 		full := in.waits >= maxAnswers || len(in.out) >= MaxQueuedBytes
@@ -175,44 +174,44 @@ func (in *inlet) awaitRoom() bool {
 		}
 		select {
 		case <-in.room:
-		case <-in.mute:
+		case <-in.writerDone:
 			return false
 		}
 	}
 }
 
-// hear takes a parcel of the other node.
-func (in *inlet) hear(b []byte) error {
-	p := parcel{b: b}
+// handleFrame processes one frame from the peer.
+func (in *receiver) handleFrame(b []byte) error {
+	p := frame{b: b}
 	switch p.byte() {
-	case sayCast:
+	case frameCast:
 		child, typ, inc, v := p.uint(), p.uint(), actor.Incarnation(p.uint()), p.value()
 		if p.bad || child >= uint64(len(in.children)) || typ >= uint64(len(in.types)) {
-			return errParcel
+			return errFrame
 		}
 		in.c.received.Add(1)
 		return in.cast(in.children[child], in.types[typ], inc, v)
-	case sayCall:
-		var m letter
-		p.letter(true, &m)
+	case frameCall:
+		var m request
+		p.request(true, &m)
 		if p.bad || m.child >= uint64(len(in.children)) || m.typ >= uint64(len(in.types)) {
-			return errParcel
+			return errFrame
 		}
 		in.c.received.Add(1)
 		return in.call(&m)
-	case sayChild:
+	case frameChild:
 		k := p.key()
 		x := &child{}
-		x.Room = in.c.system.Room(k, func() { in.tellRoom(x, false) })
+		x.Room = in.c.system.Room(k, func() { in.sendWindow(x, false) })
 		in.children = append(in.children, x)
-	case sayType:
+	case frameType:
 		in.types = append(in.types, &kind{string(p.b), actor.TypeOf(string(p.b))})
 		p.b = nil
-	case sayForget:
+	case frameReset:
 		in.children, in.types = nil, nil
-	case sayAge:
+	case frameAge:
 		in.age = p.age()
-	case sayCancel:
+	case frameCancel:
 		id := p.uint()
 		in.mu.Lock()
 		d, known := in.calls[id]
@@ -221,23 +220,23 @@ func (in *inlet) hear(b []byte) error {
 		if known {
 			in.c.giveUp(d)
 		}
-	case sayAsk:
+	case frameWindowRequest:
 		if i := p.uint(); i < uint64(len(in.children)) {
-			in.tellRoom(in.children[i], true)
+			in.sendWindow(in.children[i], true)
 		}
 	default:
-		return errParcel
+		return errFrame
 	}
 	if len(in.children)+len(in.types) > 2*maxNames {
-		return errParcel
+		return errFrame
 	}
 	return p.end()
 }
 
-// cast queues a cast. Nobody waits for word of it: one that is lost is counted.
-func (in *inlet) cast(x *child, typ *kind, inc actor.Incarnation, v value) error {
+// cast queues a cast, or counts it as lost.
+func (in *receiver) cast(x *child, typ *kind, inc actor.Incarnation, v value) error {
 	var err error
-	if in.old { // it does not count what it sends
+	if in.old { // legacy peers have no flow control
 		err = in.c.system.CastJSON(x.Ref().PinnedTo(inc), actor.Incoming{Type: typ.name, Value: v.json})
 	} else {
 		if in.casting != x {
@@ -254,8 +253,8 @@ func (in *inlet) cast(x *child, typ *kind, inc actor.Incarnation, v value) error
 	return in.lose(x, 1, err)
 }
 
-// post has the casts of before in their mailbox.
-func (in *inlet) post() error {
+// post moves buffered casts to their mailbox.
+func (in *receiver) post() error {
 	x := in.casting
 	if x == nil {
 		return nil
@@ -268,31 +267,30 @@ func (in *inlet) post() error {
 }
 
 // lose counts casts that reach no mailbox.
-func (in *inlet) lose(x *child, n int, why error) error {
+func (in *receiver) lose(x *child, n int, why error) error {
 	if errors.Is(why, actor.ErrGone) {
 		if !in.awaitRoom() {
-			return errMute
+			return errWriterDone
 		}
 		in.mu.Lock()
-		in.say(func(b []byte) []byte { return appendKey(append(b, sayMissed), x.Ref().Key()) })
+		in.queueFrame(func(b []byte) []byte { return appendKey(append(b, frameMissed), x.Ref().Key()) })
 		in.mu.Unlock()
 	}
 	in.c.lost.Add(uint64(n))
-	in.c.log.Debug("casts from another node are lost", "peer", string(in.peer), "supervisor", x.Ref().Key().Supervisor,
+	in.c.log.Debug("dropped casts from another node", "peer", string(in.peer), "supervisor", x.Ref().Key().Supervisor,
 		"child", x.Ref().Key().Child, "casts", n, "error", why)
 	return nil
 }
 
-// errMute says that nothing will be answered any more.
-var errMute = errors.New("the other node takes no answers")
+var errWriterDone = errors.New("the peer no longer accepts replies")
 
-// call queues a call. Its answer comes by Answered.
-func (in *inlet) call(m *letter) error {
-	if err := in.post(); err != nil { // which was sent before (S42)
+// call queues a call. Its reply arrives through Answered.
+func (in *receiver) call(m *request) error {
+	if err := in.post(); err != nil { // earlier casts go first (S42)
 		return err
 	}
 	if !in.awaitRoom() {
-		return errMute
+		return errWriterDone
 	}
 	if in.c.served.Add(1) > MaxServed {
 		in.c.served.Add(-1)
@@ -317,7 +315,7 @@ func (in *inlet) call(m *letter) error {
 	}
 	alone := in.last && len(in.calls) == 1
 	in.mu.Unlock()
-	if alone && now.After(x.rests) {
+	if alone && now.After(x.inlineAfter) {
 		in.next, in.of = turn, x
 	} else {
 		turn.Start()
@@ -326,7 +324,7 @@ func (in *inlet) call(m *letter) error {
 }
 
 // Answered implements actor.Asker.
-func (in *inlet) Answered(id uint64, b []byte, asJSON bool, err error) {
+func (in *receiver) Answered(id uint64, b []byte, asJSON bool, err error) {
 	in.c.served.Add(-1)
 	v := value{wire: b}
 	if asJSON {
@@ -335,17 +333,17 @@ func (in *inlet) Answered(id uint64, b []byte, asJSON bool, err error) {
 	in.answer(answered(id, v, err))
 }
 
-func (in *inlet) answer(a answer) {
+func (in *receiver) answer(a answer) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	delete(in.calls, a.id)
 	in.waits++
-	in.out = appendParcel(in.out, a.appendTo)
+	in.out = appendFrame(in.out, a.appendTo)
 	in.flush(len(in.calls) == 0)
 }
 
-// tellRoom has the sender hear how much room a child has; asked says that it waits for that.
-func (in *inlet) tellRoom(x *child, asked bool) {
+// sendWindow schedules a window update. asked means that the sender is waiting for it.
+func (in *receiver) sendWindow(x *child, asked bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	x.asked = x.asked || asked
@@ -353,11 +351,11 @@ func (in *inlet) tellRoom(x *child, asked bool) {
 		x.due = true
 		in.rooms = append(in.rooms, x)
 	}
-	nudge(in.kick)
+	signal(in.kick)
 }
 
-// nudge wakes who waits on a channel of one place, now or when it next does.
-func nudge(c chan struct{}) {
+// signal does a non-blocking send on a channel of capacity one.
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

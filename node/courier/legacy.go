@@ -9,9 +9,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Nodes of earlier versions say Messages and Answers in CBOR, with values in JSON. Here these become parcels, and parcels these.
+// Older nodes exchange CBOR Messages and Answers with JSON values. This file converts them to and
+// from frames.
 
-// oldStream is the stream of a line to such a node.
+// oldStream is an outgoing stream to a legacy peer.
 type oldStream struct {
 	*rpc.MessageConn
 	children []actor.Key // by their numbers
@@ -19,26 +20,26 @@ type oldStream struct {
 }
 
 // Write implements stream.
-func (s *oldStream) Write(parcels []byte) error {
+func (s *oldStream) Write(frames []byte) error {
 	var m rpc.Messages
 	var age time.Duration
-	for len(parcels) > 0 {
-		var p parcel
-		p.b, parcels = rpc.CutParcel(parcels)
+	for len(frames) > 0 {
+		var p frame
+		p.b, frames = rpc.CutParcel(frames)
 		switch what := p.byte(); what {
-		case sayChild:
+		case frameChild:
 			s.children = append(s.children, p.key())
-		case sayType:
+		case frameType:
 			s.types = append(s.types, string(p.b))
-		case sayForget:
+		case frameReset:
 			s.children, s.types = nil, nil
-		case sayAge:
+		case frameAge:
 			age = p.age()
-		case sayCancel:
+		case frameCancel:
 			m.Cancels = append(m.Cancels, p.uint())
-		case sayCast, sayCall:
-			var l letter
-			p.letter(what == sayCall, &l)
+		case frameCast, frameCall:
+			var l request
+			p.request(what == frameCall, &l)
 			old := rpc.Message{ID: l.id, Key: sup.KeyOf(s.children[l.child]), Inc: uint64(l.inc), Type: s.types[l.typ], Value: l.json}
 			if l.left > 0 {
 				if old.Left = int64(l.left - age); old.Left <= 0 {
@@ -56,7 +57,7 @@ func (s *oldStream) Write(parcels []byte) error {
 }
 
 // Next implements stream.
-func (s *oldStream) Next() (parcels []byte, err error) {
+func (s *oldStream) Next() (frames []byte, err error) {
 	a, err := s.RecvAnswers()
 	if err != nil {
 		return nil, err
@@ -69,58 +70,58 @@ func (s *oldStream) Next() (parcels []byte, err error) {
 		if old.Unhandled {
 			new.cause = actor.CauseOf(actor.ErrUnhandled)
 		}
-		parcels = appendParcel(parcels, new.appendTo)
+		frames = appendFrame(frames, new.appendTo)
 	}
 	for _, k := range a.Missed {
-		parcels = appendParcel(parcels, func(b []byte) []byte { return appendKey(append(b, sayMissed), actorKey(k)) })
+		frames = appendFrame(frames, func(b []byte) []byte { return appendKey(append(b, frameMissed), actorKey(k)) })
 	}
-	return parcels, nil
+	return frames, nil
 }
 
-// oldSender is the stream of an inlet from such a node.
+// oldSender is an incoming stream from a legacy peer.
 type oldSender struct{ *rpc.MessageConn }
 
 // Write implements stream.
-func (s *oldSender) Write(parcels []byte) error {
+func (s *oldSender) Write(frames []byte) error {
 	var a rpc.Answers
-	for len(parcels) > 0 {
-		var p parcel
-		p.b, parcels = rpc.CutParcel(parcels)
+	for len(frames) > 0 {
+		var p frame
+		p.b, frames = rpc.CutParcel(frames)
 		switch p.byte() {
-		case sayAnswer:
+		case frameReply:
 			new := p.answer()
 			a.Answers = append(a.Answers, rpc.Answer{ID: new.id, Verdict: new.verdict, Value: new.json, Text: new.text, Stack: new.stack,
 				Unhandled: new.verdict == rpc.VerdictMessage && actor.Cause(new.cause) == actor.ErrUnhandled})
-		case sayMissed:
+		case frameMissed:
 			a.Missed = append(a.Missed, sup.KeyOf(p.key()))
 		}
 	}
 	return s.Answer(a)
 }
 
-// Next implements stream. Each message comes after its child and its type, which are numbered anew each time.
-func (s *oldSender) Next() (parcels []byte, err error) {
+// Next implements stream. It registers the child and type again before every message.
+func (s *oldSender) Next() (frames []byte, err error) {
 	m, err := s.Recv()
 	if err != nil {
 		return nil, err
 	}
 	for _, old := range m.Messages {
-		l := letter{id: old.ID, inc: actor.Incarnation(old.Inc), left: time.Duration(old.Left), value: value{json: append([]byte{}, old.Value...)}}
+		l := request{id: old.ID, inc: actor.Incarnation(old.Inc), left: time.Duration(old.Left), value: value{json: append([]byte{}, old.Value...)}}
 		if old.ID != 0 {
 			l.left = max(l.left, time.Microsecond)
 		}
 		for _, h := range old.Chain {
 			l.chain = append(l.chain, actor.Hop{Key: actorKey(h.Key), Incarnation: actor.Incarnation(h.Inc)})
 		}
-		parcels = appendParcel(parcels, func(b []byte) []byte { return append(b, sayForget) })
-		parcels = appendParcel(parcels, func(b []byte) []byte { return appendKey(append(b, sayChild), actorKey(old.Key)) })
-		parcels = appendParcel(parcels, func(b []byte) []byte { return append(append(b, sayType), old.Type...) })
-		parcels = appendParcel(parcels, l.appendTo)
+		frames = appendFrame(frames, func(b []byte) []byte { return append(b, frameReset) })
+		frames = appendFrame(frames, func(b []byte) []byte { return appendKey(append(b, frameChild), actorKey(old.Key)) })
+		frames = appendFrame(frames, func(b []byte) []byte { return append(append(b, frameType), old.Type...) })
+		frames = appendFrame(frames, l.appendTo)
 	}
 	for _, id := range m.Cancels {
-		parcels = appendParcel(parcels, func(b []byte) []byte { return binary.AppendUvarint(append(b, sayCancel), id) })
+		frames = appendFrame(frames, func(b []byte) []byte { return binary.AppendUvarint(append(b, frameCancel), id) })
 	}
-	return parcels, nil
+	return frames, nil
 }
 
 func actorKey(k sup.Key) actor.Key {

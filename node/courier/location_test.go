@@ -99,10 +99,10 @@ func TestRule_S61_ValuesAreTheSameNearAndFar(t *testing.T) {
 	}
 	var wrong *actor.MessageError
 	far := a.system.Ref("s", "w")
-	if _, err := echo.Call(bounded(t), far, odd{secret: 1}); !errors.As(err, &wrong) || wrong.Answer || !strings.Contains(err.Error(), "secret is set and not exported") {
+	if _, err := echo.Call(bounded(t), far, odd{secret: 1}); !errors.As(err, &wrong) || wrong.Answer || !strings.Contains(err.Error(), "secret is set but not exported") {
 		t.Errorf("a message that would change: %v", err)
 	}
-	if _, err := echo.Call(bounded(t), far, odd{N: "odd"}); !errors.As(err, &wrong) || !wrong.Answer || !strings.Contains(err.Error(), "secret is set and not exported") {
+	if _, err := echo.Call(bounded(t), far, odd{N: "odd"}); !errors.As(err, &wrong) || !wrong.Answer || !strings.Contains(err.Error(), "secret is set but not exported") {
 		t.Errorf("an answer that would change: %v", err)
 	}
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// say queues a parcel for the other node. mu is held.
-func (in *inlet) say(what func([]byte) []byte) {
-	in.out = appendParcel(in.out, what)
-	nudge(in.kick)
+// queueFrame queues a frame for the peer. mu is held.
+func (in *receiver) queueFrame(what func([]byte) []byte) {
+	in.out = appendFrame(in.out, what)
+	signal(in.kick)
 }
 
-// flush has what is queued written, as that of a line. mu is held, and released meanwhile.
-func (in *inlet) flush(alone bool) {
+// flush is like peerConn.flush. mu is held, and released while writing.
+func (in *receiver) flush(alone bool) {
 	if !alone || in.writes || len(in.out) > rpc.SmallWrite || !in.conn.Free() {
-		nudge(in.kick)
+		signal(in.kick)
 		return
 	}
 	out := in.take()
@@ -26,9 +26,9 @@ func (in *inlet) flush(alone bool) {
 	in.written(out, err)
 }
 
-// write sends what is queued, all that has come meanwhile at once.
-func (in *inlet) write(quit <-chan struct{}) {
-	defer close(in.mute)
+// write sends queued frames in batches.
+func (in *receiver) write(quit <-chan struct{}) {
+	defer close(in.writerDone)
 	for {
 		in.mu.Lock()
 		out, broken := in.take(), in.broken
@@ -45,16 +45,16 @@ func (in *inlet) write(quit <-chan struct{}) {
 		}
 		select {
 		case <-in.kick:
-			runtime.Gosched() // who else is about to answer does so first
+			runtime.Gosched() // let other replies join the batch
 		case <-quit:
 			return
 		}
 	}
 }
 
-// take takes what is queued, to be written, unless somebody is writing. What handlers answered does not leave the node once its lease is
-// over (A2). mu is held.
-func (in *inlet) take() (out []byte) {
+// take removes the queued frames, unless a write is in progress. Replies are withheld if the lease
+// has expired (A2). mu is held.
+func (in *receiver) take() (out []byte) {
 	if in.writes || in.broken {
 		return nil
 	}
@@ -64,8 +64,8 @@ func (in *inlet) take() (out []byte) {
 		if x.asked {
 			asked = 1
 		}
-		in.say(func(b []byte) []byte {
-			b = binary.AppendUvarint(appendKey(append(b, sayRoom), x.Ref().Key()), taken)
+		in.queueFrame(func(b []byte) []byte {
+			b = binary.AppendUvarint(appendKey(append(b, frameWindow), x.Ref().Key()), taken)
 			return append(binary.AppendUvarint(b, uint64(size)), asked)
 		})
 		x.due, x.asked = false, false
@@ -73,41 +73,41 @@ func (in *inlet) take() (out []byte) {
 	in.rooms = in.rooms[:0]
 	out, in.out, in.spare = in.out, in.spare, nil
 	in.waits, in.writes = 0, len(out) > 0
-	nudge(in.room)
+	signal(in.room)
 	if len(out) > 0 && !in.c.system.Open() {
 		out = withheld(out)
 	}
 	return out
 }
 
-// written notes that what was taken is out, or that nothing gets out any more. mu is held.
-func (in *inlet) written(out []byte, err error) {
+// written records the result of a write. mu is held.
+func (in *receiver) written(out []byte, err error) {
 	in.writes, in.broken = false, err != nil
 	if in.broken {
 		in.conn.Close()
-		nudge(in.kick)
+		signal(in.kick)
 		return
 	}
 	if cap(out) <= keepBuffer {
 		in.spare = out[:0]
 	}
 	if len(in.out)+len(in.rooms) > 0 {
-		nudge(in.kick)
+		signal(in.kick)
 	}
 }
 
-// withheld is what is queued without what handlers answered.
-func withheld(parcels []byte) (out []byte) {
-	for len(parcels) > 0 {
-		var p parcel
-		p.b, parcels = rpc.CutParcel(parcels)
+// withheld replaces every handler result in frames with an unknown outcome.
+func withheld(frames []byte) (out []byte) {
+	for len(frames) > 0 {
+		var p frame
+		p.b, frames = rpc.CutParcel(frames)
 		whole := p.b
-		if p.byte() == sayAnswer {
+		if p.byte() == frameReply {
 			if a := p.answer(); a.verdict.Worked() {
 				whole = (&answer{id: a.id, verdict: rpc.VerdictUnknown}).appendTo(nil)
 			}
 		}
-		out = appendParcel(out, func(b []byte) []byte { return append(b, whole...) })
+		out = appendFrame(out, func(b []byte) []byte { return append(b, whole...) })
 	}
 	return out
 }

@@ -9,34 +9,34 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// What a parcel says is its first byte. From the node whose actors send:
+// Frame types from sender to receiver. The type is the first byte of a frame.
 const (
-	sayChild  = 1 // supervisor, child: the next child is this one
-	sayType   = 2 // the next type of messages is this one
-	sayForget = 3 // children and types are numbered anew
-	sayAge    = 4 // so many microseconds ago the first of what follows was sent
-	sayCast   = 5
-	sayCall   = 6
-	sayCancel = 7 // id of a call whose caller has given up
-	sayAsk    = 8 // how much room is there for this child?
+	frameChild         = 1 // assigns the next child number
+	frameType          = 2 // assigns the next message type number
+	frameReset         = 3 // resets both numberings
+	frameAge           = 4 // microseconds that the batch spent in the send queue
+	frameCast          = 5
+	frameCall          = 6
+	frameCancel        = 7 // id of a call whose caller has given up
+	frameWindowRequest = 8 // requests a window update for a child
 )
 
-// And from the other one:
+// Frame types from receiver to sender.
 const (
-	sayAnswer = 1
-	sayMissed = 2 // the child does not run there
-	sayRoom   = 3
+	frameReply  = 1
+	frameMissed = 2 // the child does not run there
+	frameWindow = 3
 )
 
-var errParcel = errors.New("a parcel that cannot be read")
+var errFrame = errors.New("malformed message frame")
 
-// parcel reads what one says. Once something is wrong, all that follows is zero.
-type parcel struct {
+// frame decodes one frame. After an error, all reads return zero values.
+type frame struct {
 	b   []byte
 	bad bool
 }
 
-func (p *parcel) byte() byte {
+func (p *frame) byte() byte {
 	if len(p.b) == 0 {
 		p.bad = true
 		return 0
@@ -46,15 +46,15 @@ func (p *parcel) byte() byte {
 	return c
 }
 
-func (p *parcel) uint() uint64 {
-	if b := p.b; len(b) > 0 && b[0] < 0x80 { // most are
+func (p *frame) uint() uint64 {
+	if b := p.b; len(b) > 0 && b[0] < 0x80 { // common case
 		p.b = b[1:]
 		return uint64(b[0])
 	}
 	return p.long()
 }
 
-func (p *parcel) long() uint64 {
+func (p *frame) long() uint64 {
 	n, size := binary.Uvarint(p.b)
 	if size <= 0 {
 		p.bad, p.b = true, nil
@@ -64,8 +64,8 @@ func (p *parcel) long() uint64 {
 	return n
 }
 
-// text is a length and as many bytes, which are the parcel's.
-func (p *parcel) text() []byte {
+// text reads a length-prefixed byte string that aliases the frame.
+func (p *frame) text() []byte {
 	n := p.uint()
 	if n > uint64(len(p.b)) {
 		p.bad, p.b = true, nil
@@ -76,12 +76,12 @@ func (p *parcel) text() []byte {
 	return t
 }
 
-func (p *parcel) key() actor.Key {
+func (p *frame) key() actor.Key {
 	return actor.Key{Supervisor: string(p.text()), Child: string(p.text())}
 }
 
-// age reads how long what follows has waited.
-func (p *parcel) age() time.Duration {
+// age reads the queueing delay of a batch.
+func (p *frame) age() time.Duration {
 	if len(p.b) < 4 {
 		p.bad = true
 		return 0
@@ -91,18 +91,18 @@ func (p *parcel) age() time.Duration {
 	return time.Duration(us) * time.Microsecond
 }
 
-// end says whether all was right, and nothing is left.
-func (p *parcel) end() error {
+// end returns an error if a read failed or bytes remain.
+func (p *frame) end() error {
 	if p.bad || len(p.b) > 0 {
-		return errParcel
+		return errFrame
 	}
 	return nil
 }
 
-// appendParcel appends a parcel with what is said.
-func appendParcel(b []byte, say func([]byte) []byte) []byte {
+// appendFrame appends a frame with the body produced by the callback.
+func appendFrame(b []byte, body func([]byte) []byte) []byte {
 	at := len(b)
-	b = say(rpc.BeginParcel(b))
+	b = body(rpc.BeginParcel(b))
 	rpc.EndParcel(b, at)
 	return b
 }
@@ -113,7 +113,7 @@ func appendText[T ~string | ~[]byte](b []byte, t T) []byte {
 
 func appendKey(b []byte, k actor.Key) []byte { return appendText(appendText(b, k.Supervisor), k.Child) }
 
-// value is a message's value or an answer, in the form that the other node wants; in both where that is not known yet.
+// value is an encoded message or reply. It has both encodings while the peer's protocol is unknown.
 type value struct{ wire, json []byte }
 
 // The forms of a value.
@@ -124,7 +124,7 @@ const (
 
 func (v value) size() int { return len(v.wire) + len(v.json) }
 
-// appendTo appends v as the last of a parcel.
+// appendTo appends v as the last field of a frame.
 func (v value) appendTo(b []byte) []byte {
 	switch {
 	case v.json == nil:
@@ -135,7 +135,7 @@ func (v value) appendTo(b []byte) []byte {
 	return append(appendText(append(b, isWire|isJSON), v.wire), v.json...)
 }
 
-func (p *parcel) value() (v value) {
+func (p *frame) value() (v value) {
 	switch p.byte() {
 	case isWire:
 		v.wire = p.b
@@ -151,21 +151,21 @@ func (p *parcel) value() (v value) {
 	return v
 }
 
-// letter is a cast or a call. Child and type are said by their numbers.
-type letter struct {
+// request is a cast or call frame.
+type request struct {
 	id         uint64 // 0 = cast
 	child, typ uint64
 	inc        actor.Incarnation
-	left       time.Duration // of a call: from when the age counts until its caller gives up; 0 = never
+	left       time.Duration // call timeout, relative to the start of the batch; 0 = none
 	chain      []actor.Hop
 	value
 }
 
-func (m *letter) appendTo(b []byte) []byte {
+func (m *request) appendTo(b []byte) []byte {
 	if m.id == 0 {
-		b = append(b, sayCast)
+		b = append(b, frameCast)
 	} else {
-		b = binary.AppendUvarint(append(b, sayCall), m.id)
+		b = binary.AppendUvarint(append(b, frameCall), m.id)
 	}
 	b = binary.AppendUvarint(b, m.child)
 	b = binary.AppendUvarint(b, m.typ)
@@ -180,8 +180,8 @@ func (m *letter) appendTo(b []byte) []byte {
 	return m.value.appendTo(b)
 }
 
-// letter reads what follows sayCast or sayCall.
-func (p *parcel) letter(call bool, m *letter) {
+// request reads the body of a frameCast or frameCall.
+func (p *frame) request(call bool, m *request) {
 	if call {
 		m.id = p.uint()
 		p.bad = p.bad || m.id == 0
@@ -199,27 +199,27 @@ func (p *parcel) letter(call bool, m *letter) {
 // maxLeft is a year in microseconds.
 const maxLeft = uint64(365 * 24 * time.Hour / time.Microsecond)
 
-// answer is what became of a call.
+// answer is the result of a call.
 type answer struct {
 	id      uint64
 	verdict rpc.Verdict
-	value   // of VerdictReply; the others have the rest
+	value   // set for VerdictReply; other verdicts use the fields below
 	text    string
 	stack   string // of a panic
-	// The number that actor.CauseOf gives the error behind it.
+	// cause is the result of actor.CauseOf.
 	cause uint8
 }
 
 func (a *answer) appendTo(b []byte) []byte {
-	b = append(binary.AppendUvarint(append(b, sayAnswer), a.id), byte(a.verdict))
+	b = append(binary.AppendUvarint(append(b, frameReply), a.id), byte(a.verdict))
 	if a.verdict == rpc.VerdictReply {
 		return a.value.appendTo(b)
 	}
 	return appendText(appendText(append(b, a.cause), a.text), a.stack)
 }
 
-// answer reads what follows sayAnswer.
-func (p *parcel) answer() (a answer) {
+// answer reads what follows frameReply.
+func (p *frame) answer() (a answer) {
 	a.id, a.verdict = p.uint(), rpc.Verdict(p.byte())
 	if a.verdict == rpc.VerdictReply {
 		a.value = p.value()
@@ -229,5 +229,5 @@ func (p *parcel) answer() (a answer) {
 	return a
 }
 
-// maxNames bounds the children and the types of messages that have numbers on a stream; one more has all numbered anew.
+// maxNames limits the children and types registered on a stream before the numbering is reset.
 const maxNames = 64 << 10

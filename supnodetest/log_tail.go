@@ -9,16 +9,16 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// keptLog bounds what is kept of a node's log, in bytes.
+// keptLog is how much of a node's log is retained, in bytes.
 const keptLog = 64 << 10
 
-// said is the end of what a node has logged, for a test that fails.
-type said struct {
+// logTail retains the end of a node's log.
+type logTail struct {
 	mu   sync.Mutex // guards text
 	text []byte
 }
 
-func (s *said) Write(b []byte) (int, error) {
+func (s *logTail) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.text = append(s.text, b...); len(s.text) > 2*keptLog {
@@ -27,7 +27,7 @@ func (s *said) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (s *said) String() string {
+func (s *logTail) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text := s.text
@@ -37,12 +37,12 @@ func (s *said) String() string {
 	return string(text)
 }
 
-// logger is for a node that is given no other.
+// logger returns a node's default logger.
 func (c *Cluster) logger(name supervisor.NodeName) hclog.Logger {
 	if os.Getenv("SUPNODE_TEST_LOG") != "" {
 		return hclog.New(&hclog.LoggerOptions{Name: string(name), Level: hclog.Debug})
 	}
-	s := &said{}
-	c.said[name] = s
+	s := &logTail{}
+	c.logTail[name] = s
 	return hclog.New(&hclog.LoggerOptions{Name: string(name), Output: s})
 }

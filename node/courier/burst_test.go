@@ -25,8 +25,8 @@ func TestACrowdOfCastsSharesWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "a", Directory: nowhere{}})
 		defer c.Close()
-		l, conn, r := newLine(c, target{"b", ""}), taking{wrote: make(chan int, 1000)}, &route{}
-		l.conn, l.runs, l.reads = conn, true, parcels
+		l, conn, r := newPeerConn(c, target{"b", ""}), taking{wrote: make(chan int, 1000)}, &route{}
+		l.conn, l.runs, l.protocol = conn, true, frames
 		broken, done := make(chan error, 1), make(chan struct{})
 		go func() {
 			defer close(done)
@@ -45,11 +45,11 @@ func TestACrowdOfCastsSharesWrites(t *testing.T) {
 					t.Fatal(err)
 				}
 				l.mu.Lock()
-				r.lane.taken = r.lane.sent
+				r.window.taken = r.window.sent
 				l.mu.Unlock()
 			}
 			held(false)
-			nudge(l.kick)
+			signal(l.kick)
 		}
 		takes := func(what string, want time.Duration) {
 			t.Helper()
@@ -79,7 +79,7 @@ func TestACrowdOfCastsSharesWrites(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_, _ = l.call(ctx, r, &message{to: actor.RefTo("s", "w"), typ: "x", value: value{wire: []byte{0}},
-				wait: &waiting{done: make(chan struct{}, 1)}}) // one of the bubble's
+				wait: &pendingCall{done: make(chan struct{}, 1)}}) // one of the bubble's
 		}()
 		takes("what somebody waits for", 0)
 		time.Sleep(2 * time.Second)
