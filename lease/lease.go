@@ -1,8 +1,8 @@
-// Package lease is what an agent and the leader say to each other: how a node gets its session and its lease, what it is to run,
-// and what became of it. docs/protocol.md has the rules (A1–A5, L1–L4); node/agent and node/leader are the two who speak.
+// Package lease defines the messages between an agent and the leader: registration, lease renewal,
+// orders and reports. docs/protocol.md specifies their use (A1–A5, L1–L4).
 //
-// It is words alone: package rpc carries them over a sync stream, one for each agent, which the agent opens. A frame is one
-// FromAgent or one ToAgent; any of their fields may be set together. Order on one stream is kept; nothing is promised across streams.
+// Each agent opens one sync stream (package rpc). A frame is a FromAgent or a ToAgent with any
+// combination of fields set. Frames are ordered within a stream but not across streams.
 package lease
 
 import (
@@ -12,7 +12,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// FromAgent is what an agent tells the leader.
+// FromAgent is a frame from an agent to the leader.
 type FromAgent struct {
 	Hello    *Hello        `cbor:"1,keyasint,omitempty"`
 	Register *fsm.Register `cbor:"2,keyasint,omitempty"`
@@ -31,7 +31,8 @@ type Hello struct {
 	Gen     uint64       `cbor:"3,keyasint"` // the highest generation it has seen; ≥ the leader's forces a bump to Gen+1
 	Session sup.Session  `cbor:"4,keyasint"` // the one it holds; zero = none
 	Holding []Held       `cbor:"5,keyasint,omitempty"`
-	// Settings as its file has them. Others than the replicated ones are told to it (Welcome.Differs), and refused by a cluster of version 1.
+	// Settings come from the node's config file. Differences from the cluster's are returned in
+	// Welcome.Differs; a version 1 cluster refuses the node instead.
 	Settings fsm.Settings `cbor:"6,keyasint"`
 }
 
@@ -49,14 +50,15 @@ type Renew struct {
 	Left    int64       `cbor:"3,keyasint"` // ns left of its lease, 0 = none: less than TTL/2 is urgent (L1)
 }
 
-// Goodbye says that the node leaves (P3). First Leave: move my children. Then, with everything stopped and reported, Done.
+// Goodbye announces that the node is leaving (P3). It is sent again with Done once all children
+// have stopped and been reported.
 type Goodbye struct {
 	Session sup.Session `cbor:"1,keyasint"`
 	Done    bool        `cbor:"2,keyasint,omitempty"`
 	Why     string      `cbor:"3,keyasint,omitempty"` // with Done: why some were stopped in place
 }
 
-// ToAgent is what the leader tells an agent.
+// ToAgent is a frame from the leader to an agent.
 type ToAgent struct {
 	Welcome    *Welcome    `cbor:"1,keyasint,omitempty"`
 	Registered *Registered `cbor:"2,keyasint,omitempty"`
@@ -80,7 +82,7 @@ type Welcome struct {
 	H       int64        `cbor:"7,keyasint"`
 	// Refused is set when this node may not join; the text says what to do. The stream is closed after it.
 	Refused string `cbor:"8,keyasint,omitempty"`
-	// Differs says in which settings the node's file is not as the cluster, whose settings count.
+	// Differs describes how the node's config file differs from the cluster settings.
 	Differs string `cbor:"9,keyasint,omitempty" since:"2,optional"`
 }
 
@@ -116,10 +118,10 @@ type Spawn struct {
 	Args            []json.RawMessage `cbor:"5,keyasint,omitempty"`
 	InitTimeout     int64             `cbor:"6,keyasint"` // ns (S14a)
 	ShutdownTimeout int64             `cbor:"7,keyasint"` // ns, -1 = infinity; used when the node stops it by itself
-	// MayEnd says that a normal end before the child is ready is its success: it is transient or temporary.
+	// MayEnd makes a normal exit before readiness a success, for transient and temporary children.
 	MayEnd bool `cbor:"8,keyasint,omitempty" since:"2,optional"`
-	// Trial says that something else ran in its place, which comes back when this does not start: a command that does not say when it
-	// is ready has to stay alive for a moment (S50).
+	// Trial marks a rollout step that can be reverted. A command without a readiness condition must
+	// then stay up briefly to count as started (S50).
 	Trial bool `cbor:"9,keyasint,omitempty" since:"2,optional"`
 	// State is the child's checkpoint (S60).
 	State []byte `cbor:"10,keyasint,omitempty" since:"2,optional"`

@@ -32,7 +32,7 @@ type child struct {
 	own      bool    // stopped by this node alone (P3): its slot is freed by Left, its end is no exit to report
 }
 
-// Holding is what this agent has, by key: what Hello tells.
+// Holding returns the incarnations on this node, sorted by key.
 func (m *Machine) Holding() []lease.Held {
 	held := make([]lease.Held, 0, len(m.children))
 	for _, k := range m.keys() {
@@ -42,7 +42,7 @@ func (m *Machine) Holding() []lease.Held {
 	return held
 }
 
-// spawn starts an incarnation, if its session is ours, the lease lives, and it is news (A5).
+// spawn starts an incarnation if the session matches, the lease is valid and it is new (A5).
 func (m *Machine) spawn(sp lease.Spawn) {
 	if m.session.IsZero() || m.leave.on || (sp.Session != m.session && !m.mutant(SpawnWithoutSession)) {
 		m.refused++
@@ -80,13 +80,13 @@ func (m *Machine) spawn(sp lease.Spawn) {
 			m.refused++
 			if m.marks.forgotten(sp.Key) {
 				m.report(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
-					Detail: "the order to start it came too late to be told from an old one"})
+					Detail: "the start order arrived too late to be distinguished from a duplicate"})
 			}
 		}
 	case len(m.children) >= maxChildren || m.reports.full():
 		m.marks.raise(sp.Key, sp.Inc)
 		m.report(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
-			Detail: "this node has as many children as it can hold", Unfit: true})
+			Detail: "the node has reached its maximum number of children", Unfit: true})
 	default:
 		m.start(sp)
 	}
@@ -126,7 +126,7 @@ func (m *Machine) stop(st lease.Stop) {
 	}
 }
 
-// halt asks a child to stop; asked again, only a nearer end matters.
+// halt asks a child to stop. A repeated request can only shorten the timeout.
 func (m *Machine) halt(k sup.Key, c *child, timeout int64) {
 	killAt := never
 	if timeout >= 0 && timeout < never-m.now {
@@ -169,7 +169,7 @@ func (m *Machine) ended(ev Ended) {
 	}
 	m.drop(ev.Key, c)
 	if c.own || c.session != m.session {
-		m.keep(ev.Key)
+		m.noteStoppedInPlace(ev.Key)
 		return
 	}
 	kind := fsm.ReportEnded
@@ -183,8 +183,7 @@ func (m *Machine) ended(ev Ended) {
 		Unfit: ev.Unfit && kind == fsm.ReportInitFailed})
 }
 
-// hangs tells the leader of a child that does not end. One that this node stops by itself, or of a session that is over, is
-// no longer the leader's to wait for.
+// hangs reports a hanging child, unless it is being stopped in place or was fenced.
 func (m *Machine) hangs(ev Hanging) {
 	c := m.children[ev.Key]
 	if c == nil || c.inc != ev.Inc || c.own || c.session != m.session || m.reports.full() {

@@ -9,12 +9,12 @@ import (
 // Instant is a reading of CLOCK_BOOTTIME in nanoseconds. Instants of different hosts are never compared.
 type Instant = int64
 
-// Event is what happens to an agent. Exactly these types are events.
+// Event is an input of the Machine.
 type Event interface{ agentEvent() }
 
 // The events of the agent machine.
 type (
-	// StreamUp: a sync stream to a leader is open; Stream numbers rise.
+	// StreamUp: a sync stream to a leader was opened. Stream numbers increase.
 	StreamUp struct{ Stream uint64 }
 	// StreamDown: the stream is gone.
 	StreamDown struct{ Stream uint64 }
@@ -29,31 +29,31 @@ type (
 		Inc sup.Incarnation
 		PID int
 	}
-	// Ended: nothing of an incarnation is left. InitFailed: its init did not succeed; the machine also takes it so when no
-	// Started came before and nobody asked for its end.
+	// Ended: an incarnation has exited completely. The machine also assumes InitFailed if there was
+	// neither a Started nor a stop request.
 	Ended struct {
 		Key        sup.Key
 		Inc        sup.Incarnation
 		Reason     sup.ExitReason
 		Detail     string
-		Output     string // the last words of a command that ended by itself
+		Output     string // last output of a command that exited on its own
 		InitFailed bool
-		Unfit      bool // of InitFailed: this node cannot start it, and nothing of it has run
+		Unfit      bool // with InitFailed: the node could not start it at all
 	}
-	// Hanging: an incarnation is to be gone, and its code has not returned (S14). Ended follows if it ever does.
+	// Hanging: a stopped incarnation's code has not returned (S14). Ended follows if it does.
 	Hanging struct {
 		Key sup.Key
 		Inc sup.Incarnation
 	}
-	// GuardianLapsed: the guardian's timer fired before a renewal reached it (A6). Session is the one whose lease it held;
-	// zero = not known. It concerns no later session.
+	// GuardianLapsed: the guardian's timer fired before a renewal reached it (A6). Session is the
+	// affected session, or zero if unknown.
 	GuardianLapsed struct{ Session sup.Session }
-	// GuardianLost: the guardian died, and its children are dead. Each one's own Ended follows: the loss is one event, not
-	// so many crashes (A6).
+	// GuardianLost: the guardian and its commands have died. It precedes their Ended events, so
+	// that they do not count as crashes (A6).
 	GuardianLost struct{}
-	// Leave: the process was asked to leave gracefully; everything must be over at By.
+	// Leave: the node was asked to shut down gracefully, with the deadline By.
 	Leave struct{ By Instant }
-	// Tick: a timer fired (the last Wake), or the driver turned for another reason.
+	// Tick: the timer set by Wake fired.
 	Tick struct{}
 )
 
@@ -68,7 +68,7 @@ func (GuardianLost) agentEvent()   {}
 func (Leave) agentEvent()          {}
 func (Tick) agentEvent()           {}
 
-// Action is what the agent machine wants done. The driver carries actions out in order.
+// Action is an output of the Machine. The driver performs actions in order.
 type Action interface{ agentAction() }
 
 // The actions of the agent machine.
@@ -78,7 +78,7 @@ type (
 		Stream uint64
 		Frame  lease.FromAgent
 	}
-	// Hangup: nothing is to be hoped for from this stream; close it, find the leader anew. StreamDown follows.
+	// Hangup closes a stream so that the driver looks for the leader again. StreamDown follows.
 	Hangup struct{ Stream uint64 }
 	// Spawn starts an incarnation; Started or Ended follows.
 	Spawn struct{ lease.Spawn }
@@ -93,30 +93,29 @@ type (
 		Key sup.Key
 		Inc sup.Incarnation
 	}
-	// Lease tells those who dispatch (guardian timer, Go children) until when they may, and F.
+	// Lease passes a new deadline and the fence budget to the runners.
 	Lease struct {
 		Session  sup.Session
 		Deadline Instant
 		Fence    int64
 	}
-	// Fence: kill everything at once, and take no message; each child's Ended follows.
+	// Fence: kill the children immediately and stop dispatching messages. Ended follows for each.
 	Fence struct{}
-	// Exit ends the process: something did not stop by its deadline + F (A3).
+	// Exit terminates the process because a child outlived the deadline + F (A3).
 	Exit struct{ Why string }
-	// Left: the goodbye is over, the process may end. Kept says what was not handed over.
+	// Left: the node has left and the process may exit. Kept lists the children stopped in place.
 	Left struct {
 		Kept []sup.Key
-		Why  string // why they were not
+		Why  string // why they could not be moved
 	}
-	// Rejected: the cluster refuses this node for good; the process ends with this text.
+	// Rejected: the cluster permanently refuses this node, and the process must exit.
 	Rejected struct{ Why string }
-	// Remember asks for what the next process of the node is to know to be kept on disk (state.db): the highest generation, and the
-	// cluster's lease as it is now.
+	// Remember persists the highest generation and the cluster's lease settings in state.db.
 	Remember struct {
 		Gen   uint64
 		Lease fsm.Lease
 	}
-	// Wake asks for a Tick at At; it replaces the former one.
+	// Wake schedules a Tick at At, replacing any earlier Wake.
 	Wake struct{ At Instant }
 )
 
@@ -133,10 +132,12 @@ func (Rejected) agentAction() {}
 func (Remember) agentAction() {}
 func (Wake) agentAction()     {}
 
-// Runner runs the incarnations of some behaviors on this node. Its methods do not block; what comes of them arrives as
-// Started, Ended, Hanging, GuardianLapsed and GuardianLost through the sink that its maker was given. A Stop or Kill of an
-// incarnation that it does not have is ignored; of two Stops the nearer end counts. Lease, Spawn and Fence come one at a
-// time, Stop and Kill may come beside them. The sink does not block either, and may be called from within.
+// Runner runs the incarnations of some behaviors. Its methods must not block. It reports Started,
+// Ended, Hanging, GuardianLapsed and GuardianLost to its sink, which never blocks and may be called
+// from within a method.
+//
+// Stop and Kill ignore unknown incarnations; of two Stops, the earlier deadline applies. Calls to
+// Lease, Spawn and Fence are serialized, but Stop and Kill may be concurrent with them.
 type Runner interface {
 	Spawn(Spawn)
 	Stop(Stop)

@@ -1,21 +1,18 @@
-// Package agent is what every node does: hold a lease, run what the leader assigns, and stop all of it in time when the
-// lease ends (A1–A5, A7, P3).
+// Package agent holds a node's lease, runs the children that the leader assigns, and stops them in
+// time when the lease expires (A1–A5, A7, P3).
 //
-// The invariant: a child runs here only under an unexpired lease of the one session that the cluster knows for this node,
-// and of each child at most one incarnation, never one that is not newer than all that were started or stopped in that
-// session. Whatever has not stopped by the lease's deadline + F ends with the process.
+// A child starts only under an unexpired lease of the node's current session. At most one
+// incarnation of a child runs on the node, and an incarnation starts only if it is newer than every
+// one started or stopped before. If a fenced child has not exited by the deadline plus the fence
+// budget F, the process exits.
 //
-// There are two halves. The [Machine] is pure, (event, now) → actions: it knows sessions, deadlines, incarnations and
-// reports, and neither clock, goroutine nor connection; the simulation drives it as it is. The [Driver] owns its goroutine,
-// its clock, the stream to the leader and the runners. Between machine and runners stands a gate with a goroutine of its own,
-// which fences at the deadline though the machine hang.
+// [Machine] is a pure state machine from events to actions, which the simulation runs unchanged.
+// [Driver] gives it a goroutine, a clock, the stream to the leader and the runners. A gate between
+// the machine and the runners fences at the deadline even if the machine is stuck.
 //
-// What a [Runner] must know: every Spawn is followed by exactly one Ended, and by one Started before it if its init
-// returned; one that ends without Started, and was not asked to stop, has failed its init. What a [Connector] must know: a
-// stream that leads to somebody who does not lead costs the lease time; it should fail instead.
+// A [Runner] must answer every Spawn with exactly one Ended, preceded by Started if init succeeded.
+// A [Connector] should fail rather than return a stream to a follower, which wastes lease time.
 //
-// A process that is paused past its deadline fences before it takes anything that waited for it. It then has half of F to
-// learn what its guardian confirmed meanwhile, before it ends itself.
-//
-// This package knows nothing of Raft, of slots, and of how a command is run.
+// A process that is paused past its deadline fences before it handles any queued event. It then has
+// F/2 to read its guardian's confirmations.
 package agent

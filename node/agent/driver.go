@@ -15,26 +15,27 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Options are what a Driver works with; all are needed.
+// Options are the dependencies of a Driver. All are required.
 type Options struct {
 	// Agent describes the node; its Behaviors are those of Use.
 	Agent     Config
 	Clock     clock.Clock
 	Connector Connector
-	// Remember keeps on disk what the node's next process is to know. Its failure ends Run.
+	// Remember persists state for the node's next process. Run returns its error.
 	Remember func(Remember) error
-	// Exit ends the process at once: children did not stop by deadline + F (A3). It does not return, but in tests.
+	// Exit terminates the process when children outlive the deadline + F (A3). It returns only in
+	// tests.
 	Exit   func(why string)
 	Logger hclog.Logger
 }
 
-// RejectedError ends Run when the cluster does not take this node.
+// RejectedError is returned by Run when the cluster refuses this node.
 type RejectedError struct{ Why string }
 
 func (e *RejectedError) Error() string { return "the cluster refuses this node: " + e.Why }
 
 // errFenced ends Run after Exit.
-var errFenced = errors.New("children did not stop when their lease ended")
+var errFenced = errors.New("children did not stop when their lease expired")
 
 // Driver runs a Machine: it owns the goroutine that steps it, its clock, its stream and its runners.
 //
@@ -95,7 +96,7 @@ func (d *Driver) Sink(ev Event) {
 	d.inbox.put(ev)
 }
 
-// Use has a runner run some behaviors. It is to be called before Run; from then on the driver owns the runner.
+// Use registers a runner for some behaviors and takes ownership of it. Call it before Run.
 func (d *Driver) Use(r Runner, behaviors ...string) {
 	d.gate.runners = append(d.gate.runners, r)
 	for _, b := range behaviors {
@@ -103,11 +104,11 @@ func (d *Driver) Use(r Runner, behaviors ...string) {
 	}
 }
 
-// Run works until ctx ends, Close, the end of a goodbye, or a failure. When it returns, nothing that it started is left
-// and every runner is closed. It returns nil unless something failed.
+// Run runs the agent until ctx is done, Close is called, the node has left or an error occurs. It
+// closes all runners before it returns.
 func (d *Driver) Run(ctx context.Context) error {
 	if !d.begin() {
-		return errors.New("the agent was closed, or runs already")
+		return errors.New("the agent is closed or already running")
 	}
 	defer close(d.ended)
 	ctx, cancel := context.WithCancel(ctx)
@@ -154,8 +155,7 @@ func (d *Driver) begin() bool {
 	return true
 }
 
-// Close ends Run now and waits for it: the children are killed, nothing is handed over. Without a Run it closes the
-// runners.
+// Close kills the children without handing them over and waits for Run to return.
 func (d *Driver) Close() {
 	first := false
 	d.closeOnce.Do(func() {
@@ -171,11 +171,11 @@ func (d *Driver) Close() {
 	<-d.ended
 }
 
-// leaveBound bounds a goodbye that its caller does not bound.
+// leaveBound is the timeout of Leave when its context has no deadline.
 const leaveBound = 30 * time.Second
 
-// Leave hands the children over to other nodes (P3), until ctx ends at the latest, and then ends Run. It says which
-// children were stopped without being handed over.
+// Leave hands the children over to other nodes before ctx's deadline, and then stops the agent
+// (P3). It returns the children that were stopped in place instead.
 func (d *Driver) Leave(ctx context.Context) (kept []sup.Key, err error) {
 	span := leaveBound
 	if at, ok := ctx.Deadline(); ok {
@@ -191,10 +191,10 @@ func (d *Driver) Leave(ctx context.Context) (kept []sup.Key, err error) {
 		case <-d.left:
 			return d.kept, nil
 		default:
-			return nil, errors.New("the agent ended before its goodbye was over")
+			return nil, errors.New("the agent stopped before the node had left")
 		}
 	case <-ctx.Done():
-		return nil, fmt.Errorf("goodbye: %w", ctx.Err())
+		return nil, fmt.Errorf("leave the cluster: %w", ctx.Err())
 	}
 }
 
@@ -218,8 +218,8 @@ func (d *Driver) loop(ctx context.Context) {
 			return
 		case d.err = <-d.failed:
 		case <-d.inbox.wake:
-			runtime.Gosched() // those that end together say so together
-			d.hear()
+			runtime.Gosched() // batch simultaneous exits
+			d.drainInbox()
 		case t := <-d.grants:
 			d.step(t.ev)
 		case t := <-d.turns:
@@ -227,13 +227,13 @@ func (d *Driver) loop(ctx context.Context) {
 				d.link = t.link
 			}
 			for _, ev := range inParts(t.ev) {
-				d.granted()
+				d.drainGrants()
 				d.step(ev)
 				runtime.Gosched() // so that thousands of children never stand before Raft and the lease in the scheduler's queue
 			}
 		case <-d.rang:
 			d.rang = nil
-			d.hear(Tick{})
+			d.drainInbox(Tick{})
 		}
 	}
 }
@@ -244,21 +244,21 @@ const (
 	maxOrders = 64  // of a frame
 )
 
-// hear takes what the runners have said, and what else there is, in parts. After a fence it is one part: the machine is to know all that has
-// ended before it judges that something has not (A3).
-func (d *Driver) hear(more ...Event) {
+// drainInbox passes the runners' events to the machine in batches. After a fence there is one batch, so
+// that the machine sees every exit before it decides that one is missing (A3).
+func (d *Driver) drainInbox(more ...Event) {
 	evs, part := append(d.inbox.take(), more...), maxTurn
 	if d.status.Fenced > 0 {
 		part = max(part, len(evs))
 	}
 	for evs := range slices.Chunk(evs, part) {
-		d.granted()
+		d.drainGrants()
 		d.step(evs...)
 	}
 }
 
-// granted takes the grants that have come, before what else waits.
-func (d *Driver) granted() {
+// drainGrants handles pending grants ahead of other events.
+func (d *Driver) drainGrants() {
 	for {
 		select {
 		case t := <-d.grants:
@@ -269,7 +269,7 @@ func (d *Driver) granted() {
 	}
 }
 
-// inParts is an event as several, when it has many orders.
+// inParts splits a frame with many orders into several events.
 func inParts(ev Event) (parts []Event) {
 	r, ok := ev.(Received)
 	stops, spawns := r.Frame.Stops, r.Frame.Spawns
@@ -290,34 +290,34 @@ func inParts(ev Event) (parts []Event) {
 // step turns the machine once. The clock is read before anything is sent: s of A1.
 func (d *Driver) step(evs ...Event) {
 	for _, ev := range evs {
-		if e, ok := ev.(Ended); ok && e.Reason == sup.ExitError { // the record of a child goes with its supervisor: here it stays
-			d.log.Warn("a child failed", "child", e.Key.String(), "incarnation", e.Inc.Token(), "why", e.Detail)
+		if e, ok := ev.(Ended); ok && e.Reason == sup.ExitError { // the log outlives the child's record
+			d.log.Warn("child failed", "child", e.Key.String(), "incarnation", e.Inc.Token(), "reason", e.Detail)
 		}
 	}
 	for _, a := range d.machine.StepAll(evs, d.o.Clock.Now()) {
 		d.do(a)
 	}
 	s := d.machine.Status()
-	d.note(d.status, s)
+	d.logChanges(d.status, s)
 	d.mu.Lock()
 	d.status = s
 	d.mu.Unlock()
 }
 
-// note logs what a person would want to know.
-func (d *Driver) note(was, is Status) {
+// logChanges logs significant status changes.
+func (d *Driver) logChanges(was, is Status) {
 	if is.Lapses > was.Lapses {
-		d.log.Warn("lease lapsed, children stop", "session", was.Session, "why", is.LastLapse,
+		d.log.Warn("lease lapsed; stopping children", "session", was.Session, "reason", is.LastLapse,
 			"children", was.Children)
 	}
 	if is.Session != was.Session && !is.Session.IsZero() {
 		d.log.Info("registered", "session", is.Session)
 	}
 	if is.Differs != was.Differs && is.Differs != "" {
-		d.log.Warn("the config file is not up to date: the cluster's settings count, which `supnode cluster set` changes", "settings", is.Differs)
+		d.log.Warn("config file is not up to date: the cluster settings take precedence; change them with `supnode cluster set`", "settings", is.Differs)
 	}
 	if is.RefusedSpawns > was.RefusedSpawns {
-		d.log.Debug("orders to start refused", "count", is.RefusedSpawns-was.RefusedSpawns)
+		d.log.Debug("refused spawn orders", "count", is.RefusedSpawns-was.RefusedSpawns)
 	}
 }
 
@@ -353,7 +353,7 @@ func (d *Driver) do(a Action) {
 	case Left:
 		d.kept = a.Kept
 		if len(a.Kept) > 0 {
-			d.log.Warn("stopped in place, not handed over", "children", a.Kept, "why", a.Why)
+			d.log.Warn("children were stopped in place instead of being moved", "children", a.Kept, "reason", a.Why)
 		}
 		close(d.left)
 	case Rejected:
@@ -376,13 +376,13 @@ func (d *Driver) spawn(sp Spawn) {
 	switch {
 	case r == nil:
 		d.inbox.put(Ended{Key: sp.Key, Inc: sp.Inc, Reason: sup.ExitError, InitFailed: true,
-			Detail: fmt.Sprintf("this node has no behavior %q", sp.Behavior)})
+			Detail: fmt.Sprintf("behavior %q is not registered on this node", sp.Behavior)})
 	case !d.gate.spawn(r, sp):
-		d.inbox.put(Ended{Key: sp.Key, Inc: sp.Inc, Reason: sup.ExitKilled, Detail: "the lease ended before its start"})
+		d.inbox.put(Ended{Key: sp.Key, Inc: sp.Inc, Reason: sup.ExitKilled, Detail: "the lease expired before the child started"})
 	}
 }
 
-// remember keeps things on disk beside the machine: a slow disk must not hold it up.
+// remember persists state in the background so that a slow disk cannot block the machine.
 func (d *Driver) remember(ctx context.Context) {
 	for {
 		select {
@@ -390,7 +390,7 @@ func (d *Driver) remember(ctx context.Context) {
 			return
 		case a := <-d.memory:
 			if err := d.o.Remember(a); err != nil {
-				d.fail(fmt.Errorf("remember generation %d: %w", a.Gen, err))
+				d.fail(fmt.Errorf("persist generation %d: %w", a.Gen, err))
 				return
 			}
 		}

@@ -50,7 +50,7 @@ func TestDriverAnswersForABehaviorThatItDoesNotHave(t *testing.T) {
 		c := b.leader.last()
 		c.in <- lease.ToAgent{Spawns: []lease.Spawn{{Session: session(1), Key: key("a"), Inc: inc(10), Behavior: "odd"}}}
 		synctest.Wait()
-		if want := fmt.Sprintf(`a 10 %d this node has no behavior "odd"`, fsm.ReportInitFailed); !slices.Contains(b.leader.reports, want) {
+		if want := fmt.Sprintf(`a 10 %d behavior "odd" is not registered on this node`, fsm.ReportInitFailed); !slices.Contains(b.leader.reports, want) {
 			t.Errorf("reports %q", b.leader.reports)
 		}
 		b.end(t)

@@ -8,9 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// gate stands between the machine and the runners: nothing is started through it without a lease (A2). It is the fence
-// that does not depend on the machine: a goroutine of its own closes it at the deadline, and ends the process when
-// something has not stopped by deadline + F (A3).
+// gate enforces the lease independently of the machine. It refuses spawns without a lease (A2),
+// fences at the deadline, and exits the process if a child remains at deadline + F (A3).
 type gate struct {
 	clock   clock.Clock
 	runners []Runner
@@ -141,7 +140,7 @@ func (g *gate) run(ctx context.Context) {
 	}
 }
 
-// turn does what is due and says when the next thing is. Something left at deadline + F is why the process ends.
+// turn performs what is due and returns the next wake-up time, or a reason to exit.
 func (g *gate) turn() (next Instant, why string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

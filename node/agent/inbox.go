@@ -2,8 +2,8 @@ package agent
 
 import "sync"
 
-// inbox is what the runners said and the driver has not yet taken. It never blocks them, and it is bounded by them: two
-// events for each incarnation that is held.
+// inbox queues events from the runners without blocking them. It holds at most a few events per
+// incarnation.
 type inbox struct {
 	wake chan struct{} // has a value when there is something to take
 

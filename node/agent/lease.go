@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// renewal is one Renew that was sent and not answered.
+// renewal builds a Renew and records its send time, from which the lease will count.
 type renewal struct {
 	seq  uint64
 	sent Instant // s of A1: read before it was sent
@@ -95,11 +95,11 @@ func (m *Machine) fence() {
 	}
 }
 
-// lapse ends the session for good: everything of it stops at once, and no later grant, spawn or stop is for it (A3, A4).
-// What has not confirmed its end by deadline + F ends with the process.
+// lapse ends the session permanently and fences its children (A3, A4). The process exits if any
+// remain at deadline + F.
 //
-// A process that notices its deadline late, because it was stopped or the host slept, has half of F from then on to learn
-// what its guardian has confirmed meanwhile; noticed within δ (= F/2) that is no more than deadline + F.
+// A process that notices the deadline late, because it was paused or the host slept, gets F/2 from
+// then to read its guardian's confirmations.
 func (m *Machine) lapse(why string) {
 	if m.session.IsZero() {
 		return

@@ -25,8 +25,8 @@ type leave struct {
 	kept []sup.Key
 }
 
-// depart begins a goodbye, or brings its end nearer.
-func (m *Machine) depart(by Instant) {
+// beginLeave begins a goodbye, or brings its end nearer.
+func (m *Machine) beginLeave(by Instant) {
 	l := &m.leave
 	if !l.on {
 		*l = leave{on: true, at: m.now, by: by}
@@ -122,9 +122,9 @@ func (m *Machine) stopHere(why string) {
 	}
 }
 
-// parting is what tells the leader, once every H, that we leave; nil = it is told. It goes with the reports: what has stopped to be
+// leaveNotice is what tells the leader, once every H, that we leave; nil = it is told. It goes with the reports: what has stopped to be
 // moved is not placed here again.
-func (m *Machine) parting() *lease.Goodbye {
+func (m *Machine) leaveNotice() *lease.Goodbye {
 	l := &m.leave
 	if !l.on || l.stream == m.stream.id && m.now < l.sent+m.period() {
 		return nil
@@ -157,8 +157,8 @@ func (m *Machine) farewell(f lease.Farewell) {
 	}
 }
 
-// keep notes a child that was not handed over.
-func (m *Machine) keep(k sup.Key) {
+// noteStoppedInPlace notes a child that was not handed over.
+func (m *Machine) noteStoppedInPlace(k sup.Key) {
 	if m.leave.on {
 		m.leave.kept = append(m.leave.kept, k)
 	}

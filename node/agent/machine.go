@@ -20,10 +20,10 @@ const (
 	never       = Instant(math.MaxInt64)
 )
 
-// stoppedLate is why an agent ends its process.
-const stoppedLate = "children did not stop within the fence budget of a lease that is over"
+// stoppedLate is the reason for an Exit.
+const stoppedLate = "children did not stop within the fence budget after the lease expired"
 
-// Config is what a Machine is told once: who it is, and what its files remember.
+// Config describes the node and its persisted state.
 type Config struct {
 	Node      sup.NodeName
 	ID        string // UUID of its state.db
@@ -33,11 +33,11 @@ type Config struct {
 	Tags      []fsm.Tag    // sorted by key
 	Behaviors []string     // sorted
 	Level     uint64       // highest feature level of this binary
-	Settings  fsm.Settings // as the config file has them; the cluster's count
-	Lease     fsm.Lease    // the cluster's, as it was remembered; zero = that of Settings
+	Settings  fsm.Settings // from the config file; the cluster's take precedence
+	Lease     fsm.Lease    // last known cluster lease; zero means that of Settings
 	Gen       uint64       // the highest generation remembered
-	Crash     *sup.Crash   // what ended the node's former process (S46); nil = nothing that it ran
-	Seed      uint64       // of the nonces: random, another one for each process
+	Crash     *sup.Crash   // crash of the previous process, if any (S46)
+	Seed      uint64       // random nonce seed, different for each process
 	Mutant    Mutant       // for the simulation's proof only; empty in production
 }
 
@@ -57,10 +57,10 @@ type Machine struct {
 	seq      uint64
 	renewAt  Instant
 
-	stream  stream
-	reign   reign
-	attempt attempt
-	nonces  uint64
+	stream     stream
+	leaderTerm leaderTerm
+	attempt    attempt
+	nonces     uint64
 
 	children map[sup.Key]*child
 	phases   [phaseCount]int // how many children are in each
@@ -84,7 +84,7 @@ type Machine struct {
 	minLeft   int64
 }
 
-// New makes the machine of a process that has just started: it holds no session and runs nothing.
+// New returns a machine with no session and no children.
 func New(cfg Config) *Machine {
 	l := cmp.Or(cfg.Lease, cfg.Settings.Lease())
 	return &Machine{
@@ -95,13 +95,13 @@ func New(cfg Config) *Machine {
 	}
 }
 
-// Step takes one event at the instant now, read by the driver just before the call, and says what to do, in order.
-// It checks the fence before anything else (A3). After Exit, Left or Rejected it does nothing more.
+// Step handles one event and returns the actions to perform. now must be read just before the call.
+// The fence is checked first (A3). After Exit, Left or Rejected, Step does nothing.
 func (m *Machine) Step(ev Event, now Instant) []Action {
 	return m.StepAll([]Event{ev}, now)
 }
 
-// StepAll takes events that came together: what is to be said of them goes out together.
+// StepAll is like Step for several events, whose reports are batched.
 func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 	if m.over {
 		return nil
@@ -154,7 +154,7 @@ func (m *Machine) handle(ev Event) {
 		// Its children are placed anew, as one uncounted event (A6): a new session frees all slots at once.
 		m.lapse("the guardian was lost")
 	case Leave:
-		m.depart(ev.By)
+		m.beginLeave(ev.By)
 	case Tick:
 	}
 }
@@ -170,10 +170,10 @@ func (m *Machine) act() {
 	m.register()
 	m.renew()
 	m.flush()
-	m.listen()
+	m.checkStream()
 }
 
-// due says that something is to be done at an instant that is still to come.
+// due schedules a Tick no later than at.
 func (m *Machine) due(at Instant) { m.wakeAt = min(m.wakeAt, at) }
 
 func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
@@ -196,7 +196,7 @@ func (m *Machine) learn(gen uint64) {
 	m.remember()
 }
 
-// agree takes over the terms of the cluster's leases.
+// agree adopts the cluster's lease settings.
 func (m *Machine) agree(ttl, h int64) {
 	if ttl != m.ttl || h != m.h {
 		m.ttl, m.h = ttl, h

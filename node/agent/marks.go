@@ -16,7 +16,7 @@ type marks struct {
 
 func newMarks() marks { return marks{high: map[sup.Key]sup.Incarnation{}} }
 
-// below reports whether the mark of k is lower than inc: inc is news.
+// below reports whether inc is newer than the mark of k.
 func (m *marks) below(k sup.Key, inc sup.Incarnation) bool {
 	if high, ok := m.high[k]; ok {
 		return high.Less(inc)
@@ -24,7 +24,7 @@ func (m *marks) below(k sup.Key, inc sup.Incarnation) bool {
 	return m.floor.Less(inc)
 }
 
-// forgotten reports whether only the floor speaks for k.
+// forgotten reports whether k has no mark of its own.
 func (m *marks) forgotten(k sup.Key) bool {
 	_, ok := m.high[k]
 	return !ok

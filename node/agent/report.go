@@ -92,7 +92,7 @@ func (m *Machine) flush() {
 	if m.session.IsZero() || !m.usable() {
 		return
 	}
-	f := lease.FromAgent{Goodbye: m.parting()}
+	f := lease.FromAgent{Goodbye: m.leaveNotice()}
 	n := 0
 	for _, r := range m.reports.queue {
 		if r.acked {

@@ -8,20 +8,20 @@ type Status struct {
 	Gen      uint64       // the highest generation seen
 	Deadline Instant      // of the lease; 0 = no grant
 	Live     bool         // children may run
-	Leader   sup.NodeName // that has welcomed us and knows the present; empty = none
-	Differs  string       // in which settings the config file is not as the cluster
+	Leader   sup.NodeName // the connected leader; empty = none
+	Differs  string       // how the config file differs from the cluster settings
 	Leaving  bool
-	Over     bool // Exit, Left or Rejected was said
+	Over     bool // Exit, Left or Rejected was emitted
 
 	Children                    int // all that are here, in whatever phase
 	Starting, Running, Stopping int
-	Fenced                      int // children of a session that is over, not confirmed to have ended
+	Fenced                      int // fenced children whose exit is not confirmed
 	Unacknowledged              int // reports that no leader has acknowledged
 
 	Lapses        uint64
-	LastLapse     string // why, for a person
-	RefusedSpawns uint64 // orders to start that were not for this session, not news, or came while leaving
-	MinLeft       int64  // the least that was left of a lease when it was renewed, ns; -1 = never renewed
+	LastLapse     string // human-readable reason
+	RefusedSpawns uint64 // spawns that were stale or arrived while leaving
+	MinLeft       int64  // lowest remaining lease time at a renewal, ns; -1 = never renewed
 }
 
 // Status is the agent's view as of the last step.

@@ -13,12 +13,12 @@ type stream struct {
 	leader   sup.NodeName
 	gen      uint64      // the leader's generation
 	current  sup.Session // the node's session as that leader knows it: what Register is to name
-	behind   bool        // it leads no more: its term, or its word on our session, is older than what we know
-	askedAt  Instant     // the oldest question that no frame has followed; 0 = none
+	behind   bool        // a deposed leader: its term or our session there is outdated
+	askedAt  Instant     // when the oldest unanswered request was sent; 0 = none
 }
 
-// reign is the newest term of the newest generation that has welcomed us.
-type reign struct{ gen, term uint64 }
+// leaderTerm is the newest term of the newest generation that has welcomed us.
+type leaderTerm struct{ gen, term uint64 }
 
 // attempt is the newest Register that is not answered.
 type attempt struct {
@@ -27,7 +27,7 @@ type attempt struct {
 	at     Instant
 }
 
-// usable reports whether a leader has welcomed us that may know the present.
+// usable reports whether the stream leads to a leader that is not known to be outdated.
 func (m *Machine) usable() bool {
 	return m.stream.welcomed != 0 && !m.stream.behind && m.stream.gen >= m.gen
 }
@@ -68,8 +68,8 @@ func (m *Machine) ask(f lease.FromAgent) {
 	m.send(f)
 }
 
-// received takes a frame. What names its session, its nonce or its incarnation counts whichever stream it came on; what
-// speaks for a leader counts only on the stream in use.
+// received handles a frame. Parts that name a session, nonce or incarnation are valid on any
+// stream; the others count only on the current one.
 func (m *Machine) received(id uint64, f lease.ToAgent) {
 	current := id != 0 && id == m.stream.id
 	if current {
@@ -93,7 +93,7 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	if f.Grant != nil {
 		m.grant(*f.Grant)
 	}
-	if !current || m.usable() { // a leader of the past takes what it does not know for what should not be
+	if !current || m.usable() { // a deposed leader would stop children it does not know
 		for _, st := range f.Stops {
 			m.stop(st)
 		}
@@ -109,7 +109,7 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	}
 }
 
-// welcome takes a leader's word on who we are. Another live session than ours is a lapse (A4).
+// welcome handles the leader's view of this node. A different live session is a lapse (A4).
 func (m *Machine) welcome(w lease.Welcome) {
 	if w.Refused != "" {
 		m.reject(w.Refused)
@@ -121,9 +121,9 @@ func (m *Machine) welcome(w lease.Welcome) {
 	s.welcomed, s.leader, s.gen, s.current = max(m.now, 1), w.Leader, w.Gen, w.Current
 	// An operator may remove a node while it is away, which also ends a session that was never granted: that has no deadline.
 	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
-	s.behind = w.Gen == m.reign.gen && w.Term < m.reign.term || w.Gen == m.last.Gen && w.Current.Less(m.last) && !removed
-	if !s.behind && w.Gen >= m.reign.gen {
-		m.reign = reign{gen: w.Gen, term: w.Term}
+	s.behind = w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term || w.Gen == m.last.Gen && w.Current.Less(m.last) && !removed
+	if !s.behind && w.Gen >= m.leaderTerm.gen {
+		m.leaderTerm = leaderTerm{gen: w.Gen, term: w.Term}
 	}
 	if w.TTL > 0 && w.H > 0 && m.deadline == 0 {
 		m.agree(w.TTL, w.H)
@@ -143,8 +143,8 @@ func (m *Machine) refusal(r lease.Refused) {
 	}
 }
 
-// register asks for a session: only while none is held, nothing of a former one is left, and a leader has said which one
-// is to be replaced (A4). Without an answer in time it asks again, and only the newest question counts.
+// register requests a session once the previous one's children are gone (A4). It retries on a
+// timeout, and only the latest attempt counts.
 func (m *Machine) register() {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) {
 		return
@@ -209,10 +209,9 @@ func (m *Machine) reject(why string) {
 // stall is T_stall: a leader that commits nothing for so long gives up (L6).
 func (m *Machine) stall() int64 { return max(fsm.Lease{TTL: m.ttl}.Stall(), 1e6) }
 
-// listen hangs up a stream that leads nowhere: at once when it leads to a leader of the past, after H when its generation
-// did not come up to ours, and when no frame follows a question for H + T_stall, by when a leader has answered or given up
-// (L1, L6).
-func (m *Machine) listen() {
+// checkStream closes a useless stream: immediately if its leader is deposed, after H if its generation
+// is outdated, and after H + T_stall without a response (L1, L6).
+func (m *Machine) checkStream() {
 	s := &m.stream
 	if s.id == 0 {
 		return

@@ -8,12 +8,13 @@ import (
 	"github.com/supnode/supnode/node/clock"
 )
 
-// recheck is how old the last reading of the lease's own clock may be at a dispatch. That clock also counts the sleep of
-// the host, and costs a system call; in between, the process's monotonic clock decides, which sees everything else, a
-// stopped process too. When a host wakes up, a batch at work may go on for that long, as the handler of then does.
+// recheck is how often dispatch reads CLOCK_BOOTTIME, which counts host suspension but costs a
+// system call. In between, the monotonic clock decides. After the host resumes, a batch may
+// therefore continue for this long.
 const recheck = 100 * time.Microsecond
 
-// lease says whether actors may run (A2). Open is asked from every actor's goroutine; the rest comes one at a time.
+// lease reports whether actors may run (A2). open is called concurrently; the other methods are
+// serialized.
 type lease struct {
 	clock clock.Clock
 	start time.Time // the zero of until and checked

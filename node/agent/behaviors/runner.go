@@ -11,19 +11,19 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Config is what a Runner is told.
+// Config configures a Runner.
 type Config struct {
 	Node     sup.NodeName
 	Registry *actor.Registry // nil = no behaviors
 	Clock    clock.Clock     // the one of the leases
 	Router   actor.Router    // carries messages to other nodes; nil = none are carried
-	// Monitor tells of the end of children on other nodes, as actor.Options says; nil = none are known.
+	// Monitor watches children on other nodes; see actor.Options. It may be nil.
 	Monitor func(actor.Ref, func(actor.Exit)) (cancel func())
-	// Keep keeps checkpoints, as actor.Options says; nil = none are kept.
+	// Keep saves checkpoints; see actor.Options. It may be nil.
 	Keep func(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error
-	// Cluster is the node, as behaviors ask it.
+	// Cluster is the node API that behaviors can use.
 	Cluster actor.Cluster
-	Encode  bool         // messages on this node travel too, as actor.Options says
+	Encode  bool         // encode local messages too; see actor.Options
 	Logger  hclog.Logger // default none
 }
 
@@ -47,7 +47,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	return r
 }
 
-// System is where refs and messages go.
+// System returns the runner's actor system.
 func (r *Runner) System() *actor.System { return r.system }
 
 // Spawn implements agent.Runner.
@@ -77,10 +77,10 @@ func (r *Runner) Lease(l agent.Lease) { r.lease.extend(l.Deadline) }
 // Fence implements agent.Runner.
 func (r *Runner) Fence() {
 	r.lease.end()
-	r.system.KillAll("the lease of its node is over")
+	r.system.KillAll("the node's lease expired")
 }
 
-// Close implements agent.Runner. Hanging code makes it wait, and the fence ends the process for it at the end of the lease.
+// Close implements agent.Runner. It blocks on a hanging handler until the fence exits the process.
 func (r *Runner) Close() {
 	r.lease.end()
 	r.system.Close()
@@ -98,11 +98,11 @@ func (w watch) Ended(e actor.Exit) {
 }
 
 func (w watch) Unhandled(k actor.Key, typ string) {
-	w.r.log.Debug("a cast that its behavior does not handle", "supervisor", k.Supervisor, "child", k.Child, "type", typ)
+	w.r.log.Debug("unhandled cast", "supervisor", k.Supervisor, "child", k.Child, "type", typ)
 }
 
 func (w watch) Hanging(k actor.Key, inc actor.Incarnation) {
-	w.r.log.Warn("a child hangs: it should have ended, and its code still runs", "supervisor", k.Supervisor, "child", k.Child,
+	w.r.log.Warn("child is hanging: it was stopped but its code has not returned", "supervisor", k.Supervisor, "child", k.Child,
 		"incarnation", uint64(inc))
 	w.r.sink(agent.Hanging{Key: sup.KeyOf(k), Inc: incOf(inc)})
 }
