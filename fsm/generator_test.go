@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/supnode/supnode/format"
@@ -13,12 +14,18 @@ import (
 type generator struct {
 	*world
 	rt    *rapid.T
+	rng   *rand.Rand // used instead of rt if set
 	seen  tally
 	past  []Command // requests that were asked before
 	ended []Report  // reports of incarnations that are gone
 }
 
-func (g *generator) n(label string, n int) int { return rapid.IntRange(0, n-1).Draw(g.rt, label) }
+func (g *generator) n(label string, n int) int {
+	if g.rng != nil {
+		return g.rng.IntN(n)
+	}
+	return rapid.IntRange(0, n-1).Draw(g.rt, label)
+}
 
 func pick[T any](g *generator, label string, from []T) T { return from[g.n(label, len(from))] }
 

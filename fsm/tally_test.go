@@ -36,7 +36,9 @@ func (c tally) missing() (few []string) {
 		"terminated in a group", "moved in a group", "lost in a group", "never ran in a group",
 	}
 	for _, f := range kinds {
-		all = append(all, f.Name)
+		if f.Tag.Get("since") < "3" { // TestCombinedFeatures requires the later ones
+			all = append(all, f.Name)
+		}
 	}
 	for _, kind := range all {
 		if c[kind] < 20 && kind != "Bootstrap" && !(kind == "aimed" && c[kind] >= 5) { // few have where to go

@@ -1,0 +1,207 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// request gives a client's command an idempotency key.
+func (g *scenario) request(c Command) *Command { return new(g.requested(c)) }
+
+func (g *scenario) anySupervisor() *Supervisor {
+	return oneOf(g, slices.Collect(g.s.Supervisors())...)
+}
+
+func (g *scenario) join(n sup.NodeName) *Command {
+	r := g.registration(n, sup.ExecBehavior, "go")
+	r.Tags = []Tag{{Key: "zone", Value: string(n)}}
+	return &Command{Register: r}
+}
+
+// onChild is an action on a random child for which match is true.
+func onChild(weight int, match func(*Child) bool, generate func(*scenario, *Child) *Command) action {
+	return action{weight, func(g *scenario) *Command {
+		if c := oneOf(g, g.slots(match)...); c != nil {
+			return generate(g, c)
+		}
+		return nil
+	}}
+}
+
+func anyChild(*Child) bool      { return true }
+func placedChild(c *Child) bool { return c.Node != "" }
+
+// onNode is an action on a random live node. If the node is down, it rejoins instead.
+func onNode(weight int, generate func(*scenario, *Node) *Command) action {
+	return action{weight, func(g *scenario) *Command {
+		name := oneOf(g, scenarioNodes...)
+		if n := g.s.Node(name); n != nil && n.Live() {
+			return generate(g, n)
+		}
+		if g.oneIn(6) {
+			return g.request(Command{ForgetNode: &ForgetNode{Node: name, Revoke: g.oneIn(2)}})
+		}
+		return g.join(name)
+	}}
+}
+
+// Requests to supervisors, and reports from children.
+var _ = addFeature(feature{
+	actions: []action{
+		{3, (*scenario).applyApp},
+		{4, (*scenario).applyApp},
+		{3, (*scenario).addChild},
+		{1, func(g *scenario) *Command {
+			if rec := g.anySupervisor(); rec != nil {
+				return g.request(Command{StopSupervisor: &StopSupervisor{Name: rec.Name, Now: g.oneIn(4)}})
+			}
+			return nil
+		}},
+		{1, func(g *scenario) *Command { // a staged manifest for a second tree, which competes for names
+			if part := g.s.staged.first(); part != nil {
+				return &Command{
+					Request:       &Request{Key: part.Key, Hash: part.Hash},
+					ApplyManifest: &ApplyManifest{Spec: spec("other"), Staged: len(part.Children)},
+				}
+			}
+			c := g.worker("a").WithDefaults()
+			c.Names = subset(g, scenarioNames[:1])
+			return g.request(Command{Stage: &Stage{Children: []sup.ChildSpec{c}}})
+		}},
+		onChild(2, anyChild, func(g *scenario, c *Child) *Command {
+			return g.request(Command{TerminateChild: &TerminateChild{Key: c.Key, Now: g.oneIn(4)}})
+		}),
+		onChild(4, anyChild, func(g *scenario, c *Child) *Command {
+			return g.request(Command{RestartChild: &RestartChild{Key: c.Key, Now: g.oneIn(4)}})
+		}),
+		onChild(2, anyChild, func(g *scenario, c *Child) *Command {
+			return g.request(Command{StopChild: &StopChild{Key: c.Key, Now: g.oneIn(4)}})
+		}),
+		onChild(2, anyChild, func(g *scenario, c *Child) *Command {
+			return g.request(Command{SetName: &SetName{Name: oneOf(g, scenarioNames...), Key: oneOf(g, c.Key, c.Key, sup.Key{})}})
+		}),
+		onChild(6, anyChild, func(g *scenario, c *Child) *Command {
+			return &Command{Checkpoint: &Checkpoint{
+				Key: c.Key, Inc: c.Inc, Seq: g.s.index, State: fmt.Append(nil, g.s.index), Forget: g.oneIn(10),
+			}}
+		}),
+		onChild(6, placedChild, func(g *scenario, c *Child) *Command { return &Command{Report: g.report([]*Child{c})} }),
+		onChild(5, placedChild, func(_ *scenario, c *Child) *Command {
+			return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError}}
+		}),
+		onChild(4, func(c *Child) bool { return placedChild(c) && c.Phase == Placed }, func(g *scenario, c *Child) *Command {
+			kind := oneOf(g, ReportInitFailed, ReportInitFailed, ReportInitFailed, ReportHanging)
+			return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: kind, Unfit: g.oneIn(3)}}
+		}),
+	},
+	idle: func(g *scenario, c *Child) bool {
+		return c.Halted || c.Status(g.s.clock) == sup.StatusExited && c.Spec.Restart == sup.Transient
+	},
+	invariant: namesSurvive,
+})
+
+// Nodes and the cluster.
+var _ = addFeature(feature{actions: []action{
+	onNode(2, func(g *scenario, n *Node) *Command {
+		crash := oneOf(g, nil, nil, &sup.Crash{Why: "out of memory", Memory: true})
+		return &Command{NodeDown: &NodeDown{Node: n.Name, Session: n.Session, Crash: crash}}
+	}),
+	onNode(1, func(g *scenario, n *Node) *Command { return g.join(n.Name) }),
+	onNode(2, func(g *scenario, n *Node) *Command {
+		if n.Leaving() {
+			return &Command{Left: &Left{Node: n.Name, Session: n.Session}}
+		}
+		return &Command{Leave: &Leave{Node: n.Name, Session: n.Session, Paced: g.oneIn(2)}}
+	}),
+	onNode(1, func(g *scenario, n *Node) *Command {
+		return g.request(Command{Drain: &Drain{Node: n.Name, Undo: n.Drained}})
+	}),
+	onChild(2, placedChild, func(g *scenario, c *Child) *Command {
+		if g.oneIn(3) {
+			return g.request(Command{Rebalance: &Rebalance{Moves: g.s.PlanRebalance(2)}})
+		}
+		return &Command{Move: &Move{Key: c.Key, Inc: c.Inc}}
+	}),
+	{3, func(g *scenario) *Command {
+		switch {
+		case g.s.held:
+			for _, n := range g.nodes(func(n *Node) bool { return !n.Live() }) {
+				g.submit(0, g.join(n.Name))
+			}
+			return &Command{Released: &Released{Gen: g.s.gen}}
+		case g.oneIn(3):
+			return &Command{Bump: &Bump{Gen: g.s.gen + 1}}
+		}
+		return nil
+	}},
+	{1, func(g *scenario) *Command {
+		return g.request(Command{Upgrade: &Upgrade{Version: min(g.s.version+1, format.Version)}})
+	}},
+	{1, func(g *scenario) *Command { return new(g.message()) }},
+	{1, func(g *scenario) *Command {
+		return oneOf(g,
+			&Command{Tick: &Tick{}},
+			&Command{Establish: &Establish{Term: g.s.term + 1, Leader: oneOf(g, scenarioNodes...)}},
+			&Command{Servers: &Servers{List: []Server{{Node: "n1", ID: "id-n1"}}}},
+			&Command{SetTTL: &SetTTL{HeartbeatInterval: 100e6, LeaseTTL: 2e9}},
+			&Command{TTLRetired: &TTLRetired{LeaseTTL: g.s.retiring}},
+			g.request(Command{Set: &Set{HeartbeatInterval: 100e6, LeaseTTL: 1e9}}),
+		)
+	}},
+}})
+
+// namesSurvive checks that a name is lost only by request, by an apply, or with its child (S43).
+func namesSurvive(g *scenario, e Entry) func(Applied) {
+	edits := func(c Command) bool {
+		return c.SetName != nil || c.ApplyManifest != nil || c.TerminateChild != nil || c.StopSupervisor != nil
+	}
+	if len(g.s.names.of) == 0 || slices.ContainsFunc(e.Commands, edits) {
+		return nil
+	}
+	names := maps.Clone(g.s.names.of)
+	maps.DeleteFunc(names, func(_ string, k sup.Key) bool {
+		for nested := true; nested; k, nested = k.Supervisor.Parent() {
+			rec, c := g.s.Supervisor(k.Supervisor), g.s.Child(k)
+			if rec != nil && (rec.applying() || rec.simple() || len(rec.Queue) > 0) || !g.declared(k) {
+				return true
+			}
+			if c != nil && (c.Why == WhyTerminate || c.Spec.Restart == sup.Temporary || !c.Started()) {
+				return true
+			}
+		}
+		return false
+	})
+	return func(Applied) {
+		for name, k := range names {
+			rec := g.s.Supervisor(topLevel(k.Supervisor))
+			if g.s.names.of[name] != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
+				g.Fatalf("%s lost the name %q", k, name)
+			}
+		}
+	}
+}
+
+// declared reports whether a child would exist after a restart of its top-level ancestor.
+func (g *scenario) declared(k sup.Key) bool { return g.declaredSpec(k) != nil }
+
+func (g *scenario) declaredSpec(k sup.Key) *sup.ChildSpec {
+	parent, nested := k.Supervisor.Parent()
+	if !nested {
+		if c := g.s.Child(k); c != nil {
+			return c.Spec
+		}
+		return nil
+	}
+	if p := g.declaredSpec(parent); p != nil && p.Supervisor != nil {
+		for _, c := range p.Supervisor.Children {
+			if now := g.s.Child(k); c.ID == k.Child && (now == nil || len(now.Spec.Differing(c)) == 0) {
+				return &c
+			}
+		}
+	}
+	return nil
+}
