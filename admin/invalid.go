@@ -87,13 +87,13 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 		}
 	case validation.MsgExpectedArray:
 		if name == "args" {
-			e.Message = "expected array, such as [{command: /bin/sleep, args: [60]}]"
+			e.Message = "expected array, such as [--port, 8080]"
 		}
 	case validation.MsgUnexpectedProperty:
 		e.Message = fmt.Sprintf("unknown field %q", name)
 		if slices.Contains(execFields, name) {
-			e.Message += fmt.Sprintf("; it belongs in a child's args: [{%s: …}]", name)
-		} else if meant := plain.Closest(name, manifestFields); meant != "" {
+			e.Message += "; it is a field of a child"
+		} else if meant := plain.Closest(name, slices.Concat(manifestFields, execFields)); meant != "" {
 			e.Message += fmt.Sprintf("; did you mean %q?", meant)
 		}
 	case validation.MsgExpectedMatchExactlyOneSchema: // only selectors have alternatives

@@ -20,6 +20,11 @@ func schemas() huma.Registry {
 
 // describeViews gives the fields of a view that a spec has too what the spec says of them.
 func describeViews(schemas map[string]*huma.Schema) {
+	for name, field := range schemas["Command"].Properties { // the flat form of a command
+		if flat := schemas["ChildSpec"].Properties[name]; flat != nil && flat.Description == "" {
+			flat.Description = field.Description + " See [Command](#command); not valid together with behavior."
+		}
+	}
 	for view, spec := range map[string]string{"Child": "ChildSpec", "Supervisor": "Manifest"} {
 		for name, field := range schemas[spec].Properties {
 			if shown := schemas[view].Properties[name]; shown != nil && shown.Description == "" {
@@ -70,10 +75,10 @@ func oneOf[T ~string](doc string, values ...T) *huma.Schema {
 func (selectorSchema) Schema(huma.Registry) *huma.Schema {
 	text := func() *huma.Schema { return &huma.Schema{Type: huma.TypeString} }
 	alternatives := []*huma.Schema{
-		oneOf("", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom),
+		oneOf("", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom, sup.SelectSpread),
 		object(map[string]*huma.Schema{
 			"node":     text(),
-			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom),
+			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom, sup.SelectSpread),
 		}, "node"),
 		object(map[string]*huma.Schema{"custom": text()}, "custom"),
 	}

@@ -29,6 +29,9 @@ var childSamples = map[string]sample{
 	"backoff":          {`{"initial":"3s","max":"4s","factor":3,"jitter":0.5,"reset_after":"7s"}`, "3s, times 3 up to 4s"},
 	"require":          {`{"zone":"a"}`, "zone=a"},
 	"max_per_node":     {`77`, "77"},
+	"after":            {`["first"]`, "first"},
+	"update":           {`{"max_parallel":3,"min_healthy_time":"7s"}`, "3 at a time, available after 7s"},
+	"port":             {`8123`, "8123"},
 	"names":            {`["db"]`, "db"},
 }
 
@@ -38,11 +41,11 @@ func TestAFieldOfAChildIsOnEveryFace(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.Ready(s.admin)
-	s.run(0, "sup", "start", s.write("pool.json", `{"name": "pool", "children": []}`))
+	s.run(0, "sup", "start", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
 	for i := range reflect.TypeFor[supervisor.ChildSpec]().NumField() {
 		f := reflect.TypeFor[supervisor.ChildSpec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "supervisor" || name == "count" { // shown as a supervisor of its own, as so many children
+		if name == "supervisor" || name == "count" || name == "-" || f.Anonymous { // shown as a supervisor of its own, as so many children
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +101,7 @@ func TestAFieldOfASupervisorIsOnEveryFace(t *testing.T) {
 	for i := range reflect.TypeFor[supervisor.Spec]().NumField() {
 		f := reflect.TypeFor[supervisor.Spec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "children" { // shown one by one
+		if name == "children" || name == "-" { // shown one by one
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

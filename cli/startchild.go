@@ -25,9 +25,9 @@ type childFlags struct {
 // describeChild adds the child flags, except for the fields in but.
 func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	f := &childFlags{spec: fields{}, exec: fields{}}
-	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "selector", "supervisor")...)
+	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "selector", "supervisor", "-", "")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args")
-	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, or JSON: {\"custom\": NAME} (default: the supervisor's)")
+	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, spread, or JSON: {\"custom\": NAME} (default: the supervisor's)")
 	cmd.Flags().StringVar(&f.pin, "node", "", "pin the child to this node")
 	return f
 }

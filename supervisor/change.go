@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
-	"strings"
 )
 
 // ChangeAction is the kind of a Change.
@@ -27,8 +26,9 @@ type Change struct {
 	Child  ChildID      `json:"child,omitempty" doc:"Affected child, for stop, start and restart, and for a set that changes a child's names." cbor:"2,keyasint,omitempty"`
 	Fields []string     `json:"fields,omitempty" doc:"Changed fields, for restart and set." cbor:"3,keyasint,omitempty"`
 	// From and To are used only by ChangeSet.
-	From json.RawMessage `json:"from,omitempty" doc:"Previous value, for set." cbor:"4,keyasint,omitempty"`
-	To   json.RawMessage `json:"to,omitempty" doc:"New value, for set." cbor:"5,keyasint,omitempty"`
+	From   json.RawMessage `json:"from,omitempty" doc:"Previous value, for set." cbor:"4,keyasint,omitempty"`
+	To     json.RawMessage `json:"to,omitempty" doc:"New value, for set." cbor:"5,keyasint,omitempty"`
+	Values []FieldChange   `json:"values,omitempty" doc:"For restart in a dry run: the old and new values. Omitted once the response holds 1 MiB of them." cbor:"100,keyasint,omitempty" since:"3,optional"`
 }
 
 // Creation returns the changes that create the supervisor from scratch.
@@ -43,7 +43,9 @@ func (s Spec) Creation() []Change {
 // Changes returns the steps that turn s into next. Both must have their defaults filled in and the
 // same strategy. For simple_one_for_one, s.Children holds the children started from the template.
 // Stops come first, in reverse start order; starts follow in the new order.
-func (s Spec) Changes(next Spec) []Change {
+func (s Spec) Changes(next Spec) []Change { return s.changes(next, differing) }
+
+func (s Spec) changes(next Spec, differing func(a, b ChildSpec) []string) []Change {
 	wanted := make(map[ChildID]*ChildSpec, len(next.Children))
 	for i := range next.Children {
 		wanted[next.Children[i].ID] = &next.Children[i]
@@ -159,8 +161,7 @@ func (c ChildSpec) Differing(other ChildSpec) []string { return differing(c, oth
 // specFields are the names of a child spec's fields, in their order.
 var specFields = func() (names []string) {
 	for field := range reflect.TypeFor[ChildSpec]().Fields() {
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		names = append(names, name)
+		names = append(names, jsonName(field))
 	}
 	return names
 }()
@@ -172,7 +173,7 @@ func differing(a, b ChildSpec) (fields []string) {
 	for i, name := range specFields {
 		same := true
 		switch v, w := x.Field(i), y.Field(i); {
-		case name == "id", name == "names":
+		case name == "id", name == "names", name == "after", name == "update", name == "-":
 		case name == "args":
 			same = sameArgs(a.Args, b.Args)
 		case v.Kind() == reflect.String:

@@ -1,6 +1,10 @@
 package supervisor
 
-import "sort"
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
 
 // Candidate is a node that may take a child, with its load.
 type Candidate struct {
@@ -10,6 +14,8 @@ type Candidate struct {
 	// number of its children on nodes with the same tag value.
 	Tagged  bool
 	Sharing int
+	// Replicas is the number of replicas of the same set on the node. Only spread uses it.
+	Replicas int
 }
 
 // Spread returns, in order, the candidates whose tag value has the fewest children. Untagged nodes
@@ -43,6 +49,10 @@ func Choose(sel Selector, eligible []Candidate, home, cursor NodeName, draw uint
 		return leastLoaded(eligible), true
 	case SelectLeastLoaded:
 		return leastLoaded(eligible), true
+	case SelectSpread:
+		return slices.MinFunc(eligible, func(a, b Candidate) int {
+			return cmp.Or(a.Replicas-b.Replicas, a.Children-b.Children)
+		}).Name, true
 	case SelectRoundRobin:
 		i := sort.Search(len(eligible), func(i int) bool { return eligible[i].Name > cursor })
 		return eligible[i%len(eligible)].Name, true

@@ -19,6 +19,7 @@ func (c ChildSpec) Clone() ChildSpec {
 	c.Selector, c.ShutdownTimeout, c.InitTimeout, c.Backoff = clone(c.Selector), clone(c.ShutdownTimeout), clone(c.InitTimeout), clone(c.Backoff)
 	c.Require, c.Names, c.Count = maps.Clone(c.Require), slices.Clone(c.Names), clone(c.Count)
 	c.ReplaceAfter = clone(c.ReplaceAfter)
+	c.After, c.Update, c.FlatCommand = slices.Clone(c.After), c.Update.clone(), clone(c.FlatCommand)
 	if c.Supervisor != nil {
 		tree := c.Supervisor.Clone()
 		c.Supervisor = &tree
@@ -36,11 +37,22 @@ func (s Spec) Clone() Spec {
 		}
 		s.Children = children
 	}
+	s.EmptySets = slices.Clone(s.EmptySets)
+	for i, empty := range s.EmptySets {
+		s.EmptySets[i].Spec = empty.Spec.Clone()
+	}
 	if s.ChildTemplate != nil {
 		template := s.ChildTemplate.Clone()
 		s.ChildTemplate = &template
 	}
 	return s
+}
+
+func (u *Update) clone() *Update {
+	if u = clone(u); u != nil {
+		u.MaxParallel = clone(u.MaxParallel)
+	}
+	return u
 }
 
 func clone[T any](p *T) *T {

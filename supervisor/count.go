@@ -3,6 +3,7 @@ package supervisor
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -29,8 +30,9 @@ func (s Spec) counted() Spec {
 	if !s.counts() {
 		return s
 	}
+	s.EmptySets = slices.Clone(s.EmptySets)
 	children := make([]ChildSpec, 0, len(s.Children))
-	for _, c := range s.Children {
+	for index, c := range s.Children {
 		if c.Supervisor != nil {
 			tree := c.Supervisor.counted()
 			c.Supervisor = &tree
@@ -41,9 +43,15 @@ func (s Spec) counted() Spec {
 		}
 		n := *c.Count
 		c.Count = nil
+		if n == 0 {
+			s.EmptySets = append(s.EmptySets, EmptySet{Index: index, Spec: c})
+		}
 		for i := range n {
 			one := c
-			one.ID = c.ID.nth(i + 1)
+			one.ID, one.ReplicaOf = c.ID.nth(i+1), c.ID
+			if c.Port != 0 {
+				one.Port += i
+			}
 			children = append(children, one)
 		}
 	}

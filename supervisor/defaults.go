@@ -57,6 +57,13 @@ func (s Spec) filled() Spec {
 // WithDefaults returns c with its defaults filled in. A nil Selector stays nil and means the
 // supervisor's. A sub-supervisor has no timeouts of its own.
 func (c ChildSpec) WithDefaults() ChildSpec {
+	c = c.unflattened()
+	if len(c.After) == 0 {
+		c.After = nil
+	}
+	if c.Update != nil && *c.Update == (Update{}) {
+		c.Update = nil
+	}
 	if c.Restart == "" {
 		c.Restart = Permanent
 	}

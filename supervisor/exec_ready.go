@@ -6,7 +6,7 @@ import (
 )
 
 // Ready is the condition under which a command counts as started. Exactly one of Notify, After,
-// Command, TCP and HTTP must be set. The last three are probes, as in Liveness.
+// Exit, Command, TCP and HTTP must be set. The last three are probes, as in Liveness.
 type Ready struct {
 	Notify   bool     `json:"notify,omitempty" doc:"Wait for READY=1 on NOTIFY_SOCKET, like systemd's Type=notify."`
 	After    Duration `json:"after,omitempty" doc:"Wait until the command has run for this long."`
@@ -15,6 +15,7 @@ type Ready struct {
 	HTTP     string   `json:"http,omitempty" doc:"URL that must answer a GET request with a status from 200 to 399."`
 	Interval Duration `json:"interval,omitempty" doc:"Time between the starts of consecutive probes; the first runs immediately. Default: 250ms."`
 	Timeout  Duration `json:"timeout,omitempty" doc:"Timeout of each probe. Default: 1s."`
+	Exit     bool     `json:"exit,omitempty" doc:"Wait until the command exits normally, within init_timeout. Requires restart: transient." since:"3"`
 }
 
 // The default and minimum readiness probe intervals. Timeout defaults to DefaultProbeTimeout.
@@ -34,10 +35,10 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	in.between("after", r.After, 1e6, maxProbeWait)
 	in.between("interval", r.Interval, minReadyInterval, maxProbeWait)
 	in.between("timeout", r.Timeout, minProbeTimeout, maxProbeWait)
-	if !in.exactlyOne("notify", "after", "command", "tcp", "http") {
+	if !in.exactlyOne("notify", "after", "exit", "command", "tcp", "http") {
 		return r
 	}
-	if !in.given("notify") && !in.given("after") {
+	if !in.given("notify") && !in.given("after") && !in.given("exit") {
 		in.probe(r.Command, r.TCP, r.HTTP)
 		if !in.given("interval") {
 			r.Interval = DefaultReadyInterval
@@ -49,6 +50,9 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	}
 	if in.given("notify") && !in.bad["notify"] && !r.Notify {
 		in.wrong("notify", "must be true or omitted")
+	}
+	if in.given("exit") && !in.bad["exit"] && !r.Exit {
+		in.wrong("exit", "must be true or omitted")
 	}
 	for _, name := range []string{"interval", "timeout"} {
 		if in.given(name) {

@@ -15,6 +15,7 @@ const (
 	SelectRoundRobin  SelectorKind = "round_robin"
 	SelectLeastLoaded SelectorKind = "least_loaded"
 	SelectRandom      SelectorKind = "random"
+	SelectSpread      SelectorKind = "spread"
 	SelectNode        SelectorKind = "node"
 	SelectCustom      SelectorKind = "custom"
 )
@@ -34,10 +35,22 @@ var (
 	RoundRobin  = &Selector{Kind: SelectRoundRobin}
 	LeastLoaded = &Selector{Kind: SelectLeastLoaded}
 	Random      = &Selector{Kind: SelectRandom}
+	// SpreadReplicas prefers the node with the fewest replicas of the child's set.
+	SpreadReplicas = &Selector{Kind: SelectSpread}
 )
 
 // OnNode pins a child to one node: it never runs elsewhere.
 func OnNode(n NodeName) *Selector { return &Selector{Kind: SelectNode, Node: n} }
+
+// Spreads reports whether the selector, or its fallback, is spread.
+func (s Selector) Spreads() bool { return s.Kind == SelectSpread || s.Fallback == SelectSpread }
+
+// Held tells package format that spread requires version 3.
+func (s Selector) Held() (place string, v any) {
+	return "", struct {
+		Spread bool `json:"spread" since:"3"`
+	}{s.Spreads()}
+}
 
 type selectorObject struct {
 	Node     NodeName     `json:"node,omitempty"`
@@ -68,7 +81,7 @@ func (s Selector) String() string {
 }
 
 // SelectorForms describes the selector syntax, for use in error messages.
-const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded", "random", {"node": NAME}, ` +
+const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded", "random", "spread", {"node": NAME}, ` +
 	`{"node": NAME, "fallback": "least_loaded"} or {"custom": NAME}`
 
 // UnmarshalJSON implements json.Unmarshaler; it refuses unknown fields and kinds.
@@ -79,7 +92,7 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 			return err
 		}
 		switch k {
-		case SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom:
+		case SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom, SelectSpread:
 			*s = Selector{Kind: k}
 			return nil
 		}

@@ -24,7 +24,7 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 	warn := func(word, in string) string {
 		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; write the value itself, or use {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
 	}
-	a, _ := ParseExecArgs(c.Args)
+	a, _ := ParseExecArgs(c.SpawnArgs())
 	if !slices.Contains(shells, path.Base(a.Command)) {
 		for _, text := range a.Args {
 			if found := shellVariable.FindStringSubmatch(text); found != nil {

@@ -124,8 +124,16 @@ type ChildSpec struct {
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node." cbor:"120,keyasint,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" doc:"With on_disconnect: keep, start a replacement once the node has been down this long. Two copies may then run. Default: never." cbor:"121,keyasint,omitempty" since:"3"`
+	After           []ChildID         `json:"after,omitempty" doc:"Earlier siblings that must be available before this child starts or is updated. Requires one_for_one." cbor:"101,keyasint,omitempty" since:"3"`
+	Update          *Update           `json:"update,omitempty" doc:"Pace of rollouts, drains and rebalancing. Requires one_for_one." cbor:"102,keyasint,omitempty" since:"3"`
+	Port            int               `json:"port,omitempty" doc:"Port of a command; replica i gets port+i-1. Sets PORT and expands ${PORT} in args, env and probes." cbor:"103,keyasint,omitempty" since:"3"`
 	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-"`
 	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty"`
+
+	// ReplicaOf is the ID of the replica set that the child belongs to. Prepared sets it.
+	ReplicaOf ChildID `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional"`
+
+	*FlatCommand `cbor:"-"`
 }
 
 // Spec is a supervisor's manifest. As with ChildSpec, documentation is generated from the field
@@ -141,4 +149,7 @@ type Spec struct {
 	ChildTemplate *ChildSpec   `json:"child_template,omitempty" doc:"Template for the children of a simple_one_for_one supervisor." cbor:"7,keyasint,omitempty"`
 	MaxChildren   int          `json:"max_children,omitempty" doc:"Maximum number of children of a simple_one_for_one supervisor. Default: unlimited." cbor:"8,keyasint,omitempty"`
 	Spread        string       `json:"spread,omitempty" doc:"Node tag across whose values the children are spread." cbor:"12,keyasint,omitempty"`
+
+	// EmptySets holds the children with count 0. Prepared sets it.
+	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional"`
 }

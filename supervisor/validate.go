@@ -37,6 +37,7 @@ func (v *validator) spec(at string, s Spec) {
 	}
 	v.selector(at+"selector", s.Selector)
 	v.spread(at, s)
+	v.dependencies(at, s)
 	if in := s.Intensity; in != nil {
 		if in.MaxRestarts < 0 || in.MaxRestarts > MaxRestartsLimit {
 			v.add(at+"restart_intensity.max_restarts", "%d is not between 0 and %d", in.MaxRestarts, MaxRestartsLimit)
@@ -116,6 +117,7 @@ func InvalidSpec(errors []FieldError) *Problem {
 }
 
 type validator struct {
+	ports       map[int]ChildID // the child that uses each port
 	errors      []FieldError
 	depth       int               // nesting level of the current supervisor
 	copies      int               // product of the enclosing supervisors' counts
@@ -163,8 +165,11 @@ func (v *validator) simple(at string, s Spec) {
 		v.add(at+".count", "a template cannot have a count; each start_child creates one child")
 	case len(t.Names) > 0:
 		v.add(at+".names", "a template cannot have names; assign names to its children after they start")
+	case t.FlatCommand != nil:
+		v.worker(at+".", v.flat(at+".", *t))
 	default:
 		v.worker(at+".", *t)
+		v.rollout(at+".", *t)
 		if len(t.Args) > 0 { // start_child may supply all arguments
 			v.args(at+".", *t)
 		}
@@ -180,19 +185,27 @@ func (v *validator) child(at string, c ChildSpec) {
 	case !c.ID.Valid():
 		v.add(at+"id", "%q is not a child id; use 1 to %d letters, digits, _, - or ., not beginning with a dot", c.ID, MaxChildID)
 	}
+	flat := c.FlatCommand != nil
+	if flat {
+		c = v.flat(at, c)
+	}
+	v.rollout(at, c)
+	v.port(at, c)
 	if c.Supervisor != nil {
 		v.sub(at, c)
 		return
 	}
 	v.worker(at, c)
-	v.args(at, c)
+	if !flat {
+		v.args(at, c)
+	}
 }
 
 // worker validates every field of a worker except its ID and args.
 func (v *validator) worker(at string, c ChildSpec) {
 	switch {
 	case c.Behavior == "":
-		v.add(at+"behavior", `a child needs a behavior; "exec" runs a command`)
+		v.add(at+"behavior", "a child needs a behavior or a command")
 	case len(c.Behavior) > MaxBehaviorName:
 		v.add(at+"behavior", "a behavior name must be at most %d bytes", MaxBehaviorName)
 	case !validLabel(c.Behavior, MaxBehaviorName):
@@ -225,7 +238,7 @@ func (v *validator) args(at string, c ChildSpec) {
 	before := len(v.errors)
 	v.argLimits(at, c)
 	if c.Behavior == ExecBehavior && len(v.errors) == before {
-		a := v.exec(at, c.Args)
+		a := v.exec(at, c.SpawnArgs())
 		within := DefaultInitTimeout
 		if c.InitTimeout != nil {
 			within = *c.InitTimeout
@@ -260,15 +273,15 @@ func (v *validator) selector(at string, s *Selector) {
 		return
 	}
 	switch s.Kind {
-	case SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom:
+	case SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom, SelectSpread:
 	case SelectNode:
 		if !s.Node.Valid() {
 			v.add(at+".node", "%s", s.Node.Wrong())
 		}
 		switch s.Fallback {
-		case "", SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom:
+		case "", SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom, SelectSpread:
 		default:
-			v.add(at+".fallback", "%q is not a fallback; use local_first, round_robin, least_loaded or random", s.Fallback)
+			v.add(at+".fallback", "%q is not a fallback; use local_first, round_robin, least_loaded, random or spread", s.Fallback)
 		}
 	case SelectCustom:
 		if !validSelectorName(s.Custom) {

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 )
 
@@ -47,6 +48,7 @@ type Info struct {
 	ChildTemplate       *ChildSpec       `json:"child_template,omitempty"` // of simple_one_for_one (S34)
 	MaxChildren         int              `json:"max_children,omitempty"`
 	Spread              string           `json:"spread,omitempty"`
+	Rollout             *RolloutInfo     `json:"rollout,omitempty" doc:"Current or most recent rollout." since:"3"`
 }
 
 // Shown returns the fields of Info that come from the manifest, with defaults filled in. The result
@@ -102,6 +104,10 @@ type ChildInfo struct {
 	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
 	Require         map[string]string `json:"require,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty"`
+	ReplicaOf       ChildID           `json:"replica_of,omitempty" doc:"ID of the replica set that the child belongs to." since:"3"`
+	After           []ChildID         `json:"after,omitempty" since:"3"`
+	Update          *Update           `json:"update,omitempty" since:"3"`
+	Port            int               `json:"port,omitempty" since:"3"`
 	Names           []string          `json:"names,omitempty" since:"2"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" since:"3"`
@@ -112,6 +118,7 @@ type ChildInfo struct {
 // result shares no memory with c.
 func (c ChildSpec) Shown() ChildInfo {
 	i := ChildInfo{ID: c.ID, Restart: c.Restart, Significant: c.Significant, Args: []json.RawMessage{}}
+	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, slices.Clone(c.After), c.Update.clone(), c.Port
 	if i.Restart == "" {
 		i.Restart = Permanent
 	}

@@ -13,11 +13,17 @@ func (r *reader) commands(v *value) {
 	if v == nil {
 		return
 	}
+	if v.field("command") != nil && v.field("behavior") == nil { // the flat form
+		r.texts(v, reflect.TypeFor[supervisor.ExecArgs]())
+		return
+	}
 	for _, item := range v.items {
 		r.commands(item)
 	}
 	for _, f := range v.fields {
-		r.commands(f.value)
+		if f.key != "args" { // a Go behavior's args are data, even if they resemble a child
+			r.commands(f.value)
+		}
 	}
 	behavior, args := v.field("behavior"), v.field("args")
 	if behavior == nil || behavior.value.text != supervisor.ExecBehavior || args == nil {

@@ -130,7 +130,10 @@ func (d *decoder) decodeStruct(v *value, to reflect.Value, path string) {
 			d.refuse(fd.at, join(path, fd.key), "unknown key %q%s; %s", fd.key, where, suggest(fd.key, known.names))
 			continue
 		}
-		d.decode(fd.value, to.Field(i), join(path, fd.key))
+		if outer := to.Field(i[0]); len(i) > 1 && outer.Kind() == reflect.Pointer && outer.IsNil() {
+			outer.Set(reflect.New(outer.Type().Elem())) // an embedded struct
+		}
+		d.decode(fd.value, to.FieldByIndex(i), join(path, fd.key))
 	}
 }
 
@@ -241,13 +244,12 @@ func join(path, key string) string {
 // structFields are a struct's keys, in the order of its fields.
 type structFields struct {
 	names []string
-	index map[string]int
+	index map[string][]int
 }
 
 func fields(t reflect.Type) structFields {
-	out := structFields{index: map[string]int{}}
-	for i := range t.NumField() {
-		f := t.Field(i)
+	out := structFields{index: map[string][]int{}}
+	for _, f := range reflect.VisibleFields(t) {
 		tag := f.Tag.Get("yaml")
 		if tag == "" {
 			tag = f.Tag.Get("json")
@@ -257,7 +259,7 @@ func fields(t reflect.Type) structFields {
 			continue
 		}
 		out.names = append(out.names, name)
-		out.index[name] = i
+		out.index[name] = f.Index
 	}
 	return out
 }

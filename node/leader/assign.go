@@ -232,7 +232,7 @@ func (m *Machine) sendTo(v *member) {
 			}
 			f.Spawns = append(f.Spawns, lease.Spawn{
 				State:   state,
-				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: c.Spec.Args,
+				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs(),
 				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
 				MayEnd: c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary,
 				Trial:  c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile

@@ -1,0 +1,67 @@
+package supervisor
+
+import (
+	"fmt"
+	"slices"
+)
+
+// EmptySet preserves a child with count 0 in a prepared manifest, so that it can be scaled up.
+type EmptySet struct {
+	Index int       `cbor:"1,keyasint"` // position in the unexpanded manifest
+	Spec  ChildSpec `cbor:"2,keyasint"`
+}
+
+// Collapsed reverses the expansion done by Prepared: each replica set becomes one child with a
+// count. A set's count is its highest replica number. Dependencies on children that no longer
+// precede the dependent are dropped. It fails if the replicas of a set have different specs.
+func (s Spec) Collapsed() (Spec, error) {
+	var children []ChildSpec
+	index := map[ChildID]int{}
+	for _, c := range s.Children {
+		if c.Supervisor != nil {
+			tree, err := c.Supervisor.Collapsed()
+			if err != nil {
+				return s, fmt.Errorf("%s: %w", c.ID, err)
+			}
+			c.Supervisor = &tree
+		}
+		if c.ReplicaOf == "" {
+			children = append(children, c)
+			continue
+		}
+		_, n := c.ID.nthOf()
+		if c.Port != 0 {
+			c.Port -= n - 1
+		}
+		c.ID, c.ReplicaOf, c.Names = c.ReplicaOf, "", nil
+		i, seen := index[c.ID]
+		if !seen {
+			c.Count, index[c.ID] = &n, len(children)
+			children = append(children, c)
+			continue
+		}
+		c.Count = children[i].Count
+		if fields := children[i].RestartFields(c); len(fields) > 0 {
+			return s, fmt.Errorf("the replicas of %q differ in %s; finish or roll back the rollout first", c.ID, fields[0])
+		}
+		*c.Count = max(*c.Count, n)
+	}
+	for _, empty := range s.EmptySets {
+		if _, scaled := index[empty.Spec.ID]; scaled {
+			continue
+		}
+		one, err := Spec{Children: []ChildSpec{empty.Spec}}.Collapsed()
+		if err != nil {
+			return s, err
+		}
+		empty.Spec.Supervisor, empty.Spec.Count = one.Children[0].Supervisor, new(0)
+		children = slices.Insert(children, min(empty.Index, len(children)), empty.Spec)
+	}
+	earlier := make(map[ChildID]bool, len(children))
+	for i, c := range children {
+		children[i].After = slices.DeleteFunc(slices.Clone(c.After), func(id ChildID) bool { return !earlier[id] })
+		earlier[c.ID] = true
+	}
+	s.Children, s.EmptySets = children, nil
+	return s, nil
+}

@@ -1,0 +1,79 @@
+package supervisor
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+)
+
+// FlatCommand holds the fields of ExecArgs when a manifest writes them directly on a child:
+//
+//	{id: web, command: /bin/sleep, args: [60]}
+//
+// It exists for decoding only. WithDefaults converts it to Behavior and Args, which Go programs
+// should set instead. The values stay raw so that both forms go through the same parser.
+type FlatCommand struct {
+	Command      json.RawMessage `json:"command,omitempty"`
+	Env          json.RawMessage `json:"env,omitempty"`
+	EnvFile      json.RawMessage `json:"env_file,omitempty"`
+	Dir          json.RawMessage `json:"dir,omitempty"`
+	StopSignal   json.RawMessage `json:"stop_signal,omitempty"`
+	Liveness     json.RawMessage `json:"liveness,omitempty"`
+	Limits       json.RawMessage `json:"limits,omitempty"`
+	Ready        json.RawMessage `json:"ready,omitempty"`
+	User         json.RawMessage `json:"user,omitempty"`
+	Umask        json.RawMessage `json:"umask,omitempty"`
+	StdinOpen    json.RawMessage `json:"stdin_open,omitempty"`
+	StopSignalTo json.RawMessage `json:"stop_signal_to,omitempty"`
+	NormalExit   json.RawMessage `json:"normal_exit,omitempty"`
+}
+
+// nested converts a flat command to the behavior and args form.
+func (c ChildSpec) nested() ChildSpec {
+	c.Args = Args(struct {
+		*FlatCommand
+		Args []json.RawMessage `json:"args,omitempty"`
+	}{c.FlatCommand, c.Args})
+	c.Behavior, c.FlatCommand = ExecBehavior, nil
+	return c
+}
+
+// unflattened converts a valid flat command. An invalid one is left for Validate, which can then
+// report the locations that the user wrote.
+func (c ChildSpec) unflattened() ChildSpec {
+	if c.FlatCommand == nil {
+		return c
+	}
+	var v validator
+	if nested := v.flat("", c); len(v.errors) == 0 {
+		return nested
+	}
+	return c
+}
+
+// flat validates the command of a flat child and returns the child in nested form.
+func (v *validator) flat(at string, c ChildSpec) ChildSpec {
+	if c.Behavior != "" || c.Supervisor != nil {
+		for field, value := range reflect.ValueOf(*c.FlatCommand).Fields() {
+			switch name := jsonName(field); {
+			case value.IsNil():
+			case c.Supervisor != nil:
+				v.add(at+name, "a sub-supervisor cannot have %s; set it on its children", name)
+			default:
+				v.add(at+name, "%s cannot be combined with behavior; omit behavior and write command, args and the other command fields on the child", name)
+			}
+		}
+		return c
+	}
+	c, first := c.nested(), len(v.errors)
+	v.args(at, c)
+	for i := first; i < len(v.errors); i++ {
+		v.errors[i].Location = strings.Replace(v.errors[i].Location, at+"args[0].", at, 1)
+	}
+	return c
+}
+
+func jsonName(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return name
+}
