@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +14,10 @@ const (
 	MaxCount       = 10_000  // replicas per child spec
 	MaxCounted     = 100_000 // replicas per manifest
 	maxCountedArgs = 8 << 20 // total bytes of args across those replicas
+
+	// maxCountedBytes bounds the specs of those replicas, beyond ordinarySpec bytes each.
+	maxCountedBytes = 32 << 20
+	ordinarySpec    = 256
 )
 
 // Prepared validates s and returns it with defaults filled in and counts expanded into replicas.
@@ -33,6 +38,9 @@ func (s Spec) counted() Spec {
 	s.EmptySets = slices.Clone(s.EmptySets)
 	children := make([]ChildSpec, 0, len(s.Children))
 	for index, c := range s.Children {
+		if c.Count != nil && *c.Count == 0 {
+			continue // no limit applies to its subtree, so it must not be expanded
+		}
 		if c.Supervisor != nil {
 			tree := c.Supervisor.counted()
 			c.Supervisor = &tree
@@ -111,8 +119,24 @@ func (v *validator) count(at string, c ChildSpec) {
 	}
 	if v.countedArgs > maxCountedArgs {
 		v.add(at+"count", "the args of all replicas add up to more than %d bytes; move large values into a file", maxCountedArgs)
-		v.countedArgs = math.MinInt
+		v.countedArgs, v.countedBytes = math.MinInt, math.MinInt
 	}
+	// Each enclosing supervisor stores the spec of its whole subtree.
+	v.countedBytes += n * v.depth * max(0, c.ownSize()-ordinarySpec)
+	if v.countedBytes > maxCountedBytes {
+		v.add(at+"count", "the specs of all replicas exceed the limit of %s; lower the count or shorten the spec", Size(maxCountedBytes))
+		v.countedBytes = math.MinInt
+	}
+}
+
+// ownSize returns the encoded size of c, without the children of a sub-supervisor.
+func (c ChildSpec) ownSize() int {
+	if c.Supervisor != nil {
+		c.Supervisor = new(*c.Supervisor)
+		c.Supervisor.Children = nil
+	}
+	b, _ := json.Marshal(c) // invalid args are reported separately
+	return len(b)
 }
 
 // copiesOf returns the number of instances of sub-supervisor c, given the enclosing counts.

@@ -117,13 +117,14 @@ func InvalidSpec(errors []FieldError) *Problem {
 }
 
 type validator struct {
-	ports       map[int]ChildID // the child that uses each port
-	errors      []FieldError
-	depth       int               // nesting level of the current supervisor
-	copies      int               // product of the enclosing supervisors' counts
-	counted     int               // replicas so far
-	countedArgs int               // total size of their args
-	named       map[string]string // location of each global name
+	ports        map[int]ChildID // the child that uses each port
+	errors       []FieldError
+	depth        int               // nesting level of the current supervisor
+	copies       int               // product of the enclosing supervisors' counts
+	counted      int               // replicas so far
+	countedArgs  int               // total size of their args
+	countedBytes int               // total size of their specs
+	named        map[string]string // location of each global name
 }
 
 func (v *validator) add(location, format string, args ...any) {
