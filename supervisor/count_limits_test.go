@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,11 +11,10 @@ func TestEveryMultipliedFieldIsLimited(t *testing.T) {
 	for i := range MaxRequired {
 		tags[fmt.Sprint("k", i)] = strings.Repeat("v", MaxTagValue)
 	}
-	large := []json.RawMessage{json.RawMessage(`"` + strings.Repeat("x", 50_000) + `"`)}
 	for name, c := range map[string]ChildSpec{
 		"tags":        {Behavior: "b", Require: tags},
 		"nested tags": {Supervisor: &Spec{Children: []ChildSpec{{ID: "c", Behavior: "b", Require: tags}}}},
-		"template":    {Supervisor: &Spec{Strategy: SimpleOneForOne, ChildTemplate: &ChildSpec{Behavior: "b", Args: large}}},
+		"template":    {Supervisor: &Spec{Strategy: SimpleOneForOne, ChildTemplate: &ChildSpec{Behavior: "b", Require: tags}}},
 	} {
 		c.ID, c.Count = "w", new(MaxCount)
 		_, errs := Spec{Children: []ChildSpec{c}}.Prepared()
