@@ -14,7 +14,7 @@ func (n *Node) useBehaviors() {
 	}
 	n.newCourier()
 	r := behaviors.Start(behaviors.Config{
-		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, Monitor: n.monitor, Keep: n.keepForActor, Cluster: n, Encode: n.cfg.EncodeMessages,
+		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, Monitor: n.monitor, Keep: n.saveActorCheckpoint, Cluster: n, Encode: n.cfg.EncodeMessages,
 		Logger: n.log.Named("actors"),
 	}, n.agent.Sink)
 	n.actors = r.System()

@@ -75,25 +75,25 @@ func (n *Node) startAgent() error {
 	n.agent = agent.NewDriver(agent.Options{
 		Agent: agent.Config{
 			Node: n.cfg.Name, ID: n.id.ID(), Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: tags,
-			Level: format.Version, Settings: n.cfg.settings(), Lease: n.lease(), Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
+			Level: format.Version, Settings: n.cfg.settings(), Lease: n.peers.Lease(), Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
 		},
-		Clock: n.clock, Connector: connector{n}, Remember: n.remember, Exit: n.cfg.Exit, Logger: n.log.Named("agent"),
+		Clock: n.clock, Connector: n.router, Remember: n.remember, Exit: n.cfg.Exit, Logger: n.log.Named("agent"),
 	})
 	n.useBehaviors()
-	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
 	if !n.cfg.Exec.Enabled {
 		return nil
 	}
 	exec, err := guardian.Start(guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
-		Door: n.serveDoor, Logger: n.log.Named("exec"),
+		Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
 	}, n.agent.Sink)
 	if err != nil {
 		return fmt.Errorf("start the guardian of commands: %w", err)
 	}
 	n.guard = nil // the runner's now
 	n.exec = exec
+	n.commands.SetRunner(exec)
 	n.agent.Use(exec, sup.ExecBehavior)
 	return nil
 }
@@ -104,8 +104,8 @@ func (n *Node) runAgent(ctx context.Context) {
 	var rejected *agent.RejectedError
 	switch {
 	case errors.As(err, &rejected):
-		n.fatal(errors.New(rejected.Why))
+		n.life.Fatal(errors.New(rejected.Why))
 	case err != nil && ctx.Err() == nil:
-		n.fatal(fmt.Errorf("agent: %w", err))
+		n.life.Fatal(fmt.Errorf("agent: %w", err))
 	}
 }

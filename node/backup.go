@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -28,12 +29,12 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 		return nil, &sup.Problem{Code: sup.CodeNotAServer, Node: n.cfg.Name,
 			Detail: fmt.Sprintf("node %s is an agent and has no replica of the state: ask a server (%s)", n.cfg.Name, strings.Join(doors, ", "))}
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout(ctx))
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	if err := s.fsm.WaitIndex(ctx, now.Index); err != nil {
+	if err := s.replica.FSM.WaitIndex(ctx, now.Index); err != nil {
 		return nil, err
 	}
 	var image *fsm.Image
-	s.fsm.View(func(s *fsm.State) { image = s.Capture() })
+	s.replica.FSM.View(func(s *fsm.State) { image = s.Capture() })
 	return image, nil
 }

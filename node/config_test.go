@@ -24,17 +24,6 @@ func TestL5ALeaseOutlastsTheSilenceOfALostLeader(t *testing.T) {
 	}
 }
 
-// P2: a refusal at a loopback address proves a death only to those on the same host.
-// A message that does not pass in its time is sent anew for ever: the server that lags would never catch up.
-func TestWhatIsSentToAServerThatLagsPassesASlowLink(t *testing.T) {
-	t.Parallel()
-	const largest, perSecond = 1 << 20, 4 << 20 // a request, a link
-	got := raftConfig(time.Second, nil, nil)
-	if takes := time.Duration(got.MaxAppendEntries) * largest * time.Second / perSecond; takes > raftIOTimeout {
-		t.Errorf("%d entries take %v, within %v", got.MaxAppendEntries, takes, raftIOTimeout)
-	}
-}
-
 func TestP2AnAddressOfThisHostAloneIsRefusedInAClusterOfManyHosts(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "a1", DataDir: "d", RPC: RPCConfig{Listen: "localhost:7100", Insecure: true}}

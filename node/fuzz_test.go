@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -12,10 +14,10 @@ import (
 func FuzzTheBodiesOfCalls(f *testing.F) {
 	spec := sup.Spec{Name: "pool", Children: []sup.ChildSpec{{ID: "a", Behavior: "exec"}}}
 	for _, v := range []any{
-		doRequest{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartSupervisor: &fsm.StartSupervisor{Spec: spec}}},
-		doRequest{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, ApplyManifest: &fsm.ApplyManifest{Spec: spec}}, Committed: true},
-		doRequest{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartChild: &fsm.StartChild{Supervisor: "pool"}}},
-		doRequest{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartSupervisor: &fsm.StartSupervisor{}}},
+		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartSupervisor: &fsm.StartSupervisor{Spec: spec}}},
+		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, ApplyManifest: &fsm.ApplyManifest{Spec: spec}}, Committed: true},
+		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartChild: &fsm.StartChild{Supervisor: "pool"}}},
+		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartSupervisor: &fsm.StartSupervisor{}}},
 		Query{Kind: QueryChildren, Supervisor: "pool", Limit: -1, After: "\x00"},
 		Query{Kind: QueryChanges},
 		Query{Kind: QueryChanges, Manifest: &spec},
@@ -28,11 +30,11 @@ func FuzzTheBodiesOfCalls(f *testing.F) {
 		f.Add(b[:len(b)/2])
 	}
 	state := fsm.New()
-	n := &server{Node: &Node{cfg: Config{Name: "n1"}}}
+	n := &server{election: &election.Manager{}, node: &Node{cfg: Config{Name: "n1"}}}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var ask doRequest
-		if rpc.Decode(body, &ask) == nil && ask.Command.Request != nil && forClients(ask.Command) {
-			if cmd, err := prepared(ask.Command); err == nil {
+		var req request.Envelope
+		if rpc.Decode(body, &req) == nil && req.Command.Request != nil && request.IsClientCommand(req.Command) {
+			if cmd, err := request.Prepare(req.Command); err == nil {
 				if _, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{cmd}}, 1); err != nil {
 					t.Errorf("%+v is taken, and no log takes it: %v", cmd, err)
 				}

@@ -23,7 +23,7 @@ func (n *Node) startManifests(ctx context.Context) {
 			_, err := n.Do(ctx, cmd, "")
 			var p *sup.Problem
 			if err == nil || errors.As(err, &p) && p.Code == sup.CodeDuplicateSupervisor {
-				n.tellApart(ctx, m.WithDefaults())
+				n.logDrift(ctx, m.WithDefaults())
 				break
 			}
 			if ctx.Err() != nil {
@@ -40,53 +40,53 @@ func (n *Node) startManifests(ctx context.Context) {
 	}
 }
 
-// tellApart logs in what a supervisor differs from the config file.
-func (n *Node) tellApart(ctx context.Context, m sup.Spec) {
+// logDrift logs in what a supervisor differs from the config file.
+func (n *Node) logDrift(ctx context.Context, m sup.Spec) {
 	a, err := n.Read(ctx, Query{Kind: QueryChanges, Manifest: &m})
 	if err == nil && len(a.Changes) > 0 {
-		n.log.Warn("a supervisor is not as this node's config file says, and is left as it is", "supervisor", m.Name, "to_do", inShort(a.Changes), "mend", n.mend())
+		n.log.Warn("a supervisor is not as this node's config file says, and is left as it is", "supervisor", m.Name, "to_do", summarizeChanges(a.Changes), "mend", n.driftFix())
 	}
 }
 
-// mend is the command that makes supervisors as the config file says.
-func (n *Node) mend() string {
+// driftFix is the command that makes supervisors as the config file says.
+func (n *Node) driftFix() string {
 	if n.cfg.File == "" {
 		return "apply its manifest"
 	}
 	return "supnode apply --config " + n.cfg.File
 }
 
-// apartFromFile says which supervisors are not as the config file says, as far as this node's replica knows.
-func (n *server) apartFromFile() (words []string) {
-	for _, m := range n.cfg.Manifests {
+// configDrift says which supervisors are not as the config file says, as far as this node's replica knows.
+func (s *server) configDrift() (words []string) {
+	for _, m := range s.node.cfg.Manifests {
 		m = m.WithDefaults()
 		var changes []sup.Change
-		n.fsm.View(func(s *fsm.State) {
-			if h := s.Supervisor(m.Name); h != nil && h.Status != sup.StatusStarting {
-				changes, _ = s.Changes(&m)
+		s.replica.FSM.View(func(state *fsm.State) {
+			if h := state.Supervisor(m.Name); h != nil && h.Status != sup.StatusStarting {
+				changes, _ = state.Changes(&m)
 			}
 		})
 		if len(changes) > 0 {
-			words = append(words, fmt.Sprintf("supervisor %s is not as the file says (to do: %s): %s", m.Name, inShort(changes), n.mend()))
+			words = append(words, fmt.Sprintf("supervisor %s is not as the file says (to do: %s): %s", m.Name, summarizeChanges(changes), s.node.driftFix()))
 		}
 	}
 	return words
 }
 
-// maxInShort bounds the changes that inShort names.
-const maxInShort = 5
+// maxSummarized bounds the changes that inShort names.
+const maxSummarized = 5
 
-// inShort are changes for a line: "stop w2, restart w1 (args)".
-func inShort(changes []sup.Change) string {
+// summarizeChanges are changes for a line: "stop w2, restart w1 (args)".
+func summarizeChanges(changes []sup.Change) string {
 	var words []string
-	for _, ch := range changes[:min(len(changes), maxInShort)] {
+	for _, ch := range changes[:min(len(changes), maxSummarized)] {
 		text := strings.TrimSpace(string(ch.Action) + " " + string(ch.Child))
 		if len(ch.Fields) > 0 {
 			text += " (" + strings.Join(ch.Fields, ", ") + ")"
 		}
 		words = append(words, text)
 	}
-	if more := len(changes) - maxInShort; more > 0 {
+	if more := len(changes) - maxSummarized; more > 0 {
 		words = append(words, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(words, ", ")

@@ -7,127 +7,106 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/voters"
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// tendEvery is how often a leader looks whether a join can go on.
-	tendEvery = 250 * time.Millisecond
-	// changeTimeout bounds one change of Raft's configuration.
-	changeTimeout = 10 * time.Second
-)
-
-// look asks every server of the configuration whether it is up and has this leader's log.
-func (n *server) look(ctx context.Context) []voters.Found {
-	conf := n.configuration()
-	all := make([]voters.Found, len(conf))
-	ask := n.leadRequest(offer{}, false)
-	ask.Applied, ask.LogTerm = 0, n.termOf(ask.Log) // a long state is applied in its own time
-	ctx, cancel := context.WithTimeout(ctx, n.stall())
-	defer cancel()
-	done := make(chan struct{}, len(conf))
-	for i, s := range conf {
-		all[i].Server = s
-		go func() { // ends with ctx
-			all[i].Not = n.lacks(ctx, s.ID, ask)
-			done <- struct{}{}
-		}()
-	}
-	for range conf {
-		<-done
-	}
-	return all
+// AddServer makes a node a server: a running agent, or one that waits with an empty data_dir. It returns when that server votes, or
+// when it has waited for that as long as for a leader; then Role is joining, Why says what for, and the join goes on by itself.
+// Errors are *supervisor.Problem, or ctx's.
+func (n *Node) AddServer(ctx context.Context, name sup.NodeName) (sup.ServerInfo, error) {
+	return n.joinServer(ctx, name, membership.Change{Add: name})
 }
 
-// lacks says why a server does not count.
-func (n *server) lacks(ctx context.Context, id raft.ServerID, ask leadRequest) string {
-	if id == n.serverID() {
-		return ""
-	}
-	name := rpc.NodeOf(id)
-	var r leadReply
-	err := n.port.Call(ctx, n.addrOf(name), name, methodLead, ask, &r)
-	switch remote := (*rpc.RemoteError)(nil); {
-	case errors.As(err, &remote):
-		return remote.Text
-	case err != nil:
-		return unanswered(err)
-	case r.Server != "" && r.Server != id:
-		return fmt.Sprintf("its data_dir is another one (%s)", r.Server)
-	case r.Log < ask.Log:
-		return fmt.Sprintf("its log has entry %d of %d", r.Log, ask.Log)
-	case !r.Same:
-		return "its log is still that of a former leader"
-	}
-	return ""
+// ReplaceServer puts the new, empty disk of a server in the place of its former one. It returns as AddServer does.
+func (n *Node) ReplaceServer(ctx context.Context, name sup.NodeName) (sup.ServerInfo, error) {
+	return n.joinServer(ctx, name, membership.Change{Replace: name})
 }
 
-// tendServers goes on with joins, whoever began them, and has the state know who the servers are, until ctx ends.
-func (n *server) tendServers(ctx context.Context, lead *leadership) {
-	look := time.NewTicker(tendEvery)
-	defer look.Stop()
+// RemoveServer makes a server an agent. It is refused when those that stay could not go on; a leader gives way first.
+func (n *Node) RemoveServer(ctx context.Context, name sup.NodeName) error {
+	return n.changeMembership(ctx, membership.Change{Remove: name})
+}
+
+// changeMembership asks the leader for a change, and the next one again: it is the same change.
+func (n *Node) changeMembership(ctx context.Context, c membership.Change) error {
+	begun := false
+	err := n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
+		_, err := membershipRPC.callAt(ctx, n, at, c)
+		if begun && c.AlreadyApplied(err) {
+			return nil
+		}
+		begun = begun || errors.Is(err, rpc.ErrOutcomeUnknown)
+		return err
+	})
+	if p := (*sup.Problem)(nil); begun && errors.As(err, &p) && p.Code == sup.CodeNoLeader {
+		said := *p
+		said.Detail += "; a leader had begun with the change, and the next one may go on: look with `supnode servers list`"
+		return &said
+	}
+	return err
+}
+
+// joinServer asks for a join and waits for it.
+func (n *Node) joinServer(ctx context.Context, name sup.NodeName, c membership.Change) (is sup.ServerInfo, err error) {
+	enough := time.Now().Add(request.LeaderTimeout(ctx))
+	if err := n.changeMembership(ctx, c); err != nil {
+		return is, err
+	}
 	for {
-		n.tellServers(ctx, lead)
-		if conf := n.configuration(); slices.ContainsFunc(conf, func(s raft.Server) bool { return voters.Joins(conf, s) }) {
-			n.goOn(ctx)
+		a, err := n.Read(ctx, Query{Kind: QueryServers})
+		if err != nil {
+			return is, err
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-look.C:
+		of := slices.DeleteFunc(a.Servers, func(s sup.ServerInfo) bool { return s.Name != name })
+		if len(of) > 0 {
+			is = of[len(of)-1]
+		}
+		if len(of) == 1 && is.Role != "joining" && is.Up || time.Now().After(enough) {
+			return is, nil
+		}
+		if err := n.life.Sleep(ctx, membership.ReconcileInterval); err != nil {
+			return is, err
 		}
 	}
 }
 
-// tellServers has the state know the configuration.
-func (n *server) tellServers(ctx context.Context, lead *leadership) {
-	n.telling.Lock()
-	defer n.telling.Unlock()
-	list := listed(n.configuration())
-	var same bool
-	n.fsm.View(func(s *fsm.State) { same = s.Version() < 2 || slices.Equal(s.Servers(), list) })
-	if !same {
-		_, _ = lead.driver.Ask(ctx, fsm.Command{Servers: &fsm.Servers{List: list}}) // it is looked at again
-	}
+func (s *server) handleMembership(ctx context.Context, c membership.Change) (struct{}, error) {
+	return struct{}{}, s.members.Apply(ctx, c)
 }
 
-// goOn does the next step of a join.
-func (n *server) goOn(ctx context.Context) {
-	known := n.known()
-	for _, s := range n.configuration() {
-		if s.Suffrage != raft.Voter && slices.Contains(known, s.ID) {
-			n.summon(ctx, s.ID)
-		}
-	}
-	m, waits := voters.Next(n.look(ctx))
-	n.joinWaits.Store(&waits)
-	var err error
+// handleJoin serves membership.MethodJoin. A node that is still starting learns of its membership
+// from its bootstrap polls instead.
+func (n *Node) handleJoin(_ context.Context, from sup.NodeName, req membership.JoinRequest) (any, error) {
+	r := membership.JoinReply{ID: n.peers.ID(), Reads: format.Version}
 	switch {
-	case m.Vote != "":
-		n.log.Info("a server gets its vote", "server", m.Vote)
-		err = n.raft.AddVoter(m.Vote, raft.ServerAddress(m.Vote), 0, changeTimeout).Error()
-	case m.Remove != "":
-		n.log.Info("a server was replaced", "former", m.Remove)
-		err = n.raft.RemoveServer(m.Remove, 0, changeTimeout).Error()
+	case req.ID == "":
+		return r, nil
+	case !n.isServer(from):
+		return nil, fmt.Errorf("node %s is not among the servers, as node %s knows them", from, n.cfg.Name)
+	case req.ID != n.peers.ID():
+		return nil, fmt.Errorf("this is server %s, not %s", n.peers.ID(), req.ID)
+	case n.agent == nil:
+		return r, nil
 	}
-	if err != nil && ctx.Err() == nil {
-		n.log.Warn("a change of the servers has to be tried again", "error", err)
+	if err := n.becomeServer(); err != nil {
+		return nil, err
 	}
+	if s := n.server(); s != nil && rpc.NodeOf(req.Leader) == from {
+		s.members.Confirm(req.Leader)
+	}
+	return r, nil
 }
 
-// summon has a node run Raft that is in the configuration.
-func (n *server) summon(ctx context.Context, id raft.ServerID) {
-	name := rpc.NodeOf(id)
-	for _, addr := range n.whereIs(raft.ServerAddress(id)) {
-		asking, cancel := context.WithTimeout(ctx, whoTimeout)
-		err := n.port.Call(asking, addr, name, methodEnlist, enlistRequest{ID: id, Leader: n.serverID()}, nil)
-		cancel()
-		if err == nil {
-			n.book.answered(name, addr)
-			return
-		}
+// handleAnnounce serves membership.MethodAnnounce.
+func (n *Node) handleAnnounce(_ context.Context, from sup.NodeName, msg membership.Announcement) (any, error) {
+	if !n.isServer(from) {
+		return nil, fmt.Errorf("node %s is not among the servers, as node %s knows them", from, n.cfg.Name)
 	}
+	msg.Record(n.peers)
+	return struct{}{}, nil
 }

@@ -9,7 +9,11 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/courier"
+	"github.com/supnode/supnode/node/internal/delivery"
+	"github.com/supnode/supnode/node/internal/locator"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -25,7 +29,7 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 	if key == "" {
 		return send(ctx)
 	}
-	return n.once(ctx, message{Key: k, Type: in.Type, Value: in.Value, Timeout: timeout}, key, send)
+	return n.deliveries.Once(ctx, delivery.Message{Key: k, Type: in.Type, Value: in.Value, Timeout: timeout}, key, send)
 }
 
 func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (json.RawMessage, error) {
@@ -33,7 +37,7 @@ func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout t
 	defer cancel()
 	reply, err := n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)), in)
 	if err != nil && ctx.Err() != nil {
-		return nil, unknownOutcome(k, fmt.Sprintf("the call of %s was given up before child %s answered: it may have been carried out, and is not repeated", in.Type, k))
+		return nil, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was given up before child %s answered: it may have been carried out, and is not repeated", in.Type, k))
 	}
 	return reply, messageProblem(k, in.Type, err, timeout)
 }
@@ -45,12 +49,12 @@ func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key 
 		return n.cast(ctx, k, in)
 	}
 	send := func(ctx context.Context) (json.RawMessage, error) { return nil, n.cast(ctx, k, in) }
-	_, err := n.once(ctx, message{Key: k, Cast: true, Type: in.Type, Value: in.Value}, key, send)
+	_, err := n.deliveries.Once(ctx, delivery.Message{Key: k, Cast: true, Type: in.Type, Value: in.Value}, key, send)
 	return err
 }
 
 func (n *Node) cast(ctx context.Context, k sup.Key, in actor.Incoming) error {
-	asking, cancel := context.WithTimeout(ctx, leaderTimeout(ctx))
+	asking, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
 	err := n.courier.CastJSON(asking, actor.RefTo(string(k.Supervisor), string(k.Child)), in)
 	if err != nil && ctx.Err() != nil {
@@ -75,7 +79,7 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) err
 	case errors.As(err, &panicked):
 		p.Detail = fmt.Sprintf("child %s panicked at %s: %s; its last_exit has the stack", k, typ, panicked.Value)
 	case errors.As(err, &wrong) && !wrong.Answer:
-		return notTaken(k, wrong)
+		return invalidMessage(k, wrong)
 	case errors.As(err, &wrong):
 	case errors.Is(err, actor.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		p.Code, p.Detail = sup.CodeCallTimeout, fmt.Sprintf("child %s did not answer %s within %s; it may still do what was asked", k, typ, timeout)
@@ -94,27 +98,60 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) err
 	return p
 }
 
-// notTaken is for a message whose type or value does not fit its child.
-func notTaken(k sup.Key, e *actor.MessageError) *sup.Problem {
+// invalidMessage is for a message whose type or value does not fit its child.
+func invalidMessage(k sup.Key, e *actor.MessageError) *sup.Problem {
 	at := "value"
 	if errors.Is(e, actor.ErrUnhandled) {
 		at = "type"
 	}
-	message := fmt.Sprintf("%q to child %s on node %s: %s", e.Type, k, e.Node, e.Err)
+	text := fmt.Sprintf("%q to child %s on node %s: %s", e.Type, k, e.Node, e.Err)
 	return &sup.Problem{Code: sup.CodeInvalidSpec, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: at + ": " + message, Errors: []sup.FieldError{{Location: at, Message: message}}}
+		Detail: at + ": " + text, Errors: []sup.FieldError{{Location: at, Message: text}}}
 }
 
 // newCourier makes what carries messages between nodes; it takes them from other nodes once the actors are there.
 func (n *Node) newCourier() {
 	n.courier = courier.New(courier.Config{
-		Node: n.cfg.Name, Port: n.port, Directory: &whereabouts{n: n, heard: map[actor.Key]heard{}}, Logger: n.log.Named("messages"),
+		Node: n.cfg.Name, Port: n.port, Directory: locator.New(adapter{n}, n.peers.Book, &n.events, n.life),
+		Logger: n.log.Named("messages"),
 	})
 }
 
 // dropLost breaks the streams to a node that the cluster declares lost.
-func (n *server) dropLost(e sup.Event) {
+func (s *server) dropLost(e sup.Event) {
 	if e.Type == sup.EventNodeFailureDetected {
-		n.courier.Drop(e.Node)
+		s.node.courier.Drop(e.Node)
 	}
 }
+
+// methodDelivered records the outcome of a delivery at the leader: fsm.Delivered → deliveredReply.
+const methodDelivered = "delivered"
+
+// deliveredReply holds the recorded outcome, if any.
+type deliveredReply struct {
+	Outcome *Outcome `cbor:"1,keyasint,omitempty"`
+}
+
+func (s *server) handleDelivered(ctx context.Context, d fsm.Delivered) (r deliveredReply, err error) {
+	lead := s.election.Leadership()
+	if lead == nil {
+		return r, s.node.router.NotLeader()
+	}
+	if _, err := lead.Driver.Ask(ctx, fsm.Command{Delivered: &d}); err != nil {
+		return r, err
+	}
+	s.replica.FSM.View(func(state *fsm.State) { r.Outcome, _, _ = state.Outcome(d.Request) })
+	return r, nil
+}
+
+// Place is the location of a child, as returned for QueryPlace.
+type Place struct {
+	Status      sup.Status   `json:"status"`
+	Reason      string       `json:"reason,omitempty"`      // why the child is pending
+	Node        sup.NodeName `json:"node,omitempty"`        // set while running
+	Addr        string       `json:"addr,omitempty"`        // RPC address of Node
+	Incarnation uint64       `json:"incarnation,omitempty"` // set while running
+}
+
+// String returns the status, with the reason if the child is pending.
+func (p Place) String() string { return locator.Place(p).String() }

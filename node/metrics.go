@@ -9,9 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -53,7 +55,7 @@ func newMetrics(n *Node) *metrics {
 		failover: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_failover_seconds",
 			Help: "Durations of a failover's phases. election: no leader known; restart: from a node's failure until a child of its runs elsewhere.", Buckets: seconds}, []string{"phase"}),
 	}
-	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), look{n})
+	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n})
 	for _, phase := range []string{phaseElection, phaseRestart} {
 		m.failover.WithLabelValues(phase)
 	}
@@ -63,56 +65,37 @@ func newMetrics(n *Node) *metrics {
 	return m
 }
 
-// ofServers are the metrics that only servers have.
-func (m *metrics) ofServers() []prometheus.Collector {
+// serverCollectors are the metrics that only servers have.
+func (m *metrics) serverCollectors() []prometheus.Collector {
 	return []prometheus.Collector{m.commit, m.batch, m.failed, m.events, m.failover}
 }
 
 // Metrics are this node's metrics, for Prometheus.
 func (n *Node) Metrics() prometheus.Gatherer { return n.metrics.registry }
 
-// timed is a proposal whose outcome is measured.
-type timed struct {
-	leader.Future
-	m     *metrics
-	since time.Time
-}
-
-// Wait implements leader.Future.
-func (f timed) Wait(ctx context.Context) (fsm.Applied, error) {
-	a, err := f.Future.Wait(ctx)
-	if err != nil {
-		f.m.failed.Inc()
-		return a, err
-	}
-	f.m.commit.Observe(time.Since(f.since).Seconds())
-	f.m.batch.Observe(float64(len(a.Results)))
-	return a, nil
-}
-
-// heed acts on lifecycle events until ctx ends: it drops streams to lost nodes, counts, and times failovers.
-func (n *server) heed(ctx context.Context) {
+// observeEvents acts on lifecycle events until ctx ends: it drops streams to lost nodes, counts, and times failovers.
+func (s *server) observeEvents(ctx context.Context) {
 	leaders := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
-	n.raft.RegisterObserver(observer)
-	defer n.raft.DeregisterObserver(observer)
+	s.replica.Raft.RegisterObserver(observer)
+	defer s.replica.Raft.DeregisterObserver(observer)
 	// What the log held when this process began was counted before, or never. A wall clock would not tell: one that steps
 	// would let events be passed over.
-	known := n.raft.LastIndex()
-	since := n.events.last()
+	known := s.replica.Raft.LastIndex()
+	since := s.node.events.Last()
 	var leaderless time.Time
 	recovering := map[sup.Key]time.Time{}
 	for {
-		since = n.eachEvent(since, func(e sup.Event) {
-			n.dropLost(e)
+		since = s.eachEvent(since, func(e sup.Event) {
+			s.dropLost(e)
 			if e.Index > known {
-				n.countEvent(e, recovering)
+				s.countEvent(e, recovering)
 			}
 		})
-		more := n.events.after(since)
+		more := s.node.events.After(since)
 		if more == nil {
 			continue
 		}
@@ -124,7 +107,7 @@ func (n *server) heed(ctx context.Context) {
 			case !known && leaderless.IsZero():
 				leaderless = time.Now()
 			case known && !leaderless.IsZero():
-				n.metrics.failover.WithLabelValues(phaseElection).Observe(time.Since(leaderless).Seconds())
+				s.node.metrics.failover.WithLabelValues(phaseElection).Observe(time.Since(leaderless).Seconds())
 				leaderless = time.Time{}
 			}
 		case <-more:
@@ -133,8 +116,8 @@ func (n *server) heed(ctx context.Context) {
 }
 
 // countEvent counts an event and what it says of a failover.
-func (n *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
-	n.metrics.events.WithLabelValues(string(e.Type)).Inc()
+func (s *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
+	s.node.metrics.events.WithLabelValues(string(e.Type)).Inc()
 	key := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
 	switch e.Type {
 	case sup.EventNodeFailureDetected:
@@ -145,7 +128,7 @@ func (n *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
 		}
 	case sup.EventChildRestarted:
 		if at, ok := recovering[key]; ok {
-			n.metrics.failover.WithLabelValues(phaseRestart).Observe(max(0, e.Time.Sub(at).Seconds()))
+			s.node.metrics.failover.WithLabelValues(phaseRestart).Observe(max(0, e.Time.Sub(at).Seconds()))
 			delete(recovering, key)
 		}
 	case sup.EventSupervisorStopped:
@@ -153,8 +136,8 @@ func (n *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
 	}
 }
 
-// look collects what is looked at when it is asked for.
-type look struct{ n *Node }
+// collector collects what is looked at when it is asked for.
+type collector struct{ n *Node }
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("supnode_"+name, help, labels, nil)
@@ -204,21 +187,21 @@ var (
 var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusExited, sup.StatusStopped}
 
 // Describe implements prometheus.Collector; with no description the collector is unchecked: what there is depends on the node.
-func (look) Describe(chan<- *prometheus.Desc) {}
+func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (l look) Collect(to chan<- prometheus.Metric) {
+func (l collector) Collect(to chan<- prometheus.Metric) {
 	n := l.n
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	s := n.Status()
 	gauge(descInfo, 1, string(s.Node), s.Role, s.Version)
-	gauge(descHasLeader, truth(s.Leader != ""))
-	gauge(descLeader, truth(n.leads()))
+	gauge(descHasLeader, boolValue(s.Leader != ""))
+	gauge(descLeader, boolValue(n.isLeader()))
 	a := n.agent.Status()
 	left := max(0, float64(a.Deadline-n.clock.Now())/1e9)
-	gauge(descLive, truth(a.Live && left > 0))
+	gauge(descLive, boolValue(a.Live && left > 0))
 	gauge(descLeft, left)
 	if a.MinLeft >= 0 {
 		gauge(descMargin, float64(a.MinLeft)/1e9)
@@ -230,8 +213,8 @@ func (l look) Collect(to chan<- prometheus.Metric) {
 	gauge(descReports, float64(a.Unacknowledged))
 	if n.exec != nil {
 		h := n.exec.Health()
-		gauge(descGuardian, truth(h.Alive))
-		gauge(descFenced, truth(h.Fenced))
+		gauge(descGuardian, boolValue(h.Alive))
+		gauge(descFenced, boolValue(h.Fenced))
 		gauge(descCommands, float64(h.Commands))
 		logs := n.logs.Health()
 		gauge(descLogs, float64(logs.Blocked))
@@ -246,8 +229,8 @@ func (l look) Collect(to chan<- prometheus.Metric) {
 		gauge(descCommit, float64(s.CommitIndex))
 		gauge(descApplied, float64(s.AppliedIndex))
 		server.measureReplica(gauge)
-		for _, s := range onePerName(server.list()) {
-			gauge(descServerUp, truth(s.Up), string(s.Name))
+		for _, s := range membership.OnePerName(server.members.Servers()) {
+			gauge(descServerUp, boolValue(s.Up), string(s.Name))
 			gauge(descServerSince, float64(s.Since.Unix()), string(s.Name))
 			gauge(descServerBehind, float64(s.Behind), string(s.Name))
 			gauge(descServerInfo, 1, string(s.Name), s.Role, s.Version)
@@ -256,7 +239,7 @@ func (l look) Collect(to chan<- prometheus.Metric) {
 }
 
 // actors are the Go behaviors that run here, and their messages.
-func (l look) actors(to chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
+func (l collector) actors(to chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
 	s, m := l.n.actors.Stats(), l.n.courier.Stats()
 	gauge(descActors, float64(s.Actors))
 	gauge(descHanging, float64(len(l.n.actors.Hanging(actor.HangAfter))))
@@ -269,10 +252,10 @@ func (l look) actors(to chan<- prometheus.Metric, gauge func(*prometheus.Desc, f
 }
 
 // measureReplica tells what this server's replica and its queues hold.
-func (n *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)) {
+func (s *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)) {
 	var c fsm.Census
 	var wanting int
-	n.fsm.View(func(s *fsm.State) { c, wanting = s.Census(), s.WantingCount() })
+	s.replica.FSM.View(func(state *fsm.State) { c, wanting = state.Census(), state.WantingCount() })
 	for _, status := range childStates {
 		gauge(descChildren, float64(c.Children[status]), string(status))
 	}
@@ -285,22 +268,32 @@ func (n *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)
 		gauge(descNodes, float64(c.Nodes[status]), string(status))
 	}
 	var q leader.Queues
-	if lead := n.lead.Load(); lead != nil {
-		q = lead.driver.Queues()
+	if lead := s.election.Leadership(); lead != nil {
+		q = lead.Driver.Queues()
 	}
-	apply, err := strconv.Atoi(n.raft.Stats()["fsm_pending"])
+	apply, err := strconv.Atoi(s.replica.Raft.Stats()["fsm_pending"])
 	if err != nil {
 		apply = 0
 	}
 	for queue, length := range map[string]int{"inputs": q.Inputs, "entries": q.Entries, "in_flight": q.InFlight, "wanting": wanting,
-		"raft_apply": apply, "requests": n.waiters.count(), "watchers": n.events.count()} {
+		"raft_apply": apply, "requests": s.node.waiters.Len(), "watchers": s.node.events.Len()} {
 		gauge(descQueue, float64(length), queue)
 	}
 }
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
+}
+
+// observeCommit implements replica.CommitObserver.
+func (m *metrics) observeCommit(latency time.Duration, commands int, err error) {
+	if err != nil {
+		m.failed.Inc()
+		return
+	}
+	m.commit.Observe(latency.Seconds())
+	m.batch.Observe(float64(commands))
 }

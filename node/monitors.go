@@ -5,13 +5,14 @@ import (
 	"errors"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node/internal/locator"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // monitor tells of the end of a child that is not on this node; it is actor.Options.Monitor.
 func (n *Node) monitor(child actor.Ref, tell func(actor.Exit)) (cancel func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	n.subscriptions.begin(func() {
+	n.callbacks.Go(func() {
 		if e, ended := n.awaitEnd(ctx, child); ended {
 			tell(e)
 		}
@@ -24,16 +25,16 @@ func (n *Node) monitor(child actor.Ref, tell func(actor.Exit)) (cancel func()) {
 func (n *Node) awaitEnd(ctx context.Context, child actor.Ref) (e actor.Exit, ended bool) {
 	k := sup.KeyOf(child.Key())
 	e = actor.Exit{Key: child.Key(), Incarnation: child.Incarnation(), Reason: actor.Gone}
-	for seen := false; ctx.Err() == nil && !n.isClosing(); {
+	for seen := false; ctx.Err() == nil && !n.life.IsClosing(); {
 		server := n.server()
-		moved := n.events.after(n.events.last())
+		moved := n.events.After(n.events.Last())
 		a, err := n.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child, Stale: seen && server != nil})
 		var p *sup.Problem
 		switch {
 		case errors.As(err, &p) && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound || p.Code == sup.CodeSupervisorStopped):
 			return e, true
 		case err != nil:
-			if n.pause(ctx, followAgain) != nil {
+			if n.life.Sleep(ctx, followAgain) != nil {
 				return e, false
 			}
 			continue
@@ -48,14 +49,14 @@ func (n *Node) awaitEnd(ctx context.Context, child actor.Ref) (e actor.Exit, end
 			return e, true
 		}
 		if server == nil {
-			if n.pause(ctx, askEvery) != nil {
+			if n.life.Sleep(ctx, locator.MaxPoll) != nil {
 				return e, false
 			}
 			seen = true
 			continue
 		}
 		if !seen {
-			if server.fsm.WaitIndex(ctx, a.Index) != nil {
+			if server.replica.FSM.WaitIndex(ctx, a.Index) != nil {
 				return e, false
 			}
 			seen = true
@@ -64,7 +65,7 @@ func (n *Node) awaitEnd(ctx context.Context, child actor.Ref) (e actor.Exit, end
 		select {
 		case <-moved:
 		case <-ctx.Done():
-		case <-n.closing:
+		case <-n.life.Closing():
 		}
 	}
 	return e, false

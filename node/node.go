@@ -12,14 +12,23 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
+
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/node/internal/bootstrap"
+	"github.com/supnode/supnode/node/internal/checkpoint"
+	"github.com/supnode/supnode/node/internal/delivery"
+	"github.com/supnode/supnode/node/internal/execsvc"
+	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/notify"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/preflight"
+	"github.com/supnode/supnode/node/internal/recovery"
+	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -40,32 +49,27 @@ type Node struct {
 	exec    *guardian.Runner // nil where exec is not enabled
 	logs    *guardian.Logs   // of its commands
 
-	changing  sync.Mutex                    // held while this node becomes a server, ceases to be one, or ends
-	serving   atomic.Pointer[server]        // while it is a server; see server
-	own       atomic.Pointer[raft.ServerID] // see serverID
-	beginning beginning
-	book      *addressBook
+	life        *lifetime.Lifetime
+	peers       *peers.Client
+	router      *routing.Router
+	bootstrap   *bootstrap.Bootstrapper
+	recovery    *recovery.Tracker
+	deliveries  *delivery.Service
+	checkpoints *checkpoint.Batcher
+	commands    *execsvc.Service
+	preflight   *preflight.Checker
+	metrics     *metrics
+	waiters     notify.Waiters
+	events      notify.Events
 
-	terms         atomic.Pointer[fsm.Lease]    // see lease
-	known         atomic.Pointer[sup.NodeName] // the leader that the agent's stream last found
-	judge         atomic.Pointer[Judge]        // of clients; nil = this node has no tokens
-	successor     chan string                  // what this node's cluster was recovered as
-	guarded       atomic.Bool                  // the leader has tokens, as it said last
-	alone         atomic.Pointer[string]       // why no leader is known, once that has lasted
-	waiters       waiters
-	events        watch
-	subscriptions subscriptions
-	deliveries    *deliveries
-	tunnels       *tunnels
-	keeps         *gathering // of its children's checkpoints
-	metrics       *metrics
+	roleMu     sync.Mutex             // serializes role changes and shutdown
+	serving    atomic.Pointer[server] // nil on an agent
+	authorizer atomic.Pointer[Judge]  // nil if this node has no tokens
 
-	closing   chan struct{} // closed when the node begins to stop
-	closeOnce sync.Once
-	ended     chan struct{} // closed when everything has stopped
-	failure   atomic.Pointer[error]
-	tasks     sync.WaitGroup
-	cancel    context.CancelFunc
+	tasks     sync.WaitGroup     // background loops
+	cancel    context.CancelFunc // stops tasks
+	callbacks lifetime.Group     // subscriptions, monitors and tunnels
+	ended     chan struct{}      // closed when shutdown is complete
 }
 
 // Start starts a node and returns once its port listens and its parts run; it need not have found a leader yet (Ready
@@ -89,16 +93,16 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	for i, m := range cfg.Manifests { // as the cluster takes and compares them
 		cfg.Manifests[i], _ = m.Prepared()
 	}
-	n := &Node{
-		cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)),
-		closing: make(chan struct{}), ended: make(chan struct{}), deliveries: newDeliveries(), tunnels: newTunnels(), keeps: newGathering(), successor: make(chan string, 1),
-	}
+	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), ended: make(chan struct{})}
+	n.life = lifetime.New(cfg.Name, n.log)
+	n.deliveries = delivery.New(cfg.Name, adapter{n})
+	n.checkpoints = checkpoint.New(n.life, n.commitCheckpoints)
 	n.metrics = newMetrics(n)
 	run, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	defer func() {
 		if err != nil {
-			n.end()
+			n.shutdown()
 		}
 	}()
 	if n.clock = cfg.Clock; n.clock == nil {
@@ -112,43 +116,39 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	own := serverID(cfg.Name, n.id.ID())
-	n.own.Store(&own)
-	terms := cfg.settings().Lease()
-	terms.TTL = cmp.Or(int64(n.id.LeaseTTL()), terms.TTL)
-	n.terms.Store(&terms)
 	if err := n.clearLeftovers(ctx); err != nil {
 		return nil, err
 	}
 	if n.port, err = n.openPort(ctx); err != nil {
 		return nil, err
 	}
-	n.port.SetCluster(n.id.Cluster())
-	n.port.OnRecovery(n.cameFrom, n.recovered)
-	n.book = newAddressBook(cfg.Servers, n.id.Servers(), n.id.SetServers)
-	n.serveBegin()
+	n.initNetworking()
+	n.registerBootstrapHandlers()
 	s, err := n.startServer(ctx)
 	if err != nil {
 		return nil, err
 	}
 	n.serving.Store(s)
-	n.serve()
+	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
+	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.life, n.log)
+	n.preflight = preflight.New(n.commands, n.peers, n.log)
+	n.registerHandlers()
 	if err := n.startAgent(); err != nil {
 		return nil, err
 	}
 	if s != nil {
 		s.run()
 	}
-	n.tasks.Go(func() { n.askRevoked(run) })
+	n.tasks.Go(func() { n.pollRevoked(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
 	n.tasks.Go(func() { n.logs.Keep(run) })
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })
 	n.tasks.Go(func() { n.learnServers(run) })
-	n.tasks.Go(func() { n.moveOn(run) })
-	n.tasks.Go(func() { n.watchLeaderless(run) })
-	n.tasks.Go(func() { n.keeps.run(run, n.keepAll) })
-	go n.reap()
+	n.tasks.Go(func() { n.recovery.Run(run) })
+	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
+	n.tasks.Go(func() { n.checkpoints.Run(run) })
+	go n.awaitShutdown()
 	return n, nil
 }
 
@@ -167,18 +167,13 @@ func (n *Node) Reread() { n.port.Reread() }
 // Done is closed when the node has ended, by Close, Leave or a failure; Err says which.
 func (n *Node) Done() <-chan struct{} { return n.ended }
 
-// Err says why the node ended by itself; nil after Close or Leave. It is meant to be read after Done.
-func (n *Node) Err() error {
-	if p := n.failure.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
+// Err returns the error that shut the node down, or nil after Close or Leave. Call it after Done.
+func (n *Node) Err() error { return n.life.Failure() }
 
 // Close stops the node now: its children are killed, nothing is handed over. It returns when nothing of it is left. A child
 // whose code does not return holds it up, and when the lease of the node is over ends the process (Config.Exit, S14).
 func (n *Node) Close() error {
-	n.stop()
+	n.life.Stop()
 	<-n.ended
 	return n.Err()
 }
@@ -186,47 +181,39 @@ func (n *Node) Close() error {
 // Leave hands the node's children over to other nodes, then stops it (P3), bounded by ShutdownTimeout and ctx. What
 // could not be handed over is logged, and in the event node_left. Of a node that has ended it is Close.
 func (n *Node) Leave(ctx context.Context) error {
-	if n.isClosing() {
+	if n.life.IsClosing() {
 		return n.Close()
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ShutdownTimeout)
 	defer cancel()
 	if s := n.server(); s != nil {
-		s.handOverLeadership(ctx)
+		s.election.Resign(ctx)
 	}
 	_, err := n.agent.Leave(ctx)
 	return errors.Join(err, n.Close())
 }
 
-func (n *Node) stop() { n.closeOnce.Do(func() { close(n.closing) }) }
-
-// fatal ends the node because of a failure that it can't go on with: a store error, a corrupt log entry (protocol.md, facts).
-func (n *Node) fatal(err error) {
-	if n.failure.CompareAndSwap(nil, &err) {
-		n.log.Error("the node ends", "error", err)
-	}
-	n.stop()
-}
-
-// reap waits for the end to begin and takes the node apart.
-func (n *Node) reap() {
-	<-n.closing
-	n.end()
+// awaitShutdown waits for the end to begin and takes the node apart.
+func (n *Node) awaitShutdown() {
+	<-n.life.Closing()
+	n.shutdown()
 	close(n.ended)
 }
 
-// end ends every part that was started, in an order that lets children stop first and the lock go last.
-func (n *Node) end() {
-	n.stop()
+// shutdown ends every part that was started, in an order that lets children stop first and the lock go last.
+func (n *Node) shutdown() {
+	n.life.Stop()
 	n.cancel()
-	n.changing.Lock()
+	n.roleMu.Lock()
 	server := n.server() // it neither begins nor ceases to be one from here on
-	n.changing.Unlock()
+	n.roleMu.Unlock()
 	if server != nil {
 		server.cancel()
 	}
-	n.deliveries.close()
-	n.tunnels.end()
+	n.deliveries.Close()
+	if n.commands != nil {
+		n.commands.Close()
+	}
 	if n.agent != nil {
 		n.agent.Close()
 	}
@@ -234,13 +221,13 @@ func (n *Node) end() {
 		n.courier.Close()
 	}
 	if server != nil {
-		server.end()
+		server.shutdown()
 	}
 	if n.port != nil {
 		n.port.Close()
 	}
 	n.tasks.Wait()
-	n.subscriptions.end()
+	n.callbacks.Close()
 	if n.guard != nil {
 		n.guard.Release()
 	}
@@ -257,3 +244,22 @@ func (n *Node) end() {
 
 // guardianLock is the file that the guardian locks as long as one of its commands lives (P0, P1).
 func (n *Node) guardianLock() string { return filepath.Join(n.cfg.DataDir, "guardian.lock") }
+
+// initNetworking creates the components that depend on the RPC port.
+func (n *Node) initNetworking() {
+	var servers []peers.Server
+	for _, s := range n.cfg.Servers {
+		servers = append(servers, peers.Server(s))
+	}
+	terms := n.cfg.settings().Lease()
+	terms.TTL = cmp.Or(int64(n.id.LeaseTTL()), terms.TTL)
+	book := peers.NewBook(servers, n.id.Servers(), n.id.SetServers)
+	n.peers = peers.NewClient(peers.ServerID(n.cfg.Name, n.id.ID()), n.port, book, terms)
+	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
+	n.recovery = recovery.New(adapter{n}, n.id, n.peers, n.life, n.log)
+	n.bootstrap = bootstrap.New(bootstrap.Config{
+		Name: n.cfg.Name, DataDir: n.cfg.DataDir, Servers: servers, Waits: n.cfg.Waits,
+	}, n.id.ID(), n.peers, n.log)
+	n.port.SetCluster(n.id.Cluster())
+	n.port.OnRecovery(n.recovery.CameFrom, n.recovery.Recovered)
+}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +10,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/locator"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -25,11 +29,11 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "it has text that is not UTF-8"}})
 	}
 	s := n.server()
-	if since2 := q.Kind == QueryCluster && q.Set == nil || q.Kind == QueryServers; since2 && s != nil && s.version() < 2 {
+	if since2 := q.Kind == QueryCluster && q.Set == nil || q.Kind == QueryServers; since2 && s != nil && s.replica.Version() < 2 {
 		q.Stale = true // amid an upgrade the leader may be one that does not know the question
 	}
 	if !q.Stale {
-		return reading.ask(ctx, n, q)
+		return readRPC.call(ctx, n, q)
 	}
 	if s != nil {
 		return s.readReplica(ctx, q)
@@ -39,11 +43,11 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 
 // readAtServer asks the servers in turn for a stale read.
 func (n *Node) readAtServer(ctx context.Context, q Query) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout(ctx)+q.Wait)
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
 	defer cancel()
-	for _, s := range n.book.everywhere() {
+	for _, s := range n.peers.Book.All() {
 		a, err := n.readAt(ctx, s, q)
-		if p := (*sup.Problem)(nil); err == nil || asProblem(err, &p) {
+		if p := (*sup.Problem)(nil); err == nil || errors.As(err, &p) {
 			return a, err
 		}
 	}
@@ -51,7 +55,7 @@ func (n *Node) readAtServer(ctx context.Context, q Query) (Answer, error) {
 }
 
 // readAt asks one server. One that is paused takes the question and does not answer: the next one is to have its turn.
-func (n *Node) readAt(ctx context.Context, s Server, q Query) (a Answer, err error) {
+func (n *Node) readAt(ctx context.Context, s peers.Server, q Query) (a Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, serverPatience+q.Wait)
 	defer cancel()
 	err = n.port.Call(ctx, s.Addr, s.Name, methodRead, q, &a)
@@ -59,60 +63,60 @@ func (n *Node) readAt(ctx context.Context, s Server, q Query) (a Answer, err err
 }
 
 // readReplica answers from this node's replica.
-func (n *server) readReplica(ctx context.Context, q Query) (Answer, error) {
+func (s *server) readReplica(ctx context.Context, q Query) (Answer, error) {
 	if q.Kind == QueryEvents && q.Wait > 0 {
-		if err := n.awaitEvents(ctx, q.Since, q.Wait); err != nil {
+		if err := s.node.awaitEvents(ctx, q.Since, q.Wait); err != nil {
 			return Answer{}, err
 		}
 	}
-	return n.answer(q)
+	return s.answer(q)
 }
 
-// readHere is a linearizable read at the leader.
-func (n *server) readHere(ctx context.Context, q Query) (Answer, error) {
-	lead := n.lead.Load()
+// handleRead is a linearizable read at the leader.
+func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
+	lead := s.election.Leadership()
 	if lead == nil {
-		return Answer{}, n.notLeader()
+		return Answer{}, s.node.router.NotLeader()
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout(ctx))
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	index, err := lead.driver.ReadIndex(ctx)
+	index, err := lead.Driver.ReadIndex(ctx)
 	if err != nil {
-		return Answer{}, fmt.Errorf("%w: %w", n.notLeader(), err)
+		return Answer{}, fmt.Errorf("%w: %w", s.node.router.NotLeader(), err)
 	}
-	if err := n.fsm.WaitIndex(ctx, index); err != nil {
+	if err := s.replica.FSM.WaitIndex(ctx, index); err != nil {
 		return Answer{}, err
 	}
-	a, err := n.answer(q)
+	a, err := s.answer(q)
 	switch {
 	case err != nil:
 	case q.Kind == QueryChanges:
-		n.foreseeChanges(ctx, q, &a)
+		s.preflightDryRun(ctx, q, &a)
 	case q.Kind == QueryCluster && q.Set != nil:
-		if err = n.tooNew(fsm.Command{Set: q.Set}); err == nil {
-			err = n.maySet(ctx, q.Set, "")
+		if err = s.checkVersion(fsm.Command{Set: q.Set}); err == nil {
+			err = s.checkSettings(ctx, q.Set, "")
 		}
 	}
 	return a, err
 }
 
 // answer reads the local replica.
-func (n *server) answer(q Query) (a Answer, err error) {
-	leader := n.leaderName()
-	n.fsm.View(func(s *fsm.State) {
-		a, err = n.query(s, q, leader)
-		a.Index, a.By, a.Leader = s.Index(), n.cfg.Name, leader
+func (s *server) answer(q Query) (a Answer, err error) {
+	leader := s.node.router.LeaderName()
+	s.replica.FSM.View(func(state *fsm.State) {
+		a, err = s.query(state, q, leader)
+		a.Index, a.By, a.Leader = state.Index(), s.node.cfg.Name, leader
 	})
 	return a, err
 }
 
-func (n *server) query(s *fsm.State, q Query, leader sup.NodeName) (a Answer, err error) {
+func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer, err error) {
 	limit := q.Limit
 	if limit <= 0 || limit > MaxPage {
 		limit = MaxPage
 	}
 	if q.Kind == QueryChild && q.Name != "" {
-		k, ok := s.NameOf(q.Name)
+		k, ok := state.NameOf(q.Name)
 		if !ok {
 			return a, nameNotFound(q.Name)
 		}
@@ -120,20 +124,20 @@ func (n *server) query(s *fsm.State, q Query, leader sup.NodeName) (a Answer, er
 	}
 	switch q.Kind {
 	case QuerySupervisors:
-		a.Supervisors, a.Next, err = supervisorsPage(s, q.After)
+		a.Supervisors, a.Next, err = supervisorsPage(state, q.After)
 		for i, info := range a.Supervisors {
-			a.Supervisors[i] = n.uptime(info)
+			a.Supervisors[i] = s.node.uptime(info)
 		}
 		return a, err
 	case QueryPlace:
-		p, err := place(s, sup.Key{Supervisor: q.Supervisor, Child: q.Child})
-		a.Place = &p
+		p, err := locator.Lookup(state, sup.Key{Supervisor: q.Supervisor, Child: q.Child})
+		a.Place = (*Place)(&p)
 		return a, err
 	case QueryCheckpoint:
 		k := sup.Key{Supervisor: q.Supervisor, Child: q.Child}
-		c := s.Child(k)
+		c := state.Child(k)
 		if c == nil {
-			return a, s.NoChild(k)
+			return a, state.NoChild(k)
 		}
 		a.Checkpoint = c.Kept
 		return a, nil
@@ -141,75 +145,75 @@ func (n *server) query(s *fsm.State, q Query, leader sup.NodeName) (a Answer, er
 		if q.Kind == QueryChildren && q.Supervisor == "" {
 			break // of all
 		}
-		info, ok := s.Info(q.Supervisor)
+		info, ok := state.Info(q.Supervisor)
 		if !ok {
 			return a, &sup.Problem{Code: sup.CodeSupervisorNotFound, Supervisor: q.Supervisor,
 				Detail: fmt.Sprintf("there is no supervisor %q", q.Supervisor)}
 		}
-		info = n.uptime(info)
+		info = s.node.uptime(info)
 		a.Supervisor = &info
 	}
 	switch q.Kind {
 	case QuerySupervisor:
 	case QueryChildren:
-		keep := func(c *sup.ChildInfo) bool {
+		match := func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status)
 		}
 		if q.Supervisor == "" {
-			a.Children, a.Next, err = allChildrenPage(s, q.After, limit, keep)
+			a.Children, a.Next, err = allChildrenPage(state, q.After, limit, match)
 			return a, err
 		}
 		if _, err := strconv.ParseUint(q.After, 10, 64); q.After != "" && err != nil {
 			return a, noCursor(q.After)
 		}
 		if q.Status == sup.StatusEnded {
-			a.Children = slices.DeleteFunc(s.Ended(q.Supervisor), func(c sup.ChildInfo) bool { return !keep(&c) })
+			a.Children = slices.DeleteFunc(state.Ended(q.Supervisor), func(c sup.ChildInfo) bool { return !match(&c) })
 			break
 		}
-		a.Children, a.Next = childrenPage(s, q.Supervisor, q.After, limit, MaxPageBytes, keep)
+		a.Children, a.Next = childrenPage(state, q.Supervisor, q.After, limit, MaxPageBytes, match)
 	case QueryChild:
-		c, ok := s.ChildInfo(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
+		c, ok := state.ChildInfo(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
 		if !ok {
 			return a, &sup.Problem{Code: sup.CodeChildNotFound, Supervisor: q.Supervisor, Child: q.Child,
-				Detail: fmt.Sprintf("supervisor %q has no child %q%s", q.Supervisor, q.Child, howItEnded(s, q))}
+				Detail: fmt.Sprintf("supervisor %q has no child %q%s", q.Supervisor, q.Child, describeExit(state, q))}
 		}
-		a.Child, a.LastNode = &c, s.Child(sup.Key{Supervisor: q.Supervisor, Child: q.Child}).LastNode
+		a.Child, a.LastNode = &c, state.Child(sup.Key{Supervisor: q.Supervisor, Child: q.Child}).LastNode
 	case QueryCount:
-		c := s.Counts(q.Supervisor)
+		c := state.Counts(q.Supervisor)
 		a.Count = &c
 	case QueryNodes:
 		a.Nodes = []sup.NodeInfo{}
-		for m := range s.Nodes() {
-			a.Nodes = append(a.Nodes, n.nodeInfo(s, m, leader))
+		for m := range state.Nodes() {
+			a.Nodes = append(a.Nodes, s.nodeInfo(state, m, leader))
 		}
 	case QueryNode:
-		m := s.Node(q.Node)
+		m := state.Node(q.Node)
 		if m == nil {
 			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: fmt.Sprintf("there is no node %q", q.Node)}
 		}
-		info := n.nodeInfo(s, m, leader)
-		info.Staying = s.Staying(m.Name, maxStaying)
+		info := s.nodeInfo(state, m, leader)
+		info.Staying = state.Staying(m.Name, maxStaying)
 		a.Node = &info
 	case QueryChanges:
 		if q.Manifest == nil {
 			return a, fmt.Errorf("query %q has no manifest", q.Kind)
 		}
-		changes, p := s.Changes(q.Manifest)
+		changes, p := state.Changes(q.Manifest)
 		if p != nil {
 			return a, p
 		}
-		a.Changes, a.Apart = changes, s.Apart(q.Manifest.Name, changes)
+		a.Changes, a.Apart = changes, state.Apart(q.Manifest.Name, changes)
 	case QueryRebalance:
-		a.Moves = s.PlanRebalance(min(limit, fsm.MaxMoves))
+		a.Moves = state.PlanRebalance(min(limit, fsm.MaxMoves))
 	case QueryCluster:
-		a.Cluster = clusterInfo(s, q.Set)
+		a.Cluster = clusterInfo(state, q.Set)
 	case QueryServers:
-		a.Servers = n.list()
+		a.Servers = s.members.Servers()
 	case QueryNames:
-		a.Names, a.Next, err = namesOf(s, q, limit)
+		a.Names, a.Next, err = namesOf(state, q, limit)
 		return a, err
 	case QueryEvents:
-		events, oldest, newest := eventsPage(s, q.Since, limit)
+		events, oldest, newest := eventsPage(state, q.Since, limit)
 		if oldest > 0 && q.Since < oldest-1 {
 			return a, &sup.Problem{Code: sup.CodeEventsCompacted, Bound: int64(oldest),
 				Detail: fmt.Sprintf("events up to %d are no longer kept: begin at since=%d", oldest-1, oldest-1)}
@@ -221,8 +225,8 @@ func (n *server) query(s *fsm.State, q Query, leader sup.NodeName) (a Answer, er
 	return a, nil
 }
 
-// howItEnded says so of a child that is no more, without what it has said: viewers are told too.
-func howItEnded(s *fsm.State, q Query) string {
+// describeExit says so of a child that is no more, without what it has said: viewers are told too.
+func describeExit(s *fsm.State, q Query) string {
 	for _, c := range s.Ended(q.Supervisor) {
 		if c.ID != q.Child {
 			continue
@@ -244,10 +248,10 @@ func (n *Node) uptime(i sup.Info) sup.Info {
 	return i
 }
 
-func (n *server) nodeInfo(s *fsm.State, m *fsm.Node, leader sup.NodeName) sup.NodeInfo {
+func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName) sup.NodeInfo {
 	info := sup.NodeInfo{
 		Name: m.Name, Addr: m.Addr, Status: string(m.Status), Role: "agent", Tags: map[string]string{},
-		Behaviors: slices.Clone(m.Behaviors), ChildCount: s.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
+		Behaviors: slices.Clone(m.Behaviors), ChildCount: state.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
 		Drained: m.Drained, Admin: m.Admin,
 	}
 	if m.Since != 0 {
@@ -266,8 +270,8 @@ func (n *server) nodeInfo(s *fsm.State, m *fsm.Node, leader sup.NodeName) sup.No
 	case m.Voter:
 		info.Role = "follower"
 	}
-	if lead := n.lead.Load(); lead != nil && m.Live() { // a session that is over has no lease
-		if left, ok := lead.driver.LeaseLeft(m.Name); ok {
+	if lead := s.election.Leadership(); lead != nil && m.Live() { // a session that is over has no lease
+		if left, ok := lead.Driver.LeaseLeft(m.Name); ok {
 			d := sup.Duration(max(0, left))
 			info.LeaseExpiresIn = &d
 		}

@@ -15,12 +15,16 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/recovery"
+	"github.com/supnode/supnode/node/internal/replica"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
-	"golang.org/x/sys/unix"
 )
 
 // RecoveryOptions say what a cluster is recovered from. One of Lost and From is given.
@@ -43,7 +47,7 @@ type Recovery struct {
 	disk  identity.Options
 	id    *identity.Identity // nil = the disk is new, and untouched until Commit
 	fsm   *fsm.FSM
-	next  recovery
+	next  recovery.Record
 	lost  error // what the state or the store can't go on with
 	voted uint64
 }
@@ -81,7 +85,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	}
 	read := r.readDisk
 	if o.From != "" {
-		read = func() ([]Server, error) { return r.readBackup(o.From) }
+		read = func() ([]peers.Server, error) { return r.readBackup(o.From) }
 	} else if !r.id.HadRaft() {
 		return nil, fmt.Errorf("%s is the data_dir of %s, which is an agent and has no log: name a server's", o.Dir, r.Node)
 	}
@@ -133,17 +137,17 @@ func joinNames(names []sup.NodeName) string {
 }
 
 // readDisk makes the state of a server's disk, as Raft would, with its newest entries, committed or not. It returns the other voters.
-func (r *Recovery) readDisk() ([]Server, error) {
+func (r *Recovery) readDisk() ([]peers.Server, error) {
 	st, err := r.open(r.id.RaftDir())
 	if err != nil {
 		return nil, err
 	}
 	defer st.Close()
-	had, err := hasLog(st)
+	had, err := replica.HasLog(st)
 	if err != nil {
 		return nil, err
 	}
-	is, err := loadStanding(st.Stable())
+	is, err := replica.LoadMembership(st.Stable())
 	if err != nil {
 		return nil, err
 	}
@@ -185,17 +189,17 @@ func (r *Recovery) readDisk() ([]Server, error) {
 	if r.voted, err = st.Stable().GetUint64([]byte("CurrentTerm")); err != nil {
 		return nil, err
 	}
-	var others []Server
+	var others []peers.Server
 	for _, s := range conf.Servers {
 		if s.Suffrage == raft.Voter && rpc.NodeOf(s.ID) != r.Node {
-			others = append(others, Server{Name: rpc.NodeOf(s.ID)})
+			others = append(others, peers.Server{Name: rpc.NodeOf(s.ID)})
 		}
 	}
 	return others, nil
 }
 
 // readBackup makes the state of a backup. It returns the other servers of then.
-func (r *Recovery) readBackup(file string) (others []Server, err error) {
+func (r *Recovery) readBackup(file string) (others []peers.Server, err error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err
@@ -215,7 +219,7 @@ func (r *Recovery) readBackup(file string) (others []Server, err error) {
 	r.Term, r.Index = state.Term(), state.Index()
 	for m := range state.Nodes() {
 		if m.Voter && m.Name != r.Node {
-			others = append(others, Server{Name: m.Name})
+			others = append(others, peers.Server{Name: m.Name})
 		}
 	}
 	return others, nil
@@ -244,7 +248,7 @@ func (r *Recovery) Commit(now time.Time) (kept string, err error) {
 	r.next.Kept = kept
 	err = r.write(next, now)
 	if err == nil {
-		err = giveTo(filepath.Dir(dir), next, filepath.Join(filepath.Dir(dir), identity.File))
+		err = chownLike(filepath.Dir(dir), next, filepath.Join(filepath.Dir(dir), identity.File))
 	}
 	if err != nil {
 		return "", errors.Join(err, os.RemoveAll(next))
@@ -265,7 +269,7 @@ func (r *Recovery) Commit(now time.Time) (kept string, err error) {
 // write makes a Raft directory with one snapshot in it.
 func (r *Recovery) write(dir string, now time.Time) error {
 	disk := uuid.NewString()
-	id := serverID(r.Node, disk)
+	id := peers.ServerID(r.Node, disk)
 	var term uint64
 	r.fsm.View(func(s *fsm.State) { term = max(r.Term, r.voted, s.Term()) + 1 })
 	index := max(r.Index, r.fsm.Index()) + 1
@@ -277,7 +281,7 @@ func (r *Recovery) write(dir string, now time.Time) error {
 		return err
 	}
 	conf := raft.Configuration{Servers: []raft.Server{{ID: id, Address: raft.ServerAddress(id)}}}
-	err = errors.Join(st.Stable().SetUint64([]byte("CurrentTerm"), term), saveStanding(st.Stable(), standing{ID: id}), keep(st.Stable(), recoveryKey, r.next))
+	err = errors.Join(st.Stable().SetUint64([]byte("CurrentTerm"), term), replica.SaveMembership(st.Stable(), replica.Membership{ID: id}), replica.Save(st.Stable(), recovery.RecordKey, r.next))
 	if err == nil {
 		err = r.snapshot(st, index, term, conf)
 	}
@@ -319,8 +323,8 @@ func finishSwap(dir string) error {
 	return os.Rename(slices.Max(kept), dir)
 }
 
-// giveTo gives files to the owner of a directory: root recovers what the node's own user goes on with.
-func giveTo(dir string, paths ...string) error {
+// chownLike gives files to the owner of a directory: root recovers what the node's own user goes on with.
+func chownLike(dir string, paths ...string) error {
 	var owner, is unix.Stat_t
 	if err := unix.Stat(dir, &owner); err != nil {
 		return err

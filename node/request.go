@@ -2,19 +2,15 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"strings"
-	"unicode/utf8"
+	"time"
 
-	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/rpc"
-	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/node/internal/request"
 )
 
 // MaxRequest bounds a change that is asked for, in bytes as the log has it. A manifest of 100,000 children has about six
 // million.
-const MaxRequest = 8 << 20
+const MaxRequest = request.MaxSize
 
 // maxAsker bounds the name of who asks, in bytes.
 const maxAsker = 128
@@ -46,74 +42,11 @@ func idempotencyKey(ctx context.Context) string {
 	return key
 }
 
-// prepared is a command with its defaults filled in, when it is valid: what does not read back, or breaks a rule of its
-// spec, must not reach the log, where every replica would stop at it.
-func prepared(cmd fsm.Command) (fsm.Command, error) {
-	var wrong []sup.FieldError
-	switch {
-	case cmd.StartSupervisor != nil:
-		start := *cmd.StartSupervisor
-		start.Spec, wrong = named(start.Spec)
-		cmd.StartSupervisor = &start
-	case cmd.ApplyManifest != nil:
-		apply := *cmd.ApplyManifest
-		apply.Spec, wrong = named(apply.Spec)
-		cmd.ApplyManifest = &apply
-	case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
-		start := *cmd.StartChild
-		spec := start.Spec.WithDefaults()
-		start.Spec, wrong = &spec, spec.Validate()
-		cmd.StartChild = &start
-	case cmd.StartChild != nil:
-		args := make([]json.RawMessage, len(cmd.StartChild.Args))
-		for i, a := range cmd.StartChild.Args {
-			args[i] = a
-		}
-		wrong = sup.ValidateArgs(args)
-	case cmd.SetName != nil:
-		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
-			wrong = []sup.FieldError{{Location: "name", Message: why}}
-		}
-	}
-	if len(wrong) > 0 {
-		return cmd, sup.InvalidSpec(wrong)
-	}
-	return cmd, nil
-}
+// DefaultLeaderTimeout is how long a request waits for a leader when its context does not say otherwise.
+const DefaultLeaderTimeout = request.DefaultLeaderTimeout
 
-// named is the spec of a supervisor of its own with its defaults, and what is wrong with it.
-func named(spec sup.Spec) (sup.Spec, []sup.FieldError) {
-	spec, wrong := spec.Prepared()
-	if spec.Name == "" {
-		wrong = append(wrong, sup.FieldError{Location: "name", Message: "a supervisor needs a name"})
-	}
-	return spec, wrong
-}
-
-// fits reports an error when what was encoded is more than the log takes at once.
-func fits(encoded []byte) error {
-	if len(encoded) <= MaxRequest {
-		return nil
-	}
-	return &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxRequest,
-		Detail: fmt.Sprintf("the request has %d bytes, and a change has %d at most: ask for it in parts, with what is large elsewhere", len(encoded), MaxRequest)}
-}
-
-// readable reports an error when what was encoded for the log and the wire does not read back: text that is no UTF-8.
-func readable(encoded []byte) error {
-	var c fsm.Command
-	if err := rpc.Decode(encoded, &c); err != nil {
-		return sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: fmt.Sprintf("it has text that is not UTF-8: %s", err)}})
-	}
-	return nil
-}
-
-func validKey(key string) error {
-	switch {
-	case len(key) > fsm.MaxKey:
-		return sup.InvalidSpec([]sup.FieldError{{Location: "Idempotency-Key", Message: fmt.Sprintf("it is longer than %d bytes", fsm.MaxKey)}})
-	case !utf8.ValidString(key):
-		return sup.InvalidSpec([]sup.FieldError{{Location: "Idempotency-Key", Message: "it is not UTF-8"}})
-	}
-	return nil
+// WithLeaderTimeout bounds how long Do and Read wait for a leader before they fail with no_leader.
+// What a leader has accepted is waited for as long as ctx lives.
+func WithLeaderTimeout(ctx context.Context, d time.Duration) context.Context {
+	return request.WithLeaderTimeout(ctx, d)
 }

@@ -12,22 +12,22 @@ import (
 const revokedEvery = 30 * time.Second
 
 // applyRevoked tells a server's port whose certificates were taken back, when that has changed. The state's goroutine calls it.
-func (n *server) applyRevoked() {
+func (s *server) applyRevoked() {
 	var now []fsm.Revoked
-	n.fsm.View(func(s *fsm.State) { now = s.Revoked() })
-	if len(now) == len(n.revoked) && (len(now) == 0 || &now[0] == &n.revoked[0]) { // the state never changes a list that it gave away
+	s.replica.FSM.View(func(state *fsm.State) { now = state.Revoked() })
+	if len(now) == len(s.revoked) && (len(now) == 0 || &now[0] == &s.revoked[0]) { // the state never changes a list that it gave away
 		return
 	}
-	n.revoked = now
+	s.revoked = now
 	until := map[sup.NodeName]time.Time{}
 	for _, r := range now {
 		until[r.Node] = time.Unix(0, r.Wall)
 	}
-	n.port.SetRevoked(until)
+	s.node.port.SetRevoked(until)
 }
 
-// askRevoked does the same while this node is a plain agent, until ctx ends.
-func (n *Node) askRevoked(ctx context.Context) {
+// pollRevoked does the same while this node is a plain agent, until ctx ends.
+func (n *Node) pollRevoked(ctx context.Context) {
 	for {
 		if n.server() != nil {
 			// its own replica says it

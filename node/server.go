@@ -8,38 +8,23 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/store"
-	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/node/internal/bootstrap"
+	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/replica"
 )
 
-// server is a node that is a server: what it has beside the others is Raft, a replica of the state, and leadership. A node
-// has one while it is among the servers; see Node.server.
+// server holds the components that only servers have. An agent can gain or lose them at run time.
 type server struct {
-	*Node
+	node     *Node
+	replica  *replica.Replica
+	election *election.Manager
+	members  *membership.Manager
 
-	fsm        *fsm.FSM
-	applier    *applier
-	store      *store.Store
-	raft       *raft.Raft
-	timeout    time.Duration // of its elections, for as long as it runs
-	trans      *raft.NetworkTransport
-	layer      *rpc.Layer[raft.ServerAddress]
-	notify     chan bool
-	proposer   *proposer
-	succession *succession
-	revoked    []fsm.Revoked // as the port knows them; of the state's goroutine
-	strangers  strangers
-	unknown    chan raft.ServerID // one that wants to speak Raft and is not in the configuration
-	telling    sync.Mutex         // what the state is told of the servers comes in the order of their changes
-	peers      peers
-	joinWaits  atomic.Pointer[map[raft.ServerID]string] // what joins wait for, as this server found when it led
-
-	applies atomic.Uint64 // counts what was applied: until it changes, children are where they were
-
-	lead   atomic.Pointer[leadership] // while this server leads
-	joined chan struct{}              // closed when its Raft runs
+	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
+	applies atomic.Uint64 // number of applied entries
 
 	ctx    context.Context // ends when it is to end
 	cancel context.CancelFunc
@@ -49,20 +34,24 @@ type server struct {
 // server is this node as a server; nil on an agent.
 func (n *Node) server() *server { return n.serving.Load() }
 
-// leads reports whether this node leads.
-func (n *Node) leads() bool {
+func (n *Node) isLeader() bool {
 	s := n.server()
-	return s != nil && s.lead.Load() != nil
+	return s != nil && s.election.Leadership() != nil
 }
 
 // openServer opens the store of a server.
 func (n *Node) openServer() (*server, error) {
-	st, err := store.Open(store.Options{Dir: n.id.RaftDir(), Logger: n.log.Named("store"), Fatal: n.fatal, Verify: fsm.Verify})
+	r, err := replica.Open(n.id.RaftDir(), n.log, n.life.Fatal)
 	if err != nil {
 		return nil, err
 	}
-	s := &server{Node: n, store: st, fsm: fsm.NewFSM(n.log.Named("fsm"), n.fatal), joined: make(chan struct{}), unknown: make(chan raft.ServerID, 1)}
-	s.fsm.OnApplied(s.applied)
+	s := &server{node: n, replica: r}
+	s.election = election.New(n.peers, r, n.log, election.Config{
+		Clock: n.clock, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
+		WhileLeader: func(ctx context.Context, lead *election.Leadership) { s.members.Lead(ctx, lead) },
+	})
+	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
+	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -80,50 +69,49 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 	serves := false
 	defer func() {
 		if !serves {
-			s.end()
+			s.shutdown()
 		}
 	}()
-	had, err := hasLog(s.store)
+	had, err := replica.HasLog(s.replica.Store)
 	if err != nil {
 		return nil, fmt.Errorf("read the Raft log in %s: %w", n.id.RaftDir(), err)
 	}
-	is, err1 := loadStanding(s.store.Stable())
-	with, err2 := loadFounders(s.store.Stable())
+	member, err1 := replica.LoadMembership(s.replica.Store.Stable())
+	initial, err2 := bootstrap.LoadFounders(s.replica.Store.Stable())
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}
 	switch {
-	case had && is.ID == "": // the first release's
-		is.ID = serverID(n.cfg.Name, "")
-	case !had && is.ID == "" && with == nil:
-		n.beginning.empty.Store(true)
-		p, err := n.begin(ctx)
+	case had && member.ID == "": // the first release's
+		member.ID = peers.ServerID(n.cfg.Name, "")
+	case !had && member.ID == "" && initial == nil:
+		p, err := n.bootstrap.Run(ctx)
 		if err != nil {
 			return nil, err
 		}
-		is, with = standing{ID: n.serverID(), Left: p.agent}, p.with
-		if with != nil {
-			is.ID = with.idOf(n.cfg.Name)
-			if err := saveFounders(s.store.Stable(), with); err != nil {
+		member, initial = replica.Membership{ID: n.peers.ID(), Left: p.Agent}, p.Founders
+		if initial != nil {
+			member.ID = initial.ID(n.cfg.Name)
+			if err := bootstrap.SaveFounders(s.replica.Store.Stable(), initial); err != nil {
 				return nil, err
 			}
 		}
-		if err := saveStanding(s.store.Stable(), is); err != nil {
+		if err := replica.SaveMembership(s.replica.Store.Stable(), member); err != nil {
 			return nil, err
 		}
 	}
-	n.own.Store(&is.ID)
-	if err := n.mayGoOn(ctx, s.store.Stable()); err != nil {
+	n.peers.SetID(member.ID)
+	if err := n.recovery.CheckStart(ctx, s.replica.Store.Stable()); err != nil {
 		return nil, err
 	}
-	n.beginning.hasBegun(with)
-	if is.Left {
+	n.bootstrap.Finish(initial)
+	if member.Left {
 		return nil, nil
 	}
 	if had {
-		with = nil
+		initial = nil
 	}
-	if err := s.joinRaft(with); err != nil {
+	if err := s.startRaft(initial); err != nil {
 		return nil, err
 	}
 	serves = true
@@ -132,23 +120,23 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 
 // becomeServer makes a running agent a server: a leader has said, after a barrier, that this very disk is one.
 func (n *Node) becomeServer() error {
-	n.changing.Lock()
-	defer n.changing.Unlock()
-	if n.server() != nil || n.isClosing() {
+	n.roleMu.Lock()
+	defer n.roleMu.Unlock()
+	if n.server() != nil || n.life.IsClosing() {
 		return nil
 	}
 	s, err := n.openServer()
 	if err != nil {
 		return err
 	}
-	if err = saveStanding(s.store.Stable(), standing{ID: n.serverID()}); err == nil {
-		err = s.joinRaft(nil)
+	if err = replica.SaveMembership(s.replica.Store.Stable(), replica.Membership{ID: n.peers.ID()}); err == nil {
+		err = s.startRaft(nil)
 	}
 	if err != nil {
-		s.end()
+		s.shutdown()
 		return err
 	}
-	n.log.Info("this node is a server now", "id", n.serverID())
+	n.log.Info("this node is a server now", "id", n.peers.ID())
 	n.serving.Store(s)
 	s.run()
 	return nil
@@ -156,46 +144,81 @@ func (n *Node) becomeServer() error {
 
 // retire makes a server an agent: a leader has said, after a barrier, that it is none any more. Its children run on. Its log is
 // kept: should it be a server again, it has forgotten nothing.
-func (n *server) retire() error {
-	n.changing.Lock()
-	defer n.changing.Unlock()
-	if n.server() != n || n.isClosing() {
+func (s *server) retire() error {
+	s.node.roleMu.Lock()
+	defer s.node.roleMu.Unlock()
+	if s.node.server() != s || s.node.life.IsClosing() {
 		return nil
 	}
-	if err := saveStanding(n.store.Stable(), standing{ID: n.serverID(), Left: true}); err != nil {
+	if err := replica.SaveMembership(s.replica.Store.Stable(), replica.Membership{ID: s.node.peers.ID(), Left: true}); err != nil {
 		return err
 	}
-	n.log.Info("this node is no server any more: it goes on as an agent", "id", n.serverID())
-	n.serving.Store(nil)
-	for _, c := range n.metrics.ofServers() {
-		n.metrics.registry.Unregister(c)
+	s.node.log.Info("this node is no server any more: it goes on as an agent", "id", s.node.peers.ID())
+	s.node.serving.Store(nil)
+	for _, c := range s.node.metrics.serverCollectors() {
+		s.node.metrics.registry.Unregister(c)
 	}
-	n.events.wake()
-	n.end()
+	s.node.events.Wake()
+	s.shutdown()
 	return nil
 }
 
 // run starts what a server does.
-func (n *server) run() {
-	n.metrics.registry.MustRegister(n.metrics.ofServers()...)
-	for _, task := range []func(context.Context){n.followLeadership, n.proposer.run, n.succession.run, n.heed, n.askAbout, n.watchPeers} {
-		n.tasks.Go(func() { task(n.ctx) })
+func (s *server) run() {
+	s.node.metrics.registry.MustRegister(s.node.metrics.serverCollectors()...)
+	for _, task := range []func(context.Context){s.replica.Run, s.election.Run, s.members.Run, s.observeEvents} {
+		s.tasks.Go(func() { task(s.ctx) })
 	}
 }
 
-// end ends Raft and whatever uses it. Its replica can be read afterwards, as it is then.
-func (n *server) end() {
-	n.cancel()
-	ended := n.stopRaft()
-	n.tasks.Wait()
+// shutdown ends Raft and whatever uses it. Its replica can be read afterwards, as it is then.
+func (s *server) shutdown() {
+	s.cancel()
+	ended := s.replica.Stop()
+	s.tasks.Wait()
 	if ended { // a write that hangs would hold up Close for ever; the lock goes with the process
-		n.store.Close()
+		s.replica.Store.Close()
 	}
 }
 
-func (n *server) applied(a fsm.Applied) {
-	n.applies.Add(1)
-	n.waiters.complete(a.Completed)
-	n.events.tell(a.LastEvent)
-	n.applyRevoked()
+func (s *server) applied(a fsm.Applied) {
+	s.applies.Add(1)
+	s.node.waiters.Complete(a.Completed)
+	s.node.events.Advance(a.LastEvent)
+	s.applyRevoked()
+}
+
+// startRaft starts Raft, bootstrapping a cluster first if founders is not nil.
+func (s *server) startRaft(founders bootstrap.Founders) error {
+	n := s.node
+	o := replica.Options{
+		Port: n.port, Peers: s.members.RaftPeers(), Timeout: time.Duration(n.peers.Lease().RaftTimeout()),
+		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit,
+	}
+	if founders != nil {
+		o.Bootstrap = new(founders.Configuration(n.cfg.serverNames()))
+	}
+	return s.replica.Start(o)
+}
+
+// maybeRetire asks the leader whether this server was removed while it was disconnected (B6). If
+// so, it turns the node into an agent and returns true.
+func (n *Node) maybeRetire(ctx context.Context) bool {
+	for _, s := range n.peers.Book.All() {
+		if s.Name == n.cfg.Name {
+			continue
+		}
+		var who peers.WhoReply
+		err := n.peers.Call(ctx, s, peers.MethodWho, peers.WhoRequest{Node: n.cfg.Name, Server: n.peers.ID(), Sure: true}, &who)
+		if err != nil || who.Reads < 2 || !who.Sure || who.Serves {
+			continue
+		}
+		if server := n.server(); server != nil {
+			if err := server.retire(); err != nil {
+				n.life.Fatal(err)
+			}
+		}
+		return true
+	}
+	return false
 }

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/live"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/plain"
-	sup "github.com/supnode/supnode/supervisor"
 )
 
 // minFree is the free space below which a server is not ready: a full disk ends it (protocol.md, facts).
@@ -24,15 +24,15 @@ const minFree = 64 << 20
 
 // Status is this node's own view; it asks nobody.
 func (n *Node) Status() Status {
-	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.leaderName(), Servers: n.servers(), Version: n.cfg.Version}
+	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(), Version: n.cfg.Version}
 	if server := n.server(); server != nil {
 		s.Role = "follower"
-		if server.raft.State() == raft.Leader {
+		if server.replica.Raft.State() == raft.Leader {
 			s.Role = "leader"
 		}
-		s.Peers = server.list()
-		s.Term, s.CommitIndex, s.AppliedIndex = server.raft.CurrentTerm(), server.raft.CommitIndex(), server.fsm.Index()
-		s.Apart = server.apartFromFile()
+		s.Peers = server.members.Servers()
+		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
+		s.Apart = server.configDrift()
 	}
 	return s
 }
@@ -44,28 +44,28 @@ func (n *Node) Ready() Ready {
 		r.Ready = r.Ready && ok
 		r.Checks = append(r.Checks, Check{name, ok, fmt.Sprintf(format, args...)})
 	}
-	leader := n.leaderName()
+	leader := n.router.LeaderName()
 	if leader == "" {
-		check("leader", false, "no leader is known: %s", n.whyLeaderless())
+		check("leader", false, "no leader is known: %s", n.router.Diagnosis())
 	} else {
 		check("leader", true, "%s", leader)
 	}
 	if s := n.server(); s != nil {
-		commit, applied := s.raft.CommitIndex(), s.fsm.Index()
+		commit, applied := s.replica.Raft.CommitIndex(), s.replica.FSM.Index()
 		ok, but := commit <= applied+maxLag, ""
-		if lags := s.lagsBehind(n.agent.Status().Session); lags {
+		if lags := s.replica.LacksSession(n.agent.Status().Session); lags {
 			ok, but = false, "; this process joined the cluster later than the last of them: what was committed before is still on its way"
-		} else if own := s.peers.found(s.serverID()); own.Behind > 0 {
+		} else if own := s.members.Self(); own.Behind > 0 {
 			ok, but = false, "; "+own.Why
 		}
 		check("caught_up", ok, "applied %d of %d committed entries%s", applied, commit, but)
-		check("servers", true, "%s", s.serversSay()) // this one can do its work without some of them
-		s.fsm.View(func(s *fsm.State) {
+		check("servers", true, "%s", s.members.Summary()) // this one can do its work without some of them
+		s.replica.FSM.View(func(s *fsm.State) {
 			if s.Held() {
 				check("children", true, "%s", s.WhyHeld())
 			}
 		})
-		writing, _ := s.store.Writing()
+		writing, _ := s.replica.Store.Writing()
 		free, _, err := store.FreeSpace(n.cfg.DataDir)
 		log := store.Path(n.id.RaftDir())
 		_, gone := os.Lstat(log)
@@ -74,7 +74,7 @@ func (n *Node) Ready() Ready {
 			check("disk", false, "%s was removed while this process uses it: what it holds is lost when the process ends; copy it from /proc/%d/fd before that", log, os.Getpid())
 		case err != nil:
 			check("disk", false, "%v", err)
-		case writing >= n.stall()/2:
+		case writing >= n.peers.Stall()/2:
 			check("disk", false, "it hangs: a write to %s has not ended for %s", log, writing.Round(time.Millisecond))
 		default:
 			check("disk", free >= minFree, "%d MiB free in %s (at least %d are needed)", free>>20, n.cfg.DataDir, minFree>>20)
@@ -100,16 +100,6 @@ func (n *Node) Ready() Ready {
 		check("hanging", true, "%s", hanging(hangs))
 	}
 	return r
-}
-
-// lagsBehind reports whether the replica lacks the entry that gave this process its session: it learns of a commit only with
-// the entries, so until then it does not know how much there is.
-func (n *server) lagsBehind(own sup.Session) (lags bool) {
-	n.fsm.View(func(s *fsm.State) {
-		m := s.Node(n.cfg.Name)
-		lags = !own.IsZero() && (m == nil || m.Session.Less(own))
-	})
-	return lags
 }
 
 // maxNamed is how many hanging children Ready names.

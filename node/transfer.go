@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/routing"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -29,39 +31,35 @@ func (n *Node) TransferLeadership(ctx context.Context, to sup.NodeName) (leader 
 		return "", &sup.Problem{Code: sup.CodeNodeNotFound, Node: to,
 			Detail: fmt.Sprintf("%s is not a server, and servers alone lead: name one of %s", to, names)}
 	}
-	return transferring.ask(ctx, n, transferRequest{To: to})
+	return transferRPC.call(ctx, n, transferRequest{To: to})
 }
 
-// transferHere hands this node's leadership over and waits until another leader is known.
-func (n *server) transferHere(ctx context.Context, ask transferRequest) (sup.NodeName, error) {
+// handleTransfer hands this node's leadership over and waits until another leader is known.
+func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.NodeName, error) {
 	switch {
-	case n.lead.Load() == nil:
-		return "", n.notLeader()
-	case ask.To == n.cfg.Name:
-		return ask.To, nil
-	case len(n.others()) == 0:
-		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("%s is the only server: no other could lead", n.cfg.Name)}
+	case s.election.Leadership() == nil:
+		return "", s.node.router.NotLeader()
+	case req.To == s.node.cfg.Name:
+		return req.To, nil
+	case len(s.election.OtherVoters()) == 0:
+		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("%s is the only server: no other could lead", s.node.cfg.Name)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout(ctx))
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	among := n.others()
-	if ask.To != "" {
-		among = []Server{{Name: ask.To, Addr: n.addrOf(ask.To)}}
+	if err := s.election.Transfer(ctx, req.To); err != nil {
+		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
+			Detail: fmt.Sprintf("the leadership stays with %s: %s", s.node.cfg.Name, err)}
 	}
-	if err := n.handOver(ctx, offer{among: among}); err != nil {
-		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: ask.To,
-			Detail: fmt.Sprintf("the leadership stays with %s: %s", n.cfg.Name, err)}
-	}
-	for look := time.NewTicker(retryEvery); ; {
-		if leader := n.leaderName(); leader != "" && leader != n.cfg.Name {
-			look.Stop()
+	for tick := time.NewTicker(routing.RetryInterval); ; {
+		if leader := s.node.router.LeaderName(); leader != "" && leader != s.node.cfg.Name {
+			tick.Stop()
 			return leader, nil
 		}
 		select {
 		case <-ctx.Done():
-			look.Stop()
-			return "", errors.Join(n.notLeader(), ctx.Err())
-		case <-look.C:
+			tick.Stop()
+			return "", errors.Join(s.node.router.NotLeader(), ctx.Err())
+		case <-tick.C:
 		}
 	}
 }

@@ -18,16 +18,16 @@ func (n *Node) Upgrade(ctx context.Context) error {
 	return err
 }
 
-// tooNew refuses a request that has what servers or nodes may not know yet, before it enters the log: there it would stop them.
-func (n *server) tooNew(cmd fsm.Command) error {
+// checkVersion refuses a request that has what servers or nodes may not know yet, before it enters the log: there it would stop them.
+func (s *server) checkVersion(cmd fsm.Command) error {
 	if up := cmd.Upgrade; up != nil { // the entry alone would end older servers
 		var p *sup.Problem
-		servers := n.voters()
-		n.fsm.View(func(s *fsm.State) { p = s.Upgradable(up, servers...) })
+		servers := s.replica.Voters()
+		s.replica.FSM.View(func(state *fsm.State) { p = state.Upgradable(up, servers...) })
 		return orNil(p)
 	}
 	var version int
-	n.fsm.View(func(s *fsm.State) { version = s.Version() })
+	s.replica.FSM.View(func(state *fsm.State) { version = state.Version() })
 	if version >= format.Version {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (n *server) tooNew(cmd fsm.Command) error {
 		return nil
 	}
 	var older []sup.NodeReason
-	n.fsm.View(func(s *fsm.State) { older = s.Older(needs) })
+	s.replica.FSM.View(func(state *fsm.State) { older = state.Older(needs) })
 	p := &sup.Problem{Code: sup.CodeOlderNodes, Reasons: older}
 	p.Detail = fmt.Sprintf("%s is new, and this cluster keeps to what the former version knows; all nodes could: run `supnode cluster upgrade`, then ask again", place)
 	if len(older) > 0 {
@@ -47,37 +47,11 @@ func (n *server) tooNew(cmd fsm.Command) error {
 	return p
 }
 
-// emptied are the servers that have lost their data_dirs and wait with new ones, with a program that reads a version. None can be replaced
-// before the cluster has version 2.
-func (n *server) emptied(ctx context.Context, version int) (names []sup.NodeName) {
-	for _, name := range n.voters() {
-		if addr := n.strangers.asks(name); addr != "" {
-			if is, err := n.whatIs(ctx, name, addr); err == nil && is.Reads >= version {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
-}
-
 func orNil(p *sup.Problem) error {
 	if p == nil {
 		return nil
 	}
 	return p
-}
-
-// firstVersion is the version at which a new cluster begins: what all its servers read. One that does not answer counts as old.
-func (n *server) firstVersion(ctx context.Context) int {
-	version, least := format.Version, 1
-	if diskOf(n.serverID()) != "" { // the first release has no such IDs
-		least = 2
-	}
-	for _, s := range n.others() {
-		who, _ := n.who(ctx, s)
-		version = min(version, max(who.Reads, least))
-	}
-	return version
 }
 
 // clusterInfo is what holds for the whole cluster, or would after a change of its settings.

@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/locator"
+	"github.com/supnode/supnode/node/internal/replica"
+	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// adapter implements the interfaces that the components under node/internal declare, so that their
+// methods do not become part of Node's API.
+type adapter struct{ *Node }
+
+func (a adapter) Replica() *replica.Replica {
+	if s := a.server(); s != nil {
+		return s.replica
+	}
+	return nil
+}
+
+func (a adapter) StateRevision() uint64 {
+	if s := a.server(); s != nil {
+		return s.applies.Load() + 1
+	}
+	return 0
+}
+
+func (a adapter) Suspect(name sup.NodeName) {
+	if s := a.server(); s != nil {
+		s.election.Suspect(name)
+	}
+}
+
+func (a adapter) IsLeader() bool                            { return a.isLeader() }
+func (a adapter) HasSession() bool                          { return a.agent.Status().Live }
+func (a adapter) MaybeRetire(ctx context.Context) bool      { return a.maybeRetire(ctx) }
+func (a adapter) ForeignCluster(e *rpc.RefusedError) string { return a.recovery.ForeignCluster(e) }
+
+func (a adapter) Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
+	return a.authorize(ctx, from, needs)
+}
+
+func (a adapter) Submit(ctx context.Context, req request.Envelope) (Outcome, error) {
+	return a.submit(ctx, req)
+}
+
+func (a adapter) Record(ctx context.Context, d fsm.Delivered) (*Outcome, error) {
+	r, err := deliveredRPC.call(ctx, a.Node, d)
+	return r.Outcome, err
+}
+
+func (a adapter) ReadPlace(ctx context.Context, k sup.Key, stale bool) (locator.Place, uint64, error) {
+	r, err := a.Read(ctx, Query{Kind: QueryPlace, Supervisor: k.Supervisor, Child: k.Child, Stale: stale})
+	if err != nil {
+		return locator.Place{}, 0, err
+	}
+	return locator.Place(*r.Place), r.Index, nil
+}
+
+func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) (*sup.ChildInfo, sup.NodeName, error) {
+	r, err := a.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child, Name: name, Stale: stale})
+	return r.Child, r.LastNode, err
+}
+
+func (a adapter) Checkpoint(ctx context.Context, k sup.Key) ([]byte, bool, error) {
+	return a.Node.Checkpoint(ctx, a.Ref(k.Supervisor, k.Child))
+}
+
+func (a adapter) SaveCheckpoint(ctx context.Context, c fsm.Checkpoint) error {
+	return a.checkpoints.Save(ctx, c)
+}
+
+func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (addr string, err error) {
+	if s := a.server(); s != nil {
+		s.replica.FSM.View(func(s *fsm.State) {
+			if m := s.Node(name); m != nil {
+				addr = m.Addr
+			}
+		})
+	}
+	if addr != "" {
+		return addr, nil
+	}
+	r, err := a.Read(ctx, Query{Kind: QueryNode, Node: name})
+	if err != nil {
+		return "", err
+	}
+	return r.Node.Addr, nil
+}

@@ -1,0 +1,74 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+
+	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/delivery"
+	"github.com/supnode/supnode/node/internal/execsvc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Types for reading the logs of commands.
+type (
+	LogQuery  = childlog.Query
+	LogPiece  = childlog.Piece
+	LogReader = childlog.Reader
+)
+
+// Logs returns a reader for the log of a command on any node. Its errors, and those of the reader,
+// are *supervisor.Problem or the context's error.
+func (n *Node) Logs(ctx context.Context, q LogQuery) (LogReader, error) {
+	return n.commands.Logs(ctx, q)
+}
+
+// SignalChild sends one of supervisor.Signals to the main process of a command on any node. If the
+// command exits as a result, its restart policy applies as for any other exit. With an idempotency
+// key in ctx, the signal is sent at most once. Errors are *supervisor.Problem or the context's
+// error.
+func (n *Node) SignalChild(ctx context.Context, k sup.Key, signal string) error {
+	s, err := sup.ParseSignal(signal)
+	if err != nil {
+		return err
+	}
+	send := func(ctx context.Context) (json.RawMessage, error) { return nil, n.commands.Signal(ctx, k, string(s)) }
+	key := idempotencyKey(ctx)
+	if key == "" {
+		_, err := send(ctx)
+		return err
+	}
+	_, err = n.deliveries.Once(ctx, delivery.Message{Key: k, Cast: true, Type: "signal " + string(s)}, key, send)
+	return err
+}
+
+// A Tunnel is a connection to a port of a command. The caller must call Serve or Close.
+type Tunnel struct {
+	n     *Node
+	inner *execsvc.Tunnel
+}
+
+// Connect connects to a TCP port of a command on any node. If name is set, it selects the child with
+// that global name instead of k. Connect waits until the command is running and listening, or until
+// ctx is done; it then returns the last failure. Errors are *supervisor.Problem.
+func (n *Node) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
+	t, err := n.commands.Connect(ctx, k, name, port)
+	if err != nil {
+		return nil, err
+	}
+	return &Tunnel{n, t}, nil
+}
+
+// Serve copies data between client and the command until either side closes, ctx is done or the node
+// shuts down. The client must use the framing of package tunnel.
+func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
+	done := make(chan struct{})
+	t.n.callbacks.Go(func() { t.inner.Serve(ctx, client) }, func() { close(done) })
+	<-done
+	t.Close() // inner.Serve is skipped after shutdown
+	client.Close()
+}
+
+// Close closes a tunnel that is not being served.
+func (t *Tunnel) Close() { t.inner.Close() }

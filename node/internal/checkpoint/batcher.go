@@ -1,0 +1,132 @@
+// Package checkpoint batches the checkpoint writes of a node's children, which costs the leader
+// several times less than committing them one by one.
+package checkpoint
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/lifetime"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// maxDelay is the longest a write waits for a batch to fill.
+	maxDelay = 100 * time.Millisecond
+	// maxBatch checkpoints of the maximum size fit in one RPC frame.
+	maxBatch = 256
+	// minWriters is the number of writers per window at which batching pays off.
+	minWriters = 50
+	// window is the period over which writers are counted.
+	window = time.Second
+	// maxWriters bounds the tracked writers. Untracked ones are always batched.
+	maxWriters = 64 << 10
+)
+
+// Batcher saves checkpoints. Frequent writers, and all writers on a quiet node, skip the batch.
+type Batcher struct {
+	life    *lifetime.Lifetime
+	commit  CommitFunc
+	waiting chan write
+
+	mu          sync.Mutex // guards what follows
+	now, before map[sup.Key]bool
+	since       time.Time // start of the current window
+}
+
+// write is a queued checkpoint.
+type write struct {
+	checkpoint fsm.Checkpoint
+	done       chan error // buffered
+}
+
+// New returns a Batcher. The caller must call Run.
+func New(life *lifetime.Lifetime, commit CommitFunc) *Batcher {
+	return &Batcher{life: life, commit: commit, waiting: make(chan write, maxBatch)}
+}
+
+// shouldBatch records a write by k and reports whether it should wait for a batch.
+func (b *Batcher) shouldBatch(k sup.Key, at time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if age := at.Sub(b.since); age >= window {
+		b.before, b.now, b.since = b.now, map[sup.Key]bool{}, at
+		if age >= 2*window {
+			b.before = nil
+		}
+	}
+	often := b.now[k] || b.before[k]
+	if len(b.now) < maxWriters {
+		b.now[k] = true
+	}
+	return !often && len(b.before) >= minWriters
+}
+
+// Run commits batches until ctx is done.
+func (b *Batcher) Run(ctx context.Context) {
+	for {
+		all := b.nextBatch(ctx)
+		if len(all) == 0 {
+			return
+		}
+		batch := make([]fsm.Checkpoint, len(all))
+		for i, k := range all {
+			batch[i] = k.checkpoint
+		}
+		for i, err := range b.commit(ctx, batch) {
+			all[i].done <- err
+		}
+	}
+}
+
+// nextBatch returns the writes that arrive within maxDelay of the first, or until ctx is done.
+func (b *Batcher) nextBatch(ctx context.Context) (all []write) {
+	var enough <-chan time.Time
+	for len(all) < maxBatch {
+		select {
+		case k := <-b.waiting:
+			all = append(all, k)
+			if enough == nil {
+				enough = time.After(maxDelay)
+			}
+		case <-enough:
+			return all
+		case <-ctx.Done():
+			return all
+		}
+	}
+	return all
+}
+
+// Save returns when c is committed.
+func (b *Batcher) Save(ctx context.Context, c fsm.Checkpoint) error {
+	if len(c.State) > fsm.MaxCheckpoint {
+		return &sup.Problem{Code: sup.CodePayloadTooLarge, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Bound: fsm.MaxCheckpoint,
+			Detail: fmt.Sprintf("the checkpoint of %s is %d bytes, over the limit of %d: store large data elsewhere and checkpoint a reference", c.Key, len(c.State), fsm.MaxCheckpoint)}
+	}
+	if c.Inc.IsZero() || !b.shouldBatch(c.Key, time.Now()) {
+		return b.commit(ctx, []fsm.Checkpoint{c})[0]
+	}
+	k := write{c, make(chan error, 1)}
+	select {
+	case b.waiting <- k:
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-b.life.Closing():
+		return b.life.ClosingErr()
+	}
+	select {
+	case err := <-k.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-b.life.Closing():
+		return b.life.ClosingErr()
+	}
+}
+
+// CommitFunc commits checkpoints and returns one result for each.
+type CommitFunc func(context.Context, []fsm.Checkpoint) []error

@@ -1,0 +1,73 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func childKey(i int) sup.Key {
+	return sup.Key{Supervisor: "pool", Child: sup.ChildID(fmt.Sprintf("w%d", i))}
+}
+
+// A child waits for others when many keep something, unless it does so often.
+func TestWhoseCheckpointWaits(t *testing.T) {
+	b, at := New(nil, nil), time.Now()
+	for i := range minWriters {
+		if b.shouldBatch(childKey(i), at) {
+			t.Errorf("child %d is one of few, and waits", i)
+		}
+	}
+	at = at.Add(window)
+	if b.shouldBatch(childKey(0), at) {
+		t.Error("a child that has just kept something waits")
+	}
+	if !b.shouldBatch(childKey(1000), at) {
+		t.Error("one of many does not wait")
+	}
+	if b.shouldBatch(childKey(9000), at.Add(3*window)) {
+		t.Error("long after the crowd a child waits")
+	}
+}
+
+// Checkpoints of many children go together, soon, and each hears how its own went.
+func TestManyCheckpointsGoTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		went, odd := make(chan int, 100), errors.New("odd")
+		b := New(nil, func(_ context.Context, all []fsm.Checkpoint) []error {
+			errs := make([]error, len(all))
+			for i, c := range all {
+				if c.Seq%2 == 1 {
+					errs[i] = odd
+				}
+			}
+			went <- len(all)
+			return errs
+		})
+		go b.Run(ctx)
+		began := time.Now()
+		for i := range 3 * maxBatch / 2 {
+			go func() {
+				k := write{fsm.Checkpoint{Key: childKey(i), Seq: uint64(i)}, make(chan error, 1)}
+				b.waiting <- k
+				if err := <-k.done; (err == odd) != (i%2 == 1) {
+					t.Errorf("checkpoint %d: %v", i, err)
+				}
+			}()
+		}
+		if b := <-went; b != maxBatch || time.Since(began) != 0 {
+			t.Errorf("%d went after %s: as many as may go do so at once", b, time.Since(began))
+		}
+		if b := <-went; b != maxBatch/2 || time.Since(began) != maxDelay {
+			t.Errorf("%d went after %s; want the rest, after %s", b, time.Since(began), maxDelay)
+		}
+		cancel()
+	})
+}

@@ -1,0 +1,88 @@
+package election
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const testStall = 8 * time.Second
+
+// watched runs a log watch in virtual time and says when it asked another server to lead, at most once.
+func watched(t *testing.T, tick func(since time.Duration) logState) (asked time.Duration, lagging bool) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+		defer cancel()
+		w := logWatch{period: func() time.Duration { return testStall / 8 }, sample: func() logState { return tick(time.Since(began)) },
+			handOver: func(_ context.Context, _ string, behind bool) bool {
+				asked, lagging = time.Since(began), behind
+				return true
+			}}
+		if w.run(ctx) != (asked > 0) {
+			t.Error("another server leads, and the watch does not say so")
+		}
+	})
+	return asked, lagging
+}
+
+func TestF3AWriteThatHangsCostsTheLeadership(t *testing.T) {
+	t.Parallel()
+	const begins = 100*time.Second + 1
+	asked, lagging := watched(t, func(since time.Duration) logState {
+		if since >= begins {
+			return logState{writing: true, written: 100}
+		}
+		return logState{writing: true, written: uint64(since / time.Second)}
+	})
+	if asked -= begins; asked < testStall/2-testStall/8 || asked > testStall*5/8 || lagging {
+		t.Errorf("another server was asked after %s, lagging %t", asked, lagging)
+	}
+}
+
+// TestL6ToBeSlowIsNoStall: a log that moves at all is not given up, however slowly it does.
+func TestL6ToBeSlowIsNoStall(t *testing.T) {
+	t.Parallel()
+	const slowly = maxIdle - testStall/8
+	for name, tick := range map[string]func(since time.Duration) logState{
+		"each write takes long": func(since time.Duration) logState {
+			return logState{writing: true, written: uint64(since / (testStall / 2))}
+		},
+		"commits take long":    func(since time.Duration) logState { return logState{committed: uint64(since / slowly)} },
+		"the state takes long": func(since time.Duration) logState { return logState{committed: 9, applied: uint64(since / slowly)} },
+		"an entry is applied long": func(since time.Duration) logState {
+			time.Sleep(time.Minute) // the state is read between two entries
+			return logState{committed: 9, applied: uint64(since)}
+		},
+	} {
+		if asked, _ := watched(t, tick); asked > 0 {
+			t.Errorf("%s: another server was asked after %s", name, asked)
+		}
+	}
+}
+
+// TestL6APauseOfTheProcessIsNoStall: after it a write seems to have taken as long as the pause.
+func TestL6APauseOfTheProcessIsNoStall(t *testing.T) {
+	t.Parallel()
+	pauses := 0
+	asked, _ := watched(t, func(since time.Duration) logState {
+		if pauses++; pauses%4 == 0 {
+			time.Sleep(time.Minute)
+			return logState{writing: true, written: uint64(pauses)}
+		}
+		return logState{writing: true, written: uint64(pauses / 4 * 4)}
+	})
+	if asked > 0 {
+		t.Errorf("another server was asked after %s", asked)
+	}
+}
+
+func TestL6ALogInWhichNothingMovesIsGivenUp(t *testing.T) {
+	t.Parallel()
+	asked, lagging := watched(t, func(since time.Duration) logState { return logState{committed: uint64(min(since, time.Minute))} })
+	if asked < time.Minute+maxIdle || asked > time.Minute+maxIdle+testStall/4 || !lagging {
+		t.Errorf("another server was asked after %s, lagging %t", asked, lagging)
+	}
+}

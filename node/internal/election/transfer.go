@@ -1,0 +1,246 @@
+package election
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// MethodLead asks a follower whether it could take over, or tells it to: LeadRequest → LeadReply.
+const MethodLead = "lead"
+
+// LeadRequest describes the leader's progress to a follower.
+type LeadRequest struct {
+	Leader sup.NodeName `cbor:"1,keyasint"`
+	Term   uint64       `cbor:"2,keyasint"`
+	// Log and Applied are the leader's indexes. The follower waits briefly to reach them.
+	Log     uint64 `cbor:"3,keyasint,omitempty"`
+	Applied uint64 `cbor:"4,keyasint,omitempty"`
+	// Hangs means that the leader's disk is stalled, so recently slow followers are ruled out.
+	Hangs bool `cbor:"5,keyasint,omitempty"`
+	Begin bool `cbor:"6,keyasint,omitempty"` // start the election
+	// LogTerm is the term of entry Log. A follower's entry at that index may be from an older term.
+	LogTerm uint64 `cbor:"7,keyasint,omitempty" since:"2,optional"`
+}
+
+// LeadReply describes a follower's progress.
+type LeadReply struct {
+	Log     uint64        `cbor:"1,keyasint"`
+	Applied uint64        `cbor:"2,keyasint"`
+	Write   time.Duration `cbor:"3,keyasint"` // age of the pending write; with Hangs, the slowest recent one
+	Server  raft.ServerID `cbor:"4,keyasint,omitempty" since:"2"`
+	Same    bool          `cbor:"5,keyasint,omitempty" since:"2"` // the follower has entry Log with term LogTerm
+}
+
+// HandleLead serves MethodLead.
+func (m *Manager) HandleLead(ctx context.Context, req LeadRequest) (LeadReply, error) {
+	r := m.catchUpWith(ctx, req)
+	if !m.follows(GoneRequest{Leader: req.Leader, Term: req.Term}) {
+		return r, fmt.Errorf("it does not follow %s in term %d", req.Leader, req.Term)
+	}
+	if !req.Begin {
+		return r, nil
+	}
+	if why := m.unfit(req, r); why != "" {
+		return r, errors.New(why)
+	}
+	m.log.Info("starting election for leadership transfer", "leader", req.Leader, "term", req.Term)
+	return r, m.replica.TimeoutNow(ctx, m.peers.ID())
+}
+
+// catchUpWith waits for this server to reach the leader's indexes, using at most half of the
+// remaining time.
+func (m *Manager) catchUpWith(ctx context.Context, req LeadRequest) (r LeadReply) {
+	if until, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(until)/2)
+		defer cancel()
+	}
+	tick := time.NewTicker(2 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		r = LeadReply{Server: m.peers.ID(), Log: m.replica.Raft.LastIndex(), Applied: m.replica.FSM.Index()}
+		if r.Write, _ = m.replica.Store.Writing(); req.Hangs {
+			r.Write = m.replica.Store.SlowestWrite()
+		}
+		r.Same = req.LogTerm == 0 || m.replica.TermOf(req.Log) == req.LogTerm
+		if r.Log >= req.Log && r.Applied >= req.Applied && r.Same {
+			return r
+		}
+		select {
+		case <-ctx.Done():
+			return r
+		case <-tick.C:
+		}
+	}
+}
+
+// unfit returns the reason a follower cannot take over now, or "".
+func (m *Manager) unfit(req LeadRequest, r LeadReply) string {
+	switch {
+	case r.Log < req.Log:
+		return fmt.Sprintf("its log lags at entry %d of %d", r.Log, req.Log)
+	case r.Applied < req.Applied:
+		return fmt.Sprintf("it is still applying entry %d of %d", r.Applied, req.Applied)
+	case r.Write >= m.peers.Stall()/2:
+		return fmt.Sprintf("its disk is slow: a write took %s", r.Write.Round(time.Millisecond))
+	}
+	return ""
+}
+
+// offer selects the candidates of a transfer.
+type offer struct {
+	candidates []peers.Server
+	// allowLag accepts a candidate whose log lags, because the missing entries are uncommitted and
+	// block all progress.
+	allowLag bool
+}
+
+func (m *Manager) leadRequest(o offer, begin bool) LeadRequest {
+	writing, _ := m.replica.Store.Writing()
+	r := LeadRequest{Leader: m.peers.Name, Term: m.replica.Raft.CurrentTerm(), Hangs: writing >= m.peers.Stall()/2, Begin: begin}
+	if !o.allowLag {
+		r.Log, r.Applied = m.replica.Raft.LastIndex(), m.replica.FSM.Index()
+	}
+	return r
+}
+
+// handOver transfers leadership to the first candidate that answers within a heartbeat interval
+// with a complete log and a fast disk. Proposals pause for at most T_stall/2; if the election
+// fails, this server remains leader. It bypasses the local Raft, which may be blocked on the disk.
+func (m *Manager) handOver(ctx context.Context, o offer) error {
+	next, err := m.pickCandidate(ctx, o)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.peers.Stall()/2)
+	defer cancel()
+	defer m.replica.PauseProposals(m.peers.Stall() / 8)()
+	if err := m.peers.Port.Call(ctx, next.Addr, next.Name, MethodLead, m.leadRequest(o, true), nil); err != nil {
+		if !peers.IsUnsupported(err) {
+			return err
+		}
+		if err := m.replica.TimeoutNow(ctx, m.replica.IDOf(next.Name)); err != nil { // supnode 25dfaaa and older
+			return fmt.Errorf("node %s: %w", next.Name, err)
+		}
+	}
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for m.replica.Raft.State() == raft.Leader {
+		if who, err := m.peers.Who(ctx, next); err == nil && who.Leader == next.Name {
+			return nil // the local Raft has not noticed yet
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s was not elected within %s", next.Name, m.peers.Stall()/2)
+		case <-tick.C:
+		}
+	}
+	return nil
+}
+
+// transferStalled transfers leadership because the log stalled, and reports success.
+func (m *Manager) transferStalled(ctx context.Context, why string, lagging bool) bool {
+	if len(m.OtherVoters()) == 0 {
+		return false
+	}
+	err := m.handOver(ctx, offer{candidates: m.OtherVoters(), allowLag: lagging})
+	if err != nil {
+		m.log.Warn("leadership transfer failed; remaining leader", "reason", why, "error", err)
+	}
+	return err == nil
+}
+
+// pickCandidate returns the first candidate that can take over. The error lists why each one
+// cannot.
+func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, error) {
+	if len(o.candidates) == 0 {
+		return peers.Server{}, errors.New("there is no other server")
+	}
+	limit := time.Duration(m.peers.Lease().H)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	req := m.leadRequest(o, false)
+	type answer struct {
+		server peers.Server
+		reason error
+	}
+	answers := make(chan answer, len(o.candidates))
+	for _, s := range o.candidates {
+		go func() { // ends with ctx
+			var r LeadReply
+			err := m.peers.Port.Call(ctx, s.Addr, s.Name, MethodLead, req, &r)
+			switch {
+			case err == nil:
+				if reason := m.unfit(req, r); reason != "" {
+					err = fmt.Errorf("node %s: %s", s.Name, reason)
+				}
+			case peers.IsUnsupported(err):
+				err = nil
+			case ctx.Err() != nil:
+				err = fmt.Errorf("node %s did not answer within %s", s.Name, limit)
+			}
+			answers <- answer{s, err}
+		}()
+	}
+	var all []error
+	for range o.candidates {
+		a := <-answers
+		if a.reason == nil {
+			return a.server, nil
+		}
+		all = append(all, a.reason)
+	}
+	return peers.Server{}, errors.Join(all...)
+}
+
+// awaitServers waits at most T_stall for servers to apply the entry at index.
+func (m *Manager) awaitServers(ctx context.Context, index uint64, servers []sup.NodeName) {
+	ctx, cancel := context.WithTimeout(ctx, m.peers.Stall())
+	defer cancel()
+	req := LeadRequest{Leader: m.peers.Name, Term: m.replica.Raft.CurrentTerm(), Applied: index}
+	var all sync.WaitGroup
+	for _, name := range servers {
+		all.Go(func() {
+			for r := (LeadReply{}); r.Applied < index; {
+				if m.peers.Port.Call(ctx, m.peers.Book.Addr(name), name, MethodLead, req, &r) != nil {
+					return // down, following another leader, or an older version
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// Transfer transfers leadership to the named server, or to any voter if to is empty.
+func (m *Manager) Transfer(ctx context.Context, to sup.NodeName) error {
+	if to == "" {
+		return m.handOver(ctx, offer{candidates: m.OtherVoters()})
+	}
+	return m.handOver(ctx, offer{candidates: []peers.Server{m.peers.Server(to)}})
+}
+
+// LogProbe returns a request that checks whether a follower has this leader's whole log. It does not
+// wait for the entries to be applied.
+func (m *Manager) LogProbe() LeadRequest {
+	req := m.leadRequest(offer{}, false)
+	req.Applied, req.LogTerm = 0, m.replica.TermOf(req.Log)
+	return req
+}
+
+// Resign tries to transfer leadership if this server holds it, and logs a failure.
+func (m *Manager) Resign(ctx context.Context) {
+	if m.replica.Raft.State() != raft.Leader || len(m.OtherVoters()) == 0 {
+		return
+	}
+	if err := m.handOver(ctx, offer{candidates: m.OtherVoters()}); err != nil {
+		m.log.Warn("leadership transfer failed", "error", err)
+	}
+}

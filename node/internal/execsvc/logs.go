@@ -1,0 +1,155 @@
+package execsvc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// methodLogs reads part of a log on the node that stores it: guardian.LogRead → guardian.LogPage.
+const methodLogs = "logs"
+
+// Logs returns a reader for the log of a command.
+func (s *Service) Logs(ctx context.Context, q childlog.Query) (childlog.Reader, error) {
+	key := sup.Key{Supervisor: q.Supervisor, Child: q.Child}
+	rec, err := logSource{s}.Child(ctx, key, false)
+	var p *sup.Problem
+	if errors.As(err, &p) && p.Code == sup.CodeChildNotFound {
+		return s.removedChildLogs(ctx, key, q, p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if rec.Behavior != sup.ExecBehavior {
+		return nil, notACommand(key, rec.Behavior, "has a log")
+	}
+	if q.Node != "" {
+		if _, err := s.cluster.NodeAddr(ctx, q.Node); err != nil {
+			return nil, err
+		}
+	}
+	return childlog.New(logSource{s}, key, q, rec)
+}
+
+// removedChildLogs reads the most recently written log of a child that no longer exists. It returns
+// gone if no node has one.
+func (s *Service) removedChildLogs(ctx context.Context, k sup.Key, q childlog.Query, gone *sup.Problem) (childlog.Reader, error) {
+	if q.After == "" {
+		at, unreachable, err := s.findLog(ctx, k, q.Node)
+		if err != nil {
+			return nil, err
+		}
+		if len(at) == 0 {
+			p := *gone
+			if len(unreachable) > 0 {
+				p.Detail += fmt.Sprintf("; its log may be on %s, which cannot be reached", strings.Join(unreachable, ", "))
+			}
+			return nil, &p
+		}
+		q.Node = sup.NodeName(at[0])
+	}
+	return childlog.Ended(logSource{s}, k, q)
+}
+
+var errNotUp = errors.New("the node is not up")
+
+// findLog returns the nodes that have a log of k, most recently written first, and the nodes that
+// did not answer. If only is set, no other node is asked.
+func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at, unreachable []string, err error) {
+	nodes := []sup.NodeInfo{{Name: only}}
+	if only == "" {
+		nodes, err = s.cluster.Nodes(ctx)
+	} else {
+		_, err = s.cluster.NodeAddr(ctx, only)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	pages, errs := make([]guardian.LogPage, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, peers.MaxFanOut)
+	for i, node := range nodes {
+		if node.Status == "down" || node.Status == "left" {
+			errs[i] = errNotUp
+			continue
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			pages[i], errs[i] = logSource{s}.Read(ctx, node.Name, guardian.LogRead{Key: k})
+		})
+	}
+	wg.Wait()
+	written := map[string]int64{}
+	for i, p := range pages {
+		name := string(nodes[i].Name)
+		if errs[i] != nil {
+			unreachable = append(unreachable, name)
+		}
+		if p.Written == 0 && p.Next != nil && *p.Next != (guardian.LogCursor{}) {
+			p.Written = 1 // older versions do not report the time
+		}
+		if p.Written > 0 {
+			at, written[name] = append(at, name), p.Written
+		}
+	}
+	slices.SortStableFunc(at, func(a, b string) int { return cmp.Compare(written[b], written[a]) })
+	return at, unreachable, ctx.Err()
+}
+
+// logSource supplies package childlog with child records and log pages.
+type logSource struct{ *Service }
+
+// Child returns the record of a child.
+func (s logSource) Child(ctx context.Context, k sup.Key, stale bool) (childlog.Record, error) {
+	child, last, err := s.cluster.Child(ctx, k, "", stale)
+	if err != nil {
+		return childlog.Record{}, err
+	}
+	r := childlog.Record{Behavior: child.Behavior, Status: child.Status, Node: child.Node, Last: last, Inc: sup.IncarnationOf(child.Incarnation)}
+	if e := child.LastExit; e != nil {
+		r.Exit = string(e.Reason)
+		if e.Detail != "" {
+			r.Exit += " (" + e.Detail + ")"
+		}
+	}
+	return r, nil
+}
+
+// Others returns the other nodes that have a log of k.
+func (s logSource) Others(ctx context.Context, k sup.Key, than sup.NodeName) []string {
+	at, _, _ := s.findLog(ctx, k, "")
+	return slices.DeleteFunc(at, func(name string) bool { return name == string(than) })
+}
+
+// Read reads part of a log from a node.
+func (s logSource) Read(ctx context.Context, at sup.NodeName, q guardian.LogRead) (p guardian.LogPage, err error) {
+	if at == s.peers.Name {
+		return s.logs.Read(ctx, q)
+	}
+	addr, err := s.cluster.NodeAddr(ctx, at)
+	if err != nil {
+		return p, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err = s.peers.Port.Call(ctx, addr, at, methodLogs, q, &p)
+	var problem *sup.Problem
+	if err != nil && !errors.As(err, &problem) {
+		why := err.Error()
+		if errors.Is(err, context.DeadlineExceeded) {
+			why = "no response within " + callTimeout.String()
+		}
+		err = &sup.Problem{Code: sup.CodeNodeUnreachable, Node: at, Detail: fmt.Sprintf("the log of %s is on node %s, which does not answer: %s", q.Key, at, why)}
+	}
+	return p, err
+}

@@ -1,0 +1,132 @@
+package peers
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Book holds the addresses of the servers. It starts from the config file and persists what the
+// cluster reports, because servers added later are not in that file.
+type Book struct {
+	file []Server                            // in the order of the config file
+	save func(map[sup.NodeName]string) error // persists advertised
+
+	mu         sync.Mutex              // guards what follows
+	advertised map[sup.NodeName]string // all servers as last reported by the cluster; nil until then
+	reachable  map[sup.NodeName]string // the last address that worked
+	hints      map[sup.NodeName]string // addresses reported by third parties
+}
+
+// NewBook returns a Book with the configured servers and the addresses saved earlier.
+func NewBook(file []Server, saved map[sup.NodeName]string, save func(map[sup.NodeName]string) error) *Book {
+	b := &Book{file: file, save: save, reachable: map[sup.NodeName]string{}, hints: map[sup.NodeName]string{}}
+	if len(saved) > 0 {
+		b.advertised = saved
+	}
+	return b
+}
+
+// Update replaces the set of servers and their advertised addresses.
+func (b *Book) Update(servers []Server) error {
+	now := map[sup.NodeName]string{}
+	for _, s := range servers {
+		now[s.Name] = s.Addr
+	}
+	b.mu.Lock()
+	for name, addr := range now {
+		if addr == "" { // currently unknown
+			now[name] = b.advertised[name]
+		}
+	}
+	same := len(now) == 0 || maps.Equal(now, b.advertised)
+	if !same {
+		for name, addr := range now {
+			if addr != b.advertised[name] {
+				delete(b.reachable, name)
+			}
+		}
+		b.advertised = now
+	}
+	b.mu.Unlock()
+	if same {
+		return nil
+	}
+	return b.save(now)
+}
+
+// MarkReachable records that a server answered at addr.
+func (b *Book) MarkReachable(name sup.NodeName, addr string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reachable[name] = addr
+}
+
+// AddHint records an address reported by a third party. It may not be routable from here.
+func (b *Book) AddHint(name sup.NodeName, addr string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.hints[name] = addr
+}
+
+// Addrs returns the known addresses of a server, most likely first.
+func (b *Book) Addrs(name sup.NodeName) (addrs []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	configured := ""
+	for _, s := range b.file {
+		if s.Name == name {
+			configured = s.Addr
+		}
+	}
+	for _, a := range []string{b.reachable[name], configured, b.advertised[name], b.hints[name]} {
+		if a != "" && !slices.Contains(addrs, a) {
+			addrs = append(addrs, a)
+		}
+	}
+	return addrs
+}
+
+// Addr returns the most likely address of a server, or "".
+func (b *Book) Addr(name sup.NodeName) string {
+	if all := b.Addrs(name); len(all) > 0 {
+		return all[0]
+	}
+	return ""
+}
+
+// Advertised returns the address that a server advertises, or "". Redirects use it because the
+// local route to the server may not work for other nodes.
+func (b *Book) Advertised(name sup.NodeName) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.advertised[name]
+}
+
+// Names returns the sorted server names as last reported by the cluster, or else as configured.
+func (b *Book) Names() (names []sup.NodeName) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.advertised != nil {
+		return slices.Sorted(maps.Keys(b.advertised))
+	}
+	return Names(b.file)
+}
+
+// All returns every current or previous server, configured ones first.
+func (b *Book) All() (all []Server) {
+	for _, s := range b.file {
+		all = append(all, Server{Name: s.Name, Addr: b.Addr(s.Name)})
+	}
+	b.mu.Lock()
+	others := slices.Concat(slices.Sorted(maps.Keys(b.reachable)), slices.Sorted(maps.Keys(b.hints)))
+	b.mu.Unlock()
+	for _, name := range append(b.Names(), others...) {
+		if !slices.ContainsFunc(all, func(s Server) bool { return s.Name == name }) {
+			all = append(all, Server{Name: name, Addr: b.Addr(name)})
+		}
+	}
+	return all
+}

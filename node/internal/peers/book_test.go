@@ -1,0 +1,42 @@
+package peers
+
+import (
+	"slices"
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A node dials a server where it was found last, and sends others to where the server says that it is: its own way may be no way for them.
+func TestOthersAreToldWhatAServerSays(t *testing.T) {
+	t.Parallel()
+	b := NewBook([]Server{{"n1", "localhost:7101"}}, nil, func(map[sup.NodeName]string) error { return nil })
+	if got := b.Advertised("n1"); got != "" {
+		t.Errorf("with nothing heard others are sent to %q", got)
+	}
+	if err := b.Update([]Server{{"n1", "10.0.0.1:7101"}}); err != nil {
+		t.Fatal(err)
+	}
+	b.MarkReachable("n1", "localhost:7101")
+	if own, said := b.Addr("n1"), b.Advertised("n1"); own != "localhost:7101" || said != "10.0.0.1:7101" {
+		t.Errorf("it dials %s and sends others to %s", own, said)
+	}
+}
+
+// What one server says of another may be no way from here: an address that answered, the file's and the server's own word come first.
+func TestHearsayIsTriedLast(t *testing.T) {
+	t.Parallel()
+	b := NewBook([]Server{{"n1", "gateway:7101"}}, nil, func(map[sup.NodeName]string) error { return nil })
+	b.AddHint("n1", "10.0.0.1:7101")
+	b.AddHint("n4", "10.0.0.4:7101")
+	if got := b.Addrs("n1"); !slices.Equal(got, []string{"gateway:7101", "10.0.0.1:7101"}) {
+		t.Errorf("n1 is looked for at %q", got)
+	}
+	if all := b.All(); len(all) != 2 || all[1] != (Server{"n4", "10.0.0.4:7101"}) {
+		t.Errorf("a leader that is in no file is not looked for: %v", all)
+	}
+	b.MarkReachable("n1", "10.0.0.1:7101")
+	if got := b.Addr("n1"); got != "10.0.0.1:7101" {
+		t.Errorf("n1 answered at 10.0.0.1:7101, and is asked at %s", got)
+	}
+}

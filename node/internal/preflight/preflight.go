@@ -1,0 +1,216 @@
+// Package preflight checks whether the children of a manifest can start, so that an apply that is
+// certain to fail stops nothing.
+package preflight
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Method asks a node whether it can start commands: Request → Reply.
+const Method = "startable"
+
+const (
+	// timeout bounds a check. A missing reply causes a warning, not a rejection.
+	timeout = time.Second
+	// MaxChildren bounds the distinct children that are checked.
+	MaxChildren = 200
+	maxWarnings = 20
+	// minVersion is the first format version whose nodes serve Method.
+	minVersion = 2
+)
+
+// Request lists the commands to check.
+type Request struct {
+	Commands [][]json.RawMessage `cbor:"1,keyasint"` // the args of each
+}
+
+// Reply has one result per command.
+type Reply struct {
+	Wrong []string `cbor:"1,keyasint"` // why the command cannot start, or ""
+}
+
+var errUnavailable = errors.New("preflight checks are currently unavailable on this node")
+
+// CheckLocal serves Method.
+func (c *Checker) CheckLocal(ctx context.Context, q Request) (r Reply, err error) {
+	var known bool
+	r.Wrong, known = c.runner.Startable(ctx, q.Commands[:min(len(q.Commands), MaxChildren)])
+	if !known {
+		return r, errUnavailable
+	}
+	return r, nil
+}
+
+// Result is the outcome of a check.
+type Result struct {
+	Problem  *sup.Problem // set if the change is certain to fail
+	Warnings []string     // possible failures
+}
+
+// Check checks each child on the nodes that are eligible to run it.
+func (c *Checker) Check(ctx context.Context, starts []fsm.Start) (f Result) {
+	replies := c.queryNodes(ctx, starts)
+	more := 0
+	for i, st := range starts {
+		p, warning := evaluate(st, func(at sup.NodeName) (string, bool) { why, ok := replies[at][i]; return why, ok })
+		switch {
+		case p != nil && f.Problem == nil:
+			f.Problem = p
+		case p != nil:
+			more++
+		case warning != "" && len(f.Warnings) < maxWarnings:
+			f.Warnings = append(f.Warnings, warning)
+		}
+	}
+	if more > 0 {
+		f.Problem.Detail += fmt.Sprintf(" (and %d more children)", more)
+	}
+	return f
+}
+
+// queryNodes returns each node's results, keyed by index in starts.
+func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.NodeName]map[int]string {
+	type batch struct {
+		node    *fsm.Node
+		indexes []int
+		req     Request
+	}
+	of := map[sup.NodeName]*batch{}
+	for i, st := range starts {
+		for _, m := range st.Nodes {
+			if st.Spec.Behavior != sup.ExecBehavior || m.Level < minVersion {
+				continue
+			}
+			if of[m.Name] == nil {
+				of[m.Name] = &batch{node: m}
+			}
+			q := of[m.Name]
+			q.indexes, q.req.Commands = append(q.indexes, i), append(q.req.Commands, st.Spec.Args)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var mu sync.Mutex // guards replies
+	replies := map[sup.NodeName]map[int]string{}
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, peers.MaxFanOut)
+	for _, q := range of {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			var r Reply
+			var err error
+			if q.node.Name == c.peers.Name {
+				r, err = c.CheckLocal(ctx, q.req)
+			} else {
+				err = c.peers.Port.Call(ctx, q.node.Addr, q.node.Name, Method, q.req, &r)
+			}
+			if err != nil {
+				c.log.Debug("preflight request failed", "node", q.node.Name, "error", err)
+				return
+			}
+			of := map[int]string{}
+			for i, why := range r.Wrong[:min(len(r.Wrong), len(q.indexes))] {
+				of[q.indexes[i]] = why
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			replies[q.node.Name] = of
+		})
+	}
+	wg.Wait()
+	return replies
+}
+
+// evaluate returns a problem if a child cannot start anywhere, or a warning if it might not.
+func evaluate(st fsm.Start, replies func(sup.NodeName) (why string, known bool)) (problem *sup.Problem, warning string) {
+	if len(st.Nodes) == 0 {
+		if problem = noEligibleNode(st); st.Waits {
+			return nil, problem.Detail + "; it will remain pending"
+		}
+		return problem, ""
+	}
+	if st.Spec.Behavior != sup.ExecBehavior {
+		return nil, ""
+	}
+	var wrong []sup.NodeReason
+	var silent []string
+	for _, m := range st.Nodes {
+		switch why, known := replies(m.Name); {
+		case !known:
+			silent = append(silent, string(m.Name))
+		case why != "":
+			wrong = append(wrong, sup.NodeReason{Node: m.Name, Reason: why})
+		}
+	}
+	switch {
+	case len(wrong) == len(st.Nodes):
+		return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: append(wrong, st.Why...),
+			Detail: fmt.Sprintf("child %s cannot start: %s", st.Key, formatReasons(wrong))}, ""
+	case len(wrong)+len(silent) == len(st.Nodes):
+		warning = fmt.Sprintf("cannot check whether child %s can start: %s did not answer within %s", st.Key, strings.Join(silent, ", "), timeout)
+		if len(wrong) > 0 {
+			warning += "; " + formatReasons(wrong)
+		}
+	case len(wrong) > 0:
+		warning = fmt.Sprintf("child %s cannot start on every eligible node: %s; the other nodes will be tried", st.Key, formatReasons(wrong))
+	}
+	return nil, warning
+}
+
+func noEligibleNode(st fsm.Start) *sup.Problem {
+	behavior := fmt.Sprintf("behavior %q is not registered there", st.Spec.Behavior)
+	for _, r := range st.Why {
+		if r.Reason != behavior {
+			return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: st.Why,
+				Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, formatReasons(st.Why))}
+		}
+	}
+	return &sup.Problem{Code: sup.CodeBehaviorNotFound, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Behavior: st.Spec.Behavior,
+		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s", st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}
+}
+
+// formatReasons joins reasons, grouping nodes that have the same one.
+func formatReasons(reasons []sup.NodeReason) string {
+	var order []string
+	who := map[string][]string{}
+	for _, r := range reasons {
+		if who[r.Reason] == nil {
+			order = append(order, r.Reason)
+		}
+		who[r.Reason] = append(who[r.Reason], string(r.Node))
+	}
+	for i, reason := range order {
+		order[i] = strings.Join(who[reason], ", ") + ": " + reason
+	}
+	return strings.Join(order, "; ")
+}
+
+// Runner checks commands on the local node.
+type Runner interface {
+	Startable(ctx context.Context, commands [][]json.RawMessage) (reasons []string, ok bool)
+}
+
+// Checker runs preflight checks.
+type Checker struct {
+	runner Runner
+	peers  *peers.Client
+	log    hclog.Logger
+}
+
+// New returns a Checker.
+func New(r Runner, p *peers.Client, log hclog.Logger) *Checker {
+	return &Checker{runner: r, peers: p, log: log}
+}

@@ -1,0 +1,54 @@
+package preflight
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// What nodes say of a command decides whether a change is refused, or warned of.
+func TestWhatIsKnownOfAStart(t *testing.T) {
+	t.Parallel()
+	start := func(behavior string, nodes ...sup.NodeName) fsm.Start {
+		st := fsm.Start{Key: sup.Key{Supervisor: "pool", Child: "w1"}, Spec: &sup.ChildSpec{ID: "w1", Behavior: behavior}}
+		for _, node := range nodes {
+			st.Nodes = append(st.Nodes, &fsm.Node{Name: node})
+		}
+		return st
+	}
+	without := func(st fsm.Start, waits bool, reasons ...string) fsm.Start {
+		for i, r := range reasons {
+			st.Why = append(st.Why, sup.NodeReason{Node: sup.NodeName("n" + string(rune('1'+i))), Reason: r})
+		}
+		st.Waits = waits
+		return st
+	}
+	const lacks = `behavior "Exec" is not registered there`
+	for name, c := range map[string]struct {
+		start   fsm.Start
+		replies map[sup.NodeName]string
+		code    sup.Code
+		words   string
+	}{
+		"all can":          {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": ""}, "", ""},
+		"none can":         {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there", "n2": "it is not there"}, sup.CodeNoAvailableNode, "child pool/w1 cannot start: n1, n2: it is not there"},
+		"one can":          {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": "it is not there"}, "", "cannot start on every eligible node: n2: it is not there"},
+		"nobody says":      {start("exec", "n1", "n2"), nil, "", "whether child pool/w1 can start: n1, n2 did not answer"},
+		"one does not say": {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there"}, "", "n2 did not answer within 1s; n1: it is not there"},
+		"no behavior":      {without(start("Exec"), false, lacks, lacks), nil, sup.CodeBehaviorNotFound, `no node has behavior "Exec": the behavior for commands is "exec", in lowercase`},
+		"no node":          {without(start("exec"), false, "down", "draining"), nil, sup.CodeNoAvailableNode, "no node can take child pool/w1: n1: down; n2: draining"},
+		"it waits anyway":  {without(start("exec"), true, "down"), nil, "", "n1: down; it will remain pending"},
+		"a Go behavior":    {start("worker", "n1"), nil, "", ""},
+	} {
+		p, warning := evaluate(c.start, func(node sup.NodeName) (string, bool) { why, known := c.replies[node]; return why, known })
+		code, words := sup.Code(""), warning
+		if p != nil {
+			code, words = p.Code, p.Detail
+		}
+		if code != c.code || !strings.Contains(words, c.words) || c.words == "" && words != "" {
+			t.Errorf("%s: %s %q, want %s %q", name, code, words, c.code, c.words)
+		}
+	}
+}

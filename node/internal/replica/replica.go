@@ -1,0 +1,214 @@
+// Package replica runs Raft and the replicated state machine of one server.
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// maxAppendEntries bounds a replication batch. Entries can be as large as requests, and a batch
+	// that exceeds IOTimeout is retried forever.
+	maxAppendEntries = 16
+	// snapshotThreshold is the number of new entries that triggers a snapshot.
+	snapshotThreshold = 16384
+	// trailingLogs are kept behind a snapshot for followers that lag.
+	trailingLogs = 4096
+	// stopTimeout bounds the wait for Raft to shut down.
+	stopTimeout = 5 * time.Second
+	// IOTimeout bounds the transfer of one Raft message.
+	IOTimeout = 5 * time.Second
+)
+
+// Replica is the Raft instance, store and state machine of a server.
+type Replica struct {
+	FSM     *fsm.FSM
+	Store   *store.Store
+	Raft    *raft.Raft    // nil before Start
+	Timeout time.Duration // election timeout, fixed at Start
+
+	id       raft.ServerID
+	dir      string
+	log      hclog.Logger
+	applier  *applier
+	proposer *proposer
+	trans    *raft.NetworkTransport
+	layer    *rpc.Layer[raft.ServerAddress]
+	leaderCh chan bool
+	started  chan struct{}
+	onCommit CommitObserver
+}
+
+// Open opens the store in dir. It calls fatal when the store or the state machine fails later.
+func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
+	st, err := store.Open(store.Options{Dir: dir, Logger: log.Named("store"), Fatal: fatal, Verify: fsm.Verify})
+	if err != nil {
+		return nil, err
+	}
+	return &Replica{
+		FSM: fsm.NewFSM(log.Named("fsm"), fatal), Store: st,
+		dir: dir, log: log, leaderCh: make(chan bool, 16), started: make(chan struct{}),
+	}, nil
+}
+
+// Options configures Start.
+type Options struct {
+	Port      *rpc.Port
+	Peers     rpc.Peers[raft.ServerAddress]
+	Timeout   time.Duration       // election timeout
+	Bootstrap *raft.Configuration // initial voters; nil unless this start creates the cluster
+	Created   func() error        // called once the store is initialized, before Raft can vote
+	OnCommit  CommitObserver
+}
+
+// raftConfig returns the Raft settings for election timeout t.
+func raftConfig(t time.Duration, log hclog.Logger, notify chan<- bool) *raft.Config {
+	rc := raft.DefaultConfig()
+	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = t, t, t
+	rc.CommitTimeout = min(50*time.Millisecond, t/4)
+	rc.MaxAppendEntries = maxAppendEntries
+	rc.SnapshotThreshold, rc.TrailingLogs = snapshotThreshold, trailingLogs
+	rc.SnapshotInterval = 30 * time.Second
+	rc.NotifyCh = notify
+	rc.Logger = log
+	rc.NoLegacyTelemetry = true
+	rc.ShutdownOnRemove = false // a removed server continues as an agent
+	return rc
+}
+
+// Start starts Raft. The caller must then call Run.
+func (r *Replica) Start(o Options) error {
+	r.id, r.Timeout, r.onCommit = raft.ServerID(o.Peers.Own), o.Timeout, o.OnCommit
+	layer, err := rpc.ServeRaft(o.Port, o.Peers)
+	if err != nil {
+		return err
+	}
+	r.layer = layer
+	rlog := newDedupLogger(r.log.Named("raft"))
+	r.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: layer, MaxPool: 3, Timeout: IOTimeout, Logger: rlog,
+		// In hashicorp/raft v1.8.0, a pipeline that sees a newer term can deadlock its replication
+		// goroutine, which then ignores Shutdown.
+		MaxRPCsInFlight: 1,
+	})
+	rc, st := raftConfig(r.Timeout, rlog, r.leaderCh), r.Store
+	rc.LocalID = r.id
+	if o.Bootstrap != nil {
+		if err := raft.BootstrapCluster(rc, st.Log(), st.Stable(), st.Snapshots(), r.trans, *o.Bootstrap); err != nil {
+			return fmt.Errorf("bootstrap the Raft log in %s: %w", r.dir, err)
+		}
+	}
+	if err := o.Created(); err != nil {
+		return err
+	}
+	r.applier = newApplier(r.FSM)
+	r.Raft, err = raft.NewRaft(rc, r.applier, st.Log(), st.Terms(r.started), st.Snapshots(), r.trans)
+	if err != nil {
+		r.applier.close()
+		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
+	}
+	close(r.started)
+	r.proposer = newProposer(r.Raft)
+	return nil
+}
+
+// Started reports whether Raft is running. The transport may call Options.Peers earlier.
+func (r *Replica) Started() bool {
+	select {
+	case <-r.started:
+		return true
+	default:
+		return false
+	}
+}
+
+// Run passes proposals to Raft until ctx is done.
+func (r *Replica) Run(ctx context.Context) { r.proposer.run(ctx) }
+
+// LeaderCh reports gains and losses of leadership. Raft blocks unless it is drained.
+func (r *Replica) LeaderCh() <-chan bool { return r.leaderCh }
+
+// Stop shuts Raft down. It returns false on timeout, in which case the store may still be in use
+// and must not be closed.
+func (r *Replica) Stop() bool {
+	if r.Raft == nil {
+		if r.trans != nil {
+			r.trans.Close()
+		}
+		return true
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		err := r.Raft.Shutdown().Error()
+		close(r.proposer.stopped)
+		r.applier.close()
+		done <- errors.Join(err, r.trans.Close(), r.layer.Wait(ctx))
+	}()
+	select {
+	case err := <-done:
+		if err == nil {
+			return true
+		}
+		r.log.Warn("Raft shutdown failed", "error", err)
+	case <-ctx.Done():
+	}
+	r.log.Error("Raft shutdown timed out", "timeout", stopTimeout)
+	return false
+}
+
+// IsNew reports whether the server has never followed a leader: its log holds at most the initial
+// configuration.
+func (r *Replica) IsNew() bool { return r.Raft.LastIndex() <= 1 }
+
+// Version returns the format version of the replicated state.
+func (r *Replica) Version() (v int) {
+	r.FSM.View(func(s *fsm.State) { v = s.Version() })
+	return v
+}
+
+// TermOf returns the term of a log entry, or 0 if the entry is missing.
+func (r *Replica) TermOf(index uint64) uint64 {
+	var entry raft.Log
+	if r.Store.Log().GetLog(index, &entry) != nil {
+		return 0
+	}
+	return entry.Term
+}
+
+// TimeoutNow tells a server to start an election immediately.
+func (r *Replica) TimeoutNow(ctx context.Context, to raft.ServerID) error {
+	me := []byte(r.id)
+	now := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: me, Addr: me}}
+	done := make(chan error, 1)
+	go func() { // returns within IOTimeout
+		done <- r.trans.TimeoutNow(to, raft.ServerAddress(to), now, &raft.TimeoutNowResponse{})
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// LacksSession reports whether the replica has not yet applied the registration of the local node's
+// session. Until then the commit index understates how far the replica lags.
+func (r *Replica) LacksSession(own sup.Session) (lags bool) {
+	r.FSM.View(func(s *fsm.State) {
+		m := s.Node(rpc.NodeOf(r.id))
+		lags = !own.IsZero() && (m == nil || m.Session.Less(own))
+	})
+	return lags
+}

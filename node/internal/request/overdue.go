@@ -1,0 +1,69 @@
+package request
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// overdueAfter is how long a stop may exceed its shutdown timeout before waiting requests fail with
+// stop_pending (S14).
+const overdueAfter = 5 * time.Second
+
+// HangDetector detects a stop or init that takes longer than the child's spec allows.
+type HangDetector struct {
+	key   sup.Key
+	inc   sup.Incarnation
+	busy  int // children of the same supervisor that are starting or stopping
+	since time.Time
+}
+
+// Overdue returns a stop_pending problem if cmd waits for a child that hangs while stopping (S14)
+// or in a canceled init (S14a).
+func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *sup.Problem {
+	c := blockingChild(s, cmd)
+	if c == nil || c.Phase != fsm.Stopping && !(c.Phase == fsm.Placed && c.Hanging) {
+		*d = HangDetector{}
+		return nil
+	}
+	// Siblings that finish are progress: this child's turn may still come.
+	if busy := s.Busy(c.Key.Supervisor); d.key != c.Key || d.inc != c.Inc || busy < d.busy {
+		*d = HangDetector{key: c.Key, inc: c.Inc, busy: busy, since: now}
+	}
+	limit := overdueAfter
+	text := fmt.Sprintf("the init of child %s on node %s has not returned after its init_timeout "+
+		"of %s; the child cannot be replaced until it does",
+		c.Key, c.Node, c.InitTimeout())
+	if c.Phase == fsm.Stopping {
+		if c.StopTimeout() == sup.Infinity {
+			return nil
+		}
+		limit += c.StopTimeout().Std()
+		text = fmt.Sprintf("child %s on node %s has not stopped %s after it was killed; still waiting for it to exit", c.Key, c.Node, overdueAfter)
+	}
+	if now.Sub(d.since) < limit {
+		return nil
+	}
+	return &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Detail: text}
+}
+
+// Target returns the key that cmd acts on. For a template child, the generated ID is available only
+// while the request is pending.
+func Target(s *fsm.State, cmd fsm.Command) sup.Key {
+	k := cmd.Concerns()
+	if start := cmd.StartChild; start != nil && start.Spec == nil {
+		k.Child = s.Awaits(k.Supervisor, cmd.Request.Key)
+	}
+	return k
+}
+
+// blockingChild returns the starting or stopping child that cmd waits for, or nil.
+func blockingChild(s *fsm.State, cmd fsm.Command) *fsm.Child {
+	k := Target(s, cmd)
+	if c := s.Child(k); c != nil && (c.Phase == fsm.Stopping || c.Phase == fsm.Placed) {
+		return s.Within(c)
+	}
+	return s.Obstacle(k.Supervisor)
+}

@@ -1,0 +1,55 @@
+package request
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Many children that stop together may take long on a busy machine. One of them hangs only when none of them ends any more.
+func TestToStopManySlowlyIsNotToHang(t *testing.T) {
+	t.Parallel()
+	s := fsm.New()
+	apply := func(e fsm.Entry) fsm.Applied { return s.Apply(s.Index()+1, e) }
+	apply(fsm.Entry{Commands: []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}}}})
+	session := apply(fsm.Entry{Commands: []fsm.Command{{Register: &fsm.Register{Node: "n1", ID: "1", Addr: "127.0.0.1:7101", Behaviors: []string{"worker"}, Level: format.Version}}}}).Results[0].Session
+	spec := sup.Spec{Name: "pool", StopOrder: sup.StopTogether}
+	start := fsm.Entry{}
+	for i := range 5 {
+		id := sup.ChildID(fmt.Sprint("w", i))
+		spec.Children = append(spec.Children, sup.ChildSpec{ID: id, Behavior: "worker"})
+		start.Placements = append(start.Placements, fsm.Placement{Key: sup.Key{Supervisor: "pool", Child: id}, Node: "n1", Session: session})
+	}
+	start.Commands = []fsm.Command{{StartSupervisor: &fsm.StartSupervisor{Spec: spec.WithDefaults()}}}
+	apply(start)
+	report := func(child int, kind fsm.ReportKind) {
+		k := start.Placements[child].Key
+		apply(fsm.Entry{Commands: []fsm.Command{{Report: &fsm.Report{Key: k, Inc: s.Child(k).Inc, Kind: kind}}}})
+	}
+	for i := range 5 {
+		report(i, fsm.ReportRunning)
+	}
+	stop := fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}
+	apply(fsm.Entry{Commands: []fsm.Command{stop}})
+
+	var detector HangDetector
+	now, limit := time.Now(), overdueAfter+s.Child(start.Placements[0].Key).StopTimeout().Std()
+	for i := range 4 { // the first one, which is waited for, is the last to end
+		if p := detector.Overdue(s, stop, now); p != nil {
+			t.Fatalf("after %d ends: %+v", i, p)
+		}
+		now = now.Add(limit - time.Millisecond)
+		report(4-i, fsm.ReportEnded)
+	}
+	detector.Overdue(s, stop, now)
+	if p := detector.Overdue(s, stop, now.Add(limit-time.Millisecond)); p != nil {
+		t.Errorf("too early: %+v", p)
+	}
+	if p := detector.Overdue(s, stop, now.Add(limit)); p == nil || p.Code != sup.CodeStopPending || p.Child != "w0" {
+		t.Errorf("nothing ends any more: %+v", p)
+	}
+}

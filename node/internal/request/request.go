@@ -1,0 +1,184 @@
+// Package request validates client commands before they enter the Raft log, and explains what a
+// pending command is waiting for.
+package request
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// MaxSize is the largest encoded command, in bytes.
+const MaxSize = 8 << 20
+
+// Envelope is a client command on its way to the leader.
+type Envelope struct {
+	Command   fsm.Command `cbor:"1,keyasint"`
+	Committed bool        `cbor:"2,keyasint,omitempty"` // reply on commit, without waiting for the outcome
+}
+
+// ErrNotClientCommand rejects a command that would halt every replica if it entered the log.
+var ErrNotClientCommand = errors.New("a request must contain exactly one client command")
+
+// IsClientCommand reports whether c holds exactly one command that clients may submit.
+func IsClientCommand(c fsm.Command) bool {
+	c.Request = nil
+	given := take(&c.StartSupervisor) +
+		take(&c.StopSupervisor) +
+		take(&c.ApplyManifest) +
+		take(&c.StartChild) +
+		take(&c.StopChild) +
+		take(&c.RestartChild) +
+		take(&c.TerminateChild) +
+		take(&c.SetName) +
+		take(&c.Drain) +
+		take(&c.ForgetNode) +
+		take(&c.Rebalance) +
+		take(&c.Upgrade) +
+		take(&c.Set)
+	return given == 1 && c == fsm.Command{}
+}
+
+// take clears a field and returns 1 if it was set.
+func take[T any](field **T) int {
+	if *field == nil {
+		return 0
+	}
+	*field = nil
+	return 1
+}
+
+// IsClaim reports whether c is only a claim to deliver a client's message.
+func IsClaim(c fsm.Command) bool {
+	is := c.Deliver != nil && c.Deliver.Claim != 0 && c.Request != nil && c.Request.Key != ""
+	c.Deliver, c.Request = nil, nil
+	return is && c == fsm.Command{}
+}
+
+// RequiredRole returns the role needed to submit c.
+func RequiredRole(c fsm.Command) sup.Role {
+	if c.ForgetNode != nil || c.Upgrade != nil || c.Set != nil {
+		return sup.RoleAdmin
+	}
+	return sup.RoleOperator
+}
+
+// Prepare validates cmd and returns it with defaults filled in.
+func Prepare(cmd fsm.Command) (fsm.Command, error) {
+	var errs []sup.FieldError
+	switch {
+	case cmd.StartSupervisor != nil:
+		start := *cmd.StartSupervisor
+		start.Spec, errs = prepareTopLevel(start.Spec)
+		cmd.StartSupervisor = &start
+	case cmd.ApplyManifest != nil:
+		apply := *cmd.ApplyManifest
+		apply.Spec, errs = prepareTopLevel(apply.Spec)
+		cmd.ApplyManifest = &apply
+	case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
+		start := *cmd.StartChild
+		spec := start.Spec.WithDefaults()
+		start.Spec, errs = &spec, spec.Validate()
+		cmd.StartChild = &start
+	case cmd.StartChild != nil:
+		args := make([]json.RawMessage, len(cmd.StartChild.Args))
+		for i, a := range cmd.StartChild.Args {
+			args[i] = a
+		}
+		errs = sup.ValidateArgs(args)
+	case cmd.SetName != nil:
+		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
+			errs = []sup.FieldError{{Location: "name", Message: why}}
+		}
+	}
+	if len(errs) > 0 {
+		return cmd, sup.InvalidSpec(errs)
+	}
+	return cmd, nil
+}
+
+// prepareTopLevel is Spec.Prepared for a top-level supervisor, which must have a name.
+func prepareTopLevel(spec sup.Spec) (sup.Spec, []sup.FieldError) {
+	spec, errs := spec.Prepared()
+	if spec.Name == "" {
+		errs = append(errs, sup.FieldError{Location: "name", Message: "a supervisor needs a name"})
+	}
+	return spec, errs
+}
+
+// Identify returns the idempotency record of cmd. If key is empty, it generates one.
+func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
+	cmd.Request = nil
+	if start := cmd.StartSupervisor; start != nil {
+		same := *start
+		same.Home = "" // a retry through another node is the same request
+		cmd.StartSupervisor = &same
+	}
+	if apply := cmd.ApplyManifest; apply != nil {
+		same := *apply
+		same.Home = ""
+		cmd.ApplyManifest = &same
+	}
+	b, err := rpc.Encode(cmd)
+	if err != nil {
+		return nil, fmt.Errorf("encode the request: %w", err)
+	}
+	if err := CheckKey(key); err != nil {
+		return nil, err
+	}
+	if err := checkSize(b); err != nil {
+		return nil, err
+	}
+	if err := CheckDecodable(b); err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(b)
+	r := &fsm.Request{Key: key, Hash: sum[:]}
+	if key == "" {
+		r.Key, r.Own = uuid.NewString(), true
+	}
+	return r, nil
+}
+
+func checkSize(encoded []byte) error {
+	if len(encoded) <= MaxSize {
+		return nil
+	}
+	return &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxSize,
+		Detail: fmt.Sprintf("the request is %d bytes, over the limit of %d: split it, or store large data elsewhere", len(encoded), MaxSize)}
+}
+
+// CheckDecodable rejects an encoded command that replicas could not decode, which happens when it
+// contains invalid UTF-8.
+func CheckDecodable(encoded []byte) error {
+	var c fsm.Command
+	if err := rpc.Decode(encoded, &c); err != nil {
+		return sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: fmt.Sprintf("contains text that is not UTF-8: %s", err)}})
+	}
+	return nil
+}
+
+// CheckKey validates an idempotency key.
+func CheckKey(key string) error {
+	switch {
+	case len(key) > fsm.MaxKey:
+		return sup.InvalidSpec([]sup.FieldError{{Location: "Idempotency-Key", Message: fmt.Sprintf("is longer than %d bytes", fsm.MaxKey)}})
+	case !utf8.ValidString(key):
+		return sup.InvalidSpec([]sup.FieldError{{Location: "Idempotency-Key", Message: "is not UTF-8"}})
+	}
+	return nil
+}
+
+// OutcomeUnknown returns the error for an operation on a child that may or may not have taken
+// effect.
+func OutcomeUnknown(k sup.Key, detail string) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeOutcomeUnknown, Supervisor: k.Supervisor, Child: k.Child, Detail: detail}
+}

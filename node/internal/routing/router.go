@@ -1,0 +1,181 @@
+// Package routing finds the leader, retries requests across leader changes, and explains why no
+// leader can be reached.
+package routing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/replica"
+	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// RetryInterval is the pause between attempts to find the leader.
+const RetryInterval = 20 * time.Millisecond
+
+// Node is the local node, whose role can change at any time.
+type Node interface {
+	// Replica returns nil on an agent.
+	Replica() *replica.Replica
+	IsLeader() bool
+	// Suspect reports that the connection to the leader broke or was refused.
+	Suspect(leader sup.NodeName)
+	// MaybeRetire turns a removed server into an agent and reports whether it did.
+	MaybeRetire(context.Context) bool
+	// ForeignCluster returns the ID of the refusing peer's cluster if it is unrelated to ours.
+	ForeignCluster(*rpc.RefusedError) string
+}
+
+// Router directs a node's requests and its agent's stream to the leader.
+type Router struct {
+	node  Node
+	peers *peers.Client
+	life  *lifetime.Lifetime
+	log   hclog.Logger
+
+	streamLeader atomic.Pointer[sup.NodeName] // the leader that the agent last connected to
+	guarded      atomic.Bool
+	diagnosis    atomic.Pointer[string] // why no leader is known
+}
+
+// New returns a Router.
+func New(n Node, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Router {
+	return &Router{node: n, peers: p, life: life, log: log}
+}
+
+// LeaderGuarded reports whether the last known leader requires client tokens.
+func (r *Router) LeaderGuarded() bool { return r.guarded.Load() }
+
+// LeaderName returns the leader, or "" if unknown. It relies on the agent's stream where Raft is
+// absent or blocked on the disk.
+func (r *Router) LeaderName() sup.NodeName {
+	if s := r.node.Replica(); s != nil && !r.raftStalled(s) {
+		_, id := s.Raft.LeaderWithID()
+		return rpc.NodeOf(id)
+	}
+	if name := r.streamLeader.Load(); name != nil {
+		return *name
+	}
+	return ""
+}
+
+// raftStalled reports whether a follower's Raft is blocked on the disk.
+func (r *Router) raftStalled(s *replica.Replica) bool {
+	writing, _ := s.Store.Writing()
+	return writing >= r.peers.Stall()/2 && !r.node.IsLeader()
+}
+
+// NotLeader returns the error that redirects a request to the leader.
+func (r *Router) NotLeader() error {
+	name := r.LeaderName()
+	return &rpc.NotLeader{Leader: name, Addr: r.peers.Book.Advertised(name)}
+}
+
+// Redirect tells the RPC port where to send agents.
+func (r *Router) Redirect() (name sup.NodeName, addr string, here bool) {
+	if r.node.IsLeader() {
+		return r.peers.Name, "", true
+	}
+	name = r.LeaderName()
+	return name, r.peers.Book.Advertised(name), false
+}
+
+// Target is the presumed leader.
+type Target struct {
+	Name  sup.NodeName
+	Addr  string
+	Local bool
+}
+
+func (r *Router) findLeader(ctx context.Context) (Target, bool) {
+	if r.node.IsLeader() {
+		return Target{Name: r.peers.Name, Local: true}, true
+	}
+	if name := r.LeaderName(); name != "" && name != r.peers.Name {
+		return Target{Name: name, Addr: r.peers.Book.Addr(name)}, true
+	}
+	if r.node.Replica() != nil {
+		return Target{}, false
+	}
+	for _, s := range r.peers.Book.All() {
+		if who, err := r.peers.Who(ctx, s); err == nil && who.Leader != "" {
+			return Target{Name: who.Leader, Addr: r.peers.Book.Addr(who.Leader)}, true
+		}
+	}
+	return Target{}, false
+}
+
+// AtLeader calls try until a leader answers, retrying after redirects, broken connections and lost
+// leadership. It fails with no_leader if none is reached within the leader timeout of ctx.
+func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target) error) error {
+	limit := request.LeaderTimeout(ctx)
+	lost := time.Now()
+	for {
+		if at, ok := r.findLeader(ctx); ok {
+			callCtx, release := whileLeads(ctx, at.Name, r.LeaderName)
+			began := time.Now()
+			err := try(callCtx, at)
+			release()
+			var p *sup.Problem
+			var other *rpc.NotLeader
+			switch {
+			case err == nil || (errors.As(err, &p) && p.Code != sup.CodeNoLeader):
+				return err
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case errors.Is(err, rpc.ErrOutcomeUnknown):
+				lost = time.Now() // a leader was reached, so restart the timeout
+			case (at.Local || errors.As(err, &other)) && !errors.Is(err, context.DeadlineExceeded):
+				lost = lost.Add(time.Since(began)) // only time spent searching counts
+			}
+		}
+		if time.Since(lost) >= limit {
+			return &sup.Problem{Code: sup.CodeNoLeader, Node: r.peers.Name, Detail: fmt.Sprintf("no leader was reached in %s: %s", limit, r.Diagnosis())}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-r.life.Closing():
+			return r.life.ClosingErr()
+		case <-time.After(RetryInterval):
+		}
+	}
+}
+
+// leaderCheckInterval is how often a pending request checks for a leader change.
+const leaderCheckInterval = 500 * time.Millisecond
+
+// whileLeads returns a context that is canceled once a node other than name is leader. If that host
+// failed silently, the connection would notice much later. The caller must call release.
+func whileLeads(ctx context.Context, name sup.NodeName, leader func() sup.NodeName) (callCtx context.Context, release func()) {
+	callCtx, cancel := context.WithCancel(ctx)
+	var timer *time.Timer
+	var mu sync.Mutex // guards timer until it is set
+	mu.Lock()
+	timer = time.AfterFunc(leaderCheckInterval, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		switch now := leader(); {
+		case callCtx.Err() != nil:
+		case now != "" && now != name:
+			cancel()
+		default:
+			timer.Reset(leaderCheckInterval)
+		}
+	})
+	mu.Unlock()
+	return callCtx, func() {
+		cancel()
+		timer.Stop()
+	}
+}

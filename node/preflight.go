@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/preflight"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// preflightApply returns a problem if applying a manifest to a running supervisor is certain to
+// fail. Retries are not checked, so they get the recorded outcome.
+func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Problem {
+	apply := cmd.ApplyManifest
+	if apply == nil {
+		return nil
+	}
+	var starts []fsm.Start
+	s.replica.FSM.View(func(state *fsm.State) {
+		h := state.Supervisor(apply.Spec.Name)
+		if _, _, asked := state.Outcome(cmd.Request.Key); asked || h == nil || h.Status != sup.StatusRunning {
+			return
+		}
+		changes, _ := state.Changes(&apply.Spec)
+		starts = state.Starts(&apply.Spec, changes, preflight.MaxChildren)
+	})
+	f := s.node.preflight.Check(ctx, starts)
+	if f.Problem != nil {
+		f.Problem.Detail += "; nothing was changed"
+	}
+	return f.Problem
+}
+
+// preflightDryRun adds the preflight results to the answer of a dry run.
+func (s *server) preflightDryRun(ctx context.Context, q Query, a *Answer) {
+	var starts []fsm.Start
+	s.replica.FSM.View(func(state *fsm.State) { starts = state.Starts(q.Manifest, a.Changes, preflight.MaxChildren) })
+	f := s.node.preflight.Check(ctx, starts)
+	if f.Problem != nil && len(a.Changes) > 0 && a.Changes[0].Action == sup.ChangeCreate { // creating stops nothing, so only warn
+		f.Problem, f.Warnings = nil, append([]string{f.Problem.Detail}, f.Warnings...)
+	}
+	a.Fails, a.Apart = f.Problem, append(a.Apart, f.Warnings...)
+}
