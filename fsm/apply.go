@@ -66,6 +66,8 @@ func (s *State) command(i int, c *Command) Result {
 		return s.report(c.Report)
 	case c.Move != nil:
 		return s.move(c.Move)
+	case c.Abandon != nil:
+		return s.abandon(c.Abandon)
 	case c.SetTTL != nil:
 		return s.setTTL(c.SetTTL)
 	case c.TTLRetired != nil:
@@ -118,6 +120,10 @@ func (s *State) request(key string, c *Command) Result {
 		return s.drainNode(c.Drain)
 	case c.ForgetNode != nil:
 		return s.forgetNode(c.ForgetNode)
+	case c.ReleaseNode != nil:
+		return s.releaseNode(c.ReleaseNode)
+	case c.ShutdownCluster != nil:
+		return s.shutdownCluster()
 	case c.Rebalance != nil:
 		return s.rebalance(c.Rebalance)
 	case c.Deliver != nil:

@@ -11,7 +11,7 @@ import (
 //
 //	C1 slot guard: a slot's phase, wish, node, session and incarnation fit together
 //	C2 a held slot is on a live member, in that member's live session, with an incarnation that the log has reached; or in a
-//	   session that is over and whose slots are being freed
+//	   session that is over and whose slots are being freed; or disconnected on a down member. No slot conflicts with an orphan
 //	C3 the lists of wanting slots and of each member's slots are exactly those of the child records, by rising seats
 //	C4 start order: children of a supervisor have rising Orders, below NextOrder
 //	C5 operations: status, operation, cursor and what is outstanding fit together
@@ -61,6 +61,9 @@ func (s *State) Check() error {
 		return err
 	}
 	if err := s.checkMembers(); err != nil {
+		return err
+	}
+	if err := s.checkOrphans(); err != nil {
 		return err
 	}
 	if err := s.checkNames(); err != nil {

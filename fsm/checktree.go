@@ -140,6 +140,12 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	case len(c.Waiters) > 0 && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && c.Part != PartReplaced:
 		return bad("a request waits for a slot that does nothing")
 	}
+	if c.Disconnected() {
+		if n := s.Node(c.Node); n == nil || n.Status != MemberDown || n.Session != c.Session || !survivesDisconnect(c) {
+			return bad("C2: only a keep slot on a down node can be disconnected")
+		}
+		return nil
+	}
 	if c.Phase == Unplaced || c.IsSupervisor() {
 		return nil
 	}

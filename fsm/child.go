@@ -80,6 +80,9 @@ type Child struct {
 	// Kept is the child's checkpoint (S60); nil = none.
 	Kept *Kept `cbor:"65,keyasint,omitempty" since:"2"`
 
+	// DisconnectedAt is the cluster time since which a keep slot's node has been down, or 0.
+	DisconnectedAt int64 `cbor:"120,keyasint,omitempty" since:"3"`
+
 	rev   uint64 // the turn that made this copy; it may change the copy until it ends
 	noted uint64 // the turn that noted a change of it
 }
@@ -142,6 +145,8 @@ func (c *Child) InitTimeout() sup.Duration {
 // Status is the child's status at cluster time now.
 func (c *Child) Status(now int64) sup.Status {
 	switch {
+	case c.Disconnected():
+		return sup.StatusDisconnected
 	case c.Phase == Running:
 		return sup.StatusRunning
 	case c.Phase == Stopping || c.Why != 0:

@@ -122,8 +122,7 @@ func (s *State) bump(c *Bump) Result {
 	}
 	for _, m := range s.members {
 		if m.node.Live() {
-			s.setNode(m, MemberDown)
-			s.loseNode(m, whyNewGeneration, true, nil)
+			s.disconnect(m, whyNewGeneration, nil)
 		}
 	}
 	return Result{Status: OK}

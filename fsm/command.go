@@ -59,6 +59,10 @@ type Command struct {
 	Stage   *Stage   `cbor:"63,keyasint,omitempty" since:"2"`
 	SetName *SetName `json:"names" cbor:"64,keyasint,omitempty" since:"2"`
 	Set     *Set     `json:"cluster set" cbor:"65,keyasint,omitempty" since:"2"`
+
+	Abandon         *Abandon         `cbor:"120,keyasint,omitempty" since:"3"`
+	ReleaseNode     *ReleaseNode     `json:"nodes release" cbor:"121,keyasint,omitempty" since:"3"`
+	ShutdownCluster *ShutdownCluster `json:"cluster shutdown" cbor:"122,keyasint,omitempty" since:"3"`
 }
 
 // Request identifies what a client asked for: the effect of a key happens once (S36).
@@ -113,6 +117,9 @@ type Register struct {
 	Level     uint64       `cbor:"10,keyasint"`          // highest feature level its binary understands
 	// Crash says what ended the node's former process (S46); nil = nothing that it ran, as far as is known.
 	Crash *sup.Crash `cbor:"20,keyasint,omitempty" since:"2"`
+	// Resumes says that the process still accounts for the keep commands of its previous session,
+	// whose slots then stay held (K3).
+	Resumes bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Tag is one of a node's tags.
@@ -128,6 +135,8 @@ type NodeDown struct {
 	Why     string       `cbor:"3,keyasint,omitempty"` // in words
 	// Crash says what ended its process (S46); nil = nothing that it ran, as far as is known.
 	Crash *sup.Crash `cbor:"4,keyasint,omitempty" since:"2"`
+	// Proven says that the node's processes are known to be dead (P2), including keep commands.
+	Proven bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Leave begins a goodbye (P3): the node takes no more children, those it has are moved, uncounted. Paced: the leader moves
@@ -203,6 +212,9 @@ type Report struct {
 	Output string `cbor:"7,keyasint,omitempty" since:"2,optional"`
 	// Unfit is of InitFailed: its node cannot start it, and nothing of it has run.
 	Unfit bool `cbor:"8,keyasint,omitempty" since:"2,optional"`
+	// Unleased marks an exit while the node had no lease. Such exits arrive in a burst, so they do
+	// not count towards the restart intensity (K6).
+	Unleased bool `cbor:"120,keyasint,omitempty" since:"3,optional"`
 }
 
 // ReportKind says what a Report reports.
@@ -341,6 +353,8 @@ type Result struct {
 	Nonce   uint64      // of Register
 	Outcome *Outcome    // of a request that is complete (OK or Refused)
 	Problem *sup.Problem
+	// CannotResume marks a stale Register whose Resumes was rejected.
+	CannotResume bool
 }
 
 // Outcome is how a request ended. It is kept under its key and answered again to whoever repeats the request (S36).

@@ -5,6 +5,10 @@ import sup "github.com/supnode/supnode/supervisor"
 // crashed has a child run again that failed, with its group, as long as the restart window has room. avoid are the nodes to leave out
 // while another is eligible.
 func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
+	if c.Key == s.turn.unleased {
+		s.queueRestart(sv, c, avoid...)
+		return
+	}
 	room, ok := s.count(sv, c)
 	if !ok {
 		s.exceeded(sv)

@@ -50,7 +50,7 @@ type Mobility struct {
 func (s *State) Moves(c *Child) Mobility {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	switch {
-	case sv == nil || s.held || c.Phase != Placed && c.Phase != Running || sv.record.stopping() || s.isLost(c):
+	case sv == nil || s.held || c.Phase != Placed && c.Phase != Running || sv.record.stopping() || s.isLost(c) || c.Disconnected():
 		return Mobility{}
 	case c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}

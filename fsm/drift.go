@@ -40,6 +40,8 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		case sup.StatusRunning, sup.StatusStarting, sup.StatusExited: // one that has ended well is to stay so (S2)
 		case sup.StatusPending:
 			words = append(words, fmt.Sprintf("child %s is waiting for a node: %s", c.Key, i.PendingReason))
+		case sup.StatusDisconnected:
+			words = append(words, fmt.Sprintf("child %s is disconnected: node %s is down", c.Key, c.Node))
 		case sup.StatusBackoff:
 			words = append(words, fmt.Sprintf("child %s is failing; the next restart is at %s", c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
 		case sup.StatusStopped:

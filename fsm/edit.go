@@ -20,6 +20,8 @@ type turn struct {
 	touched []*supervisor
 	// room is how many children the entry may still free of lost sessions, or add to supervisors that start.
 	room int
+	// unleased is the child whose Unleased report is being applied.
+	unleased sup.Key
 }
 
 // edit is a copy of a supervisor's record that this turn may change.
@@ -177,7 +179,7 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 		s.setMoveTarget(c, "")
 	}
 	c.Phase, c.Seat, c.Avoid, c.Hanging, c.PID, c.Now = Unplaced, 0, nil, false, 0, false
-	c.Node, c.Session, c.Inc = "", sup.Session{}, sup.Incarnation{}
+	c.Node, c.Session, c.Inc, c.DisconnectedAt = "", sup.Session{}, sup.Incarnation{}, 0
 	return c
 }
 

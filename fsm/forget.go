@@ -65,8 +65,8 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 		return refused(nodeInUse(c.Node, fmt.Sprintf("it is %s: drain it, stop its process, and remove it when it has left", n.Status)))
 	case m.lost.len() > 0:
 		return refused(nodeInUse(c.Node, "its children are being placed elsewhere; try again in a moment"))
-	case m.slots.len() > 0:
-		panic("fsm: slot guard: a node without a session holds slots")
+	case s.NeedsRelease(c.Node):
+		return refused(ReleaseRequired(c.Node))
 	}
 	if c.Revoke && !s.revoke(c.Node) {
 		return refused(s.quota("", "", "nodes with revoked certificates", MaxNodes))

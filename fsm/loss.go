@@ -33,6 +33,11 @@ func (s *State) nodeDown(c *NodeDown) Result {
 	if m == nil || !m.node.Live() || m.node.Session != c.Session {
 		return stale()
 	}
+	if !c.Proven {
+		s.disconnect(m, c.Why, c.Crash)
+		return Result{Status: OK}
+	}
+	s.forgetOrphans(c.Node)
 	s.setNode(m, MemberDown)
 	s.loseNode(m, c.Why, true, c.Crash)
 	return Result{Status: OK}
@@ -45,7 +50,7 @@ func (s *State) loseNode(m *member, why string, failed bool, x *sup.Crash) {
 	s.undelivered(m.node.Name)
 	if failed {
 		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, MaxReason)}
-		if slots := s.affected(m); len(slots) > 0 {
+		if slots := slices.DeleteFunc(s.affected(m), (*Child).Disconnected); len(slots) > 0 {
 			e.AffectedChildren = make([]sup.Key, len(slots))
 			for i, c := range slots {
 				e.AffectedChildren[i] = c.Key
@@ -53,9 +58,26 @@ func (s *State) loseNode(m *member, why string, failed bool, x *sup.Crash) {
 		}
 		s.emit(e)
 	}
-	if first := m.slots.first(); first != nil {
+	s.loseSlots(m, Loss{Why: why, Failed: failed, Crash: x})
+}
+
+// loseSlots begins to free a member's slots, except those that this entry marked as disconnected.
+func (s *State) loseSlots(m *member, l Loss) {
+	kept := m.matching((*Child).Disconnected)
+	for _, c := range kept {
+		m.slots.drop(c.Seat)
+	}
+	first := m.slots.first()
+	if first != nil {
 		s.unfreed += m.slots.len()
-		m.lose(Loss{Session: first.Session, Why: why, Failed: failed, Crash: x})
+		l.Session = first.Session
+		m.lose(l)
+	}
+	for _, c := range kept {
+		c.Seat = s.nextTicket() // seats must be above those of the lost slots
+		m.slots.add(c)
+	}
+	if first != nil {
 		s.freeSome(m)
 	}
 }

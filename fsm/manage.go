@@ -74,6 +74,9 @@ func (s *State) startChild(sv *supervisor, key string, c *StartChild) Result {
 	if p := s.mayName(rec.Name, []sup.ChildSpec{*c.Spec}, ""); p != nil {
 		return refused(p)
 	}
+	if p := mayKeep(rec, c.Spec); p != nil {
+		return refused(p)
+	}
 	if sub := c.Spec.Supervisor; sub != nil {
 		if s.running+sub.Supervisors() > MaxSupervisors {
 			return refused(s.quota(rec.Name, c.Spec.ID, "supervisors", MaxSupervisors))

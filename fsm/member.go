@@ -15,7 +15,7 @@ func (s *State) register(c *Register) Result {
 		n := s.members[i].node
 		current = n.Session
 		switch successor := s.Succeeds(c.Node, c.ID); {
-		case n.ID != c.ID && successor && n.Live(): // not before its former disk's session is over (L2, P2)
+		case n.ID != c.ID && successor && (n.Live() || s.NeedsRelease(n.Name)): // the previous host may run children
 			return Result{Status: Stale, Nonce: c.Nonce, Session: current}
 		case n.ID != c.ID && !successor:
 			remedy := fmt.Sprintf("run `supnode nodes remove %s` if the previous node is permanently gone", c.Node)
@@ -38,6 +38,9 @@ func (s *State) register(c *Register) Result {
 	if c.Replaces != current {
 		return Result{Status: Stale, Nonce: c.Nonce, Session: current}
 	}
+	if c.Resumes && !s.canResume(c) {
+		return Result{Status: Stale, Nonce: c.Nonce, Session: current, CannotResume: true}
+	}
 	if !known {
 		if len(s.members) >= MaxNodes {
 			return Result{Status: Refused, Nonce: c.Nonce, Problem: s.quota("", "", "nodes", MaxNodes)}
@@ -51,6 +54,11 @@ func (s *State) register(c *Register) Result {
 	}
 	m := s.members[i]
 	live, drained := m.node.Live(), m.node.Drained
+	if !c.Resumes {
+		s.forgetOrphans(c.Node)
+	} else if live {
+		s.markDisconnected(m)
+	}
 	s.session++
 	m.node = &Node{
 		Name: c.Node, ID: c.ID, Session: sup.Session{Gen: s.gen, Seq: s.session}, Status: MemberUp, Addr: c.Addr, Admin: c.Admin,
@@ -64,13 +72,17 @@ func (s *State) register(c *Register) Result {
 	s.noteNode(c.Node)
 	s.undelivered(c.Node)
 	switch {
+	case !live && c.Resumes:
+		s.emitForDisconnected(m, sup.EventChildReconnected)
 	case !live:
+		s.freeDisconnected(m, whyReregistered)
 		s.suspectLate(c.Crash)
 	case c.Crash != nil:
 		s.loseNode(m, c.Crash.String(), true, c.Crash)
 	default:
 		s.loseNode(m, whyReregistered, true, nil)
 	}
+	s.reconnect(m)
 	s.emit(sup.Event{Type: sup.EventNodeJoined, Node: c.Node})
 	if drained {
 		s.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
@@ -114,6 +126,7 @@ func (s *State) left(c *Left) Result {
 		return stale()
 	}
 	s.setNode(m, MemberLeft)
+	s.forgetOrphans(c.Node)
 	e := sup.Event{Type: sup.EventNodeLeft, Node: c.Node}
 	if c.Why != "" && m.slots.len() > 0 {
 		e.Reason = truncate(c.Why, MaxReason)

@@ -61,7 +61,8 @@ func (n *Node) Tag(key string) (value string, ok bool) {
 // Live reports whether the node's session may hold slots.
 func (n *Node) Live() bool { return n.Status == MemberUp || n.Status == MemberDraining }
 
-// member is a node with the slots that it holds: those of its live session, and those that its Losses still hold.
+// member is a node with its slots. slots are those of its live session, or its disconnected ones if
+// it is down; lost are those that its Losses still hold.
 type member struct {
 	node  *Node
 	slots slotIndex
@@ -70,7 +71,7 @@ type member struct {
 
 // holding is the slotIndex that has a slot of the node.
 func (m *member) holding(c *Child) *slotIndex {
-	if m.node.Live() && m.node.Session == c.Session {
+	if c.Disconnected() || m.node.Live() && m.node.Session == c.Session {
 		return &m.slots
 	}
 	return &m.lost
@@ -79,6 +80,9 @@ func (m *member) holding(c *Child) *slotIndex {
 // lose makes the slots those of a session that is over.
 func (m *member) lose(l Loss) {
 	m.lost.join(&m.slots)
+	if last := len(m.node.Losses) - 1; last >= 0 && m.node.Losses[last].Session == l.Session {
+		return // disconnected slots follow the others of their session
+	}
 	n := *m.node
 	n.Losses = append(n.Losses[:len(n.Losses):len(n.Losses)], l)
 	m.node = &n

@@ -25,6 +25,9 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 	if why := c.Spec.Unmet(n.Tag); why != "" {
 		return why
 	}
+	if why := s.blockedByOrphan(c, n.Name); why != "" {
+		return why
+	}
 	if c.Suspect != nil {
 		if why := s.tooRisky(n); why != "" {
 			return why

@@ -49,11 +49,13 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 			return s.prospectOfReport(c.Report, child)
 		}
 	case c.NodeDown != nil:
-		return s.prospectsOfLoss(c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Crash, most)
+		return s.withoutKept(s.prospectsOfLoss(c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Crash, most), !c.NodeDown.Proven)
 	case c.Left != nil:
 		return s.prospectsOfLoss(c.Left.Node, c.Left.Session, nil, most)
 	case c.Register != nil:
-		return s.prospectsOfLoss(c.Register.Node, c.Register.Replaces, c.Register.Crash, most)
+		return s.withoutKept(s.prospectsOfLoss(c.Register.Node, c.Register.Replaces, c.Register.Crash, most), c.Register.Resumes)
+	case c.Abandon != nil:
+		return s.prospectsOfAbandon(c.Abandon)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func sameStart(c *sup.ChildSpec) string {
 
 func (s *State) start(k sup.Key, spec sup.ChildSpec) Start {
 	now := s.Child(k)
-	st := Start{Key: k, Spec: &spec, Waits: now != nil && now.Phase == Unplaced && (now.Wants || now.Due)}
+	st := Start{Key: k, Spec: &spec, Waits: now != nil && (now.Wants || now.Due || now.Disconnected())}
 	c := &Child{Key: k, Spec: &spec}
 	for _, m := range s.members {
 		if why := s.Ineligible(c, m.node); why != "" {

@@ -35,7 +35,13 @@ func (s *State) Recover(r Recovery) error {
 	if s.cluster == "" {
 		return fmt.Errorf("no cluster was bootstrapped here: there is nothing to recover")
 	}
-	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: []Command{{Bump: &Bump{Gen: max(s.gen, r.Gen) + 1}}, {CarryOn: &CarryOn{}}}})
+	commands := []Command{{Bump: &Bump{Gen: max(s.gen, r.Gen) + 1}}, {CarryOn: &CarryOn{}}}
+	for n := range s.Nodes() {
+		if n.Voter { // the operator has declared it lost, or has stopped it for this recovery
+			commands = append(commands, Command{ReleaseNode: &ReleaseNode{Node: n.Name}})
+		}
+	}
+	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
 	was := Former{Cluster: s.cluster}
 	var members []*member
 	for _, m := range s.members {
@@ -47,7 +53,7 @@ func (s *State) Recover(r Recovery) error {
 			was.Lost = append(was.Lost, n.Name)
 			continue
 		}
-		members = append(members, &member{node: &n})
+		members = append(members, &member{node: &n, slots: m.slots})
 	}
 	former := slices.Clone(s.former)
 	if r.Other != "" && r.Other != s.cluster {

@@ -10,6 +10,10 @@ import (
 // report applies what an agent says of an incarnation. The slot guard takes it only when the slot holds that very
 // incarnation, and its running only once.
 func (s *State) report(r *Report) Result {
+	if o, ok := s.Orphan(r.Key, r.Inc); ok && r.Kind.Final() {
+		s.forgetOrphan(o)
+		return Result{Status: OK}
+	}
 	sv := s.supervisors.get(r.Key.Supervisor)
 	if sv == nil {
 		return stale()
@@ -17,6 +21,13 @@ func (s *State) report(r *Report) Result {
 	c := sv.children.get(r.Key.Child)
 	if c == nil || c.Inc.IsZero() || c.Inc != r.Inc || s.isLost(c) { // a free slot has none, and a supervisor's never has
 		return stale()
+	}
+	if c.Inc.Gen != s.gen { // disconnected by a Bump: only a registration or a release frees it (K12)
+		return stale()
+	}
+	if r.Unleased && survivesDisconnect(c) {
+		s.turn.unleased = c.Key
+		defer func() { s.turn.unleased = sup.Key{} }()
 	}
 	switch r.Kind {
 	case ReportRunning:

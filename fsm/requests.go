@@ -204,6 +204,10 @@ func (c *Command) requested() sup.Event {
 		e.Reason, e.Node = "undrain", c.Drain.Node
 	case c.Drain != nil:
 		e.Reason, e.Node = "drain", c.Drain.Node
+	case c.ReleaseNode != nil:
+		e.Reason, e.Node = "release_node", c.ReleaseNode.Node
+	case c.ShutdownCluster != nil:
+		e.Reason = "shutdown_cluster"
 	case c.ForgetNode != nil:
 		e.Reason, e.Node = "remove_node", c.ForgetNode.Node
 	case c.Rebalance != nil:

@@ -86,6 +86,9 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		s.ticket, s.term, s.leader, s.settings, s.retiring = h.Ticket, h.Term, h.Leader, h.Settings, h.Retiring
 		s.held, s.heldAt, s.once, s.history.newest, s.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
 		s.version, s.revoked, s.servers, s.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
+		for _, o := range h.Orphans {
+			s.orphans.add(o)
+		}
 		for _, n := range h.Names {
 			s.names.give(n.Name, n.Key)
 		}

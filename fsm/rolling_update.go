@@ -149,7 +149,7 @@ func (sv *supervisor) named(id sup.ChildID) *sup.ChildSpec {
 // checkPlaceable returns a problem if no node is eligible for next, the replacement of the running
 // child c. how qualifies the replacement in the message.
 func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, how string) *sup.Problem {
-	if next.Supervisor != nil {
+	if next.Supervisor != nil || c.Disconnected() { // the stop waits for the node, which is then eligible again
 		return nil
 	}
 	successor := *c

@@ -54,6 +54,7 @@ type snapshotHeader struct {
 	Former   []Former     `cbor:"24,keyasint,omitempty" since:"2"`
 	Names    []Named      `cbor:"25,keyasint,omitempty" since:"2"`
 	HeldAt   int64        `cbor:"26,keyasint,omitempty" since:"2"`
+	Orphans  []Orphan     `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Image is a state as it was when it was captured. It stays so while the state changes.
@@ -79,7 +80,7 @@ func (s *State) Capture() *Image {
 			Index: s.index, Clock: s.clock, Wall: s.wall, Cluster: s.cluster, Gen: s.gen, Session: s.session, Ticket: s.ticket,
 			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.held, Once: s.once,
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.names.list(),
-			HeldAt: s.heldAt,
+			HeldAt: s.heldAt, Orphans: s.Orphans(""),
 		},
 		nodes:       make([]*Node, 0, len(s.members)),
 		supervisors: make([]imageSupervisor, 0, s.supervisors.len()),

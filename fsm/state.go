@@ -38,6 +38,7 @@ type State struct {
 	former      []Former    // clusters out of which this one was recovered
 	once        []sup.Name  // manifests created once, sorted
 	names       names
+	orphans     orphans
 	requests    requests
 	history     history
 
@@ -54,6 +55,7 @@ func New() *State {
 		version:     1,
 		gen:         1,
 		names:       newNames(),
+		orphans:     orphans{},
 		supervisors: newOrderedMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
 		requests:    newRequests(),
 		staged:      newOrderedMap(func(g *staged) string { return g.Key }),

@@ -92,6 +92,8 @@ type Registered struct {
 	Session sup.Session `cbor:"2,keyasint"` // zero: stale, Current has the session to name in the next attempt
 	Current sup.Session `cbor:"3,keyasint"`
 	Refused string      `cbor:"4,keyasint,omitempty"`
+	// CannotResume tells the agent to kill its keep commands and register again (K3).
+	CannotResume bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Grant answers one Renew after a Tick's commit (L1). It carries all an agent uses: TTL and F.
@@ -125,6 +127,8 @@ type Spawn struct {
 	Trial bool `cbor:"9,keyasint,omitempty" since:"2,optional"`
 	// State is the child's checkpoint (S60).
 	State []byte `cbor:"10,keyasint,omitempty" since:"2,optional"`
+	// Keep exempts the command from fencing (on_disconnect: keep).
+	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Stop orders an incarnation to be stopped: asked to, waited for, then killed (S14).

@@ -176,6 +176,9 @@ const (
 	EventNodeDraining             EventType = "node_draining"
 	EventNodeUndrained            EventType = "node_undrained"
 	EventChildHanging             EventType = "child_hanging" // stopped, but its code has not returned (S14)
+	EventChildDisconnected        EventType = "child_disconnected"
+	EventChildReconnected         EventType = "child_reconnected"
+	EventNodeReleased             EventType = "node_released"
 	EventLeaderChanged            EventType = "leader_changed"
 	EventRestartIntensityExceeded EventType = "restart_intensity_exceeded"
 	EventChangeRequested          EventType = "change_requested" // audit record of an authenticated request

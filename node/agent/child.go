@@ -30,6 +30,8 @@ type child struct {
 	killAt   Instant // of a stopping one: when the runner kills it; never = infinity
 	moving   bool    // stopped for a move that may not be committed yet
 	own      bool    // stopped by this node alone (P3): its slot is freed by Left, its end is no exit to report
+	keep     bool    // survives a lapse
+	fenced   bool    // counted in Machine.fenced
 }
 
 // Holding returns the incarnations on this node, sorted by key.
@@ -94,7 +96,10 @@ func (m *Machine) spawn(sp lease.Spawn) {
 
 func (m *Machine) start(sp lease.Spawn) {
 	m.marks.raise(sp.Key, sp.Inc)
-	m.children[sp.Key] = &child{inc: sp.Inc, session: m.session, shutdown: sp.ShutdownTimeout}
+	m.children[sp.Key] = &child{inc: sp.Inc, session: m.session, shutdown: sp.ShutdownTimeout, keep: sp.Keep}
+	if sp.Keep {
+		m.keeps++
+	}
 	m.phases[starting]++
 	m.emit(Spawn{sp})
 }
@@ -157,7 +162,7 @@ func (m *Machine) started(ev Started) {
 		return // its slot no longer waits for that
 	}
 	m.enter(c, running)
-	if c.session == m.session {
+	if m.tracks(c) {
 		m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportRunning, PID: ev.PID})
 	}
 }
@@ -168,7 +173,7 @@ func (m *Machine) ended(ev Ended) {
 		return
 	}
 	m.drop(ev.Key, c)
-	if c.own || c.session != m.session {
+	if c.own || !m.tracks(c) {
 		m.noteStoppedInPlace(ev.Key)
 		return
 	}
@@ -179,14 +184,14 @@ func (m *Machine) ended(ev Ended) {
 	case c.phase == starting && ev.Reason != sup.ExitNodeDown: // what was lost with its guardian did not fail (A6)
 		kind = fsm.ReportInitFailed
 	}
-	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
-		Unfit: ev.Unfit && kind == fsm.ReportInitFailed})
+	m.reports.add(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
+		Unfit: ev.Unfit && kind == fsm.ReportInitFailed, Unleased: c.keep && !m.live()}, c.keep)
 }
 
 // hangs reports a hanging child, unless it is being stopped in place or was fenced.
 func (m *Machine) hangs(ev Hanging) {
 	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.own || c.session != m.session || m.reports.full() {
+	if c == nil || c.inc != ev.Inc || c.own || !m.tracks(c) || m.reports.full() {
 		return
 	}
 	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
@@ -196,7 +201,10 @@ func (m *Machine) hangs(ev Hanging) {
 func (m *Machine) drop(k sup.Key, c *child) {
 	delete(m.children, k)
 	m.phases[c.phase]--
-	if c.session != m.session && m.fenced > 0 {
+	if c.keep {
+		m.keeps--
+	}
+	if c.fenced {
 		m.fenced--
 	}
 }

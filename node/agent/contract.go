@@ -99,7 +99,8 @@ type (
 		Deadline Instant
 		Fence    int64
 	}
-	// Fence: kill the children immediately and stop dispatching messages. Ended follows for each.
+	// Fence kills all children except keep commands and stops message dispatch. Ended follows for
+	// each.
 	Fence struct{}
 	// Exit terminates the process because a child outlived the deadline + F (A3).
 	Exit struct{ Why string }

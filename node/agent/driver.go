@@ -308,7 +308,10 @@ func (d *Driver) step(evs ...Event) {
 func (d *Driver) logChanges(was, is Status) {
 	if is.Lapses > was.Lapses {
 		d.log.Warn("lease lapsed; stopping children", "session", was.Session, "reason", is.LastLapse,
-			"children", was.Children)
+			"children", was.Children-was.Keeps, "kept_running", is.Keeps)
+	}
+	if is.Discarded != was.Discarded && is.Discarded != "" {
+		d.log.Warn("killing commands with on_disconnect: keep", "reason", is.Discarded, "children", was.Keeps)
 	}
 	if is.Session != was.Session && !is.Session.IsZero() {
 		d.log.Info("registered", "session", is.Session)
@@ -378,7 +381,7 @@ func (d *Driver) spawn(sp Spawn) {
 		d.inbox.put(Ended{Key: sp.Key, Inc: sp.Inc, Reason: sup.ExitError, InitFailed: true,
 			Detail: fmt.Sprintf("behavior %q is not registered on this node", sp.Behavior)})
 	case !d.gate.spawn(r, sp):
-		d.inbox.put(Ended{Key: sp.Key, Inc: sp.Inc, Reason: sup.ExitKilled, Detail: "the lease expired before the child started"})
+		d.inbox.put(Ended{Key: sp.Key, Inc: sp.Inc, Reason: sup.ExitNodeDown, Detail: "the lease expired before the child started"})
 	}
 }
 

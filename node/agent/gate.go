@@ -66,9 +66,11 @@ func (g *gate) spawn(r Runner, sp Spawn) bool {
 	if g.closed || sp.Session != g.session || g.clock.Now() >= g.deadline {
 		return false
 	}
-	g.heldMu.Lock()
-	g.held[heldID{sp.Key, sp.Inc}] = struct{}{}
-	g.heldMu.Unlock()
+	if !sp.Keep { // the fence does not wait for keep commands
+		g.heldMu.Lock()
+		g.held[heldID{sp.Key, sp.Inc}] = struct{}{}
+		g.heldMu.Unlock()
+	}
 	r.Spawn(sp)
 	return true
 }

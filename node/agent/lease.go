@@ -106,11 +106,16 @@ func (m *Machine) lapse(why string) {
 	}
 	m.lapses++
 	m.lapsedFor = why
-	if m.fenced = len(m.children); m.fenced > 0 {
+	if m.fenced = len(m.children) - m.keeps; m.fenced > 0 {
+		for _, c := range m.children { // any order: each is marked independently
+			c.fenced = !c.keep
+		}
 		m.exitAt = max(m.deadline+m.budget, m.now+m.budget/2)
 	}
 	m.session, m.deadline = sup.Session{}, 0
 	m.pending, m.early, m.attempt = nil, nil, attempt{}
-	m.marks, m.reports = newMarks(), newReports() // Register frees every slot of the session: nothing is left to say
+	if !m.resumes() { // Register will free every slot of the session
+		m.marks, m.reports = newMarks(), newReports()
+	}
 	m.emit(Fence{})
 }

@@ -80,7 +80,7 @@ func (m *Machine) leaving() {
 // settle stops the children here when time is short, or when the lease is about to end since nobody renews it.
 func (m *Machine) settle() {
 	l := &m.leave
-	if len(m.children) == 0 || m.session.IsZero() {
+	if len(m.children) == 0 || m.session.IsZero() && m.keeps == 0 {
 		return
 	}
 	switch at := min(l.hereAt, m.deadline-m.stall()); {

@@ -65,6 +65,7 @@ type Machine struct {
 	children map[sup.Key]*child
 	phases   [phaseCount]int // how many children are in each
 	fenced   int             // how many of them are of a session that is over
+	keeps    int             // how many of them survive a lapse
 	exitAt   Instant         // when fenced ones end the process (A3)
 	early    []lease.Spawn   // came before the first grant
 	marks    marks
@@ -80,6 +81,7 @@ type Machine struct {
 	differs   string // see Status
 	lapses    uint64
 	lapsedFor string
+	discarded string
 	refused   uint64
 	minLeft   int64
 }
@@ -152,7 +154,7 @@ func (m *Machine) handle(ev Event) {
 		}
 	case GuardianLost:
 		// Its children are placed anew, as one uncounted event (A6): a new session frees all slots at once.
-		m.lapse("the guardian was lost")
+		m.endSession("the guardian was lost")
 	case Leave:
 		m.beginLeave(ev.By)
 	case Tick:
@@ -190,7 +192,7 @@ func (m *Machine) learn(gen uint64) {
 		return
 	}
 	if m.session.Gen < gen {
-		m.lapse("the cluster has a newer generation")
+		m.endSession("the cluster has a newer generation")
 	}
 	m.gen = gen
 	m.remember()

@@ -15,6 +15,8 @@ const (
 	FenceNotFirst           Mutant = "fence_not_first_on_resume"       // A3: only the timer fences, other turns go before it
 	RegisterAnyNonce        Mutant = "register_any_nonce"              // A4: the answer to any attempt is taken
 	RegisterWithSession     Mutant = "register_with_session"           // A4: registers while it holds a session
+	LapseClearsMarks        Mutant = "lapse_clears_marks"              // K4: a resumed session forgets its marks
+	LapseClearsReports      Mutant = "lapse_clears_reports"            // K4: a resumed session forgets its reports
 )
 
 // mutant reports whether this machine is to break x.

@@ -19,6 +19,7 @@ type report struct {
 	stream uint64 // on which it was sent last; 0 = never
 	sent   Instant
 	acked  bool
+	keep   bool // the exit of a keep command, which must survive a lapse
 }
 
 // reportID: an incarnation begins once, is told once to hang, and ends once.
@@ -40,13 +41,13 @@ func newReports() reports { return reports{open: map[reportID]*report{}} }
 func (r *reports) full() bool { return len(r.open) >= maxReports }
 
 // add queues a report; one that waits already is sent again.
-func (r *reports) add(x fsm.Report) {
+func (r *reports) add(x fsm.Report, keep bool) {
 	id := idOf(x.Key, x.Inc, x.Kind)
 	if old := r.open[id]; old != nil {
 		old.stream = 0
 		return
 	}
-	n := &report{Report: x}
+	n := &report{Report: x, keep: keep}
 	r.open[id] = n
 	r.queue = append(r.queue, n)
 }
@@ -84,7 +85,7 @@ func (r *reports) remove(id reportID) {
 	}
 }
 
-func (m *Machine) report(x fsm.Report) { m.reports.add(x) }
+func (m *Machine) report(x fsm.Report) { m.reports.add(x, false) }
 
 // flush sends the reports that are new or due again, in frames of at most lease.MaxBatch; further ones wait until the
 // oldest maxInFlight are acknowledged.

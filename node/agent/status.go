@@ -18,6 +18,9 @@ type Status struct {
 	Fenced                      int // fenced children whose exit is not confirmed
 	Unacknowledged              int // reports that no leader has acknowledged
 
+	Keeps     int    // commands that survive a lapse
+	Discarded string // why such commands were killed, until the next registration
+
 	Lapses        uint64
 	LastLapse     string // human-readable reason
 	RefusedSpawns uint64 // spawns that were stale or arrived while leaving
@@ -30,6 +33,7 @@ func (m *Machine) Status() Status {
 		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.left() > 0,
 		Differs: m.differs, Leaving: m.leave.on, Over: m.over,
 		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
+		Keeps: m.keeps, Discarded: m.discarded,
 		Fenced: m.fenced, Unacknowledged: len(m.reports.open),
 		Lapses: m.lapses, LastLapse: m.lapsedFor, RefusedSpawns: m.refused, MinLeft: -1,
 	}

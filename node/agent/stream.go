@@ -22,9 +22,10 @@ type leaderTerm struct{ gen, term uint64 }
 
 // attempt is the newest Register that is not answered.
 type attempt struct {
-	nonce  uint64 // 0 = none
-	stream uint64
-	at     Instant
+	nonce   uint64 // 0 = none
+	stream  uint64
+	at      Instant
+	resumes bool
 }
 
 // usable reports whether the stream leads to a leader that is not known to be outdated.
@@ -149,18 +150,18 @@ func (m *Machine) register() {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) {
 		return
 	}
-	if !m.usable() || m.leave.on || (len(m.children) > 0 && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
+	if !m.usable() || m.leave.on || (len(m.children) > m.keeps && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
 		return
 	}
 	a := &m.attempt
 	again := a.at + m.stall()
 	if a.nonce == 0 || a.stream != m.stream.id || m.now >= again {
-		*a = attempt{nonce: m.nonce(), stream: m.stream.id, at: m.now}
+		*a = attempt{nonce: m.nonce(), stream: m.stream.id, at: m.now, resumes: m.resumes()}
 		again = m.now + m.stall()
 		c := &m.cfg
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.current, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
-			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level,
+			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
 		}
 		if m.last.IsZero() {
 			r.Crash = c.Crash
@@ -178,7 +179,11 @@ func (m *Machine) registered(r lease.Registered) {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) || m.leave.on {
 		return
 	}
+	resumed := m.attempt.resumes
 	m.attempt = attempt{}
+	if r.CannotResume {
+		m.endSession("the node was released or removed while it was disconnected")
+	}
 	if r.Refused != "" {
 		m.reject(r.Refused)
 		return
@@ -196,7 +201,13 @@ func (m *Machine) registered(r lease.Registered) {
 	m.stream.gen = max(m.stream.gen, r.Session.Gen)
 	m.stream.current = r.Session
 	m.session, m.last, m.deadline = r.Session, r.Session, 0
-	m.pending, m.marks, m.reports = nil, newMarks(), newReports()
+	m.pending, m.discarded = nil, ""
+	if !resumed || m.mutant(LapseClearsMarks) {
+		m.marks = newMarks()
+	}
+	if !resumed || m.mutant(LapseClearsReports) {
+		m.reports = newReports()
+	}
 	m.renewAt = m.now
 }
 

@@ -71,6 +71,9 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	m.forgetOrders(v)
 	held := make(map[sup.Key]sup.Incarnation, len(holding))
 	for _, h := range holding {
+		if _, orphan := m.st.Orphan(h.Key, h.Inc); orphan {
+			continue // left to stopOrphans
+		}
 		held[h.Key] = h.Inc
 		c := m.st.Child(h.Key)
 		if c == nil || c.Phase == fsm.Unplaced || c.Inc != h.Inc || c.Node != v.name || c.Session != v.session {
@@ -90,7 +93,8 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	}
 }
 
-// adopt orders a newly registered agent, which holds nothing.
+// adopt sends a newly registered agent the orders for all its slots. The agent answers a spawn of a
+// resumed command with the command's current state.
 func (m *Machine) adopt(v *member) { m.compare(v, nil) }
 
 // forgetOrders drops what was ordered of a member: its session or its stream is another.
@@ -234,6 +238,7 @@ func (m *Machine) sendTo(v *member) {
 				State:   state,
 				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs(),
 				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
+				Keep:   c.Spec.SurvivesDisconnect(),
 				MayEnd: c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary,
 				Trial:  c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})

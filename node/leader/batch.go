@@ -115,6 +115,9 @@ func (m *Machine) reports(s *stream, rs []fsm.Report) {
 		if c := m.st.Child(r.Key); c != nil && c.Inc == r.Inc && c.Node != s.node {
 			continue // a node speaks for its own children alone
 		}
+		if o, ok := m.st.Orphan(r.Key, r.Inc); ok && o.Node != s.node {
+			continue
+		}
 		m.noteMoveStopped(&r)
 		m.noteMoveStarted(&r)
 		if r.Kind.Final() {

@@ -147,10 +147,11 @@ func (m *Machine) declare(v *member, why string) {
 	if v.probing {
 		m.stopProbe(v)
 	}
+	proven := why == WhyRefused && m.st.Version() >= 3
 	if v.crash != nil {
 		why = v.crash.String()
 	}
 	m.queues.own = append(m.queues.own, newItem(fsm.Command{NodeDown: &fsm.NodeDown{
-		Node: v.name, Session: v.session, Why: "node " + string(v.name) + " was lost: " + why, Crash: v.crash,
+		Node: v.name, Session: v.session, Why: "node " + string(v.name) + " was lost: " + why, Crash: v.crash, Proven: proven,
 	}}, 0))
 }

@@ -98,6 +98,7 @@ func (m *Machine) committed(ev Committed) {
 			m.placer.rescan = true
 		}
 		m.moves.lookAt = m.now
+		m.disconnects.nodeChanged(m.now)
 	}
 	m.answerRenewals(p.renewals)
 	for _, id := range p.reads {
@@ -167,6 +168,8 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		}
 	case c.Left != nil:
 		m.left(c.Left)
+	case c.Abandon != nil:
+		m.disconnects.abandoned(res, m.now)
 	case c.Bump != nil:
 		m.bumped()
 	case c.TTLRetired != nil:

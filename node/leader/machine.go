@@ -77,6 +77,8 @@ type Machine struct {
 	gen      generation
 	lowering lowering
 	parts    parts
+
+	disconnects disconnects
 }
 
 // New returns the machine for a term whose Establish entry was just applied to st.
@@ -189,6 +191,7 @@ func (m *Machine) timers() {
 	m.declareDead()
 	m.probeAgain()
 	m.repeatOrders()
+	m.scanDisconnects()
 	m.retireTTL()
 	m.releaseHold()
 	if m.now >= m.placer.againAt {
@@ -199,7 +202,7 @@ func (m *Machine) timers() {
 // setWake asks for a Tick when the next thing is due.
 func (m *Machine) setWake() {
 	at := min(m.grants.due(len(m.log.open)), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
-		m.retireAt(), m.releaseAt())
+		m.disconnects.scanAt, m.retireAt(), m.releaseAt())
 	if at != never && at != m.wake {
 		m.wake = at
 		m.do(Wake{At: at})

@@ -246,7 +246,7 @@ func (m *Machine) register(s *stream, r *fsm.Register) {
 	if s.registering || r.Node != s.node {
 		return
 	}
-	if n := m.st.Node(r.Node); n != nil && n.Live() && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID) {
+	if n := m.st.Node(r.Node); n != nil && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID) && (n.Live() || m.st.NeedsRelease(n.Name)) {
 		return // a server's new disk asks again, until the session of its former one is over
 	}
 	s.registering = true
@@ -282,7 +282,7 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 			m.adopt(v)
 		}
 	case fsm.Stale:
-		a.Current = res.Session
+		a.Current, a.CannotResume = res.Session, res.CannotResume
 	case fsm.Refused:
 		a.Refused = "the cluster rejected the registration"
 		if res.Problem != nil {

@@ -18,6 +18,8 @@ const (
 	ReadWithoutIndex   Mutant = "read_without_index"   // R1: a read does not wait for what was proposed before it
 	SpawnsNotResent    Mutant = "spawns_not_resent"    // A5: a new leader does not order again what has not begun
 	LeftoversForgotten Mutant = "leftovers_forgotten"  // F1: what entries have left over does not go on
+
+	OrphanWaitsForRunning Mutant = "orphan_waits_for_running" // K10: an orphan waits for an unplaced replacement
 )
 
 // mutant reports whether this machine is to break x.

@@ -31,7 +31,8 @@ type class struct {
 	require  string       // the tags that a node must have
 	of       sup.Name     // the supervisor of a child with max_per_node
 	max      int
-	suspect  bool // S46
+	suspect  bool   // S46
+	orphans  string // the nodes with orphans of the child, and whether it tolerates them
 }
 
 // choice is what there is to choose from for a class.
@@ -221,6 +222,9 @@ func (w *entryPlan) choiceFor(t target) *choice {
 	}
 	if k.max = t.child.Spec.MaxPerNode; k.max > 0 {
 		k.of = t.child.Key.Supervisor
+	}
+	for _, o := range w.m.st.OrphansOf(t.child.Key) {
+		k.orphans += fmt.Sprintln(o.Node, t.child.Spec.ReplaceAfter != nil)
 	}
 	c := w.classes[k]
 	if c == nil {

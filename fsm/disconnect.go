@@ -1,0 +1,129 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A command with on_disconnect: keep outlives its node's lease, so the end of a session does not
+// show that it has exited. Its slot stays on the node, marked as disconnected, until the node
+// resumes or there is evidence that the command is dead (K1, K2). See also orphan.go.
+
+// ReleaseNode is an operator's assertion that no commands are running on a down node. It frees the
+// node's disconnected slots and forgets its orphans.
+type ReleaseNode struct {
+	Node sup.NodeName `cbor:"1,keyasint"`
+}
+
+const whyReleased = "its node was released by an operator"
+
+// Disconnected reports whether the child holds its slot on a node that is down.
+func (c *Child) Disconnected() bool { return c.DisconnectedAt != 0 }
+
+// NeedsRelease reports whether commands may still be running on a down node.
+func (s *State) NeedsRelease(n sup.NodeName) bool {
+	m := s.member(n)
+	return m != nil && !m.node.Live() && (m.slots.len() > 0 || len(s.Orphans(n)) > 0)
+}
+
+// ReleaseRequired is the error for removing or replacing a node that NeedsRelease.
+func ReleaseRequired(n sup.NodeName) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeNodeInUse, Node: n, Detail: fmt.Sprintf(
+		"node %s may still be running commands with on_disconnect: keep; make sure that they are dead, "+
+			"then run `supnode nodes release %s`", n, n)}
+}
+
+// canResume reports whether the state still accounts for the commands that a registering process
+// has kept running. It does not after a Bump, a proof of death, a release or a removal (K3).
+func (s *State) canResume(c *Register) bool {
+	n := s.Node(c.Node)
+	return n != nil && n.ID == c.ID && n.Session.Gen == s.gen && (n.Live() || s.NeedsRelease(n.Name))
+}
+
+// editSlots calls edit with an editable copy of each slot of m that matches.
+func (s *State) editSlots(m *member, match func(*Child) bool, edit func(*Child)) {
+	for _, c := range m.matching(match) {
+		c = s.editChild(s.supervisors.get(c.Key.Supervisor), c)
+		s.note(c)
+		edit(c)
+	}
+}
+
+func (m *member) matching(match func(*Child) bool) (slots []*Child) {
+	for c := range m.slots.all() {
+		if match(c) {
+			slots = append(slots, c)
+		}
+	}
+	return slots
+}
+
+func survivesDisconnect(c *Child) bool { return c.Spec.SurvivesDisconnect() }
+
+// markDisconnected exempts a live member's keep slots from the end of its session, which must follow.
+func (s *State) markDisconnected(m *member) {
+	s.editSlots(m, survivesDisconnect, func(c *Child) { c.DisconnectedAt = max(s.clock, 1) })
+}
+
+// disconnect ends a live session without evidence that the node's processes are dead.
+func (s *State) disconnect(m *member, why string, x *sup.Crash) {
+	s.markDisconnected(m)
+	s.setNode(m, MemberDown)
+	s.loseNode(m, why, true, x)
+	s.emitForDisconnected(m, sup.EventChildDisconnected)
+}
+
+// reconnect moves the disconnected slots into the member's new session.
+func (s *State) reconnect(m *member) {
+	s.editSlots(m, (*Child).Disconnected, func(c *Child) { c.DisconnectedAt, c.Session = 0, m.node.Session })
+}
+
+func (s *State) emitForDisconnected(m *member, t sup.EventType) {
+	for _, c := range m.matching((*Child).Disconnected) {
+		s.emit(sup.Event{Type: t, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token()})
+	}
+}
+
+// freeDisconnected frees the slots of a member that was down, now that its commands are known to be dead.
+func (s *State) freeDisconnected(m *member, why string) {
+	s.editSlots(m, (*Child).Disconnected, func(c *Child) { c.DisconnectedAt = 0 })
+	s.loseSlots(m, Loss{Why: why, Failed: true})
+}
+
+func (s *State) releaseNode(c *ReleaseNode) Result {
+	m := s.member(c.Node)
+	switch {
+	case m == nil:
+		return refused(s.nodeNotFound(c.Node))
+	case m.node.Live():
+		return refused(&sup.Problem{Code: sup.CodeNodeInUse, Node: c.Node, Detail: fmt.Sprintf(
+			"cannot release node %s because it is %s; to move its children, run `supnode nodes drain %s`",
+			c.Node, m.node.Status, c.Node)})
+	case s.NeedsRelease(c.Node):
+		s.emit(sup.Event{Type: sup.EventNodeReleased, Node: c.Node})
+		s.forgetOrphans(c.Node)
+		s.freeDisconnected(m, whyReleased)
+	}
+	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
+}
+
+// mayKeep checks on_disconnect of a child that is added to a running supervisor.
+func mayKeep(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
+	if why := rec.Spec.KeepConflict(rec.Name.Depth()); why != "" && c.SurvivesDisconnect() {
+		return sup.InvalidSpec([]sup.FieldError{{Location: "on_disconnect", Message: why}})
+	}
+	return nil
+}
+
+// withoutKept removes the prospects of keep slots from the loss of a session that leaves them held.
+func (s *State) withoutKept(prospects []Prospect, held bool) []Prospect {
+	if !held {
+		return prospects
+	}
+	return slices.DeleteFunc(prospects, func(p Prospect) bool {
+		c := s.Child(p.Child.Key)
+		return c != nil && survivesDisconnect(c)
+	})
+}

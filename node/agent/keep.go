@@ -1,0 +1,35 @@
+package agent
+
+import "slices"
+
+// Commands with on_disconnect: keep survive a lapse, together with the marks and unacknowledged
+// reports. The next registration asks to resume them (K3, K4).
+
+// tracks reports whether the cluster expects reports about a child, as opposed to one that is being
+// killed because its session has ended.
+func (m *Machine) tracks(c *child) bool { return c.keep || c.session == m.session }
+
+// resumes reports whether anything of the previous session has to carry over into the next.
+func (m *Machine) resumes() bool {
+	return m.keeps > 0 || slices.ContainsFunc(m.reports.queue, func(r *report) bool { return r.keep && !r.acked })
+}
+
+// endSession is a lapse that also kills the keep commands. The next registration waits for their
+// exit, because it frees their slots.
+func (m *Machine) endSession(why string) {
+	m.lapse(why)
+	if m.attempt.resumes {
+		m.attempt = attempt{}
+	}
+	m.marks, m.reports = newMarks(), newReports()
+	if m.keeps == 0 {
+		return
+	}
+	m.keeps, m.discarded = 0, why
+	for _, k := range m.keys() {
+		if c := m.children[k]; c.keep {
+			c.keep = false
+			m.emit(Kill{Key: k, Inc: c.inc})
+		}
+	}
+}
