@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// How long before its end a certificate is told of: once at Soon, and once more at Urgent. One that lives shorter is renewed by
-// a tool, and is urgent when a quarter of its life is left.
+// Expiry warnings are logged once at Soon and again at Urgent before a certificate expires. A
+// short-lived certificate becomes urgent when a quarter of its lifetime remains.
 const (
 	Soon   = 30 * 24 * time.Hour
 	Urgent = 7 * 24 * time.Hour
 )
 
-// The metric that tells when each certificate ends.
+// The certificate expiry metric.
 const (
 	Metric      = "supnode_certificate_expiry_timestamp_seconds"
 	MetricLabel = "certificate" // its field in the config file
-	MetricHelp  = "When a certificate in use expires, as Unix time, by its field in the config file."
+	MetricHelp  = "Expiry time of a certificate in use, in Unix seconds, labeled by config field."
 )
 
-// Certificate is one that is in force.
+// Certificate describes a certificate in use.
 type Certificate struct {
 	Field       string // of the config file
 	Path        string
 	From, Until time.Time
-	Renew       string // how to make a new one
+	Renew       string // renewal instructions
 }
 
-// stage is how near the end is.
+// stage is how close a certificate is to expiry.
 type stage int
 
 const (
@@ -49,7 +49,7 @@ func (c Certificate) stage(now time.Time) stage {
 	return fine
 }
 
-// Ending says in words that the certificate ends soon, or has ended; "" when that is far.
+// Ending returns a warning if the certificate has expired or expires soon, and "" otherwise.
 func (c Certificate) Ending(now time.Time) string {
 	what, at := fmt.Sprintf("the certificate %s (%s)", c.Path, c.Field), c.Until.UTC().Format(time.RFC3339)
 	switch c.stage(now) {
@@ -61,7 +61,7 @@ func (c Certificate) Ending(now time.Time) string {
 	return fmt.Sprintf("%s expires in %s, on %s: %s", what, span(c.Until.Sub(now)), at, c.Renew)
 }
 
-// Endings are the words for those that end soon.
+// Endings returns the expiry warnings for all certificates.
 func Endings(all []Certificate, now time.Time) (texts []string) {
 	for _, c := range all {
 		if text := c.Ending(now); text != "" {
@@ -71,7 +71,7 @@ func Endings(all []Certificate, now time.Time) (texts []string) {
 	return texts
 }
 
-// span is a duration as people say it.
+// span formats a duration in days or hours where possible.
 func span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
@@ -83,10 +83,10 @@ func span(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// notices are the stages that have been told, by field.
+// notices records the last stage logged for each config field.
 type notices map[string]stage
 
-// next are the texts that are due now: one for each certificate that has come nearer to its end than was told before.
+// next returns a warning for each certificate that has reached a new stage.
 func (n *notices) next(all []Certificate, now time.Time) (texts []string) {
 	if *n == nil {
 		*n = notices{}

@@ -11,24 +11,24 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// lookEvery is how often files are looked at. They are read, not watched: a change arrives through symbolic links, renamed
-// directories and network file systems alike.
+// lookEvery is the polling interval. Unlike file notifications, polling works through symbolic
+// links, renamed directories and network file systems.
 const lookEvery = time.Second
 
-// Files are files whose content is in force while a node runs.
+// Files is a group of files that are reloaded together.
 type Files struct {
-	Name  string   // what they are, for people: the field of the config file
-	Paths []string // what is looked at
-	// Read reads the files and puts what they say in force; an error says that nothing has changed.
+	Name  string   // config field, used in log messages
+	Paths []string // files to poll
+	// Read loads and applies the files. On error it must change nothing.
 	Read func() error
-	// Certificates are those in force, whose end is told in time; nil = there are none.
+	// Certificates optionally returns the certificates in use, for expiry warnings.
 	Certificates func() []Certificate
 	Log          hclog.Logger
 
 	mu    sync.Mutex // held while the files are looked at; guards what follows
 	seen  [sha256.Size]byte
-	wrong bool // what was seen last could not be taken up
-	told  bool // and that has been said
+	wrong bool // the last reload failed
+	told  bool // the failure has been logged
 	due   notices
 }
 
@@ -40,7 +40,7 @@ func (f *Files) Open() error {
 	return f.Read()
 }
 
-// Run looks at the files until ctx ends.
+// Run polls the files until ctx is done.
 func (f *Files) Run(ctx context.Context) {
 	t := time.NewTicker(lookEvery)
 	defer t.Stop()
@@ -56,7 +56,7 @@ func (f *Files) Run(ctx context.Context) {
 	}
 }
 
-// Look reads the files now because somebody asked for it: what is wrong with them is said again.
+// Look checks the files now and logs any error, even if it was logged before.
 func (f *Files) Look() { f.look(true) }
 
 func (f *Files) look(asked bool) {
@@ -70,19 +70,19 @@ func (f *Files) look(asked bool) {
 	f.seen = now
 	f.told = f.told && !changed
 	if err := f.Read(); err != nil {
-		// Files that are being written are half there for a moment: that is said when they still are at the next look.
+		// A file may be partly written, so log only if the error persists until the next poll.
 		if asked || !changed && !f.told {
 			f.told = true
-			f.Log.Error(f.Name+" has changed and cannot be used: what was read before stays in force", "error", err)
+			f.Log.Error(f.Name+" could not be reloaded; keeping the previous contents", "error", err)
 		}
 		f.wrong = true
 		return
 	}
 	f.wrong, f.told = false, false
-	f.Log.Info(f.Name + " has changed and is in force")
+	f.Log.Info(f.Name + " reloaded")
 }
 
-// remind says which certificates end soon.
+// remind logs expiry warnings that are due.
 func (f *Files) remind(now time.Time) {
 	if f.Certificates == nil {
 		return
@@ -94,7 +94,7 @@ func (f *Files) remind(now time.Time) {
 	}
 }
 
-// digest tells contents apart. What is no regular file, a pipe for instance, can be read once only and does not change.
+// digest hashes the files. It skips pipes and other special files, which can be read only once.
 func digest(paths []string) (sum [sha256.Size]byte) {
 	h := sha256.New()
 	for _, p := range paths {

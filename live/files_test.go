@@ -63,8 +63,8 @@ func (k *kept) after(asked bool) string {
 	return k.inUse + ":" + said
 }
 
-func TestWhatWasRightStaysInForce(t *testing.T) {
-	const wrong = " has changed and cannot be used: what was read before stays in force: error=\"it is bad\"\n"
+func TestFailedReloadKeepsPreviousContents(t *testing.T) {
+	const wrong = " could not be reloaded; keeping the previous contents: error=\"it is bad\"\n"
 	k := keep(t, "one")
 	var got []string
 	look := func(asked bool) { got = append(got, k.after(asked)) }
@@ -78,14 +78,14 @@ func TestWhatWasRightStaysInForce(t *testing.T) {
 	look(true)  // and to whoever asks
 	k.write("two")
 	look(false)
-	want := []string{"one:", "two: has changed and is in force\n", "two:", "two:" + wrong, "two:", "two:" + wrong, "two: has changed and is in force\n"}
+	want := []string{"one:", "two: reloaded\n", "two:", "two:" + wrong, "two:", "two:" + wrong, "two: reloaded\n"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
 	if err := os.Remove(k.path); err != nil {
 		t.Fatal(err)
 	}
-	if now := k.after(true); !strings.HasPrefix(now, "two: has changed and cannot be used") || !strings.Contains(now, "no such file") {
+	if now := k.after(true); !strings.HasPrefix(now, "two: could not be reloaded") || !strings.Contains(now, "no such file") {
 		t.Error(now)
 	}
 }

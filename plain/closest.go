@@ -2,7 +2,7 @@ package plain
 
 import "strings"
 
-// Closest is the known name that was probably meant; empty when none is near.
+// Closest returns the known name most similar to name, or "" if none is close.
 func Closest(name string, known []string) string {
 	best, distance := "", len(name)/2+1
 	for _, k := range known {
@@ -13,7 +13,7 @@ func Closest(name string, known []string) string {
 	return best
 }
 
-// edits is the least number of characters to insert, delete, replace or swap with a neighbour that makes b of a.
+// edits returns the edit distance between a and b, counting an adjacent swap as one edit.
 func edits(a, b string) int {
 	rows := make([][]int, len(a)+1)
 	for i := range rows {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// List is a list within a sentence: a, b and c.
+// List joins words as in "a, b and c".
 func List(words []string) string {
 	last := len(words) - 1
 	if last < 1 {
@@ -14,7 +14,7 @@ func List(words []string) string {
 	return strings.Join(words[:last], ", ") + " and " + words[last]
 }
 
-// Count is a number of things: 1 entry, 2 entries.
+// Count formats n with the singular or plural noun: "1 entry", "2 entries".
 func Count[N int | uint64](n N, one, more string) string {
 	if n == 1 {
 		more = one

@@ -1,6 +1,5 @@
-// Package plain takes in what people write: text files as they save them, with a byte-order mark, in UTF-16, with the line ends of
-// Windows (Text); a name with a slip in it (Closest); an address (IsLoopback). Of a file comes UTF-8 with a newline after each line,
-// so that nobody behind it needs to know.
+// Package plain has helpers for human-readable text: it normalizes file encodings, suggests
+// corrections for misspelled names, recognizes loopback addresses and formats lists and counts.
 package plain
 
 import (
@@ -12,17 +11,18 @@ import (
 	"unicode/utf8"
 )
 
-// ErrUTF16 says that a file is UTF-16 without the mark that would say so.
+// ErrUTF16 means that a file appears to be UTF-16 but has no byte order mark.
 var ErrUTF16 = errors.New("this looks like UTF-16 text; save it as UTF-8")
 
-// NotUTF8 says where a file is no UTF-8 text; both count from 1.
+// NotUTF8 is the position of the first invalid UTF-8 sequence. Lines and columns start at 1.
 type NotUTF8 struct{ Line, Column int }
 
 func (e *NotUTF8) Error() string {
 	return fmt.Sprintf("line %d, column %d: this is not UTF-8 text; save the file as UTF-8", e.Line, e.Column)
 }
 
-// Text is a file's text. The error is ErrUTF16 or a *NotUTF8.
+// Text converts a file to UTF-8 with LF line endings and no byte order mark. The error is ErrUTF16
+// or a *NotUTF8.
 func Text(file []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(file, []byte("\ufeff")):

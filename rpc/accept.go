@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// accept answers the listener until Close.
+// accept accepts connections until Close.
 func (p *Port) accept() {
 	const firstDelay, maxDelay = 5 * time.Millisecond, time.Second
 	delay := firstDelay
@@ -18,7 +18,7 @@ func (p *Port) accept() {
 			if p.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			p.log.Error("cannot accept connections on the node port, trying again", "error", err, "in", delay)
+			p.log.Error("cannot accept connections on the node port; retrying", "error", err, "retry_in", delay)
 			select {
 			case <-p.ctx.Done():
 				return
@@ -31,7 +31,7 @@ func (p *Port) accept() {
 		c := &conn{Conn: raw, raw: raw, port: p, accepted: true}
 		if why := p.admit(c); why != "" {
 			raw.Close()
-			p.warn("closed a connection on arrival", "from", raw.RemoteAddr().String(), "why", why)
+			p.warn("rejected a connection before its handshake", "from", raw.RemoteAddr().String(), "reason", why)
 			continue
 		}
 		if !p.start(func() { p.serve(c) }) {
@@ -41,8 +41,8 @@ func (p *Port) accept() {
 	}
 }
 
-// admit counts an accepted connection; a text says why it is one too many. Strangers never have all the room: where too many are
-// in their handshake, the one that came first makes way, and nodes finish theirs long before.
+// admit registers an accepted connection, or returns the reason for rejecting it. When too many
+// handshakes are pending it evicts the oldest, so that idle connections cannot lock out nodes.
 func (p *Port) admit(c *conn) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +62,7 @@ func (p *Port) admit(c *conn) string {
 	return ""
 }
 
-// greeted ends a connection's handshake; a text says why a node has one connection too many.
+// greeted records the end of a handshake. It returns a reason if the connection must be closed.
 func (p *Port) greeted(c *conn, ok bool) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,27 +72,27 @@ func (p *Port) greeted(c *conn, ok bool) string {
 	if !ok {
 		return ""
 	}
-	if why := p.revocation(c); why != "" { // since it was judged
+	if why := p.revocation(c); why != "" { // revoked during the handshake
 		return why
 	}
 	most := maxPeerConnections
 	if c.tunnel {
 		most = maxPeerTunnels
 	}
-	if p.peers[c.party()] >= most {
-		return fmt.Sprintf("node %s has %d connections already", c.peer, most)
+	if p.peers[c.quotaKey()] >= most {
+		return fmt.Sprintf("node %s has reached the limit of %d connections", c.peer, most)
 	}
-	p.peers[c.party()]++
+	p.peers[c.quotaKey()]++
 	c.counted = true
 	return ""
 }
 
-// serve answers one accepted connection: handshake, then what its class asks for.
+// serve performs the handshake and dispatches the connection by its traffic class.
 func (p *Port) serve(c *conn) {
-	g, ok := p.welcome(c)
+	g, ok := p.acceptHandshake(c)
 	c.tunnel = g.Class == classTunnel
 	if why := p.greeted(c, ok); why != "" {
-		p.warn("closed a connection", "from", c.raw.RemoteAddr().String(), "why", why)
+		p.warn("closed a connection", "from", c.raw.RemoteAddr().String(), "reason", why)
 		ok = false
 	}
 	if !ok {
@@ -127,7 +127,7 @@ func (p *Port) serve(c *conn) {
 		p.mu.Lock()
 		f := p.onTunnel
 		p.mu.Unlock()
-		patient(c.raw)
+		clearUserTimeout(c.raw)
 		f(g.From, g.Ticket, c)
 		c.Close()
 	}

@@ -20,7 +20,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The files of a CA, and how long what it issues is in force unless told otherwise.
+// CA file names and default certificate lifetimes.
 const (
 	CAFile    = "ca.pem"
 	CAKeyFile = "ca-key.pem"
@@ -31,22 +31,23 @@ const (
 	backdate = time.Hour
 )
 
-// CA is a cluster's certificate authority. Whoever has its key can be any node: ca-key.pem belongs on no node.
+// CA is a cluster's certificate authority. Its key can impersonate any node, so ca-key.pem should
+// not be stored on nodes.
 type CA struct {
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// NewCA makes a CA, in dir: ca.pem for every node, and ca-key.pem (0600) for whoever issues. It overwrites nothing.
-// valid 0 is DefaultCAValidity.
+// NewCA creates ca.pem and ca-key.pem (mode 0600) in dir. It never overwrites a file. If valid is
+// zero, it uses DefaultCAValidity.
 func NewCA(dir string, valid time.Duration) (*CA, error) {
 	if valid == 0 {
 		valid = DefaultCAValidity
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a CA: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	t, err := caTemplate(valid)
 	if err != nil {
@@ -54,19 +55,19 @@ func NewCA(dir string, valid time.Duration) (*CA, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("make a CA: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	if err := writePair(filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile), der, key); err != nil {
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("make a CA: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	return &CA{dir: dir, cert: cert, key: key}, nil
 }
 
-// LoadCA reads a CA that NewCA made.
+// LoadCA reads a CA created by NewCA.
 func LoadCA(dir string) (*CA, error) {
 	certPath, keyPath := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
 	certPEM, err := os.ReadFile(certPath)
@@ -83,7 +84,7 @@ func LoadCA(dir string) (*CA, error) {
 	}
 	block, _ := pem.Decode(keyPEM)
 	if block == nil {
-		return nil, fmt.Errorf("%s holds no PEM key", keyPath)
+		return nil, fmt.Errorf("%s contains no PEM key", keyPath)
 	}
 	k, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -96,12 +97,13 @@ func LoadCA(dir string) (*CA, error) {
 	return &CA{dir: dir, cert: certs[0], key: key}, nil
 }
 
-// hostName is what a name in a certificate looks like; a star may stand for its first label.
+// hostName matches a DNS name, optionally with a leading wildcard label.
 var hostName = regexp.MustCompile(`^(\*|[A-Za-z0-9_-]{1,63})(\.[A-Za-z0-9_-]{1,63})*$`)
 
-// IssueNode makes a node's certificate and key, in dir: NAME.pem and NAME-key.pem (0600), good for serving and for
-// dialling. Its DNS names have the node's name, which is what other nodes check, and those of hosts; IP addresses among hosts become IP names.
-// It overwrites nothing. valid 0 is DefaultNodeValidity; no certificate outlives the CA.
+// IssueNode creates NAME.pem and NAME-key.pem (mode 0600) in dir, for both server and client
+// authentication. The subject alternative names are the node name, which peers verify, and hosts.
+// It never overwrites a file. If valid is zero, it uses DefaultNodeValidity. The certificate
+// expires no later than the CA.
 func (ca *CA) IssueNode(dir string, node sup.NodeName, hosts []string, valid time.Duration) (TLSFiles, error) {
 	if !node.Valid() {
 		return TLSFiles{}, errors.New(node.Wrong())
@@ -139,12 +141,13 @@ func (ca *CA) IssueNode(dir string, node sup.NodeName, hosts []string, valid tim
 	return f, writePair(f.Cert, f.Key, der, key)
 }
 
-// CAName is what Renew takes for the CA itself. No node has a certificate of this name beside its CA's.
+// CAName selects the CA's own certificate in Renew.
 const CAName = "ca"
 
-// Renew replaces the first certificate in NAME.pem, beside the CA's, by one with the same names and key. A node's is in force for
-// DefaultNodeValidity, but not beyond the CA's own end. The CA's own, CAName, is for DefaultCAValidity: what was signed before
-// it is good with it, and what is signed after it is good with the former one, until that ends.
+// Renew replaces the first certificate in NAME.pem in the CA's directory, keeping its names and
+// key. A node certificate is valid for DefaultNodeValidity, but not beyond the CA's expiry. The CA
+// certificate (CAName) is valid for DefaultCAValidity; the old and new CA certificates verify the
+// same node certificates.
 func (ca *CA) Renew(name sup.NodeName) (path string, until time.Time, err error) {
 	path, err = filepath.EvalSymlinks(filepath.Join(ca.dir, string(name)+".pem"))
 	if err != nil {
@@ -218,7 +221,7 @@ func (ca *CA) nodeTemplate(node sup.NodeName, valid time.Duration) (*x509.Certif
 func template(name string, valid time.Duration) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("make a serial number: %w", err)
+		return nil, fmt.Errorf("generate serial number: %w", err)
 	}
 	now := time.Now()
 	return &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name},
@@ -246,7 +249,7 @@ func writePair(certPath, keyPath string, der []byte, key *ecdsa.PrivateKey) erro
 func writeNew(path string, mode fs.FileMode, blocks ...*pem.Block) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists already: move it away first, or choose another directory", path)
+		return fmt.Errorf("%s already exists: move it or choose another directory", path)
 	}
 	if err != nil {
 		return err

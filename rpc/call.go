@@ -51,22 +51,24 @@ type target struct {
 // errCancelled says that the caller gave up before anything was sent.
 var errCancelled = errors.New("cancelled")
 
-// errStale says that a pooled connection turned out to be over before anything was sent on it.
-var errStale = errors.New("the connection was over")
+// errStale means that a pooled connection was found closed before anything was sent.
+var errStale = errors.New("connection is closed")
 
 // idleCaller is how long a call connection without calls is kept.
 const idleCaller = time.Minute
 
-// Call asks node to, at addr, and decodes its answer into resp (nil = drop it). Without a deadline in ctx it takes
-// DefaultCallTimeout at most. A *supervisor.Problem and a *NotLeader come back as they were returned there. An error
-// that wraps ErrOutcomeUnknown means that the request was sent and may have been carried out; after any other error that
-// is not the other node's answer nothing was.
+// Call invokes method on node to at addr and decodes the response into resp, which may be nil. If
+// ctx has no deadline, DefaultCallTimeout applies.
+//
+// A *supervisor.Problem or *NotLeader from the handler is returned unchanged. An error wrapping
+// ErrOutcomeUnknown means that the request was sent and may have been executed. Any other local
+// error means that it was not sent.
 func (p *Port) Call(ctx context.Context, addr string, to sup.NodeName, method string, req, resp any) error {
 	select {
 	case p.calls <- struct{}{}:
 		defer func() { <-p.calls }()
 	default:
-		return busy(p.cfg.Node, "calls to other nodes", MaxCalls)
+		return busy(p.cfg.Node, "outgoing RPCs", MaxCalls)
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -114,18 +116,18 @@ func (p *Port) Call(ctx context.Context, addr string, to sup.NodeName, method st
 		return nil
 	}
 	if err := Decode(r.Body, resp); err != nil {
-		return fmt.Errorf("call %s of node %s: %w: its answer cannot be read: %w", method, to, ErrOutcomeUnknown, err)
+		return fmt.Errorf("call %s of node %s: %w: cannot decode the response: %w", method, to, ErrOutcomeUnknown, err)
 	}
 	return nil
 }
 
-// requestFor is the body of a request for a node whose program reads that version. What an older one does not know it would
-// refuse, or worse, carry out in part.
+// requestFor encodes a request for a peer with the given format version. It rejects requests that
+// use newer fields, which the peer might otherwise execute in part.
 func requestFor(req any, to sup.NodeName, reads int) ([]byte, error) {
 	if reads < format.Version {
 		if needs, place := format.Needs(req); needs > reads {
 			return nil, &sup.Problem{Code: sup.CodeOlderNodes, Node: to, Reasons: []sup.NodeReason{{Node: to, Reason: "it runs an older supnode"}},
-				Detail: fmt.Sprintf("node %s runs an older supnode, which does not know %s: install this version there, then run `supnode cluster upgrade`", to, place)}
+				Detail: fmt.Sprintf("node %s runs an older supnode, which does not support %s: install this version on that node, then run `supnode cluster upgrade`", to, place)}
 		}
 		req = format.For(req, reads)
 	}
@@ -196,7 +198,7 @@ func (cl *caller) run() {
 			break
 		}
 		if m.Response == nil {
-			err = errors.New("it sent something that is not a response")
+			err = errors.New("unexpected frame instead of a response")
 			break
 		}
 		cl.mu.Lock()
@@ -246,7 +248,7 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 		cl.drop(id)
 		switch {
 		case begun:
-			return nil, fmt.Errorf("%w: the connection broke while the request was sent: %w", ErrOutcomeUnknown, err)
+			return nil, fmt.Errorf("%w: connection lost while sending the request: %w", ErrOutcomeUnknown, err)
 		case err == errCancelled:
 			return nil, ctx.Err()
 		}
@@ -259,7 +261,7 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 			cl.mu.Lock()
 			why := cl.broken
 			cl.mu.Unlock()
-			return nil, fmt.Errorf("%w: the connection broke before the answer came: %w", ErrOutcomeUnknown, why)
+			return nil, fmt.Errorf("%w: connection lost before the response arrived: %w", ErrOutcomeUnknown, why)
 		}
 		return r, nil
 	case <-ctx.Done():
@@ -271,7 +273,7 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 			cl.retire()
 		}
 		cl.abandon(id)
-		return nil, fmt.Errorf("%w: no answer in time: %w", ErrOutcomeUnknown, ctx.Err())
+		return nil, fmt.Errorf("%w: timed out waiting for the response: %w", ErrOutcomeUnknown, ctx.Err())
 	}
 }
 

@@ -230,7 +230,7 @@ func TestABrokenConnectionLeavesTheOutcomeUnknown(t *testing.T) {
 		t.Errorf("cut after the request was read: %v", err)
 	}
 	if errors.Is(err, io.EOF) {
-		expect.Error(t, err, "the connection broke before the answer came")
+		expect.Error(t, err, "connection lost before the response arrived")
 	}
 	var got string
 	if err := q.Call(t.Context(), proxy.Addr, "n1", "echo", "hi", &got); err != nil || got != "n2:hi" {

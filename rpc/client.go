@@ -6,40 +6,40 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Client is whom a node asks another one for: a client of its admin address. The node that is asked judges it, by its own
-// tokens. A node that asks for nobody else has none.
+// Client is the admin API client on whose behalf a node makes a call. The receiving node authorizes
+// it against its own tokens.
 type Client struct {
-	Token string   `cbor:"1,keyasint,omitempty"` // as it was sent; empty = none was
-	Role  sup.Role `cbor:"2,keyasint,omitempty"` // that what it asks for needs
+	Token string   `cbor:"1,keyasint,omitempty"` // as presented; empty if none
+	Role  sup.Role `cbor:"2,keyasint,omitempty"` // required by the request
 }
 
 type clientKey struct{}
 
-// ForClient says for whom calls are made with ctx.
+// ForClient returns a context whose calls are made on behalf of c.
 func ForClient(ctx context.Context, c Client) context.Context {
 	return context.WithValue(ctx, clientKey{}, &c)
 }
 
-// SameClient is ctx for the client of another one.
+// SameClient returns ctx with the client of the context of.
 func SameClient(ctx, of context.Context) context.Context {
 	return context.WithValue(ctx, clientKey{}, ClientOf(of))
 }
 
-// ClientOf is for whom calls are made with ctx; nil = for the node itself.
+// ClientOf returns the client of ctx, or nil if the node calls on its own behalf.
 func ClientOf(ctx context.Context) *Client {
 	c, _ := ctx.Value(clientKey{}).(*Client)
 	return c
 }
 
-// Caller is who makes a call that is being handled.
+// Caller describes the origin of a call that is being handled.
 type Caller struct {
-	Client *Client // nil = the node asks by itself, or does not say
-	Says   bool    // the node's program says for whom it asks; the first release does not
+	Client *Client // nil if the node calls on its own behalf, or if Says is false
+	Says   bool    // the calling node forwards client identities (format version 2 or later)
 }
 
 type callerKey struct{}
 
-// CallerOf is who makes the call whose handler has ctx.
+// CallerOf returns the caller from a handler's context.
 func CallerOf(ctx context.Context) Caller {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c

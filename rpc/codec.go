@@ -42,7 +42,7 @@ func decMode(o cbor.DecOptions) cbor.DecMode {
 	return m
 }
 
-// Encode makes the body of a call from a value.
+// Encode encodes a request or response body.
 func Encode(v any) ([]byte, error) { return encoding.Marshal(v) }
 
 // Decode reads the body of a call into the value that v points to; unknown fields are errors.

@@ -17,20 +17,20 @@ type conn struct {
 	peer     sup.NodeName
 	reads    int  // the format.Version of the other end's program; known once the handshake is over
 	parcels  int  // the newest form of messages that it reads; 0 = CBOR
-	guarded  bool // the other end, which was dialled, judges clients
+	guarded  bool // the dialed peer requires client tokens
 	accepted bool
 	tunnel   bool // accepted, for a tunnel
 	counted  bool // among its peer's; guarded by port.mu
 	once     sync.Once
 }
 
-// party is whose connections are counted together.
-type party struct {
+// quotaKey identifies the connections that count against one limit.
+type quotaKey struct {
 	node   sup.NodeName
 	tunnel bool
 }
 
-func (c *conn) party() party { return party{c.peer, c.tunnel} }
+func (c *conn) quotaKey() quotaKey { return quotaKey{c.peer, c.tunnel} }
 
 // Close breaks the connection at once; data that the kernel has is still sent. It never waits for the peer, as TLS would for its
 // closing alert: frames carry their own length.

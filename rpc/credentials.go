@@ -11,8 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// credentials are the node's identity as its TLS files say now. Each handshake takes one identity, whole; connections that
-// are open keep theirs.
+// credentials holds the current TLS identity. A reload affects only new connections.
 type credentials struct {
 	paths TLSFiles
 	files live.Files
@@ -65,7 +64,7 @@ func sooner(a, b *x509.Certificate) *x509.Certificate {
 	return a
 }
 
-// ReadCertificates reads a node's TLS files as its start does, and says which certificates it would use.
+// ReadCertificates validates a node's TLS files and returns the certificates it would use.
 func ReadCertificates(f TLSFiles, node sup.NodeName) ([]live.Certificate, error) {
 	c, err := openCredentials(f, node, hclog.NewNullLogger())
 	if err != nil {
@@ -74,7 +73,7 @@ func ReadCertificates(f TLSFiles, node sup.NodeName) ([]live.Certificate, error)
 	return c.certificates(), nil
 }
 
-// Certificates are those that the port proves its name with; none without TLS.
+// Certificates returns the certificates in use, or nil without TLS.
 func (p *Port) Certificates() []live.Certificate {
 	if p.tls == nil {
 		return nil
@@ -82,7 +81,7 @@ func (p *Port) Certificates() []live.Certificate {
 	return p.tls.certificates()
 }
 
-// Reread looks at the TLS files now; the port does so every second by itself.
+// Reread reloads the TLS files now. The port also checks them every second.
 func (p *Port) Reread() {
 	if p.tls != nil {
 		p.tls.files.Look()

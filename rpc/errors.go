@@ -9,17 +9,17 @@ import (
 )
 
 var (
-	// ErrClosed says that the port or the connection was closed on this side.
+	// ErrClosed means that the port or connection was closed locally.
 	ErrClosed = errors.New("rpc: closed")
-	// ErrOutcomeUnknown says that a request may or may not have been carried out: it was sent, and its answer did not
-	// come. Only a request with an idempotency key may be sent again.
+	// ErrOutcomeUnknown means that a request was sent but no response arrived, so it may have been
+	// executed. Only a request with an idempotency key is safe to retry.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrFrameTooLarge says that a frame exceeds MaxFrame; nothing of it was sent.
+	// ErrFrameTooLarge means that a frame exceeds MaxFrame. No part of it was sent.
 	ErrFrameTooLarge = errors.New("frame is too large")
 )
 
-// NotLeader says that the node asked is not the leader, and which one is as far as it knows. A handler may return it;
-// it crosses the wire as itself.
+// NotLeader is returned by a node that is not the leader, and names the leader if known. When a
+// handler returns it, the caller receives the same type.
 type NotLeader struct {
 	Leader sup.NodeName // empty = not known
 	Addr   string       // of the leader's node port; empty = not known
@@ -29,17 +29,17 @@ func (e *NotLeader) Error() string {
 	if e.Leader == "" {
 		return "not the leader, and no leader is known"
 	}
-	return fmt.Sprintf("not the leader, which is %s at %s", e.Leader, e.Addr)
+	return fmt.Sprintf("not the leader; the leader is %s at %s", e.Leader, e.Addr)
 }
 
-// RefusedError is a handshake that the other node refused; Why is its text.
+// RefusedError means that the peer rejected the handshake. Why is the peer's explanation.
 type RefusedError struct {
 	Node sup.NodeName // the node that was meant
 	Addr string
 	Why  string
-	// Cluster is the UUID of the other node's cluster, when it refused for being of another one.
+	// Cluster is the peer's cluster UUID, if a cluster mismatch was the reason.
 	Cluster string
-	// Recovered says that Cluster is what this node's own was recovered as.
+	// Recovered reports that Cluster was recovered from this node's cluster.
 	Recovered bool
 }
 
@@ -47,7 +47,8 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("node %s at %s refused the connection: %s", e.Node, e.Addr, e.Why)
 }
 
-// TurnedAway reports whether a dial failed for what one of both sides is or has: until somebody changes that, so does the next.
+// TurnedAway reports whether a dial failed because of configuration or credentials, in which case
+// an immediate retry would fail too.
 func TurnedAway(err error) bool {
 	return errors.As(err, new(*RefusedError)) || errors.As(err, new(*certificateError)) || errors.Is(err, errNotOurs) || errors.Is(err, errAlert)
 }
@@ -60,14 +61,14 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.Text) }
 
-// unserved is what a node says of a method that it does not have. Earlier versions say it in the same words.
+// unserved marks the error for an unknown method. Released versions depend on this text.
 const unserved = "is not served by node"
 
-// Unserved reports whether the node does not know what it was asked: it is of another version.
+// Unserved reports whether the peer's version does not support the method.
 func (e *RemoteError) Unserved() bool { return strings.Contains(e.Text, unserved) }
 
-// busy is the refusal of one call too many.
+// busy returns the error for a call beyond a concurrency limit.
 func busy(node sup.NodeName, what string, bound int) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeBusy, Node: node, Bound: int64(bound),
-		Detail: fmt.Sprintf("node %s has %d %s under way, try again in a moment", node, bound, what)}
+		Detail: fmt.Sprintf("node %s has %d %s in progress; try again later", node, bound, what)}
 }

@@ -11,12 +11,12 @@ func LimitFrames(p *Port, n int) { p.maxFrame = n }
 // LimitStream lowers MaxFrame for what one end of a stream sends and takes.
 func LimitStream(s *SyncConn, n int) { s.f.limit = n }
 
-// LimitCrowd bounds the connections of a port.
-func LimitCrowd(p *Port, accepted, greeting int) {
+// LimitConnections bounds the connections of a port.
+func LimitConnections(p *Port, accepted, greeting int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.maxAccepted, p.maxGreeting = accepted, greeting
 }
 
-// ReadLastWords reads what a port's guardian says for it.
-var ReadLastWords = readLastWords
+// ReadCrashReport reads what a port's guardian says for it.
+var ReadCrashReport = readCrashReport

@@ -95,7 +95,7 @@ func (f *framed) read(v any) error {
 		return f.because(err)
 	}
 	if err := decoding.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("a frame that cannot be read: %w", err)
+		return fmt.Errorf("decode frame: %w", err)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 		}
 		if err != nil {
 			if err = f.because(err); errors.Is(err, os.ErrDeadlineExceeded) {
-				err = fmt.Errorf("the peer took nothing for %v: %w", f.timeout, err)
+				err = fmt.Errorf("peer accepted no data for %v: %w", f.timeout, err)
 			}
 			f.close()
 			return true, err

@@ -103,7 +103,7 @@ func FuzzLastWords(f *testing.F) {
 	f.Add([]byte("supnode-last-words {"))
 	f.Add([]byte("SSH-2.0"))
 	f.Fuzz(func(t *testing.T, said []byte) {
-		if x := rpc.ReadLastWords(said); x != nil {
+		if x := rpc.ReadCrashReport(said); x != nil {
 			if _, err := rpc.Encode(x); err != nil {
 				t.Errorf("%+v: %v", x, err)
 			}

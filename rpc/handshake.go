@@ -79,7 +79,7 @@ type reply struct {
 	Addr      string       `cbor:"7,keyasint,omitempty"`  // with NotLeader
 	Cluster   string       `cbor:"8,keyasint,omitempty"`  // with Refused, when it is for this cluster's sake
 	Reads     int          `cbor:"9,keyasint,omitempty"`  // as in the greeting
-	Guarded   bool         `cbor:"10,keyasint,omitempty"` // the node judges the clients of others by its tokens
+	Guarded   bool         `cbor:"10,keyasint,omitempty"` // the node requires client tokens
 	Recovered bool         `cbor:"11,keyasint,omitempty"` // with Cluster: it was recovered out of the one that the greeting names
 	Parcels   int          `cbor:"12,keyasint,omitempty"` // as in the greeting
 }
@@ -95,8 +95,8 @@ func opening(v any) ([]byte, error) {
 	return append(preamble(), f...), nil
 }
 
-// welcome is the server's side of the handshake; false means that the connection is over and that it has been logged.
-func (p *Port) welcome(c *conn) (greeting, bool) {
+// acceptHandshake is the server's side of the handshake; false means that the connection is over and that it has been logged.
+func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	tune(c.raw)
 	deadline := time.Now().Add(p.cfg.HandshakeTimeout)
 	if err := c.raw.SetDeadline(deadline); err != nil {
@@ -115,23 +115,23 @@ func (p *Port) welcome(c *conn) (greeting, bool) {
 	if n, err := io.ReadFull(c, head[:]); err != nil {
 		switch {
 		case n > 0 || p.tls != nil && errors.Is(err, os.ErrDeadlineExceeded):
-			p.warn("closed a connection that did not finish its handshake", "from", from, "error", err)
+			p.warn("closed a connection with an incomplete handshake", "from", from, "error", err)
 		default:
-			p.log.Debug("a connection said nothing", "from", from, "error", err)
+			p.log.Debug("connection closed without sending data", "from", from, "error", err)
 		}
 		return greeting{}, false
 	}
 	switch {
 	case p.tls == nil && head[0] == 0x16 && head[1] == 0x03:
-		p.warn("refused a node that speaks TLS: this node has no rpc.tls", "from", from)
-		p.refuse(c, reply{Refused: fmt.Sprintf("node %s speaks plain text and this one TLS: give both rpc.tls, or neither", p.cfg.Node)})
+		p.warn("rejected a TLS connection because rpc.tls is not set", "from", from)
+		p.refuse(c, reply{Refused: fmt.Sprintf("node %s uses plain text but this node uses TLS: set rpc.tls on both nodes or on neither", p.cfg.Node)})
 		return greeting{}, false
 	case string(head[:len(magic)]) != magic:
-		p.warn("closed a connection that does not speak the node protocol", "from", from, "began_with", fmt.Sprintf("%q", head[:]))
+		p.warn("closed a connection that does not speak the node protocol", "from", from, "first_bytes", fmt.Sprintf("%q", head[:]))
 		return greeting{}, false
 	case head[len(magic)] != protocolVersion:
-		p.warn("refused a node of another protocol version", "from", from, "its_version", head[len(magic)], "ours", protocolVersion)
-		p.refuse(c, reply{Refused: fmt.Sprintf("node %s (supnode %s) speaks protocol version %d, not %d: run versions that speak the same",
+		p.warn("rejected a node with a different protocol version", "from", from, "peer_version", head[len(magic)], "version", protocolVersion)
+		p.refuse(c, reply{Refused: fmt.Sprintf("node %s (supnode %s) speaks protocol version %d, not %d: install compatible versions",
 			p.cfg.Node, p.cfg.Version, protocolVersion, head[len(magic)])})
 		return greeting{}, false
 	}
@@ -142,17 +142,17 @@ func (p *Port) welcome(c *conn) (greeting, bool) {
 		err = lenient.Unmarshal(b, &g)
 	}
 	if err == nil && (!g.From.Valid() || g.Class < classRaft || g.Class > classTunnel) {
-		err = fmt.Errorf("it calls itself %.80q and wants %v", g.From, g.Class)
+		err = fmt.Errorf("invalid node name %.80q or traffic class (%v)", g.From, g.Class)
 	}
 	if err != nil {
-		p.warn("closed a connection with a greeting that cannot be read", "from", from, "error", err)
+		p.warn("closed a connection with an invalid handshake", "from", from, "error", err)
 		return greeting{}, false
 	}
 	c.peer, c.reads, c.parcels = g.From, max(g.Reads, 1), g.Parcels
-	r := p.judge(c, g)
+	r := p.checkGreeting(c, g)
 	if !r.OK {
 		if !r.NotLeader {
-			p.warn("refused a connection", "node", g.From, "from", from, "for", g.Class.String(), "why", r.Refused)
+			p.warn("refused a connection", "node", g.From, "from", from, "class", g.Class.String(), "reason", r.Refused)
 		}
 		p.refuse(c, r)
 		return greeting{}, false
@@ -165,14 +165,14 @@ func (p *Port) welcome(c *conn) (greeting, bool) {
 		err = c.raw.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		p.log.Debug("a handshake broke", "node", g.From, "from", from, "error", err)
+		p.log.Debug("handshake failed", "node", g.From, "from", from, "error", err)
 		return greeting{}, false
 	}
 	return g, true
 }
 
-// judge decides whether a greeting is welcome.
-func (p *Port) judge(c *conn, g greeting) reply {
+// checkGreeting authenticates a greeting and returns the reply.
+func (p *Port) checkGreeting(c *conn, g greeting) reply {
 	p.mu.Lock()
 	cluster, cameFrom, leader, served, guarded, revoked, raft := p.cluster, p.cameFrom, p.leader, p.serves(g.Class), p.guarded, p.revocation(c), p.raft
 	p.mu.Unlock()
@@ -183,13 +183,13 @@ func (p *Port) judge(c *conn, g greeting) reply {
 	case revoked != "":
 		r.Refused = revoked
 	case g.To != p.cfg.Node:
-		r.Refused = fmt.Sprintf("this is node %s, not %s: an address in cluster.servers leads to the wrong node", p.cfg.Node, g.To)
+		r.Refused = fmt.Sprintf("this is node %s, not %s: an address in cluster.servers points to the wrong node", p.cfg.Node, g.To)
 	case cluster != "" && g.Cluster != "" && cluster != g.Cluster:
 		r.Cluster = cluster
-		r.Refused = fmt.Sprintf("node %s belongs to cluster %s, yours is %s: an address in cluster.servers leads to another cluster, or node.data_dir is another's",
+		r.Refused = fmt.Sprintf("node %s belongs to cluster %s, yours is %s: an address in cluster.servers points to another cluster, or node.data_dir belongs to one",
 			p.cfg.Node, cluster, g.Cluster)
 		if r.Recovered = cameFrom != nil && cameFrom(g.Cluster); r.Recovered {
-			r.Refused = fmt.Sprintf("cluster %s was recovered, and goes on as cluster %s", g.Cluster, cluster)
+			r.Refused = fmt.Sprintf("cluster %s was recovered as cluster %s", g.Cluster, cluster)
 		}
 	case !served && g.Class == classSync:
 		r.NotLeader, r.Refused = true, "not the leader"
@@ -239,19 +239,19 @@ func (p *Port) refuse(c *conn, r reply) {
 	linger(c.raw)
 }
 
-// tlsFailed explains a TLS handshake that failed. A node without rpc.tls is told so in its own tongue.
+// tlsFailed logs a failed TLS handshake. A peer without rpc.tls gets a plain-text refusal.
 func (p *Port) tlsFailed(c *conn, from string, err error) {
 	var rec tls.RecordHeaderError
 	switch {
 	case p.ctx.Err() != nil: // the port closes
 	case errors.As(err, &rec) && rec.Conn != nil && string(rec.RecordHeader[:len(magic)]) == magic:
-		p.warn("refused a node that speaks plain text: this node has rpc.tls", "from", from)
+		p.warn("rejected a plain-text connection because rpc.tls is set", "from", from)
 		c.Conn = c.raw
-		p.refuse(c, reply{Refused: fmt.Sprintf("node %s speaks TLS and this one plain text: give both rpc.tls, or neither", p.cfg.Node)})
+		p.refuse(c, reply{Refused: fmt.Sprintf("node %s uses TLS but this node uses plain text: set rpc.tls on both nodes or on neither", p.cfg.Node)})
 	case errors.As(err, &rec):
-		p.warn("closed a connection that does not speak TLS", "from", from, "began_with", fmt.Sprintf("%q", rec.RecordHeader[:]))
+		p.warn("closed a connection that does not speak TLS", "from", from, "first_bytes", fmt.Sprintf("%q", rec.RecordHeader[:]))
 	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):
-		p.log.Debug("a connection said nothing", "from", from)
+		p.log.Debug("connection closed without sending data", "from", from)
 	case errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded):
 		p.log.Debug("a connection did not finish its TLS handshake", "from", from, "error", err)
 	default:
@@ -311,7 +311,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		case ctx.Err() == context.Canceled:
 			err = context.Canceled
 		case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded):
-			err = fmt.Errorf("node %s at %s took the connection but did not finish the handshake in time: %w", to, addr, context.DeadlineExceeded)
+			err = fmt.Errorf("node %s at %s accepted the connection but did not finish the handshake in time: %w", to, addr, context.DeadlineExceeded)
 		}
 	}()
 	if p.tls != nil {
@@ -319,7 +319,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 			return p.tlsRefused(addr, to, err)
 		}
 		if !names(c.Conn.(*tls.Conn).ConnectionState(), to) {
-			return &certificateError{words: fmt.Sprintf("the certificate of the node at %s does not name %s: its address in cluster.servers leads elsewhere, or its rpc.tls.cert is another node's", addr, to)}
+			return &certificateError{message: fmt.Sprintf("the certificate of the node at %s does not name %s: check its address in cluster.servers and its rpc.tls.cert", addr, to)}
 		}
 	}
 	p.mu.Lock()
@@ -334,7 +334,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		return err
 	}
 	if _, err := c.Write(out); err != nil {
-		return fmt.Errorf("greet node %s at %s: %w", to, addr, err)
+		return fmt.Errorf("handshake with node %s at %s: %w", to, addr, err)
 	}
 	r, err := readReply(c)
 	if err != nil {
@@ -345,18 +345,18 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		return &NotLeader{Leader: r.Leader, Addr: r.Addr}
 	case !r.OK:
 		if r.Recovered && r.From == to {
-			p.isRecovered(g.Cluster, r.Cluster)
+			p.notifyRecovered(g.Cluster, r.Cluster)
 		}
 		return &RefusedError{Node: to, Addr: addr, Why: r.Refused, Cluster: r.Cluster, Recovered: r.Recovered}
 	case r.From != to:
-		return fmt.Errorf("node %s answers at %s, not %s: its address in cluster.servers leads to the wrong node", r.From, addr, to)
+		return fmt.Errorf("node %s answers at %s, not %s: its address in cluster.servers points to the wrong node", r.From, addr, to)
 	}
 	c.reads, c.guarded, c.parcels = max(r.Reads, 1), r.Guarded, r.Parcels
 	return nil
 }
 
-// isRecovered tells the node that its cluster goes on as another one.
-func (p *Port) isRecovered(was, as string) {
+// notifyRecovered notifies the node that its cluster was recovered under a new UUID.
+func (p *Port) notifyRecovered(was, as string) {
 	p.mu.Lock()
 	tell := p.recovered
 	if was == "" || p.cluster != was { // it has moved on
@@ -369,7 +369,7 @@ func (p *Port) isRecovered(was, as string) {
 }
 
 // errNotOurs is an answer in another protocol.
-var errNotOurs = errors.New("what answers is not a supnode node port")
+var errNotOurs = errors.New("the peer is not a supnode node port")
 
 func readReply(r io.Reader) (reply, error) {
 	var head [preambleLen]byte
@@ -395,7 +395,7 @@ func readReply(r io.Reader) (reply, error) {
 }
 
 // errAlert is a TLS alert where plain text was expected.
-var errAlert = errors.New("it speaks TLS and this node plain text: give both rpc.tls, or neither")
+var errAlert = errors.New("the peer uses TLS but this node uses plain text: set rpc.tls on both nodes or on neither")
 
 func (p *Port) replyFailed(addr string, to sup.NodeName, err error) error {
 	var oe *net.OpError
@@ -410,7 +410,7 @@ func (p *Port) tlsRefused(addr string, to sup.NodeName, err error) error {
 	var rec tls.RecordHeaderError
 	if errors.As(err, &rec) {
 		if string(rec.RecordHeader[:len(magic)]) == magic {
-			return &RefusedError{Node: to, Addr: addr, Why: "it speaks plain text and this node TLS: give both rpc.tls, or neither"}
+			return &RefusedError{Node: to, Addr: addr, Why: "the peer uses plain text but this node uses TLS: set rpc.tls on both nodes or on neither"}
 		}
 		return fmt.Errorf("node %s at %s: %w", to, addr, errNotOurs)
 	}

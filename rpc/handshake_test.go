@@ -230,7 +230,7 @@ func TestALaterGreetingMaySayMore(t *testing.T) {
 func TestSomethingElseAtTheAddress(t *testing.T) {
 	for _, c := range []struct{ says, want string }{
 		{"HTTP/1.1 400 Bad Request\r\n\r\n", "not a supnode node port"},
-		{"\x15\x03\x01\x00\x02\x02\x28", "speaks TLS and this node plain text"},
+		{"\x15\x03\x01\x00\x02\x02\x28", "uses TLS but this node uses plain text"},
 		{"", "handshake with node n1"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

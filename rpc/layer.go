@@ -17,10 +17,12 @@ import (
 // maxWaitingStreams bounds the Raft connections that wait to be accepted.
 const maxWaitingStreams = 64
 
-// Layer is the port's Raft traffic: Layer[raft.ServerAddress] is a raft.StreamLayer. Its addresses name servers, so that
-// Raft's configuration has none that could change: give raft.Server the same text as ID and Address. It is the name of the
-// server's node, or that, a slash, and what tells the server from others that had the name: one whose disk was emptied has
-// forgotten its votes, and must not be taken for the one it was.
+// Layer carries the port's Raft traffic; Layer[raft.ServerAddress] is a raft.StreamLayer.
+//
+// Its addresses identify servers instead of network locations, so use the same value for
+// raft.Server's ID and Address. An address is a node name, optionally followed by a slash and a
+// data directory ID. A server whose disk was wiped has forgotten its votes, and the ID keeps it
+// from being mistaken for its predecessor.
 type Layer[A ~string] struct {
 	port  *Port
 	peers Peers[A]
@@ -33,13 +35,13 @@ type Layer[A ~string] struct {
 	handlers sync.WaitGroup // of accepted connections, each until it closes its own
 }
 
-// Peers tells the port of a server about those that speak Raft.
+// Peers describes a server's Raft peers.
 type Peers[A ~string] struct {
-	// Own is this server's Raft address. A connection that means another one is refused.
+	// Own is this server's Raft address. Connections addressed to another are rejected.
 	Own A
-	// Where says at which addresses of node ports a server may answer; none = nobody knows.
+	// Where returns the known network addresses of a server.
 	Where func(A) []string
-	// Known reports whether a server may speak Raft with this one: whoever does can change the cluster. It must not block.
+	// Known reports whether a server may open Raft connections. It must not block.
 	Known func(A) bool
 }
 
@@ -49,8 +51,8 @@ func NodeOf[A ~string](server A) sup.NodeName {
 	return sup.NodeName(name)
 }
 
-// RaftLayer opens the port for Raft among servers that are known by their names alone. addrOf says where a node's port is, and
-// by that which nodes may speak Raft.
+// RaftLayer is ServeRaft for servers identified by name alone. Only nodes for which addrOf returns
+// an address may connect.
 func RaftLayer[A ~string](p *Port, addrOf func(sup.NodeName) (addr string, ok bool)) (*Layer[A], error) {
 	return ServeRaft(p, Peers[A]{
 		Own: A(p.cfg.Node),
@@ -76,7 +78,7 @@ func ServeRaft[A ~string](p *Port, peers Peers[A]) (*Layer[A], error) {
 		return nil, ErrClosed
 	}
 	if p.raft != nil {
-		return nil, errors.New("the node port serves Raft already")
+		return nil, errors.New("the node port already serves Raft")
 	}
 	p.raft = l
 	return l, nil
@@ -98,7 +100,7 @@ func (l *Layer[A]) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to a server, at whichever address that very one answers.
+// Dial connects to a server at any of its known addresses.
 func (l *Layer[A]) Dial(server A, timeout time.Duration) (net.Conn, error) {
 	addrs := l.peers.Where(server)
 	if len(addrs) == 0 {
@@ -117,7 +119,7 @@ func (l *Layer[A]) Dial(server A, timeout time.Duration) (net.Conn, error) {
 	return rc, nil
 }
 
-// dialAny tries all addresses at the same time: one that is no more may answer nothing at all.
+// dialAny tries all addresses concurrently, because a stale one may never respond.
 func (l *Layer[A]) dialAny(ctx context.Context, server A, addrs []string) (*conn, error) {
 	greet := greeting{Class: classRaft, Server: string(server), As: string(l.peers.Own)}
 	if len(addrs) == 1 {
@@ -158,7 +160,7 @@ func (l *Layer[A]) dialAny(ctx context.Context, server A, addrs []string) (*conn
 // Addr is this server's Raft address.
 func (l *Layer[A]) Addr() net.Addr { return serverAddr(l.peers.Own) }
 
-// Close ends all Raft connections, both ways; the port's other traffic goes on.
+// Close closes all Raft connections. The port's other traffic is unaffected.
 func (l *Layer[A]) Close() error {
 	l.once.Do(func() {
 		l.port.mu.Lock()
@@ -188,8 +190,8 @@ func (l *Layer[A]) Close() error {
 	return nil
 }
 
-// Wait waits, after Close, until nothing handles a message of an accepted connection any more. Raft's transport does not wait
-// for its handlers, and they write to Raft's store. It returns ctx's error when that is over first.
+// Wait blocks after Close until all handlers of accepted connections have returned, or ctx is done.
+// Raft's transport does not wait for its handlers, although they write to the store.
 func (l *Layer[A]) Wait(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() { // ends with the last handler
@@ -215,9 +217,9 @@ func (l *Layer[A]) refuses(g greeting) string {
 	}
 	switch {
 	case A(meant) != l.peers.Own:
-		return fmt.Sprintf("this is server %s, not %s: a server whose data_dir is another one is another server", l.peers.Own, meant)
+		return fmt.Sprintf("this is server %s, not %s: a different data_dir makes it another server", l.peers.Own, meant)
 	case NodeOf(as) != g.From || !l.peers.Known(A(as)):
-		return fmt.Sprintf("%s is not among the servers, as node %s knows them", as, g.To)
+		return fmt.Sprintf("%s is not among the servers known to node %s", as, g.To)
 	}
 	return ""
 }

@@ -13,12 +13,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// MessageConn is one message stream: there is one per pair of nodes and direction, opened by the node whose actors send. It is a connection
-// of its own, so that leases and Raft never queue behind messages. Order on it is kept (S42).
+// MessageConn is an ordered stream of actor messages, opened by the sending node. It has its own
+// connection, so leases and Raft never queue behind messages.
 //
-// Where both nodes read them, it carries parcels: frames that mean something to package courier alone, written many at once and read in
-// place. Else it carries Messages one way and Answers the other. One goroutine at a time may receive, any may send. Any error but
-// ErrFrameTooLarge is the end of the stream.
+// If both nodes support them, it carries binary frames ("parcels") defined by package courier,
+// which are written in batches and read in place. Otherwise it carries Messages and Answers. One
+// goroutine may receive while any number send. Every error except ErrFrameTooLarge ends the stream.
 type MessageConn struct {
 	f    *framed
 	peer sup.NodeName
@@ -26,14 +26,14 @@ type MessageConn struct {
 	held int                       // bytes of the parcels that were read last, which are still in the reader
 }
 
-// parcelRoom is how many bytes of parcels are read at once. Larger parcels are copied.
-const parcelRoom = 64 << 10
+// readBufferSize is how many bytes of parcels are read at once. Larger parcels are copied.
+const readBufferSize = 64 << 10
 
 func newMessageConn(c *conn, peer sup.NodeName) *MessageConn {
-	m := &MessageConn{f: newFramed(c), peer: peer, look: new(looker(c.raw))}
+	m := &MessageConn{f: newFramed(c), peer: peer, look: new(newSocketPoller(c.raw))}
 	m.f.slack = m.f.timeout
 	if m.Parcels() {
-		m.f.r = bufio.NewReaderSize(c, parcelRoom)
+		m.f.r = bufio.NewReaderSize(c, readBufferSize)
 	}
 	return m
 }
@@ -47,17 +47,17 @@ func (p *Port) DialMessages(ctx context.Context, addr string, to sup.NodeName) (
 	return newMessageConn(c, to), nil
 }
 
-// Peer is the node at the other end, as its handshake proved it.
+// Peer returns the name of the remote node, as verified by the handshake.
 func (c *MessageConn) Peer() sup.NodeName { return c.peer }
 
-// Parcels reports whether both ends read parcels.
+// Parcels reports whether both ends support binary frames.
 func (c *MessageConn) Parcels() bool { return min(c.f.conn.parcels, c.f.conn.port.parcels) > 0 }
 
-// Send sends messages; it blocks while the peer takes nothing, for the write time-out at most. begun says that some of it
-// may have arrived although there is an error.
+// Send sends messages, blocking for at most the write timeout. On error, begun reports whether some
+// of them may have arrived.
 func (c *MessageConn) Send(m Messages) (begun bool, err error) { return c.send(m) }
 
-// Answer sends answers, with the same bounds. Texts that are no UTF-8 are repaired on the way.
+// Answer sends replies with the same timeout as Send. It replaces invalid UTF-8 in their text.
 func (c *MessageConn) Answer(a Answers) error {
 	for i := range a.Answers {
 		a.Answers[i].Text, a.Answers[i].Stack = validText(a.Answers[i].Text), validText(a.Answers[i].Stack)
@@ -74,7 +74,7 @@ func (c *MessageConn) send(v any) (begun bool, err error) {
 	return c.f.write(b, nil)
 }
 
-// Recv waits for the next messages; what it returns is the caller's.
+// Recv waits for the next messages. The caller owns the result.
 func (c *MessageConn) Recv() (m Messages, err error) {
 	err = c.f.read(&m)
 	return m, err
@@ -86,40 +86,41 @@ func (c *MessageConn) RecvAnswers() (a Answers, err error) {
 	return a, err
 }
 
-// BeginParcel begins a parcel behind b. What is appended then is in it, until EndParcel.
+// BeginParcel appends a frame header to b. Append the payload, then call EndParcel.
 func BeginParcel(b []byte) []byte { return append(b, 0, 0, 0, 0) }
 
-// EndParcel ends the parcel that BeginParcel has begun when b was at bytes long.
+// EndParcel completes the frame whose header is at offset at.
 func EndParcel(b []byte, at int) { binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-frameHeader)) }
 
-// CutParcel takes the first parcel from b, which has whole ones.
+// CutParcel splits the first payload from b, which must contain complete frames.
 func CutParcel(b []byte) (parcel, rest []byte) {
 	end := frameHeader + int(binary.BigEndian.Uint32(b))
 	return b[frameHeader:end:end], b[end:]
 }
 
-// Write sends parcels, with the bounds of Send.
+// Write sends binary frames with the same timeout as Send.
 func (c *MessageConn) Write(parcels []byte) error {
 	_, err := c.f.write(parcels, nil)
 	return err
 }
 
-// SmallWrite is how many bytes Write takes without waiting when Free says so.
+// SmallWrite is the number of bytes that Write accepts without blocking when Free is true.
 const SmallWrite = 1 << 10
 
-// Free reports whether Write takes SmallWrite bytes without waiting for the peer. It may say no where nobody can tell.
+// Free reports whether a write of SmallWrite bytes is known not to block.
 func (c *MessageConn) Free() bool {
 	free, over := (*c.look)()
 	return free && !over
 }
 
-// Over reports whether the peer has ended the stream, which Next tells only when its goroutine runs: what is written then is lost.
+// Over reports whether the peer has closed the stream, even if Next has not noticed yet.
 func (c *MessageConn) Over() bool {
 	_, over := (*c.look)()
 	return over
 }
 
-// Next waits for the next parcels, and returns all that have come, for CutParcel. They are valid until it is called again.
+// Next waits for binary frames and returns all that have arrived, to be split with CutParcel. The
+// result is valid until the next call.
 func (c *MessageConn) Next() ([]byte, error) {
 	select {
 	case <-c.f.closed:
@@ -186,5 +187,5 @@ func (c *MessageConn) nextLarge(whole int) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// Close ends the stream; what waits on it returns ErrClosed.
+// Close closes the stream. Blocked calls return ErrClosed.
 func (c *MessageConn) Close() { c.f.close() }

@@ -2,7 +2,7 @@ package rpc
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// Messages is what the sending node says to one that does not read parcels.
+// Messages is a batch of actor messages for a node that does not support binary frames.
 type Messages struct {
 	Messages []Message `cbor:"1,keyasint,omitempty"`
 	Cancels  []uint64  `cbor:"2,keyasint,omitempty"` // calls whose callers have given up
@@ -25,14 +25,14 @@ type Hop struct {
 	Inc uint64  `cbor:"2,keyasint"`
 }
 
-// Answers is what the other node says.
+// Answers is a batch of replies to Messages.
 type Answers struct {
 	Answers []Answer `cbor:"1,keyasint,omitempty"`
-	// Missed are the children for which casts came, and which did not run there.
+	// Missed lists the targets of casts that were not running on the node.
 	Missed []sup.Key `cbor:"2,keyasint,omitempty"`
 }
 
-// Verdict says how a call ended.
+// Verdict is the outcome of an actor call.
 type Verdict uint8
 
 // The verdicts. From VerdictUndelivered up to VerdictStale no handler has seen the call.
@@ -51,10 +51,10 @@ const (
 	VerdictAnswer      Verdict = 11 // the handler's answer could not be encoded: Text says why
 )
 
-// Worked reports whether a handler may have worked on the call.
+// Worked reports whether a handler may have processed the call.
 func (v Verdict) Worked() bool { return v == VerdictReply || v >= VerdictTimeout }
 
-// Answer answers a call.
+// Answer is the reply to one call.
 type Answer struct {
 	ID        uint64  `cbor:"1,keyasint"`
 	Verdict   Verdict `cbor:"2,keyasint,omitempty"`

@@ -14,19 +14,21 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The bounds of a port.
+// Port limits.
 const (
-	// MaxConnections bounds the accepted connections, those in their handshake too; and half of the files that may be open does.
+	// MaxConnections limits accepted connections, including pending handshakes. They are also
+	// limited to half of the open file limit.
 	MaxConnections = 8192
-	// MaxHandshakes bounds the accepted connections that are in their handshake; and an eighth of the files does.
+	// MaxHandshakes limits pending inbound handshakes. They are also limited to an eighth of the
+	// open file limit.
 	MaxHandshakes = 1024
 	// maxPeerConnections bounds the accepted connections of one node.
 	maxPeerConnections = 128
-	// maxPeerTunnels bounds its tunnels, which leave it those.
+	// maxPeerTunnels limits the tunnels of one node, which are counted separately.
 	maxPeerTunnels = 512
-	// MaxHandlers bounds the calls that are being handled; one more is refused with busy.
+	// MaxHandlers limits concurrent inbound calls. Further calls fail with the busy code.
 	MaxHandlers = 256
-	// MaxCalls bounds the calls of this node that are under way; one more is refused with busy.
+	// MaxCalls limits concurrent outbound calls. Further calls fail with the busy code.
 	MaxCalls = 1024
 )
 
@@ -36,16 +38,16 @@ const (
 	DefaultWriteTimeout     = 5 * time.Second
 	DefaultCallTimeout      = 30 * time.Second
 	DefaultBindWait         = 2 * time.Second
-	// AddressWait is how long a start waits for an address that this host does not have yet.
+	// AddressWait is how long Open waits for the listen address to be assigned to the host.
 	AddressWait = 2 * time.Minute
 	// addressAgain is the pause between two looks for it.
 	addressAgain = 200 * time.Millisecond
 )
 
-// Config is what a port needs.
+// Config configures a Port.
 type Config struct {
-	Node    sup.NodeName // this node's name: what it claims and, with TLS, what its certificate must name
-	Version string       // of the program; told to peers, for their messages
+	Node    sup.NodeName // this node's name; with TLS, it must be in the certificate
+	Version string       // program version, sent to peers for diagnostics
 
 	Listen    string       // host:port
 	Listener  net.Listener // in place of Listen; the port closes it
@@ -54,7 +56,7 @@ type Config struct {
 	TLS      *TLSFiles // nil = plain text: loopback addresses only, unless Insecure
 	Insecure bool      // plain text to and from any address
 
-	// OldMessages has the node speak messages as the first release did, for tests of both together.
+	// OldMessages selects the first release's message encoding, for compatibility tests.
 	OldMessages bool
 
 	// Dial replaces TCP, for tests in memory.
@@ -62,8 +64,8 @@ type Config struct {
 
 	HandshakeTimeout time.Duration   // connect, TLS and greeting together; default 2 s
 	WriteTimeout     time.Duration   // for 256 KiB to be taken by the peer; default 5 s
-	BindWait         time.Duration   // how long a port in use is tried again: its former owner may be ending; default 2 s, <0 = once
-	Stop             <-chan struct{} // closed: Open waits no longer for an address; nil = never
+	BindWait         time.Duration   // how long to retry a port that is in use; default 2 s, <0 = once
+	Stop             <-chan struct{} // optional; closing it aborts the wait for the listen address
 	Logger           hclog.Logger
 }
 
@@ -88,8 +90,8 @@ type Port struct {
 	closed     bool
 	conns      map[*conn]struct{}
 	accepted   int
-	greeting   []*conn       // accepted and in their handshake, in the order in which they came
-	peers      map[party]int // accepted connections of each node
+	greeting   []*conn          // accepted and in their handshake, in the order in which they came
+	peers      map[quotaKey]int // accepted connections of each node
 	cluster    string
 	cameFrom   func(cluster string) bool // see OnRecovery
 	recovered  func(as string)
@@ -111,14 +113,15 @@ type raftSink interface {
 	deliver(*conn) bool
 }
 
-// Handler answers a call. Its ctx ends with the caller's deadline, when the caller gives up, or with the connection. body is
-// the request as Encode made it; the value returned is encoded as the response. An error that is a *supervisor.Problem, a
-// *NotLeader or wraps ErrOutcomeUnknown reaches the caller as such; one that wraps an error of ctx means that it was cut short and becomes
-// ErrOutcomeUnknown; any other is a *RemoteError.
+// Handler serves a call. body is the encoded request, and the result is encoded as the response.
+// ctx is done when the caller's deadline passes, the caller cancels or the connection closes.
+//
+// A *supervisor.Problem, *NotLeader or ErrOutcomeUnknown reaches the caller unchanged. A context
+// error becomes ErrOutcomeUnknown, and any other error becomes a *RemoteError.
 type Handler func(ctx context.Context, from sup.NodeName, body []byte) (any, error)
 
-// Open checks the configuration, reads the TLS files, and listens. Connections are answered from then on: a class that
-// nobody serves yet is refused, and its dialer tries again.
+// Open validates the configuration, loads the TLS files and starts accepting connections. Traffic
+// classes are rejected until they have a handler.
 func Open(cfg Config) (*Port, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
@@ -127,7 +130,7 @@ func Open(cfg Config) (*Port, error) {
 	cfg.WriteTimeout = orDefault(cfg.WriteTimeout, DefaultWriteTimeout)
 	cfg.BindWait = orDefault(cfg.BindWait, DefaultBindWait)
 	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, parcels: 1, conns: map[*conn]struct{}{}, methods: map[string]Handler{},
-		callers: map[target]*caller{}, peers: map[party]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
+		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
 	if cfg.OldMessages {
 		p.parcels = 0
 	}
@@ -175,7 +178,7 @@ func Open(cfg Config) (*Port, error) {
 		return nil, err
 	}
 	if p.tls == nil && cfg.Insecure && !plain.IsLoopback(p.listener.Addr().String()) {
-		p.log.Warn("the node port speaks plain text on an address that others may reach: whoever does can change the cluster; set rpc.tls",
+		p.log.Warn("the node port uses plain text on a non-loopback address, so anyone who reaches it can change the cluster; set rpc.tls",
 			"listen", p.listener.Addr().String())
 	}
 	p.tasks.Go(p.accept)
@@ -197,17 +200,17 @@ func (p *Port) allowPlain(field, addr string) error {
 	if p.tls != nil || p.cfg.Insecure || plain.IsLoopback(addr) {
 		return nil
 	}
-	return fmt.Errorf("%s %s is not a loopback address, and without TLS whoever reaches it can change the cluster: "+
-		"set rpc.tls (supnode tls init makes the files), or rpc.insecure: true for a closed test network", field, addr)
+	return fmt.Errorf("%s %s is not a loopback address, and without TLS anyone who reaches it can change the cluster: "+
+		"set rpc.tls (supnode tls init creates the files), or rpc.insecure: true on an isolated test network", field, addr)
 }
 
 func checkAdvertise(addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return fmt.Errorf("rpc.advertise %q: write host:port: %w", addr, err)
+		return fmt.Errorf("rpc.advertise %q: expected host:port: %w", addr, err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() || port == "0" || port == "" {
-		return fmt.Errorf("rpc.advertise %q: other nodes cannot dial that; name a host or an address, and a port", addr)
+		return fmt.Errorf("rpc.advertise %q: other nodes cannot dial this address; specify a host name or IP address and a port", addr)
 	}
 	return nil
 }
@@ -226,7 +229,7 @@ func listen(cfg Config, log hclog.Logger) (net.Listener, error) {
 		}
 		if wait > 0 && NotThereYet(err) && time.Since(began) < AddressWait {
 			if !told {
-				log.Warn("this host does not have the address to listen on yet: waiting for it", "rpc.listen", addr, "at_most", AddressWait, "error", err)
+				log.Warn("listen address is not available yet; waiting for it", "rpc.listen", addr, "timeout", AddressWait, "error", err)
 				told = true
 			}
 			select {
@@ -238,7 +241,7 @@ func listen(cfg Config, log hclog.Logger) (net.Listener, error) {
 			continue
 		}
 		if !errors.Is(err, syscall.EADDRINUSE) {
-			return nil, fmt.Errorf("rpc.listen %q: %w; write host:port with an address of this host", addr, err)
+			return nil, fmt.Errorf("rpc.listen %q: %w; use host:port with an address of this host", addr, err)
 		}
 		if time.Now().After(until) {
 			return nil, fmt.Errorf("rpc.listen %s is in use by another process: stop it, or choose another port", addr)
@@ -247,8 +250,8 @@ func listen(cfg Config, log hclog.Logger) (net.Listener, error) {
 	}
 }
 
-// NotThereYet reports whether an address can't be listened on because this host does not have it, or its name, which at boot
-// may only mean that the network is late.
+// NotThereYet reports whether listening failed because the address is not assigned or the name does
+// not resolve. At boot, this may only mean that the network is not up yet.
 func NotThereYet(err error) bool {
 	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.As(err, new(*net.DNSError))
 }
@@ -262,53 +265,55 @@ func (p *Port) Advertise() string { return p.advertise }
 // Addr is the address that is listened on.
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 
-// SetCluster makes the port refuse nodes of other clusters, and be refused by them. Until then it says nothing of its cluster.
+// SetCluster sets the cluster UUID. Handshakes with nodes of other clusters then fail.
 func (p *Port) SetCluster(uuid string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cluster = uuid
 }
 
-// OnRecovery says how the port deals with clusters that go on as others. cameFrom reports whether the node's cluster was recovered out of
-// another one, whose nodes are told so. recovered is called, and must not block, when this node is told by its own cluster's successor.
+// OnRecovery sets the callbacks for disaster recovery. cameFrom reports whether this cluster was
+// recovered from the given one. recovered is called, and must not block, when a peer reports that
+// this node's cluster was recovered under a new UUID.
 func (p *Port) OnRecovery(cameFrom func(cluster string) bool, recovered func(as string)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cameFrom, p.recovered = cameFrom, recovered
 }
 
-// SetGuarded makes the port tell whoever dials it that this node has tokens.
+// SetGuarded announces in handshakes that this node requires client tokens.
 func (p *Port) SetGuarded() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.guarded = true
 }
 
-// SetLeader gives the port the function that says who leads, with its address, and whether that is this node. It is
-// called for each sync stream that arrives, and must not block.
+// SetLeader sets the function that identifies the leader. It is called for each inbound sync stream
+// and must not block.
 func (p *Port) SetLeader(f func() (name sup.NodeName, addr string, isMe bool)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.leader = f
 }
 
-// OnSync gives the port the function that serves agents' sync streams. Each stream is served on a goroutine of the port;
-// it is closed when f returns. f must return soon after its stream is closed: Close waits for it.
+// OnSync sets the handler for agent sync streams, which runs in its own goroutine. The stream is
+// closed when f returns. f must return promptly once the stream is closed, because Close waits for
+// it.
 func (p *Port) OnSync(f func(*SyncConn)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.onSync = f
 }
 
-// OnMessages gives the port the function that serves the message streams of other nodes, each on a goroutine of the port; a
-// stream is closed when f returns. f must return soon after its stream is closed: Close waits for it.
+// OnMessages sets the handler for actor message streams, with the same contract as OnSync.
 func (p *Port) OnMessages(f func(*MessageConn)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.onMessages = f
 }
 
-// Handle gives the port the handler of a method. It must return soon after its ctx ends: Close waits for it.
+// Handle registers the handler of a method. The handler must return promptly once its context is
+// done, because Close waits for it.
 func (p *Port) Handle(method string, h Handler) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -374,8 +379,8 @@ func (p *Port) forget(c *conn) {
 		p.accepted--
 	}
 	if c.counted {
-		if p.peers[c.party()]--; p.peers[c.party()] == 0 {
-			delete(p.peers, c.party())
+		if p.peers[c.quotaKey()]--; p.peers[c.quotaKey()] == 0 {
+			delete(p.peers, c.quotaKey())
 		}
 	}
 }

@@ -196,7 +196,7 @@ func TestAnAddressThatIsNotThereYetIsWaitedFor(t *testing.T) {
 		_, err := rpc.Open(rpc.Config{Node: "n1", Listen: "192.0.2.1:7101", Insecure: true, Stop: stop, Logger: log.logger()})
 		done <- err
 	}()
-	log.await(t, "does not have the address to listen on yet: waiting for it: rpc.listen=192.0.2.1:7101")
+	log.await(t, "listen address is not available yet; waiting for it: rpc.listen=192.0.2.1:7101")
 	select {
 	case err := <-done:
 		t.Fatalf("it did not wait: %v", err)

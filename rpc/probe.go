@@ -27,25 +27,26 @@ type (
 	resolveFunc = func(ctx context.Context, addr string) ([]string, error)
 )
 
-// lastWords is what a guardian writes, in plain text, to whoever dials the port of a node whose process was ended by what it
-// ran (S46), before a [sup.Crash] in JSON.
-const lastWords = "supnode-last-words "
+// crashReportPrefix precedes the JSON [sup.Crash] that a guardian writes, in plain text, to connections on
+// the port of a node that was crashed by a child (S46).
+const crashReportPrefix = "supnode-last-words "
 
-// maxLastWords bounds them, in bytes.
-const maxLastWords = 8 << 10
+// maxCrashReport limits a crash report, in bytes.
+const maxCrashReport = 8 << 10
 
-// LastWords are the words with which a guardian answers for a process that is gone, when nothing that it ran is left either.
+// LastWords encodes the crash report that a guardian serves after the node process and all of its
+// commands have exited.
 func LastWords(x *sup.Crash) []byte {
 	text, err := json.Marshal(x)
 	if err != nil {
 		panic(err) // plain fields
 	}
-	return append([]byte(lastWords), text...)
+	return append([]byte(crashReportPrefix), text...)
 }
 
-// readLastWords reads them; nil when it is something else.
-func readLastWords(said []byte) *sup.Crash {
-	text, is := bytes.CutPrefix(said, []byte(lastWords))
+// readCrashReport decodes a crash report, or returns nil.
+func readCrashReport(said []byte) *sup.Crash {
+	text, is := bytes.CutPrefix(said, []byte(crashReportPrefix))
 	x := new(sup.Crash)
 	if !is || json.Unmarshal(text, x) != nil {
 		return nil
@@ -53,22 +54,22 @@ func readLastWords(said []byte) *sup.Crash {
 	return x
 }
 
-// Probe dials addr afresh, over plain TCP, until the kernel there says that nothing listens (P2), or a guardian that nothing is
-// left but itself: then it returns true. A connection that succeeds is held until the other end closes it, then dialled again; a
-// time-out or any other error is no proof and is tried again. It returns false when ctx ends. A name is resolved, and every
-// address of it must refuse.
+// Probe dials addr over plain TCP until it has proof that the node is dead, and returns false if
+// ctx is done first. Proof is a refused connection or a guardian's crash report at every address
+// that the name resolves to (P2). An accepted connection is held until it closes. Timeouts and
+// other errors prove nothing and are retried.
 func Probe(ctx context.Context, addr string) (refused bool) {
 	refused, _ = probe(ctx, addr, (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext, resolve)
 	return refused
 }
 
-// Probe is the function Probe, over the port's own Dial where it has one.
+// Probe is like the package-level Probe, but uses Config.Dial if set.
 func (p *Port) Probe(ctx context.Context, addr string) (refused bool) {
 	refused, _ = p.Inquire(ctx, addr)
 	return refused
 }
 
-// Inquire is Probe that also says what the guardian said of the end of its node's process; nil = nothing.
+// Inquire is like Probe, but also returns the guardian's crash report, if any.
 func (p *Port) Inquire(ctx context.Context, addr string) (refused bool, x *sup.Crash) {
 	if p.cfg.Dial != nil {
 		return probe(ctx, addr, p.cfg.Dial, func(context.Context, string) ([]string, error) { return []string{addr}, nil })
@@ -96,7 +97,7 @@ func probe(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc)
 	return false, nil
 }
 
-// probeOnce dials every address that addr stands for; true when all of them refused, or said last words.
+// probeOnce dials every address that addr stands for; true when all of them refused, or sent a crash report.
 func probeOnce(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc) (refused bool, x *sup.Crash) {
 	targets, err := resolve(ctx, addr)
 	if err != nil || len(targets) == 0 {
@@ -108,7 +109,7 @@ func probeOnce(ctx context.Context, addr string, dial dialFunc, resolve resolveF
 		cancel()
 		switch {
 		case err == nil:
-			if x = readLastWords(hold(ctx, c)); x == nil {
+			if x = readCrashReport(hold(ctx, c)); x == nil {
 				return false, nil
 			}
 		case !connectRefused(err):
@@ -127,7 +128,7 @@ func hold(ctx context.Context, c net.Conn) (said []byte) {
 	var b [512]byte
 	for {
 		n, err := c.Read(b[:])
-		if len(said) < maxLastWords {
+		if len(said) < maxCrashReport {
 			said = append(said, b[:n]...)
 		}
 		if err != nil {

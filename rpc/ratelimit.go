@@ -8,27 +8,27 @@ import (
 // warnEvery is how often one kind of warning is logged at most.
 const warnEvery = time.Second
 
-// warnings are log lines that strangers can cause: one a second of each kind, the others counted.
+// warnings rate-limits log lines that unauthenticated peers can trigger.
 type warnings struct {
 	mu    sync.Mutex // guards kinds
 	kinds map[string]*warned
 }
 
-// warned is what became of one kind of warning.
+// warned is the rate limit state of one message.
 type warned struct {
 	next       time.Time
 	suppressed int
 }
 
-// warn logs a warning that a stranger can cause; what a closing port cuts off gives cause for none. The message is the kind: a text of this
-// package, since each is remembered.
+// warn logs a rate-limited warning, unless the port is closing. msg must be a constant, because it
+// is kept as a map key.
 func (p *Port) warn(msg string, kv ...any) {
 	if p.ctx.Err() != nil {
 		return
 	}
 	if n, due := p.warnings.due(msg, time.Now()); due {
 		if n > 0 {
-			kv = append(kv, "more_of_the_same", n)
+			kv = append(kv, "suppressed", n)
 		}
 		p.log.Warn(msg, kv...)
 	}

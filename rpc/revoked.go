@@ -9,8 +9,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// SetRevoked makes the port refuse certificates that name one of these nodes, unless they are dated after the time given, and
-// closes the connections that were made with one. The map is the port's from then on.
+// SetRevoked rejects certificates for the given nodes unless they became valid after the given
+// time, and closes connections that use them. The port takes ownership of the map.
 func (p *Port) SetRevoked(until map[sup.NodeName]time.Time) {
 	p.mu.Lock()
 	p.revoked = until
@@ -38,8 +38,8 @@ func (p *Port) revocation(c *conn) string {
 func revokedBy(until map[sup.NodeName]time.Time, cert *x509.Certificate) string {
 	for _, name := range cert.DNSNames {
 		if t, is := until[sup.NodeName(name)]; is && !cert.NotBefore.After(t) {
-			return fmt.Sprintf("the certificate of %s was revoked on %s: give the node another name, or a certificate that is valid from a later time on "+
-				"(supnode tls dates them %s back)", name, stamp(t), backdate)
+			return fmt.Sprintf("the certificate of %s was revoked on %s: rename the node or issue a certificate with a later start time "+
+				"(supnode tls backdates certificates by %s)", name, stamp(t), backdate)
 		}
 	}
 	return ""

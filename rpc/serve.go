@@ -66,7 +66,7 @@ func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	select {
 	case p.handlers <- struct{}{}:
 	default:
-		return s.respond(id, &response{Problem: busy(p.cfg.Node, "requests of other nodes", MaxHandlers)})
+		return s.respond(id, &response{Problem: busy(p.cfg.Node, "incoming RPCs", MaxHandlers)})
 	}
 	ctx = context.WithValue(ctx, callerKey{}, Caller{Client: req.Client, Says: s.f.conn.reads >= 2})
 	hctx, cancel := context.WithTimeout(ctx, time.Duration(req.Left))
@@ -101,7 +101,7 @@ func (s *callServer) handle(ctx context.Context, h Handler, body []byte) *respon
 	}
 	b, err := Encode(format.For(v, s.f.conn.reads))
 	if err != nil {
-		return failure(fmt.Errorf("%w: the answer cannot be encoded: %w", ErrOutcomeUnknown, err))
+		return failure(fmt.Errorf("%w: cannot encode the response: %w", ErrOutcomeUnknown, err))
 	}
 	return &response{Body: b}
 }
@@ -127,7 +127,7 @@ func (s *callServer) respond(id uint64, r *response) error {
 	frame, err := encodeFrame(callFrame{ID: id, Response: r}, s.f.limit)
 	if errors.Is(err, ErrFrameTooLarge) {
 		// The request was carried out; only its answer cannot travel.
-		frame, err = encodeFrame(callFrame{ID: id, Response: failure(fmt.Errorf("%w: the answer: %w", ErrOutcomeUnknown, err))}, s.f.limit)
+		frame, err = encodeFrame(callFrame{ID: id, Response: failure(fmt.Errorf("%w: send the response: %w", ErrOutcomeUnknown, err))}, s.f.limit)
 	}
 	if err != nil {
 		return err

@@ -19,8 +19,8 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 // an hour, and after a partition it would try again only at its own, doubled, intervals.
 const userTimeout = 10 * time.Second
 
-// lingerFor is how long a closing connection waits for the peer to have read the last words. Closing while the peer still
-// sends would reset the connection and may destroy them.
+// lingerFor is how long a closing connection waits for the peer to read the final frame. Closing
+// while the peer is still sending would reset the connection and could discard it.
 const lingerFor = 250 * time.Millisecond
 
 // tune sets a socket's options; sockets that are not TCP have none.
@@ -37,9 +37,10 @@ func tune(c net.Conn) {
 	_ = rc.Control(func(fd uintptr) { _ = setUserTimeout(int(fd), userTimeout) })
 }
 
-// looker is a function that says of a socket whether it takes a small write at once, as it has room for more than that then (Linux:
-// sk_stream_is_writeable), and whether the peer has ended its side. Of what is no socket it knows nothing.
-func looker(c net.Conn) func() (free, over bool) {
+// newSocketPoller returns a function that reports whether the socket accepts a small write without blocking
+// (Linux: sk_stream_is_writeable) and whether the peer has hung up. Both are false for connections
+// other than TCP.
+func newSocketPoller(c net.Conn) func() (free, over bool) {
 	nothing := func() (free, over bool) { return false, false }
 	t, ok := c.(*net.TCPConn)
 	if !ok {
@@ -66,7 +67,7 @@ func looker(c net.Conn) func() (free, over bool) {
 	}
 }
 
-// linger ends a connection whose last words are out: no more is sent, what still comes is dropped, for a moment.
+// linger half-closes a connection and briefly discards its input before closing it.
 func linger(c net.Conn) {
 	if h, ok := c.(interface{ CloseWrite() error }); ok {
 		if h.CloseWrite() == nil && c.SetReadDeadline(time.Now().Add(lingerFor)) == nil {
@@ -76,7 +77,7 @@ func linger(c net.Conn) {
 	c.Close()
 }
 
-// MaxFiles is how many files this process may have open at once.
+// MaxFiles returns the open file limit of this process.
 func MaxFiles() int {
 	var r unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &r); err != nil || r.Cur > 1<<20 {
@@ -115,8 +116,9 @@ func (p *Port) DupListener() (fd int, err error) {
 	return fd, nil
 }
 
-// Socket is the listening socket, for the guardian, which holds a duplicate until no command is left (P0); nil when the port
-// listens on something that has none. Whoever duplicates it must keep its non-blocking mode, or Close here would hang.
+// Socket returns the listening socket, or nil if the listener has none. The guardian holds a
+// duplicate until all commands have exited (P0). A duplicate must remain non-blocking, or Close
+// hangs.
 func (p *Port) Socket() syscall.Conn {
 	s, _ := p.listener.(syscall.Conn)
 	return s

@@ -14,8 +14,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// SyncConn is one sync stream. One goroutine at a time may receive; any may send. An error of Send or Recv other than
-// ErrFrameTooLarge is the end of the stream.
+// SyncConn is the stream between an agent and the leader. One goroutine may receive while any
+// number send. Every error except ErrFrameTooLarge ends the stream.
 type SyncConn struct {
 	f    *framed
 	port *Port
@@ -36,14 +36,14 @@ func (p *Port) DialSync(ctx context.Context, addr string, to sup.NodeName) (*Syn
 	return newSyncConn(p, c, to), nil
 }
 
-// Peer is the node at the other end, as its handshake proved it.
+// Peer returns the name of the remote node, as verified by the handshake.
 func (s *SyncConn) Peer() sup.NodeName { return s.peer }
 
 // Guarded reports whether the node that was dialled has tokens.
 func (s *SyncConn) Guarded() bool { return s.f.conn.guarded }
 
-// SendFromAgent sends a frame to the leader. It blocks while the leader takes nothing, for the write time-out at most.
-// Details of reports that are no UTF-8, as a cut or a command's output makes them, are repaired on the way.
+// SendFromAgent sends a frame to the leader, blocking for at most the write timeout. It replaces
+// invalid UTF-8 in report details.
 func (s *SyncConn) SendFromAgent(m lease.FromAgent) error {
 	m.Reports = validDetails(m.Reports)
 	return s.send(m)
@@ -113,7 +113,7 @@ func (s *SyncConn) Close() error {
 	return nil
 }
 
-// finish closes an accepted stream so that the last words sent on it can be read.
+// finish closes an accepted stream so that the final frame sent on it can be read.
 func (s *SyncConn) finish() {
 	s.Close()
 	if s.port.ctx.Err() == nil {

@@ -18,7 +18,7 @@ import (
 // TLSFiles are PEM files for mutual TLS: the cluster's CA, and this node's certificate and key.
 type TLSFiles struct{ CA, Cert, Key string }
 
-// identity is what a node proves its name with, and checks others' by.
+// identity is a node's certificate and the CAs it trusts.
 type identity struct {
 	cert   tls.Certificate
 	roots  *x509.CertPool
@@ -26,11 +26,11 @@ type identity struct {
 	server *tls.Config
 }
 
-// What makes the files, and new ones in time.
+// Remedies for error messages.
 const (
-	makeFiles = "`supnode tls init` makes the files"
-	renewNode = "make a new one with `supnode tls renew`, or by whatever made it"
-	renewCA   = "make a new one with `supnode tls renew " + CAName + "`, or by whatever made it, and give it to every node"
+	makeFiles = "`supnode tls init` creates the files"
+	renewNode = "renew it with `supnode tls renew` or the tool that issued it"
+	renewCA   = "renew it with `supnode tls renew " + CAName + "` or the tool that issued it, then copy it to every node"
 )
 
 // loadIdentity reads the TLS files and checks all that can be checked before a peer would find out.
@@ -55,9 +55,9 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 	var out error // why no CA is in force; a former one may stay in the file beyond its end
 	for i, ca := range cas {
 		if !ca.IsCA {
-			return nil, fmt.Errorf("rpc.tls.ca %s: the certificate of %q is not a CA's; name the cluster's CA certificate", f.CA, ca.Subject.CommonName)
+			return nil, fmt.Errorf("rpc.tls.ca %s: the certificate of %q is not a CA certificate; use the cluster's CA certificate", f.CA, ca.Subject.CommonName)
 		}
-		if err := inForce("rpc.tls.ca", f.CA, ca, now, renewCA); i == 0 || err == nil {
+		if err := checkValidity("rpc.tls.ca", f.CA, ca, now, renewCA); i == 0 || err == nil {
 			out = err
 		}
 		roots.AddCert(ca)
@@ -70,15 +70,15 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 		return nil, err
 	}
 	leaf := chain[0]
-	if err := inForce("rpc.tls.cert", f.Cert, leaf, now, renewNode); err != nil {
+	if err := checkValidity("rpc.tls.cert", f.Cert, leaf, now, renewNode); err != nil {
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("rpc.tls.key %s is not the key of rpc.tls.cert %s (%w): name the pair that was made together", f.Key, f.Cert, err)
+		return nil, fmt.Errorf("rpc.tls.key %s is not the key of rpc.tls.cert %s (%w): use a matching certificate and key", f.Key, f.Cert, err)
 	}
 	if !slices.Contains(leaf.DNSNames, string(node)) {
-		return nil, fmt.Errorf("rpc.tls.cert %s is the certificate of %s, not of node %s: name the one whose DNS names have %s",
+		return nil, fmt.Errorf("rpc.tls.cert %s is the certificate of %s, not of node %s: use a certificate whose DNS names include %s",
 			f.Cert, namesOf(leaf), node, node)
 	}
 	between := x509.NewCertPool()
@@ -96,7 +96,7 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 		case errors.As(err, &unknown):
 			return nil, fmt.Errorf("rpc.tls.cert %s is not signed by the CA in rpc.tls.ca %s: use the files of one cluster; %s", f.Cert, f.CA, makeFiles)
 		case err != nil:
-			return nil, fmt.Errorf("rpc.tls.cert %s cannot be used as a %s certificate (%w); a node's must allow both server and client use", f.Cert, use.name, err)
+			return nil, fmt.Errorf("rpc.tls.cert %s cannot be used as a %s certificate (%w); a node certificate must allow both server and client use", f.Cert, use.name, err)
 		}
 		id.chains = chains
 	}
@@ -148,22 +148,22 @@ func parseCertificates(field, path string, b []byte) ([]*x509.Certificate, error
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s %s holds a damaged certificate: %w", field, path, err)
+			return nil, fmt.Errorf("%s %s contains an invalid certificate: %w", field, path, err)
 		}
 		certs = append(certs, c)
 	}
 	if len(certs) == 0 {
-		return nil, fmt.Errorf("%s %s holds no PEM certificate (-----BEGIN CERTIFICATE-----); %s", field, path, makeFiles)
+		return nil, fmt.Errorf("%s %s contains no PEM certificate (-----BEGIN CERTIFICATE-----); %s", field, path, makeFiles)
 	}
 	return certs, nil
 }
 
-func inForce(field, path string, c *x509.Certificate, now time.Time, renew string) error {
+func checkValidity(field, path string, c *x509.Certificate, now time.Time, renew string) error {
 	switch {
 	case now.After(c.NotAfter):
 		return fmt.Errorf("%s %s expired on %s (now %s): %s", field, path, stamp(c.NotAfter), stamp(now), renew)
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("%s %s is valid from %s on (now %s): is this host's clock right?", field, path, stamp(c.NotBefore), stamp(now))
+		return fmt.Errorf("%s %s is not valid until %s (now %s): check this host's clock", field, path, stamp(c.NotBefore), stamp(now))
 	}
 	return nil
 }
@@ -177,13 +177,13 @@ func namesOf(c *x509.Certificate) string {
 	return strings.Join(c.DNSNames, ", ")
 }
 
-// certificateError says in words what is wrong between two certificates, or between one and what was expected.
+// certificateError explains a certificate verification failure.
 type certificateError struct {
-	words string
-	cause error
+	message string
+	cause   error
 }
 
-func (e *certificateError) Error() string { return e.words }
+func (e *certificateError) Error() string { return e.message }
 func (e *certificateError) Unwrap() error { return e.cause }
 
 // explainPeer makes a *certificateError of an error that two certificates are the cause of; others stay as they are.
@@ -193,19 +193,19 @@ func explainPeer(err error, f TLSFiles) error {
 		unknown x509.UnknownAuthorityError
 		invalid x509.CertificateInvalidError
 		remote  *net.OpError
-		words   string
+		message string
 	)
 	switch {
 	case errors.As(err, &host):
-		words = fmt.Sprintf("its certificate is that of %s, not of %s: its address in cluster.servers leads elsewhere, or its rpc.tls.cert is another node's", namesOf(host.Certificate), host.Host)
+		message = fmt.Sprintf("the peer's certificate is for %s, not %s: check its address in cluster.servers and its rpc.tls.cert", namesOf(host.Certificate), host.Host)
 	case errors.As(err, &unknown):
-		words = fmt.Sprintf("its certificate is not signed by the CA in %s: is it of another cluster? (%v)", f.CA, err)
+		message = fmt.Sprintf("the peer's certificate is not signed by the CA in %s; it may belong to another cluster (%v)", f.CA, err)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		words = fmt.Sprintf("its certificate is not in force, or a clock is wrong: %s (%v)", renewNode, err)
+		message = fmt.Sprintf("the peer's certificate has expired or is not yet valid: check both clocks, or %s (%v)", renewNode, err)
 	case errors.As(err, &remote) && remote.Op == "remote error":
-		words = fmt.Sprintf("it does not accept this node's certificate %s: is that signed by the CA in its rpc.tls.ca, and in force by its clock? (%v)", f.Cert, err)
+		message = fmt.Sprintf("the peer does not accept this node's certificate %s: check its expiry, and the peer's rpc.tls.ca and clock (%v)", f.Cert, err)
 	default:
 		return err
 	}
-	return &certificateError{words, err}
+	return &certificateError{message, err}
 }

@@ -52,7 +52,7 @@ func TestACertificateSpeaksForItsNodeAlone(t *testing.T) {
 	q := open(t, rpc.Config{Node: "n2", TLS: issue(t, ca, "n2")})
 	// The node that answers has another name than the one meant.
 	expect.Error(t, q.Call(t.Context(), p.Advertise(), "n3", "echo", "x", nil),
-		"its certificate is that of n1, not of n3", "cluster.servers")
+		"certificate is for n1, not n3", "cluster.servers")
 	// A node that claims a name which its certificate has not is refused, even by one that a wildcard would fool.
 	f, err := ca.IssueNode(t.TempDir(), "n9", []string{"*", "127.0.0.1"}, 0)
 	if err != nil {
@@ -61,7 +61,7 @@ func TestACertificateSpeaksForItsNodeAlone(t *testing.T) {
 	liar := open(t, rpc.Config{Node: "n9", TLS: &f})
 	rpc.Rename(liar, "n2")
 	expect.Error(t, liar.Call(t.Context(), p.Advertise(), "n1", "echo", "x", nil), "refused", "your certificate does not name n2")
-	expect.Error(t, p.Call(t.Context(), liar.Advertise(), "n2", "echo", "x", nil), "not of n2")
+	expect.Error(t, p.Call(t.Context(), liar.Advertise(), "n2", "echo", "x", nil), "not n2")
 }
 
 func TestAnotherCAIsRefusedByBothEnds(t *testing.T) {
@@ -99,11 +99,11 @@ func TestPlainTextAndTLSExplainThemselves(t *testing.T) {
 	var log lines
 	withTLS := open(t, rpc.Config{Node: "n1", TLS: issue(t, newCA(t), "n1"), Logger: log.logger()})
 	plain := open(t, rpc.Config{Node: "n2", Logger: log.logger()})
-	const why = "give both rpc.tls, or neither"
-	expect.Error(t, plain.Call(t.Context(), withTLS.Advertise(), "n1", "echo", "x", nil), "n1", "speaks TLS", why)
-	expect.Error(t, withTLS.Call(t.Context(), plain.Advertise(), "n2", "echo", "x", nil), "n2", "speaks plain text", why)
-	log.await(t, "this node has rpc.tls")
-	log.await(t, "this node has no rpc.tls")
+	const why = "set rpc.tls on both nodes or on neither"
+	expect.Error(t, plain.Call(t.Context(), withTLS.Advertise(), "n1", "echo", "x", nil), "n1", "uses TLS", why)
+	expect.Error(t, withTLS.Call(t.Context(), plain.Advertise(), "n2", "echo", "x", nil), "n2", "uses plain text", why)
+	log.await(t, "rpc.tls is set")
+	log.await(t, "rpc.tls is not set")
 }
 
 func TestTLSFilesSayWhatIsWrongWithThem(t *testing.T) {
@@ -146,7 +146,7 @@ func TestCAMakesFilesThatKeepTheirSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := rpc.NewCA(dir, 0)
-	expect.Error(t, err, "ca-key.pem exists already")
+	expect.Error(t, err, "ca-key.pem already exists")
 	ca, err := rpc.LoadCA(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +156,7 @@ func TestCAMakesFilesThatKeepTheirSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = ca.IssueNode(dir, "n1", nil, 0)
-	expect.Error(t, err, "n1-key.pem exists already")
+	expect.Error(t, err, "n1-key.pem already exists")
 	_, err = ca.IssueNode(dir, "../n1", nil, 0)
 	expect.Error(t, err, "use 1 to 63 of a-z, 0-9 and -")
 	if want := (rpc.TLSFiles{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "n1.pem"), Key: filepath.Join(dir, "n1-key.pem")}); f != want {

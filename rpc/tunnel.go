@@ -8,11 +8,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A tunnel is a connection to another node whose bytes are its users' own. What it is for they have agreed on by a call, whose answer
-// was the ticket that the tunnel is opened with.
+// A tunnel is an opaque byte stream between two nodes. It is opened with a ticket obtained from an
+// earlier call.
 
-// OnTunnel gives the port the function that serves tunnels, each on a goroutine of the port. It knows the ticket, or returns at once;
-// the connection is closed when it returns, which it must soon after that is closed: Close waits for it.
+// OnTunnel sets the tunnel handler, which runs in its own goroutine and must validate the ticket.
+// The connection is closed when f returns. f must return promptly once the connection is closed,
+// because Close waits for it.
 func (p *Port) OnTunnel(f func(from sup.NodeName, ticket string, c net.Conn)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -25,13 +26,13 @@ func (p *Port) DialTunnel(ctx context.Context, addr string, to sup.NodeName, tic
 	if err != nil {
 		return nil, err
 	}
-	patient(c.raw)
+	clearUserTimeout(c.raw)
 	return c, nil
 }
 
-// patient lets the other end of a tunnel take nothing for as long as it likes: for whom it is, it may be right. The kernel would take that
-// for a dead peer (userTimeout), whom the ends of the tunnel notice by themselves.
-func patient(c net.Conn) {
+// clearUserTimeout lets the peer of a tunnel stop reading indefinitely, which the kernel would otherwise
+// treat as a failure. Tunnels detect dead peers with their own heartbeats.
+func clearUserTimeout(c net.Conn) {
 	if s, ok := c.(syscall.Conn); ok {
 		if rc, err := s.SyscallConn(); err == nil {
 			_ = rc.Control(func(fd uintptr) { _ = setUserTimeout(int(fd), 0) })

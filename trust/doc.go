@@ -1,9 +1,9 @@
-// Package trust says whether somebody else may change a file, or read one that is a secret: whoever may change what a process
-// runs, or is told by, may do what it may.
+// Package trust checks whether other users can modify or read a file. A user who can modify a
+// program or its configuration gains that program's privileges.
 //
 //	if why := trust.Changeable("/opt/app/worker"); why != "" {
-//		log.Warn("a command that others may change", "why", why)
+//		log.Warn("command is writable by other users", "reason", why)
 //	}
 //
-// It looks at owners and modes as they are now. It must not know what the files are for.
+// The checks use the current owners and permission bits.
 package trust

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// Changeable says who besides root and this process's user may change a file, or put another in its place: by its own mode and
-// owner, or by those of a directory above it; "" when nobody may. A file that is not there yet is as safe as its directory.
+// Changeable explains how a user other than root or the current user could modify or replace the
+// file, or returns "" if none can. It also checks parent directories, so the file need not exist.
 func Changeable(path string) string {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -35,18 +35,18 @@ func changeable(info os.FileInfo, above bool) string {
 	owner, group := ids(info)
 	switch {
 	case owner != 0 && owner != os.Geteuid():
-		return fmt.Sprintf("belongs to the user with id %d, who may change it", owner)
-	case above && sticky: // what is in it is its owner's alone
+		return fmt.Sprintf("is owned by uid %d, who can modify it", owner)
+	case above && sticky: // only owners can replace entries
 		return ""
 	case mode.Perm()&0o002 != 0:
-		return fmt.Sprintf("is writable by everybody (mode %04o): chmod o-w", mode.Perm())
+		return fmt.Sprintf("is writable by everybody (mode %04o): run chmod o-w", mode.Perm())
 	case mode.Perm()&0o020 != 0 && group != 0 && group != os.Getegid():
-		return fmt.Sprintf("is writable by the group with id %d (mode %04o): chmod g-w", group, mode.Perm())
+		return fmt.Sprintf("is writable by gid %d (mode %04o): run chmod g-w", group, mode.Perm())
 	}
 	return ""
 }
 
-// Readable says who else may read a file that is a secret; "" when nobody may.
+// Readable explains which other users can read the file, or returns "" if none can.
 func Readable(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -55,9 +55,9 @@ func Readable(path string) string {
 	_, group := ids(info)
 	switch mode := info.Mode().Perm(); {
 	case mode&0o004 != 0:
-		return fmt.Sprintf("%s is readable by everybody (mode %04o): chmod 600", path, mode)
+		return fmt.Sprintf("%s is readable by everybody (mode %04o): run chmod 600", path, mode)
 	case mode&0o040 != 0 && group != 0 && group != os.Getegid():
-		return fmt.Sprintf("%s is readable by the group with id %d (mode %04o): chmod 600", path, group, mode)
+		return fmt.Sprintf("%s is readable by gid %d (mode %04o): run chmod 600", path, group, mode)
 	}
 	return ""
 }

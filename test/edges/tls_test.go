@@ -97,9 +97,9 @@ func TestAPeerWithTheWrongCertificate(t *testing.T) {
 		itself []string // what the node says
 		others []string // what a server logs
 	}{
-		"of another CA":    {strangers.block("a1"), []string{"its certificate is not signed by the CA in " + strangers.file("ca.pem"), "is it of another cluster?"}, []string{"refused a TLS connection"}},
+		"of another CA":    {strangers.block("a1"), []string{"certificate is not signed by the CA in " + strangers.file("ca.pem"), "may belong to another cluster"}, []string{"refused a TLS connection"}},
 		"of another node":  {good.block("a2"), []string{"rpc.tls.cert", "is the certificate of a2, not of node a1"}, nil},
-		"and none at all":  {"insecure: false", []string{"TLS", "give both rpc.tls, or neither"}, []string{"plain text"}},
+		"and none at all":  {"insecure: false", []string{"TLS", "set rpc.tls on both nodes or on neither"}, []string{"plain text"}},
 		"the right one":    {good.block("a1"), nil, nil},
 		"half a wrong one": {strings.Replace(strangers.block("a1"), strangers.file("ca.pem"), good.file("ca.pem"), 1), []string{"rpc.tls.c"}, nil},
 	} {

@@ -10,7 +10,7 @@ import (
 // Whoever opens connections and says nothing keeps no node out.
 func TestStrangersMakeWayForNodes(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
-	rpc.LimitCrowd(p, 64, 8)
+	rpc.LimitConnections(p, 64, 8)
 	echo(p)
 	var silent []net.Conn
 	for range 40 {
