@@ -325,7 +325,7 @@ func TestCertificatesMustFit(t *testing.T) {
 	}
 	for _, c := range []struct{ tls, want string }{
 		{"{ca: " + cert + ", cert: " + cert + ", key: " + key + "}", ""},
-		{"{ca: empty.pem, cert: " + cert + ", key: " + key + "}", "n1.yaml:18:13: rpc.tls.ca: " + dir + "/empty.pem holds no PEM certificate"},
+		{"{ca: empty.pem, cert: " + cert + ", key: " + key + "}", "n1.yaml:18:13: rpc.tls.ca: " + dir + "/empty.pem contains no PEM certificate"},
 		{"{ca: " + cert + ", cert: " + cert + ", key: " + other + "}", "n1.yaml:18:8: rpc.tls: cert and key do not match: private key does not match public key"},
 	} {
 		_, err := parse("n1.yaml", []byte(file(c.tls)), dir)

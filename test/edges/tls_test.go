@@ -176,8 +176,8 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 		words  []string
 	}{
 		"no CA":                  {use("no.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca can't be read", "no such file"}},
-		"a CA without content":   {use("empty.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "empty.pem holds no PEM certificate"}},
-		"a CA that is junk":      {use("junk.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "junk.pem holds no PEM certificate"}},
+		"a CA without content":   {use("empty.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "empty.pem contains no PEM certificate"}},
+		"a CA that is junk":      {use("junk.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "junk.pem contains no PEM certificate"}},
 		"a cert that is junk":    {use("ca.pem", "junk.pem", "n1-key.pem"), 2, []string{"rpc.tls: cert and key do not fit"}},
 		"a key of another cert":  {use("ca.pem", "n1.pem", "n2-key.pem"), 2, []string{"rpc.tls: cert and key do not fit", "private key does not match public key"}},
 		"a folder for a key":     {use("ca.pem", "n1.pem", "."), 2, []string{"rpc.tls.key can't be read", "is a directory"}},
