@@ -16,7 +16,9 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	if sv == nil {
 		return sup.Info{}, false
 	}
-	return sv.info(s.clock, s.wall), true
+	info := sv.info(s.clock, s.wall)
+	info.Health = new(s.Health(n))
+	return info, true
 }
 
 // ChildInfo is a child as users see it.

@@ -36,6 +36,7 @@ type Info struct {
 	StopOrder           StopOrder        `json:"stop_order,omitempty" since:"2"`
 	AutoShutdown        AutoShutdown     `json:"auto_shutdown"`
 	ChildCount          int              `json:"child_count"`
+	Health              *Health          `json:"health,omitempty" doc:"Ready and desired workers in the whole tree." since:"3"`
 	ChildrenByNode      map[NodeName]int `json:"children_by_node"`
 	TotalRestarts       uint64           `json:"total_restarts" doc:"Total number of child restarts."`
 	NodeFailureRestarts uint64           `json:"node_failure_restarts" doc:"Number of restarts caused by node failures."`

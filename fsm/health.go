@@ -1,0 +1,84 @@
+package fsm
+
+import (
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// crashMemory is how long a crash affects health. Without it, a child in a crash loop would look
+// healthy whenever it happens to be running.
+const crashMemory = time.Minute
+
+// Health summarizes the workers in a supervisor's tree, in time linear in their number.
+func (s *State) Health(n sup.Name) (h sup.Health) {
+	sv := s.supervisors.get(n)
+	if sv == nil {
+		return h
+	}
+	s.countHealth(sv, &h)
+	switch rec := sv.record; {
+	case rec.Status == sup.StatusStopped && rec.Reason == sup.ReasonMaxRestartsExceeded:
+		h.Status = sup.HealthFailed
+	case rec.Status == sup.StatusStopped, h.Desired == 0 && h.Stopped > 0:
+		h.Status = sup.HealthStopped
+	case h.Ready < h.Desired:
+		h.Status = sup.HealthDegraded
+	case h.Crashing > 0:
+		h.Status = sup.HealthUnstable
+	default:
+		h.Status = sup.HealthHealthy
+	}
+	return h
+}
+
+func (s *State) countHealth(sv *supervisor, h *sup.Health) {
+	for _, c := range sv.from(0) {
+		if c == nil {
+			continue
+		}
+		status := c.Status(s.clock)
+		if status == sup.StatusBackoff || status != sup.StatusStopped && c.lastExitFailed() && s.wall-c.LastExit.At < int64(crashMemory) {
+			h.Crashing++
+		}
+		if c.IsSupervisor() && c.Phase != Unplaced {
+			if sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)); sub != nil {
+				s.countHealth(sub, h)
+				continue
+			}
+		}
+		workers := declaredWorkers(c.Spec) // a subtree that is down has no child records
+		switch {
+		case status == sup.StatusStopped:
+			h.Stopped += workers
+			continue
+		case status == sup.StatusExited && !c.lastExitFailed():
+			continue
+		case status == sup.StatusRunning:
+			h.Ready++
+		case status == sup.StatusPending:
+			h.Pending++
+		case status == sup.StatusDisconnected:
+			h.Disconnected++
+		}
+		h.Desired += workers
+	}
+}
+
+// lastExitFailed reports whether the child's last exit, under its current spec, was a crash.
+func (c *Child) lastExitFailed() bool {
+	e := c.LastExit
+	return e != nil && !e.BeforeChange &&
+		(e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && c.Spec.Restart == sup.Permanent)
+}
+
+// declaredWorkers counts the workers that a spec declares. An empty subtree counts as one, so that
+// its absence shows.
+func declaredWorkers(spec *sup.ChildSpec) (n int) {
+	if spec.Supervisor != nil {
+		for i := range spec.Supervisor.Children {
+			n += declaredWorkers(&spec.Supervisor.Children[i])
+		}
+	}
+	return max(n, 1)
+}
