@@ -57,7 +57,7 @@ var refusals = map[sup.Code]refusal{
 	sup.CodePayloadTooLarge:       {http.StatusRequestEntityTooLarge, "The body is too large", []string{"bound"}, false},
 	sup.CodeQuotaExceeded:         {http.StatusConflict, "Quota exceeded", []string{"bound"}, false},
 	sup.CodeEventsCompacted:       {http.StatusGone, "Events are no longer retained", []string{"bound"}, false},
-	sup.CodeNoLeader:              {http.StatusServiceUnavailable, "The cluster has no leader", nil, true},
+	sup.CodeNoLeader:              {http.StatusServiceUnavailable, "The cluster has no leader", []string{"may_commit"}, true},
 	sup.CodeOlderNodes:            {http.StatusConflict, "Cluster upgrade required", []string{"reasons"}, false},
 	sup.CodeStale:                 {http.StatusConflict, "Stale incarnation", []string{"child"}, false},
 	sup.CodeNotRunning:            {http.StatusConflict, "The child is not running", []string{"child"}, false},
@@ -162,6 +162,8 @@ func (p problem) field(name string) any {
 		return orNull(p.Name)
 	case "selector":
 		return orNull(p.Selector)
+	case "may_commit":
+		return p.MayCommit
 	case "bound":
 		return p.Bound
 	}

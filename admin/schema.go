@@ -114,11 +114,12 @@ func problemSchema() *huma.Schema {
 	return &huma.Schema{
 		Type: huma.TypeObject,
 		Properties: map[string]*huma.Schema{
-			"type":   text("A URI that names the code."),
-			"title":  text("A summary of the error code."),
-			"status": {Type: huma.TypeInteger, Description: "The HTTP status."},
-			"detail": text("A human-readable explanation."),
-			"code":   {Type: huma.TypeString, Enum: codes, Description: "The machine-readable error code. It determines the additional fields."},
+			"type":       text("A URI that names the code."),
+			"title":      text("A summary of the error code."),
+			"status":     {Type: huma.TypeInteger, Description: "The HTTP status."},
+			"may_commit": {Type: huma.TypeBoolean, Description: "With no_leader: whether the write reached a leader and may still take effect. If true, retry with the same Idempotency-Key to get the outcome."},
+			"detail":     text("A human-readable explanation."),
+			"code":       {Type: huma.TypeString, Enum: codes, Description: "The machine-readable error code. It determines the additional fields."},
 		},
 		Required:             []string{"type", "title", "status", "detail", "code"},
 		AdditionalProperties: true,

@@ -78,13 +78,3 @@ func (c *command) onlyChild(ctx context.Context, sup string) (string, error) {
 	}
 	return "", usagef("%s has several children; specify one, such as %s/%s", sup, sup, ids[0])
 }
-
-// elsewhere is what the words of other tools are here.
-var elsewhere = map[string]string{
-	"ps": "sup list", "ls": "sup list", "list": "sup list", "show": "sup show SUP", "info": "sup show SUP", "describe": "sup show SUP",
-	"logs": "children logs SUP/CHILD", "log": "children logs SUP/CHILD", "tail": "children logs SUP/CHILD",
-	"restart": "children restart SUP/CHILD or, for all of a supervisor, supnode sup restart SUP", "reload": "sup restart SUP", "update": "apply FILE", "up": "apply FILE", "deploy": "apply FILE", "scale": "apply FILE",
-	"stop": "children stop SUP/CHILD or, for all of a supervisor and for good, supnode sup stop SUP",
-	"kill": "children signal SUP/CHILD KILL", "signal": "children signal SUP/CHILD HUP",
-	"down": "sup stop SUP", "delete": "sup stop SUP", "remove": "sup stop SUP", "rm": "sup stop SUP",
-}

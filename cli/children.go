@@ -182,22 +182,14 @@ func (c *command) pages(ctx context.Context, key string, query url.Values, path 
 }
 
 func (c *command) listChildren() *cobra.Command {
-	var node, status string
-	cmd := &cobra.Command{
-		Use: "list SUP", Short: "List a supervisor's children, in start order", Args: takes("SUP"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{}
-			for k, v := range map[string]string{"node": node, "status": status} {
-				if v != "" {
-					query.Set(k, v)
-				}
-			}
-			return c.printChildren(cmd, args[0], query)
-		},
+	cmd := &cobra.Command{Use: "list [SUP]", Short: "List a supervisor's children in start order, or all children", Args: optional("SUP")}
+	filter := childFilterFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return c.printAllChildren(cmd.Context(), "", filter())
+		}
+		return c.printChildren(cmd, args[0], filter())
 	}
-	cmd.Flags().StringVar(&node, "node", "", "only children on this node")
-	states := []string{"pending", "starting", "running", "stopping", "restarting", "backoff", "exited", "stopped", "ended"}
-	choose(cmd, &status, "status", "", "only children that are "+oneOf(states)+" (the last 100 removed children)", states...)
 	return cmd
 }
 

@@ -25,7 +25,7 @@ type eventPage struct {
 }
 
 func (c *command) events() *cobra.Command {
-	var since uint64
+	var from string
 	var follow bool
 	cmd := &cobra.Command{
 		Use: "events", Short: "Print cluster events, one per line", Args: takes(),
@@ -35,14 +35,18 @@ func (c *command) events() *cobra.Command {
 				return err
 			}
 			defer cl.Close()
+			since, err := eventCursor(cmd.Context(), cl, from)
+			if err != nil {
+				return err
+			}
 			if follow {
 				return c.followEvents(cmd.Context(), cl, since)
 			}
 			return c.printEvents(cmd.Context(), cl, since)
 		},
 	}
-	cmd.Flags().Uint64Var(&since, "since", 0, "only events with a larger id")
-	cmd.Flags().BoolVar(&follow, "follow", false, "stream new events until interrupted")
+	cmd.Flags().StringVar(&from, "since", "0", "only events after this event ID, age (such as 1h) or RFC 3339 time")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events until interrupted")
 	c.asks(cmd)
 	return cmd
 }

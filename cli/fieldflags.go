@@ -17,6 +17,9 @@ import (
 // fields is a JSON object built from flags. The cluster validates it.
 type fields map[string]any
 
+// shorthands are the one-letter flags that docker run users expect.
+var shorthands = map[string]string{"env": "e", "user": "u", "dir": "w"}
+
 // flags adds a flag for every struct field except those in but: ready.tcp becomes --ready-tcp.
 func (into fields) flags(cmd *cobra.Command, of reflect.Type, but ...string) {
 	into.below(cmd, of, nil, but)
@@ -43,7 +46,7 @@ func (into fields) below(cmd *cobra.Command, of reflect.Type, at, but []string) 
 			flag.of = strings.Split(enum, ",")
 		}
 		name = strings.ReplaceAll(strings.Join(at, "-"), "_", "-")
-		cmd.Flags().Var(flag, name, usage(f.Tag.Get("doc")))
+		cmd.Flags().VarP(flag, name, shorthands[name], usage(f.Tag.Get("doc")))
 		if t.Kind() == reflect.Bool {
 			cmd.Flags().Lookup(name).NoOptDefVal = "true"
 		}

@@ -94,9 +94,8 @@ func (c *command) renew() *cobra.Command {
 	return cmd
 }
 
-// node is what an operator does to a node that does not run.
-func (c *command) node() *cobra.Command {
-	adopt := &cobra.Command{
+func (c *command) adopt() *cobra.Command {
+	return &cobra.Command{
 		Use: "adopt DATA_DIR", Short: "Adopt a moved or copied data_dir; the original must never be started again",
 		Args: takes("DATA_DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -108,5 +107,4 @@ func (c *command) node() *cobra.Command {
 			return err
 		},
 	}
-	return group("node", "Repair a stopped node", adopt)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
@@ -18,7 +19,7 @@ const (
 )
 
 func (c *command) logs() *cobra.Command {
-	q, raw := client.LogQuery{}, false
+	q, raw, since := client.LogQuery{}, false, ""
 	cmd := &cobra.Command{
 		Use: "logs SUP CHILD", Short: "Print a command's stdout and stderr", Args: takes("SUP", "CHILD"),
 		Long: "Print the last lines of a command's stdout and stderr, from whichever node holds them. With\n" +
@@ -29,6 +30,15 @@ func (c *command) logs() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := within("lines", q.Lines, 0, maxLines); err != nil {
 				return err
+			}
+			if since != "" {
+				var err error
+				if c.logsSince, err = parseSince(since, time.Now()); err != nil {
+					return err
+				}
+				if !cmd.Flags().Changed("lines") && !cmd.Flags().Changed("tail") {
+					q.Lines = maxLines
+				}
 			}
 			q.Supervisor, q.Child = args[0], args[1]
 			cl, err := c.cluster()
@@ -46,6 +56,8 @@ func (c *command) logs() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "follow the log across restarts and moves")
 	cmd.Flags().IntVarP(&q.Lines, "lines", "n", defaultLines, "number of lines to show from the end of the log")
+	cmd.Flags().IntVar(&q.Lines, "tail", defaultLines, "same as --lines")
+	cmd.Flags().StringVar(&since, "since", "", "only lines newer than this age (such as 1h) or RFC 3339 time")
 	cmd.Flags().BoolVar(&raw, "raw", false, "do not escape control characters, such as colors, on a terminal")
 	cmd.Flags().BoolVarP(&q.Timestamps, "timestamps", "t", false, "prefix each line with its time (UTC), if known")
 	cmd.Flags().StringVar(&q.Node, "node", "", "read only the log on this node")
@@ -55,9 +67,16 @@ func (c *command) logs() *cobra.Command {
 // printLog prints a log. When following, it reconnects if the stream breaks.
 func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQuery) error {
 	troubled, begun := false, false
+	filter := sinceFilter{from: c.logsSince, keepStamps: q.Timestamps}
+	q.Timestamps = q.Timestamps || !c.logsSince.IsZero()
 	for {
 		err := cl.Logs(ctx, &q, func(rec client.LogRecord) error {
 			troubled, begun = false, true
+			if !c.logsSince.IsZero() && len(rec.Data) > 0 {
+				if rec.Data = filter.apply(rec.Data); len(rec.Data) == 0 {
+					return nil
+				}
+			}
 			return c.printRecord(rec)
 		})
 		switch {

@@ -93,7 +93,7 @@ func (c *command) nodes() *cobra.Command {
 	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
 	rebalance := c.rebalance()
 	c.asks(list, show, drain, undrain, remove, rebalance)
-	return group("nodes", "Manage nodes", list, show, drain, undrain, remove, rebalance)
+	return group("nodes", "Manage nodes", c.adopt(), list, show, drain, undrain, remove, rebalance)
 }
 
 // changeNode is a command that asks something of one node.

@@ -37,7 +37,9 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 	root := p.Command(std)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
-	if err != nil {
+	if err != nil && wantsJSON(args) {
+		printJSONError(std.Err, err)
+	} else if err != nil {
 		printError(std.Err, err)
 	}
 	return exitStatus(err)

@@ -28,12 +28,7 @@ func (c *command) raft() *cobra.Command {
 	}
 	transfer := &cobra.Command{
 		Use: "transfer-leadership [NODE]", Short: "Transfer leadership to another server without affecting children",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return takes("NODE")(cmd, args)
-		},
+		Args: optional("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{}
 			if len(args) == 1 {

@@ -35,6 +35,8 @@ type command struct {
 	token   string
 	output  string
 	timeout time.Duration
+
+	logsSince time.Time // logs --since; zero if not given
 }
 
 func (c *command) root() *cobra.Command {
@@ -63,7 +65,10 @@ func (c *command) root() *cobra.Command {
 	})
 	// A command that only has others below it is used with one of them.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
-	root.AddCommand(c.start(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.forward(), c.events(), c.tls(), c.tokens(), c.node(), c.raft(), c.version())
+	root.AddCommand(c.start(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
+	root.AddCommand(append(c.shortcuts(), c.schema())...)
+	root.Version = versionLine()
+	root.SetVersionTemplate("{{.Version}}\n")
 	root.SuggestionsMinimumDistance = 2
 	root.SetHelpCommand(c.help(root))
 	root.InitDefaultCompletionCmd()
@@ -75,6 +80,8 @@ func (c *command) root() *cobra.Command {
 			}
 		}
 	}
+	addAliases(root)
+	organizeHelp(root)
 	c.completes(root)
 	return root
 }
@@ -194,8 +201,8 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	msg := fmt.Sprintf("%s has no command %q", cmd.CommandPath(), args[0])
-	if here := elsewhere[args[0]]; here != "" && (!cmd.HasParent() || cmd.Name() == "sup" || cmd.Name() == "children") {
-		return usagef("%s; write %s %s", msg, cmd.Root().Name(), here)
+	if hint := hintFor(cmd, args[0]); hint != "" {
+		return usagef("%s; %s", msg, hint)
 	}
 	if s := cmd.SuggestionsFor(args[0]); len(s) > 0 {
 		return usagef("%s; did you mean %s?", msg, strings.Join(s, " or "))

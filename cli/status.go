@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -12,16 +13,18 @@ import (
 
 func (c *command) status() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show a node's view of the cluster", Args: takes(),
+		Use: "status", Short: "Show the health of the cluster and its workloads", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, c.printStatus)
+			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans client.Answer) error {
+				return c.printStatus(cmd.Context(), ans)
+			})
 		},
 	}
 	c.asks(cmd)
 	return cmd
 }
 
-func (c *command) printStatus(ans client.Answer) error {
+func (c *command) printStatus(ctx context.Context, ans client.Answer) error {
 	var s node.Status
 	if err := ans.Into(&s); err != nil {
 		return err
@@ -58,6 +61,7 @@ func (c *command) printStatus(ans client.Answer) error {
 		{"log", log},
 		{"servers", strings.Join(servers, between)},
 		{"version", s.Version},
+		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 	}
 	for _, text := range s.Apart {
 		rows = append(rows, [2]string{"config file", text})

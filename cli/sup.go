@@ -88,14 +88,14 @@ func (c *command) printSupervisors(all []json.RawMessage) error {
 		}
 		return writeIndented(c.Out, body)
 	}
-	rows := [][]string{{"NAME", "STATUS", "STRATEGY", "CHILDREN", "RESTARTS", "UPTIME"}}
+	rows := [][]string{{"NAME", "STATUS", "STRATEGY", "CHILDREN", "RESTARTS", "UPTIME", "READY", "HEALTH"}}
 	for _, raw := range all {
 		var s supervisor.Info
 		if err := json.Unmarshal(raw, &s); err != nil {
 			return fmt.Errorf("decode response: %w", err)
 		}
 		rows = append(rows, []string{string(s.Name), state(s), string(s.Strategy), fmt.Sprint(s.ChildCount),
-			fmt.Sprint(s.TotalRestarts), uptime(s)})
+			fmt.Sprint(s.TotalRestarts), uptime(s), readyCount(s.Health), describeHealth(s.Health)})
 	}
 	return table(c.Out, rows)
 }
@@ -162,6 +162,8 @@ func (c *command) describeSupervisor(ans client.Answer, failed string) error {
 	return pairs(c.Out, [][2]string{
 		{"name", string(s.Name)},
 		{"status", state(s)},
+		{"health", describeHealth(s.Health)},
+		{"ready", readyCount(s.Health)},
 		{"strategy", string(s.Strategy)},
 		{"selector", selector(s.Selector)},
 		{"spread over", s.Spread},

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -120,11 +121,25 @@ func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
 	}
 	var ans Answer
 	next := func(err error) bool { return Passing(err) || r.Key != "" && unknown(err) }
+	uncertain := false
 	err := c.failover(ctx, next, func(addr string) (err error) {
 		ans, err = c.ask(ctx, addr, r)
+		uncertain = uncertain || mayCommit(err)
 		return err
 	})
+	if p := (*Problem)(nil); errors.As(err, &p) && p.Code == "no_leader" && r.Method != http.MethodGet {
+		p.MayCommit = uncertain // each node knows only about its own attempt
+	}
 	return ans, err
+}
+
+// mayCommit reports whether a write that failed with err may have reached a leader.
+func mayCommit(err error) bool {
+	if p := (*Problem)(nil); errors.As(err, &p) {
+		return p.MayCommit || p.Code == "" || unknown(err)
+	}
+	var op *net.OpError
+	return !errors.As(err, &op) || op.Op != "dial"
 }
 
 // failover tries each address until one succeeds or next rejects its error.

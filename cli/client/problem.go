@@ -16,6 +16,11 @@ type Problem struct {
 
 	Reasons map[string]string `json:"reasons"`
 	Bound   uint64            `json:"bound"`
+
+	// MayCommit reports that a write which failed with no_leader may still take effect.
+	MayCommit bool `json:"may_commit"`
+	// Body is the complete response, including fields that this type omits.
+	Body []byte `json:"-"`
 }
 
 // Wrong describes an invalid field in a request.
@@ -36,7 +41,7 @@ func (p *Problem) Error() string {
 
 // problemOf decodes an error response. Other bodies become a Problem without a code.
 func problemOf(addr string, res *http.Response, body []byte) *Problem {
-	p := &Problem{}
+	p := &Problem{Body: body}
 	if json.Unmarshal(body, p) == nil && p.Code != "" {
 		return p
 	}

@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/supervisor"
+)
+
+const (
+	workloadTimeout = 2 * time.Second // status must stay quick when the cluster is down
+	maxUnhealthy    = 10              // supervisors that status names
+)
+
+func (c *command) listSupervisors(ctx context.Context) ([]supervisor.Info, error) {
+	all, err := c.pages(ctx, "supervisors", url.Values{}, "v1", "supervisors")
+	infos := make([]supervisor.Info, len(all))
+	for i, raw := range all {
+		if err := json.Unmarshal(raw, &infos[i]); err != nil {
+			return nil, fmt.Errorf("decode response: %w", err)
+		}
+	}
+	return infos, err
+}
+
+// readyCount formats ready/desired. h is nil if the leader runs an older version.
+func readyCount(h *supervisor.Health) string {
+	if h == nil || h.Desired == 0 && h.Status != supervisor.HealthHealthy {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d", h.Ready, h.Desired)
+}
+
+// describeHealth formats a health status with its causes, such as "degraded (1 crashing)".
+func describeHealth(h *supervisor.Health) string {
+	if h == nil {
+		return ""
+	}
+	var causes []string
+	add := func(n int, label string) {
+		if n > 0 {
+			causes = append(causes, fmt.Sprintf("%d %s", n, label))
+		}
+	}
+	add(h.Crashing, "crashing")
+	add(h.Pending, "pending")
+	add(h.Disconnected, "disconnected")
+	add(h.Stopped, "stopped")
+	return string(h.Status) + when(len(causes) > 0, " ("+strings.Join(causes, ", ")+")")
+}
+
+// describeWorkloads summarizes all supervisors and names the unhealthy ones. It reads through the
+// leader, because a node without quorum still lists children as running after they have stopped.
+func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) string {
+	if !hasLeader {
+		return "unknown: without a leader, children stop when their node's lease expires (except with on_disconnect: keep)"
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.timeout))
+	defer cancel()
+	sups, err := c.listSupervisors(ctx)
+	if err != nil {
+		return "unknown: " + err.Error()
+	}
+	var ready, desired, stopped int
+	var unhealthy []string
+	for _, s := range sups {
+		h := s.Health
+		if h == nil {
+			return "unknown: the cluster runs an older version; see supnode ps"
+		}
+		if _, nested := s.Name.Parent(); nested {
+			continue
+		}
+		ready, desired, stopped = ready+h.Ready, desired+h.Desired, stopped+h.Stopped
+		if h.Status != supervisor.HealthHealthy && h.Status != supervisor.HealthStopped {
+			unhealthy = append(unhealthy, fmt.Sprintf("\n%s: %s%s", s.Name, describeHealth(h), when(h.Desired > 0, ", "+readyCount(h)+" ready")))
+		}
+	}
+	if more := len(unhealthy) - maxUnhealthy; more > 0 {
+		unhealthy = append(unhealthy[:maxUnhealthy], fmt.Sprintf("\nand %d more; see supnode sup list", more))
+	}
+	return fmt.Sprintf("%d/%d children ready", ready, desired) +
+		when(stopped > 0, fmt.Sprintf(", %d stopped", stopped)) + strings.Join(unhealthy, "")
+}

@@ -1,0 +1,22 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/admin"
+)
+
+func (c *command) schema() *cobra.Command {
+	return &cobra.Command{
+		Use: "schema", Short: "Print the JSON Schema of a manifest", Args: takes(),
+		Long: "Print the JSON Schema of a manifest, for completion and validation in editors. To use it with\n" +
+			"the YAML language server, save it and start the manifest with:\n\n" +
+			"  # yaml-language-server: $schema=manifest.schema.json",
+		RunE: func(*cobra.Command, []string) error {
+			schema, err := admin.ManifestSchema()
+			if err != nil {
+				return err
+			}
+			return writeIndented(c.Out, schema)
+		},
+	}
+}
