@@ -6,7 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// useBehaviors makes the runner of Go behaviors and has the agent announce them.
+// useBehaviors starts the runner of Go behaviors and registers it with the agent.
 func (n *Node) useBehaviors() {
 	registry := n.cfg.Behaviors
 	if registry == nil {
@@ -23,10 +23,10 @@ func (n *Node) useBehaviors() {
 	n.agent.Use(r, registry.Names()...)
 }
 
-// Actors runs this node's actors: their messages, counters and what hangs (S14).
+// Actors returns the actor system of this node.
 func (n *Node) Actors() *actor.System { return n.actors }
 
-// Ref names a child, wherever it runs. Its messages go out from this node.
+// Ref returns a reference to a child on any node. Messages to it are sent from this node.
 func (n *Node) Ref(supervisor sup.Name, child sup.ChildID) actor.Ref {
 	return n.actors.Ref(string(supervisor), string(child))
 }

@@ -17,8 +17,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// clearLeftovers makes the proof of P1 true before this process may register: the former guardian is gone, and so is
-// every process that carries this node's UUID.
+// clearLeftovers waits for the previous guardian to exit and kills every process marked with this
+// node's UUID. Registering again tells the cluster that none of them is alive (P1).
 func (n *Node) clearLeftovers(ctx context.Context) error {
 	lock, err := guardian.Acquire(ctx, n.guardianLock(), lockWait)
 	if err != nil {
@@ -29,10 +29,10 @@ func (n *Node) clearLeftovers(ctx context.Context) error {
 	defer cancel()
 	killed, err := guardian.KillLeftovers(ctx, n.id.ID(), guardian.FormerNodes(n.cfg.DataDir)...)
 	if err != nil {
-		return fmt.Errorf("commands of this node's former process are still there: %w", err)
+		return fmt.Errorf("commands of this node's previous process are still running: %w", err)
 	}
 	if killed > 0 {
-		n.log.Warn("killed what the former process had left", "processes", killed)
+		n.log.Warn("killed processes left by the previous run", "processes", killed)
 	}
 	return nil
 }
@@ -48,19 +48,19 @@ func (n *Node) openPort(ctx context.Context) (*rpc.Port, error) {
 	return rpc.Open(c)
 }
 
-// recordCrash has what ends this process recorded (S46), and says what ended the former one.
-func (n *Node) recordCrash() (former *sup.Crash) {
+// recordCrash enables crash recording (S46) and returns the crash of the previous process, if any.
+func (n *Node) recordCrash() (previous *sup.Crash) {
 	var err error
-	if n.crash, former, err = crash.Record(filepath.Join(n.cfg.DataDir, "crash.txt")); err != nil {
-		n.log.Warn("a child that ends this process will not be known", "error", err)
+	if n.crash, previous, err = crash.Record(filepath.Join(n.cfg.DataDir, "crash.txt")); err != nil {
+		n.log.Warn("cannot record crashes; a child that crashes the process will not be identified", "error", err)
 	}
-	if former != nil {
-		n.log.Error("the former process of this node was ended by what it ran", "why", former.String())
+	if previous != nil {
+		n.log.Error("the previous process of this node crashed", "reason", previous.String())
 	}
-	return former
+	return previous
 }
 
-// startAgent makes the agent and, where exec is enabled, its guardian.
+// startAgent creates the agent and, if exec is enabled, starts the guardian.
 func (n *Node) startAgent() error {
 	var tags []fsm.Tag
 	for k, v := range n.cfg.Tags {
@@ -89,16 +89,16 @@ func (n *Node) startAgent() error {
 		Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
 	}, n.agent.Sink)
 	if err != nil {
-		return fmt.Errorf("start the guardian of commands: %w", err)
+		return fmt.Errorf("start the guardian: %w", err)
 	}
-	n.guard = nil // the runner's now
+	n.guard = nil // now owned by the runner
 	n.exec = exec
 	n.commands.SetRunner(exec)
 	n.agent.Use(exec, sup.ExecBehavior)
 	return nil
 }
 
-// runAgent runs the agent; its end is the node's.
+// runAgent runs the agent and shuts the node down if it fails.
 func (n *Node) runAgent(ctx context.Context) {
 	err := n.agent.Run(ctx)
 	var rejected *agent.RejectedError

@@ -9,20 +9,22 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Judge refuses a token that does not have the role that something needs; empty = none was sent.
+// Judge is an authorizer. It returns a problem unless token has the needed role. The token is empty
+// if the client sent none.
 type Judge func(token string, needs sup.Role) *sup.Problem
 
-// methodPermit asks the leader whether a client may ask for something that the node which it asked does by itself.
+// methodPermit asks the leader to authorize an operation that the calling node performs locally.
 const methodPermit = "permit"
 
-// Guard has this node judge the clients of other nodes as its own: what they forward says for whom (docs/security.md).
+// Guard makes this node authorize the requests that other nodes forward for their clients. See
+// docs/security.md.
 func (n *Node) Guard(judge Judge) {
 	n.authorizer.Store(&judge)
 	n.port.SetGuarded()
 }
 
-// authorize refuses what a call asks for, when whoever makes it may not have that from this node. An agent's certificate proves its
-// name, not that its host is to be trusted with the cluster.
+// authorize checks that the caller of an RPC has a role. An agent's certificate proves its name but
+// does not make it an administrator.
 func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
 	judge := n.authorizer.Load()
 	if judge == nil {
@@ -38,18 +40,18 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 			return p
 		}
 	case !caller.Says && n.version() < 2:
-		// A node of the first release, in a cluster that may still go back to it.
+		// The first release forwards no identity, and the cluster may still be downgraded to it.
 	case !caller.Says:
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
-			Detail: fmt.Sprintf("node %s runs an older supnode, which does not say for whom it asks: install this version there", from)}
+			Detail: fmt.Sprintf("node %s runs an older supnode that does not forward client identities: upgrade it", from)}
 	case !n.isServer(from) && !n.cfg.RPC.Agents.Includes(needs):
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
-			Detail: fmt.Sprintf("this needs the role %s; what agents ask for by themselves, as %s does, has the role %s (rpc.agents)", needs, from, n.cfg.RPC.Agents)}
+			Detail: fmt.Sprintf("this request needs the role %s, but agent %s has the role %s (rpc.agents)", needs, from, n.cfg.RPC.Agents)}
 	}
 	return nil
 }
 
-// Discreet takes out of an answer what is for operators alone.
+// Discreet redacts the fields that only operators may see.
 func (a *Answer) Discreet() {
 	for i := range a.Children {
 		a.Children[i].LastExit = a.Children[i].LastExit.Discreet()
@@ -59,17 +61,17 @@ func (a *Answer) Discreet() {
 	}
 }
 
-// version is that of the replicated state.
+// version returns the format version of the replicated state.
 func (n *Node) version() int {
 	s := n.server()
 	if s == nil {
-		return 1 // a plain agent does not know: logs alone are asked of it
+		return 1 // agents do not know the version
 	}
 	return s.replica.Version()
 }
 
-// Permit refuses a client of this node that the cluster's leader would refuse. A node that has tokens judges by itself; one that
-// has none, in a cluster whose leader has them, must not be a way around those.
+// Permit returns an error if the leader would reject the client in ctx, so that a node without
+// tokens cannot be used to bypass the cluster's. It returns nil on a node with its own tokens.
 func (n *Node) Permit(ctx context.Context) error {
 	if n.authorizer.Load() != nil || !n.router.LeaderGuarded() {
 		return nil
@@ -78,17 +80,17 @@ func (n *Node) Permit(ctx context.Context) error {
 	return err
 }
 
-// authorizePermit judges the client for whom another node asks.
+// authorizePermit authorizes the client of another node.
 func (n *Node) authorizePermit(ctx context.Context, from sup.NodeName, _ struct{}) error {
 	client := rpc.CallerOf(ctx).Client
 	switch {
 	case client == nil:
-		return errors.New("it is not said for whom")
+		return errors.New("authorization request has no client identity")
 	case !n.isLeader():
 		return n.router.NotLeader()
 	}
 	return n.authorize(ctx, from, client.Role)
 }
 
-// handlePermit answers at the leader, which has judged whoever asks: see mayPermit.
+// handlePermit has nothing to do after authorizePermit.
 func (s *server) handlePermit(context.Context, struct{}) (none struct{}, err error) { return none, nil }

@@ -11,8 +11,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Backup is the whole replicated state, with all that was acknowledged before the call: what it writes is a file with a checksum,
-// which fsm.Restore reads and Recover puts back. Servers alone have the state. Errors are *supervisor.Problem, or ctx's.
+// Backup returns a snapshot of the replicated state that includes every write acknowledged before
+// the call. Its output is checksummed; see [PrepareRecovery] to restore it. Backup works only on
+// servers. Errors are *supervisor.Problem or the context's error.
 func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	now, err := n.Read(ctx, Query{Kind: QueryNodes})
 	if err != nil {
@@ -20,14 +21,14 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	}
 	s := n.server()
 	if s == nil {
-		var doors []string
+		var servers []string
 		for _, m := range now.Nodes {
 			if m.Role != "agent" && m.Admin != "" {
-				doors = append(doors, fmt.Sprintf("%s at %s", m.Name, m.Admin))
+				servers = append(servers, fmt.Sprintf("%s at %s", m.Name, m.Admin))
 			}
 		}
 		return nil, &sup.Problem{Code: sup.CodeNotAServer, Node: n.cfg.Name,
-			Detail: fmt.Sprintf("node %s is an agent and has no replica of the state: ask a server (%s)", n.cfg.Name, strings.Join(doors, ", "))}
+			Detail: fmt.Sprintf("node %s is an agent and has no replica of the state: ask a server (%s)", n.cfg.Name, strings.Join(servers, ", "))}
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()

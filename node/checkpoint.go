@@ -12,12 +12,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// methodCheckpoint keeps checkpoints at the leader: []fsm.Checkpoint → for each why it is not kept, nil = it is.
+// methodCheckpoint saves checkpoints at the leader: []fsm.Checkpoint → one problem each, nil on
+// success.
 const methodCheckpoint = "checkpoint"
 
 var checkpointRPC = leaderRPC[[]fsm.Checkpoint, []*sup.Problem]{methodCheckpoint, (*server).handleCheckpoints}
 
-// Checkpoint is what a child's last incarnations have kept for the next one (S60); found is false when that is nothing.
+// Checkpoint returns the state last saved for a child, and whether there is one.
 func (n *Node) Checkpoint(ctx context.Context, child sup.Ref) (state []byte, found bool, err error) {
 	k := sup.KeyOf(child.Key())
 	a, err := n.Read(ctx, Query{Kind: QueryCheckpoint, Supervisor: k.Supervisor, Child: k.Child})
@@ -27,18 +28,18 @@ func (n *Node) Checkpoint(ctx context.Context, child sup.Ref) (state []byte, fou
 	return a.Checkpoint.State, true, nil
 }
 
-// PutCheckpoint sets what a child's next incarnation finds, in place of what the last one kept; nil = nothing. It returns when that is
-// committed.
+// PutCheckpoint replaces the state that a child's next incarnation restores, or deletes it if state
+// is nil. It returns when the change is committed.
 func (n *Node) PutCheckpoint(ctx context.Context, child sup.Ref, state []byte) error {
 	return n.checkpoints.Save(ctx, fsm.Checkpoint{Key: sup.KeyOf(child.Key()), State: state, Forget: state == nil})
 }
 
-// commitCheckpoints asks the leader to keep checkpoints, and says of each how that went.
+// commitCheckpoints implements checkpoint.CommitFunc.
 func (n *Node) commitCheckpoints(ctx context.Context, all []fsm.Checkpoint) []error {
 	errs := make([]error, len(all))
 	refused, err := checkpointRPC.call(ctx, n, all)
 	if err == nil && len(refused) != len(all) {
-		err = fmt.Errorf("the leader answered for %d checkpoints of %d", len(refused), len(all))
+		err = fmt.Errorf("the leader returned %d results for %d checkpoints", len(refused), len(all))
 	}
 	for i := range errs {
 		if errs[i] = err; err == nil {
@@ -48,20 +49,20 @@ func (n *Node) commitCheckpoints(ctx context.Context, all []fsm.Checkpoint) []er
 	return errs
 }
 
-// handleCheckpoints keeps checkpoints at this node as the leader, all at once: they share entries of the log.
+// handleCheckpoints proposes checkpoints concurrently so that they share log entries.
 func (s *server) handleCheckpoints(ctx context.Context, all []fsm.Checkpoint) ([]*sup.Problem, error) {
 	lead := s.election.Leadership()
 	if lead == nil {
 		return nil, s.node.router.NotLeader()
 	}
 	refused, errs := make([]*sup.Problem, len(all)), make([]error, len(all))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range all {
-		asked.Go(func() { refused[i], errs[i] = s.proposeCheckpoint(ctx, lead, &all[i]) })
+		wg.Go(func() { refused[i], errs[i] = s.proposeCheckpoint(ctx, lead, &all[i]) })
 	}
-	asked.Wait()
+	wg.Wait()
 	for _, err := range errs {
-		if err != nil { // of the leadership, or ctx's: to be asked again, which does no harm to those that are kept
+		if err != nil { // lost leadership or canceled; retrying the whole batch is safe
 			return nil, err
 		}
 	}
@@ -76,12 +77,13 @@ func (s *server) proposeCheckpoint(ctx context.Context, lead *election.Leadershi
 	r, err := lead.Driver.Ask(ctx, cmd)
 	if err == nil && r.Status == fsm.Stale {
 		return &sup.Problem{Code: sup.CodeStale, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
-			Detail: fmt.Sprintf("another incarnation of %s runs, or has kept more since", c.Key)}, nil
+			Detail: fmt.Sprintf("another incarnation of %s is running or has saved a newer checkpoint", c.Key)}, nil
 	}
 	return r.Problem, err
 }
 
-// authorizeCheckpoints lets a node keep the checkpoints of its own children, and those of others with the role for it.
+// authorizeCheckpoints lets a node save the checkpoints of its own children. Other writes need the
+// operator role.
 func (n *Node) authorizeCheckpoints(ctx context.Context, from sup.NodeName, all []fsm.Checkpoint) error {
 	for _, c := range all {
 		if c.Inc.IsZero() {
@@ -94,7 +96,7 @@ func (n *Node) authorizeCheckpoints(ctx context.Context, from sup.NodeName, all 
 	return nil
 }
 
-// runsAt is the node of an incarnation; "" = unknown here.
+// runsAt returns the node of an incarnation, or "" if the local replica does not know it.
 func (n *Node) runsAt(k sup.Key, inc sup.Incarnation) (at sup.NodeName) {
 	if s := n.server(); s != nil {
 		s.replica.FSM.View(func(s *fsm.State) {
@@ -106,7 +108,7 @@ func (n *Node) runsAt(k sup.Key, inc sup.Incarnation) (at sup.NodeName) {
 	return at
 }
 
-// saveActorCheckpoint keeps what an actor of this node asks for.
+// saveActorCheckpoint saves the checkpoint of a local actor.
 func (n *Node) saveActorCheckpoint(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error {
 	key := sup.KeyOf(k)
 	err := n.checkpoints.Save(ctx, fsm.Checkpoint{Key: key, Inc: sup.IncarnationOf(uint64(inc)), Seq: seq, State: state})

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The defaults of a Config.
+// Default values of Config fields.
 const (
 	DefaultShutdownTimeout   = 30 * time.Second
 	DefaultHeartbeatInterval = 500 * time.Millisecond
@@ -26,93 +26,96 @@ const (
 	DefaultEventHistory      = 64 << 20
 )
 
-// The bounds of heartbeat_interval and lease_ttl.
+// Limits of heartbeat_interval and lease_ttl.
 const (
 	MinHeartbeat = fsm.MinHeartbeat
 	MinLeaseTTL  = fsm.MinLeaseTTL
 	MaxLeaseTTL  = fsm.MaxLeaseTTL
 )
 
-// exitGrace is how long the last words of a process that ends at once may take.
+// exitGrace bounds the final log line of an emergency exit.
 const exitGrace = 50 * time.Millisecond
 
-// Config is all that a node is told. Validate names the field that is wrong, by its path in the config file.
+// Config configures a node. Validation errors name fields by their path in the config file.
 type Config struct {
 	Name            sup.NodeName
 	DataDir         string
 	Tags            map[string]string
-	ShutdownTimeout time.Duration // of a graceful leave; default 30s
+	ShutdownTimeout time.Duration // bounds Leave; default 30s
 
 	Servers           []Server      // the Raft voters: 1, 3 or 5
-	HeartbeatInterval time.Duration // H; default 500ms
-	LeaseTTL          time.Duration // TTL; default 3s
+	HeartbeatInterval time.Duration // lease renewal period; default 500ms
+	LeaseTTL          time.Duration // default 3s
 	FastFailover      string        // loopback | refused | off; default loopback
 	EventHistory      int64         // bytes; default 64 MiB
 
 	RPC   RPCConfig
-	Admin string // the admin address that is announced to other nodes; empty = none
+	Admin string // optional admin API address, advertised to other nodes
 	Exec  ExecConfig
 
-	// Behaviors are the Go behaviors that this node can run and announces; nil = none. Those that are registered after Start
-	// are not announced.
+	// Behaviors holds the Go behaviors that this node can run. Register them before Start.
 	Behaviors *actor.Registry
-	// EncodeMessages has messages between actors of this node travel as they would to another one, for tests (actor.Options.Encode).
+	// EncodeMessages encodes messages between local actors as if they were remote. It is meant for
+	// tests; see actor.Options.Encode.
 	EncodeMessages bool
 
-	// Selectors are the custom selectors of this program; nil = none. The leader asks its own, so every server is to have them.
+	// Selectors holds custom placement selectors. They run on the leader, so every server needs
+	// them.
 	Selectors *sup.Selectors
 
-	Manifests []sup.Spec   // created once in the cluster's life
-	File      string       // where Manifests stand, for who is told that others run; empty = in no file
-	Logger    hclog.Logger // nil = the node is silent
+	Manifests []sup.Spec   // supervisors to create, each once in the cluster's lifetime
+	File      string       // optional source file of Manifests, named in drift warnings
+	Logger    hclog.Logger // nil disables logging
 	Version   string
 
-	// Waits is told what the very first start of a server waits for, again when that changes: which others do not answer, where,
-	// and why. It is called by Start, and is not to block. nil = the log alone says it.
+	// Waits, if set, is called by Start with the reason a server's first start is waiting, and
+	// again when the reason changes. It must not block.
 	Waits func(why string)
 
-	// Clock is the node's clock, for tests; nil = CLOCK_BOOTTIME, which goes on while a host sleeps.
+	// Clock replaces the clock in tests. The default is CLOCK_BOOTTIME, which advances during
+	// suspend.
 	Clock clock.Clock
 
-	// Exit ends the process at once; it is called when a child could not be stopped by the end of its lease (A3) and
-	// when a store fails. Default: os.Exit(70) after a log line.
+	// Exit must terminate the process immediately. It is called when a child cannot be stopped
+	// before the lease expires, or when Raft is unresponsive. The default logs the reason and exits
+	// with status 70.
 	Exit func(why string)
 }
 
-// RPCConfig is the node port.
+// RPCConfig configures the port on which nodes talk to each other.
 type RPCConfig struct {
 	Listen    string
 	Advertise string       // default Listen
-	Listener  net.Listener // in place of Listen, for tests; nil = listen on Listen
-	// Dial is how other nodes are reached, for tests; nil = TCP.
+	Listener  net.Listener // replaces Listen in tests
+	// Dial replaces the TCP dialer in tests.
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
-	TLS      *TLSFiles // nil = plain text: loopback addresses only, unless Insecure
+	TLS      *TLSFiles // if nil, addresses must be loopback unless Insecure is set
 	Insecure bool
-	// Agents is what agents may ask for by themselves, without a client's token, where this node is guarded (Guard): RoleOperator
-	// by default, or RoleViewer.
+	// Agents is the role of requests that agents make without a client token, if this node checks
+	// tokens (see Node.Guard): RoleOperator (the default) or RoleViewer.
 	Agents sup.Role
 }
 
 // TLSFiles are PEM files for mutual TLS.
 type TLSFiles struct{ CA, Cert, Key string }
 
-// ExecConfig is the built-in behavior exec.
+// ExecConfig configures the built-in exec behavior, which runs commands.
 type ExecConfig struct {
 	Enabled   bool
 	Isolation string   // group | pid_namespace
-	Allow     []string // globs on the resolved absolute path; none = nothing may run
-	Users     []string // as whom commands may run, the first being the default; none = the process's own user alone
-	DenyEnv   []string // globs on names of variables that no child may set
+	Allow     []string // globs matching the resolved absolute path; if empty, nothing may run
+	Users     []string // users that commands may run as, the first by default; if empty, the node's user
+	DenyEnv   []string // globs matching environment variables that children may not set
 	Logs      guardian.LogConfig
 	Cgroup    string // auto | off | the directory of a cgroup v2 for commands with limits; default auto
 }
 
-// FieldError says which field of a Config is wrong, by its path in the config file, and what would be right.
+// FieldError describes an invalid Config field. Field is its path in the config file.
 type FieldError struct{ Field, Problem string }
 
 func (e *FieldError) Error() string { return e.Field + ": " + e.Problem }
 
-// WithDefaults fills in what was left out.
+// WithDefaults returns c with unset fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	def := func(d *time.Duration, v time.Duration) {
 		if *d == 0 {
@@ -158,22 +161,22 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// exitProcess is the default of Config.Exit. The last words are logged, and where nobody takes that line in time, written directly, unless
-// that would wait too.
+// exitProcess is the default Config.Exit. If the logger blocks, it writes to stderr directly,
+// unless that would block too.
 func exitProcess(log hclog.Logger) func(why string) {
 	return func(why string) {
 		time.AfterFunc(exitGrace, func() {
 			if n, _ := unix.Poll([]unix.PollFd{{Fd: 2, Events: unix.POLLOUT}}, 0); n == 1 {
-				_, _ = unix.Write(2, []byte("supnode: the process ends: "+why+"\n"))
+				_, _ = unix.Write(2, []byte("supnode: terminating the process: "+why+"\n"))
 			}
 			os.Exit(70)
 		})
-		log.Error("the process ends", "why", why)
+		log.Error("terminating the process", "reason", why)
 		os.Exit(70)
 	}
 }
 
-// Validate reports the fields that are wrong, as *FieldError. It checks the inequalities of protocol.md (L5).
+// Validate returns the joined *FieldError of every invalid field, or nil.
 func (c Config) Validate() error {
 	var errs []error
 	for _, wrong := range c.Wrong() {
@@ -182,7 +185,7 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Wrong are the fields that are wrong.
+// Wrong returns an error for each invalid field.
 func (c Config) Wrong() []*FieldError {
 	v := validation{Config: c}
 	v.node()
@@ -205,7 +208,7 @@ func (c Config) voter() bool {
 	return slices.ContainsFunc(c.Servers, func(s Server) bool { return s.Name == c.Name })
 }
 
-// serverNames are the names of the servers, sorted.
+// serverNames returns the sorted names of the configured servers.
 func (c Config) serverNames() (names []sup.NodeName) {
 	for _, s := range c.Servers {
 		names = append(names, s.Name)

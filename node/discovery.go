@@ -15,8 +15,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// learnCluster keeps the cluster's UUID as soon as it is known: from then on nodes of other clusters are refused at the
-// node port, and this data_dir by other clusters.
+// learnCluster persists the cluster ID once it is known. From then on, the node rejects peers from
+// other clusters and they reject it.
 func (n *Node) learnCluster(ctx context.Context) {
 	for pause := routing.RetryInterval; ; {
 		if id := n.clusterID(ctx); id != "" {
@@ -32,15 +32,15 @@ func (n *Node) learnCluster(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
-			if n.server() == nil { // others are asked
+			if n.server() == nil { // back off, because agents poll over the network
 				pause = min(2*pause, membership.ReconcileInterval)
 			}
 		}
 	}
 }
 
-// checkConfiguredServers ends this node when the servers that its config file names are another cluster: it finds its own by the addresses that it
-// has kept, and would go on where nobody wants it.
+// checkConfiguredServers shuts the node down if its configured servers belong to another cluster.
+// Otherwise it would silently stay in its old cluster through saved addresses.
 func (n *Node) checkConfiguredServers(ctx context.Context) {
 	foreign := ""
 	for _, s := range n.cfg.Servers {
@@ -65,7 +65,7 @@ func (n *Node) checkConfiguredServers(ctx context.Context) {
 	}
 }
 
-// clusterID is the cluster's UUID as the replica, or on a plain agent a server, knows it.
+// clusterID returns the cluster ID from the replica or, on an agent, from a server.
 func (n *Node) clusterID(ctx context.Context) (id string) {
 	if s := n.server(); s != nil {
 		s.replica.FSM.View(func(s *fsm.State) { id = s.Cluster() })
@@ -74,14 +74,15 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 	own := n.id.Cluster()
 	for _, s := range n.peers.Book.All() {
 		who, err := n.peers.Who(ctx, s)
-		if err == nil && who.Cluster != "" && (own == "" || own == who.Cluster) { // else it was recovered since this connection was made; the next one tells
+		// A different ID means a recovery since the handshake. The next handshake reports it.
+		if err == nil && who.Cluster != "" && (own == "" || own == who.Cluster) {
 			return who.Cluster
 		}
 	}
 	return ""
 }
 
-// learnServers keeps who the servers are, and where they say they are, until ctx ends.
+// learnServers keeps the address book up to date until ctx is done.
 func (n *Node) learnServers(ctx context.Context) {
 	tick := time.NewTicker(membership.HealthInterval)
 	defer tick.Stop()
@@ -101,7 +102,7 @@ func (n *Node) learnServers(ctx context.Context) {
 		}
 		if servers, differ := n.serversDiffer(); differ && fmt.Sprint(servers) != logged {
 			logged = fmt.Sprint(servers)
-			n.log.Warn("cluster.servers in the config file is not up to date: this node finds the servers all the same", "file", n.cfg.serverNames(), "now", servers)
+			n.log.Warn("cluster.servers in the config file is not up to date; using the cluster's current servers", "file", n.cfg.serverNames(), "now", servers)
 		}
 		select {
 		case <-ctx.Done():
@@ -111,7 +112,7 @@ func (n *Node) learnServers(ctx context.Context) {
 	}
 }
 
-// fetchServers asks the servers that an agent knows who they are now.
+// fetchServers asks the known servers for the current list.
 func (n *Node) fetchServers(ctx context.Context) []peers.Server {
 	for _, s := range n.peers.Book.All() {
 		if who, err := n.peers.Who(ctx, s); err == nil && who.Leader != "" && len(who.Servers) > 0 {
@@ -121,13 +122,13 @@ func (n *Node) fetchServers(ctx context.Context) []peers.Server {
 	return nil
 }
 
-// servers are the cluster's servers as this node knows them: voters of Raft's configuration, or what a server said, or the file.
+// servers returns the Raft voters or, failing that, the servers in the address book.
 func (n *Node) servers() (all []Server) {
 	var names []sup.NodeName
 	if s := n.server(); s != nil {
 		names = s.replica.Voters()
 	}
-	if len(names) == 0 { // an agent, or a server that has heard nothing yet
+	if len(names) == 0 { // an agent, or a server with an empty log
 		names = n.peers.Book.Names()
 	}
 	for _, name := range names {
@@ -136,13 +137,12 @@ func (n *Node) servers() (all []Server) {
 	return all
 }
 
-// isServer reports whether a node is one of the servers, as this one knows them.
+// isServer reports whether name is a server in this node's view.
 func (n *Node) isServer(name sup.NodeName) bool {
 	return slices.ContainsFunc(n.servers(), func(s Server) bool { return s.Name == name })
 }
 
-// serversDiffer are the cluster's servers, and whether the config file lists others. The file says where to look for the cluster, and
-// changes nothing.
+// serversDiffer returns the current servers and whether they differ from the configured ones.
 func (n *Node) serversDiffer() (now []sup.NodeName, differ bool) {
 	for _, s := range n.servers() {
 		now = append(now, s.Name)

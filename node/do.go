@@ -15,15 +15,17 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Do asks the cluster for a change and returns when its outcome is known. key is the client's idempotency key; with none
-// the node makes one. The leader may change in between: the request is repeated under its key, and so has its effect once
-// (S36). The defaults of a spec are filled in, and one that is not valid, or has more than MaxRequest, is refused. Errors are
-// *supervisor.Problem, or ctx's, with what the request waits for, where this node knows it.
+// Do submits a command and waits for its outcome. It retries across leader changes under the
+// idempotency key, so the command takes effect once; if key is empty, Do generates one. Specs are
+// validated and get their defaults, and commands larger than MaxRequest are rejected.
+//
+// Errors are *supervisor.Problem or the context's error. The latter is wrapped with what the
+// command was waiting for, if known.
 func (n *Node) Do(ctx context.Context, cmd fsm.Command, key string) (Outcome, error) {
 	return n.do(ctx, cmd, key, false)
 }
 
-// DoCommitted is Do, answered as soon as the request is committed.
+// DoCommitted is like Do but returns as soon as the command is committed.
 func (n *Node) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (Outcome, error) {
 	return n.do(ctx, cmd, key, true)
 }
@@ -54,9 +56,9 @@ func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bo
 	return reply, err
 }
 
-// submit asks the leader, again and again until there is an answer.
+// submit sends req to the leader, retrying until it gets an answer.
 func (n *Node) submit(ctx context.Context, req request.Envelope) (reply Outcome, err error) {
-	sent := false // a leader may have it
+	sent := false // whether a leader may have received req
 	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
 		reply, err = doRPC.callAt(ctx, n, at, req)
 		sent = sent || errors.Is(err, rpc.ErrOutcomeUnknown)
@@ -69,17 +71,17 @@ func (n *Node) submit(ctx context.Context, req request.Envelope) (reply Outcome,
 	return reply, err
 }
 
-// maybeCommitted is no_leader for a request that a leader had before: it may be carried out all the same.
+// maybeCommitted annotates a no_leader problem for a request that an earlier leader received.
 func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
-	said := *p
-	said.Detail += "; a leader had the request before and may have carried it out: asked again with the same Idempotency-Key, the cluster says so"
-	if n.life.IsClosing() { // the cluster has a leader perhaps, and goes on
-		said.Code = sup.CodeOutcomeUnknown
+	annotated := *p
+	annotated.Detail += "; a leader received the request and may have applied it: retry with the same Idempotency-Key to get the outcome"
+	if n.life.IsClosing() { // the cluster itself may still have a leader
+		annotated.Code = sup.CodeOutcomeUnknown
 	}
-	return &said
+	return &annotated
 }
 
-// handleDo runs a request at this node as the leader.
+// handleDo runs a command on the leader.
 func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, error) {
 	lead := s.election.Leadership()
 	if lead == nil {
@@ -114,7 +116,7 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 		return Outcome{}, res.Problem
 	case fsm.OK:
 		return *res.Outcome, nil
-	case fsm.Stale: // a manifest of the config file that was started once already
+	case fsm.Stale: // a manifest from the config file that was already created
 		return Outcome{Supervisor: req.Command.StartSupervisor.Spec.Name}, nil
 	}
 	if req.Committed {
@@ -137,14 +139,14 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 	switch {
 	case err != nil:
 		return Outcome{}, err
-	case o == nil: // a message that was not sent: it is this one's turn
+	case o == nil: // the previous claim was released without sending, so claim again
 		return s.handleDo(ctx, req)
 	}
 	return *o, nil
 }
 
-// committed is the answer to a request whose outcome is not waited for: what it concerns. It is not known of a child whose
-// id is still to be made, nor when the request has ended.
+// committed returns the reply to DoCommitted: the target of cmd. known is false if the ID of a new
+// child is not available.
 func (s *server) committed(cmd fsm.Command) (o Outcome, known bool) {
 	s.replica.FSM.View(func(state *fsm.State) {
 		k := request.Target(state, cmd)
@@ -153,7 +155,7 @@ func (s *server) committed(cmd fsm.Command) (o Outcome, known bool) {
 	return o, cmd.StartChild == nil || o.Child != ""
 }
 
-// await waits for a request's outcome, for as long as this node leads.
+// await waits for the outcome of cmd or the loss of leadership.
 func (s *server) await(ctx context.Context, lead *election.Leadership, cmd fsm.Command, done <-chan *Outcome) (*Outcome, error) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()

@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	// followPage bounds the events that are held for one follower.
+	// followPage bounds the events buffered for one subscriber.
 	followPage = 100
-	// followAgain is the pause before a follower on an agent asks the servers again, when none answers.
+	// followAgain is the pause before an agent retries when no server answers.
 	followAgain = 200 * time.Millisecond
 )
 
-// LastEvent is the id of the newest lifecycle event, as of the call or later.
+// LastEvent returns the ID of the newest lifecycle event.
 func (n *Node) LastEvent(ctx context.Context) (uint64, error) {
 	a, err := n.Read(ctx, Query{Kind: QueryEvents, Since: noEvent, Limit: 1})
 	return a.LastEvent, err
 }
 
-// Follow calls f with every lifecycle event whose id is above since, in order and each once, until ctx or the node ends or f
-// returns an error, which it returns. Ids have no gaps, and are the same on every node: whoever keeps the id of the last event
-// that it has dealt with misses none, also when it goes on at another node or another leader leads. 0 begins with the first
-// event that there ever was.
+// Follow calls f once for each lifecycle event with an ID above since, in order. It returns when f
+// returns an error, ctx is done or the node shuts down. IDs are consecutive and the same on all
+// nodes, so a consumer that stores the last ID it handled can resume on any node. Pass 0 to start
+// at the first event.
 //
-// Nothing is queued: f's own pace is kept, and what it has not seen yet is read from the history, which holds event_history
-// bytes. Whoever falls behind further gets a *supervisor.EventsCompactedError, which says where the history begins now;
-// following from its Oldest-1 goes on with what is left. So does whoever comes with an id that is beyond the newest event: it is of
-// another cluster, or of a state that was replaced.
+// Events are read from the history at the pace of f. If they have been dropped from the history,
+// whose size is event_history, Follow returns a *supervisor.EventsCompactedError; resume from its
+// Oldest-1. It returns the same error if since is beyond the newest event, which means that the ID
+// comes from another cluster or from before a restore.
 func (n *Node) Follow(ctx context.Context, since uint64, f func(sup.Event) error) error {
 	for {
 		events, err := n.eventsAfter(ctx, since)
@@ -55,7 +55,7 @@ func (n *Node) Follow(ctx context.Context, since uint64, f func(sup.Event) error
 	}
 }
 
-// eventsAfter waits for the next events after since, and returns some.
+// eventsAfter waits for events after since and returns the first page.
 func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, error) {
 	q := Query{Kind: QueryEvents, Stale: true, Since: since, Limit: followPage}
 	for {
@@ -98,8 +98,8 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 	}
 }
 
-// eachEvent calls f for the events after since that this node's replica has, and says which is the newest. They are many after a
-// burst, so entries are applied meanwhile.
+// eachEvent calls f for the local events after since and returns the newest ID. It does not block
+// Apply while f runs.
 func (s *server) eachEvent(since uint64, f func(sup.Event)) uint64 {
 	var events iter.Seq[sup.Event]
 	var newest uint64
@@ -110,22 +110,22 @@ func (s *server) eachEvent(since uint64, f func(sup.Event)) uint64 {
 	return max(since, newest)
 }
 
-// OnLifecycleEvent calls f with every lifecycle event from now on, in order and each once, on a goroutine of its own, whoever
-// leads. A slow f delays nobody but itself: what it has not seen yet is read from the history; should it fall behind further
-// than that goes, the node logs how many events it has missed. Who must know uses Follow.
+// OnLifecycleEvent calls f once for each future lifecycle event, in order, on a separate goroutine.
+// A slow f delays nothing else. If it falls behind the event history, the node logs the number of
+// missed events; use [Node.Follow] to handle gaps.
 //
-// "Now" is what the cluster says it is: the first of it is to ask for the newest event, which waits for a leader as Do does.
-// Without one f begins with what this node has not seen yet.
+// OnLifecycleEvent first asks the leader for the newest event. If no leader is reached, it starts
+// after the newest event that this node has seen.
 //
-// stop ends it and waits until f is not running any more; the end of the node does so too. So f must not call stop, Close or
-// Leave.
+// Calling stop, or shutting the node down, ends the subscription and waits for f to return.
+// Therefore f must not call stop, Close or Leave.
 func (n *Node) OnLifecycleEvent(f func(sup.Event)) (stop func()) {
-	mustCall(f != nil)
+	requireCallback(f != nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	since, err := n.LastEvent(ctx)
 	if err != nil {
 		since = n.events.Last()
-		n.log.Warn("lifecycle events are told from what this node knows", "after", since, "why", err)
+		n.log.Warn("no leader reached; subscribing from the last local event", "after", since, "error", err)
 	}
 	done := make(chan struct{})
 	n.callbacks.Go(func() { n.subscribe(ctx, since, f) }, func() { close(done) })
@@ -135,14 +135,14 @@ func (n *Node) OnLifecycleEvent(f func(sup.Event)) (stop func()) {
 	}
 }
 
-// mustCall panics at a subscription without a function: its first event would end the process, far from the mistake.
-func mustCall(there bool) {
-	if !there {
-		panic("node: a subscription to events has no function")
+// requireCallback panics at the call site instead of at the first event.
+func requireCallback(ok bool) {
+	if !ok {
+		panic("node: nil event callback")
 	}
 }
 
-// subscribe follows events, and goes on after a gap.
+// subscribe follows events and skips over gaps.
 func (n *Node) subscribe(ctx context.Context, since uint64, f func(sup.Event)) {
 	for {
 		err := n.Follow(ctx, since, func(e sup.Event) error {
@@ -154,14 +154,14 @@ func (n *Node) subscribe(ctx context.Context, since uint64, f func(sup.Event)) {
 		if !errors.As(err, &gap) {
 			return
 		}
-		n.log.Warn("a subscriber to lifecycle events was too slow", "missed", gap.Oldest-1-since, "goes on with", gap.Oldest)
+		n.log.Warn("event subscriber was too slow and missed events", "missed", gap.Oldest-1-since, "next", gap.Oldest)
 		since = gap.Oldest - 1
 	}
 }
 
-// OnNodeUp calls f with the name of every node that joins the cluster from now on, or comes back. See OnLifecycleEvent.
+// OnNodeUp calls f whenever a node joins or rejoins the cluster. See [Node.OnLifecycleEvent].
 func (n *Node) OnNodeUp(f func(sup.NodeName)) (stop func()) {
-	mustCall(f != nil)
+	requireCallback(f != nil)
 	return n.OnLifecycleEvent(func(e sup.Event) {
 		if e.Type == sup.EventNodeJoined {
 			f(e.Node)
@@ -169,13 +169,13 @@ func (n *Node) OnNodeUp(f func(sup.NodeName)) (stop func()) {
 	})
 }
 
-// ReasonLeft is the reason of OnNodeDown for a node that has left by itself.
+// ReasonLeft is the reason that OnNodeDown reports for a graceful leave.
 const ReasonLeft = "left"
 
-// OnNodeDown calls f with the name of every node that is lost from now on, with the proof of its death as the reason, or that
-// leaves, with ReasonLeft. See OnLifecycleEvent.
+// OnNodeDown calls f whenever a node fails or leaves. The reason says how the failure was
+// confirmed, or is ReasonLeft. See [Node.OnLifecycleEvent].
 func (n *Node) OnNodeDown(f func(node sup.NodeName, reason string)) (stop func()) {
-	mustCall(f != nil)
+	requireCallback(f != nil)
 	return n.OnLifecycleEvent(func(e sup.Event) {
 		switch e.Type {
 		case sup.EventNodeFailureDetected:
@@ -186,34 +186,34 @@ func (n *Node) OnNodeDown(f func(node sup.NodeName, reason string)) (stop func()
 	})
 }
 
-// The bounds of waiting for events.
+// Limits on waiting for events.
 const (
 	// MaxWait bounds Query.Wait.
 	MaxWait = 25 * time.Second
-	// MaxWatchers bounds those who wait for events at one node, for itself and for agents; one more is refused with busy.
+	// MaxWatchers bounds the queries that wait for events on one server. Further ones fail with
+	// busy.
 	MaxWatchers = 128
-	// serverPatience is how long an agent waits for one server's answer before it asks the next, besides Query.Wait.
-	serverPatience = 3 * time.Second
+	// staleReadTimeout is how long an agent waits for one server, in addition to Query.Wait.
+	staleReadTimeout = 3 * time.Second
 )
 
 const (
-	// noEvent is beyond any id that an event will have: who asks for what comes after it asks for the newest id. It is the
-	// largest that every program can write as a number.
+	// noEvent is above every event ID and still exact as a JSON number.
 	noEvent = 1 << 53
-	// historyPatience bounds the question to the leader whether an id is of this cluster's history.
-	historyPatience = 2 * time.Second
+	// historyCheckTimeout bounds OtherHistory.
+	historyCheckTimeout = 2 * time.Second
 )
 
-// OtherHistory refuses the id of an event that this cluster never had: it is of another cluster, or of a state that was since
-// replaced. Its consumer would wait for ever, and miss what happens meanwhile. A replica that lags does not know its newest events,
-// so the leader decides; without one nobody can say, and the answer is nil.
+// OtherHistory returns an events_compacted problem if since is beyond the cluster's newest event.
+// Such an ID comes from another cluster or from before a restore, and waiting for it would skip
+// events. OtherHistory returns nil if no leader is reached.
 func OtherHistory(ctx context.Context, cluster interface {
 	Read(context.Context, Query) (Answer, error)
 }, since uint64) error {
 	if since >= noEvent {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, historyPatience)
+	ctx, cancel := context.WithTimeout(ctx, historyCheckTimeout)
 	defer cancel()
 	now, err := cluster.Read(ctx, Query{Kind: QueryEvents, Since: noEvent, Limit: 1})
 	if err != nil || since <= now.LastEvent {
@@ -224,13 +224,13 @@ func OtherHistory(ctx context.Context, cluster interface {
 		oldest = p.Bound
 	}
 	return &sup.Problem{Code: sup.CodeEventsCompacted, Bound: oldest, Detail: fmt.Sprintf(
-		"event %d is of another history, of another cluster or from before a restore: the newest here is %d; begin at since=%d", since, now.LastEvent, oldest-1)}
+		"event %d is from another cluster or from before a restore: the newest event is %d; begin at since=%d", since, now.LastEvent, oldest-1)}
 }
 
-// awaitEvents returns when this node's replica has an event after since, when d is over, or when ctx or the node ends.
+// awaitEvents waits up to d for the local replica to have an event after since.
 func (n *Node) awaitEvents(ctx context.Context, since uint64, d time.Duration) error {
 	if !n.events.Acquire(MaxWatchers) {
-		return &sup.Problem{Code: sup.CodeBusy, Node: n.cfg.Name, Bound: MaxWatchers, Detail: "too many wait for this node's events"}
+		return &sup.Problem{Code: sup.CodeBusy, Node: n.cfg.Name, Bound: MaxWatchers, Detail: "too many clients are waiting for events on this node"}
 	}
 	defer n.events.Release()
 	enough := time.NewTimer(min(d, MaxWait))

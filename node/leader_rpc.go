@@ -19,7 +19,7 @@ type leaderRPC[Q, A any] struct {
 	handler func(*server, context.Context, Q) (A, error) // at the leader
 }
 
-// What the leader is asked.
+// The RPCs that the leader serves.
 var (
 	doRPC         = leaderRPC[request.Envelope, Outcome]{methodDo, (*server).handleDo}
 	readRPC       = leaderRPC[Query, Answer]{methodRead, (*server).handleRead}
@@ -71,7 +71,7 @@ func serveElection[Q, A any](n *Node, method string, handler func(*election.Mana
 	peers.Handle(n.port, method, func(ctx context.Context, _ sup.NodeName, req Q) (any, error) {
 		s := n.server()
 		if s == nil {
-			return nil, fmt.Errorf("node %s is no server", n.cfg.Name)
+			return nil, fmt.Errorf("node %s is not a server", n.cfg.Name)
 		}
 		return handler(s.election, ctx, req)
 	})

@@ -11,9 +11,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// startManifests starts the supervisors of the config file, each once in the cluster's life whichever node asks first. One
-// that can't start now, for want of a node or because its init fails, is tried again. One that runs otherwise than the file says,
-// which has changed since perhaps, is left alone and told of.
+// startManifests creates the supervisors of the config file, each once in the cluster's lifetime,
+// and retries failures. It logs drift in existing supervisors but does not change them.
 func (n *Node) startManifests(ctx context.Context) {
 	wait := time.Second
 	for _, m := range n.cfg.Manifests {
@@ -29,7 +28,7 @@ func (n *Node) startManifests(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			n.log.Warn("a supervisor of the config file did not start, trying again", "supervisor", m.Name, "error", err, "in", wait)
+			n.log.Warn("cannot start supervisor from the config file; will retry", "supervisor", m.Name, "error", err, "backoff", wait)
 			select {
 			case <-ctx.Done():
 				return
@@ -40,15 +39,15 @@ func (n *Node) startManifests(ctx context.Context) {
 	}
 }
 
-// logDrift logs in what a supervisor differs from the config file.
+// logDrift logs how a supervisor differs from the config file.
 func (n *Node) logDrift(ctx context.Context, m sup.Spec) {
 	a, err := n.Read(ctx, Query{Kind: QueryChanges, Manifest: &m})
 	if err == nil && len(a.Changes) > 0 {
-		n.log.Warn("a supervisor is not as this node's config file says, and is left as it is", "supervisor", m.Name, "to_do", summarizeChanges(a.Changes), "mend", n.driftFix())
+		n.log.Warn("supervisor differs from the config file and was not changed", "supervisor", m.Name, "changes", summarizeChanges(a.Changes), "fix", n.driftFix())
 	}
 }
 
-// driftFix is the command that makes supervisors as the config file says.
+// driftFix returns the command that applies the config file.
 func (n *Node) driftFix() string {
 	if n.cfg.File == "" {
 		return "apply its manifest"
@@ -56,7 +55,7 @@ func (n *Node) driftFix() string {
 	return "supnode apply --config " + n.cfg.File
 }
 
-// configDrift says which supervisors are not as the config file says, as far as this node's replica knows.
+// configDrift describes the supervisors that differ from the config file.
 func (s *server) configDrift() (words []string) {
 	for _, m := range s.node.cfg.Manifests {
 		m = m.WithDefaults()
@@ -67,16 +66,16 @@ func (s *server) configDrift() (words []string) {
 			}
 		})
 		if len(changes) > 0 {
-			words = append(words, fmt.Sprintf("supervisor %s is not as the file says (to do: %s): %s", m.Name, summarizeChanges(changes), s.node.driftFix()))
+			words = append(words, fmt.Sprintf("supervisor %s differs from the config file (pending: %s): %s", m.Name, summarizeChanges(changes), s.node.driftFix()))
 		}
 	}
 	return words
 }
 
-// maxSummarized bounds the changes that inShort names.
+// maxSummarized bounds the changes listed in a summary.
 const maxSummarized = 5
 
-// summarizeChanges are changes for a line: "stop w2, restart w1 (args)".
+// summarizeChanges formats changes as "stop w2, restart w1 (args)".
 func summarizeChanges(changes []sup.Change) string {
 	var words []string
 	for _, ch := range changes[:min(len(changes), maxSummarized)] {

@@ -15,24 +15,27 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// AddServer makes a node a server: a running agent, or one that waits with an empty data_dir. It returns when that server votes, or
-// when it has waited for that as long as for a leader; then Role is joining, Why says what for, and the join goes on by itself.
-// Errors are *supervisor.Problem, or ctx's.
+// AddServer promotes a running agent, or a node waiting with an empty data directory, to a server.
+// It returns when the server is a voter or after the leader timeout. In the latter case Role is
+// "joining", Why gives the reason, and the join continues in the background. Errors are
+// *supervisor.Problem or the context's error.
 func (n *Node) AddServer(ctx context.Context, name sup.NodeName) (sup.ServerInfo, error) {
 	return n.joinServer(ctx, name, membership.Change{Add: name})
 }
 
-// ReplaceServer puts the new, empty disk of a server in the place of its former one. It returns as AddServer does.
+// ReplaceServer readmits a server that lost its data and was restarted with an empty data
+// directory. It returns like AddServer.
 func (n *Node) ReplaceServer(ctx context.Context, name sup.NodeName) (sup.ServerInfo, error) {
 	return n.joinServer(ctx, name, membership.Change{Replace: name})
 }
 
-// RemoveServer makes a server an agent. It is refused when those that stay could not go on; a leader gives way first.
+// RemoveServer demotes a server to an agent. It fails if the remaining servers would have no
+// quorum. A leader transfers its leadership first.
 func (n *Node) RemoveServer(ctx context.Context, name sup.NodeName) error {
 	return n.changeMembership(ctx, membership.Change{Remove: name})
 }
 
-// changeMembership asks the leader for a change, and the next one again: it is the same change.
+// changeMembership submits c, retrying across leader changes.
 func (n *Node) changeMembership(ctx context.Context, c membership.Change) error {
 	begun := false
 	err := n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
@@ -44,33 +47,33 @@ func (n *Node) changeMembership(ctx context.Context, c membership.Change) error 
 		return err
 	})
 	if p := (*sup.Problem)(nil); begun && errors.As(err, &p) && p.Code == sup.CodeNoLeader {
-		said := *p
-		said.Detail += "; a leader had begun with the change, and the next one may go on: look with `supnode servers list`"
-		return &said
+		annotated := *p
+		annotated.Detail += "; a leader received the change and it may still complete: check `supnode servers list`"
+		return &annotated
 	}
 	return err
 }
 
-// joinServer asks for a join and waits for it.
-func (n *Node) joinServer(ctx context.Context, name sup.NodeName, c membership.Change) (is sup.ServerInfo, err error) {
-	enough := time.Now().Add(request.LeaderTimeout(ctx))
+// joinServer submits a join and waits for it to complete.
+func (n *Node) joinServer(ctx context.Context, name sup.NodeName, c membership.Change) (info sup.ServerInfo, err error) {
+	deadline := time.Now().Add(request.LeaderTimeout(ctx))
 	if err := n.changeMembership(ctx, c); err != nil {
-		return is, err
+		return info, err
 	}
 	for {
 		a, err := n.Read(ctx, Query{Kind: QueryServers})
 		if err != nil {
-			return is, err
+			return info, err
 		}
-		of := slices.DeleteFunc(a.Servers, func(s sup.ServerInfo) bool { return s.Name != name })
-		if len(of) > 0 {
-			is = of[len(of)-1]
+		entries := slices.DeleteFunc(a.Servers, func(s sup.ServerInfo) bool { return s.Name != name })
+		if len(entries) > 0 {
+			info = entries[len(entries)-1]
 		}
-		if len(of) == 1 && is.Role != "joining" && is.Up || time.Now().After(enough) {
-			return is, nil
+		if len(entries) == 1 && info.Role != "joining" && info.Up || time.Now().After(deadline) {
+			return info, nil
 		}
 		if err := n.life.Sleep(ctx, membership.ReconcileInterval); err != nil {
-			return is, err
+			return info, err
 		}
 	}
 }
@@ -87,7 +90,7 @@ func (n *Node) handleJoin(_ context.Context, from sup.NodeName, req membership.J
 	case req.ID == "":
 		return r, nil
 	case !n.isServer(from):
-		return nil, fmt.Errorf("node %s is not among the servers, as node %s knows them", from, n.cfg.Name)
+		return nil, fmt.Errorf("node %s is not a server known to node %s", from, n.cfg.Name)
 	case req.ID != n.peers.ID():
 		return nil, fmt.Errorf("this is server %s, not %s", n.peers.ID(), req.ID)
 	case n.agent == nil:
@@ -105,7 +108,7 @@ func (n *Node) handleJoin(_ context.Context, from sup.NodeName, req membership.J
 // handleAnnounce serves membership.MethodAnnounce.
 func (n *Node) handleAnnounce(_ context.Context, from sup.NodeName, msg membership.Announcement) (any, error) {
 	if !n.isServer(from) {
-		return nil, fmt.Errorf("node %s is not among the servers, as node %s knows them", from, n.cfg.Name)
+		return nil, fmt.Errorf("node %s is not a server known to node %s", from, n.cfg.Name)
 	}
 	msg.Record(n.peers)
 	return struct{}{}, nil

@@ -17,10 +17,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// CallChild has an actor carry out a call that came as JSON, wherever it runs; timeout bounds it, 0 = actor.DefaultCallTimeout.
-// It is carried out at most once (S41). With a key, the client's idempotency key, that holds for all calls with the key, and
-// each of them has the answer of the first; an answer of more than fsm.MaxReply bytes is not kept for them. Errors are
-// *supervisor.Problem.
+// CallChild sends a JSON-encoded call to an actor on any node and returns the reply. A zero timeout
+// means actor.DefaultCallTimeout. The call is delivered at most once. If key is set, that holds for
+// all calls with this idempotency key, and retries get the first reply unless it exceeds
+// fsm.MaxReply bytes. Errors are *supervisor.Problem.
 func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration, key string) (json.RawMessage, error) {
 	if timeout <= 0 {
 		timeout = actor.DefaultCallTimeout
@@ -37,13 +37,13 @@ func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout t
 	defer cancel()
 	reply, err := n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)), in)
 	if err != nil && ctx.Err() != nil {
-		return nil, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was given up before child %s answered: it may have been carried out, and is not repeated", in.Type, k))
+		return nil, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was canceled before child %s answered: it may have been handled and is not retried", in.Type, k))
 	}
 	return reply, messageProblem(k, in.Type, err, timeout)
 }
 
-// CastChild queues a message that came as JSON for an actor, wherever it runs. With a key, the client's idempotency key, all
-// casts with the key queue one message. Errors are *supervisor.Problem, or ctx's.
+// CastChild queues a JSON-encoded message for an actor on any node. If key is set, all casts with
+// this idempotency key queue one message. Errors are *supervisor.Problem or the context's error.
 func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key string) error {
 	if key == "" {
 		return n.cast(ctx, k, in)
@@ -63,7 +63,7 @@ func (n *Node) cast(ctx context.Context, k sup.Key, in actor.Incoming) error {
 	return messageProblem(k, in.Type, err, 0)
 }
 
-// messageProblem says in the words of the API what became of a message.
+// messageProblem converts an actor error to an API problem.
 func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) error {
 	if err == nil {
 		return nil
@@ -74,31 +74,31 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) err
 	var panicked *actor.PanicError
 	var failed *actor.HandlerError
 	switch {
-	case errors.As(err, &failed): // first, as a handler may answer with any of the others
-		p.Detail = fmt.Sprintf("%s on node %s failed at %s: %s", k, failed.Node, typ, failed.Text)
+	case errors.As(err, &failed): // first, because a handler's error may wrap any of the others
+		p.Detail = fmt.Sprintf("%s on node %s failed to handle %s: %s", k, failed.Node, typ, failed.Text)
 	case errors.As(err, &panicked):
-		p.Detail = fmt.Sprintf("child %s panicked at %s: %s; its last_exit has the stack", k, typ, panicked.Value)
+		p.Detail = fmt.Sprintf("child %s panicked while handling %s: %s; its last_exit has the stack", k, typ, panicked.Value)
 	case errors.As(err, &wrong) && !wrong.Answer:
 		return invalidMessage(k, wrong)
 	case errors.As(err, &wrong):
 	case errors.Is(err, actor.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		p.Code, p.Detail = sup.CodeCallTimeout, fmt.Sprintf("child %s did not answer %s within %s; it may still do what was asked", k, typ, timeout)
+		p.Code, p.Detail = sup.CodeCallTimeout, fmt.Sprintf("child %s did not answer %s within %s; it may still handle the call", k, typ, timeout)
 		if errors.Is(err, actor.ErrTimeout) && err != actor.ErrTimeout {
 			p.Detail = fmt.Sprintf("child %s did not answer %s within %s: %s", k, typ, timeout, strings.TrimPrefix(err.Error(), actor.ErrTimeout.Error()+": "))
 		}
 	case errors.Is(err, actor.ErrOutcomeUnknown):
-		p.Code, p.Detail = sup.CodeOutcomeUnknown, fmt.Sprintf("child %s was stopped, or its node lost, while %s was with it (%s); it is not repeated", k, typ, err)
+		p.Code, p.Detail = sup.CodeOutcomeUnknown, fmt.Sprintf("child %s stopped or lost its node while handling %s (%s); the message is not retried", k, typ, err)
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, actor.ErrBusy):
-		p.Code, p.Bound, p.Detail = sup.CodeBusy, actor.DefaultMailbox, fmt.Sprintf("too many messages wait for child %s; try again in a moment", k)
+		p.Code, p.Bound, p.Detail = sup.CodeBusy, actor.DefaultMailbox, fmt.Sprintf("too many messages are queued for child %s; try again in a moment", k)
 	case errors.Is(err, actor.ErrGone):
 		p.Detail = fmt.Sprintf("child %s is not running, so nothing was queued (%s)", k, err)
 	}
 	return p
 }
 
-// invalidMessage is for a message whose type or value does not fit its child.
+// invalidMessage reports a message whose type or value the child does not accept.
 func invalidMessage(k sup.Key, e *actor.MessageError) *sup.Problem {
 	at := "value"
 	if errors.Is(e, actor.ErrUnhandled) {
@@ -109,7 +109,7 @@ func invalidMessage(k sup.Key, e *actor.MessageError) *sup.Problem {
 		Detail: at + ": " + text, Errors: []sup.FieldError{{Location: at, Message: text}}}
 }
 
-// newCourier makes what carries messages between nodes; it takes them from other nodes once the actors are there.
+// newCourier creates the message transport. useBehaviors connects it to the actors and the port.
 func (n *Node) newCourier() {
 	n.courier = courier.New(courier.Config{
 		Node: n.cfg.Name, Port: n.port, Directory: locator.New(adapter{n}, n.peers.Book, &n.events, n.life),
@@ -117,7 +117,7 @@ func (n *Node) newCourier() {
 	})
 }
 
-// dropLost breaks the streams to a node that the cluster declares lost.
+// dropLost closes the message streams to a failed node.
 func (s *server) dropLost(e sup.Event) {
 	if e.Type == sup.EventNodeFailureDetected {
 		s.node.courier.Drop(e.Node)

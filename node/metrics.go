@@ -27,7 +27,7 @@ const (
 // maxRecovering bounds the children whose recovery is timed at once.
 const maxRecovering = 1 << 17
 
-// metrics are what a node counts as it happens. What can be looked at is looked at when it is asked for: see look.
+// metrics holds the counters and histograms. Gauges are read at scrape time by collector.
 type metrics struct {
 	registry *prometheus.Registry
 
@@ -38,22 +38,22 @@ type metrics struct {
 	failover *prometheus.HistogramVec
 }
 
-// seconds are the buckets of durations, from what a commit takes to the longest failover.
+// seconds holds the duration buckets, from a fast commit to a slow failover.
 var seconds = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}
 
 func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		commit: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "supnode_commit_seconds",
-			Help: "Time from an entry's proposal by this leader until it is applied.", Buckets: seconds}),
+			Help: "Time from proposing a log entry to applying it, on the leader.", Buckets: seconds}),
 		batch: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "supnode_commit_commands",
-			Help: "Commands in an entry that this leader committed.", Buckets: prometheus.ExponentialBuckets(1, 2, 12)}),
+			Help: "Commands per committed log entry, on the leader.", Buckets: prometheus.ExponentialBuckets(1, 2, 12)}),
 		failed: prometheus.NewCounter(prometheus.CounterOpts{Name: "supnode_commit_failures_total",
-			Help: "Entries of this leader whose outcome it did not learn."}),
+			Help: "Proposals that failed or whose outcome is unknown."}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "supnode_events_total",
-			Help: "Lifecycle events that this server has learned of since it started, by type; child_restarted counts restarts, node_failure_detected failures of nodes."}, []string{"type"}),
+			Help: "Lifecycle events applied by this server, by type."}, []string{"type"}),
 		failover: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_failover_seconds",
-			Help: "Durations of a failover's phases. election: no leader known; restart: from a node's failure until a child of its runs elsewhere.", Buckets: seconds}, []string{"phase"}),
+			Help: "Failover duration by phase: election (no leader) or restart (node failure to child running).", Buckets: seconds}, []string{"phase"}),
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n})
 	for _, phase := range []string{phaseElection, phaseRestart} {
@@ -65,15 +65,15 @@ func newMetrics(n *Node) *metrics {
 	return m
 }
 
-// serverCollectors are the metrics that only servers have.
+// serverCollectors returns the metrics that only servers export.
 func (m *metrics) serverCollectors() []prometheus.Collector {
 	return []prometheus.Collector{m.commit, m.batch, m.failed, m.events, m.failover}
 }
 
-// Metrics are this node's metrics, for Prometheus.
+// Metrics returns this node's Prometheus metrics.
 func (n *Node) Metrics() prometheus.Gatherer { return n.metrics.registry }
 
-// observeEvents acts on lifecycle events until ctx ends: it drops streams to lost nodes, counts, and times failovers.
+// observeEvents counts events, times failovers and drops streams to failed nodes until ctx is done.
 func (s *server) observeEvents(ctx context.Context) {
 	leaders := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
@@ -82,8 +82,7 @@ func (s *server) observeEvents(ctx context.Context) {
 	})
 	s.replica.Raft.RegisterObserver(observer)
 	defer s.replica.Raft.DeregisterObserver(observer)
-	// What the log held when this process began was counted before, or never. A wall clock would not tell: one that steps
-	// would let events be passed over.
+	// Do not count replayed entries. Compare indexes, because the wall clock can step.
 	known := s.replica.Raft.LastIndex()
 	since := s.node.events.Last()
 	var leaderless time.Time
@@ -115,7 +114,7 @@ func (s *server) observeEvents(ctx context.Context) {
 	}
 }
 
-// countEvent counts an event and what it says of a failover.
+// countEvent counts an event and updates the failover timings.
 func (s *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
 	s.node.metrics.events.WithLabelValues(string(e.Type)).Inc()
 	key := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
@@ -136,7 +135,7 @@ func (s *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
 	}
 }
 
-// collector collects what is looked at when it is asked for.
+// collector reads gauges at scrape time.
 type collector struct{ n *Node }
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
@@ -144,49 +143,52 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descInfo         = describe("info", "The version that runs; always 1.", "node", "role", "version")
-	descLeader       = describe("leader", "1 when this node leads.")
+	descInfo         = describe("info", "Node name, role and version; always 1.", "node", "role", "version")
+	descLeader       = describe("leader", "1 if this node is the leader.")
 	descHasLeader    = describe("has_leader", "1 when this node knows a leader.")
-	descTerm         = describe("raft_term", "Raft's term.")
+	descTerm         = describe("raft_term", "Current Raft term.")
 	descCommit       = describe("raft_commit_index", "Index of the last committed entry.")
-	descApplied      = describe("raft_applied_index", "Index of the last entry that is applied here.")
+	descApplied      = describe("raft_applied_index", "Index of the last entry applied by this server.")
 	descChildren     = describe("children", "Children in this server's replica, by status.", "status")
-	descMoving       = describe("children_moving", "Children that are told to stop to run on another node.")
-	descToMove       = describe("children_to_move", "Further children of draining nodes, those that stay there too, and those that a rebalance is to move.")
+	descMoving       = describe("children_moving", "Children that are stopping in order to move to another node.")
+	descToMove       = describe("children_to_move", "Children not yet moving that are on a draining node or selected by a rebalance.")
 	descSups         = describe("supervisors", "Supervisors in this server's replica, by status.", "status")
 	descNodes        = describe("nodes", "Nodes in this server's replica, by status.", "status")
-	descLive         = describe("lease_held", "1 while this node holds its lease: its children may run.")
-	descLeft         = describe("lease_remaining_seconds", "How long this node's lease still lasts.")
-	descMargin       = describe("lease_margin_seconds", "The least that was left of a lease when it was renewed, since the start.")
-	descLapses       = describe("lease_lapses_total", "Leases that were lost since the start; children were stopped for each.")
-	descHere         = describe("agent_children", "Children on this node, by phase; fenced are those of a session that is over.", "phase")
-	descReports      = describe("agent_unacknowledged_reports", "Reports that no leader has acknowledged.")
-	descGuardian     = describe("guardian_up", "1 while the guardian of exec's commands lives.")
-	descFenced       = describe("guardian_fenced", "1 while the guardian lets nothing run: its session is over.")
-	descCommands     = describe("guardian_commands", "Commands that have not ended.")
-	descLogs         = describe("exec_logs_blocked", "Logs of running commands that cannot be written now.")
-	descLost         = describe("exec_log_lost_bytes_total", "Output of commands that could not be written to their logs, since the start.")
-	descActors       = describe("actors", "Incarnations of Go behaviors on this node.")
-	descHanging      = describe("actors_hanging", "Go behaviors that should have ended a second ago, and whose code still runs; nothing replaces them meanwhile.")
-	descBusy         = describe("messages_refused_total", "Messages to actors of this node that met a full mailbox.")
-	descSent         = describe("messages_sent_total", "Messages to actors on other nodes.")
-	descReceived     = describe("messages_received_total", "Messages from other nodes to actors on this one.")
-	descLostCasts    = describe("messages_lost_total", "Casts that were queued and that no handler saw, here or on the way to or from another node.")
-	descUnhandled    = describe("messages_unhandled_total", "Casts to actors of this node whose behavior has no handler for them.")
-	descCalls        = describe("calls", "Calls that have no answer yet: of this node to other nodes (out), of other nodes to this one (in).", "direction")
-	descOutbox       = describe("messages_queued", "Messages that wait to be sent to other nodes.")
-	descServerUp     = describe("server_up", "1 while a server answers this one and has the log.", "server")
-	descServerSince  = describe("server_since_timestamp_seconds", "Since when a server is up, or not.", "server")
-	descServerBehind = describe("server_log_behind", "Entries of the log that a server lacks, when it was heard last.", "server")
-	descServerInfo   = describe("server_info", "A server's part in Raft, and the version of its program; always 1.", "server", "role", "version")
+	descLive         = describe("lease_held", "1 if this node holds a lease.")
+	descLeft         = describe("lease_remaining_seconds", "Time until this node's lease expires.")
+	descMargin       = describe("lease_margin_seconds", "Smallest remaining lease time at any renewal since the process started.")
+	descLapses       = describe("lease_lapses_total", "Times this node's lease expired.")
+	descHere         = describe("agent_children", "Children on this node, by phase. Fenced children belong to an expired session.", "phase")
+	descReports      = describe("agent_unacknowledged_reports", "Child status reports not yet acknowledged by a leader.")
+	descGuardian     = describe("guardian_up", "1 if the guardian process is running.")
+	descFenced       = describe("guardian_fenced", "1 if the guardian has fenced its commands because the session expired.")
+	descCommands     = describe("guardian_commands", "Commands managed by the guardian.")
+	descLogs         = describe("exec_logs_blocked", "Command logs whose writes are currently blocked.")
+	descLost         = describe("exec_log_lost_bytes_total", "Bytes of command output that could not be written to logs.")
+	descActors       = describe("actors", "Actors running on this node.")
+	descHanging      = describe("actors_hanging", "Actors still running a second after they should have exited. They cannot be replaced until they return.")
+	descBusy         = describe("messages_refused_total", "Messages to local actors rejected because the mailbox was full.")
+	descSent         = describe("messages_sent_total", "Messages sent to actors on other nodes.")
+	descReceived     = describe("messages_received_total", "Messages received from other nodes.")
+	descLostCasts    = describe("messages_lost_total", "Queued casts that were dropped before reaching a handler.")
+	descUnhandled    = describe("messages_unhandled_total", "Casts to local actors that have no handler for the message type.")
+	descCalls        = describe("calls", "Pending calls to other nodes (out) and from other nodes (in).", "direction")
+	descOutbox       = describe("messages_queued", "Messages queued for other nodes.")
+	descServerUp     = describe("server_up", "1 if the server is reachable from this one and its log is current.", "server")
+	descServerSince  = describe("server_since_timestamp_seconds", "Time of the server's last change between up and down.", "server")
+	descServerBehind = describe("server_log_behind", "Log entries the server was missing at its last successful probe.", "server")
+	descServerInfo   = describe("server_info", "Raft role and version of the server; always 1.", "server", "role", "version")
 	descExpiry       = prometheus.NewDesc(live.Metric, live.MetricHelp, []string{live.MetricLabel}, nil)
-	descQueue        = describe("queue_length", "What waits: for the leader's machine (inputs), for the log (entries), for its commit (in_flight), for a node (wanting), for Raft to apply (raft_apply), requests for their outcome (requests), clients for events (watchers).", "queue")
+	descQueue        = describe("queue_length", "Length of internal queues: leader inputs (inputs), entries to propose (entries), "+
+		"uncommitted entries (in_flight), children to place (wanting), entries to apply "+
+		"(raft_apply), pending requests (requests), event long polls (watchers).", "queue")
 )
 
-// childStates are the states that children are in.
+// childStates lists the values of the status label.
 var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusExited, sup.StatusStopped}
 
-// Describe implements prometheus.Collector; with no description the collector is unchecked: what there is depends on the node.
+// Describe implements prometheus.Collector. The collector is unchecked because its metrics depend
+// on the node's role.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -238,7 +240,7 @@ func (l collector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// actors are the Go behaviors that run here, and their messages.
+// actors collects the actor and message metrics.
 func (l collector) actors(to chan<- prometheus.Metric, gauge func(*prometheus.Desc, float64, ...string)) {
 	s, m := l.n.actors.Stats(), l.n.courier.Stats()
 	gauge(descActors, float64(s.Actors))
@@ -251,7 +253,7 @@ func (l collector) actors(to chan<- prometheus.Metric, gauge func(*prometheus.De
 	gauge(descOutbox, float64(m.Queued))
 }
 
-// measureReplica tells what this server's replica and its queues hold.
+// measureReplica collects the state and queue metrics.
 func (s *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)) {
 	var c fsm.Census
 	var wanting int

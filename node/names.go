@@ -8,24 +8,24 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// PutName gives a child a global name (S43): it is found by it wherever it runs, as long as it is there. The error is a
-// *supervisor.NameTakenError when another child has the name.
+// PutName registers a global name for a child. The name follows the child across nodes and lasts as
+// long as the child exists. If another child has it, the error is a *supervisor.NameTakenError.
 func (n *Node) PutName(ctx context.Context, name string, child sup.Ref) error {
 	k := sup.KeyOf(child.Key())
 	if k.Supervisor == "" || k.Child == "" {
-		return sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: "a name is for a child of a supervisor: name both"}})
+		return sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: "both the supervisor and the child are required"}})
 	}
 	_, err := n.Do(ctx, fsm.Command{SetName: &fsm.SetName{Name: name, Key: k}}, idempotencyKey(ctx))
 	return err
 }
 
-// DeleteName takes a global name from the child that has it.
+// DeleteName unregisters a global name.
 func (n *Node) DeleteName(ctx context.Context, name string) error {
 	_, err := n.Do(ctx, fsm.Command{SetName: &fsm.SetName{Name: name}}, idempotencyKey(ctx))
 	return err
 }
 
-// Named is the child that has a global name now, for messages; the error is a *supervisor.NameNotFoundError when none has.
+// Named returns a reference to the child with a global name, or a *supervisor.NameNotFoundError.
 func (n *Node) Named(ctx context.Context, name string) (sup.Ref, error) {
 	a, err := n.Read(ctx, Query{Kind: QueryNames, Name: name})
 	if err != nil {
@@ -34,7 +34,7 @@ func (n *Node) Named(ctx context.Context, name string) (sup.Ref, error) {
 	return n.Ref(a.Names[0].Supervisor, a.Names[0].Child), nil
 }
 
-// Names are all global names, sorted.
+// Names returns all global names, sorted.
 func (n *Node) Names(ctx context.Context) (all []sup.NameInfo, err error) {
 	q := Query{Kind: QueryNames}
 	for {
@@ -50,7 +50,7 @@ func (n *Node) Names(ctx context.Context) (all []sup.NameInfo, err error) {
 }
 
 func nameNotFound(name string) *sup.Problem {
-	return &sup.Problem{Code: sup.CodeNameNotFound, Name: name, Detail: fmt.Sprintf("nobody has the name %q; list the names there are", name)}
+	return &sup.Problem{Code: sup.CodeNameNotFound, Name: name, Detail: fmt.Sprintf("no child has the name %q", name)}
 }
 
 // namesOf answers a QueryNames.

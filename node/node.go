@@ -38,16 +38,16 @@ type Node struct {
 	cfg     Config
 	log     hclog.Logger
 	clock   clock.Clock
-	boot    *clock.BootClock // clock, where it is the node's own
+	boot    *clock.BootClock // set if clock is the default, which must be closed
 	id      *identity.Identity
-	guard   *guardian.Lock // until the guardian has it
+	guard   *guardian.Lock // held until the guardian takes it over
 	port    *rpc.Port
 	agent   *agent.Driver
 	actors  *actor.System
 	courier *courier.Courier
-	crash   *os.File         // where the runtime writes what ends the process; nil = nowhere
-	exec    *guardian.Runner // nil where exec is not enabled
-	logs    *guardian.Logs   // of its commands
+	crash   *os.File         // crash output of the Go runtime; may be nil
+	exec    *guardian.Runner // nil if exec is disabled
+	logs    *guardian.Logs
 
 	life        *lifetime.Lifetime
 	peers       *peers.Client
@@ -72,12 +72,12 @@ type Node struct {
 	ended     chan struct{}      // closed when shutdown is complete
 }
 
-// Start starts a node and returns once its port listens and its parts run; it need not have found a leader yet (Ready
-// says so). Close or Leave ends it. Errors name the field or directory that is wrong and what would be right.
+// Start starts a node. It returns once the node is listening, possibly before a leader is known;
+// see [Node.Ready]. Stop the node with [Node.Close] or [Node.Leave].
 //
-// The very first start of a server waits until all the others have started too (Config.Waits is told for whom): a program that
-// starts several nodes by itself starts them side by side. ctx bounds this wait, and that for a former process which holds the
-// data directory; the node outlives it.
+// The first start of a server waits for all other servers (see Config.Waits), so a program that
+// runs several must start them concurrently. Start also waits for a previous process to release the
+// data directory. ctx bounds these waits but not the life of the node.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		cfg.Exit = exitProcess(cfg.Logger)
 	}
 	cfg.Manifests = slices.Clone(cfg.Manifests)
-	for i, m := range cfg.Manifests { // as the cluster takes and compares them
+	for i, m := range cfg.Manifests { // normalize them for comparison with the cluster's specs
 		cfg.Manifests[i], _ = m.Prepared()
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), ended: make(chan struct{})}
@@ -111,7 +111,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 		n.clock = n.boot
 	}
-	// Lock first, then bind (P1): whoever holds the directory is the only process of this node.
+	// Lock the directory before binding the port: the lock proves that no other process runs this
+	// node (P1).
 	n.id, err = identity.Open(ctx, identity.Options{Dir: cfg.DataDir, Name: cfg.Name, Wait: lockWait})
 	if err != nil {
 		return nil, err
@@ -152,34 +153,37 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// lockWait is how long a start waits for the former process's guardian to finish.
+// lockWait is how long Start waits for the previous process and its guardian to exit.
 const lockWait = 15 * time.Second
 
-// Name is the node's name.
+// Name returns the node's name.
 func (n *Node) Name() sup.NodeName { return n.cfg.Name }
 
-// ShutdownTimeout bounds Leave.
+// ShutdownTimeout returns the time limit of Leave.
 func (n *Node) ShutdownTimeout() time.Duration { return n.cfg.ShutdownTimeout }
 
-// Reread looks at the TLS files now; the node does so every second by itself, and takes up what has changed.
+// Reread reloads the TLS files now. The node also checks them for changes every second.
 func (n *Node) Reread() { n.port.Reread() }
 
-// Done is closed when the node has ended, by Close, Leave or a failure; Err says which.
+// Done returns a channel that is closed when the node has shut down, after Close, Leave or a
+// failure.
 func (n *Node) Done() <-chan struct{} { return n.ended }
 
 // Err returns the error that shut the node down, or nil after Close or Leave. Call it after Done.
 func (n *Node) Err() error { return n.life.Failure() }
 
-// Close stops the node now: its children are killed, nothing is handed over. It returns when nothing of it is left. A child
-// whose code does not return holds it up, and when the lease of the node is over ends the process (Config.Exit, S14).
+// Close stops the node without moving its children first, and waits until all its resources are
+// released. A child that does not return blocks Close until the lease expires; Config.Exit is then
+// called.
 func (n *Node) Close() error {
 	n.life.Stop()
 	<-n.ended
 	return n.Err()
 }
 
-// Leave hands the node's children over to other nodes, then stops it (P3), bounded by ShutdownTimeout and ctx. What
-// could not be handed over is logged, and in the event node_left. Of a node that has ended it is Close.
+// Leave moves the node's children to other nodes and then stops it, within ShutdownTimeout and ctx.
+// Children that could not be moved are logged and listed in the node_left event. On a stopped node,
+// Leave is equivalent to Close.
 func (n *Node) Leave(ctx context.Context) error {
 	if n.life.IsClosing() {
 		return n.Close()
@@ -193,19 +197,19 @@ func (n *Node) Leave(ctx context.Context) error {
 	return errors.Join(err, n.Close())
 }
 
-// awaitShutdown waits for the end to begin and takes the node apart.
 func (n *Node) awaitShutdown() {
 	<-n.life.Closing()
 	n.shutdown()
 	close(n.ended)
 }
 
-// shutdown ends every part that was started, in an order that lets children stop first and the lock go last.
+// shutdown stops every started component. Children stop first and the directory lock is released
+// last.
 func (n *Node) shutdown() {
 	n.life.Stop()
 	n.cancel()
 	n.roleMu.Lock()
-	server := n.server() // it neither begins nor ceases to be one from here on
+	server := n.server() // the role cannot change after this point
 	n.roleMu.Unlock()
 	if server != nil {
 		server.cancel()
@@ -242,7 +246,8 @@ func (n *Node) shutdown() {
 	}
 }
 
-// guardianLock is the file that the guardian locks as long as one of its commands lives (P0, P1).
+// guardianLock returns the file that the guardian keeps locked while any of its commands is alive
+// (P0, P1).
 func (n *Node) guardianLock() string { return filepath.Join(n.cfg.DataDir, "guardian.lock") }
 
 // initNetworking creates the components that depend on the RPC port.

@@ -9,13 +9,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// MaxPageBytes bounds the lists of one Answer, in bytes as JSON, roughly: one item more may be in it, however large it is.
+// MaxPageBytes is the approximate JSON size limit of one Answer. A page may exceed it by one item.
 const MaxPageBytes = 512 << 10
 
-// recordBytes is about what a supervisor, a child or an event takes as JSON without what its maker chose.
+// recordBytes estimates the JSON size of a supervisor, child or event without its user-supplied
+// fields.
 const recordBytes = 512
 
-// Bytes is about how many bytes the lists of an answer have as JSON.
+// Bytes estimates the JSON size of the lists in a.
 func (a Answer) Bytes() (size int) {
 	for _, c := range a.Children {
 		size += childBytes(c)
@@ -29,8 +30,8 @@ func (a Answer) Bytes() (size int) {
 	return size
 }
 
-// childrenPage is at most limit children that keep wants, of about room bytes, from behind after on. What is read is copied, so it is read in steps
-// that are about as long as there is room for.
+// childrenPage returns up to limit matching children after the cursor, in about room bytes. Reading
+// copies them, so it sizes each step to the remaining room.
 func childrenPage(s *fsm.State, of sup.Name, after string, limit, room int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
 	size, step := 0, 1
 	for next = after; ; {
@@ -46,8 +47,8 @@ func childrenPage(s *fsm.State, of sup.Name, after string, limit, room int, keep
 	}
 }
 
-// allChildrenPage is childrenPage over all supervisors, by creation. The cursor is that of the supervisor which the next child is of,
-// and of the child before it.
+// allChildrenPage is childrenPage over all supervisors in creation order. Its cursor combines the
+// next child's supervisor with the preceding child.
 func allChildrenPage(s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string, err error) {
 	of, child := after, ""
 	if i := strings.LastIndexByte(after, '-'); i >= 0 {
@@ -94,10 +95,10 @@ func childBytes(c sup.ChildInfo) int {
 	return size
 }
 
-// eventsStep is how many events are read at once; few are large.
+// eventsStep is the number of events read at a time.
 const eventsStep = 50
 
-// eventsPage is at most limit events with ids above since.
+// eventsPage returns up to limit events with IDs above since.
 func eventsPage(s *fsm.State, since uint64, limit int) (events []sup.Event, oldest, newest uint64) {
 	size := 0
 	for {
@@ -113,8 +114,8 @@ func eventsPage(s *fsm.State, since uint64, limit int) (events []sup.Event, olde
 	}
 }
 
-// supervisorsPage is a page of the supervisors, by creation, from behind after on. Several may come from one entry, so the
-// cursor is the index of that of the last one, and how many of it were given.
+// supervisorsPage returns a page of supervisors in creation order. One log entry can create
+// several, so the cursor is a log index and an offset.
 func supervisorsPage(s *fsm.State, after string) (infos []sup.Info, next string, err error) {
 	from, skip, err := supervisorCursor(after)
 	if err != nil {
@@ -174,6 +175,6 @@ func supervisorCursor(after string) (index, given uint64, err error) {
 }
 
 func noCursor(after string) error {
-	return &sup.Problem{Code: sup.CodeInvalidSpec, Detail: fmt.Sprintf("after=%q is no cursor", after),
-		Errors: []sup.FieldError{{Location: "after", Message: "give what `next` of the former page was"}}}
+	return &sup.Problem{Code: sup.CodeInvalidSpec, Detail: fmt.Sprintf("after=%q is not a valid cursor", after),
+		Errors: []sup.FieldError{{Location: "after", Message: "use the `next` value of the previous page"}}}
 }

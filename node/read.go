@@ -22,15 +22,16 @@ const maxStaying = 100
 // MaxPage bounds the children or events of one Answer.
 const MaxPage = 1000
 
-// Read answers a query: linearizable by the leader (R1), or with Query.Stale from this node's own replica; a plain agent
-// has none and asks a server. The answer is the caller's own. Errors are *supervisor.Problem, or ctx's.
+// Read runs a query. Reads are linearizable unless Query.Stale is set, in which case a server reads
+// its own replica and an agent asks any server. The caller owns the answer. Errors are
+// *supervisor.Problem or the context's error.
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	if !utf8.ValidString(string(q.Supervisor) + string(q.Child) + string(q.Node) + string(q.Status) + q.After + q.Name) {
-		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "it has text that is not UTF-8"}})
+		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
 	}
 	s := n.server()
 	if since2 := q.Kind == QueryCluster && q.Set == nil || q.Kind == QueryServers; since2 && s != nil && s.replica.Version() < 2 {
-		q.Stale = true // amid an upgrade the leader may be one that does not know the question
+		q.Stale = true // during an upgrade, the leader may not support this query
 	}
 	if !q.Stale {
 		return readRPC.call(ctx, n, q)
@@ -54,9 +55,9 @@ func (n *Node) readAtServer(ctx context.Context, q Query) (Answer, error) {
 	return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "no server of this agent's cluster was reached"}
 }
 
-// readAt asks one server. One that is paused takes the question and does not answer: the next one is to have its turn.
+// readAt queries one server, with a timeout so that a paused server does not block the others.
 func (n *Node) readAt(ctx context.Context, s peers.Server, q Query) (a Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, serverPatience+q.Wait)
+	ctx, cancel := context.WithTimeout(ctx, staleReadTimeout+q.Wait)
 	defer cancel()
 	err = n.port.Call(ctx, s.Addr, s.Name, methodRead, q, &a)
 	return a, err
@@ -143,7 +144,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		return a, nil
 	case QuerySupervisor, QueryChildren, QueryChild, QueryCount:
 		if q.Kind == QueryChildren && q.Supervisor == "" {
-			break // of all
+			break // children of all supervisors
 		}
 		info, ok := state.Info(q.Supervisor)
 		if !ok {
@@ -225,7 +226,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	return a, nil
 }
 
-// describeExit says so of a child that is no more, without what it has said: viewers are told too.
+// describeExit describes how a removed child exited. It omits output, because viewers see the text.
 func describeExit(s *fsm.State, q Query) string {
 	for _, c := range s.Ended(q.Supervisor) {
 		if c.ID != q.Child {
@@ -235,12 +236,12 @@ func describeExit(s *fsm.State, q Query) string {
 		if exit := sup.BareExit(c.LastExit.Detail); exit != "" {
 			how += " (" + exit + ")"
 		}
-		return fmt.Sprintf(" any more: it ended on node %s at %s: %s", c.Node, c.LastExit.At.Format(time.RFC3339), how)
+		return fmt.Sprintf(" any more: it exited on node %s at %s: %s", c.Node, c.LastExit.At.Format(time.RFC3339), how)
 	}
 	return ""
 }
 
-// uptime adds what depends on the clock of the node that answers.
+// uptime fills in UptimeMS from the local clock.
 func (n *Node) uptime(i sup.Info) sup.Info {
 	if i.Status != sup.StatusStopped && !i.StartedAt.IsZero() {
 		i.UptimeMS = max(0, time.Since(i.StartedAt).Milliseconds())

@@ -27,45 +27,45 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// RecoveryOptions say what a cluster is recovered from. One of Lost and From is given.
+// RecoveryOptions selects the source of a recovery. Set either Lost or From.
 type RecoveryOptions struct {
-	Dir  string         // the data_dir of a server that is stopped
-	Lost []sup.NodeName // every other server: their disks are gone for good
-	From string         // a backup
-	Node sup.NodeName   // whose Dir is to be, when it is new; else empty
+	Dir  string         // data directory of a stopped server
+	Lost []sup.NodeName // all other servers, whose data is permanently lost
+	From string         // path of a backup
+	Node sup.NodeName   // node name, only if Dir is new
 }
 
-// Recovery is what will be done; Commit does it. Until then nothing is changed.
+// Recovery is a prepared recovery. Nothing changes until Commit is called.
 type Recovery struct {
 	Node        sup.NodeName
-	Term, Index uint64         // of the newest entry that counts
+	Term, Index uint64         // of the newest recovered entry
 	Time        time.Time      // when it was written
-	Lost        []sup.NodeName // the servers that must never come back with their disks
+	Lost        []sup.NodeName // servers that must never restart with their old data
 	Cluster     string         // the new cluster's UUID
-	Settled     time.Duration  // how long nothing runs after the first start
+	Settled     time.Duration  // delay between the first start and the start of children
 
 	disk  identity.Options
-	id    *identity.Identity // nil = the disk is new, and untouched until Commit
+	id    *identity.Identity // nil for a new directory until Commit
 	fsm   *fsm.FSM
 	next  recovery.Record
-	lost  error // what the state or the store can't go on with
+	lost  error // fatal error of the state machine or store
 	voted uint64
 }
 
-// the names of what lies beside the Raft directory
+// Suffixes of the siblings of the Raft directory.
 const (
 	keptSuffix = "-before-recovery"
 	nextSuffix = "-next"
 )
 
-// PrepareRecovery reads what a cluster is to be recovered from, and refuses what can't be. Close it in the end.
+// PrepareRecovery reads and validates the source of a recovery. The caller must close the result.
 func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err error) {
 	empty, err := identity.Empty(o.Dir)
 	if err != nil {
 		return nil, err
 	}
 	if empty && (o.Node == "" || o.From == "") {
-		return nil, fmt.Errorf("%s is no data_dir of a node: name that of a server that is stopped; to put a backup on a new disk, say for which node with --node", o.Dir)
+		return nil, fmt.Errorf("%s is not a node's data_dir: use that of a stopped server, or pass --node to restore a backup into a new directory", o.Dir)
 	}
 	if err := finishSwap(filepath.Join(o.Dir, identity.RaftDir)); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	if o.From != "" {
 		read = func() ([]peers.Server, error) { return r.readBackup(o.From) }
 	} else if !r.id.HadRaft() {
-		return nil, fmt.Errorf("%s is the data_dir of %s, which is an agent and has no log: name a server's", o.Dir, r.Node)
+		return nil, fmt.Errorf("%s is the data_dir of %s, which is an agent and has no log: use a server's", o.Dir, r.Node)
 	}
 	others, err := read()
 	if err = errors.Join(err, r.lost); err != nil {
@@ -115,16 +115,17 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	return r, nil
 }
 
-// sameNames refuses a list of lost servers that is not every other server.
-func sameNames(own sup.NodeName, said, others []sup.NodeName) error {
-	said = slices.Compact(slices.Sorted(slices.Values(said)))
+// sameNames checks that the operator declared exactly the other servers lost.
+func sameNames(own sup.NodeName, declared, others []sup.NodeName) error {
+	declared = slices.Compact(slices.Sorted(slices.Values(declared)))
 	switch {
-	case slices.Equal(said, others):
+	case slices.Equal(declared, others):
 		return nil
 	case len(others) == 0:
-		return fmt.Errorf("%s is the only server: nothing is lost with others, start it", own)
+		return fmt.Errorf("recovery is not needed: %s is the only server; start it normally", own)
 	}
-	return fmt.Errorf("besides %s the servers are %s: name them all with --lost, as none of them may come back with its disk; if one is not lost, don't recover: start it",
+	return fmt.Errorf("the servers other than %s are %s: list them all with --lost, because none may restart with "+
+		"its old data; if one still has its data, start it instead of recovering",
 		own, joinNames(others))
 }
 
@@ -136,7 +137,8 @@ func joinNames(names []sup.NodeName) string {
 	return strings.Join(all, ",")
 }
 
-// readDisk makes the state of a server's disk, as Raft would, with its newest entries, committed or not. It returns the other voters.
+// readDisk replays the snapshot and the whole log, including uncommitted entries. It returns the
+// other voters.
 func (r *Recovery) readDisk() ([]peers.Server, error) {
 	st, err := r.open(r.id.RaftDir())
 	if err != nil {
@@ -152,7 +154,7 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 		return nil, err
 	}
 	if !had || is.Left {
-		return nil, fmt.Errorf("%s was no server any more, or had not begun: name the data_dir of one that was, or put a backup back with --from", r.Node)
+		return nil, fmt.Errorf("%s was removed or never joined as a server: use another server's data_dir, or restore a backup with --from", r.Node)
 	}
 	var conf raft.Configuration
 	kept, err := st.Snapshots().List()
@@ -198,7 +200,7 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 	return others, nil
 }
 
-// readBackup makes the state of a backup. It returns the other servers of then.
+// readBackup loads a backup and returns the other servers recorded in it.
 func (r *Recovery) readBackup(file string) (others []peers.Server, err error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -214,7 +216,7 @@ func (r *Recovery) readBackup(file string) (others []peers.Server, err error) {
 		f.Close()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s can't be used: %w", file, err)
+		return nil, fmt.Errorf("cannot restore %s: %w", file, err)
 	}
 	r.Term, r.Index = state.Term(), state.Index()
 	for m := range state.Nodes() {
@@ -229,8 +231,8 @@ func (r *Recovery) open(dir string) (*store.Store, error) {
 	return store.Open(store.Options{Dir: dir, Fatal: func(err error) { r.lost = err }, Verify: fsm.Verify})
 }
 
-// Commit makes the disk that of the only server of a new cluster. It takes effect as a whole, or not at all; the log as it was is kept
-// in the directory that is returned, where there was one.
+// Commit atomically makes the directory that of the only server of a new cluster. It returns the
+// new location of the previous Raft directory, if there was one.
 func (r *Recovery) Commit(now time.Time) (kept string, err error) {
 	if r.id == nil {
 		if r.id, err = identity.Open(context.Background(), r.disk); err != nil { // which does not wait
@@ -266,7 +268,7 @@ func (r *Recovery) Commit(now time.Time) (kept string, err error) {
 	return kept, errors.Join(syncDir(filepath.Dir(dir)), r.id.RaftCreated(), r.id.SetLeaseTTL(time.Duration(lease.TTL)))
 }
 
-// write makes a Raft directory with one snapshot in it.
+// write creates a Raft directory that holds one snapshot.
 func (r *Recovery) write(dir string, now time.Time) error {
 	disk := uuid.NewString()
 	id := peers.ServerID(r.Node, disk)
@@ -294,7 +296,7 @@ func (r *Recovery) snapshot(st *store.Store, index, term uint64, conf raft.Confi
 		return err
 	}
 	defer state.Release()
-	_, addresses := raft.NewInmemTransport("") // of which a snapshot takes how addresses are written
+	_, addresses := raft.NewInmemTransport("") // only used to encode addresses
 	defer addresses.Close()
 	sink, err := st.Snapshots().Create(raft.SnapshotVersionMax, index, term, conf, 1, addresses)
 	if err != nil {
@@ -303,7 +305,7 @@ func (r *Recovery) snapshot(st *store.Store, index, term uint64, conf raft.Confi
 	return state.Persist(sink)
 }
 
-// Close gives the directory up.
+// Close unlocks the directory.
 func (r *Recovery) Close() error {
 	if r.id == nil {
 		return nil
@@ -311,7 +313,7 @@ func (r *Recovery) Close() error {
 	return r.id.Close()
 }
 
-// finishSwap puts back what Commit had moved away when its process ended before the new directory was in its place.
+// finishSwap restores the Raft directory if Commit was interrupted between its two renames.
 func finishSwap(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -323,7 +325,7 @@ func finishSwap(dir string) error {
 	return os.Rename(slices.Max(kept), dir)
 }
 
-// chownLike gives files to the owner of a directory: root recovers what the node's own user goes on with.
+// chownLike gives paths the owner of dir, so that root can recover for the node's user.
 func chownLike(dir string, paths ...string) error {
 	var owner, is unix.Stat_t
 	if err := unix.Stat(dir, &owner); err != nil {

@@ -8,14 +8,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// revokedEvery is how often a plain agent asks whose certificates were taken back; a server knows at once.
+// revokedEvery is how often an agent polls for revoked certificates.
 const revokedEvery = 30 * time.Second
 
-// applyRevoked tells a server's port whose certificates were taken back, when that has changed. The state's goroutine calls it.
+// applyRevoked passes changes in the revocation list to the port. It runs on the apply goroutine.
 func (s *server) applyRevoked() {
 	var now []fsm.Revoked
 	s.replica.FSM.View(func(state *fsm.State) { now = state.Revoked() })
-	if len(now) == len(s.revoked) && (len(now) == 0 || &now[0] == &s.revoked[0]) { // the state never changes a list that it gave away
+	if len(now) == len(s.revoked) && (len(now) == 0 || &now[0] == &s.revoked[0]) { // the list is copy-on-write
 		return
 	}
 	s.revoked = now
@@ -26,11 +26,11 @@ func (s *server) applyRevoked() {
 	s.node.port.SetRevoked(until)
 }
 
-// pollRevoked does the same while this node is a plain agent, until ctx ends.
+// pollRevoked keeps an agent's revocation list up to date until ctx is done.
 func (n *Node) pollRevoked(ctx context.Context) {
 	for {
 		if n.server() != nil {
-			// its own replica says it
+			// Servers use applyRevoked.
 		} else if a, err := n.Read(ctx, Query{Kind: QueryCluster, Stale: true}); err == nil && a.Cluster != nil {
 			until := map[sup.NodeName]time.Time{}
 			for _, r := range a.Cluster.Revoked {

@@ -27,7 +27,8 @@ const (
 	methodRead = "read" // Query → Answer: linearizable at the leader, stale at any server
 )
 
-// registerHandlers lets other nodes ask this one, whether it is a server or becomes one.
+// registerHandlers registers the RPC methods. Agents register them too, because they may become
+// servers.
 func (n *Node) registerHandlers() {
 	doRPC.serve(n, n.authorizeDo)
 	transferRPC.serve(n, func(ctx context.Context, from sup.NodeName, _ transferRequest) error {
@@ -52,10 +53,10 @@ func (n *Node) registerHandlers() {
 	n.port.OnSync(n.serveSync)
 }
 
-// authorizeDo refuses a request of another node that must not reach the log, or is not that node's to ask.
+// authorizeDo validates and authorizes a forwarded command.
 func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.Envelope) error {
 	if req.Command.Request == nil {
-		return errors.New("a forwarded request names its key")
+		return errors.New("forwarded request has no idempotency key")
 	}
 	if !request.IsClientCommand(req.Command) && !request.IsClaim(req.Command) {
 		return request.ErrNotClientCommand
@@ -67,7 +68,7 @@ func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.E
 	return err
 }
 
-// serveRead answers another node's query, by the leader or from this node's replica.
+// serveRead answers another node's query, redacted unless the caller is an operator.
 func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, error) {
 	if err := n.authorize(ctx, from, sup.RoleViewer); err != nil {
 		return nil, err
@@ -85,8 +86,7 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 	return a, err
 }
 
-// whoIs says what this node knows of another one and of the cluster. Servers that start together ask each other before any of
-// them runs Raft.
+// whoIs serves peers.MethodWho. It also works before Raft has started.
 func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r := peers.WhoReply{Reads: format.Version, Cluster: n.id.Cluster(), Program: n.cfg.Version, Raft: n.peers.ID()}
 	s := n.server()
@@ -105,7 +105,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r.Sure = (req.Empty || req.Sure) && s.election.Barrier(ctx)
 	r.Serves = slices.ContainsFunc(s.replica.Configuration(), func(is raft.Server) bool { return is.ID == req.Server })
 	s.replica.FSM.View(func(s *fsm.State) {
-		if s.Cluster() != "" { // else it has applied nothing since its start
+		if s.Cluster() != "" { // empty until the first entry is applied
 			r.Cluster = s.Cluster()
 		}
 		if m := s.Node(req.Node); m != nil {

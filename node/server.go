@@ -26,12 +26,12 @@ type server struct {
 	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
 	applies atomic.Uint64 // number of applied entries
 
-	ctx    context.Context // ends when it is to end
+	ctx    context.Context // canceled at shutdown or retirement
 	cancel context.CancelFunc
-	tasks  sync.WaitGroup // its own, beside the node's
+	tasks  sync.WaitGroup
 }
 
-// server is this node as a server; nil on an agent.
+// server returns nil on an agent.
 func (n *Node) server() *server { return n.serving.Load() }
 
 func (n *Node) isLeader() bool {
@@ -39,7 +39,7 @@ func (n *Node) isLeader() bool {
 	return s != nil && s.election.Leadership() != nil
 }
 
-// openServer opens the store of a server.
+// openServer opens the store and creates the server components without starting them.
 func (n *Node) openServer() (*server, error) {
 	r, err := replica.Open(n.id.RaftDir(), n.log, n.life.Fatal)
 	if err != nil {
@@ -56,8 +56,8 @@ func (n *Node) openServer() (*server, error) {
 	return s, nil
 }
 
-// startServer makes a starting node a server, if it is one: its data_dir has a log, the cluster begins with it, or a leader counts
-// it among the servers. The first start of a server waits until one of these is known. nil = it is an agent.
+// startServer starts Raft if the node has a log, bootstraps the cluster or is listed by the leader.
+// It returns nil for an agent. With an empty data directory it waits until the role is known.
 func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 	if !n.cfg.voter() && !n.id.HadRaft() {
 		return nil, nil
@@ -82,7 +82,7 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 		return nil, err
 	}
 	switch {
-	case had && member.ID == "": // the first release's
+	case had && member.ID == "": // written by the first release
 		member.ID = peers.ServerID(n.cfg.Name, "")
 	case !had && member.ID == "" && initial == nil:
 		p, err := n.bootstrap.Run(ctx)
@@ -118,7 +118,7 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 	return s, nil
 }
 
-// becomeServer makes a running agent a server: a leader has said, after a barrier, that this very disk is one.
+// becomeServer promotes a running agent on the leader's invitation.
 func (n *Node) becomeServer() error {
 	n.roleMu.Lock()
 	defer n.roleMu.Unlock()
@@ -136,14 +136,14 @@ func (n *Node) becomeServer() error {
 		s.shutdown()
 		return err
 	}
-	n.log.Info("this node is a server now", "id", n.peers.ID())
+	n.log.Info("promoted to server", "id", n.peers.ID())
 	n.serving.Store(s)
 	s.run()
 	return nil
 }
 
-// retire makes a server an agent: a leader has said, after a barrier, that it is none any more. Its children run on. Its log is
-// kept: should it be a server again, it has forgotten nothing.
+// retire demotes a removed server to an agent. Its children keep running, and it keeps its log and
+// votes in case it is added again.
 func (s *server) retire() error {
 	s.node.roleMu.Lock()
 	defer s.node.roleMu.Unlock()
@@ -153,7 +153,7 @@ func (s *server) retire() error {
 	if err := replica.SaveMembership(s.replica.Store.Stable(), replica.Membership{ID: s.node.peers.ID(), Left: true}); err != nil {
 		return err
 	}
-	s.node.log.Info("this node is no server any more: it goes on as an agent", "id", s.node.peers.ID())
+	s.node.log.Info("removed from the servers; continuing as an agent", "id", s.node.peers.ID())
 	s.node.serving.Store(nil)
 	for _, c := range s.node.metrics.serverCollectors() {
 		s.node.metrics.registry.Unregister(c)
@@ -163,7 +163,7 @@ func (s *server) retire() error {
 	return nil
 }
 
-// run starts what a server does.
+// run starts the server's background loops.
 func (s *server) run() {
 	s.node.metrics.registry.MustRegister(s.node.metrics.serverCollectors()...)
 	for _, task := range []func(context.Context){s.replica.Run, s.election.Run, s.members.Run, s.observeEvents} {
@@ -171,12 +171,12 @@ func (s *server) run() {
 	}
 }
 
-// shutdown ends Raft and whatever uses it. Its replica can be read afterwards, as it is then.
+// shutdown stops Raft and the background loops. The replica remains readable.
 func (s *server) shutdown() {
 	s.cancel()
 	ended := s.replica.Stop()
 	s.tasks.Wait()
-	if ended { // a write that hangs would hold up Close for ever; the lock goes with the process
+	if ended { // otherwise a hung write would block Close forever
 		s.replica.Store.Close()
 	}
 }

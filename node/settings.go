@@ -11,11 +11,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// remember keeps what the agent has learned. A server's next process begins its Raft with this lease.
+// remember persists the generation and lease that the agent learned. The next process derives its
+// Raft timeouts from this lease.
 func (n *Node) remember(learned agent.Remember) error {
 	n.peers.SetLease(learned.Lease)
-	if s := n.server(); s != nil && !learned.Lease.Outlasts(int64(s.replica.Timeout)) { // it had ended before it heard of this lease
-		n.log.Warn("restart this server: its elections go by a former lease_ttl, and could outlast the leases", "lease_ttl", time.Duration(learned.Lease.TTL))
+	if s := n.server(); s != nil && !learned.Lease.Outlasts(int64(s.replica.Timeout)) { // it was down when the TTL was lowered
+		n.log.Warn("restart this server: its election timeout is based on a previous lease_ttl and could outlast the leases", "lease_ttl", time.Duration(learned.Lease.TTL))
 	}
 	if err := n.id.SetGen(learned.Gen); err != nil {
 		return err
@@ -23,9 +24,9 @@ func (n *Node) remember(learned agent.Remember) error {
 	return n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL))
 }
 
-// checkSettings refuses settings that can't be, and a lease that would not outlast an election (D1): Raft's time-outs are a tenth of the TTL at
-// the start of its process, and stay until the next one. So a TTL is raised at once, and lowered in steps, with restarts between.
-// A request that was carried out before is answered again.
+// checkSettings rejects invalid settings and a lease that would not outlast an election (D1). Raft
+// timeouts are fixed at a tenth of the TTL when a process starts, so the TTL must be lowered in
+// steps, with restarts in between. Retries are not checked, so they get the recorded outcome.
 func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) error {
 	var is fsm.Settings
 	var asked bool
@@ -47,8 +48,8 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 	lower := next.LeaseTTL < is.LeaseTTL
 	var why string
 	switch least := next.Lease().Least(int64(longest)); {
-	case lower && len(silent) > 0: // with what time-out does it come back?
-		why = fmt.Sprintf("it can be lowered while all servers are up, and %s did not answer: start it, or run `supnode servers remove %s`, then ask again", plain.List(silent), silent[0])
+	case lower && len(silent) > 0: // its timeout is unknown
+		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers remove %s`, then retry", plain.List(silent), silent[0])
 	case len(slow) == 0:
 		return nil
 	case least < time.Duration(is.LeaseTTL):
@@ -56,9 +57,10 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 		if c.HeartbeatInterval != 0 {
 			step += fmt.Sprintf(" heartbeat_interval=%s", sup.Of(time.Duration(c.HeartbeatInterval)))
 		}
-		why = fmt.Sprintf("an election could outlast it until the servers have restarted: run `supnode cluster set %s`, restart %s, one after the other, then ask again", step, plain.List(slow))
+		why = fmt.Sprintf("an election could outlast it until the servers have restarted: run `supnode "+
+			"cluster set %s`, restart %s one at a time, then retry", step, plain.List(slow))
 	default:
-		why = fmt.Sprintf("an election could outlast it until the servers have restarted: restart %s, one after the other, then ask again", plain.List(slow))
+		why = fmt.Sprintf("an election could outlast it until the servers have restarted: restart %s one at a time, then retry", plain.List(slow))
 	}
-	return sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short yet: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
+	return sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
 }

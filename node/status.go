@@ -19,10 +19,10 @@ import (
 	"github.com/supnode/supnode/plain"
 )
 
-// minFree is the free space below which a server is not ready: a full disk ends it (protocol.md, facts).
+// minFree is the free space that a ready server needs. A full disk is fatal.
 const minFree = 64 << 20
 
-// Status is this node's own view; it asks nobody.
+// Status returns this node's local view without contacting other nodes.
 func (n *Node) Status() Status {
 	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(), Version: n.cfg.Version}
 	if server := n.server(); server != nil {
@@ -37,7 +37,8 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Ready says, check by check, whether the node can do its work: it has a leader, is caught up and holds its lease.
+// Ready reports whether the node knows a leader, has caught up and holds a lease, with the result
+// of each check.
 func (n *Node) Ready() Ready {
 	r := Ready{Ready: true}
 	check := func(name string, ok bool, format string, args ...any) {
@@ -54,12 +55,12 @@ func (n *Node) Ready() Ready {
 		commit, applied := s.replica.Raft.CommitIndex(), s.replica.FSM.Index()
 		ok, but := commit <= applied+maxLag, ""
 		if lags := s.replica.LacksSession(n.agent.Status().Session); lags {
-			ok, but = false, "; this process joined the cluster later than the last of them: what was committed before is still on its way"
+			ok, but = false, "; entries committed before this process registered have not arrived yet"
 		} else if own := s.members.Self(); own.Behind > 0 {
 			ok, but = false, "; "+own.Why
 		}
 		check("caught_up", ok, "applied %d of %d committed entries%s", applied, commit, but)
-		check("servers", true, "%s", s.members.Summary()) // this one can do its work without some of them
+		check("servers", true, "%s", s.members.Summary()) // informational: a quorum is enough
 		s.replica.FSM.View(func(s *fsm.State) {
 			if s.Held() {
 				check("children", true, "%s", s.WhyHeld())
@@ -71,11 +72,11 @@ func (n *Node) Ready() Ready {
 		_, gone := os.Lstat(log)
 		switch {
 		case errors.Is(gone, fs.ErrNotExist):
-			check("disk", false, "%s was removed while this process uses it: what it holds is lost when the process ends; copy it from /proc/%d/fd before that", log, os.Getpid())
+			check("disk", false, "%s was removed while in use and will be lost when the process exits: copy it from /proc/%d/fd first", log, os.Getpid())
 		case err != nil:
 			check("disk", false, "%v", err)
 		case writing >= n.peers.Stall()/2:
-			check("disk", false, "it hangs: a write to %s has not ended for %s", log, writing.Round(time.Millisecond))
+			check("disk", false, "stalled: a write to %s has been pending for %s", log, writing.Round(time.Millisecond))
 		default:
 			check("disk", free >= minFree, "%d MiB free in %s (at least %d are needed)", free>>20, n.cfg.DataDir, minFree>>20)
 		}
@@ -88,13 +89,13 @@ func (n *Node) Ready() Ready {
 		check("lease", false, "no lease: children are stopped until the leader grants one")
 	}
 	if n.id.Cluster() == "" {
-		check("cluster", false, "%s does not know yet which cluster it belongs to: another one could still take it for its own", n.cfg.DataDir)
+		check("cluster", false, "the cluster ID is not yet recorded in %s", n.cfg.DataDir)
 	}
 	if n.exec != nil {
-		check("exec_logs", true, "%s", n.logs.Health()) // their loss is no reason to send requests elsewhere
+		check("exec_logs", true, "%s", n.logs.Health()) // informational: requests still work
 	}
 	if ending := live.Endings(n.port.Certificates(), time.Now()); len(ending) > 0 {
-		check("certificates", true, "%s", strings.Join(ending, "; ")) // connections that are open go on
+		check("certificates", true, "%s", strings.Join(ending, "; ")) // informational: open connections still work
 	}
 	if hangs := n.actors.Hanging(actor.HangAfter); len(hangs) > 0 {
 		check("hanging", true, "%s", hanging(hangs))
@@ -102,10 +103,10 @@ func (n *Node) Ready() Ready {
 	return r
 }
 
-// maxNamed is how many hanging children Ready names.
+// maxNamed bounds the hanging children that Ready lists.
 const maxNamed = 10
 
-// hanging is a list of hanging children for a person, the longest first. The node does its other work: it is ready.
+// hanging describes hanging children, longest first.
 func hanging(all []actor.Hang) string {
 	slices.SortFunc(all, func(a, b actor.Hang) int { return cmp.Compare(b.For, a.For) })
 	var names []string
@@ -116,9 +117,10 @@ func hanging(all []actor.Hang) string {
 	if len(all) > maxNamed {
 		more = fmt.Sprintf(" and %d more", len(all)-maxNamed)
 	}
-	return fmt.Sprintf("%s%s: should have ended, and its code still runs; nothing replaces it until it returns, and it ends this node when its lease ends",
+	return fmt.Sprintf("%s%s: still running after being stopped; it cannot be replaced until it "+
+		"returns, and the process exits if the lease expires first",
 		strings.Join(names, ", "), more)
 }
 
-// maxLag is how many committed entries a ready server may have still to apply.
+// maxLag is the most committed entries that a ready server may have left to apply.
 const maxLag = 1000

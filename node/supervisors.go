@@ -21,15 +21,16 @@ func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error
 	return s.Name, err
 }
 
-// warn logs what of a manifest has no effect: a Go program and a config file have no answer to say it in (S39).
+// warn logs the warnings of a manifest, because Go callers and config files get no response to
+// carry them (S39).
 func (n *Node) warn(s sup.Spec) {
 	for _, w := range s.Warnings() {
-		n.log.Warn("a manifest says what has no effect", "supervisor", s.Name, "warning", w)
+		n.log.Warn("manifest setting has no effect", "supervisor", s.Name, "warning", w)
 	}
 }
 
-// MadeName names a supervisor whose manifest does not; a request that is repeated under its idempotency key gets the same
-// name again.
+// MadeName generates the name of an unnamed supervisor. The same non-empty idempotency key yields
+// the same name.
 func MadeName(key string) sup.Name {
 	if key == "" {
 		key = rand.Text()
@@ -38,8 +39,8 @@ func MadeName(key string) sup.Name {
 	return sup.Name("supervisor-" + hex.EncodeToString(sum[:6]))
 }
 
-// ApplyManifest implements supervisor.Cluster: it makes a supervisor as a manifest says, and answers what that changed; it creates one that is not there or has
-// stopped, with this node as its home.
+// ApplyManifest implements supervisor.Cluster. It updates a supervisor to match s and returns the
+// changes. A missing or stopped supervisor is created with this node as its home.
 func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, error) {
 	n.warn(s)
 	o, err := n.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
@@ -83,7 +84,7 @@ func (n *Node) RestartChild(ctx context.Context, k sup.Key) error {
 	return err
 }
 
-// StopChild stops a child and keeps it, until it is restarted by hand (S47).
+// StopChild stops a child and keeps its record until it is restarted manually.
 func (n *Node) StopChild(ctx context.Context, k sup.Key) error {
 	_, err := n.Do(ctx, fsm.Command{StopChild: &fsm.StopChild{Key: k, Now: atOnce(ctx)}}, idempotencyKey(ctx))
 	return err
@@ -131,7 +132,7 @@ func (n *Node) CountChildren(ctx context.Context, s sup.Name) (sup.Counts, error
 	return *a.Count, nil
 }
 
-// Nodes are the members, by name.
+// Nodes returns the cluster's nodes, sorted by name.
 func (n *Node) Nodes(ctx context.Context) ([]sup.NodeInfo, error) {
 	a, err := n.Read(ctx, Query{Kind: QueryNodes})
 	return a.Nodes, err

@@ -19,8 +19,9 @@ type transferRequest struct {
 	To sup.NodeName `cbor:"1,keyasint,omitempty"`
 }
 
-// TransferLeadership hands the leadership to another server: to, or with none whichever is most up to date. It returns the
-// leader that follows. When to leads already nothing is done. Errors are *supervisor.Problem, or ctx's.
+// TransferLeadership transfers leadership to the named server, or to any up-to-date server if to is
+// empty, and returns the new leader. It does nothing if to is already the leader. Errors are
+// *supervisor.Problem or the context's error.
 func (n *Node) TransferLeadership(ctx context.Context, to sup.NodeName) (leader sup.NodeName, err error) {
 	if to != "" && !n.isServer(to) {
 		var all []string
@@ -29,7 +30,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to sup.NodeName) (leader 
 		}
 		names := strings.Join(all, ", ")
 		return "", &sup.Problem{Code: sup.CodeNodeNotFound, Node: to,
-			Detail: fmt.Sprintf("%s is not a server, and servers alone lead: name one of %s", to, names)}
+			Detail: fmt.Sprintf("%s is not a server: choose one of %s", to, names)}
 	}
 	return transferRPC.call(ctx, n, transferRequest{To: to})
 }
@@ -42,13 +43,13 @@ func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.N
 	case req.To == s.node.cfg.Name:
 		return req.To, nil
 	case len(s.election.OtherVoters()) == 0:
-		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("%s is the only server: no other could lead", s.node.cfg.Name)}
+		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("cannot transfer leadership: %s is the only server", s.node.cfg.Name)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
 	if err := s.election.Transfer(ctx, req.To); err != nil {
 		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
-			Detail: fmt.Sprintf("the leadership stays with %s: %s", s.node.cfg.Name, err)}
+			Detail: fmt.Sprintf("leadership transfer failed; %s remains the leader: %s", s.node.cfg.Name, err)}
 	}
 	for tick := time.NewTicker(routing.RetryInterval); ; {
 		if leader := s.node.router.LeaderName(); leader != "" && leader != s.node.cfg.Name {

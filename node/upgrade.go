@@ -10,17 +10,18 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Upgrade raises the version of the replicated state to the latest one that this node's program reads. Until then nodes of the
-// former version can take part, and be put back; afterwards all that is new may be used. It is refused with older_nodes
-// when a server, or a node that is up, reads less.
+// Upgrade raises the replicated state to the newest format version that this binary supports. This
+// enables new features and rules out a downgrade. It fails with older_nodes if any server or live
+// agent does not support that version.
 func (n *Node) Upgrade(ctx context.Context) error {
 	_, err := n.Do(ctx, fsm.Command{Upgrade: &fsm.Upgrade{Version: format.Version}}, idempotencyKey(ctx))
 	return err
 }
 
-// checkVersion refuses a request that has what servers or nodes may not know yet, before it enters the log: there it would stop them.
+// checkVersion rejects a command that needs a newer format version. Older servers would halt on its
+// log entry.
 func (s *server) checkVersion(cmd fsm.Command) error {
-	if up := cmd.Upgrade; up != nil { // the entry alone would end older servers
+	if up := cmd.Upgrade; up != nil { // even a rejected entry would halt older servers
 		var p *sup.Problem
 		servers := s.replica.Voters()
 		s.replica.FSM.View(func(state *fsm.State) { p = state.Upgradable(up, servers...) })
@@ -38,10 +39,10 @@ func (s *server) checkVersion(cmd fsm.Command) error {
 	var older []sup.NodeReason
 	s.replica.FSM.View(func(state *fsm.State) { older = state.Older(needs) })
 	p := &sup.Problem{Code: sup.CodeOlderNodes, Reasons: older}
-	p.Detail = fmt.Sprintf("%s is new, and this cluster keeps to what the former version knows; all nodes could: run `supnode cluster upgrade`, then ask again", place)
+	p.Detail = fmt.Sprintf("%s requires a newer cluster version, which all nodes support: run `supnode cluster upgrade`, then retry", place)
 	if len(older) > 0 {
 		p.Node = older[0].Node
-		p.Detail = fmt.Sprintf("%s is new, and not yet known to %s: install this version of supnode on every node, run `supnode cluster upgrade`, then ask again",
+		p.Detail = fmt.Sprintf("%s is not supported by %s: install this version of supnode on every node, run `supnode cluster upgrade`, then retry",
 			place, fsm.Names(older))
 	}
 	return p
@@ -54,7 +55,7 @@ func orNil(p *sup.Problem) error {
 	return p
 }
 
-// clusterInfo is what holds for the whole cluster, or would after a change of its settings.
+// clusterInfo describes the cluster, with change applied to its settings if not nil.
 func clusterInfo(s *fsm.State, change *fsm.Set) *sup.ClusterInfo {
 	set := s.Settings()
 	if change != nil {

@@ -13,7 +13,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// validation collects what is wrong with a Config.
+// validation collects the errors of a Config.
 type validation struct {
 	Config
 	errs []*FieldError
@@ -28,7 +28,7 @@ func (v *validation) node() {
 		v.wrong("node.name", "%s", v.Name.Wrong())
 	}
 	if v.DataDir == "" {
-		v.wrong("node.data_dir", "is missing: name a directory of this node's own")
+		v.wrong("node.data_dir", "is missing: set a directory that only this node uses")
 	}
 	for _, k := range slices.Sorted(maps.Keys(v.Tags)) {
 		if why := sup.BadTag(k, v.Tags[k]); why != "" {
@@ -64,13 +64,14 @@ func (v *validation) servers() {
 // reach checks the node port's addresses against those of the servers.
 func (v *validation) reach() {
 	if v.RPC.Listen == "" && v.RPC.Listener == nil {
-		v.wrong("rpc.listen", "is missing: name host:port of the node port")
+		v.wrong("rpc.listen", "is missing: set the host:port of the node port")
 	}
 	if plain.IsLoopback(v.RPC.Advertise) {
-		// Others take a refusal there for this node's death (P2), and would ask their own host.
+		// Other nodes would dial their own host and take the refusal as proof of this node's death
+		// (P2).
 		for i, s := range v.Servers {
 			if !plain.IsLoopback(s.Addr) {
-				v.wrong("rpc.advertise", "%s reaches this host alone, but cluster.servers[%d] is at %s: give the address at which other hosts reach this node",
+				v.wrong("rpc.advertise", "%s is a loopback address, but cluster.servers[%d] is at %s: set an address that other hosts can reach",
 					v.RPC.Advertise, i, s.Addr)
 				break
 			}
@@ -79,7 +80,7 @@ func (v *validation) reach() {
 	if !v.voter() {
 		for i, s := range v.Servers {
 			if s.Addr != "" && (s.Addr == v.RPC.Listen || s.Addr == v.RPC.Advertise) {
-				v.wrong("node.name", "%q is not among cluster.servers, but the node port %s is that of cluster.servers[%d], %q: one of the two names is mistyped",
+				v.wrong("node.name", "%q is not in cluster.servers, but its address %s belongs to cluster.servers[%d] (%q): one of the names is mistyped",
 					v.Name, s.Addr, i, s.Name)
 			}
 		}
@@ -87,14 +88,14 @@ func (v *validation) reach() {
 	if v.RPC.TLS == nil && !v.RPC.Insecure {
 		for _, a := range []struct{ field, addr string }{{"rpc.listen", v.RPC.Listen}, {"rpc.advertise", v.RPC.Advertise}} {
 			if a.addr != "" && !plain.IsLoopback(a.addr) {
-				v.wrong(a.field, "%s is not a loopback address: give rpc.tls {ca, cert, key}, or rpc.insecure: true for a closed test network", a.addr)
+				v.wrong(a.field, "%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", a.addr)
 				break
 			}
 		}
 	}
 }
 
-// replicated checks what the whole cluster has.
+// replicated checks the cluster-wide settings.
 func (v *validation) replicated() {
 	for _, e := range v.settings().Wrong() {
 		v.wrong("cluster."+e.Location, "%s", e.Message)
@@ -106,7 +107,7 @@ func (v *validation) rest() {
 		v.wrong("exec.isolation", "%q is not one of group, pid_namespace", v.Exec.Isolation)
 	}
 	if c := v.Exec.Cgroup; c != guardian.CgroupAuto && c != guardian.CgroupOff && !filepath.IsAbs(c) {
-		v.wrong("exec.cgroup", "%q is neither auto, nor off, nor the absolute path of a cgroup v2", c)
+		v.wrong("exec.cgroup", "%q must be auto, off or the absolute path of a cgroup v2", c)
 	}
 	if n := v.Exec.Logs.MaxSize; n < guardian.MinLogSize || n > guardian.MaxLogSize {
 		v.wrong("exec.logs.max_size", "%d bytes is not between 64KiB and 1TiB", n)
@@ -118,7 +119,7 @@ func (v *validation) rest() {
 		v.wrong("exec.logs.max_age", "%s is too short: use at least 1m", age)
 	}
 	if n := v.Exec.Logs.MaxTotal; n != 0 && n < 1<<20 {
-		v.wrong("exec.logs.max_total", "%d bytes is too little: use at least 1MiB", n)
+		v.wrong("exec.logs.max_total", "%d bytes is too small: use at least 1MiB", n)
 	}
 	for i, m := range v.Manifests {
 		for _, e := range m.WithDefaults().Validate() {
