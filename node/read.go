@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -30,11 +31,21 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
 	}
 	s := n.server()
-	if since2 := q.Kind == QueryCluster && q.Set == nil || q.Kind == QueryServers; since2 && s != nil && s.replica.Version() < 2 {
-		q.Stale = true // during an upgrade, the leader may not support this query
+	aboutCluster := q.Kind == QueryCluster && q.Set == nil
+	if s != nil && (aboutCluster || q.Kind == QueryServers) && s.replica.Version() < 2 {
+		q.Stale = true // the leader may run the first release, which lacks these queries
 	}
 	if !q.Stale {
-		return readRPC.call(ctx, n, q)
+		a, err := readRPC.call(ctx, n, q)
+		if err != nil || !aboutCluster || s == nil || a.Cluster.Latest >= format.Version {
+			return a, err
+		}
+		// An older leader cannot tell which nodes need an upgrade, so catch up and answer locally.
+		wait, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+		defer cancel()
+		if err := s.replica.FSM.WaitIndex(wait, a.Index); err != nil {
+			return Answer{}, err
+		}
 	}
 	if s != nil {
 		return s.readReplica(ctx, q)
