@@ -36,6 +36,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		s.advanceAll() // what fails with it does not fail a second time
 	}
 	s.advanceAll()
+	s.enforceRetention()
 	s.growsNext() // who has stopped meanwhile is forgotten
 	s.requests.expire(s.clock, MaxKeys)
 	a := s.turn.applied
@@ -116,6 +117,12 @@ func (s *State) request(key string, c *Command) Result {
 		return s.askChild(key, c.RestartChild.Key.Supervisor, Queued{Key: key, RestartChild: c.RestartChild})
 	case c.StopChild != nil:
 		return s.stopChild(key, c.StopChild)
+	case c.ResumeSupervisor != nil:
+		return s.resumeSupervisor(key, c.ResumeSupervisor)
+	case c.PurgeSupervisor != nil:
+		return s.purgeSupervisor(c.PurgeSupervisor)
+	case c.Rollback != nil:
+		return s.rollback(key, c.Rollback)
 	case c.Drain != nil:
 		return s.drainNode(c.Drain)
 	case c.ForgetNode != nil:

@@ -27,6 +27,7 @@ import (
 //	   those whose turn it is, where it replaces children one by one
 //	C14 a supervisor that is a child does what its parent's record of it says
 //	C15 a name is one child's, which is there, or comes again with its tree
+//	C16 retained data belongs to a top-level supervisor, matches its status and is counted correctly
 func (s *State) Check() error {
 	waits := map[string]int{}
 	seats := 0
@@ -64,6 +65,9 @@ func (s *State) Check() error {
 		return err
 	}
 	if err := s.checkOrphans(); err != nil {
+		return err
+	}
+	if err := s.checkTrees(); err != nil {
 		return err
 	}
 	if err := s.checkNames(); err != nil {

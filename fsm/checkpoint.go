@@ -38,7 +38,7 @@ func (k *Kept) size() int {
 func (s *State) checkpoint(k *Checkpoint) Result {
 	sv := s.supervisors.get(k.Key.Supervisor)
 	if sv == nil || sv.children.get(k.Key.Child) == nil {
-		return refused(s.NoChild(k.Key))
+		return s.forgetDetached(k)
 	}
 	c := sv.children.get(k.Key.Child)
 	if s.version < 2 || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
@@ -54,7 +54,7 @@ func (s *State) checkpoint(k *Checkpoint) Result {
 			Detail: fmt.Sprintf("child %s is a supervisor; only workers have checkpoints", k.Key)})
 	case kept.size() > MaxCheckpoint:
 		return refused(s.quota(k.Key.Supervisor, k.Key.Child, "bytes of a checkpoint", MaxCheckpoint))
-	case sv.kept+kept.size()-c.Kept.size() > MaxCheckpoints:
+	case kept.size() > c.Kept.size() && sv.kept+kept.size()-c.Kept.size() > MaxCheckpoints:
 		return refused(s.quota(k.Key.Supervisor, k.Key.Child, "bytes of all checkpoints of a supervisor", MaxCheckpoints))
 	}
 	sv.kept += kept.size() - c.Kept.size()

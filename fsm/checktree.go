@@ -64,7 +64,7 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	for _, k := range onNode { // any order: it is a sum
 		held += k
 	}
-	if n := sv.countKept(); n != sv.kept || n > MaxCheckpoints {
+	if n := sv.countKept(); n != sv.kept {
 		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, n, sv.kept)
 	}
 	if n := sv.countSubs(); n != sv.subs {
@@ -79,11 +79,15 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	if err := s.checkOrder(sv); err != nil {
 		return err
 	}
-	in := rec.intensity()
-	if !slices.IsSorted(rec.Stamps) || len(rec.Stamps) > in.MaxRestarts || !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > s.clock {
-		return fmt.Errorf("C7: supervisor %q has window %v at %d, max %d", rec.Name, rec.Stamps, s.clock, in.MaxRestarts)
+	if s.version != 2 && !s.validWindow(rec) { // see migrateToV3
+		return fmt.Errorf("C7: supervisor %q has window %v at %d, max %d", rec.Name, rec.Stamps, s.clock, rec.intensity().MaxRestarts)
 	}
 	return nil
+}
+
+func (s *State) validWindow(rec *Supervisor) bool {
+	in, n := rec.intensity(), len(rec.Stamps)
+	return slices.IsSorted(rec.Stamps) && n <= in.MaxRestarts && (in.Waits() || n == 0 || rec.Stamps[n-1] <= s.clock)
 }
 
 func (s *State) checkSlot(sv *supervisor, c *Child) error {
@@ -129,7 +133,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("it has a part in a change that is not made")
 	case c.goesByChange() && (c.Wants || c.Due || c.Phase == Unplaced && c.Part == PartGone && c.Why == 0 || sv.record.Op.Next == nil):
 		return bad("it does not leave")
-	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.singly() && !c.Due && !c.IsSupervisor()):
+	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.singly() && !c.Due && c.Why == 0 && !c.IsSupervisor()):
 		return bad("it does not start")
 	case !c.Started() && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && !stopping && c.Part != PartReplaced:
 		return bad("it never ran and never will")

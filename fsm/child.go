@@ -83,6 +83,10 @@ type Child struct {
 	// DisconnectedAt is the cluster time since which a keep slot's node has been down, or 0.
 	DisconnectedAt int64 `cbor:"120,keyasint,omitempty" since:"3"`
 
+	// Final is set on a child of a stopping supervisor that will not return. Its checkpoints are
+	// deleted with its record.
+	Final bool `cbor:"80,keyasint,omitempty" since:"3"`
+
 	rev   uint64 // the turn that made this copy; it may change the copy until it ends
 	noted uint64 // the turn that noted a change of it
 }

@@ -23,7 +23,10 @@ func (s *State) upgrade(c *Upgrade) Result {
 	if p := s.Upgradable(c); p != nil {
 		return refused(p)
 	}
-	s.version = max(s.version, c.Version)
+	from := s.version
+	if s.version = max(from, c.Version); from < 3 && s.version >= 3 {
+		s.migrateToV3()
+	}
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 
@@ -87,7 +90,7 @@ func (s *State) set(c *Set) Result {
 		return refused(sup.InvalidSpec(wrong))
 	}
 	s.setTTL(&SetTTL{HeartbeatInterval: now.HeartbeatInterval, LeaseTTL: now.LeaseTTL})
-	s.settings = now
+	s.settings, s.turn.limitChanged = now, true
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 

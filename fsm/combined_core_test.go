@@ -157,7 +157,7 @@ var _ = addFeature(feature{actions: []action{
 // namesSurvive checks that a name is lost only by request, by an apply, or with its child (S43).
 func namesSurvive(g *scenario, e Entry) func(Applied) {
 	edits := func(c Command) bool {
-		return c.SetName != nil || c.ApplyManifest != nil || c.TerminateChild != nil || c.StopSupervisor != nil
+		return c.SetName != nil || c.ApplyManifest != nil || c.Rollback != nil || c.TerminateChild != nil || c.StopSupervisor != nil
 	}
 	if len(g.s.names.of) == 0 || slices.ContainsFunc(e.Commands, edits) {
 		return nil

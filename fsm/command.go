@@ -63,6 +63,10 @@ type Command struct {
 	Abandon         *Abandon         `cbor:"120,keyasint,omitempty" since:"3"`
 	ReleaseNode     *ReleaseNode     `json:"nodes release" cbor:"121,keyasint,omitempty" since:"3"`
 	ShutdownCluster *ShutdownCluster `json:"cluster shutdown" cbor:"122,keyasint,omitempty" since:"3"`
+
+	ResumeSupervisor *ResumeSupervisor `json:"sup resume" cbor:"80,keyasint,omitempty" since:"3"`
+	PurgeSupervisor  *PurgeSupervisor  `json:"sup purge" cbor:"81,keyasint,omitempty" since:"3"`
+	Rollback         *Rollback         `json:"sup rollback" cbor:"82,keyasint,omitempty" since:"3"`
 }
 
 // Request identifies what a client asked for: the effect of a key happens once (S36).
@@ -240,6 +244,8 @@ type Set struct {
 	LeaseTTL          int64  `cbor:"2,keyasint,omitempty"` // ns
 	FastFailover      string `cbor:"3,keyasint,omitempty"`
 	EventHistory      int64  `cbor:"4,keyasint,omitempty"` // bytes
+
+	RetainedBytes int64 `json:"retained_bytes" cbor:"80,keyasint,omitempty" since:"3"`
 }
 
 // SetTTL is what Set does to the lease, without its judgement: of the first release, which never proposed it.
@@ -316,6 +322,8 @@ type ApplyManifest struct {
 	Home sup.NodeName `cbor:"2,keyasint,omitempty"` // of one that it creates
 	// Staged is how many children came before, with Stage; Spec has none then.
 	Staged int `cbor:"3,keyasint,omitempty" since:"2"`
+	// IfMatch, if set, must equal State.ETag when the operation begins.
+	IfMatch string `json:"If-Match" cbor:"80,keyasint,omitempty" since:"3"`
 }
 
 // Placement proposes a node for a slot. Apply takes it when the slot wants a node, the node's live session is Session
@@ -398,6 +406,12 @@ func (c *Command) Concerns() (k sup.Key) {
 		k.Supervisor = c.StopSupervisor.Name
 	case c.ApplyManifest != nil:
 		k.Supervisor = c.ApplyManifest.Spec.Name
+	case c.ResumeSupervisor != nil:
+		k.Supervisor = c.ResumeSupervisor.Name
+	case c.PurgeSupervisor != nil:
+		k.Supervisor = c.PurgeSupervisor.Name
+	case c.Rollback != nil:
+		k.Supervisor = c.Rollback.Name
 	case c.TerminateChild != nil:
 		k = c.TerminateChild.Key
 	case c.StopChild != nil:

@@ -75,8 +75,8 @@ func (s *State) addInitialChildren(sv *supervisor) {
 	}
 	s.edit(sv).Op = &op
 	s.turn.room -= n
-	for _, child := range now {
-		s.addChild(sv, child)
+	for i, child := range now {
+		s.addInitialChild(sv, child, len(op.Rest)+n-i)
 	}
 }
 

@@ -1,6 +1,10 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // crashed has a child run again that failed, with its group, as long as the restart window has room. avoid are the nodes to leave out
 // while another is eligible.
@@ -40,6 +44,9 @@ func (s *State) count(sv *supervisor, c *Child) (room int64, ok bool) {
 		ok = true
 		s.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
 			Reason: "it waits until the window has room"})
+	}
+	if s.version >= 3 && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
+		stamps = slices.Sorted(slices.Values(stamps))
 	}
 	if own {
 		s.editChild(sv, c).Window = &Window{Stamps: stamps}

@@ -20,6 +20,9 @@ type turn struct {
 	touched []*supervisor
 	// room is how many children the entry may still free of lost sessions, or add to supervisors that start.
 	room int
+	// trees may have changed in size, and limitChanged is set if retained_bytes may have.
+	trees        []*tree
+	limitChanged bool
 	// unleased is the child whose Unleased report is being applied.
 	unleased sup.Key
 }
@@ -215,6 +218,9 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	s.dropFromChange(sv, c)
 	if c.IsSupervisor() {
 		sv.subs--
+	}
+	if s.detachCheckpoint(sv, c); c.Final {
+		s.deleteCheckpoints(c)
 	}
 	sv.kept -= c.Kept.size()
 	if s.turn.gone == nil {

@@ -12,6 +12,7 @@ const (
 	MaxChanges      = 50_000    // children that one change of a manifest concerns
 	MaxQueue        = 1_000     // requests that wait for one supervisor's operation
 	MaxStopped      = 1_000     // stopped supervisors kept readable (S37)
+	MaxRevisions    = 10        // manifests in the history of a supervisor
 	MaxKeys         = 1_000_000 // requests whose outcome is kept (S36)
 	MaxPending      = 100_000   // requests that wait for their outcome
 	MaxStaged       = 16        // requests whose parts are staged

@@ -85,6 +85,7 @@ func (s *State) startChild(sv *supervisor, key string, c *StartChild) Result {
 			return refused(p)
 		}
 	}
+	s.markEdited(rec.Name)
 	s.await(sv, s.addChild(sv, *c.Spec), key, false)
 	return Result{Status: Pending}
 }
@@ -144,6 +145,7 @@ func (s *State) terminateChild(key string, c *TerminateChild) Result {
 		s.leaveOut(sv, c.Key.Child)
 		return refused(s.missing(sv, c.Key))
 	}
+	s.markEdited(c.Key.Supervisor)
 	if child.Phase != Unplaced {
 		s.stopSlot(sv, child, WhyTerminate)
 		if c.Now {
@@ -176,6 +178,7 @@ func (s *State) endForGood(sv *supervisor, c *Child, p *sup.Problem) {
 func (s *State) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	first := !c.Started()
 	s.drop(sv, c, p)
+	s.deleteCheckpoints(c)
 	if first {
 		s.countInitDone(sv)
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -14,6 +15,9 @@ import (
 
 // applyManifest makes a supervisor as a manifest says; it creates one that is not there.
 func (s *State) applyManifest(key string, c *ApplyManifest) Result {
+	if p := s.checkETag(c); p != nil {
+		return refused(p)
+	}
 	sv := s.supervisors.get(c.Spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		res := s.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
@@ -59,12 +63,16 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 // with the change.
 func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	changes, p := s.changes(sv, &c.Spec)
-	switch {
-	case p != nil:
+	if p = cmp.Or(s.checkETag(c), p); p != nil {
 		return refused(p)
-	case len(changes) == 0:
+	}
+	if s.treeApplying(sv, c.Spec); len(changes) == 0 {
+		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
+			s.treeApplied(sv.record.Name, true)
+		}
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
 	}
+	s.markEdited(sv.record.Name)
 	parts := make(map[sup.ChildID]Part, len(changes))
 	for _, ch := range changes {
 		switch ch.Action {
@@ -313,6 +321,8 @@ func (s *State) changeDone(sv *supervisor) {
 	rec := s.edit(sv)
 	op := rec.Op
 	rec.Op = nil
+	s.markEdited(rec.Name)
+	s.treeApplied(rec.Name, op.Problem == nil)
 	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
 	if op.Problem != nil {
 		what := s.missed(op.Missed)

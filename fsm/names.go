@@ -101,6 +101,7 @@ func (s *State) setName(c *SetName) Result {
 			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: s.text("name %q is not registered", c.Name)})
 		}
 		s.names.take(c.Name)
+		s.markEdited(k.Supervisor)
 		return done(k.Supervisor, k.Child)
 	case child == nil:
 		return refused(s.NoChild(c.Key))
@@ -115,6 +116,7 @@ func (s *State) setName(c *SetName) Result {
 		return refused(s.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
 	default:
 		s.names.give(c.Name, c.Key)
+		s.markEdited(c.Key.Supervisor)
 	}
 	return done(c.Key.Supervisor, c.Key.Child)
 }
@@ -172,6 +174,9 @@ func (s *State) rename(sv *supervisor, next *sup.Spec) {
 	for name, k := range sup.Named(next.Name, next.Children) {
 		if below := s.supervisors.get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && s.Child(k) == nil {
 			continue // it had ended for good, in a tree that runs on
+		}
+		if s.version >= 3 && !s.canHoldName(k) {
+			continue
 		}
 		var p *sup.Problem
 		switch was, had := s.names.of[name]; {
@@ -262,6 +267,27 @@ func (s *State) asNamed(c *Child) *sup.ChildSpec {
 	return &spec
 }
 
+// canHoldName reports whether k is a worker, or may become one when its subtree starts.
+func (s *State) canHoldName(k sup.Key) bool {
+	if c := s.Child(k); c != nil {
+		return !c.IsSupervisor()
+	}
+	if rec := s.Supervisor(k.Supervisor); rec != nil && (rec.starting() || rec.Status == sup.StatusRunning) {
+		return rec.starting() && declares(rec.Name, rec.Op.Rest, k)
+	}
+	_, nested := k.Supervisor.Parent()
+	return nested
+}
+
+// releaseStaleNames releases the names of a worker whose id a supervisor takes after a subtree restart.
+func (s *State) releaseStaleNames(c *Child) {
+	if s.version >= 3 && c.IsSupervisor() {
+		for _, name := range s.names.by[c.Key] {
+			s.names.take(name)
+		}
+	}
+}
+
 // checkNames: C15.
 func (s *State) checkNames() error {
 	if len(s.names.of) > MaxNames {
@@ -278,11 +304,7 @@ func (s *State) checkNames() error {
 				return fmt.Errorf("C15: the name %q is child %s's, not %s's", name, s.names.of[name], k)
 			}
 		}
-		if c := s.Child(k); c != nil && !c.IsSupervisor() {
-			continue
-		}
-		sv := s.supervisors.get(k.Supervisor)
-		if _, sub := k.Supervisor.Parent(); !sub && (sv == nil || !sv.record.hasUnaddedChildren()) || sub && sv != nil && sv.record.Status == sup.StatusRunning {
+		if s.version >= 3 && !s.canHoldName(k) { // see migrateToV3
 			return fmt.Errorf("C15: child %s has the names %q, and is not there", k, all)
 		}
 	}

@@ -192,6 +192,12 @@ func (c *Command) requested() sup.Event {
 		e.Reason = "stop_supervisor"
 	case c.ApplyManifest != nil:
 		e.Reason = "apply"
+	case c.ResumeSupervisor != nil:
+		e.Reason = "resume_supervisor"
+	case c.PurgeSupervisor != nil:
+		e.Reason = "purge_supervisor"
+	case c.Rollback != nil:
+		e.Reason = "rollback"
 	case c.StartChild != nil:
 		e.Reason = "start_child"
 	case c.TerminateChild != nil:

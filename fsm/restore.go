@@ -158,6 +158,8 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			return fmt.Errorf("request %q is staged twice", g.Key)
 		}
 		s.staged.add(g)
+	case frameTree, frameRetained, frameDetached, frameShelved:
+		return b.addToTree(kind, body)
 	case frameEvents:
 		var c chunk
 		if err := decMode.Unmarshal(body, &c); err != nil {
@@ -201,6 +203,9 @@ func (b *builder) index() error {
 		if sv.record.hasUnaddedChildren() {
 			s.growing = append(s.growing, sv)
 		}
+	}
+	for t := range s.trees.all() {
+		s.recount(t)
 	}
 	var stopped []*Supervisor
 	for rec := range s.Supervisors() {

@@ -197,6 +197,7 @@ func (s *State) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	}
 	s.renameTree(sv, c, spec)
 	c.Spec, c.Crashes = spec, 0
+	s.attachCheckpoint(sv, c)
 	if c.LastExit != nil && s.version >= 2 {
 		exit := *c.LastExit
 		exit.BeforeChange = true

@@ -27,13 +27,22 @@ type Settings struct {
 	LeaseTTL          int64  `cbor:"2,keyasint"` // TTL, ns
 	FastFailover      string `cbor:"3,keyasint"` // loopback | refused | off
 	EventHistory      int64  `cbor:"4,keyasint"` // bytes of events kept
+	// RetainedBytes limits old revisions and the data of stopped supervisors; 0 means the default.
+	RetainedBytes int64 `cbor:"80,keyasint,omitempty" since:"3"`
 }
+
+// DefaultRetainedBytes is the default of Settings.RetainedBytes.
+const DefaultRetainedBytes = 256 << 20
+
+// RetentionLimit returns the effective value of RetainedBytes.
+func (s Settings) RetentionLimit() int64 { return cmp.Or(s.RetainedBytes, DefaultRetainedBytes) }
 
 // With are the settings after a change.
 func (s Settings) With(c *Set) Settings {
 	return Settings{
 		HeartbeatInterval: cmp.Or(c.HeartbeatInterval, s.HeartbeatInterval), LeaseTTL: cmp.Or(c.LeaseTTL, s.LeaseTTL),
 		FastFailover: cmp.Or(c.FastFailover, s.FastFailover), EventHistory: cmp.Or(c.EventHistory, s.EventHistory),
+		RetainedBytes: cmp.Or(c.RetainedBytes, s.RetainedBytes),
 	}
 }
 
@@ -60,6 +69,9 @@ func (s Settings) Wrong() (wrong []sup.FieldError) {
 	}
 	if s.EventHistory < MinEventHistory {
 		say("event_history", "%d bytes is too little: use at least 64KiB", s.EventHistory)
+	}
+	if s.RetainedBytes < 0 {
+		say("retained_bytes", "%d is negative", s.RetainedBytes)
 	}
 	return wrong
 }

@@ -29,6 +29,12 @@ const (
 	frameEvents     frameKind = 6
 	frameEnd        frameKind = 7
 	frameStaged     frameKind = 8 // before frameEvents; since version 2
+
+	// A tree and its contents, before frameEvents; since version 3.
+	frameTree     frameKind = 80
+	frameRetained frameKind = 81
+	frameDetached frameKind = 82
+	frameShelved  frameKind = 83
 )
 
 // snapshotHeader is what a state has besides its records.
@@ -64,6 +70,7 @@ type Image struct {
 	supervisors []imageSupervisor
 	requests    []*request
 	staged      []*staged
+	trees       []treeImage
 	events      []chunk
 }
 
@@ -97,6 +104,9 @@ func (s *State) Capture() *Image {
 	}
 	m.requests = slices.Concat(s.requests.pending.copyRows(), s.requests.delivering.copyRows(), s.requests.own.copyRows(), s.requests.client.copyRows())
 	m.staged = s.staged.copyRows()
+	for t := range s.trees.all() {
+		m.trees = append(m.trees, t.capture())
+	}
 	return m
 }
 
@@ -111,21 +121,12 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	}
 	for _, x := range m.supervisors {
 		f.frame(frameSupervisor, x.record)
-		for _, c := range x.children {
-			if c != nil {
-				f.frame(frameChild, c)
-			}
-		}
+		writeFrames(f, frameChild, x.children)
 	}
-	for _, r := range m.requests {
-		if r != nil {
-			f.frame(frameRequest, r)
-		}
-	}
-	for _, g := range m.staged {
-		if g != nil {
-			f.frame(frameStaged, g)
-		}
+	writeFrames(f, frameRequest, m.requests)
+	writeFrames(f, frameStaged, m.staged)
+	for i := range m.trees {
+		m.trees[i].write(f)
 	}
 	for i := range m.events {
 		f.frame(frameEvents, &m.events[i])
@@ -135,6 +136,15 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 		f.err = f.w.Flush()
 	}
 	return f.n, f.err
+}
+
+// writeFrames writes the records that are not nil.
+func writeFrames[R any](f *frameWriter, kind frameKind, records []*R) {
+	for _, r := range records {
+		if r != nil {
+			f.frame(kind, r)
+		}
+	}
 }
 
 // frameWriter writes frames and sums what it wrote. After an error it does nothing.

@@ -126,7 +126,7 @@ func (s *State) withStaged(c *Command) *Command {
 	if start := c.StartSupervisor; start != nil {
 		w.StartSupervisor = &StartSupervisor{Spec: spec, Home: start.Home, Once: start.Once}
 	} else {
-		w.ApplyManifest = &ApplyManifest{Spec: spec, Home: c.ApplyManifest.Home}
+		w.ApplyManifest = &ApplyManifest{Spec: spec, Home: c.ApplyManifest.Home, IfMatch: c.ApplyManifest.IfMatch}
 	}
 	return &w
 }

@@ -19,6 +19,7 @@ func (s *State) startSupervisor(key string, c *StartSupervisor) Result {
 	if sv := s.supervisors.get(name); sv != nil {
 		s.forget(sv)
 	}
+	s.treeStarting(c.Spec)
 	s.beginStart(c.Spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
 	return Result{Status: Pending}
 }
@@ -83,15 +84,22 @@ func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
 
 // addChild appends a child to the start order (S6); it is to start.
 func (s *State) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
+	return s.queueStart(sv, s.newChild(sv, spec))
+}
+
+// newChild appends a child's record without starting it.
+func (s *State) newChild(sv *supervisor, spec sup.ChildSpec) *Child {
 	rec := s.edit(sv)
 	rec.NextOrder++
 	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: &spec, Order: rec.NextOrder, rev: s.turn.rev}
 	sv.children.add(c)
+	s.releaseStaleNames(c)
 	s.giveNames(rec.Name, spec)
 	if c.IsSupervisor() {
 		sv.subs++
 	}
-	return s.queueStart(sv, c)
+	s.attachCheckpoint(sv, c)
+	return c
 }
 
 // startDone ends a start.
@@ -106,6 +114,7 @@ func (s *State) startDone(sv *supervisor) {
 	for _, key := range op.Starters {
 		s.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes})
 	}
+	s.treeStarted(rec.Name)
 	s.subStarted(sv)
 }
 
@@ -132,6 +141,7 @@ func (s *State) giveUpStart(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 	s.finishPart(sv, c, explained(p, s.text("; the child was not added")))
 	s.drop(sv, sv.children.get(c.Key.Child), p)
+	s.startChildFailed(sv, c)
 }
 
 // undoStart stops what a start has started, in reverse; then nothing is left of the supervisor and its start fails with p.

@@ -46,6 +46,9 @@ type State struct {
 	growing []*supervisor // supervisors that may lack initial children, by creation
 	staged  orderedMap[string, staged]
 
+	trees     orderedMap[sup.Name, tree] // by top-level supervisor
+	evictable int64                      // bytes that count towards retained_bytes
+
 	turn turn
 }
 
@@ -57,6 +60,7 @@ func New() *State {
 		names:       newNames(),
 		orphans:     orphans{},
 		supervisors: newOrderedMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
+		trees:       newOrderedMap(func(t *tree) sup.Name { return t.Name }),
 		requests:    newRequests(),
 		staged:      newOrderedMap(func(g *staged) string { return g.Key }),
 	}

@@ -73,6 +73,7 @@ func (s *State) exceeded(sv *supervisor) {
 // stopAll begins the stop op: nothing is started any more, requests that wait for a start or a restart fail, and children
 // stop in strictly reverse start order, or all at once (S13).
 func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
+	s.treeStopping(sv)
 	rec := s.edit(sv)
 	queue, before := rec.Queue, rec.Op
 	rec.Status, rec.Reason, rec.Op, rec.Queue = sup.StatusStopping, reason, op, nil
@@ -157,10 +158,9 @@ func (s *State) endStop(sv *supervisor) {
 		rec.Status, rec.Stopped = sup.StatusStopped, s.nextTicket()
 		s.emit(sup.Event{Type: sup.EventSupervisorStopped, Supervisor: rec.Name, Reason: rec.Reason})
 		s.stopped = append(s.stopped, rec.Name)
-		if len(s.stopped) > MaxStopped {
-			s.forget(s.supervisors.get(s.stopped[0]))
-		}
 	}
+	s.treeStopped(rec, op.Remove)
+	s.limitStopped()
 	for _, key := range op.Starters {
 		s.complete(key, &Outcome{Supervisor: rec.Name, Problem: op.Problem})
 	}

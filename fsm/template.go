@@ -37,6 +37,7 @@ func (s *State) startFromTemplate(sv *supervisor, key string, c *StartChild) Res
 	if wrong := spec.ArgsBeyond(); wrong != nil {
 		return refused(sup.InvalidSpec(wrong))
 	}
+	s.markEdited(rec.Name)
 	s.await(sv, s.addChild(sv, spec), key, false)
 	return Result{Status: Pending}
 }

@@ -1,13 +1,161 @@
 package fsm
 
 import (
+	"fmt"
 	"strings"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// tree holds the data of a top-level supervisor that outlives its child records: manifest history
+// (revisions.go), checkpoints (detached.go) and the children to resume (retention.go). From state
+// version 3 on, every top-level supervisor that is not stopped has one.
+type tree struct {
+	treeHeader
+	// retained are the direct children at the last stop, until the next start succeeds.
+	retained      []*Child
+	retainedBytes int64
+	// detached are the checkpoints of children that have no record now.
+	detached checkpointSet
+	// shelved are the checkpoints that the start in progress does not inherit. They are deleted if
+	// it succeeds and restored otherwise.
+	shelved checkpointSet
+	counted int64 // this tree's share of State.evictable
+}
+
+// treeHeader is the part of a tree that Capture copies by value. The data it points to is immutable.
+type treeHeader struct {
+	Name      sup.Name        `cbor:"1,keyasint"`
+	Edit      sup.Incarnation `cbor:"2,keyasint"`           // generation and index of the last edit
+	Revisions []*revision     `cbor:"3,keyasint,omitempty"` // oldest first
+	Pending   *sup.Spec       `cbor:"4,keyasint,omitempty"` // manifest of the start or apply in progress
+	Stopped   *Supervisor     `cbor:"5,keyasint,omitempty"` // the record to which retained belongs
+	Retains   bool            `cbor:"6,keyasint,omitempty"` // retained is valid, even if empty
+	Resuming  bool            `cbor:"7,keyasint,omitempty"` // the start in progress is a resume
+	Failed    uint64          `cbor:"8,keyasint,omitempty"` // index at which checkpoints were last orphaned
+}
+
 // topLevel returns the top-level supervisor of the tree that contains n.
 func topLevel(n sup.Name) sup.Name {
 	top, _, _ := strings.Cut(string(n), "/")
 	return sup.Name(top)
+}
+
+// editTree returns the tree of the top-level supervisor n, or nil, and has its size recounted at
+// the end of the entry.
+func (s *State) editTree(n sup.Name) *tree {
+	t := s.trees.get(n)
+	if last := len(s.turn.trees) - 1; t != nil && (last < 0 || s.turn.trees[last] != t) {
+		s.turn.trees = append(s.turn.trees, t)
+	}
+	return t
+}
+
+// ensureTree is editTree, but creates a missing tree if the state version allows it.
+func (s *State) ensureTree(n sup.Name) *tree {
+	if s.version >= 3 && s.trees.get(n) == nil {
+		s.trees.add(&tree{treeHeader: treeHeader{Name: n}})
+		s.markEdited(n)
+	}
+	return s.editTree(n)
+}
+
+func (s *State) dropTree(n sup.Name) {
+	if t := s.trees.get(n); t != nil {
+		s.evictable -= t.counted
+		s.trees.drop(n)
+	}
+}
+
+// markEdited changes the etag of the tree that contains n.
+func (s *State) markEdited(n sup.Name) {
+	if t := s.trees.get(topLevel(n)); t != nil {
+		t.Edit = sup.Incarnation{Gen: s.gen, Index: s.index}
+	}
+}
+
+// ETag identifies the last edit of a top-level supervisor's tree. It is "0.0" if the supervisor
+// does not exist, and empty before state version 3.
+func (s *State) ETag(n sup.Name) string {
+	if s.version < 3 {
+		return ""
+	}
+	var edit sup.Incarnation
+	if t := s.trees.get(n); t != nil {
+		edit = t.Edit
+	}
+	return fmt.Sprintf("%d.%d", edit.Gen, edit.Index)
+}
+
+// checkETag refuses a conditional apply whose etag is out of date.
+func (s *State) checkETag(c *ApplyManifest) *sup.Problem {
+	if c.IfMatch == "" {
+		return nil
+	}
+	return sup.CheckETag(c.Spec.Name, c.IfMatch, s.ETag(c.Spec.Name))
+}
+
+// checkTrees verifies invariant C16.
+func (s *State) checkTrees() error {
+	var evictable int64
+	for t := range s.trees.all() {
+		rec := s.Supervisor(t.Name)
+		switch {
+		case rec == nil:
+			return fmt.Errorf("C16: data is retained for the unknown supervisor %q", t.Name)
+		case rec.Status == sup.StatusRunning && (t.Retains || t.shelved.len() > 0):
+			return fmt.Errorf("C16: running supervisor %q has data from before its start", t.Name)
+		case rec.Status == sup.StatusStopped && (t.Stopped == nil || t.shelved.len() > 0):
+			return fmt.Errorf("C16: stopped supervisor %q cannot be resumed", t.Name)
+		}
+		evictable += s.evictableBytes(t)
+	}
+	if evictable != s.evictable {
+		return fmt.Errorf("C16: %d bytes are retained; counted %d", evictable, s.evictable)
+	}
+	return nil
+}
+
+// treeImage is a tree in a snapshot. Each child and checkpoint has its own frame, which bounds the
+// size of frames.
+type treeImage struct {
+	header            treeHeader
+	retained          []*Child
+	detached, shelved []*detachedCheckpoint // nil entries are holes
+}
+
+func (t *tree) capture() treeImage {
+	return treeImage{t.treeHeader, t.retained, t.detached.copyRows(), t.shelved.copyRows()}
+}
+
+func (t *treeImage) write(f *frameWriter) {
+	f.frame(frameTree, &t.header)
+	writeFrames(f, frameRetained, t.retained)
+	writeFrames(f, frameDetached, t.detached)
+	writeFrames(f, frameShelved, t.shelved)
+}
+
+// addToTree restores a frame written by treeImage.write.
+func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
+	switch t := b.s.trees.last(); kind {
+	case frameTree:
+		t = new(tree)
+		if err = decMode.Unmarshal(body, &t.treeHeader); err == nil {
+			b.s.trees.add(t)
+		}
+	case frameRetained:
+		c := new(Child)
+		if err = decMode.Unmarshal(body, c); err == nil {
+			t.retain(c)
+		}
+	default:
+		set, d := &t.detached, new(detachedCheckpoint)
+		if kind == frameShelved {
+			set = &t.shelved
+		}
+		if err = decMode.Unmarshal(body, d); err == nil {
+			set.put(d)
+		}
+	}
+	return err
 }

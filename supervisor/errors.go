@@ -76,6 +76,12 @@ func (p *Problem) Unwrap() error {
 		return &StaleError{Supervisor: p.Supervisor, Child: p.Child}
 	case CodeNotAServer:
 		return &NotAServerError{Node: p.Node}
+	case CodeConflict:
+		return &ConflictError{Supervisor: p.Supervisor}
+	case CodeNotRetained:
+		return &NotRetainedError{Supervisor: p.Supervisor}
+	case CodeETagMismatch:
+		return &ETagMismatchError{Supervisor: p.Supervisor}
 	case CodeOlderNodes:
 		return &OlderNodesError{Reasons: p.Reasons}
 	}

@@ -42,6 +42,9 @@ const (
 	CodeNotListening          Code = "not_listening"
 	CodeStale                 Code = "stale"
 	CodeNotAServer            Code = "not_a_server"
+	CodeConflict              Code = "conflict"
+	CodeNotRetained           Code = "not_retained"
+	CodeETagMismatch          Code = "etag_mismatch"
 )
 
 // FieldError describes an invalid field in a request or file.

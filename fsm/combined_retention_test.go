@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(feature{
+	actions: []action{
+		{4, func(g *scenario) *Command {
+			return g.request(Command{ResumeSupervisor: &ResumeSupervisor{Name: appName}})
+		}},
+		{1, func(g *scenario) *Command {
+			if g.oneIn(2) {
+				return g.request(Command{Set: &Set{RetainedBytes: oneOf[int64](g, 1, 2000, 1<<20)}})
+			}
+			return g.request(Command{PurgeSupervisor: &PurgeSupervisor{Name: appName}})
+		}},
+		{2, func(g *scenario) *Command {
+			etag := oneOf(g, "", g.s.ETag(appName))
+			return g.request(Command{Rollback: &Rollback{Name: appName, Revision: 1 + g.rng.Uint64N(3), IfMatch: etag}})
+		}},
+		{3, func(g *scenario) *Command { // an operator gives every worker a checkpoint
+			var all []*Command
+			for _, c := range g.slots(func(c *Child) bool { return !c.IsSupervisor() && c.Kept == nil }) {
+				all = append(all, &Command{Checkpoint: &Checkpoint{Key: c.Key, State: []byte("seed")}})
+			}
+			g.submit(0, all...)
+			return nil
+		}},
+	},
+	invariant: checkpointsSurvive,
+})
+
+// checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
+// reasons in docs/history.md, and that a worker is never placed without its stored checkpoint.
+func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
+	t := g.s.trees.get(appName)
+	if t.manifest() == nil {
+		return nil
+	}
+	protected := storedCheckpoints(g.s)
+	for k := range protected {
+		if !g.isPermanentPath(t.manifest(), k, e) {
+			delete(protected, k)
+		}
+	}
+	rec, since := g.s.Supervisor(appName), g.s.history.newest
+	live := rec.Status == sup.StatusRunning
+	resets := !live && !t.inherits() && !rec.Exceeded // a start from a manifest begins without checkpoints
+	last := t.Revisions[len(t.Revisions)-1].Number
+	return func(Applied) {
+		now, after := g.s.trees.get(appName), storedCheckpoints(g.s)
+		for k := range after {
+			if c := g.s.Child(k); c != nil && !c.IsSupervisor() && now != nil && now.detached.get(k) != nil {
+				g.Fatalf("%s exists, but its checkpoint is detached", k)
+			}
+		}
+		for k := range protected {
+			if after[k] {
+				continue
+			}
+			events, _, _ := g.s.Events(since, 1000)
+			emitted := func(typ sup.EventType) bool {
+				return slices.ContainsFunc(events, func(e sup.Event) bool { return e.Type == typ && e.Supervisor == appName })
+			}
+			omits := func(r *revision) bool { return r.Number > last && !g.isPermanentPath(r.Spec, k, e) }
+			switch {
+			case emitted(sup.EventCheckpointsEvicted):
+			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):
+			case (resets || live) && emitted(sup.EventSupervisorStarted):
+			case resets && rec.stopping() && rec.Op.Problem != nil, resets && rec.starting(): // saved by a start that failed
+			case now != nil && (slices.ContainsFunc(now.Revisions, omits) || now.Revisions[0].Number > last+1):
+			default:
+				g.Fatalf("%s lost its checkpoint", k)
+			}
+		}
+	}
+}
+
+func storedCheckpoints(s *State) keySet {
+	all := keySet{}
+	for sv := range s.supervisors.all() {
+		for c := range sv.children.all() {
+			if c.Kept != nil {
+				all[c.Key] = true
+			}
+		}
+	}
+	for t := range s.trees.all() {
+		for _, d := range slices.AppendSeq(slices.Collect(t.detached.all()), t.shelved.all()) {
+			all[d.Key] = true
+		}
+	}
+	return all
+}
+
+// isPermanentPath reports whether m declares the worker k, and nothing on its path is temporary or
+// is being deleted on request.
+func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
+	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
+		deletes := func(c Command) bool {
+			return c.TerminateChild != nil && c.TerminateChild.Key == at ||
+				c.StopSupervisor != nil && c.StopSupervisor.Name == at.Supervisor.Sub(at.Child) ||
+				c.Checkpoint != nil && c.Checkpoint.Forget && c.Checkpoint.Key == at
+		}
+		spec, c := findSpec(m, at), g.s.Child(at)
+		if spec == nil || spec.Restart == sup.Temporary || at == k && spec.Supervisor != nil || slices.ContainsFunc(e.Commands, deletes) {
+			return false
+		}
+		// The stop of its supervisor overwrites the reason of a child that is being terminated.
+		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate || c.Final && c.Why == WhyShutdown) {
+			return false
+		}
+	}
+	return true
+}
+
+func findSpec(m *sup.Spec, k sup.Key) *sup.ChildSpec {
+	if parent, nested := k.Supervisor.Parent(); nested {
+		p := findSpec(m, parent)
+		if p == nil || p.Supervisor == nil {
+			return nil
+		}
+		m = p.Supervisor
+	} else if k.Supervisor != m.Name {
+		return nil
+	}
+	if i := slices.IndexFunc(m.Children, func(c sup.ChildSpec) bool { return c.ID == k.Child }); i >= 0 {
+		return &m.Children[i]
+	}
+	return nil
+}

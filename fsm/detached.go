@@ -1,0 +1,223 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// A checkpoint belongs to a path in the tree, not to a child record. Records are dropped by subtree
+// restarts, applies and stops; the checkpoint is then detached, and the next record at the same path
+// attaches it again. Deleting one is always an explicit step, taken when the child cannot return.
+
+// detachedCheckpoint is the checkpoint of a child that has no record. It is immutable.
+type detachedCheckpoint struct {
+	Key  sup.Key `cbor:"1,keyasint"`
+	Kept *Kept   `cbor:"2,keyasint"`
+	// Orphan is set if only another apply can bring the child back. Orphans may be evicted.
+	Orphan bool `cbor:"3,keyasint,omitempty"`
+}
+
+// checkpointSet holds detached checkpoints in a deterministic order. The zero value is empty.
+type checkpointSet struct {
+	orderedMap[sup.Key, detachedCheckpoint]
+	bytes, orphanBytes int64
+}
+
+func (m *checkpointSet) put(d *detachedCheckpoint) {
+	if m.at == nil {
+		m.orderedMap = newOrderedMap(func(d *detachedCheckpoint) sup.Key { return d.Key })
+	}
+	m.take(d.Key)
+	m.add(d)
+	m.count(d, 1)
+}
+
+// take removes and returns a checkpoint, or returns nil.
+func (m *checkpointSet) take(k sup.Key) *Kept {
+	d := m.get(k)
+	if d == nil {
+		return nil
+	}
+	m.drop(k)
+	m.count(d, -1)
+	return d.Kept
+}
+
+// takeIf removes and returns the checkpoints that match.
+func (m *checkpointSet) takeIf(match func(*detachedCheckpoint) bool) (taken []*detachedCheckpoint) {
+	for d := range m.all() {
+		if match(d) {
+			taken = append(taken, d)
+		}
+	}
+	for _, d := range taken {
+		m.take(d.Key)
+	}
+	return taken
+}
+
+func (m *checkpointSet) count(d *detachedCheckpoint, sign int64) {
+	size := sign * int64(recordOverhead+d.Kept.size())
+	if m.bytes += size; d.Orphan {
+		m.orphanBytes += size
+	}
+}
+
+// detachCheckpoint moves the checkpoint of the editable child c to its tree.
+func (s *State) detachCheckpoint(sv *supervisor, c *Child) {
+	if c.Kept == nil {
+		return
+	}
+	if t := s.editTree(topLevel(c.Key.Supervisor)); t != nil {
+		t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept})
+		sv.kept -= c.Kept.size()
+		c.Kept = nil
+	}
+}
+
+// attachCheckpoint gives the editable child c the checkpoint stored at its path. A supervisor has
+// none: if it replaces a worker, the worker's checkpoint is detached in case the apply is reverted.
+func (s *State) attachCheckpoint(sv *supervisor, c *Child) {
+	if c.IsSupervisor() {
+		s.detachCheckpoint(sv, c)
+	} else if t := s.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
+		c.Kept = t.detached.take(c.Key)
+		sv.kept += c.Kept.size()
+	}
+}
+
+// deleteCheckpoints deletes the checkpoints of a dropped child and of its subtree.
+func (s *State) deleteCheckpoints(c *Child) {
+	t := s.editTree(topLevel(c.Key.Supervisor))
+	if t == nil {
+		return
+	}
+	if t.detached.take(c.Key); c.IsSupervisor() {
+		sub := c.Key.Supervisor.Sub(c.Key.Child)
+		t.detached.takeIf(func(d *detachedCheckpoint) bool { return within(d.Key.Supervisor, sub) })
+	}
+}
+
+// markFinal flags the children of a stopping supervisor that no restart or resume brings back.
+func (s *State) markFinal(sv *supervisor) {
+	t := s.trees.get(topLevel(sv.record.Name))
+	if t == nil {
+		return
+	}
+	_, parent := s.parent(sv.record.Name)
+	var declared keySet
+	for c := range sv.children.all() {
+		final := c.Why == WhyTerminate
+		if !final && (parent != nil || c.Spec.Restart == sup.Temporary) {
+			if declared == nil && parent != nil {
+				declared = keySet{}.add(sv.record.Name, parent.Spec.Supervisor)
+			} else if declared == nil {
+				declared = keySet{}.add(t.Name, t.manifest()).add(t.Name, t.Pending)
+			}
+			final = !declared[c.Key]
+		}
+		if final {
+			s.editChild(sv, c).Final = true
+		}
+	}
+}
+
+// takeUnexpected removes and returns the detached checkpoints that no subtree restart would attach.
+func (s *State) takeUnexpected(t *tree) []*detachedCheckpoint {
+	if t.detached.len() == 0 {
+		return nil
+	}
+	expected := keySet{}
+	var visit func(*supervisor)
+	visit = func(sv *supervisor) {
+		for c := range sv.children.all() {
+			if !c.IsSupervisor() {
+				continue
+			}
+			name := c.Key.Supervisor.Sub(c.Key.Child)
+			if expected.add(name, c.Spec.Supervisor); c.Phase != Unplaced {
+				visit(s.supervisors.get(name))
+			}
+		}
+	}
+	visit(s.supervisors.get(t.Name))
+	return t.detached.takeIf(func(d *detachedCheckpoint) bool { return !expected[d.Key] || s.Child(d.Key) != nil })
+}
+
+// orphanUnexpected keeps the checkpoints of children that a failed operation left out, as evictable.
+func (s *State) orphanUnexpected(t *tree) {
+	for _, d := range s.takeUnexpected(t) {
+		t.detached.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept, Orphan: true})
+		t.Failed = s.index
+	}
+}
+
+// startChildFailed handles the checkpoints of a dropped child whose first start failed. They are
+// deleted unless the child had inherited them from a failed apply.
+func (s *State) startChildFailed(sv *supervisor, c *Child) {
+	switch t := s.editTree(topLevel(c.Key.Supervisor)); {
+	case t == nil || t.detached.len() == 0 || sv.record.applying():
+	case t.manifest() == nil || !declares(t.Name, t.manifest().Children, c.Key):
+		s.deleteCheckpoints(c)
+	case s.Supervisor(t.Name).Op == nil:
+		s.orphanUnexpected(t)
+	}
+}
+
+// keySet is a set of paths in a tree.
+type keySet map[sup.Key]bool
+
+// add adds the children that spec, which may be nil, declares at any depth.
+func (set keySet) add(n sup.Name, spec *sup.Spec) keySet {
+	for i := 0; spec != nil && i < len(spec.Children); i++ {
+		c := &spec.Children[i]
+		if set[sup.Key{Supervisor: n, Child: c.ID}] = true; c.Supervisor != nil {
+			set.add(n.Sub(c.ID), c.Supervisor)
+		}
+	}
+	return set
+}
+
+// declares reports whether the children of supervisor n include k, at any depth.
+func declares(n sup.Name, children []sup.ChildSpec, k sup.Key) bool {
+	for i := range children {
+		switch c := &children[i]; {
+		case n == k.Supervisor && c.ID == k.Child:
+			return true
+		case c.Supervisor != nil && within(k.Supervisor, n.Sub(c.ID)):
+			return declares(n.Sub(c.ID), c.Supervisor.Children, k)
+		}
+	}
+	return false
+}
+
+// Checkpoint returns the checkpoint of a child, or nil if it has none. The child's supervisor may be
+// stopped or restarting.
+func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
+	if c := s.Child(k); c != nil {
+		return c.Kept, nil
+	}
+	if t := s.trees.get(topLevel(k.Supervisor)); t != nil {
+		if d := t.detached.get(k); d != nil {
+			return d.Kept, nil
+		}
+		for _, c := range t.retained {
+			if declares(t.Name, []sup.ChildSpec{*c.Spec}, k) {
+				return nil, nil
+			}
+		}
+	}
+	return nil, s.NoChild(k)
+}
+
+// forgetDetached handles a Checkpoint command for a child that has no record. Only an operator's
+// delete is allowed.
+func (s *State) forgetDetached(k *Checkpoint) Result {
+	if !k.Forget || !k.Inc.IsZero() {
+		return refused(s.NoChild(k.Key))
+	}
+	if _, p := s.Checkpoint(k.Key); p != nil {
+		return refused(p)
+	}
+	t := s.editTree(topLevel(k.Key.Supervisor))
+	t.detached.take(k.Key)
+	t.shelved.take(k.Key)
+	return Result{Status: OK}
+}

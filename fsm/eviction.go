@@ -1,0 +1,157 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// recordOverhead is the size charged for a retained record, besides its variable-length data. Sizes
+// are estimated because encoding a large manifest would stall Apply. Eviction depends on them, so
+// they can change only with the state version.
+const recordOverhead = 128
+
+func childSize(c *sup.ChildSpec) int64 {
+	n := recordOverhead + len(c.ID) + len(c.Behavior)
+	for _, a := range c.Args {
+		n += len(a)
+	}
+	for tag, value := range c.Require { // any order: it is a sum
+		n += len(tag) + len(value)
+	}
+	return int64(n) + specSize(c.Supervisor)
+}
+
+func specSize(s *sup.Spec) int64 {
+	if s == nil {
+		return 0
+	}
+	n := int64(recordOverhead)
+	if s.ChildTemplate != nil {
+		n += childSize(s.ChildTemplate)
+	}
+	for i := range s.EmptySets {
+		n += childSize(&s.EmptySets[i].Spec)
+	}
+	for i := range s.Children {
+		n += childSize(&s.Children[i])
+	}
+	return n
+}
+
+// RetainedBytes returns the size of the data that counts towards the retained_bytes setting.
+func (s *State) RetainedBytes() int64 { return s.evictable }
+
+// evictableBytes is all the data of a stopped tree, or the old revisions and orphans of a live one.
+func (s *State) evictableBytes(t *tree) int64 {
+	n, revisions := t.detached.orphanBytes, t.oldRevisions()
+	if s.Supervisor(t.Name).Status == sup.StatusStopped {
+		n, revisions = t.detached.bytes+t.retainedBytes, t.Revisions
+	}
+	for _, r := range revisions {
+		n += r.Size
+	}
+	return n
+}
+
+func (s *State) recount(t *tree) {
+	if s.trees.get(t.Name) == t {
+		n := s.evictableBytes(t)
+		s.evictable, t.counted = s.evictable+n-t.counted, n
+	}
+}
+
+// enforceRetention runs at the end of each entry.
+func (s *State) enforceRetention() {
+	grew := false
+	for _, t := range s.turn.trees {
+		before := t.counted
+		s.recount(t)
+		grew = grew || t.counted > before
+	}
+	// The newest intensity stop may exceed the limit alone. Do not search again on every entry.
+	if (grew || s.turn.limitChanged) && s.overLimit() {
+		s.evictRevisions()
+		s.evictStopped(false)
+		s.evictOrphans()
+		s.evictStopped(true)
+	}
+}
+
+func (s *State) overLimit() bool { return s.evictable > s.settings.RetentionLimit() }
+
+func (s *State) evictRevisions() {
+	type candidate struct {
+		tree  *tree
+		index uint64
+	}
+	var old []candidate
+	for t := range s.trees.all() {
+		for _, r := range t.oldRevisions() {
+			old = append(old, candidate{t, r.Index})
+		}
+	}
+	slices.SortStableFunc(old, func(a, b candidate) int { return cmp.Compare(a.index, b.index) })
+	for i := 0; i < len(old) && s.overLimit(); i++ {
+		t := old[i].tree
+		t.Revisions = slices.Clone(t.Revisions[1:])
+		s.recount(t)
+	}
+}
+
+// evictStopped evicts, oldest first, the data of supervisors that were stopped deliberately or, if
+// exceeded is set, by their restart intensity. The newest of the latter always stays.
+func (s *State) evictStopped(exceeded bool) {
+	names := slices.DeleteFunc(slices.Clone(s.stopped), func(n sup.Name) bool { return s.stoppedByIntensity(n) != exceeded })
+	if exceeded && len(names) > 0 {
+		names = names[:len(names)-1]
+	}
+	for i := 0; i < len(names) && s.overLimit(); i++ {
+		s.evictTree(names[i], "retained_bytes")
+	}
+}
+
+func (s *State) stoppedByIntensity(n sup.Name) bool {
+	t := s.trees.get(n)
+	return t != nil && t.Stopped.Exceeded
+}
+
+func (s *State) evictOrphans() {
+	var trees []*tree
+	for t := range s.trees.all() {
+		if t.detached.orphanBytes > 0 {
+			trees = append(trees, t)
+		}
+	}
+	slices.SortStableFunc(trees, func(a, b *tree) int { return cmp.Compare(a.Failed, b.Failed) })
+	for i := 0; i < len(trees) && s.overLimit(); i++ {
+		t := trees[i]
+		orphans := t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan })
+		s.emitEvicted(t.Name, len(orphans), "retained_bytes")
+		s.recount(t)
+	}
+}
+
+// limitStopped forgets the oldest stopped supervisor beyond MaxStopped (S37). Those stopped by their
+// restart intensity go last, so that short jobs cannot displace a crashed service.
+func (s *State) limitStopped() {
+	if len(s.stopped) > MaxStopped {
+		n := s.stopped[max(0, slices.IndexFunc(s.stopped, func(n sup.Name) bool { return !s.stoppedByIntensity(n) }))]
+		s.evictTree(n, "the limit on stopped supervisors")
+		s.forget(s.supervisors.get(n))
+	}
+}
+
+func (s *State) evictTree(n sup.Name, limit string) {
+	if t := s.trees.get(n); t != nil && t.detached.len() > 0 {
+		s.emitEvicted(n, t.detached.len(), limit)
+	}
+	s.dropTree(n)
+}
+
+func (s *State) emitEvicted(n sup.Name, checkpoints int, limit string) {
+	reason := fmt.Sprintf("%d deleted because %s was exceeded", checkpoints, limit)
+	s.emit(sup.Event{Type: sup.EventCheckpointsEvicted, Supervisor: n, Reason: reason})
+}

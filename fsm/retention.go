@@ -1,0 +1,207 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// ResumeSupervisor starts a stopped top-level supervisor with the children and checkpoints that it
+// had when it stopped.
+type ResumeSupervisor struct {
+	Name sup.Name `cbor:"1,keyasint"`
+}
+
+// PurgeSupervisor deletes a stopped top-level supervisor with its checkpoints and manifest history.
+type PurgeSupervisor struct {
+	Name sup.Name `cbor:"1,keyasint"`
+}
+
+// treeStarting prepares the tree for a start from a manifest. Declared children inherit their
+// checkpoints after an intensity stop; all others are shelved until the outcome is known.
+func (s *State) treeStarting(spec sup.Spec) {
+	t := s.ensureTree(spec.Name)
+	if t == nil {
+		return
+	}
+	t.Pending = &spec
+	s.markEdited(t.Name)
+	inherited := keySet{}
+	if t.inherits() && t.detached.len() > 0 {
+		inherited.add(t.Name, &spec)
+	}
+	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {
+		t.shelved.put(d)
+	}
+}
+
+// inherits reports whether the start in progress continues with the retained checkpoints.
+func (t *tree) inherits() bool { return t.Resuming || t.Stopped != nil && t.Stopped.Exceeded }
+
+// treeStarted discards the retained data after a successful start.
+func (s *State) treeStarted(n sup.Name) {
+	t := s.editTree(n)
+	if t == nil {
+		return
+	}
+	s.finishManifest(t, !t.Resuming)
+	t.Stopped, t.Retains, t.Resuming = nil, false, false
+	t.retained, t.retainedBytes, t.shelved = nil, 0, checkpointSet{}
+}
+
+// treeStopping records the children of a supervisor that is about to stop. An unfinished start does
+// not replace the data retained before it.
+func (s *State) treeStopping(sv *supervisor) {
+	t := s.editTree(sv.record.Name)
+	if t != nil && !sv.record.starting() {
+		s.reconstructRevision(t, sv)
+	}
+	s.markFinal(sv)
+	if t == nil {
+		return
+	}
+	s.markEdited(t.Name)
+	if t.Pending = nil; t.Retains {
+		return
+	}
+	t.Retains = true
+	for c := range sv.children.all() {
+		if !c.Final && c.Spec.Restart != sup.Temporary {
+			t.retain(&Child{Spec: s.asNamed(c), Own: c.Own, Halted: c.Halted || c.Why == WhyHalt})
+		}
+	}
+	if op := sv.record.Op; op != nil {
+		for i := range op.Rest {
+			if op.Rest[i].Restart != sup.Temporary {
+				t.retain(&Child{Spec: &op.Rest[i]})
+			}
+		}
+	}
+}
+
+func (t *tree) retain(c *Child) {
+	t.retained = append(t.retained, c)
+	t.retainedBytes += childSize(c.Spec)
+}
+
+// treeStopped completes the retained data when a stop ends. If the stop undid a failed start, the
+// supervisor returns to the stopped state that it had before.
+func (s *State) treeStopped(rec *Supervisor, failedStart bool) {
+	t := s.editTree(rec.Name)
+	switch {
+	case t == nil:
+		return
+	case !t.Retains || t.Stopped == nil && failedStart:
+		s.dropTree(rec.Name)
+		return
+	case t.Stopped == nil:
+		t.Stopped = rec
+		return
+	case !t.inherits():
+		t.detached = checkpointSet{}
+	}
+	for d := range t.shelved.all() {
+		t.detached.put(d)
+	}
+	t.shelved, t.Resuming = checkpointSet{}, false
+	if failedStart {
+		previous := *t.Stopped
+		previous.Stopped = s.nextTicket()
+		s.supervisors.add(newSupervisor(&previous))
+		s.stopped = append(s.stopped, rec.Name)
+	}
+}
+
+// retainedSpec returns the manifest that a resume starts.
+func (t *tree) retainedSpec() sup.Spec {
+	spec := *t.Stopped.Spec
+	spec.Children = make([]sup.ChildSpec, len(t.retained))
+	for i, c := range t.retained {
+		spec.Children[i] = *c.Spec
+	}
+	return spec
+}
+
+func (s *State) resumeSupervisor(key string, c *ResumeSupervisor) Result {
+	if p := s.checkStopped("resume", c.Name); p != nil {
+		return refused(p)
+	}
+	t := s.editTree(c.Name)
+	if t == nil {
+		return refused(notRetained(c.Name))
+	}
+	spec, old := t.retainedSpec(), t.Stopped
+	if s.running+spec.Supervisors() > MaxSupervisors {
+		return refused(s.quota(c.Name, "", "supervisors", MaxSupervisors))
+	}
+	if p := s.mayName(c.Name, spec.Children, ""); p != nil {
+		return refused(p)
+	}
+	t.Resuming = true
+	s.markEdited(c.Name)
+	s.forget(s.supervisors.get(c.Name))
+	// Adding the children brings the counter back to its old value, so no id is reused (S34).
+	next := old.NextOrder - min(old.NextOrder, uint64(len(spec.Children)))
+	s.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
+	return Result{Status: Pending}
+}
+
+// addInitialChild adds a child of a starting supervisor. remaining counts it and those after it.
+func (s *State) addInitialChild(sv *supervisor, spec sup.ChildSpec, remaining int) {
+	t := s.trees.get(sv.record.Name)
+	if t == nil || !t.Resuming {
+		s.addChild(sv, spec)
+		return
+	}
+	old, c := t.retained[len(t.retained)-remaining], s.newChild(sv, spec)
+	if c.Own = old.Own; old.Halted {
+		s.halt(sv, c)
+	} else {
+		s.queueStart(sv, c)
+	}
+}
+
+func (s *State) purgeSupervisor(c *PurgeSupervisor) Result {
+	if p := s.checkStopped("purge", c.Name); p != nil {
+		return refused(p)
+	}
+	s.dropTree(c.Name)
+	for _, n := range slices.Clone(s.stopped) {
+		if within(n, c.Name) {
+			s.forget(s.supervisors.get(n))
+		}
+	}
+	return done(c.Name, "")
+}
+
+// checkTopLevel refuses an operation on a missing or nested supervisor.
+func (s *State) checkTopLevel(verb string, n sup.Name) *sup.Problem {
+	switch {
+	case s.version < 3:
+		return &sup.Problem{Code: sup.CodeOlderNodes, Supervisor: n, Detail: fmt.Sprintf(
+			"cannot %s supervisor %q: this requires state version 3; run `supnode cluster upgrade` first", verb, n)}
+	case s.Supervisor(n) == nil:
+		return s.supervisorNotFound(n)
+	case topLevel(n) != n:
+		return &sup.Problem{Code: sup.CodeInvalidSpec, Supervisor: n, Detail: fmt.Sprintf(
+			"cannot %s the nested supervisor %q; use its top-level supervisor %q", verb, n, topLevel(n))}
+	}
+	return nil
+}
+
+func (s *State) checkStopped(verb string, n sup.Name) *sup.Problem {
+	if p := s.checkTopLevel(verb, n); p != nil {
+		return p
+	}
+	if status := s.Supervisor(n).Status; status != sup.StatusStopped {
+		return &sup.Problem{Code: sup.CodeConflict, Supervisor: n, Detail: fmt.Sprintf(
+			"cannot %s supervisor %q: it is %s, not stopped", verb, n, status)}
+	}
+	return nil
+}
+
+func notRetained(n sup.Name) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeNotRetained, Supervisor: n, Detail: fmt.Sprintf("no data is retained for supervisor %q: "+
+		"it was evicted, or the supervisor stopped before the cluster was upgraded; start it from its manifest", n)}
+}

@@ -1,0 +1,185 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// revision is a manifest that was started or applied successfully. It is immutable.
+type revision struct {
+	Number  uint64       `cbor:"1,keyasint"`
+	Index   uint64       `cbor:"2,keyasint"`
+	Wall    int64        `cbor:"3,keyasint"`
+	Spec    *sup.Spec    `cbor:"4,keyasint"` // as prepared for the log
+	Size    int64        `cbor:"5,keyasint"`
+	Changes []sup.Change `cbor:"6,keyasint,omitempty"` // the first differences from the previous revision
+	More    int          `cbor:"7,keyasint,omitempty"` // the number of further differences
+}
+
+// maxRevisionChanges bounds revision.Changes.
+const maxRevisionChanges = 10
+
+// manifest returns the last successful manifest, or nil.
+func (t *tree) manifest() *sup.Spec {
+	if t == nil || len(t.Revisions) == 0 {
+		return nil
+	}
+	return t.Revisions[len(t.Revisions)-1].Spec
+}
+
+func (t *tree) oldRevisions() []*revision { return t.Revisions[:max(len(t.Revisions)-1, 0)] }
+
+// addRevision appends a manifest to the history, unless it equals the last one.
+func (s *State) addRevision(t *tree, spec *sup.Spec) {
+	r := &revision{Number: 1, Index: s.index, Wall: s.wall, Spec: spec, Size: specSize(spec)}
+	changes := []sup.Change{{Action: sup.ChangeCreate}}
+	if last := t.manifest(); last != nil {
+		if r.Number += t.Revisions[len(t.Revisions)-1].Number; last.Strategy == spec.Strategy {
+			changes = last.Diff(*spec)
+		}
+	}
+	if len(changes) == 0 { // keep the new spelling, which may add replica sets
+		last := *t.Revisions[len(t.Revisions)-1]
+		last.Spec, last.Size = spec, r.Size
+		t.Revisions = append(slices.Clone(t.oldRevisions()), &last)
+		return
+	}
+	n := min(len(changes), maxRevisionChanges)
+	r.Changes, r.More = slices.Clone(changes[:n]), len(changes)-n
+	t.Revisions = append(slices.Clone(t.Revisions[max(len(t.Revisions)+1-MaxRevisions, 0):]), r)
+}
+
+// reconstructRevision gives a supervisor that was started before state version 3 its first revision.
+func (s *State) reconstructRevision(t *tree, sv *supervisor) {
+	if len(t.Revisions) > 0 {
+		return
+	}
+	// Children added one by one are not bounded by the size of a request, but a snapshot frame is.
+	if spec := s.currentSpec(sv); specSize(&spec) <= maxFrame/4 {
+		s.addRevision(t, &spec)
+	}
+}
+
+// treeApplying notes the manifest of an apply that begins.
+func (s *State) treeApplying(sv *supervisor, spec sup.Spec) {
+	if t := s.editTree(sv.record.Name); t != nil {
+		s.reconstructRevision(t, sv)
+		t.Pending = &spec
+	}
+}
+
+// treeApplied notes the end of an apply.
+func (s *State) treeApplied(n sup.Name, succeeded bool) {
+	if t := s.editTree(n); t != nil && t.Pending != nil {
+		s.finishManifest(t, succeeded)
+	}
+}
+
+// finishManifest ends a start or an apply. Only success deletes the checkpoints of omitted children.
+func (s *State) finishManifest(t *tree, succeeded bool) {
+	if succeeded && t.Pending != nil {
+		s.addRevision(t, t.Pending)
+		s.takeUnexpected(t)
+	} else {
+		s.orphanUnexpected(t)
+	}
+	t.Pending = nil
+}
+
+// currentSpec returns the manifest whose apply would change nothing.
+func (s *State) currentSpec(sv *supervisor) sup.Spec {
+	spec := *sv.record.Spec
+	if sv.record.simple() {
+		return spec
+	}
+	for c := range sv.children.all() {
+		if c.Why != WhyTerminate {
+			spec.Children = append(spec.Children, *s.asNamed(c))
+		}
+	}
+	if op := sv.record.Op; op != nil {
+		spec.Children = append(spec.Children, op.Rest...)
+	}
+	return spec
+}
+
+// History returns the retained revisions of a top-level supervisor, oldest first.
+func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
+	if p := s.checkTopLevel("list the revisions of", n); p != nil {
+		return nil, p
+	}
+	var list []sup.Revision
+	if t := s.trees.get(n); t != nil {
+		for _, r := range t.Revisions {
+			changes := slices.Clone(r.Changes)
+			for i, c := range changes {
+				changes[i].Fields, changes[i].From, changes[i].To = slices.Clone(c.Fields), slices.Clone(c.From), slices.Clone(c.To)
+			}
+			list = append(list, sup.Revision{
+				Revision: r.Number, Time: time.Unix(0, r.Wall).UTC(), Children: len(r.Spec.Children),
+				Changes: changes, MoreChanges: r.More,
+			})
+		}
+	}
+	return list, nil
+}
+
+// Manifest returns a revision of a top-level supervisor, or its current specs if number is 0.
+// Replicas are expanded. The result shares memory with the state and must not be modified.
+func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
+	if p := s.checkTopLevel("export", n); p != nil {
+		return sup.Spec{}, p
+	}
+	sv, t := s.supervisors.get(n), s.trees.get(n)
+	switch {
+	case t == nil:
+		return sup.Spec{}, notRetained(n)
+	case number > 0:
+		if i := slices.IndexFunc(t.Revisions, func(r *revision) bool { return r.Number == number }); i >= 0 {
+			return *t.Revisions[i].Spec, nil
+		}
+		return sup.Spec{}, &sup.Problem{Code: sup.CodeNotRetained, Supervisor: n, Detail: fmt.Sprintf(
+			"supervisor %q has no revision %d; `supnode sup history %s` lists the retained revisions", n, number, n)}
+	case sv.record.stopping():
+		return sup.Spec{}, s.supervisorStopped(sv.record)
+	case sv.record.Status != sup.StatusStopped:
+		return s.currentSpec(sv), nil
+	case t.Stopped.simple():
+		return *t.Stopped.Spec, nil
+	}
+	return t.retainedSpec(), nil
+}
+
+// Rollback applies a retained revision of a supervisor's manifest. Apply looks the revision up, so a
+// retry gets the first outcome even if the rollback has pushed that revision out of the history.
+type Rollback struct {
+	Name     sup.Name `cbor:"1,keyasint"`
+	Revision uint64   `cbor:"2,keyasint"`
+	IfMatch  string   `cbor:"3,keyasint,omitempty"` // as in ApplyManifest
+}
+
+// ResolveRollback returns the apply that a rollback would perform now.
+func (s *State) ResolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
+	if c.Revision == 0 {
+		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "revision", Message: "revision numbers start at 1"}})
+	}
+	if p := s.checkTopLevel("roll back", c.Name); p != nil {
+		return nil, p
+	}
+	spec, p := s.Manifest(c.Name, c.Revision)
+	if p != nil {
+		return nil, p
+	}
+	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch}, nil
+}
+
+func (s *State) rollback(key string, c *Rollback) Result {
+	apply, p := s.ResolveRollback(c)
+	if p != nil {
+		return refused(p)
+	}
+	return s.applyManifest(key, apply)
+}
