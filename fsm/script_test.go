@@ -33,6 +33,7 @@ import (
 //	running SUP/ID · moved SUP/ID REASON · ended SUP/ID REASON [DETAIL] [said=WORD] · initfailed SUP/ID DETAIL · unfit SUP/ID DETAIL   reports; "inc=G.E" names another incarnation
 //	keep SUP/ID [STATE] seq=N         a checkpoint of its incarnation, or by=hand; without STATE none is kept any more
 //	name SUP/ID NAME · unname NAME    a global name by hand · names   all of them
+//	release N · abandon SUP/ID        with CHILD+keep or CHILD+REPLACE_AFTER; register resumes=y, down proven=y, ended unleased=y
 //	settle                            nodes do what they are to do, until nothing is outstanding
 //	finish                            settle, and the leader looks again at what wants a node
 //	advance D                         cluster time goes on
@@ -230,7 +231,12 @@ func (p *player) command(words []string) Command {
 			r.Replaces = p.session("", opts)
 		}
 		r.Voter, r.Crash = opts["voter"] != "", p.crash(opts)
+		r.Resumes = opts["resumes"] != ""
 		return Command{Register: r}
+	case "release":
+		return request(Command{ReleaseNode: &ReleaseNode{Node: sup.NodeName(words[1])}})
+	case "abandon":
+		return Command{Abandon: &Abandon{Key: at(), Inc: p.inc(at(), opts)}}
 	case "listed":
 		var list []Server
 		for _, w := range words[1:] {
@@ -250,7 +256,7 @@ func (p *player) command(words []string) Command {
 		return request(Command{Upgrade: up})
 	case "down":
 		n := sup.NodeName(words[1])
-		return Command{NodeDown: &NodeDown{Node: n, Session: p.session(n, opts), Why: "lease expired", Crash: p.crash(opts)}}
+		return Command{NodeDown: &NodeDown{Node: n, Session: p.session(n, opts), Why: "lease expired", Crash: p.crash(opts), Proven: opts["proven"] != ""}}
 	case "leave":
 		n := sup.NodeName(words[1])
 		return Command{Leave: &Leave{Node: n, Session: p.session(n, opts), Paced: opts["paced"] != ""}}
@@ -299,7 +305,7 @@ func (p *player) command(words []string) Command {
 	case "running":
 		return Command{Report: &Report{Key: at(), Inc: p.inc(at(), opts), Kind: ReportRunning}}
 	case "ended":
-		return Command{Report: &Report{Key: at(), Inc: p.inc(at(), opts), Kind: ReportEnded, Reason: sup.ExitReason(words[2]), Detail: strings.Join(words[3:], " "), Output: opts["said"]}}
+		return Command{Report: &Report{Key: at(), Inc: p.inc(at(), opts), Kind: ReportEnded, Reason: sup.ExitReason(words[2]), Detail: strings.Join(words[3:], " "), Output: opts["said"], Unleased: opts["unleased"] != ""}}
 	case "moved":
 		return Command{Report: &Report{Key: at(), Inc: p.inc(at(), opts), Kind: ReportMoved, Reason: sup.ExitReason(words[2])}}
 	case "initfailed", "unfit":
@@ -451,6 +457,7 @@ func childOf(w string) sup.ChildSpec {
 		s := treeOf(strings.TrimSuffix(tree, "}"))
 		return sup.ChildSpec{ID: sup.ChildID(id), Restart: sup.Restart(restart), Significant: significant, Supervisor: &s}
 	}
+	w, replaceAfter, keep := strings.Cut(w, "+")
 	w, names, _ := strings.Cut(w, "&")
 	w, require, _ := strings.Cut(w, "?")
 	w, most, _ := strings.Cut(w, "^")
@@ -462,6 +469,12 @@ func childOf(w string) sup.ChildSpec {
 	c := sup.ChildSpec{ID: sup.ChildID(id), Behavior: behavior, Restart: sup.Restart(restart), Significant: significant}
 	if behavior == "" {
 		c.Behavior = "exec"
+	}
+	if keep {
+		c.OnDisconnect = sup.DisconnectKeep
+	}
+	if d, err := time.ParseDuration(replaceAfter); err == nil {
+		c.ReplaceAfter = new(sup.Of(d))
 	}
 	if names != "" {
 		c.Names = strings.Split(names, "&")

@@ -134,7 +134,7 @@ func (w *world) next() *Report {
 	var best *Child
 	for _, m := range w.s.members {
 		for c := range m.slots.all() {
-			if c.Phase != Running && (best == nil || c.Seat < best.Seat) {
+			if c.Phase != Running && !c.Disconnected() && (best == nil || c.Seat < best.Seat) {
 				best = c
 			}
 		}

@@ -70,9 +70,12 @@ func (g *guardian) ring() {
 	g.killAll(g.p.runner.fence / 2)
 }
 
-// killAll kills every command within d.
+// killAll kills the commands within d. Keep commands die only with supnode.
 func (g *guardian) killAll(d int64) {
 	for _, l := range g.h.living(command) {
+		if l.spared() && !g.orphaned {
+			continue
+		}
 		l.cancelled, l.stopping = true, true
 		l.kill(g.h.w.upTo(d), sup.ExitKilled)
 	}

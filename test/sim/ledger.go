@@ -116,7 +116,7 @@ func (g *ledger) bornNow(l *life) {
 // overlap checks that no other life of the child counts.
 func (g *ledger) overlap(l *life, why string) {
 	for _, o := range g.fact(l.key).live {
-		if o != l && o.counts() && l.counts() {
+		if o != l && o.counts() && l.counts() && !(o.allowsDuplicates() && l.allowsDuplicates() && o.h != l.h) {
 			g.w.fail("I3", "two of %s: %s on %s (%s) and %s on %s", l.key, l.inc, l.h.name, why, o.inc, o.h.name)
 		}
 	}

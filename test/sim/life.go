@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/json"
 
+	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -36,6 +37,8 @@ type life struct {
 	cancelled bool // told to stop at once by its process's fence
 	suspended bool // a Go child of a stopped process does nothing
 	excused   bool // its end is not promised in time (protocol.md, What is not promised)
+	keep      bool // on_disconnect: keep
+	forgotten bool // a keep command that a restored state does not know
 	stopping  bool
 	wasDown   bool  // its child had ended normally by itself
 	asked     int64 // true time at which its supervisor asked it to stop, other than by hand or to move; 0 = it did not
@@ -46,7 +49,7 @@ type life struct {
 }
 
 // counts reports whether the life is one that must not overlap another.
-func (l *life) counts() bool { return !l.dead && !l.suspended && !l.excused }
+func (l *life) counts() bool { return !l.dead && !l.suspended && !l.excused && !l.forgotten }
 
 // kill ends the life after d, unless it ends before.
 func (l *life) kill(d int64, why sup.ExitReason) {
@@ -74,6 +77,13 @@ func (l *life) end(why sup.ExitReason) {
 			l.h.lives = append(l.h.lives[:i:i], l.h.lives[i+1:]...)
 			break
 		}
+	}
+	if l.keep && l.w.plan.Keep.Undisturbed {
+		l.w.fail("K1", "keep command %s %s exited on %s: %s", l.key, l.inc, l.h.name, why)
+	}
+	if l.keep && why == sup.ExitError && l.h.local() > l.p.runner.deadline && l.w.mutant.is("local_restart") {
+		l.p.runner.fork(lease.Spawn{Key: l.key, Inc: l.inc, Keep: true}, command)
+		return
 	}
 	if !l.p.dead && !l.orphaned {
 		l.p.runner.ended(l.key, l.inc, why, !l.inited && !l.stopping)

@@ -42,9 +42,11 @@ func (m *mutation) among(known []string) string {
 // The mutants by where they sit.
 var (
 	AgentMutants = []string{"no_self_fence", "lease_from_answer", "spawn_without_session_check", "spawn_without_incarnation_check",
-		"stop_does_not_raise_mark", "register_before_stopped", "fence_not_first_on_resume", "register_any_nonce", "register_with_session"}
+		"stop_does_not_raise_mark", "register_before_stopped", "fence_not_first_on_resume", "register_any_nonce", "register_with_session",
+		"lapse_clears_marks", "lapse_clears_reports"}
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
-		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten"}
+		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
+		"orphan_waits_for_running"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted"}
@@ -89,6 +91,9 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 		case "stops_not_awaited":
 			e = presumed(s, e, fsm.Stopping, fsm.Report{Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})
 		default:
+			if slices.Contains(KeepMutants, name) {
+				e = mutateKeep(name, s, e)
+			}
 			for i, c := range e.Commands {
 				e.Commands[i] = loose(name, s, c)
 			}

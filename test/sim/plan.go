@@ -38,9 +38,10 @@ type Plan struct {
 	Edge      bool  // partitions cut off hosts without a replica only
 	Belief    int64 // how long a deposed leader may go on believing, at most
 	Rules     rules // of supervision that the clients use
-	Deadly    bool  // one Go child ends the processes that run it
-	Mixed     bool  // the cluster begins with the former version, and is upgraded
-	Most      int   // how many children an entry concerns at most; 0 = as many as there are here
+	Keep      keepPlan
+	Deadly    bool // one Go child ends the processes that run it
+	Mixed     bool // the cluster begins with the former version, and is upgraded
+	Most      int  // how many children an entry concerns at most; 0 = as many as there are here
 }
 
 // commands reports whether the hosts run commands, and so have guardians.

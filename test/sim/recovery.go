@@ -110,6 +110,7 @@ func (r *raftLog) anew(b backup, index uint64, st *fsm.State) {
 	r.epoch++
 	r.entries, r.tails, r.chief, r.hashes, r.seen, r.index = nil, nil, nil, map[int]uint64{}, 0, index
 	r.snaps = append(r.snaps, backup{epoch: r.epoch, index: r.index, gen: st.Gen(), data: image(w, st)})
+	w.forgetKeeps(st)
 	w.ledger.restored(b)
 	w.ledger.windows.restored(b, st)
 }

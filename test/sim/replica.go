@@ -190,7 +190,12 @@ func (w *World) witness(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 			w.stats.Upgrades++
 		case c.CarryOn != nil:
 			w.stats.Carried++
+		case c.Abandon != nil:
+			w.stats.Abandons++
 		case c.Register != nil:
+			if c.Register.Resumes {
+				w.stats.Resumes++
+			}
 			w.tell("index %d: %s registered, session %s", a.Index, c.Register.Node, a.Results[i].Session)
 		case c.Move != nil:
 			w.ledger.moves(c.Move.Key, c.Move.Inc)

@@ -121,6 +121,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 		return
 	}
 	l := &life{w: w, h: r.p.h, p: r.p, kind: kind, key: s.Key, inc: s.Inc, session: s.Session, args: s.Args, born: w.now}
+	l.keep, l.forgotten = s.Keep, s.Keep && w.now < w.oldLeasesEnd
 	l.stubborn = w.percent(w.plan.Stubborn)
 	l.hung = kind == inProcess && l.stubborn && w.percent(20)
 	r.p.h.lives = append(r.p.h.lives, l)
@@ -239,7 +240,7 @@ func (r *runner) fenceAll() {
 	second := max(h.clock.when(r.deadline+r.fence/2), w.now+10*millisecond)
 	r.p.post(min(second-w.now, r.fence/2)+w.upTo(millisecond), tagRunner, sourceRunner, func() {
 		for _, l := range h.living(command) {
-			if l.session == session {
+			if l.session == session && !l.spared() {
 				l.stopping = true
 				l.kill(w.upTo(r.fence/4), sup.ExitKilled)
 			}

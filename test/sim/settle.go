@@ -102,6 +102,9 @@ func (w *World) unsettled() string {
 			note("member %s is %s", n.Name, n.Status)
 		}
 	}
+	for _, o := range st.Orphans("") {
+		note("orphan %s %s remains on %s", o.Key, o.Inc, o.Node)
+	}
 	if st.Held() {
 		note("the state is held")
 	}

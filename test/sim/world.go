@@ -39,6 +39,7 @@ type Stats struct {
 	Joins, Recoveries, Upgrades                       int // servers that got a vote, clusters that went on with one server, or with a later version
 	Parts, Carried                                    int // parts of manifests, entries that went on with what others had left over (F1)
 	Groups, Resumed, Ordered                          int // counted restarts of groups, operations that a new leader found, births and stops whose order was checked
+	Resumes, Abandons, Releases                       int // of keep commands
 }
 
 // closer notes how soon after the end of its last fenced life a session was declared dead by time-out.
@@ -66,6 +67,9 @@ func (s *Stats) add(t Stats) {
 	s.Restores += t.Restores
 	s.Refused += t.Refused
 	s.Panics += t.Panics
+	s.Resumes += t.Resumes
+	s.Abandons += t.Abandons
+	s.Releases += t.Releases
 	s.Joins += t.Joins
 	s.Recoveries += t.Recoveries
 	s.Upgrades += t.Upgrades
@@ -104,6 +108,7 @@ type World struct {
 	deadly          deadly
 	calm            bool  // faults are over
 	struck          int64 // true time at which something failed last
+	oldLeasesEnd    int64 // true time until which leases from before a restore may last
 	disks, clusters int   // so far
 	hosts           []*host
 	raft            raftLog
@@ -195,6 +200,7 @@ func (w *World) begin() {
 	for i := range w.plan.Clients {
 		w.people = append(w.people, newClient(w, i))
 	}
+	w.beginKeep()
 	w.beginFaults()
 	w.at(w.plan.Until, tagWatch, w.heal)
 }
