@@ -2,30 +2,37 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// TunnelProtocol is what a connection speaks once it leads to a command: package tunnel has it.
+// TunnelProtocol is the Upgrade header of a request that becomes a single connection to a command,
+// in the framing of package tunnel.
 const TunnelProtocol = "supnode-tunnel"
 
-// Connecting are the parameters of a request that becomes a connection to a command.
+// reauthorizeInterval is how often a node without tokens asks the leader about a carrier's client.
+const reauthorizeInterval = 5 * time.Second
+
+// Connecting holds the parameters of a request to connect to a command.
 type Connecting struct {
-	Upgrade string `header:"Upgrade" doc:"supnode-tunnel, with Connection: Upgrade."`
-	Port    int    `query:"port" required:"true" minimum:"1" maximum:"65535" doc:"At which processes of the command listen."`
-	Timeout string `query:"timeout" default:"10s" doc:"How long to wait for the child to run and to listen, wherever that is." example:"10s"`
+	Upgrade string `header:"Upgrade" doc:"supnode-tunnel for one connection or supnode-mux for many, with Connection: Upgrade."`
+	Port    int    `query:"port" minimum:"1" maximum:"65535" doc:"TCP port of the command. Default: the port in its spec."`
+	Timeout string `query:"timeout" default:"10s" doc:"How long supnode-tunnel waits for the child to run and listen." example:"10s"`
 }
 
-// connectRoutes lead to the ports of commands, for supnode forward.
+// connectRoutes registers the routes that supnode forward uses.
 func (a *api) connectRoutes() {
-	const words = "Becomes a TCP connection to a port at which processes of the command listen, on whichever node it runs: 101, then what package tunnel speaks, " +
-		"which keeps each side's end. It breaks when the command ends. `supnode forward` makes such connections."
+	const words = "Upgrades the connection (101) to a tunnel to a TCP port of the command, on any node. " +
+		"For a replica set, each connection goes to a ready replica. `supnode forward` uses this route."
 	describe := func(path, id, whose string, codes ...any) huma.Operation {
 		responses := refuses(append(codes, asking, stopped, sup.CodeNotRunning, sup.CodeNotListening, sup.CodeNodeUnreachable, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)...)
 		responses["101"] = &huma.Response{Description: "Switching Protocols"}
@@ -51,47 +58,99 @@ func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string
 	if err != nil {
 		return nil, err
 	}
-	if in.Upgrade != TunnelProtocol {
-		return nil, invalidAt("header.Upgrade", "this becomes a connection of another protocol: send Connection: Upgrade and Upgrade: %s, or use supnode forward", TunnelProtocol)
+	if in.Upgrade != TunnelProtocol && in.Upgrade != mux.Protocol {
+		return nil, invalidAt("header.Upgrade", "send Connection: Upgrade and Upgrade: %s, or use supnode forward", TunnelProtocol)
 	}
 	select {
 	case a.tunnels <- struct{}{}:
 	default:
-		return nil, &sup.Problem{Code: sup.CodeBusy, Bound: int64(cap(a.tunnels)), Detail: fmt.Sprintf("%d connections to commands go through this node already", cap(a.tunnels))}
+		return nil, &sup.Problem{Code: sup.CodeBusy, Bound: int64(cap(a.tunnels)), Detail: fmt.Sprintf("this node has reached its limit of %d tunnels", cap(a.tunnels))}
 	}
-	leave := func() { <-a.tunnels }
-	patience, _ := time.ParseDuration(in.Timeout) // apply has read it
-	waiting, enough := context.WithTimeout(ctx, patience)
-	defer enough()
-	to, err := a.node.Connect(waiting, k, name, in.Port)
+	to, err := a.openTunnel(ctx, in, k, name)
 	if err != nil {
-		leave()
+		<-a.tunnels
 		return nil, err
 	}
 	return &huma.StreamResponse{Body: func(c huma.Context) {
-		defer leave()
+		defer func() { <-a.tunnels }()
 		_, w := humago.Unwrap(c)
-		a.switchOver(ctx, w, to)
+		client := upgrade(w, in.Upgrade)
+		if client == nil {
+			to.Close()
+			return
+		}
+		ctx, cancel := following(ctx) // ends when the token is revoked or the server closes
+		defer cancel()
+		to.Serve(ctx, client)
 	}}, nil
 }
 
-// switchOver makes a request's connection one to a command, until either side ends, the token that it was asked for with is gone, or the server closes.
-func (a *api) switchOver(ctx context.Context, w http.ResponseWriter, to *node.Tunnel) {
+// A tunnel is either served or closed.
+type tunnel interface {
+	Serve(context.Context, net.Conn)
+	Close()
+}
+
+type forwarder interface {
+	Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn)
+}
+
+func (a *api) openTunnel(ctx context.Context, in Connecting, k sup.Key, name string) (tunnel, error) {
+	if in.Upgrade == mux.Protocol {
+		f, err := capability[forwarder](a)
+		return muxTunnel{f, a.node.Permit, k, name, in.Port}, err
+	}
+	timeout, _ := time.ParseDuration(in.Timeout) // validated by the caller
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return a.node.Connect(ctx, k, name, in.Port)
+}
+
+type muxTunnel struct {
+	node   forwarder
+	permit func(context.Context) error
+	key    sup.Key
+	name   string
+	port   int
+}
+
+func (muxTunnel) Close() {}
+
+// Serve keeps checking the client's permission, because a carrier goes on opening connections.
+func (t muxTunnel) Serve(ctx context.Context, carrier net.Conn) {
+	var forwarding sync.WaitGroup
+	defer forwarding.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	forwarding.Go(func() {
+		defer cancel()
+		t.node.Forward(ctx, t.key, t.name, t.port, carrier)
+	})
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(reauthorizeInterval):
+		}
+		if p, ok := errors.AsType[*sup.Problem](t.permit(ctx)); ok && (p.Code == sup.CodeUnauthorized || p.Code == sup.CodeForbidden) {
+			return
+		}
+	}
+}
+
+// upgrade switches the connection of a request to another protocol. It returns nil on failure.
+func upgrade(w http.ResponseWriter, protocol string) net.Conn {
 	client, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
-		to.Close()
-		writeProblem(w, &sup.Problem{Code: sup.CodeInvalidSpec, Detail: "this connection can't change its protocol; ask with HTTP/1.1"})
-		return
+		writeProblem(w, &sup.Problem{Code: sup.CodeInvalidSpec, Detail: "this connection cannot be upgraded; use HTTP/1.1"})
+		return nil
 	}
 	_ = client.SetDeadline(time.Now().Add(answerTimeout))
-	_, err = fmt.Fprintf(client, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", TunnelProtocol)
-	if err != nil || buffered.Reader.Buffered() > 0 { // who speaks before it is answered does not know the protocol
+	_, err = fmt.Fprintf(client, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", protocol)
+	if err != nil || buffered.Reader.Buffered() > 0 { // the client must wait for the response
 		client.Close()
-		to.Close()
-		return
+		return nil
 	}
 	_ = client.SetDeadline(time.Time{})
-	ctx, cancel := following(ctx)
-	defer cancel()
-	to.Serve(ctx, client)
+	return client
 }

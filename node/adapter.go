@@ -66,6 +66,25 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 	return r.Child, r.LastNode, err
 }
 
+func (a adapter) HasLeader() bool { return a.router.LeaderName() != "" }
+
+func (a adapter) Replicas(ctx context.Context, set sup.Key, stale bool) (replicas []sup.ChildInfo, err error) {
+	for q := (Query{Kind: QueryChildren, Supervisor: set.Supervisor, Stale: stale}); ; {
+		r, err := a.Read(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range r.Children {
+			if c.ReplicaOf == set.Child {
+				replicas = append(replicas, c)
+			}
+		}
+		if q.After = r.Next; q.After == "" {
+			return replicas, nil
+		}
+	}
+}
+
 func (a adapter) Checkpoint(ctx context.Context, k sup.Key) ([]byte, bool, error) {
 	return a.Node.Checkpoint(ctx, a.Ref(k.Supervisor, k.Child))
 }
@@ -85,7 +104,7 @@ func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (addr string, 
 	if addr != "" {
 		return addr, nil
 	}
-	r, err := a.Read(ctx, Query{Kind: QueryNode, Node: name})
+	r, err := a.Read(ctx, Query{Kind: QueryNode, Node: name, Stale: !a.HasLeader()})
 	if err != nil {
 		return "", err
 	}

@@ -52,6 +52,8 @@ type Tunnel struct {
 // Connect connects to a TCP port of a command on any node. If name is set, it selects the child with
 // that global name instead of k. Connect waits until the command is running and listening, or until
 // ctx is done; it then returns the last failure. Errors are *supervisor.Problem.
+//
+// If k names a replica set, a ready replica is chosen. Port 0 means the port in the child's spec.
 func (n *Node) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
 	t, err := n.commands.Connect(ctx, k, name, port)
 	if err != nil {
@@ -72,3 +74,13 @@ func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
 
 // Close closes a tunnel that is not being served.
 func (t *Tunnel) Close() { t.inner.Close() }
+
+// Forward serves the protocol of `supnode forward` on carrier until the carrier fails, ctx is done
+// or the node shuts down. The target is as for Connect.
+func (n *Node) Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn) {
+	done := make(chan struct{})
+	target := execsvc.Target{Key: k, Name: name, Port: port}
+	n.callbacks.Go(func() { n.commands.Forward(ctx, target, carrier) }, func() { close(done) })
+	<-done
+	carrier.Close()
+}

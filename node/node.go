@@ -194,6 +194,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		s.election.Resign(ctx)
 	}
 	_, err := n.agent.Leave(ctx)
+	n.commands.Drain(ctx)
 	return errors.Join(err, n.Close())
 }
 

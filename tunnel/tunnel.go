@@ -1,10 +1,8 @@
-// Package tunnel carries a TCP connection inside another one, so that what happens at one end happens at the other: each side's end by
-// itself, and a break that is not taken for an end.
+// Package tunnel carries one TCP connection inside another, the carrier. It preserves half-closes
+// and distinguishes a failure from the end of the data, even through a proxy or TLS.
 //
-// Both ends call Carry, each with its own connection and the carrier between them. What lies on the carrier's way only passes bytes on, with
-// Join. The carrier need not know ends of its own, so it may lead through a proxy or TLS. A peer that is gone without a word is noticed in seconds.
-//
-// It keeps no more than a chunk each way: who reads slowly slows the one who writes down. It knows nothing of nodes, children or HTTP.
+// Both ends call [Carry]; hops in between call [Join]. Heartbeats detect a silent peer within
+// seconds. At most one chunk is buffered in each direction, so a slow reader slows the writer.
 package tunnel
 
 import (
@@ -19,25 +17,24 @@ import (
 )
 
 const (
-	// chunk is how many bytes go at once.
+	// chunk is the maximum payload of a frame.
 	chunk = 32 << 10
-	// beat is the pause between two signs of life; who waits for one for as long as silence gives the peer up.
+	// beat is the heartbeat interval, and silence the timeout.
 	beat    = 2 * time.Second
 	silence = 8 * time.Second
 )
 
-// What two bytes before a chunk say, when they are not its length.
+// Control frames, sent in place of a length.
 const (
 	markAlive = 0
-	markSeen  = 0xFFFE // your end has come here, and all before it
-	markEnd   = 0xFFFF // nothing more comes from this side's connection
+	markSeen  = 0xFFFE // acknowledges markEnd
+	markEnd   = 0xFFFF // the sender's connection reached EOF
 )
 
-// errSilent is the end of a peer that has gone without a word.
-var errSilent = errors.New("the other end of the tunnel says nothing any more")
+var errSilent = errors.New("the other end of the tunnel stopped responding")
 
-// Carry passes on what is said on a connection and on its counterpart at the other end of a carrier, until both sides have ended. Then it
-// is nil, else the connection is reset: whoever is at its end must not take a break for the end of what was said. Both are closed.
+// Carry copies between conn and its counterpart at the other end of carrier until both directions
+// end. On failure it resets conn, so that its peer does not see EOF. It closes both connections.
 func Carry(conn net.Conn, carrier io.ReadWriteCloser) error {
 	e := &end{conn: conn, carrier: carrier, writing: make(chan struct{}, 1)}
 	over := make(chan struct{})
@@ -67,7 +64,7 @@ type end struct {
 	carrier io.ReadWriteCloser
 	others  sync.WaitGroup
 	writing chan struct{} // has a value while something is written to the carrier
-	ended   atomic.Bool   // the connection has said its last, and the peer is told
+	ended   atomic.Bool   // conn reached EOF
 	failed  atomic.Pointer[error]
 }
 
@@ -91,7 +88,7 @@ func (e *end) write(b []byte) error {
 
 func (e *end) mark(m uint16) error { return e.write(binary.BigEndian.AppendUint16(nil, m)) }
 
-// live says that this end lives, as long as nothing else is being written.
+// live sends heartbeats while the carrier is idle.
 func (e *end) live(over <-chan struct{}) {
 	next := time.NewTicker(beat)
 	defer next.Stop()
@@ -103,14 +100,14 @@ func (e *end) live(over <-chan struct{}) {
 		}
 		select {
 		case e.writing <- struct{}{}:
-			_, _ = e.carrier.Write([]byte{0, 0}) // who reads notices a carrier that is broken
+			_, _ = e.carrier.Write([]byte{0, 0}) // receive notices a failed carrier
 			<-e.writing
 		default:
 		}
 	}
 }
 
-// send brings what the connection says to the carrier.
+// send copies from the connection to the carrier.
 func (e *end) send() error {
 	b := make([]byte, 2+chunk)
 	for {
@@ -131,7 +128,7 @@ func (e *end) send() error {
 	}
 }
 
-// receive brings what the carrier says to the connection, until both sides have ended and both ends know.
+// receive copies from the carrier to the connection until both EOFs are acknowledged.
 func (e *end) receive() error {
 	quiet := time.AfterFunc(silence, func() { e.fail(errSilent) })
 	defer quiet.Stop()
@@ -140,9 +137,9 @@ func (e *end) receive() error {
 		quiet.Reset(silence)
 		if _, err := io.ReadFull(e.carrier, b[:2]); err != nil {
 			if theirs && e.ended.Load() {
-				return nil // it has all it needs, and went first
+				return nil // the peer finished first
 			}
-			return fmt.Errorf("the tunnel has broken: %w", err)
+			return fmt.Errorf("tunnel failed: %w", err)
 		}
 		switch n := binary.BigEndian.Uint16(b); {
 		case n == markAlive:
@@ -160,10 +157,10 @@ func (e *end) receive() error {
 				}
 			})
 		case n > chunk || theirs:
-			return fmt.Errorf("what comes through the tunnel is none of its language: %#x", n)
+			return fmt.Errorf("invalid tunnel frame: %#x", n)
 		default:
 			if _, err := io.ReadFull(e.carrier, b[:n]); err != nil {
-				return fmt.Errorf("the tunnel has broken: %w", err)
+				return fmt.Errorf("tunnel failed: %w", err)
 			}
 			quiet.Stop() // whoever takes it may be slow
 			if _, err := e.conn.Write(b[:n]); err != nil {
@@ -175,7 +172,7 @@ func (e *end) receive() error {
 	return nil
 }
 
-// Join passes on what comes on either of two connections to the other one, until one of them ends. Both are closed.
+// Join copies between a and b until either ends, then closes both.
 func Join(a, b net.Conn) {
 	var back sync.WaitGroup
 	pass := func(to, from net.Conn) {

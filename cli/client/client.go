@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -33,6 +34,8 @@ type Client struct {
 	addrs []string
 	token string
 	http  *http.Client
+
+	preferred atomic.Int32 // index of the address that last answered
 
 	silence        time.Duration // idle timeout of a stream
 	healthInterval time.Duration
@@ -142,12 +145,21 @@ func mayCommit(err error) bool {
 	return !errors.As(err, &op) || op.Op != "dial"
 }
 
-// failover tries each address until one succeeds or next rejects its error.
+// PreferNext makes later requests begin with the next address, and reports whether there is another.
+func (c *Client) PreferNext() bool {
+	c.preferred.Store((c.preferred.Load() + 1) % int32(len(c.addrs)))
+	return len(c.addrs) > 1
+}
+
+// failover tries each address, the preferred one first, until one succeeds or next rejects its error.
 func (c *Client) failover(ctx context.Context, next func(error) bool, ask func(addr string) error) error {
 	var failed []error
-	for _, addr := range c.addrs {
-		err := ask(addr)
+	first := int(c.preferred.Load())
+	for i := range c.addrs {
+		i = (first + i) % len(c.addrs)
+		err := ask(c.addrs[i])
 		if err == nil || ctx.Err() != nil || !next(err) {
+			c.preferred.Store(int32(i))
 			return err
 		}
 		failed = append(failed, err)

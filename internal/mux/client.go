@@ -67,6 +67,17 @@ func (c *Client[K]) Open(ctx context.Context, target K) (net.Conn, error) {
 	return stream{s}, nil
 }
 
+// Ready reports whether the target has a carrier. If not, one is connected in the background.
+func (c *Client[K]) Ready(target K) bool {
+	cr := c.carrier(target)
+	select {
+	case <-cr.ready:
+		return cr.err == nil
+	default:
+		return false
+	}
+}
+
 // Reconnect makes the next Open for the target use a new carrier. Open connections are unaffected.
 func (c *Client[K]) Reconnect(target K) {
 	c.mu.Lock()

@@ -28,6 +28,9 @@ type Cluster interface {
 	// Child looks up a child by key, or by global name if name is set. It also returns the node on
 	// which the child last ran.
 	Child(ctx context.Context, k sup.Key, name string, stale bool) (*sup.ChildInfo, sup.NodeName, error)
+	// Replicas returns the members of a replica set.
+	Replicas(ctx context.Context, set sup.Key, stale bool) ([]sup.ChildInfo, error)
+	HasLeader() bool
 	Nodes(context.Context) ([]sup.NodeInfo, error)
 	NodeAddr(context.Context, sup.NodeName) (string, error)
 	Checkpoint(context.Context, sup.Key) (state []byte, found bool, err error)
@@ -43,13 +46,16 @@ type Service struct {
 	life    *lifetime.Lifetime
 	log     hclog.Logger
 
-	runner  atomic.Pointer[guardian.Runner] // nil if exec is disabled
-	tunnels *tunnels
+	runner    atomic.Pointer[guardian.Runner] // nil if exec is disabled
+	tunnels   *tunnels
+	forwarded chan struct{} // one element per multiplexed connection
+	draining  atomic.Bool
 }
 
 // New returns a Service and registers its RPC handlers.
 func New(c Cluster, logs *guardian.Logs, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Service {
-	s := &Service{cluster: c, logs: logs, peers: p, life: life, log: log, tunnels: newTunnels()}
+	s := &Service{cluster: c, logs: logs, peers: p, life: life, log: log, tunnels: newTunnels(),
+		forwarded: make(chan struct{}, maxForwarded())}
 	handle(s, methodLogs, func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
 		q.Wait = min(q.Wait, childlog.Wait)
 		return s.logs.Read(ctx, q)

@@ -3,12 +3,12 @@ package execsvc
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/mux"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/tunnel"
 )
@@ -39,7 +39,7 @@ type connectReply struct {
 // tunnels tracks the connections to close at shutdown.
 type tunnels struct {
 	mu      sync.Mutex        // guards all
-	waiting map[string]ticket // dialed connections whose tunnel has not arrived
+	waiting map[string]ticket // tickets whose tunnel has not arrived
 	clients map[net.Conn]bool // clients being served
 	closed  bool
 }
@@ -49,30 +49,31 @@ func newTunnels() *tunnels {
 }
 
 type ticket struct {
-	conn   net.Conn
+	serve  func(through net.Conn)
+	cancel func() // called instead of serve
 	owner  sup.NodeName
 	expiry *time.Timer
 }
 
-// issue reserves conn for a node and returns its ticket.
-func (t *tunnels) issue(conn net.Conn, owner sup.NodeName) (string, error) {
+// issue returns a ticket with which owner can open one tunnel.
+func (t *tunnels) issue(owner sup.NodeName, serve func(net.Conn), cancel func()) (connectReply, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || len(t.waiting) >= maxTickets {
-		conn.Close()
-		return "", &sup.Problem{Code: sup.CodeBusy, Bound: maxTickets, Detail: "too many pending connections to commands on this node"}
+		cancel()
+		return connectReply{}, &sup.Problem{Code: sup.CodeBusy, Bound: maxTickets, Detail: "too many pending connections to commands on this node"}
 	}
 	text := rand.Text()
-	t.waiting[text] = ticket{conn, owner, time.AfterFunc(ticketTTL, func() {
-		if late := t.redeem(text, owner); late != nil {
-			late.Close()
+	t.waiting[text] = ticket{serve, cancel, owner, time.AfterFunc(ticketTTL, func() {
+		if t.redeem(text, owner) != nil {
+			cancel()
 		}
 	})}
-	return text, nil
+	return connectReply{text}, nil
 }
 
-// redeem returns the connection for a ticket, or nil.
-func (t *tunnels) redeem(text string, owner sup.NodeName) net.Conn {
+// redeem returns the handler of a ticket, or nil.
+func (t *tunnels) redeem(text string, owner sup.NodeName) func(net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	pending, ok := t.waiting[text]
@@ -81,7 +82,7 @@ func (t *tunnels) redeem(text string, owner sup.NodeName) net.Conn {
 	}
 	delete(t.waiting, text)
 	pending.expiry.Stop()
-	return pending.conn
+	return pending.serve
 }
 
 func (t *tunnels) close() {
@@ -90,12 +91,19 @@ func (t *tunnels) close() {
 	t.closed = true
 	for _, pending := range t.waiting {
 		pending.expiry.Stop()
-		pending.conn.Close()
+		pending.cancel()
 	}
 	for client := range t.clients {
 		client.Close()
 	}
 	clear(t.waiting)
+}
+
+// active reports whether any client is being served.
+func (t *tunnels) active() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.clients) > 0
 }
 
 // track registers client until untrack is called. After shutdown it closes client.
@@ -118,12 +126,15 @@ func (s *Service) serveTunnels() {
 		if err != nil {
 			return nil, err
 		}
-		text, err := s.tunnels.issue(conn, from)
-		return connectReply{text}, err
+		return s.tunnels.issue(from, func(through net.Conn) { s.logTunnelError(tunnel.Carry(conn, through)) }, func() { conn.Close() })
+	})
+	handle(s, methodForward, func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
+		dial := func(ctx context.Context) (mux.Upstream, error) { return piped(s.dialCommand(ctx, q)) }
+		return s.tunnels.issue(from, func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
 	})
 	s.peers.Port.OnTunnel(func(from sup.NodeName, text string, through net.Conn) {
-		if conn := s.tunnels.redeem(text, from); conn != nil {
-			s.logTunnelError(tunnel.Carry(conn, through))
+		if serve := s.tunnels.redeem(text, from); serve != nil {
+			serve(through)
 		}
 	})
 }
@@ -151,71 +162,54 @@ type Tunnel struct {
 
 // Connect connects to a port of a command, retrying until the command listens or ctx is done.
 func (s *Service) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
-	// A stale read is safe because the target node checks the incarnation. Only the leader can
-	// resolve a global name.
+	r := newResolver(s.cluster, Target{k, name, port}, func(endpoint) bool { return true })
 	var lastErr error // more informative than the error of a canceled attempt
-	if name == "" {
-		t, err := s.connect(ctx, k, name, port, true)
-		if err == nil {
-			return t, nil
-		}
-		lastErr = err
-	}
 	for pause := minConnectRetry; ; pause = min(2*pause, maxConnectRetry) {
-		t, err := s.connect(ctx, k, name, port, false)
+		t, err := firstEndpoint(ctx, r, s.connect)
 		if err != nil && lastErr != nil && ctx.Err() != nil {
 			return nil, lastErr
 		}
-		lastErr = err
-		var p *sup.Problem
-		if err == nil || !errors.As(err, &p) || p.Code != sup.CodeNotRunning && p.Code != sup.CodeNotListening && p.Code != sup.CodeNodeUnreachable && p.Code != sup.CodeNoLeader {
+		switch lastErr = err; codeOf(err) {
+		case sup.CodeNotRunning, sup.CodeNotListening, sup.CodeNodeUnreachable, sup.CodeNoLeader:
+			if s.life.Sleep(ctx, pause) != nil {
+				return nil, err
+			}
+		default:
 			return t, err
-		}
-		if s.life.Sleep(ctx, pause) != nil {
-			return nil, err
 		}
 	}
 }
 
-// connect makes one attempt.
-func (s *Service) connect(ctx context.Context, k sup.Key, name string, port int, stale bool) (*Tunnel, error) {
-	child, _, err := s.cluster.Child(ctx, k, name, stale)
-	if err != nil {
-		return nil, timeoutProblem(ctx, err)
-	}
-	k = sup.Key{Supervisor: child.Supervisor, Child: child.ID}
-	switch {
-	case child.Behavior != sup.ExecBehavior:
-		return nil, notACommand(k, child.Behavior, "has ports of its own")
-	case child.Status != sup.StatusRunning:
-		return nil, notRunning(k, fmt.Sprintf("is %s", child.Status))
-	}
-	at, req := child.Node, connectRequest{Key: k, Inc: sup.IncarnationOf(child.Incarnation), Port: port}
-	if at == s.peers.Name {
-		conn, err := s.dialCommand(ctx, req)
+func (s *Service) connect(ctx context.Context, e endpoint) (*Tunnel, error) {
+	if e.node == s.peers.Name {
+		conn, err := s.dialCommand(ctx, e.connectRequest)
 		return &Tunnel{s, conn, true}, err
 	}
-	addr, err := s.cluster.NodeAddr(ctx, at)
+	conn, err := s.openTunnel(ctx, methodConnect, e)
+	return &Tunnel{s, conn, false}, err
+}
+
+// openTunnel obtains a ticket from the endpoint's node and redeems it.
+func (s *Service) openTunnel(ctx context.Context, method string, e endpoint) (conn net.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	addr, err := s.cluster.NodeAddr(ctx, e.node)
 	if err != nil {
 		return nil, timeoutProblem(ctx, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	var reply connectReply
-	err = s.peers.Port.Call(ctx, addr, at, methodConnect, req, &reply)
-	var conn net.Conn
-	if err == nil {
-		conn, err = s.peers.Port.DialTunnel(ctx, addr, at, reply.Ticket)
+	if err = s.peers.Port.Call(ctx, addr, e.node, method, e.connectRequest, &reply); err == nil {
+		conn, err = s.peers.Port.DialTunnel(ctx, addr, e.node, reply.Ticket)
 	}
 	if err != nil {
-		return nil, callError(k, at, err, "port forwarding")
+		return nil, callError(e.Key, e.node, err, "port forwarding")
 	}
-	return &Tunnel{s, conn, false}, nil
+	return conn, nil
 }
 
 // timeoutProblem converts the error of a read that timed out into a problem.
 func timeoutProblem(ctx context.Context, err error) error {
-	if ctx.Err() == nil || errors.As(err, new(*sup.Problem)) {
+	if err == nil || ctx.Err() == nil || codeOf(err) != "" {
 		return err
 	}
 	return &sup.Problem{Code: sup.CodeNoLeader, Detail: "no leader was reached in time"}

@@ -1,0 +1,138 @@
+package execsvc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/tunnel"
+)
+
+// methodForward is like methodConnect, but its tunnel is a carrier of package mux, and the command
+// is dialed for each stream.
+const methodForward = "forward"
+
+const (
+	// failoverTimeout bounds an attempt when there are other replicas to try.
+	failoverTimeout = 2 * time.Second
+	// drainTimeout is how long a graceful shutdown waits for forwarded connections.
+	drainTimeout = 2 * time.Second
+)
+
+// maxForwarded leaves file descriptors for the admin address, the node port and commands.
+func maxForwarded() int { return min(mux.MaxStreams, rpc.MaxFiles()/20*11) }
+
+// Forward serves a carrier of package mux, balancing its connections over the endpoints of t.
+func (s *Service) Forward(ctx context.Context, t Target, carrier net.Conn) {
+	remote := mux.NewClient(ctx, func(ctx context.Context, e endpoint) (io.ReadWriteCloser, error) {
+		return s.openTunnel(ctx, methodForward, e)
+	})
+	defer remote.Close()
+	r := newResolver(s.cluster, t, remote.Ready)
+	s.serveCarrier(ctx, carrier, func(ctx context.Context) (mux.Upstream, error) {
+		return firstEndpoint(ctx, r, func(ctx context.Context, e endpoint) (mux.Upstream, error) {
+			if e.node == s.peers.Name {
+				return piped(s.dialCommand(ctx, e.connectRequest))
+			}
+			return s.dialRemote(ctx, remote, e)
+		})
+	})
+}
+
+// firstEndpoint returns the result of the first dial that succeeds, or the last error.
+func firstEndpoint[T any](ctx context.Context, r *resolver, dial func(context.Context, endpoint) (T, error)) (result T, err error) {
+	endpoints, err := r.endpoints(ctx)
+	for len(endpoints) > 0 {
+		e := endpoints[0]
+		timeout := failoverTimeout
+		if endpoints = endpoints[1:]; len(endpoints) == 0 {
+			timeout = callTimeout
+		}
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		result, err = dial(attempt, e)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			break
+		}
+		if codeOf(err) == sup.CodeNodeUnreachable {
+			r.penalize(e.node)
+			endpoints = slices.DeleteFunc(endpoints, func(other endpoint) bool { return other.node == e.node })
+		}
+	}
+	return result, err
+}
+
+func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], e endpoint) (mux.Upstream, error) {
+	conn, err := remote.Open(ctx, e)
+	refusal, refused := errors.AsType[*mux.Refusal](err)
+	switch {
+	case refused:
+		return nil, &sup.Problem{Code: sup.Code(refusal.Code), Detail: refusal.Detail}
+	case codeOf(err) == sup.CodeOlderNodes:
+		conn, err := s.openTunnel(ctx, methodConnect, e)
+		return func(_ context.Context, client net.Conn) { s.logTunnelError(tunnel.Carry(client, conn)) }, err
+	case err != nil:
+		return nil, callError(e.Key, e.node, err, "port forwarding")
+	}
+	return piped(conn, nil)
+}
+
+func piped(conn net.Conn, err error) (mux.Upstream, error) {
+	return func(ctx context.Context, client net.Conn) { mux.Pipe(ctx, client, conn) }, err
+}
+
+// serveCarrier serves a carrier within the node's limit on forwarded connections.
+func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(context.Context) (mux.Upstream, error)) {
+	defer s.tunnels.track(carrier)()
+	s.logTunnelError(mux.Serve(ctx, carrier, func(ctx context.Context) (mux.Upstream, *mux.Refusal) {
+		if s.draining.Load() {
+			return nil, refusalOf(s.life.ClosingErr())
+		}
+		select {
+		case s.forwarded <- struct{}{}:
+		default:
+			return nil, &mux.Refusal{Code: string(sup.CodeBusy),
+				Detail: fmt.Sprintf("node %s has reached its limit of %d forwarded connections", s.peers.Name, cap(s.forwarded))}
+		}
+		upstream, err := dial(ctx)
+		if err != nil {
+			<-s.forwarded
+			return nil, refusalOf(err)
+		}
+		return func(ctx context.Context, client net.Conn) {
+			upstream(ctx, client)
+			<-s.forwarded
+		}, nil
+	}))
+}
+
+func refusalOf(err error) *mux.Refusal {
+	r := &mux.Refusal{Code: string(sup.CodeNodeUnreachable), Detail: err.Error()}
+	if p, ok := errors.AsType[*sup.Problem](err); ok {
+		r.Code, r.Detail = string(p.Code), cmp.Or(p.Detail, r.Detail)
+	}
+	return r
+}
+
+// Drain refuses new forwarded connections, which sends clients to another node, and gives the open
+// ones a moment to finish.
+func (s *Service) Drain(ctx context.Context) {
+	s.draining.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	// The pause after the last connection lets its carrier send what is queued.
+	for open := s.tunnels.active(); open; {
+		open = len(s.forwarded) > 0
+		if s.life.Sleep(ctx, 50*time.Millisecond) != nil {
+			return
+		}
+	}
+}
