@@ -436,7 +436,7 @@ func TestJSON(t *testing.T) {
 	}
 	wantErr(t, r.s.CastJSON(ref, actor.Incoming{Type: "test.none"}), actor.ErrUnhandled)
 	wantErr(t, r.s.CastJSON(actor.RefTo("s", "none"), actor.Incoming{Type: "test.note"}), actor.ErrGone)
-	_, err = r.s.CallJSON(r.bounded(), ref, actor.Incoming{Type: "test.add", Chain: []actor.Hop{{Key: key("x"), Incarnation: 1}, {Key: key("w"), Incarnation: 1}}})
+	_, err = r.s.CallJSON(r.bounded(), ref, actor.Incoming{Type: "test.add", Chain: []actor.Hop{{Key: key("w"), Incarnation: 1}}})
 	wantErr(t, err, actor.ErrDeadlock)
 }
 

@@ -14,15 +14,18 @@ import (
 // Terminate may run before f returns, so it can interrupt work that does not watch ctx.
 //
 // A panic in a goroutine started with a plain go statement crashes the whole node.
-func (c *Context) Go(f func(ctx context.Context) error) {
-	cl := c.cell
-	cl.mu.Lock()
-	defer cl.mu.Unlock()
-	if cl.is(over) {
-		return
+func (c *Context) Go(f func(ctx context.Context) error) { c.cell.startBackground(f) }
+
+// startBackground reports false if the incarnation has already exited.
+func (c *cell) startBackground(f func(context.Context) error) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.is(over) {
+		return false
 	}
-	cl.extra().background++
-	go cl.runBackground(f)
+	c.extra().background++
+	go c.runBackground(f)
+	return true
 }
 
 func (c *cell) runBackground(f func(context.Context) error) {
@@ -41,7 +44,7 @@ func (c *cell) runBackground(f func(context.Context) error) {
 			c.more.backgroundDone = nil
 		}
 	}()
-	err := f(backgroundContext{c})
+	err := f(backgroundContext{c, stopping})
 	returned = true
 	if err != nil && !c.ending() {
 		c.stopSelf(Error, text(err))
@@ -49,7 +52,7 @@ func (c *cell) runBackground(f func(context.Context) error) {
 }
 
 // ending reports whether the incarnation is stopping or has stopped.
-func (c *cell) ending() bool { return phase(c.phase.Load()) >= stopping }
+func (c *cell) ending() bool { return phase(c.phase.Load()) > running }
 
 // awaitBackground waits for the goroutines started with Go. mu is held, and released while waiting.
 func (c *cell) awaitBackground() {
@@ -66,13 +69,16 @@ func (c *cell) awaitBackground() {
 
 // backgroundContext is the context passed to functions started with Go. Their calls do not block a
 // handler, so they are exempt from deadlock detection.
-type backgroundContext struct{ cell *cell }
+type backgroundContext struct {
+	cell  *cell
+	until phase // canceled from this phase on
+}
 
 type backgroundKey struct{}
 
-func (b backgroundContext) Done() <-chan struct{} { return b.cell.done(false) }
+func (b backgroundContext) Done() <-chan struct{} { return b.cell.done(b.until) }
 
-func (b backgroundContext) Err() error { return b.cell.ctx.Err() }
+func (b backgroundContext) Err() error { return b.cell.err(b.until) }
 
 func (b backgroundContext) Deadline() (time.Time, bool) { return time.Time{}, false }
 
@@ -102,6 +108,9 @@ func Func[A any](name string, f func(ctx context.Context, args A) error) Behavio
 		return args, nil
 	})
 	OnCast(b, begin, func(c *Context, args A, _ struct{}) error {
+		if c.cell.ending() {
+			return nil
+		}
 		c.Go(func(ctx context.Context) error {
 			err := f(ctx, args)
 			if err == nil {

@@ -17,8 +17,10 @@ type phase uint32
 const (
 	starting phase = iota // its init has not returned
 	running
-	stopping // messages are rejected; Terminate runs next
-	killed   // no more callbacks run
+	draining    // asked to stop; accepted messages are still handled (drain.go)
+	interrupted // still draining, but the context of earlier handlers is canceled
+	stopping    // messages are rejected; Terminate runs next
+	killed      // no more callbacks run
 	over
 )
 
@@ -49,20 +51,31 @@ type envelope struct {
 
 // cellExtra holds the state that most idle cells do not need.
 type cellExtra struct {
-	done, gone chan struct{} // Done channels of the handler and Terminate contexts; created lazily
-	exit       Exit
-	cause      error
-	deadline   time.Time   // init deadline
-	timer      *time.Timer // enforces the init timeout, later the shutdown timeout
-	killAt     time.Time   // shutdown deadline; zero = none
-	killed     time.Time   // when it was killed or its init timed out
+	done     [over - interrupted]chan struct{} // closed by each phase from interrupted on; created lazily
+	exit     Exit
+	cause    error
+	deadline time.Time   // init deadline
+	timer    *time.Timer // enforces the init timeout, later the shutdown timeout
+	killAt   time.Time   // shutdown deadline; zero = none
+	killed   time.Time   // when it was killed or its init timed out
 
 	background     int           // goroutines started with Go
 	backgroundDone chan struct{} // closed when they have all returned; created lazily
 	owned          map[owned]struct{}
 	deferred       map[*deferredReply]struct{} // calls deferred with Later
 
+	callees  []*slot // targets of the calls in progress
+	idle     *idleTimer
 	restored []byte // the checkpoint at startup
+
+	reservations map[*reservation]struct{}
+	drainCtx     Context // for handlers that start during the drain
+	drainTimers  []*time.Timer
+}
+
+// unused reports whether m can be discarded after init.
+func (m *cellExtra) unused() bool {
+	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.background+len(m.owned)+len(m.callees) == 0
 }
 
 // extra returns c.more, allocating it if necessary. mu is held.
@@ -76,8 +89,11 @@ func (c *cell) extra() *cellExtra {
 func (c *cell) is(p phase) bool { return c.phase.Load() == uint32(p) }
 
 // post queues a message and schedules the cell.
-func (c *cell) post(e envelope) error {
-	wasIdle, err := c.queue(e)
+func (c *cell) post(e envelope) error { return c.postDuring(running, running, e) }
+
+// postDuring is like post, but accepts the message in the phases from first to last.
+func (c *cell) postDuring(first, last phase, e envelope) error {
+	wasIdle, err := c.queue(first, last, e)
 	if wasIdle {
 		c.slot.sys.workers.work(c)
 	}
@@ -85,9 +101,9 @@ func (c *cell) post(e envelope) error {
 }
 
 // queue queues a message. If wasIdle is true, the caller must schedule the cell.
-func (c *cell) queue(e envelope) (wasIdle bool, err error) {
+func (c *cell) queue(first, last phase, e envelope) (wasIdle bool, err error) {
 	c.mu.Lock()
-	if !c.is(running) {
+	if p := phase(c.phase.Load()); p < first || p > last {
 		c.mu.Unlock()
 		return false, errEnded
 	}
@@ -115,7 +131,7 @@ func (c *cell) queue(e envelope) (wasIdle bool, err error) {
 func (c *cell) postAll(r *Room, more *buffer) error {
 	n := len(more.s)
 	c.mu.Lock()
-	if !c.is(running) {
+	if c.handlerContext() == nil {
 		c.mu.Unlock()
 		return errEnded
 	}
@@ -173,13 +189,20 @@ func (c *cell) batches() {
 	var spare *buffer
 	for {
 		c.mu.Lock()
-		if !c.is(running) {
+		in := c.in
+		empty := in == nil || len(in.s) == 0
+		if empty && c.drained() {
+			c.advance(stopping)
+		}
+		if c.handlerContext() == nil {
 			c.mu.Unlock()
 			c.finish()
 			return
 		}
-		in := c.in
-		if in == nil || len(in.s) == 0 {
+		if empty {
+			if m := c.more; m != nil && m.idle != nil {
+				m.idle.since = time.Now()
+			}
 			c.in, c.busy = nil, false
 			c.mu.Unlock()
 			c.slot.sys.buffers.put(in)
@@ -207,7 +230,8 @@ func (c *cell) handle(batch []envelope) (done int) {
 	}()
 	open := c.slot.sys.o.Open
 	for done < len(batch) {
-		if !c.is(running) {
+		ctx := c.handlerContext()
+		if ctx == nil {
 			return done
 		}
 		if open != nil && !open() { // A2
@@ -223,16 +247,20 @@ func (c *cell) handle(batch []envelope) (done int) {
 			}
 		}
 		if e.call != nil {
-			c.serve(e)
-		} else if err := c.server.HandleCast(&c.ctx, e.Message); err != nil {
-			c.castFailed(e, err)
+			c.serve(ctx, e)
+		} else if err := c.server.HandleCast(ctx, e.Message); err != nil {
+			c.castFailed(ctx, e, err)
 		}
 		done++
 	}
 	return done
 }
 
-func (c *cell) castFailed(e *envelope, err error) {
+func (c *cell) castFailed(ctx *Context, e *envelope, err error) {
+	if c.is(interrupted) && ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		c.slot.sys.lost.Add(1) // the stop interrupted it; the rest of the mailbox is still handled
+		return
+	}
 	if errors.Is(err, ErrUnhandled) {
 		c.slot.sys.unhandled(c, e.Type())
 		return
@@ -241,14 +269,14 @@ func (c *cell) castFailed(e *envelope, err error) {
 }
 
 // serve answers a call.
-func (c *cell) serve(e *envelope) {
+func (c *cell) serve(ctx *Context, e *envelope) {
 	k := e.call
 	if !k.begin() {
 		return // its caller has given up
 	}
 	callers, form := k.chain, k.form
 	c.serving.Store(k) // from here on a kill may complete and recycle k
-	if !c.is(running) {
+	if c.handlerContext() == nil {
 		if k := c.serving.Swap(nil); k != nil {
 			k.answer(nil, errUndelivered) // no handler has seen it
 		}
@@ -257,7 +285,7 @@ func (c *cell) serve(e *envelope) {
 	if callers != nil {
 		c.waiting.Store(callers)
 	}
-	reply, err := c.server.HandleCall(&c.ctx, e.Message)
+	reply, err := c.server.HandleCall(ctx, e.Message)
 	if isUnhandled(err) {
 		reply, err = nil, &MessageError{Node: c.slot.sys.o.Node, Key: c.slot.key, Type: e.Type(), Err: err}
 	} else {
@@ -307,7 +335,8 @@ func (c *cell) stopSelf(r Reason, detail string) {
 			detail = "Stop was called during init"
 		}
 	case running:
-	case stopping:
+	case draining, interrupted, stopping:
+		c.advance(stopping)
 		if r == Error && c.more.exit.Reason != Error { // a failure during shutdown
 			c.more.exit.Reason, c.more.exit.Detail = r, detail
 		}
@@ -361,16 +390,22 @@ func (c *cell) stop(timeout time.Duration) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := phase(c.phase.Load()); p == starting || p == running {
+	switch phase(c.phase.Load()) {
+	case starting:
 		c.end(stopping, Shutdown, "", context.Canceled)
-	} else if p != stopping {
-		return
-	}
-	if timeout < 0 {
+	case running:
+		c.beginDrain()
+	case killed, over:
 		return
 	}
 	m, at := c.more, time.Now().Add(timeout)
-	if !m.killAt.IsZero() && !at.Before(m.killAt) {
+	if !m.killAt.IsZero() && (timeout < 0 || !at.Before(m.killAt)) {
+		return
+	}
+	if !c.is(stopping) {
+		c.limitDrain(timeout)
+	}
+	if timeout < 0 {
 		return
 	}
 	m.killAt = at
@@ -395,7 +430,7 @@ func (c *cell) kill(why string) {
 	c.more.failDeferred()
 }
 
-// end moves the incarnation to stopping or killed and unpublishes it. mu is held.
+// end moves the incarnation to draining, stopping or killed and unpublishes it. mu is held.
 func (c *cell) end(p phase, r Reason, detail string, cause error) {
 	m := c.extra()
 	c.slot.cell.CompareAndSwap(c, nil)
@@ -406,16 +441,42 @@ func (c *cell) end(p phase, r Reason, detail string, cause error) {
 	if m.cause == nil {
 		m.cause = cause
 	}
-	c.phase.Store(uint32(p))
-	closeOnce(&m.done)
+	if c.is(running) {
+		for x := range m.reservations {
+			x.revoke()
+		}
+	}
+	m.idle.stop()
 	if m.timer != nil {
 		m.timer.Stop()
 		m.timer = nil
 	}
 	if p == killed {
-		closeOnce(&m.gone)
 		c.overdue()
 	}
+	c.advance(p)
+}
+
+// advance moves a stopping incarnation forward to p and cancels the contexts that end there. mu is
+// held.
+func (c *cell) advance(p phase) {
+	if p <= phase(c.phase.Load()) {
+		return
+	}
+	c.phase.Store(uint32(p))
+	for q := interrupted; q <= min(p, killed); q++ {
+		closeOnce(&c.more.done[q-interrupted])
+	}
+	if p >= stopping {
+		for _, t := range c.more.drainTimers {
+			t.Stop()
+		}
+	}
+	c.schedule()
+}
+
+// schedule makes sure that a goroutine is working on the cell. mu is held.
+func (c *cell) schedule() {
 	if !c.busy {
 		c.busy = true
 		go c.work()
@@ -446,21 +507,22 @@ func closeOnce(ch *chan struct{}) {
 	}
 }
 
-func (c *cell) done(final bool) <-chan struct{} {
+// done implements Done for a context that is canceled in the given phase.
+func (c *cell) done(until phase) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m := c.extra()
-	ch := &m.done
-	if final {
-		ch = &m.gone
-	}
+	ch := &c.extra().done[until-interrupted]
 	if *ch == nil {
 		*ch = make(chan struct{})
 	}
 	return *ch
 }
 
-func (c *cell) cause() error {
+// err implements Err for a context that is canceled in the given phase.
+func (c *cell) err(until phase) error {
+	if phase(c.phase.Load()) < until {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if m := c.extra(); m.cause != nil {

@@ -2,6 +2,8 @@ package actor
 
 import (
 	"context"
+	"fmt"
+	"sync"
 
 	"github.com/supnode/supnode/supervisor"
 )
@@ -21,10 +23,73 @@ type Cluster interface {
 	OnLifecycleEvent(f func(supervisor.Event)) (stop func())
 }
 
-// Cluster is the cluster that this child runs in:
+// Cluster returns the cluster that the actor runs in, or nil in a standalone System:
 //
 //	pool, err := supervisor.Find(c, c.Cluster(), "pool")
 //
-// What waits for this very child, as its own restart or a stop of its supervisor, waits in vain for as long as the handler does: do that
-// in c.Go. Nil in a System that belongs to no node.
-func (c *Context) Cluster() Cluster { return c.cell.slot.sys.o.Cluster }
+// Event subscriptions made through it end with the incarnation. Operations that wait for this
+// child, such as restarting it or stopping its supervisor, must be run with [Context.Go].
+func (c *Context) Cluster() Cluster {
+	if cluster := c.cell.slot.sys.o.Cluster; cluster != nil {
+		return scopedCluster{cluster, c.cell}
+	}
+	return nil
+}
+
+// scopedCluster ties subscriptions to an incarnation.
+type scopedCluster struct {
+	Cluster
+	cell *cell
+}
+
+// Unwrap gives supervisor handles access to the optional methods of the underlying cluster.
+func (s scopedCluster) Unwrap() supervisor.Cluster { return s.Cluster }
+
+// active reports whether callbacks may run. Like handlers, they need the node's lease.
+func (s scopedCluster) active() bool { return !s.cell.ending() && s.cell.slot.sys.Open() }
+
+func (s scopedCluster) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) {
+	if f == nil {
+		panic("actor: OnLifecycleEvent: callback is nil")
+	}
+	unsubscribe := s.Cluster.OnLifecycleEvent(func(e supervisor.Event) {
+		defer func() {
+			if v := recover(); v != nil {
+				s.cell.stopSelf(Error, fmt.Sprintf("panic in event callback: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
+			}
+		}()
+		if s.active() {
+			f(e)
+		}
+	})
+	stopped := make(chan struct{})
+	stop = sync.OnceFunc(func() {
+		unsubscribe()
+		close(stopped)
+	})
+	// Unsubscribing waits for the callback, so it cannot overlap with the next incarnation.
+	started := s.cell.startBackground(func(ctx context.Context) error {
+		select {
+		case <-ctx.Done():
+			stop()
+		case <-stopped:
+		}
+		return nil
+	})
+	if !started {
+		stop()
+	}
+	return stop
+}
+
+func (s scopedCluster) Follow(ctx context.Context, after uint64, f func(supervisor.Event) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(backgroundContext{s.cell, stopping}, cancel)()
+	return s.Cluster.Follow(ctx, after, func(e supervisor.Event) error {
+		if !s.active() {
+			return context.Canceled
+		}
+		return f(e)
+	})
+}

@@ -2,20 +2,33 @@ package actor
 
 import (
 	"context"
+	"log/slog"
 	"time"
 )
 
 // Context is passed to init and to every handler, and is valid for the life of the incarnation.
 //
-// It implements context.Context. It is canceled when the incarnation stops, is killed or loses its
-// node's lease, and at the init timeout. The Context passed to Terminate is canceled only when the
-// incarnation is killed. Pass it, or a context derived from it, to the calls that a handler makes.
+// It implements context.Context. Pass it, or a context derived from it, to the calls that a handler
+// makes. It is canceled at the init timeout and when the incarnation crashes, is killed or loses
+// its node's lease.
+//
+// In a graceful stop, the running handler gets up to a second before its Context is canceled. The
+// queued messages are then handled with a Context that lasts for three quarters of the shutdown
+// timeout. The Context passed to Terminate lasts for the whole timeout.
 type Context struct {
 	cell *cell
 }
 
-// final reports whether c was passed to Terminate, the only Context not embedded in its cell.
-func (c *Context) final() bool { return c != &c.cell.ctx }
+// until returns the phase that cancels c. It is derived from c's address to keep cells small.
+func (c *Context) until() phase {
+	switch c {
+	case &c.cell.ctx:
+		return interrupted
+	case &c.cell.more.drainCtx:
+		return stopping
+	}
+	return killed
+}
 
 type contextKey struct{}
 
@@ -28,6 +41,12 @@ func (c *Context) Incarnation() Incarnation { return c.cell.inc }
 
 // Node returns the name of the local node.
 func (c *Context) Node() string { return c.cell.slot.sys.o.Node }
+
+// Logger returns the node's logger with the attributes supervisor, child and incarnation.
+func (c *Context) Logger() *slog.Logger {
+	sl := c.cell.slot
+	return sl.sys.o.Logger.With("supervisor", sl.key.Supervisor, "child", sl.key.Child, "incarnation", uint64(c.cell.inc))
+}
 
 // Ref returns a ref to a child, bound to the local node.
 func (c *Context) Ref(supervisor, child string) Ref {
@@ -50,16 +69,10 @@ func (c *Context) Stop(err error) {
 }
 
 // Done implements context.Context.
-func (c *Context) Done() <-chan struct{} { return c.cell.done(c.final()) }
+func (c *Context) Done() <-chan struct{} { return c.cell.done(c.until()) }
 
 // Err implements context.Context.
-func (c *Context) Err() error {
-	p := phase(c.cell.phase.Load())
-	if p < stopping || (c.final() && p < killed) {
-		return nil
-	}
-	return c.cell.cause()
-}
+func (c *Context) Err() error { return c.cell.err(c.until()) }
 
 // Deadline implements context.Context. Only init has a deadline.
 func (c *Context) Deadline() (time.Time, bool) { return c.cell.initDeadline() }

@@ -2,11 +2,12 @@ package actor
 
 // deferredReply is a call whose handler returned without replying.
 type deferredReply struct {
-	cell *cell
-	call *call  // nil if already completed
-	wait uint64 // call.state when it was deferred
-	form form
-	typ  string
+	cell    *cell
+	call    *call  // nil if already completed
+	wait    uint64 // call.state when it was deferred
+	form    form
+	typ     string
+	callers *chain
 }
 
 // Later defers the reply to the current call. The handler's return values are ignored, and the
@@ -33,7 +34,7 @@ func (c *cell) postpone() *deferredReply {
 		}
 		panic("actor: Later must be called from a call handler, at most once per call")
 	}
-	l := &deferredReply{cell: c, call: k, wait: k.state.Load(), form: k.form, typ: k.typ}
+	l := &deferredReply{cell: c, call: k, wait: k.state.Load(), form: k.form, typ: k.typ, callers: c.waiting.Load()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.extra()
@@ -49,6 +50,7 @@ func (l *deferredReply) answer(reply any, err error) {
 		return
 	}
 	c := l.cell
+	c.waiting.CompareAndSwap(l.callers, nil) // the handler may still be running
 	c.mu.Lock()
 	delete(c.more.deferred, l)
 	c.mu.Unlock()

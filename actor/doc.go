@@ -22,6 +22,7 @@
 //   - Messages from one goroutine to one incarnation arrive in order.
 //   - A call returns a reply or an error. A cast is queued or rejected. Casts that are dropped
 //     after being queued are counted.
+//   - A graceful stop or move handles the accepted messages first, within the shutdown timeout.
 //   - An idle actor holds no goroutine and no buffer.
 //
 // # Message values

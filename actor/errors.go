@@ -147,7 +147,7 @@ func (e *HandlerError) Unwrap() error { return e.Err }
 // remote returns e as a caller on another node sees it.
 func (e *HandlerError) remote() error {
 	remote := *e
-	remote.Err = Cause(CauseOf(e.Err))
+	remote.Err = ErrorFromNames(ErrorNames(e.Err))
 	return &remote
 }
 

@@ -112,7 +112,10 @@ func (r *Room) Cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage)
 func (r *Room) cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage) error {
 	c, err := r.slot.runs(inc)
 	if err != nil {
-		return err
+		// A draining incarnation is unpublished, but still accepts the casts in transit.
+		if c = r.slot.current(); c == nil || c.handlerContext() == nil || inc != 0 && inc != c.inc {
+			return err
+		}
 	}
 	if r.came-r.taken.Load() > uint64(max(c.behavior.Size, DefaultMailbox)) {
 		return ErrBusy

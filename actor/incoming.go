@@ -18,6 +18,8 @@ type Incoming struct {
 	Chain []Hop // blocked callers, nearest first, including the sender
 	// Wire replaces Value with the output of Message.Append. The reply uses the same encoding.
 	Wire []byte
+	// Incarnation, if nonzero, pins a message that is addressed by key rather than by Ref.
+	Incarnation Incarnation
 }
 
 // CallJSON calls a local child with a JSON message and returns the JSON reply. It returns the same
@@ -91,13 +93,13 @@ func (t Turn) Run() {
 
 // DeliverFor is like Deliver, but passes the reply to by. The caller must run the returned Turn.
 func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in Incoming) (Delivered, Turn, error) {
-	c, err := s.slotOf(to).runs(to.Incarnation())
+	sl, ch := s.slotOf(to), chainOf(in.Chain)
+	if ch != nil && ch.blocks(sl.current()) {
+		return Delivered{}, Turn{}, ErrDeadlock
+	}
+	c, err := sl.runs(to.Incarnation())
 	if err != nil {
 		return Delivered{}, Turn{}, err
-	}
-	ch := chainOf(in.Chain)
-	if ch.waits(to.Key(), c.inc) {
-		return Delivered{}, Turn{}, ErrDeadlock
 	}
 	m, err := s.decode(c, in, true)
 	if err != nil {
@@ -109,7 +111,7 @@ func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in 
 		k.form = asWire
 	}
 	d := Delivered{s, k, k.state.Load()} // k may be recycled as soon as it is queued
-	wasIdle, err := c.queue(envelope{Message: m, call: k})
+	wasIdle, err := c.queue(running, running, envelope{Message: m, call: k})
 	switch {
 	case err == nil && wasIdle:
 		return d, Turn{c}, nil
@@ -215,6 +217,16 @@ func (sl *slot) runs(inc Incarnation) (*cell, error) {
 		return nil, ErrGone
 	}
 	return c, nil
+}
+
+// current returns the local incarnation even if it is starting or stopping, or nil.
+func (sl *slot) current() *cell {
+	if c := sl.cell.Load(); c != nil {
+		return c
+	}
+	sl.sys.mu.RLock()
+	defer sl.sys.mu.RUnlock()
+	return sl.sys.cells.get(sl.key)
 }
 
 // take queues an incoming cast.

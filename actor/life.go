@@ -41,7 +41,7 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 			c.more.exit.Detail = "during init: " + why
 		}
 		if err != nil {
-			c.phase.Store(uint32(killed)) // there is no state to terminate
+			c.advance(killed) // there is no state to terminate
 		}
 	case err != nil:
 		c.end(killed, Error, why, context.Canceled)
@@ -49,7 +49,7 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		if c.more != nil && c.more.timer != nil {
 			c.more.timer.Stop()
 			c.more.timer, c.more.deadline = nil, time.Time{}
-			if m := c.more; m.done == nil && m.background == 0 && len(m.owned) == 0 {
+			if c.more.unused() {
 				c.more = nil
 			}
 		}
@@ -116,9 +116,7 @@ func (c *cell) finish() {
 	if m.timer != nil {
 		m.timer.Stop()
 	}
-	c.phase.Store(uint32(over))
-	closeOnce(&m.done)
-	closeOnce(&m.gone)
+	c.advance(over)
 	exit, owned := m.exit, m.owned
 	m.owned = nil
 	m.failDeferred()

@@ -189,6 +189,10 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 			return none, s.notSent(sl, m, err)
 		}
 	}
+	if from != nil {
+		from.beginCall(sl)
+		defer from.endCall(sl)
+	}
 	for {
 		v, err := s.call(ctx, sl, inc, from, m)
 		if err == errElsewhere {
@@ -231,10 +235,11 @@ func (t CastMessage[Q]) With(q Q) Message {
 // is queued, in the mailbox or for the child's node. Errors match [*NoAnswerError] and mean that it
 // was not queued.
 //
-// Cast blocks only to look up the child, or to ask its node whether a mailbox has space.
+// Cast blocks only to look up the child, to activate a passive child, and to ask another node for
+// mailbox space, which it always does before its first cast to an incarnation.
 func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 	mustDefine(t.def)
-	s, sl, _, err := resolve(ctx, &to)
+	s, sl, from, err := resolve(ctx, &to)
 	if err != nil {
 		return err
 	}
@@ -245,7 +250,7 @@ func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 			return s.notSent(sl, m, err)
 		}
 	}
-	return s.cast(ctx, sl, inc, m)
+	return s.cast(ctx, sl, inc, from, m)
 }
 
 // notSent wraps an encoding error.

@@ -1,11 +1,18 @@
 package actor
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
-// Down is what an actor is cast when a child that it monitors has ended: OnCast(b, actor.Down, func(c, state, e actor.Exit) error).
+// Down is cast to an actor when a child that it monitors or watches exits. Handle it with [OnCast].
 var Down = DefineCast[Exit]("actor.down")
 
-// monitor waits for the end of an incarnation, for an actor.
+// Up is cast to an actor when a child that it watches is running. The ref is pinned to the new
+// incarnation.
+var Up = DefineCast[Ref]("actor.up")
+
+// monitor is an actor's subscription to another child.
 type monitor struct {
 	by  *cell
 	key Key
@@ -16,9 +23,11 @@ type monitor struct {
 	cancel []func()
 }
 
-// Monitor tells this actor of the end of a child: it is cast one Down, when the incarnation that runs now has ended, on whatever node and
-// however, with its node too; at once when none runs. A pinned ref means that very incarnation. What the supervisor starts in its
-// place is monitored anew, if at all. The end of this actor ends it, and so does cancel.
+// Monitor casts one [Down] to this actor when the current or pinned incarnation of a child exits,
+// on any node and for any reason. If that incarnation is not running, the reason is [Gone]. The
+// monitor ends when cancel is called or this actor exits.
+//
+// For a child on another node, Monitor waits up to a second to look up its incarnation.
 func (c *Context) Monitor(child Ref) (cancel func()) {
 	m := &monitor{by: c.cell, key: child.Key(), inc: child.Incarnation()}
 	if !c.cell.own(m) {
@@ -35,7 +44,34 @@ func (c *Context) Monitor(child Ref) (cancel func()) {
 	return m.end
 }
 
-// then notes what ends the monitor.
+// Watch monitors a child across restarts and moves. It casts [Up] to this actor if the child is
+// running now, and then [Down] for every exit and Up for every start, in order. The child need not
+// exist yet. The watch ends when cancel is called or this actor exits.
+func (c *Context) Watch(child Ref) (cancel func()) {
+	s, m := c.cell.slot.sys, &monitor{by: c.cell, key: child.Key()}
+	if s.o.Observe == nil || !c.cell.own(m) {
+		return func() {}
+	}
+	m.then(s.o.Observe(m.key,
+		func(inc Incarnation) { m.send(Up.With(s.slot(m.key).ref(inc))) },
+		func(e Exit) { m.send(Down.With(e)) }))
+	return m.end
+}
+
+// send queues a notification, waiting for space in the mailbox.
+func (m *monitor) send(msg Message) {
+	for {
+		m.mu.Lock()
+		full := !m.over && m.by.postDuring(starting, running, envelope{Message: msg}) == ErrBusy
+		m.mu.Unlock()
+		if !full {
+			return
+		}
+		time.Sleep(timerRetry)
+	}
+}
+
+// then registers a cleanup function.
 func (m *monitor) then(cancel func()) {
 	m.mu.Lock()
 	over := m.over
@@ -46,7 +82,7 @@ func (m *monitor) then(cancel func()) {
 	}
 }
 
-// tell casts the end to the actor, once.
+// notify casts Down to the actor and ends the monitor.
 func (m *monitor) notify(e Exit) {
 	m.mu.Lock()
 	if m.over {
@@ -63,7 +99,7 @@ func (m *monitor) notify(e Exit) {
 	m.by.sendIn(0, 0, Down.With(e))
 }
 
-// end ends the monitor without a word.
+// end cancels the monitor.
 func (m *monitor) end() {
 	m.mu.Lock()
 	cancel := m.cancel
@@ -75,7 +111,7 @@ func (m *monitor) end() {
 	m.by.disown(m)
 }
 
-// monitor notes a monitor of an incarnation that is on this node; false when it is not.
+// monitor registers m if its target is a local incarnation.
 func (s *System) monitor(m *monitor) (cancel func(), here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,10 +130,10 @@ func (s *System) monitor(m *monitor) (cancel func(), here bool) {
 	}, true
 }
 
-// owned is what ends with an incarnation.
+// owned is a resource that ends with an incarnation.
 type owned interface{ end() }
 
-// own notes what is to end with the incarnation; false when that is over.
+// own ties o to the incarnation. It reports false if the incarnation has already exited.
 func (c *cell) own(o owned) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

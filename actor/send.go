@@ -7,39 +7,56 @@ import (
 )
 
 // cast queues a message for a child.
-func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, m Message) error {
-	c := sl.cell.Load()
-	if c == nil {
-		return s.castRemote(ctx, sl, inc, m)
+func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, from *cell, m Message) error {
+	c, last := sl.cell.Load(), running
+	switch {
+	case from != nil && from.slot == sl && !from.is(over):
+		c, last = from, interrupted // a handler may queue follow-up work during the drain
+	case c == nil:
+		self := From(ctx)
+		if self == nil || self.cell.slot != sl || self.cell.is(over) {
+			return s.castRemote(ctx, sl, inc, m)
+		}
+		c = self.cell
 	}
 	if inc != 0 && c.inc != inc {
 		return ErrStale
 	}
-	err := c.post(envelope{Message: m})
+	err := c.postDuring(starting, last, envelope{Message: m})
 	switch err {
 	case nil:
 	case ErrBusy:
 		s.busy.Add(1)
 	case errEnded:
+		if self := From(ctx); self != nil && self.cell == c {
+			return notRunning(inc) // waiting for its own successor would block the stop
+		}
 		return s.castRemote(ctx, sl, inc, m)
 	}
 	return err
 }
 
+// notRunning returns the error for a cast to a child that is not running.
+func notRunning(pinned Incarnation) error {
+	if pinned != 0 {
+		return ErrStale
+	}
+	return ErrGone
+}
+
 // castRemote casts to a child that is not running locally.
 func (s *System) castRemote(ctx context.Context, sl *slot, inc Incarnation, m Message) error {
-	gone := ErrGone
-	if inc != 0 {
-		gone = ErrStale
-	}
 	if s.o.Router == nil {
-		return gone
+		return notRunning(inc)
 	}
 	err := s.o.Router.Cast(ctx, sl.ref(inc), m)
-	if err != nil && errors.Is(err, ErrHere) {
-		return gone
+	switch {
+	case err == nil || !errors.Is(err, ErrHere):
+		return err
+	case sl.cell.Load() == nil:
+		return notRunning(inc)
 	}
-	return err
+	return s.cast(ctx, sl, inc, nil, m)
 }
 
 // call calls a local child. It returns errElsewhere if the Router must be used.
@@ -52,7 +69,7 @@ func (s *System) call(ctx context.Context, sl *slot, inc Incarnation, from *cell
 	for {
 		c := sl.cell.Load()
 		if c == nil {
-			if ch.waits(sl.key, 0) {
+			if ch != nil && ch.blocks(sl.current()) {
 				return nil, ErrDeadlock
 			}
 			if inc != 0 && s.o.Router == nil {
@@ -72,7 +89,7 @@ func (s *System) call(ctx context.Context, sl *slot, inc Incarnation, from *cell
 		switch {
 		case inc != 0 && c.inc != inc:
 			return nil, ErrStale
-		case ch.waits(sl.key, c.inc):
+		case ch.blocks(c):
 			return nil, ErrDeadlock
 		}
 		v, err := s.ask(ctx, c, deadline, ch, m)
@@ -150,6 +167,9 @@ func callRemote[R any](ctx context.Context, s *System, sl *slot, inc Incarnation
 		within, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		err = s.o.Router.Call(within, sl.ref(inc), m, from.chain().hops(), &r)
+	}
+	if _, failed := err.(*HandlerError); failed {
+		return r, false, err // it may wrap a context error of its own
 	}
 	if errors.Is(err, ErrHere) {
 		return r, true, nil

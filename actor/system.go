@@ -3,6 +3,7 @@ package actor
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -24,9 +25,16 @@ type Options struct {
 	Open func() bool
 	// Router sends messages to children on other nodes. If nil, calls wait for a local start.
 	Router Router
-	// Monitor calls notify once when a remote incarnation exits or is found not to be running,
-	// unless canceled first. It must not block. If nil, remote children are reported as Gone.
+	// Monitor calls notify once when a remote incarnation exits or is found not to be running, unless
+	// canceled first. If nil, remote children are reported as Gone.
 	Monitor func(child Ref, notify func(Exit)) (cancel func())
+	// Observe reports every start and exit of a child, in order, until canceled. The callbacks may
+	// block. If nil, Context.Watch reports nothing.
+	Observe func(child Key, up func(Incarnation), down func(Exit)) (cancel func())
+	// Passivate asks the cluster to stop an idle incarnation. If nil, actors never passivate.
+	Passivate func(ctx context.Context, k Key, inc Incarnation) error
+	// Logger backs Context.Logger. The default is slog.Default().
+	Logger *slog.Logger
 	// Keep durably stores a checkpoint. The highest seq wins. It returns ErrStale if the
 	// incarnation has been replaced. If nil, checkpoints are unsupported.
 	Keep func(ctx context.Context, k Key, inc Incarnation, seq uint64, state []byte) error
@@ -131,6 +139,9 @@ type slot struct {
 func NewSystem(o Options) *System {
 	if o.Registry == nil {
 		o.Registry = NewRegistry()
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
 	}
 	if o.CallTimeout == 0 {
 		o.CallTimeout = DefaultCallTimeout

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// timerRetry is the retry interval of a timer whose actor is starting or has a full mailbox.
+// timerRetry is the retry interval of a timer whose actor has a full mailbox.
 const timerRetry = 5 * time.Millisecond
 
 // timer sends a delayed message to its actor. At most one copy is in the mailbox at a time.
@@ -84,7 +84,7 @@ func (x *timer) put() bool {
 	if !x.queued.CompareAndSwap(false, true) {
 		return true
 	}
-	err := x.cell.post(envelope{Message: Message{timed.def, x}})
+	err := x.cell.postDuring(starting, running, envelope{Message: Message{timed.def, x}})
 	if err != nil {
 		x.queued.Store(false)
 	}

@@ -99,7 +99,7 @@ func begin(t testing.TB, b actor.Behavior, o actor.Options, state []byte, args [
 	registry := actor.NewRegistry()
 	registry.Register(watched{b})
 	o.Node, o.Registry, o.Watch, o.Router, o.Keep, o.CallTimeout = Node, registry, watch{a}, router{a}, a.keep, -1
-	o.Cluster, o.Monitor = a.cluster, a.monitor
+	o.Cluster, o.Monitor, o.Observe = a.cluster, a.monitor, a.observe
 	a.system = actor.NewSystem(o)
 	a.cluster.system = a.system
 	t.Cleanup(a.system.Close)

@@ -48,7 +48,7 @@ func TestWhatIsNoCheckpoint(t *testing.T) {
 		return struct{}{}, c.Checkpoint(strings.Repeat("x", n))
 	})
 	a := actortest.Start(t, b)
-	for n, words := range map[int]string{actor.MaxCheckpoint: "may have 65536", -1: "no JSON form"} {
+	for n, words := range map[int]string{actor.MaxCheckpoint: "limit is 65536", -1: "as JSON"} {
 		if _, err := actortest.Call(a, keep, n); err == nil || !strings.Contains(err.Error(), words) {
 			t.Errorf("%d: %v", n, err)
 		}

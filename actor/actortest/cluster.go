@@ -245,6 +245,23 @@ func (f *Cluster) StartChildArgs(_ context.Context, n supervisor.Name, args []js
 	return c.ID, nil
 }
 
+// GetOrStartChild supports supervisor.Handle.GetOrStart.
+func (f *Cluster) GetOrStartChild(_ context.Context, k supervisor.Key, args []json.RawMessage) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, err := f.findRunning(k.Supervisor)
+	switch {
+	case err != nil || p.child(k.Child) != nil:
+		return err
+	case p.spec.Strategy != supervisor.SimpleOneForOne:
+		return wrongStrategy(p)
+	}
+	c := p.spec.ChildTemplate.Make(k.Child, nil)
+	c.Args = append(c.Args, args...)
+	f.run(p, c)
+	return nil
+}
+
 func wrongStrategy(p *pool) error {
 	return &supervisor.Problem{Code: supervisor.CodeWrongStrategy, Supervisor: p.spec.Name, Strategy: p.spec.Strategy,
 		Detail: fmt.Sprintf("supervisor %q has strategy %s, which does not support this operation", p.spec.Name, p.spec.Strategy)}

@@ -25,8 +25,13 @@ func (a *Actor) monitor(child actor.Ref, notify func(actor.Exit)) (cancel func()
 	}
 }
 
-// Monitored returns the children that the actor monitors. They count as running until End is
-// called.
+// observe implements actor.Options.Observe. Tests simulate a start by casting actor.Up.
+func (a *Actor) observe(k actor.Key, _ func(actor.Incarnation), down func(actor.Exit)) (cancel func()) {
+	return a.monitor(a.system.Ref(k.Supervisor, k.Child), down)
+}
+
+// Monitored returns the children that the actor monitors or watches. They count as running until
+// End is called.
 func (a *Actor) Monitored() (children []actor.Ref) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -115,7 +115,11 @@ func (p *plan) append(b []byte, v reflect.Value, depth int) ([]byte, error) {
 		}
 		return b, nil
 	case asStruct:
-		return p.appendFields(append(b, tagStruct), v, depth)
+		out, err := p.appendFields(append(b, tagStruct), v, depth)
+		if err != nil && p.binary != nil && v.CanInterface() && errors.As(err, new(unsupportedError)) {
+			return p.binary.append(b, v)
+		}
+		return out, err
 	case asPointer:
 		if p.elem.nilable {
 			b = append(b, tagSome)

@@ -12,5 +12,6 @@
 // Each value starts with a tag byte. Struct fields are identified by their JSON names and omitted
 // when zero, so two versions of a program interoperate as long as the sender sets no field that the
 // receiver lacks. A struct with unexported state and JSON or text marshalers, such as big.Int or
-// netip.Addr, is encoded with those methods.
+// netip.Addr, is encoded with those methods. Protobuf messages and types with binary marshalers,
+// such as url.URL, use their own encoding when their fields cannot be encoded directly.
 package wire

@@ -39,8 +39,9 @@ type plan struct {
 	form      form
 	elem, key *plan
 	fields    []field
-	held      string // see describe
-	nilable   bool   // its zero value is written as nil
+	binary    *binaryCodec // fallback for a struct whose fields cannot be encoded
+	held      string       // see describe
+	nilable   bool         // its zero value is written as nil
 }
 
 // field is a field of a struct. One without a plan is not exported.
@@ -112,7 +113,10 @@ func newPlan(t reflect.Type, making map[reflect.Type]*plan) *plan {
 	case p.form == asStruct && !transparent(t, nil) && hasMarshalers(t):
 		p.form = asJSON
 	case p.form == asStruct:
-		p.fields = fieldsOf(t, making)
+		p.fields, p.binary = fieldsOf(t, making), binaryCodecOf(t)
+		if p.binary == protoCodec {
+			p.fields = slices.DeleteFunc(p.fields, isProtoCache)
+		}
 	}
 	switch t.Kind() {
 	case reflect.Slice, reflect.Map, reflect.Pointer, reflect.Interface:

@@ -109,6 +109,9 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 		}
 		return p.readMap(r, v, depth)
 	case asStruct:
+		if tag == tagBytes && p.binary != nil && v.CanInterface() {
+			return p.binary.read(r, v)
+		}
 		if tag != tagStruct {
 			return wrong()
 		}
@@ -130,7 +133,7 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 		}
 		b, err := r.bytes()
 		if err == nil {
-			err = unmarshal(b, v.Addr().Interface())
+			err = unmarshal(json.Unmarshal, b, v.Addr().Interface())
 		}
 		return err
 	case asTime:
@@ -155,14 +158,14 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 	return nil
 }
 
-// unmarshal calls json.Unmarshal and recovers from panics in custom unmarshalers.
-func unmarshal(b []byte, into any) (err error) {
+// unmarshal calls decode and recovers from panics in custom unmarshalers.
+func unmarshal(decode func([]byte, any) error, b []byte, into any) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("panic in unmarshaler: %.1000v", v)
 		}
 	}()
-	return json.Unmarshal(b, into)
+	return decode(b, into)
 }
 
 // cmpErr prefers a read error to a type mismatch.

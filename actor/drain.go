@@ -1,0 +1,88 @@
+package actor
+
+import (
+	"context"
+	"time"
+)
+
+// A graceful stop first drains the mailbox. The actor rejects new messages, except casts from its
+// own handlers and casts already in transit, and handles those it has accepted. The last quarter
+// of the shutdown timeout is reserved for Terminate.
+
+const (
+	// maxInterruptDelay limits how long a stop waits before it cancels the handler that was already
+	// running, and how long it waits for other nodes to release their reservations.
+	maxInterruptDelay = time.Second
+	// maxDrain limits the drain if there is no shutdown timeout, since an actor that keeps casting
+	// to itself never empties its mailbox.
+	maxDrain = time.Minute
+)
+
+// beginDrain starts the graceful stop of a running incarnation. mu is held.
+func (c *cell) beginDrain() {
+	c.extra().drainCtx.cell = c
+	c.end(draining, Shutdown, "", context.Canceled)
+}
+
+// limitDrain sets the deadlines of the drain for a shutdown timeout. mu is held.
+func (c *cell) limitDrain(timeout time.Duration) {
+	interrupt, limit := maxInterruptDelay, maxDrain
+	if timeout > 0 {
+		interrupt, limit = min(interrupt, timeout/4), timeout-timeout/4
+	}
+	advanceAfter := func(d time.Duration, p phase) *time.Timer {
+		return time.AfterFunc(d, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.advance(p)
+		})
+	}
+	c.more.drainTimers = append(c.more.drainTimers, advanceAfter(interrupt, interrupted), advanceAfter(limit, stopping))
+}
+
+// drained reports whether an empty mailbox completes the drain. mu is held.
+func (c *cell) drained() bool {
+	return c.is(interrupted) || c.is(draining) && len(c.more.reservations) == 0
+}
+
+// handlerContext returns the context for the next handler, or nil if no more handlers may run.
+func (c *cell) handlerContext() *Context {
+	switch phase(c.phase.Load()) {
+	case running:
+		return &c.ctx
+	case draining, interrupted:
+		return &c.more.drainCtx
+	}
+	return nil
+}
+
+// reservation is a remote node's permission to cast to an incarnation.
+type reservation struct{ revoke func() }
+
+// Reserve announces casts to the running incarnation, so that a graceful stop waits for those in
+// transit. revoke is called when the incarnation starts to stop, and must not block or call the
+// System. The caller calls release once it has posted its last cast. If the child is not running,
+// inc is 0.
+func (r *Room) Reserve(revoke func()) (inc Incarnation, release func()) {
+	c := r.slot.cell.Load()
+	if c == nil {
+		return 0, nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.is(running) {
+		return 0, nil
+	}
+	m, x := c.extra(), &reservation{revoke}
+	if m.reservations == nil {
+		m.reservations = map[*reservation]struct{}{}
+	}
+	m.reservations[x] = struct{}{}
+	return c.inc, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if delete(m.reservations, x); c.drained() {
+			c.schedule()
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package actor
+
+import (
+	"time"
+)
+
+// passivateRetry is the minimum interval between passivation requests of one incarnation.
+const passivateRetry = time.Second
+
+// PassivateAfter stops the actor gracefully once it has been idle for d. The child becomes passive:
+// it keeps its spec, names and checkpoint but uses no node, and the next call or cast starts it
+// again. Call PassivateAfter in init, and save the state with [Context.Checkpoint] in handlers or
+// in Terminate. A later call replaces the timeout, and a d of zero or less disables it.
+//
+// The actor is idle while it handles no messages and has no deferred replies, event subscriptions
+// or goroutines started with Go. Timers and monitors end with the incarnation and do not
+// reactivate it. The supervisor's strategy must be one_for_one or simple_one_for_one.
+func (c *Context) PassivateAfter(d time.Duration) {
+	cl := c.cell
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	m := cl.extra()
+	m.idle.stop()
+	m.idle = nil
+	if d > 0 && !cl.ending() && cl.slot.sys.o.Passivate != nil {
+		m.idle = &idleTimer{cell: cl, timeout: d, since: time.Now()}
+		m.idle.timer = time.AfterFunc(d, m.idle.fire)
+	}
+}
+
+// idleTimer requests passivation. Its fields are guarded by cell.mu.
+type idleTimer struct {
+	cell    *cell
+	timeout time.Duration
+	since   time.Time // when the mailbox last became empty
+	timer   *time.Timer
+	warned  bool
+}
+
+func (t *idleTimer) stop() {
+	if t != nil {
+		t.timer.Stop()
+	}
+}
+
+func (t *idleTimer) fire() {
+	c := t.cell
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.more
+	if c.ending() || m == nil || m.idle != t {
+		return
+	}
+	if c.busy || m.background > 0 || len(m.deferred) > 0 {
+		t.timer.Reset(max(t.timeout, timerRetry))
+		return
+	}
+	if left := t.timeout - time.Since(t.since); left > 0 {
+		t.timer.Reset(left)
+		return
+	}
+	// The cluster answers with an ordinary graceful stop, so messages that arrive meanwhile are
+	// still handled. It ignores the request while the supervisor is busy.
+	warned := t.warned
+	c.mu.Unlock()
+	err := c.slot.sys.o.Passivate(backgroundContext{c, stopping}, c.slot.key, c.inc)
+	if err != nil && !warned && !c.ending() {
+		c.ctx.Logger().Warn("passivation failed; will retry", "error", err)
+	}
+	c.mu.Lock()
+	if t.warned = err != nil; !c.ending() {
+		t.timer.Reset(max(t.timeout, passivateRetry))
+	}
+}
