@@ -53,6 +53,9 @@ func (c *MessageConn) Peer() sup.NodeName { return c.peer }
 // Parcels reports whether both ends support binary frames.
 func (c *MessageConn) Parcels() bool { return min(c.f.conn.parcels, c.f.conn.port.parcels) > 0 }
 
+// PeerFormat returns the newest format version that the remote node supports.
+func (c *MessageConn) PeerFormat() int { return c.f.conn.reads }
+
 // Send sends messages, blocking for at most the write timeout. On error, begun reports whether some
 // of them may have arrived.
 func (c *MessageConn) Send(m Messages) (begun bool, err error) { return c.send(m) }

@@ -12,6 +12,11 @@ type Place struct {
 	Node        sup.NodeName
 	Addr        string // RPC address
 	Incarnation actor.Incarnation
+	// Transitional means that the incarnation is starting or stopping. Only its node knows whether
+	// it accepts messages.
+	Transitional bool
+	// OnDemand means that the child may be passive, and that Find activates it.
+	OnDemand bool
 }
 
 // Directory locates children. Its errors wrap actor.ErrGone, actor.ErrNotActor or a context error.
@@ -23,7 +28,8 @@ type Directory interface {
 	// Find waits for a running incarnation newer than not. It reports false if woken is closed
 	// first, and returns ErrGone if the child does not exist.
 	Find(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (Place, bool, error)
-	// Ask queries the leader. It returns ErrGone if the child is not running.
+	// Ask queries the leader. It returns ErrGone if the child is not running, along with a Place
+	// that may be Transitional or OnDemand.
 	Ask(ctx context.Context, k actor.Key) (Place, error)
 	// Missed invalidates the cached location of an incarnation.
 	Missed(k actor.Key, inc actor.Incarnation)

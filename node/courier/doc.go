@@ -15,6 +15,7 @@
 //   - Messages from one goroutine to one incarnation stay in order (S42). There is one stream per
 //     peer, and the receiver finishes an old stream before it reads a new one.
 //   - No reply leaves a node after its lease has expired (A2).
+//   - A graceful stop waits for the casts in transit (reservation.go).
 //   - All queues are bounded. Senders track a flow-control window per child, so a full remote
 //     mailbox yields ErrBusy. Casts lost in transit are counted.
 //

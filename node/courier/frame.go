@@ -17,15 +17,19 @@ const (
 	frameAge           = 4 // microseconds that the batch spent in the send queue
 	frameCast          = 5
 	frameCall          = 6
-	frameCancel        = 7 // id of a call whose caller has given up
-	frameWindowRequest = 8 // requests a window update for a child
+	frameCancel        = 7  // id of a call whose caller has given up
+	frameWindowRequest = 8  // requests a window update for a child
+	frameReserve       = 9  // child number; see reservation.go
+	frameRelease       = 10 // key, incarnation
 )
 
 // Frame types from receiver to sender.
 const (
-	frameReply  = 1
-	frameMissed = 2 // the child does not run there
-	frameWindow = 3
+	frameReply    = 1
+	frameMissed   = 2 // the child does not run there
+	frameWindow   = 3
+	frameReserved = 4 // key, incarnation or 0, mailbox size
+	frameRevoke   = 5 // key, incarnation
 )
 
 var errFrame = errors.New("malformed message frame")
@@ -205,7 +209,7 @@ type answer struct {
 	verdict rpc.Verdict
 	value   // set for VerdictReply; other verdicts use the fields below
 	text    string
-	stack   string // of a panic
+	stack   string // a panic's stack, or the space-separated actor.ErrorNames of a handler's error
 	// cause is the result of actor.CauseOf.
 	cause uint8
 }

@@ -41,6 +41,9 @@ func (s *oldStream) Write(frames []byte) error {
 			var l request
 			p.request(what == frameCall, &l)
 			old := rpc.Message{ID: l.id, Key: sup.KeyOf(s.children[l.child]), Inc: uint64(l.inc), Type: s.types[l.typ], Value: l.json}
+			if l.json == nil { // from a typed client; the peer would read a missing value as null
+				old.Value = []byte("unsupported encoding")
+			}
 			if l.left > 0 {
 				if old.Left = int64(l.left - age); old.Left <= 0 {
 					continue // its caller is about to give up

@@ -54,13 +54,15 @@ type peerConn struct {
 	lastN    uint64
 	era      int // incremented by forget
 
-	calls  map[uint64]*pendingCall
-	sweeps bool   // sweep is active
-	last   uint64 // id of the newest call
-	sent   uint64 // id of the newest call that may have left this node
-	conn   stream
-	failed time.Time // time of the last failed dial
-	why    error
+	calls    map[uint64]*pendingCall
+	sweeps   bool   // sweep is active
+	last     uint64 // id of the newest call
+	sent     uint64 // id of the newest call that may have left this node
+	conn     stream
+	reserves bool      // the peer supports reservations
+	stalled  bool      // a reservation timed out; casts do not wait until the peer responds
+	failed   time.Time // time of the last failed dial
+	why      error
 }
 
 // load measures a batch of frames.
@@ -88,13 +90,21 @@ func (l *peerConn) load() (posted uint64, queued, calls int) {
 	return l.posted, l.waits.messages, len(l.calls)
 }
 
-// cast queues a cast. It blocks only if the window is exhausted.
+// dialError returns the error of a dial that failed just now. mu is held.
+func (l *peerConn) dialError() error {
+	if l.conn == nil && time.Since(l.failed) < retryEvery {
+		return fmt.Errorf("%w: %w", actor.ErrNoNode, l.why)
+	}
+	return nil
+}
+
+// cast queues a cast. It blocks only for a reservation or a window update.
 func (l *peerConn) cast(ctx context.Context, r *route, m *message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		if l.conn == nil && time.Since(l.failed) < retryEvery {
-			return fmt.Errorf("%w: %w", actor.ErrNoNode, l.why)
+		if err := l.reserve(ctx, r, m.to); err != nil {
+			return err
 		}
 		x := l.window(r, m.to)
 		if l.protocol == cbor || x.hasRoom() {
@@ -123,6 +133,7 @@ func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value [
 	l.mu.Lock()
 	x := r.window
 	if x == nil || x.era != l.era || x.typ != typ || x.inc != inc || l.conn == nil || l.protocol != frames || !x.hasRoom() ||
+		l.reserves && x.reserved == 0 ||
 		l.waits.messages+l.inFlight.messages >= MaxQueued || len(l.out)+l.inFlight.bytes > MaxQueuedBytes-quickValue || len(value) > quickValue {
 		l.mu.Unlock()
 		return false
@@ -189,11 +200,8 @@ func (l *peerConn) put(x *window, m *message, id uint64, deadline time.Time) err
 	if n := l.waits.messages + l.inFlight.messages; n >= MaxQueued || n > 0 && len(l.out)+l.inFlight.bytes+m.size() > MaxQueuedBytes {
 		return actor.ErrBusy
 	}
-	if !l.runs {
-		if !l.c.start(l.run) {
-			return actor.ErrClosed
-		}
-		l.runs = true
+	if err := l.ensureRunning(); err != nil {
+		return err
 	}
 	post := request{id: id, child: x.number, typ: l.typeNumber(m.typ), inc: m.to.Incarnation(), chain: m.chain, value: m.value}
 	l.begin()
@@ -205,6 +213,15 @@ func (l *peerConn) put(x *window, m *message, id uint64, deadline time.Time) err
 	rpc.EndParcel(l.out, at)
 	l.waits.messages++
 	l.posted++
+	return nil
+}
+
+// ensureRunning starts the connection's goroutine if necessary. mu is held.
+func (l *peerConn) ensureRunning() error {
+	if !l.runs && !l.c.start(l.run) {
+		return actor.ErrClosed
+	}
+	l.runs = true
 	return nil
 }
 

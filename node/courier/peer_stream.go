@@ -59,9 +59,9 @@ func (l *peerConn) open(conn stream) error {
 	}
 	l.modern.Store(l.protocol == frames)
 	l.conn, l.failed, l.why = conn, time.Time{}, nil
-	if l.protocol == cbor {
-		l.wakeAll() // legacy peers send no window updates
-	}
+	modern, ok := conn.(*rpc.MessageConn)
+	l.reserves, l.stalled = ok && modern.PeerFormat() >= reservationFormat, false
+	l.wakeAll() // what senders wait for depends on the protocol
 	return nil
 }
 
@@ -191,6 +191,14 @@ func (l *peerConn) handleFrame(b []byte) error {
 		k := p.key()
 		if at, ok := l.c.dir.Known(k); ok && at.Node == l.t.node {
 			l.c.dir.Missed(k, at.Incarnation)
+		}
+	case frameReserved:
+		if k, inc, mailbox := p.key(), p.uint(), p.uint(); !p.bad {
+			l.reserved(k, actor.Incarnation(inc), mailbox)
+		}
+	case frameRevoke:
+		if k, inc := p.key(), p.uint(); !p.bad {
+			l.revoked(k, actor.Incarnation(inc))
 		}
 	case frameWindow:
 		k, taken, size, asked := p.key(), p.uint(), p.uint(), p.byte() != 0

@@ -30,11 +30,12 @@ type receiver struct {
 	over       chan struct{} // closed when nothing more is read
 
 	// Owned by the reader:
-	children []*child // by their numbers
-	types    []*kind
-	age      time.Duration
-	casting  *child // has buffered casts that are not in its mailbox yet
-	last     bool   // the current frame is the last of its batch
+	children     []*child // by their numbers
+	types        []*kind
+	age          time.Duration
+	casting      *child // has buffered casts that are not in its mailbox yet
+	last         bool   // the current frame is the last of its batch
+	reservations map[actor.Key]*reservation
 	inlineState
 
 	mu     sync.Mutex // guards what follows
@@ -74,7 +75,7 @@ func (c *Courier) Serve(conn *rpc.MessageConn) {
 
 func newReceiver(c *Courier, peer sup.NodeName, conn stream) *receiver {
 	in := &receiver{c: c, peer: peer, conn: conn, kick: make(chan struct{}, 1), room: make(chan struct{}, 1), writerDone: make(chan struct{}),
-		over: make(chan struct{}), calls: map[uint64]actor.Delivered{}}
+		over: make(chan struct{}), calls: map[uint64]actor.Delivered{}, reservations: map[actor.Key]*reservation{}}
 	in.timer = time.AfterFunc(longTurn, in.watchdog)
 	in.timer.Stop()
 	return in
@@ -137,6 +138,9 @@ func (in *receiver) follow() {
 
 // leave marks the end of reading.
 func (in *receiver) leave() {
+	for _, res := range in.reservations {
+		res.release()
+	}
 	close(in.over)
 	in.c.mu.Lock()
 	defer in.c.mu.Unlock()
@@ -219,6 +223,16 @@ func (in *receiver) handleFrame(b []byte) error {
 		in.mu.Unlock()
 		if known {
 			in.c.giveUp(d)
+		}
+	case frameReserve:
+		i := p.uint()
+		if p.end() != nil || i >= uint64(len(in.children)) {
+			return errFrame
+		}
+		return in.reserve(in.children[i])
+	case frameRelease:
+		if k, inc := p.key(), p.uint(); p.end() == nil {
+			return in.release(k, actor.Incarnation(inc))
 		}
 	case frameWindowRequest:
 		if i := p.uint(); i < uint64(len(in.children)) {

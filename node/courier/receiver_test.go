@@ -217,4 +217,5 @@ func FuzzWhatALineHears(f *testing.F) {
 // nowhere is a directory of nothing.
 type nowhere struct{ Directory }
 
-func (nowhere) Known(actor.Key) (Place, bool) { return Place{}, false }
+func (nowhere) Known(actor.Key) (Place, bool)       { return Place{}, false }
+func (nowhere) Missed(actor.Key, actor.Incarnation) {}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -67,6 +68,27 @@ func (c *Courier) route(to actor.Ref, at Place, version uint64) *route {
 	return r
 }
 
+// current is like known, but ignores a route that is older than the caller's knowledge: not has
+// exited, and a pinned incarnation has started.
+func (c *Courier) current(to *actor.Ref, not actor.Incarnation) *route {
+	_, pinned := to.Aim()
+	if r := c.known(to); r != nil && r.at.Incarnation > not && r.at.Incarnation >= pinned {
+		return r
+	}
+	return nil
+}
+
+// blockedInTransition reports whether the callee is in the chain while it starts or stops. Waiting
+// for it to run would deadlock.
+func (c *Courier) blockedInTransition(ctx context.Context, m *message) bool {
+	i := slices.IndexFunc(m.chain, func(h actor.Hop) bool { return h.Key == m.to.Key() })
+	if i < 0 {
+		return false
+	}
+	at, _ := c.dir.Ask(ctx, m.to.Key())
+	return at.Transitional && at.Node != c.node && at.Incarnation == m.chain[i].Incarnation
+}
+
 // find waits for an incarnation newer than not. Pinned refs do not wait.
 func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation) (*route, error) {
 	if to.Incarnation() != 0 {
@@ -91,24 +113,35 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 	}
 }
 
-// ask looks up a child without waiting for it to restart.
+// ask looks up an incarnation newer than not. It waits only for an on-demand child.
 func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) (*route, error) {
-	if _, bounded := ctx.Deadline(); !bounded {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, askTimeout)
+	lookup, cancel := withDefaultTimeout(ctx, askTimeout)
+	defer cancel()
+	at, err := c.dir.Ask(lookup, to.Key())
+	pinned := to.Incarnation()
+	switch here, runsHere := to.Place().Here(); {
+	case runsHere && (pinned == 0 || pinned == here):
+		return nil, actor.ErrHere
+	case at.OnDemand && pinned == 0 && (err != nil || at.Incarnation <= not || at.Node == c.node):
+		ctx, cancel := withDefaultTimeout(ctx, actor.DefaultCallTimeout)
 		defer cancel()
-	}
-	at, err := c.dir.Ask(ctx, to.Key())
-	if err == nil && (at.Incarnation <= not || at.Node == c.node) {
+		return c.find(ctx, to, not)
+	case (err == nil || at.Transitional) && at.Incarnation > not && at.Node != c.node:
+		return c.route(to, at, 0), nil
+	case err == nil:
 		err = actor.ErrGone // the directory has not seen the exit yet
 	}
-	switch {
-	case err == nil:
-		return c.route(to, at, 0), nil
-	case to.Incarnation() != 0 && errors.Is(err, actor.ErrGone):
+	if pinned != 0 && errors.Is(err, actor.ErrGone) {
 		return nil, actor.ErrStale
 	}
 	return nil, err
+}
+
+func withDefaultTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if _, bounded := ctx.Deadline(); bounded {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, d)
 }
 
 // timeoutError returns ctx's error, with why attached to a timeout.

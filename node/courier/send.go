@@ -22,7 +22,7 @@ type message struct {
 	deadline time.Time // for calls; zero = only the context's
 
 	of     actor.Message // the message to encode
-	buffer *[]byte       // backs value.wire; nil if value is already JSON
+	buffer *[]byte       // backs value.wire; nil if value is already encoded
 	wait   *pendingCall  // reusable state of the previous attempt, or nil
 }
 
@@ -75,34 +75,57 @@ func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error
 // CastJSON casts a JSON message to a child on any node. It returns the errors of CastMessage.Cast.
 // An invalid type or value is reported only for a local child.
 func (c *Courier) CastJSON(ctx context.Context, to actor.Ref, in actor.Incoming) error {
-	err := c.system.CastJSON(to, in)
-	if !errors.Is(err, actor.ErrGone) {
-		return err
-	}
-	return c.cast(ctx, &message{to: c.system.Bind(to), typ: in.Type, value: ofJSON(in)})
-}
-
-// ofJSON is the value of a message that came as JSON.
-func ofJSON(in actor.Incoming) value { return value{json: append([]byte{}, in.Value...)} }
-
-func (c *Courier) cast(ctx context.Context, m *message) error {
-	r := c.known(&m.to)
-	if r == nil {
-		var err error
-		if r, err = c.ask(ctx, m.to, 0); err != nil {
-			if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-				err = fmt.Errorf("%w: %w", actor.ErrNoNode, err)
-			}
+	for {
+		err := c.system.CastJSON(to, in)
+		if !notHere(err) {
+			return err
+		}
+		err = c.cast(ctx, &message{to: c.system.Bind(to), typ: in.Type, value: valueOf(in)})
+		if !errors.Is(err, actor.ErrHere) {
 			return err
 		}
 	}
-	if _, inc := m.to.Aim(); inc != 0 && inc != r.at.Incarnation {
-		return actor.ErrStale
+}
+
+// notHere reports whether a local delivery failed because the incarnation is not on this node.
+func notHere(err error) bool { return err == actor.ErrGone || err == actor.ErrStale }
+
+// valueOf returns the value of a message that is already encoded.
+func valueOf(in actor.Incoming) value {
+	if in.Wire != nil {
+		return value{wire: in.Wire}
 	}
-	if err := m.write(r.peerConn); err != nil {
-		return err
+	return value{json: append([]byte{}, in.Value...)}
+}
+
+// cast queues a cast for the child's node. If the location is outdated, it tries a newer one.
+func (c *Courier) cast(ctx context.Context, m *message) (err error) {
+	var not actor.Incarnation
+	for {
+		r, previous := c.current(&m.to, not), err
+		if r == nil {
+			switch r, err = c.ask(ctx, m.to, not); {
+			case err == nil:
+			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+				return fmt.Errorf("%w: %w", actor.ErrNoNode, err)
+			case errors.Is(previous, actor.ErrNoNode) && err != actor.ErrHere:
+				return previous
+			default:
+				return err
+			}
+		}
+		if _, inc := m.to.Aim(); inc != 0 && inc != r.at.Incarnation {
+			return actor.ErrStale
+		}
+		if err := m.write(r.peerConn); err != nil {
+			return err
+		}
+		if err = r.peerConn.cast(ctx, r, m); err != errNotRunning && !errors.Is(err, actor.ErrNoNode) {
+			return err
+		}
+		not = r.at.Incarnation
+		c.dir.Missed(m.to.Key(), not)
 	}
-	return r.peerConn.cast(ctx, r, m)
 }
 
 // Call implements actor.Router.
@@ -146,11 +169,15 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 			if !actor.Undelivered(err) {
 				return raw, err
 			}
-		} else if !errors.Is(err, actor.ErrGone) {
+		} else if !notHere(err) {
 			return nil, err
 		}
-		a, err := c.deliver(ctx, &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: ofJSON(in)})
-		if !errors.Is(err, actor.ErrHere) {
+		a, err := c.deliver(ctx, &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: valueOf(in)})
+		switch {
+		case errors.Is(err, actor.ErrHere):
+		case in.Wire != nil:
+			return a.wire, err
+		default:
 			return a.json, err
 		}
 	}
@@ -161,12 +188,15 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error) {
 	var not actor.Incarnation // is known not to run
 	for {
-		r := c.known(&m.to)
-		if r == nil || r.at.Incarnation <= not {
+		r := c.current(&m.to, not)
+		if r == nil {
 			if _, has := ctx.Deadline(); !has && !m.deadline.IsZero() { // only the slow path needs a timer
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithDeadline(ctx, m.deadline)
 				defer cancel()
+			}
+			if c.blockedInTransition(ctx, m) {
+				return a, actor.ErrDeadlock
 			}
 			if r, err = c.find(ctx, m.to, not); err != nil {
 				return a, err

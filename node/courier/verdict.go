@@ -3,6 +3,7 @@ package courier
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/rpc"
@@ -25,7 +26,7 @@ func answered(id uint64, v value, err error) answer {
 	case err == nil:
 		a.verdict, a.text = rpc.VerdictAnswer, tooLong(v.size())
 	case errors.As(err, &failed): // first, as it may wrap any other
-		a.verdict, a.text = rpc.VerdictFailed, failed.Text
+		a.verdict, a.text, a.stack = rpc.VerdictFailed, failed.Text, strings.Join(actor.ErrorNames(failed.Err), " ")
 	case actor.Undelivered(err), errors.Is(err, actor.ErrGone):
 		a.verdict = rpc.VerdictUndelivered
 	case errors.As(err, &panicked):
@@ -82,7 +83,11 @@ func (a *answer) err(node sup.NodeName, k actor.Key, typ string) error {
 	case rpc.VerdictTimeout:
 		return actor.ErrTimeout
 	case rpc.VerdictFailed:
-		return &actor.HandlerError{Node: string(node), Key: k, Type: typ, Text: a.text, Err: actor.Cause(a.cause)}
+		cause := actor.ErrorFromNames(strings.Fields(a.stack))
+		if cause == nil {
+			cause = actor.Cause(a.cause) // older nodes send no names
+		}
+		return &actor.HandlerError{Node: string(node), Key: k, Type: typ, Text: a.text, Err: cause}
 	case rpc.VerdictPanic:
 		return &actor.PanicError{Key: k, Type: typ, Value: a.text, Stack: a.stack}
 	case rpc.VerdictUnknown:

@@ -19,6 +19,9 @@ type window struct {
 	size   uint64 // 0 = unlimited
 	full   bool   // the peer confirmed that the mailbox is full
 
+	reserved actor.Incarnation // 0 = no reservation
+	pending  *pendingReservation
+
 	// Cached frame header of the previous cast:
 	head []byte
 	typ  string
@@ -120,9 +123,10 @@ func (l *peerConn) forget() {
 	l.era++
 }
 
-// wakeAll wakes all senders that wait for a window update.
+// wakeAll wakes all senders that wait for a window update or a reservation.
 func (l *peerConn) wakeAll() {
 	for _, x := range l.children {
+		x.settle(false)
 		x.wake()
 	}
 }
