@@ -284,7 +284,7 @@ func TestAnIDOfAnotherHistoryIsTold(t *testing.T) {
 		{"/v1/events?consistency=stale&since=" + foreign, "*/*"}, {"/v1/events?since=" + foreign, "text/event-stream"},
 	} {
 		w := f.ask(http.MethodGet, c.path, "", "Accept: "+c.accept)
-		if w.Code != http.StatusGone || !strings.Contains(w.Body.String(), "of another history") || !strings.Contains(strings.ReplaceAll(w.Body.String(), " ", ""), `"bound":1`) {
+		if w.Code != http.StatusGone || !strings.Contains(w.Body.String(), "from another cluster") || !strings.Contains(strings.ReplaceAll(w.Body.String(), " ", ""), `"bound":1`) {
 			t.Errorf("%s: %d %s", c.path, w.Code, w.Body)
 		}
 	}
@@ -293,7 +293,7 @@ func TestAnIDOfAnotherHistoryIsTold(t *testing.T) {
 
 	s := serve(t, f.handler)
 	_, in := lines(t, s, "Last-Event-ID: "+foreign)
-	if !in.Scan() || in.Text() != "event: gap" || !in.Scan() || !strings.Contains(in.Text(), "of another history") {
+	if !in.Scan() || in.Text() != "event: gap" || !in.Scan() || !strings.Contains(in.Text(), "from another cluster") {
 		t.Errorf("it begins with %q", in.Text())
 	}
 	ids(t, in, 1, newest)

@@ -196,7 +196,7 @@ func TestRule_S36_WhatCameOfAMessageIsAnsweredAgain(t *testing.T) {
 		}
 		got := <-keyed(ctx, key, "desk.long", value, n)
 		if kept := size+2 <= fsm.MaxReply; kept && len(got.reply) != size+2 ||
-			!kept && (code(got.err) != sup.CodeOutcomeUnknown || !strings.Contains(got.err.Error(), "was carried out, and its answer of 65537 bytes is not kept")) {
+			!kept && (code(got.err) != sup.CodeOutcomeUnknown || !strings.Contains(got.err.Error(), "its reply of 65537 bytes was not kept")) {
 			t.Errorf("an answer of %d bytes again: %d, %v", size+2, len(got.reply), got.err)
 		}
 	}

@@ -262,7 +262,7 @@ func TestWhoFollowsAnotherHistoryIsToldSo(t *testing.T) {
 		}
 		err = n.Follow(ctx, newest+900, func(sup.Event) error { return nil })
 		var gap *sup.EventsCompactedError
-		if !errors.As(err, &gap) || gap.Oldest != 1 || !strings.Contains(err.Error(), "of another history") {
+		if !errors.As(err, &gap) || gap.Oldest != 1 || !strings.Contains(err.Error(), "from another cluster") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

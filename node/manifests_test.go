@@ -59,7 +59,7 @@ func TestWhatDiffersFromTheConfigFileIsToldOf(t *testing.T) {
 	if _, err := n.ApplyManifest(ctx, sleeping("/usr/bin/sleep")); err != nil {
 		t.Fatal(err)
 	}
-	const want = "supervisor pool is not as the file says (to do: restart w1 (args)): supnode apply --config /etc/supnode/n1.yaml"
+	const want = "supervisor pool differs from the config file (pending: restart w1 (args)): supnode apply --config /etc/supnode/n1.yaml"
 	if apart := n.Status().Apart; len(apart) != 1 || apart[0] != want {
 		t.Errorf("%q, want %q", apart, want)
 	}

@@ -172,11 +172,11 @@ func (c *cluster) converse(ctx context.Context, t *testing.T, n *node.Node, to s
 	}
 	for in, words := range map[[2]string][]string{
 		{"desk.alien", "1"}:            {"type", "desk.alien", to},
-		{"desk.add", `"x"`}:            {"value", "desk.add", "the value is a JSON string, and a Go int is wanted"},
-		{"desk.ask", `{"n": "x"}`}:     {"value", "n is a JSON string, and a Go int is wanted"},
+		{"desk.add", `"x"`}:            {"value", "desk.add", "the value is a JSON string, expected Go type int"},
+		{"desk.ask", `{"n": "x"}`}:     {"value", "n is a JSON string, expected Go type int"},
 		{"desk.ask", `{"m": 1}`}:       {"value", `unknown field "m"`},
 		{"desk.note", `1`}:             {"type", "as a call: it is a cast"},
-		{"desk with a blank", `1`}:     {"the name of the type is bad"},
+		{"desk with a blank", `1`}:     {"invalid message type"},
 		{"desk.ask", `{"next": [{}]}`}: nil, // a ref that names nobody
 	} {
 		_, err := n.CallChild(ctx, inPool(to), jsonCall(in[0], in[1]), 0, "")

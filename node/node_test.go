@@ -85,7 +85,7 @@ func TestARemovedLogIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	ready := c.nodes["n1"].Ready()
-	if said := fmt.Sprint(ready.Checks); ready.Ready || !strings.Contains(said, "raft.db was removed while this process uses it") {
+	if said := fmt.Sprint(ready.Checks); ready.Ready || !strings.Contains(said, "raft.db was removed while in use") {
 		t.Errorf("ready: %v, %s", ready.Ready, said)
 	}
 }

@@ -161,7 +161,7 @@ func TestARequestThatIsGivenUpSaysWhatItWaitedFor(t *testing.T) {
 	go func() { _, err := follower.StartChild(ctx, "pool/sub", child("last", "n1")); answer <- err }()
 	await.True(t, "the leader to have the request", func() bool { return waits() == 1 })
 	c.stop(follower.Name())
-	if err := <-answer; code(err) != sup.CodeOutcomeUnknown || !strings.Contains(err.Error(), "shutting down; a leader had the request before") {
+	if err := <-answer; code(err) != sup.CodeOutcomeUnknown || !strings.Contains(err.Error(), "shutting down; a leader received the request") {
 		t.Errorf("%v", err)
 	}
 }

@@ -50,7 +50,7 @@ func TestABackupIsOneFileThatIsChecked(t *testing.T) {
 		if status != 1 || out != "" {
 			t.Errorf("%s: status %d: %s", name, status, out)
 		}
-		wantWords(t, said, file+" can't be used: ")
+		wantWords(t, said, "cannot restore "+file)
 	}
 	later := bytes.Clone(whole)
 	later[len("SUPNSNAP")]++ // the version of the state

@@ -101,7 +101,7 @@ func TestEachFieldOfTheConfigWrongInTurn(t *testing.T) {
 		"not YAML":                {"admin:\n", "admin: }\n", "", []string{"this is not valid YAML"}},
 		"an empty file":           {goodConfig, "", "1:1", []string{"node.name is missing"}},
 		"a file that is no file":  {goodConfig, "\x00\xff\x80", "", []string{"not"}},
-		"an agent without listen": {"  name: n1\n", "  name: a9\n", "", []string{"one of the two names is mistyped"}},
+		"an agent without listen": {"  name: n1\n", "  name: a9\n", "", []string{"one of the names is mistyped"}},
 	} {
 		t.Run(field, func(t *testing.T) {
 			if !strings.Contains(goodConfig, c.old) {

@@ -95,7 +95,7 @@ func TestALeaderWhoseDiskHangsIsSucceeded(t *testing.T) {
 	}
 	await.Nil(t, "readyz to say that the disk hangs", func() error {
 		a, err := try(t.Context(), "GET", w.url("n1", "/readyz"), "")
-		if err == nil && (a.status != 503 || !strings.Contains(a.body, "it hangs: a write to ") || !strings.Contains(a.body, " behind")) {
+		if err == nil && (a.status != 503 || !strings.Contains(a.body, "stalled: a write to ") || !strings.Contains(a.body, " behind")) {
 			err = fmt.Errorf("%d %s", a.status, a.body)
 		}
 		return err
@@ -127,7 +127,7 @@ func TestLeadershipIsNotOfferedToAServerThatHangs(t *testing.T) {
 		if status != 1 {
 			t.Errorf("status %d", status)
 		}
-		wantWords(t, said, "the leadership stays with "+leader, others[0]+" did not answer within 500ms")
+		wantWords(t, said, "leadership transfer failed; "+leader, others[0]+" did not answer within 500ms")
 	}
 	w.outlast(t, others[1])
 	unharmed()

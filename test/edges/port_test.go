@@ -95,7 +95,7 @@ func TestAServerThatTheLeaderDoesNotReach(t *testing.T) {
 	}
 	nowhere := machine.Addr()
 	restart("listen: "+addr, "listen: "+machine.Addr(), addr, nowhere)
-	want := leader + " is reached and leads, but does not reach this node at " + nowhere
+	want := leader + " is the leader but cannot reach this node at " + nowhere
 	await.True(t, "it says that nobody reaches it", func() bool {
 		a, err := try(ctx, "GET", w.url(moved.Name, "/readyz"), "")
 		return err == nil && a.status == 503 && strings.Contains(a.body, want)

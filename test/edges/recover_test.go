@@ -132,7 +132,7 @@ func TestAMajorityIsLostForGood(t *testing.T) {
 		t.Errorf("%+v, %v", is, err)
 	}
 	w.check(t, w.Node("n1").Start())
-	w.endsSaying(t, "n1", "n2 was declared lost, and answers", "take the recovery back")
+	w.endsSaying(t, "n1", "n2 was declared lost but is reachable", "take the recovery back")
 	kept, err := filepath.Glob(filepath.Join(data, "raft-before-recovery-*"))
 	if err != nil || len(kept) != 1 || !strings.Contains(out, kept[0]) {
 		t.Fatalf("%v, %v; it said\n%s", kept, err, out)
@@ -187,7 +187,7 @@ func TestABackupIsPutBack(t *testing.T) {
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, damaged+" can't be used")
+	wantWords(t, said, "cannot restore "+damaged)
 	for _, name := range []string{"n1", "n2"} {
 		w.check(t, w.Node(name).Start())
 	}
@@ -210,7 +210,7 @@ func TestABackupIsPutBack(t *testing.T) {
 	w.check(t, w.Node("n3").Start())
 	w.runs(t, "n3")
 	w.check(t, w.Node("n1").Start())
-	w.endsSaying(t, "n1", "n3 was declared lost, and answers")
+	w.endsSaying(t, "n1", "n3 was declared lost but is reachable")
 	w.killAll(t, "n3")
 	w.check(t, w.Node("n1").Start())
 	w.has(t, "n1", "steady")
