@@ -1,6 +1,5 @@
-// Package childlog reads the log of a command as one stream, wherever its incarnations ran: it follows the child from node to node,
-// and notes for a person what happened to it in between. It knows no connections: a Source gives it records of the child and pages
-// of the files.
+// Package childlog reads a command's log as one stream across restarts and moves between nodes,
+// with notes about those events. It reaches the cluster only through a [Source].
 package childlog
 
 import (
@@ -11,43 +10,44 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Query asks for a child's output.
+// Query selects part of a child's output.
 type Query struct {
 	Supervisor sup.Name
 	Child      sup.ChildID
-	Node       sup.NodeName // read there, and stay there; empty = where the child runs or ran last
+	Node       sup.NodeName // read only this node; default: where the child runs or last ran
 	Lines      int          // begin that many lines before the end; at most guardian.MaxLogLines
-	After      string       // begin where a Piece said that one would go on, in place of Lines
-	Follow     bool         // go on with what is written, wherever the child runs
-	Times      bool         // the time before each line
+	After      string       // resume at a Piece's After; overrides Lines
+	Follow     bool         // wait for new output, on any node
+	Times      bool         // prefix each line with its timestamp
 }
 
-// Piece is a piece of a child's log: output; or a note for a person, of what happened to the child; or a sign of life.
+// Piece is output, a note about the child, or a keepalive.
 type Piece struct {
 	Data        []byte
 	Note        string
 	Node        sup.NodeName // where Data was read
 	Incarnation uint64       // that ran there
-	// After is where to go on behind this piece; empty = where the former one said.
+	// After is the position at which to resume. If it is empty, the previous position still
+	// applies.
 	After string
 }
 
 // Reader reads a log piece by piece.
 type Reader interface {
-	// Next waits for a piece; a sign of life comes at least every few seconds. io.EOF is the end.
+	// Next returns the next piece, or io.EOF. An idle stream yields a keepalive every few seconds.
 	Next(ctx context.Context) (Piece, error)
 }
 
-// Wait is how long a node waits for output before it answers that there is none.
+// Wait is the long-poll timeout of a read.
 const Wait = time.Second
 
-// Source is where a stream gets what it shows.
+// Source provides child records and log pages.
 type Source interface {
-	// Child looks at a child's record; stale: as this node knows it.
+	// Child returns a child's record, from the local replica if stale is set.
 	Child(ctx context.Context, k sup.Key, stale bool) (Record, error)
 	// Read reads a part of a log at a node.
 	Read(ctx context.Context, at sup.NodeName, q guardian.LogRead) (guardian.LogPage, error)
-	// Others are the other nodes that have a log of the child, as far as they answer, the one that was written last first.
+	// Others lists the other reachable nodes that have a log of the child, most recent first.
 	Others(ctx context.Context, k sup.Key, than sup.NodeName) []string
 }
 
@@ -55,8 +55,8 @@ type Source interface {
 type Record struct {
 	Behavior string
 	Status   sup.Status
-	Node     sup.NodeName    // empty = it has no place now
-	Last     sup.NodeName    // where its init returned last; empty = nowhere yet
+	Node     sup.NodeName    // empty if the child is not placed
+	Last     sup.NodeName    // where it last started, if anywhere
 	Inc      sup.Incarnation // on Node
 	Exit     string          // how the last incarnation ended
 }

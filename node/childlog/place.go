@@ -30,8 +30,8 @@ func parsePlace(text string) (p place, err error) {
 		err = rpc.Decode(b, &p)
 	}
 	if err != nil || p.Node == "" {
-		return p, &sup.Problem{Code: sup.CodeInvalidSpec, Detail: fmt.Sprintf("after=%q is no place in a log", text),
-			Errors: []sup.FieldError{{Location: "query.after", Message: "give what `after` of the last record was"}}}
+		return p, &sup.Problem{Code: sup.CodeInvalidSpec, Detail: fmt.Sprintf("after=%q is not a valid log position", text),
+			Errors: []sup.FieldError{{Location: "query.after", Message: "use the `after` value of the last record received"}}}
 	}
 	return p, nil
 }

@@ -23,13 +23,13 @@ type stream struct {
 	q      Query
 	notes  []string
 	held   *Piece // to come after the notes
-	drain  bool   // the child has gone elsewhere, or is no more: what is left here is read first
-	gone   bool   // its record is no more
+	drain  bool   // the child moved or was removed; finish this node's log first
+	gone   bool   // the child was removed
 	pause  bool   // before the next look
 	lost   bool   // the node is not reached
-	gaps   bool   // it has been told that output is missing, and the reader has not caught up since
+	gaps   bool   // a gap was reported and the reader has not caught up
 	ended  bool   // its end has been told
-	wanted int    // lines of before that may lie on other nodes: as many as the last run has not written
+	wanted int    // requested lines that the latest incarnation did not supply
 	next   Record
 	place  place
 	begins bool // read from where place.Inc begins, not the last lines
@@ -54,7 +54,7 @@ func New(from Source, k sup.Key, q Query, rec Record) (Reader, error) {
 	return s, nil
 }
 
-// Ended reads the log of a child that is no more, at q.Node.
+// Ended reads the log of a removed child on q.Node.
 func Ended(from Source, k sup.Key, q Query) (Reader, error) {
 	s, err := newStream(from, k, q)
 	if err != nil {
@@ -81,7 +81,7 @@ func (r Record) lastExit() string {
 	if r.Exit == "" {
 		return ""
 	}
-	return "; its last exit was " + r.Exit
+	return "; last exit: " + r.Exit
 }
 
 // where is the node whose log is read.
@@ -191,20 +191,19 @@ func (s *stream) read(ctx context.Context) (guardian.LogPage, error) {
 	}
 	began := time.Now()
 	p, err := s.from.Read(ctx, s.place.Node, q)
-	// A node that has too many who wait does not let one wait.
+	// A node with too many waiting readers answers immediately.
 	s.pause = s.q.Follow && !s.drain && err == nil && len(p.Data) == 0 && !p.Lost && time.Since(began) < pauseFor
 	return p, err
 }
 
-// take takes what was read.
+// take advances the stream by a page.
 func (s *stream) take(ctx context.Context, p guardian.LogPage) {
 	if s.lost {
 		s.lost = false
-		s.note("node %s answers again", s.place.Node)
+		s.note("node %s is reachable again", s.place.Node)
 	}
 	if p.Lost && !s.gaps { // where output is rotated away faster than it is read, every page has a gap before it
-		s.note("some output of %s is missing here, and more may be until it is caught up with: its log on node %s was rotated away, or removed, "+
-			"before it was read", s.key, s.place.Node)
+		s.note("some output of %s is missing here: its log on node %s was rotated or removed before it was read", s.key, s.place.Node)
 	}
 	s.gaps = p.More && (s.gaps || p.Lost)
 	if p.Next != nil {
@@ -220,14 +219,14 @@ func (s *stream) take(ctx context.Context, p guardian.LogPage) {
 	}
 }
 
-// tellOthers says once, behind the last lines, where those before them may lie: a child that has crashed may run on another node now.
+// tellOthers adds a one-time note naming other nodes that may hold earlier output.
 func (s *stream) tellOthers(ctx context.Context) {
 	if s.wanted <= 0 {
 		return
 	}
 	s.wanted = 0
 	if others := s.from.Others(ctx, s.key, s.place.Node); len(others) > 0 {
-		s.note("%s ran on %s too; what it wrote there: supnode children logs %s %s --node %s", s.key, plain.List(others), s.key.Supervisor, s.key.Child, others[0])
+		s.note("%s also ran on %s; for earlier output run: supnode children logs %s %s --node %s", s.key, plain.List(others), s.key.Supervisor, s.key.Child, others[0])
 	}
 }
 
@@ -244,14 +243,14 @@ func (s *stream) began(ctx context.Context, inc sup.Incarnation) {
 	if rec, err := s.from.Child(ctx, s.key, true); err == nil && rec.Inc == inc {
 		exit = rec.lastExit()
 	}
-	s.note("%s was started again on node %s, incarnation %d%s", s.key, s.place.Node, inc.Token(), exit)
+	s.note("%s restarted on node %s, incarnation %d%s", s.key, s.place.Node, inc.Token(), exit)
 }
 
 // unreachable is what to do while the node does not answer: its child will run elsewhere soon.
 func (s *stream) unreachable(ctx context.Context, err error) {
 	if !s.lost {
 		s.lost = true
-		s.note("%s; waiting for it, or for the child to run elsewhere", reason(err))
+		s.note("%s; waiting for the node to return or the child to move", reason(err))
 	}
 	s.pause = true
 	s.look(ctx)
@@ -259,7 +258,7 @@ func (s *stream) unreachable(ctx context.Context, err error) {
 	case s.gone:
 		s.place.Node = ""
 	case s.drain:
-		s.note("what was written there last may be missing here")
+		s.note("the last output from that node may be missing")
 		s.move()
 	}
 }
@@ -272,14 +271,14 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// look sees what has become of the child. What cannot be learned now is learned later.
+// look refreshes the child's record. Errors are ignored because the next poll retries.
 func (s *stream) look(ctx context.Context) {
 	rec, err := s.from.Child(ctx, s.key, true)
 	var p *sup.Problem
 	switch {
 	case errors.As(err, &p) && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound):
 		if rec, err = s.from.Child(ctx, s.key, false); errors.As(err, &p) && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound) {
-			s.note("%s is no more: it was terminated, or its supervisor stopped", s.key)
+			s.note("%s was removed: it was terminated or its supervisor stopped", s.key)
 			s.drain, s.gone = true, true
 			return
 		}
@@ -295,7 +294,7 @@ func (s *stream) notice(rec Record) {
 	if rec.Node == "" {
 		if !s.ended {
 			s.ended = true
-			s.note("%s does not run, it is %s%s", s.key, rec.Status, rec.lastExit())
+			s.note("%s is %s%s", s.key, rec.Status, rec.lastExit())
 		}
 		return
 	}
@@ -304,7 +303,7 @@ func (s *stream) notice(rec Record) {
 		s.next = rec
 		s.move()
 	case rec.Node == s.place.Node && s.place.Inc.Less(rec.Inc):
-		s.note("%s was started again on node %s, incarnation %d%s", s.key, rec.Node, rec.Inc.Token(), rec.lastExit())
+		s.note("%s restarted on node %s, incarnation %d%s", s.key, rec.Node, rec.Inc.Token(), rec.lastExit())
 		s.place.Inc, s.ended = rec.Inc, false
 	case rec.Node != s.place.Node && s.q.Node == "" && s.place.Inc.Less(rec.Inc):
 		s.next, s.drain = rec, true

@@ -137,7 +137,7 @@ func TestALogOnAnotherNodeIsTold(t *testing.T) {
 	l.write("n1", 5, "panic\n")
 	l.write("n2", 7, "a\nb\n")
 	l.runs("n2", 7)
-	const where = "[pool/w1 ran on n1 too; what it wrote there: supnode children logs pool w1 --node n1]\n"
+	const where = "[pool/w1 also ran on n1; for earlier output run: supnode children logs pool w1 --node n1]\n"
 	for _, c := range []struct {
 		q    Query
 		want string
@@ -194,19 +194,19 @@ func TestFollowingALog(t *testing.T) {
 		l.rec.Exit = "error (exit status 3)"
 		l.runs("n1", 7)
 		l.write("n1", 7, "first words\n")
-		want(f.rest(), "last words\n[pool/w1 was started again on node n1, incarnation 7; its last exit was error (exit status 3)]\nfirst words\n")
+		want(f.rest(), "last words\n[pool/w1 restarted on node n1, incarnation 7; last exit: error (exit status 3)]\nfirst words\n")
 		l.runs("n1", 8) // which says nothing
-		want(f.rest(), "[pool/w1 was started again on node n1, incarnation 8; its last exit was error (exit status 3)]\n")
+		want(f.rest(), "[pool/w1 restarted on node n1, incarnation 8; last exit: error (exit status 3)]\n")
 
 		// A move: what is left on the old node comes first, the new one's from its beginning, and of what the new node has only that.
 		l.write("n2", 2, "of long ago\n")
 		l.write("n1", 8, strings.Repeat("x", 100)+"\n")
 		l.runs("n2", 9)
-		want(f.rest(), strings.Repeat("x", 100)+"\n[pool/w1 moved from node n1 to node n2, incarnation 9; its last exit was error (exit status 3)]\n")
+		want(f.rest(), strings.Repeat("x", 100)+"\n[pool/w1 moved from node n1 to node n2, incarnation 9; last exit: error (exit status 3)]\n")
 		l.write("n2", 9, "hello\n")
 		want(f.rest(), "hello\n")
 
-		const gap = "[some output of pool/w1 is missing here, and more may be until it is caught up with: its log on node n2 was rotated away, or removed, before it was read]\n"
+		const gap = "[some output of pool/w1 is missing here: its log on node n2 was rotated or removed before it was read]\n"
 		l.lost = true
 		want(f.rest(), gap)
 		// One that is written faster than it is read has a gap in every page: it is told once, and again when it was caught up with.
@@ -221,15 +221,15 @@ func TestFollowingALog(t *testing.T) {
 
 		// A node that is lost, and one that comes back.
 		l.down["n2"] = true
-		want(f.rest(), "[node n2 does not answer; waiting for it, or for the child to run elsewhere]\n")
+		want(f.rest(), "[node n2 does not answer; waiting for the node to return or the child to move]\n")
 		l.down["n2"] = false
-		want(f.rest(), "[node n2 answers again]\n")
+		want(f.rest(), "[node n2 is reachable again]\n")
 		l.down["n2"] = true
 		l.rec = Record{Status: sup.StatusPending, Last: "n2", Exit: "node_down"}
-		want(f.rest(), "[node n2 does not answer; waiting for it, or for the child to run elsewhere]\n[pool/w1 does not run, it is pending; its last exit was node_down]\n")
+		want(f.rest(), "[node n2 does not answer; waiting for the node to return or the child to move]\n[pool/w1 is pending; last exit: node_down]\n")
 		l.runs("n3", 11)
 		l.write("n3", 11, "here\n")
-		want(f.rest(), "[what was written there last may be missing here]\n[pool/w1 moved from node n2 to node n3, incarnation 11; its last exit was node_down]\nhere\n")
+		want(f.rest(), "[the last output from that node may be missing]\n[pool/w1 moved from node n2 to node n3, incarnation 11; last exit: node_down]\nhere\n")
 
 		// On from where another stream was.
 		l.write("n3", 11, "there\n")
@@ -241,7 +241,7 @@ func TestFollowingALog(t *testing.T) {
 
 		l.write("n3", 11, "bye\n")
 		l.gone = true
-		want(f.rest(), "bye\n[pool/w1 is no more: it was terminated, or its supervisor stopped]\n")
+		want(f.rest(), "bye\n[pool/w1 was removed: it was terminated or its supervisor stopped]\n")
 		if f.err != io.EOF {
 			t.Errorf("the end: %v", f.err)
 		}

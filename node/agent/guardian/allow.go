@@ -11,10 +11,11 @@ import (
 	"github.com/supnode/supnode/trust"
 )
 
-// Allow says which commands may run: globs on the resolved absolute path. None allows nothing.
+// Allow lists globs that a command's resolved absolute path must match. An empty list allows
+// nothing.
 type Allow []string
 
-// Check says which glob cannot be understood.
+// Check returns an error for the first invalid glob.
 func (a Allow) Check() error {
 	for _, glob := range a {
 		if !strings.HasPrefix(glob, "/") {
@@ -22,17 +23,17 @@ func (a Allow) Check() error {
 		}
 		for element := range strings.SplitSeq(glob[1:], "/") {
 			if element != "**" && strings.Contains(element, "**") {
-				return fmt.Errorf("exec.allow: %q has ** beside other characters; ** stands alone between slashes, as in /opt/**", glob)
+				return fmt.Errorf("exec.allow: %q is invalid: ** must be a whole path element, as in /opt/**", glob)
 			}
 			if _, err := path.Match(element, ""); err != nil {
-				return fmt.Errorf("exec.allow: %q: in %q a bracket or a backslash is not closed", glob, element)
+				return fmt.Errorf("exec.allow: %q: %q has an unclosed bracket or a trailing backslash", glob, element)
 			}
 		}
 	}
 	return nil
 }
 
-// Permits says whether a glob matches the path: * within one element, ** across any number of them.
+// Permits reports whether a glob matches file. * matches within a path element, ** across elements.
 func (a Allow) Permits(file string) bool {
 	if !strings.HasPrefix(file, "/") {
 		return false
@@ -46,8 +47,8 @@ func (a Allow) Permits(file string) bool {
 	return false
 }
 
-// followed are the globs without the symbolic links that stand before their first wildcard: /bin/* is /usr/bin/* where /bin is a link, and
-// /opt/app/current/worker whatever is current. A link that others may change is not followed.
+// followed returns the globs with symbolic links before the first wildcard resolved, so that /bin/*
+// covers /usr/bin/* if /bin is a link. Links that other users can change are skipped.
 func (a Allow) followed() (real Allow) {
 	for _, glob := range a {
 		elements := strings.Split(glob, "/")
@@ -133,20 +134,20 @@ func (a Allow) String() string {
 	return strings.Join(a, ", ")
 }
 
-// Deny says which variables no child may set: globs on their names, in which * stands for anything. None denies nothing.
+// Deny lists globs of environment variable names that children may not set.
 type Deny []string
 
-// Check says which glob cannot be understood.
+// Check returns an error for the first invalid glob.
 func (d Deny) Check() error {
 	for _, glob := range d {
 		if _, err := path.Match(glob, ""); err != nil || glob == "" || strings.ContainsAny(glob, "=/") {
-			return fmt.Errorf("exec.deny_env: %q is not the name of a variable, or a glob of names, as LD_*", glob)
+			return fmt.Errorf("exec.deny_env: %q is not the name of a variable or a glob such as LD_*", glob)
 		}
 	}
 	return nil
 }
 
-// Forbids reports the glob that matches a name, or "".
+// Forbids returns the glob that matches name, or "".
 func (d Deny) Forbids(name string) string {
 	for _, glob := range d {
 		if ok, _ := path.Match(glob, strings.ReplaceAll(name, "/", "_")); ok {

@@ -28,27 +28,27 @@ const (
 	cpuPeriod = 100_000
 	// clearWithin bounds the removal of cgroups that an earlier process left.
 	clearWithin = 5 * time.Second
-	// askWithin bounds a question to systemd.
+	// askWithin bounds a call to systemctl.
 	askWithin = 2 * time.Second
 )
 
-// cgroups makes a node's cgroups: one for each guardian, in which all commands are that have no limits, and one for each
-// incarnation that has some. Nothing is ever started in one that another had.
+// cgroups manages a node's cgroups: one per guardian, shared by commands without limits, and one
+// per incarnation with limits. Cgroups are never reused.
 type cgroups struct {
-	dir         string // in which they are made; empty = none can be
-	why         string // none can be
+	dir         string // parent directory; empty if cgroups are unavailable
+	why         string // why they are unavailable
 	controllers []string
 	last        atomic.Uint64
 	log         hclog.Logger
 }
 
-// openCgroups makes ready what can be made ready. What can't is told to those who ask for limits.
+// openCgroups sets up the node's cgroup. A failure is reported later, to commands that have limits.
 func openCgroups(where, nodeID string, log hclog.Logger) *cgroups {
 	g := &cgroups{log: log}
 	err := g.open(where, nodeID)
 	if err != nil {
 		g.dir, g.why = "", err.Error()
-		log.Debug("commands cannot have limits on this node", "why", g.why)
+		log.Debug("resource limits are unavailable", "reason", g.why)
 	}
 	return g
 }
@@ -64,15 +64,15 @@ func (g *cgroups) open(where, nodeID string) (err error) {
 		}
 	}
 	if g.controllers, err = readWords(filepath.Join(base, "cgroup.controllers")); err != nil {
-		return fmt.Errorf("%s is not the directory of a cgroup v2: %w", base, err)
+		return fmt.Errorf("%s is not a cgroup v2 directory: %w", base, err)
 	}
 	g.controllers = slices.DeleteFunc(g.controllers, func(c string) bool { return c != "memory" && c != "cpu" && c != "pids" })
 	g.dir = filepath.Join(base, cgroupName(nodeID))
 	if err := os.Mkdir(g.dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("no cgroup can be made in %s: %w", base, errors.Unwrap(err))
+		return fmt.Errorf("cannot create a cgroup in %s: %w", base, errors.Unwrap(err))
 	}
 	if where == "" || where == CgroupAuto {
-		if err := leaveFor(filepath.Join(base, ownLeaf)); err != nil {
+		if err := moveSelfTo(filepath.Join(base, ownLeaf)); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (g *cgroups) open(where, nodeID string) (err error) {
 	for _, dir := range []string{base, g.dir} {
 		for _, c := range g.controllers {
 			if err := write(dir, "cgroup.subtree_control", "+"+c); err != nil {
-				return fmt.Errorf("the controller %s cannot be used below %s: %w; no process may be in it", c, dir, err)
+				return fmt.Errorf("cannot enable controller %s in %s: %w; the cgroup must contain no processes", c, dir, err)
 			}
 		}
 	}
@@ -103,14 +103,14 @@ func cgroupPath(pid int) string {
 
 // ownCgroup is the cgroup of this process, if it is this process's alone.
 func ownCgroup() (string, error) {
-	const advice = "; give supnode a cgroup v2 of its own (systemd: Delegate=yes), or name one in exec.cgroup"
+	const advice = "; delegate a cgroup v2 to supnode (systemd: Delegate=yes) or set exec.cgroup"
 	mount, err := cgroupMount()
 	if err != nil {
 		return "", err
 	}
 	path := cgroupPath(os.Getpid())
 	if path == "" || strings.HasPrefix(path, "/..") {
-		return "", errors.New("this process is in no cgroup v2 that it can see" + advice)
+		return "", errors.New("supnode is not in a visible cgroup v2" + advice)
 	}
 	base := filepath.Join(mount, path)
 	if filepath.Base(base) == ownLeaf { // it has gone there already
@@ -125,18 +125,18 @@ func ownCgroup() (string, error) {
 	}
 	for _, pid := range procs {
 		if pid != strconv.Itoa(os.Getpid()) {
-			return "", fmt.Errorf("the cgroup %s is not supnode's alone, process %s is in it%s", base, pid, advice)
+			return "", fmt.Errorf("cgroup %s is shared with process %s%s", base, pid, advice)
 		}
 	}
 	if ext := filepath.Ext(base); (ext == ".service" || ext == ".scope") && !delegated(base) {
-		return "", fmt.Errorf("systemd has not left the cgroup %s to supnode%s", base, advice)
+		return "", fmt.Errorf("systemd has not delegated cgroup %s to supnode%s", base, advice)
 	}
 	return base, nil
 }
 
-// delegated reports whether systemd left a unit's cgroup to its processes. It marks such a cgroup since version 251; the mark of
-// older versions is for root alone, so another user asks otherwise: the system's systemd makes nothing else that user's; that of the
-// user itself, which owns all it makes, has to say so.
+// delegated reports whether systemd delegated a unit's cgroup. Since version 251 it sets an
+// attribute that any user can read. For older versions, ownership of the directory proves
+// delegation by the system manager, and the user manager has to be asked.
 func delegated(dir string) bool {
 	var value [8]byte
 	for _, name := range []string{"user.delegate", "trusted.delegate"} {
@@ -174,8 +174,8 @@ func cgroupMount() (string, error) {
 	return "", errors.New("this machine has no cgroup v2 mounted")
 }
 
-// leaveFor moves this process, with all its threads, to a cgroup, which is made.
-func leaveFor(dir string) error {
+// moveSelfTo moves this process, with all its threads, to a cgroup, which is made.
+func moveSelfTo(dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
 	}
@@ -234,15 +234,15 @@ func (g *cgroups) of(l *sup.Limits, inc sup.Incarnation) (*cgroup, error) {
 	}{{"memory", l.Memory > 0}, {"cpu", l.CPUs > 0}, {"pids", l.PIDs > 0}} {
 		switch {
 		case g.dir == "":
-			return nil, fmt.Errorf("limits cannot be kept on this node: %s", g.why)
+			return nil, fmt.Errorf("cannot enforce limits on this node: %s", g.why)
 		case c.asked && !slices.Contains(g.controllers, c.name):
-			return nil, fmt.Errorf("limits cannot be kept on this node: its cgroup v2 has no controller %s; leave cgroup v1 (systemd.unified_cgroup_hierarchy=1), or have it delegated", c.name)
+			return nil, fmt.Errorf("cannot enforce limits on this node: its cgroup v2 has no controller %s; delegate it, or disable cgroup v1 (systemd.unified_cgroup_hierarchy=1)", c.name)
 		}
 	}
 	return g.make(strconv.FormatUint(inc.Token(), 10), *l)
 }
 
-// hold puts a guardian that has started nothing yet into a cgroup of its own, where what it starts will be; nil when none can be had.
+// hold moves a new guardian into its own cgroup. It returns nil if that is not possible.
 func (g *cgroups) hold(guardian int) *cgroup {
 	if g.dir == "" {
 		return nil
@@ -254,15 +254,16 @@ func (g *cgroups) hold(guardian int) *cgroup {
 		}
 		c.end(nil)
 	}
-	g.log.Warn("the guardian is in no cgroup of its own", "error", err)
+	g.log.Warn("cannot move guardian into its cgroup", "error", err)
 	return nil
 }
 
-// make makes a cgroup that nobody has had: one that was killed kills what is started in it.
+// make creates a cgroup with a fresh name: a cgroup that was killed also kills processes cloned
+// into it later.
 func (g *cgroups) make(name string, l sup.Limits) (*cgroup, error) {
 	c := &cgroup{dir: filepath.Join(g.dir, fmt.Sprintf("%s-%d", name, g.last.Add(1))), limits: l, fd: -1, log: g.log}
 	if err := unix.Mkdir(c.dir, 0o755); err != nil {
-		return nil, fmt.Errorf("no cgroup can be made in %s: %w", g.dir, err)
+		return nil, fmt.Errorf("cannot create a cgroup in %s: %w", g.dir, err)
 	}
 	if err := c.limit(); err != nil {
 		_ = unix.Rmdir(c.dir)
@@ -295,7 +296,8 @@ func (c *cgroup) limit() error {
 	}
 	var list []setting
 	if m := c.limits.Memory; m > 0 {
-		// A part of a command killed is no clean crash: all of it goes. Swap would only make it slow before.
+		// An OOM kill takes the whole command, so that it crashes cleanly. Swap would only delay
+		// that.
 		list = append(list, setting{"memory.max", strconv.FormatInt(int64(m), 10), false}, setting{"memory.swap.max", "0", true}, setting{"memory.oom.group", "1", false})
 	}
 	if n := c.limits.CPUs; n > 0 {
@@ -314,8 +316,7 @@ func (c *cgroup) limit() error {
 	return os.NewSyscallError("open "+c.dir, err)
 }
 
-// end kills what is in the cgroup until nothing is, and removes it. It says what the kernel did for its limits, for people. No
-// cgroup (nil) has ended.
+// end kills the cgroup's processes, removes it and describes any limit it hit. c may be nil.
 func (c *cgroup) end(quit <-chan struct{}) (note string) {
 	if c == nil {
 		return ""
@@ -331,7 +332,7 @@ func (c *cgroup) end(quit <-chan struct{}) (note string) {
 			return note
 		}
 		if !errors.Is(err, unix.EBUSY) || !pauseUnless(quit) {
-			c.log.Warn("the cgroup of a command that has ended is left", "cgroup", c.dir, "error", err)
+			c.log.Warn("cannot remove cgroup", "cgroup", c.dir, "error", err)
 			return note
 		}
 	}
@@ -366,18 +367,18 @@ func pauseUnless(quit <-chan struct{}) bool {
 
 func (c *cgroup) populated() bool { return c.count("cgroup.events", "populated") > 0 }
 
-// note says what the kernel did for the limits.
+// note describes the limit that the cgroup hit, or returns "".
 func (c *cgroup) note() string {
 	switch {
 	case c.limits.Memory > 0 && c.count("memory.events", "oom_kill") > 0:
 		return fmt.Sprintf("killed by the kernel: it used more memory than its limit of %s", c.limits.Memory)
 	case c.limits.PIDs > 0 && c.count("pids.events", "max") > 0:
-		return fmt.Sprintf("it was at its limit of %d processes", c.limits.PIDs)
+		return fmt.Sprintf("reached its limit of %d processes", c.limits.PIDs)
 	}
 	return ""
 }
 
-// count reads a number of a file of names and numbers; 0 when it is not there.
+// count returns a counter from a flat keyed cgroup file, or 0.
 func (c *cgroup) count(file, name string) (n int) {
 	words, err := readWords(filepath.Join(c.dir, file))
 	if i := slices.Index(words, name); err == nil && i >= 0 && i+1 < len(words) {

@@ -188,8 +188,8 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 func TestLimitsThatCannotBeKept(t *testing.T) {
 	limits := &sup.Limits{Memory: 1 << 28, CPUs: 0.5, PIDs: 100}
 	for where, want := range map[string]string{
-		"off":       "limits cannot be kept on this node: exec.cgroup is off",
-		t.TempDir(): "is not the directory of a cgroup v2",
+		"off":       "cannot enforce limits on this node: exec.cgroup is off",
+		t.TempDir(): "is not a cgroup v2 directory",
 	} {
 		t.Run(want, func(t *testing.T) {
 			r := newRig(t, func(c *Config) { inCgroup(c, where) })
@@ -234,7 +234,7 @@ func TestLimitsAsTheKernelTakesThem(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "pids.events"), []byte("max 3\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if note := c.note(); note != "it was at its limit of 100 processes" {
+	if note := c.note(); note != "reached its limit of 100 processes" {
 		t.Error(note)
 	}
 	if err := os.Remove(filepath.Join(dir, "pids.max")); err != nil {
@@ -260,7 +260,7 @@ func TestLimitsAreKept(t *testing.T) {
 			return e.Reason == sup.ExitError && strings.HasPrefix(e.Detail, "killed by the kernel: it used more memory than its limit of 32MiB (signal: killed")
 		}},
 		{"pids", sup.Limits{PIDs: 3}, `sleep 1 & sleep 1 & sleep 1 & sleep 1 & exit 3`, func(e agent.Ended) bool {
-			return e.Reason == sup.ExitError && strings.HasPrefix(e.Detail, "it was at its limit of 3 processes")
+			return e.Reason == sup.ExitError && strings.HasPrefix(e.Detail, "reached its limit of 3 processes")
 		}},
 		{"cpu", sup.Limits{CPUs: 0.1}, `end=$(($(date +%s)+3)); while [ $(date +%s) -lt $end ]; do :; done; times > $0`, func(e agent.Ended) bool {
 			text, err := os.ReadFile(used)

@@ -16,15 +16,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childSocket is the variable by which a command finds its own door: a Unix socket at which the node hears it alone.
-const childSocket = "SUPNODE_CHILD_SOCKET"
+// envChildSocket is the variable by which a command finds its own door: a Unix socket at which the node hears it alone.
+const envChildSocket = "SUPNODE_CHILD_SOCKET"
 
-// maxCallers bounds the connections of one door.
-const maxCallers = 16
+// maxSocketConns bounds the connections of one door.
+const maxSocketConns = 16
 
 // A door is the listener of one incarnation: it takes connections of that one's processes only. It is open from before the command
 // runs until nothing of it is left.
-type door struct {
+type childSocket struct {
 	*net.UnixListener
 	tag    tag
 	places chan struct{} // one for each connection
@@ -33,9 +33,9 @@ type door struct {
 	log    hclog.Logger
 }
 
-// openDoor opens the door of a command that is about to start, in a directory, and tells it where that is.
-func openDoor(dir string, runs *spawn, log hclog.Logger) (*door, error) {
-	d := &door{tag: tagOf(runs.Env), places: make(chan struct{}, maxCallers), shut: make(chan struct{}), log: log}
+// openChildSocket opens the door of a command that is about to start, in a directory, and tells it where that is.
+func openChildSocket(dir string, runs *spawn, log hclog.Logger) (*childSocket, error) {
+	d := &childSocket{tag: tagOf(runs.Env), places: make(chan struct{}, maxSocketConns), shut: make(chan struct{}), log: log}
 	path := filepath.Join(dir, d.tag.name())
 	err := os.MkdirAll(dir, 0o755)
 	if err == nil {
@@ -51,12 +51,12 @@ func openDoor(dir string, runs *spawn, log hclog.Logger) (*door, error) {
 		d.Close()
 		return nil, fmt.Errorf("open the command's own door: %w", err)
 	}
-	runs.Env = slices.Insert(runs.Env, 0, childSocket+"="+path)
+	runs.Env = slices.Insert(runs.Env, 0, envChildSocket+"="+path)
 	return d, nil
 }
 
 // Close closes the door; a nil one is none.
-func (d *door) Close() error {
+func (d *childSocket) Close() error {
 	if d == nil {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (d *door) Close() error {
 }
 
 // Accept gives the next connection of a process of the command.
-func (d *door) Accept() (net.Conn, error) {
+func (d *childSocket) Accept() (net.Conn, error) {
 	for {
 		select {
 		case d.places <- struct{}{}:
@@ -112,14 +112,14 @@ func peer(conn *net.UnixConn) (pid int, err error) {
 	return int(who.Pid), nil
 }
 
-// openDoor opens the door of a command, unless there is no place for one: it runs without it then.
-func (r *Runner) openDoor(s agent.Spawn, runs *spawn) *door {
-	if r.config.Door == nil || r.note == nil {
+// openChildSocket opens the door of a command, unless there is no place for one: it runs without it then.
+func (r *Runner) openChildSocket(s agent.Spawn, runs *spawn) *childSocket {
+	if r.config.Door == nil || r.record == nil {
 		return nil
 	}
-	d, err := openDoor(r.note.doors(), runs, r.config.Logger)
+	d, err := openChildSocket(r.record.socketDir(), runs, r.config.Logger)
 	if err != nil {
-		r.config.Logger.Warn("a command has no "+childSocket, "child", s.Key.String(), "error", err)
+		r.config.Logger.Warn("a command has no "+envChildSocket, "child", s.Key.String(), "error", err)
 		return nil
 	}
 	r.work.Go(func() { r.config.Door(d, s.Key, s.Inc) })

@@ -18,12 +18,12 @@ func TestADoorIsTheCommandsUsers(t *testing.T) {
 	if user := nobody(); user != nil {
 		uid, runs.User = user.Uid, &account{UID: user.Uid, GID: user.Gid}
 	}
-	d, err := openDoor(t.TempDir(), runs, hclog.NewNullLogger())
+	d, err := openChildSocket(t.TempDir(), runs, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	path, told := strings.CutPrefix(runs.Env[0], childSocket+"=")
+	path, told := strings.CutPrefix(runs.Env[0], envChildSocket+"=")
 	info, err := os.Stat(path)
 	if err != nil || !told {
 		t.Fatalf("%q: %v", runs.Env, err)

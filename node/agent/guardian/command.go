@@ -22,13 +22,13 @@ type command struct {
 	status  uint32        // as wait4 gives it, once it ended
 	start   uint64        // clock ticks since boot, no later than its true start
 	told    agent.Instant // when its exit was last reported
-	of      *command      // that it is a probe of; nil = it is none
-	probe   *command      // that is not gone; nil = none
-	left    bool          // others of it were alive when its first process had ended
+	of      *command      // the command that this one probes, if any
+	probe   *command      // its current probe, if any
+	left    bool          // descendants outlived the main process
 }
 
 // forget drops a command whose exit is acknowledged.
-func (w *warden) forget(id uint64) {
+func (w *reaper) forget(id uint64) {
 	c := w.commands[id]
 	if c == nil || c.state != gone {
 		return
@@ -43,16 +43,16 @@ type commandState uint8
 
 const (
 	running commandState = iota
-	ended                // the process is gone, its strays may live
+	ended                // the main process has exited; descendants may remain
 	gone                 // nothing of it is left; to be reported until acknowledged
 )
 
 // spawn starts a command, if the lease allows it at this moment (A2, A5).
-func (w *warden) spawn(s *spawn, fds []int) {
+func (w *reaper) spawn(s *spawn, fds []int) {
 	if !timerPending(fdTimer) && s.Session == w.session {
 		w.deadline() // it fired, and the turn has not come to it yet
 	}
-	if w.purging { // perhaps for nothing, or not any more
+	if w.purging { // the purge may be complete by now
 		w.sweepAt = 0
 		w.reap()
 		w.sweep()
@@ -60,7 +60,7 @@ func (w *warden) spawn(s *spawn, fds []int) {
 	of := w.commands[s.Of]
 	late := s.Of != 0 && (of == nil || of.state != running || of.probe != nil)
 	if s.Session != w.session || w.fired && !ignoresDeadline || w.purging || late {
-		w.tell(report{Started: &started{ID: s.ID, Refused: true}})
+		w.report(report{Started: &started{ID: s.ID, Refused: true}})
 		return
 	}
 	need, cgroup := 1, -1
@@ -68,11 +68,11 @@ func (w *warden) spawn(s *spawn, fds []int) {
 		need = 2
 	}
 	if len(fds) != need { // the kernel drops descriptors that a process has no room for
-		w.tell(report{Started: &started{ID: s.ID, Errno: int(unix.EMFILE)}})
+		w.report(report{Started: &started{ID: s.ID, Errno: int(unix.EMFILE)}})
 		return
 	}
 	if len(w.commands) >= 2*maxCommands+2*maxProbes { // as many that run, and as many exits to be acknowledged
-		w.tell(report{Started: &started{ID: s.ID, Errno: int(unix.EAGAIN)}})
+		w.report(report{Started: &started{ID: s.ID, Errno: int(unix.EAGAIN)}})
 		return
 	}
 	if s.InCgroup {
@@ -83,7 +83,7 @@ func (w *warden) spawn(s *spawn, fds []int) {
 	if err != nil {
 		errno := unix.EINVAL
 		errors.As(err, &errno)
-		w.tell(report{Started: &started{ID: s.ID, Errno: int(errno)}})
+		w.report(report{Started: &started{ID: s.ID, Errno: int(errno)}})
 		return
 	}
 	c := &command{id: s.ID, session: s.Session, pid: pid, tag: tagOf(s.Env), start: start, of: of}
@@ -94,12 +94,11 @@ func (w *warden) spawn(s *spawn, fds []int) {
 	if c.tag.nodeID != "" {
 		w.tags[c.tag], w.nodeID = c, c.tag.nodeID
 	}
-	w.tell(report{Started: &started{ID: s.ID, PID: pid}})
+	w.report(report{Started: &started{ID: s.ID, PID: pid}})
 }
 
-// signal signals a command's process group. Once the command has ended there is nothing to signal: its strays are being
-// killed already.
-func (w *warden) signal(id uint64, s unix.Signal) {
+// signal signals the process group of a running command.
+func (w *reaper) signal(id uint64, s unix.Signal) {
 	c := w.commands[id]
 	if c == nil || c.state != running {
 		return
@@ -111,7 +110,7 @@ func (w *warden) signal(id uint64, s unix.Signal) {
 }
 
 // deadline is the end of the lease: everything dies, and nothing starts until another session (A3).
-func (w *warden) deadline() {
+func (w *reaper) deadline() {
 	var count [8]byte
 	_, _ = unix.Read(fdTimer, count[:])
 	if ignoresDeadline {
@@ -119,35 +118,35 @@ func (w *warden) deadline() {
 	}
 	if !w.fired && !w.session.IsZero() {
 		s := w.session
-		w.tell(report{Lapsed: &s})
+		w.report(report{Lapsed: &s})
 	}
 	w.fired = true
 	w.purge()
 }
 
-// tellExit reports that nothing of a command is left.
-func (w *warden) tellExit(c *command) {
+// reportExit reports that nothing of a command is left.
+func (w *reaper) reportExit(c *command) {
 	c.told = now()
-	w.tell(report{Exit: &exit{ID: c.id, Status: c.status, With: c.of != nil && c.of.state != running, Left: c.left}})
+	w.report(report{Exit: &exit{ID: c.id, Status: c.status, With: c.of != nil && c.of.state != running, Left: c.left}})
 }
 
-// end is what is left to do when supnode is gone: kill until no descendant is left, then free the port, then the lock (P0),
-// which its successor waits for to write the same note.
-func (w *warden) end() {
-	x := w.cause() // while what took the memory is there
+// end kills all descendants, then releases the port and finally the lock (P0). The next supnode
+// process waits for the lock before it rewrites the run record.
+func (w *reaper) end() {
+	x := w.cause() // before the purge frees the memory
 	w.purge()
 	for {
 		if w.reap() {
 			break
 		}
 		w.sweep()
-		w.flush() // supnode may be there and only want no more
+		w.flush() // supnode is still reading during a clean shutdown
 		w.waitForChild()
 	}
 	if x == nil {
 		unix.Close(fdListener)
 	}
-	readNote(os.Getenv(noteVariable)).remove()
+	readRunRecord(os.Getenv(envRunRecord)).remove()
 	path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fdLock))
 	unix.Close(fdLock)
 	if x != nil {
@@ -156,9 +155,9 @@ func (w *warden) end() {
 }
 
 // waitForChild waits for a child's death, for one round at most.
-func (w *warden) waitForChild() {
-	bell := []unix.PollFd{{Fd: int32(w.bell), Events: unix.POLLIN}}
-	_, _ = unix.Poll(bell, w.patience())
+func (w *reaper) waitForChild() {
+	sigchld := []unix.PollFd{{Fd: int32(w.sigchld), Events: unix.POLLIN}}
+	_, _ = unix.Poll(sigchld, w.pollTimeout())
 	var count [8]byte
-	_, _ = unix.Read(w.bell, count[:])
+	_, _ = unix.Read(w.sigchld, count[:])
 }

@@ -23,11 +23,11 @@ const (
 )
 
 // errStalled is why output is dropped although nothing has failed.
-var errStalled = errors.New("its disk does not answer")
+var errStalled = errors.New("the disk is not responding")
 
-// A commandLog is one child's output. A command is not to notice anything of its log: what cannot be written is dropped, that is
-// said once, and the file tells how much is missing where. Files are written by a goroutine of their own, which lives as long
-// as there is something to write, for a disk may hang.
+// commandLog writes one child's output. Output that cannot be written is dropped rather than
+// blocking the command, and the gap is noted in the file. Writes happen in an on-demand goroutine
+// because a disk may hang.
 type commandLog struct {
 	logs *Logs
 	path string
@@ -52,7 +52,7 @@ type commandLog struct {
 	fresh  sup.Incarnation // began where the file ends; zero = none
 }
 
-// A piece is output, or the begin of an incarnation.
+// piece is a chunk of output or the start of an incarnation.
 type piece struct {
 	at    time.Time
 	text  []byte
@@ -127,7 +127,7 @@ func (c *commandLog) drop(n int, why error) {
 	c.logs.block(c.path, why)
 	if now := time.Now(); now.Sub(c.warned) >= warnEvery || c.warned.IsZero() {
 		c.warned = now
-		c.logs.logger.Warn("output of a command is dropped: its log cannot be written", "log", c.path, "error", why)
+		c.logs.logger.Warn("cannot write command log; dropping output", "log", c.path, "error", why)
 	}
 }
 
@@ -149,7 +149,7 @@ func (c *commandLog) write() {
 		case c.why != nil && c.lost == 0:
 			c.why = nil
 			c.logs.block(c.path, nil)
-			c.logs.logger.Info("a command's log is written again", "log", c.path, "lost_bytes", lost)
+			c.logs.logger.Info("command log is writable again", "log", c.path, "lost_bytes", lost)
 		}
 		close(c.progress)
 		c.progress = make(chan struct{})
@@ -179,7 +179,8 @@ func (p piece) free() {
 	}
 }
 
-// append writes a piece, what was lost before it first: noticed says that this is in the file.
+// append writes a piece, preceded by a notice of lost output. noticed reports that the notice was
+// written.
 func (c *commandLog) append(p piece, lost int64, why error) (written int, noticed bool, err error) {
 	c.look()
 	if c.file == nil {
@@ -216,8 +217,7 @@ func (c *commandLog) append(p piece, lost int64, why error) (written int, notice
 	return 0, noticed, nil
 }
 
-// look sees what others have done to the file: one that was removed, moved away or replaced is made anew, one that was emptied is
-// as long as it is now.
+// look detects that the file was removed, renamed or truncated, for example by logrotate.
 func (c *commandLog) look() {
 	if c.file == nil {
 		return
@@ -234,7 +234,7 @@ func (c *commandLog) look() {
 	}
 }
 
-// add appends to the open file. When that was stands beside it first, for a follower reads what is there at once.
+// add appends to the file. The timestamp is written first because followers read immediately.
 func (c *commandLog) add(text []byte, at time.Time) (int, error) {
 	if !c.inLine || bytes.IndexByte(text[:len(text)-1], '\n') >= 0 {
 		c.noteTime(len(text), at)
@@ -332,7 +332,7 @@ func (l *Logs) shift(path string) error {
 			return err
 		}
 	}
-	for n := l.config.MaxFiles; os.Remove(rotated(path, n)) == nil; n++ { // there were to be more of them once
+	for n := l.config.MaxFiles; os.Remove(rotated(path, n)) == nil; n++ { // max_files may have been lowered
 	}
 	for n := l.config.MaxFiles - 1; n > 0; n-- {
 		if err := os.Rename(rotated(path, n-1), rotated(path, n)); err != nil && !os.IsNotExist(err) {
@@ -361,7 +361,7 @@ func (c *commandLog) close() {
 	}
 }
 
-// release lets go of the log; when the last has done so it ends with what is queued.
+// release drops a reference. The last one closes the log once its queue is written.
 func (c *commandLog) release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,62 +10,65 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Config is what a [Runner] is told.
+// Config configures a [Runner].
 type Config struct {
 	Node    sup.NodeName
-	NodeID  string // the node's UUID, by which its processes are known (P1)
+	NodeID  string // the node's UUID, from which the process mark is derived
 	DataDir string // where Logs are by default: DataDir/logs/SUP/CHILD.log
 	Logs    *Logs
 
-	// Lock is the guardian's file as [Acquire] gave it; the runner takes it over.
+	// Lock is the result of [Acquire]. The runner takes ownership of it.
 	Lock *Lock
-	// Listener is the node's listening socket, of which the guardian keeps a duplicate until nothing that it started is left
-	// (P0): a *net.TCPListener. Nil = none.
+	// Listener is the node's TCP listener, or nil. The guardian keeps a duplicate open until every
+	// command is dead, so a refused connection proves that none is running (P0).
 	Listener syscall.Conn
 
-	// Crash is the file of package crash for this process. The guardian reads it when the process has ended. Nil = none.
+	// Crash is the file to which package crash directs fatal errors, or nil. The guardian reads it
+	// after this process dies.
 	Crash *os.File
 
 	Allow      Allow
 	DenyEnv    Deny
 	Users      Users
 	Isolation  Isolation    // default Group
-	Cgroup     string       // where the cgroups of commands with limits are made: CgroupAuto (default), CgroupOff, or a directory
+	Cgroup     string       // parent cgroup: CgroupAuto (default), CgroupOff or a directory
 	Executable string       // what to start as the guardian; default this program
 	Logger     hclog.Logger // default none
 
-	// Door serves what an incarnation's command asks at its own door, until that is closed. Nil = commands have none.
+	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
+	// commands get no child socket.
 	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
 
-	look time.Duration // default lookEvery
+	ping time.Duration // default pingInterval
 }
 
-// Isolation says by what commands are held together.
+// Isolation selects how commands are contained.
 type Isolation string
 
-// The isolations of the configuration's exec.isolation.
+// Values of exec.isolation.
 const (
-	// Group holds a command by its process group and what descends from it.
+	// Group tracks a command by its process group and descendants.
 	Group Isolation = "group"
 	// PIDNamespace makes the guardian the first process of a PID namespace: the kernel kills all commands with it, however
 	// it dies. It needs root. Commands see their own pids and /proc.
 	PIDNamespace Isolation = "pid_namespace"
 )
 
-// The values of the configuration's exec.cgroup beside a path.
+// Special values of exec.cgroup.
 const (
-	CgroupAuto = "auto" // the one that supnode runs in, where that is its own
+	CgroupAuto = "auto" // supnode's own cgroup, if delegated to it
 	CgroupOff  = "off"
 )
 
-// Users are the names or ids of those as whom commands may run, the first being the default. None = supnode's own alone.
+// Users lists the names or IDs of the users that commands may run as. The first is the default. An
+// empty list allows only supnode's own user.
 type Users []string
 
-// Health is how a runner does, for people.
+// Health is the status of a [Runner].
 type Health struct {
-	Alive    bool // there is a guardian; it is started again when it was lost
+	Alive    bool // the guardian process is running
 	Fenced   bool // the session is over: nothing may run
-	Commands int  // that have not ended
+	Commands int  // commands that have not exited
 }
 
 // The guardian's name in process lists. A pkill for the product's name must not hit both processes.

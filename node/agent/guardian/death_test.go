@@ -181,7 +181,7 @@ func TestAGuardianThatHangsInAStartIsReplaced(t *testing.T) {
 
 // A stopped guardian tells no exit and stops nothing: the crash of a command must not go unseen, nor a stop wait for ever.
 func TestAStoppedGuardianIsReplaced(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.look = 250 * time.Millisecond })
+	r := newRig(t, func(c *Config) { c.ping = 250 * time.Millisecond })
 	good := r.guardianPID(0)
 	r.waitEnd(r.shell("sleep 1")) // many looks, all answered
 	if r.guardianPID(0) != good || r.count(agent.GuardianLost{}) != 0 {

@@ -11,43 +11,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// marker is the environment variable that makes a process the guardian. Its value is the isolation.
-const marker = "EXEC_GUARDIAN"
+// envGuardian makes a process run as the guardian. Its value is the isolation mode.
+const envGuardian = "EXEC_GUARDIAN"
 
-// noteVariable names the note that a guardian removes when supnode is gone, and nothing of what they started is left.
-const noteVariable = marker + "_NOTE"
+// envRunRecord holds the path of the run record, which the guardian removes when it exits.
+const envRunRecord = envGuardian + "_NOTE"
 
-// comm is that name as the kernel takes it: at most 15 bytes and a zero.
+// comm is guardianName in the format of PR_SET_NAME.
 var comm = [16]byte([]byte(guardianName + "\x00\x00\x00"))
 
-// entered says that main called RunIfGuardian, so that a guardian started from this binary will be one.
+// entered records that main called RunIfGuardian, so this binary can serve as a guardian.
 var entered atomic.Bool
 
 func init() {
-	if os.Getenv(marker) != "" {
+	if os.Getenv(envGuardian) != "" {
 		// PDEATHSIG fires when the forking thread ends, so all forks come from the main thread, which ends last.
 		runtime.LockOSThread()
 	}
 }
 
-// RunIfGuardian turns the process into the guardian if that is what it was started as, and then never returns. Every program
-// that uses [Start] calls it first thing in main.
+// RunIfGuardian runs the guardian and exits if the process was started as one. Otherwise it returns
+// immediately. A program that uses [Start] must call it first in main.
 func RunIfGuardian() {
 	entered.Store(true)
-	isolation := os.Getenv(marker)
+	isolation := os.Getenv(envGuardian)
 	if isolation == "" {
 		return
 	}
-	hearAll()
-	os.Exit(stand(Isolation(isolation)))
+	unblockSignals()
+	os.Exit(runGuardian(Isolation(isolation)))
 }
 
-// hearAll begins the process anew when whoever started supnode had blocked signals, as programs do that read them from a descriptor.
-// Blocked signals are handed down, as Go gives each child those that its own process began with, and a command never hears them, its
-// stop signal among them.
-func hearAll() {
+// unblockSignals re-executes the process with an empty signal mask if it inherited blocked signals.
+// Go passes its initial mask to children, which would never receive their stop signal.
+func unblockSignals() {
 	var blocked, none unix.Sigset_t
 	if unix.PthreadSigmask(unix.SIG_SETMASK, &none, &blocked) == nil && blocked != none {
-		_ = syscall.Exec("/proc/self/exe", os.Args, os.Environ()) // without it commands run all the same
+		_ = syscall.Exec("/proc/self/exe", os.Args, os.Environ()) // best effort
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fork starts a command's process, in a cgroup unless that is -1. What a command is to begin with and Go's fork cannot give it,
-// the guardian, which does nothing else meanwhile, takes on itself for that moment.
-func (w *warden) fork(s *spawn, output, cgroup int) (pid int, err error) {
+// fork starts a command, in the given cgroup unless that is -1. Go cannot run code between fork and
+// exec, so the guardian temporarily applies inheritable settings to itself.
+func (w *reaper) fork(s *spawn, output, cgroup int) (pid int, err error) {
 	attributes := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if cgroup >= 0 {
 		attributes.UseCgroupFD, attributes.CgroupFD = true, cgroup
@@ -24,7 +24,7 @@ func (w *warden) fork(s *spawn, output, cgroup int) (pid int, err error) {
 	}
 	stdin := 0 // the guardian's is /dev/null
 	if s.StdinOpen {
-		if stdin, err = endless(); err != nil {
+		if stdin, err = openIdlePipe(); err != nil {
 			return 0, err
 		}
 		defer unix.Close(stdin)
@@ -51,8 +51,8 @@ func (w *warden) fork(s *spawn, output, cgroup int) (pid int, err error) {
 	return pid, err
 }
 
-// endless is the end of a pipe that is both of its ends: whoever reads it waits for ever.
-func endless() (int, error) {
+// openIdlePipe returns a pipe opened for both reading and writing, so reads block forever.
+func openIdlePipe() (int, error) {
 	var ends [2]int
 	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
 		return -1, err
@@ -62,8 +62,8 @@ func endless() (int, error) {
 	return unix.Open("/proc/self/fd/"+strconv.Itoa(ends[0]), unix.O_RDWR|unix.O_CLOEXEC, 0)
 }
 
-// limitFiles bounds the open files of a process that was forked to be traced, and lets it go. Go's fork gives each process the limit that
-// this one began with; being traced, the process stops before the first instruction of its program.
+// limitFiles sets RLIMIT_NOFILE of a traced child, which is stopped at exec, and detaches. The
+// limit cannot be inherited because Go resets it in every child.
 func limitFiles(pid int, most uint64) {
 	var info unix.Siginfo
 	for errors.Is(unix.Waitid(unix.P_PID, pid, &info, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
@@ -72,8 +72,8 @@ func limitFiles(pid int, most uint64) {
 	_ = unix.PtraceDetach(pid)                                                         // one that was killed meanwhile is reaped as any other
 }
 
-// An oomScore is this process's oom_score_adj: what makes the kernel choose it first or last when memory is short. It is the node's
-// alone: of a protected one a command that leaks memory is to go first. The zero one need not be changed for commands.
+// oomScore is the guardian's oom_score_adj. Commands must not inherit it: the kernel should kill a
+// leaking command before a protected node. The zero value needs no adjustment.
 type oomScore struct {
 	file *os.File
 	own  []byte
@@ -93,7 +93,7 @@ func readOOMScore() oomScore {
 	return oomScore{file, own}
 }
 
-// neutral makes it 0 until what it returns is called. A container may keep it from being lowered.
+// neutral sets the score to 0 until resume is called. A container may forbid lowering it.
 func (o oomScore) neutral() (resume func()) {
 	if o.file == nil {
 		return func() {}
@@ -102,7 +102,7 @@ func (o oomScore) neutral() (resume func()) {
 	return func() { _, _ = o.file.WriteAt(o.own, 0) }
 }
 
-// closeOnExec keeps every descriptor from number first on from what is forked. Linux does so at once since 5.11.
+// closeOnExec sets FD_CLOEXEC on all descriptors from first upward.
 func closeOnExec(first int) error {
 	if unix.CloseRange(uint(first), ^uint(0), unix.CLOSE_RANGE_CLOEXEC) == nil {
 		return nil

@@ -2,9 +2,9 @@
 
 package guardian
 
-// Health is how the runner does now.
+// Health returns the runner's current status.
 func (r *Runner) Health() Health {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return Health{Alive: r.guardian != nil, Fenced: r.fenced != 0, Commands: len(r.charges)}
+	return Health{Alive: r.guardian != nil, Fenced: r.fenced != 0, Commands: len(r.tasks)}
 }

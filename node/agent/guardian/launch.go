@@ -21,24 +21,24 @@ const (
 	readyWithin = 10 * time.Second
 	// writeWithin bounds the sending of one order. A guardian that takes none for so long is hung, and is killed.
 	writeWithin = 5 * time.Second
-	// silentFor is how long a guardian that owes the start of a command beyond its init_timeout may say nothing at all. It starts
-	// one after the other and answers each, so it hangs, in the kernel or because somebody stopped it, and is killed.
+	// silentFor is how long a guardian with an overdue spawn may stay silent before it is
+	// considered hung.
 	silentFor = 5 * time.Second
-	// lastWords bounds the reading of what a guardian said before it died.
-	lastWords = 100 * time.Millisecond
+	// drainTimeout bounds reading the reports that a dead guardian left in the socket.
+	drainTimeout = 100 * time.Millisecond
 )
 
-// A guardian is supnode's hold on one guardian process.
+// guardian is the runner's handle on a guardian process.
 type guardian struct {
 	process *os.Process
-	cgroup  *cgroup // in which it is, and what it starts; nil = none of its own
+	cgroup  *cgroup // contains the guardian and commands without limits; may be nil
 	conn    *net.UnixConn
-	reports chan report // closed when the process is dead, reaped, and all it said is taken
+	reports chan report // closed after the process is reaped and its reports are read
 	since   time.Time
 }
 
 // launch starts a guardian and waits until it is ready. On success the lock is the guardian's alone.
-func launch(c Config, timer int, groups *cgroups, n *note) (*guardian, error) {
+func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, error) {
 	if c.Lock.file == nil {
 		if err := c.Lock.acquire(context.Background(), readyWithin); err != nil {
 			return nil, err
@@ -48,23 +48,23 @@ func launch(c Config, timer int, groups *cgroups, n *note) (*guardian, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the guardian: %w", err)
 	}
-	g.cgroup = groups.hold(g.process.Pid) // before it is told to start anything, as the mark
+	g.cgroup = groups.hold(g.process.Pid) // like the mark, this must precede the first spawn
 	if err := markOf(c.NodeID).put(g.process.Pid); err != nil {
-		c.Logger.Warn("a command that clears its environment may outlive this process and its guardian", "why", err)
+		c.Logger.Warn("cannot mark commands; they may survive if the guardian is killed", "error", err)
 	}
 	if err := g.becomeReady(); err != nil {
 		g.kill()
-		g.bury()
+		g.wait()
 		g.conn.Close()
 		g.cgroup.end(nil)
 		return nil, fmt.Errorf("cannot start the guardian: %w", err)
 	}
-	c.Lock.inscribe(g.process.Pid)
+	c.Lock.writePID(g.process.Pid)
 	c.Lock.Release()
 	return g, nil
 }
 
-func fork(c Config, timer int, n *note) (*guardian, error) {
+func fork(c Config, timer int, n *runRecord) (*guardian, error) {
 	var opened []int
 	defer func() {
 		for _, fd := range opened {
@@ -142,13 +142,13 @@ func fork(c Config, timer int, n *note) (*guardian, error) {
 	return &guardian{process: process, conn: conn, reports: make(chan report, 64), since: time.Now()}, nil
 }
 
-func guardianEnvironment(i Isolation, n *note) []string {
-	env := append([]string{marker + "=" + string(i)}, mutantEnv()...)
+func guardianEnvironment(i Isolation, n *runRecord) []string {
+	env := append([]string{envGuardian + "=" + string(i)}, mutantEnv()...)
 	if n != nil {
-		env = append(env, noteVariable+"="+n.path)
+		env = append(env, envRunRecord+"="+n.path)
 	}
 	for _, entry := range os.Environ() {
-		if !strings.HasPrefix(entry, "SUPNODE_") && !strings.HasPrefix(entry, marker) {
+		if !strings.HasPrefix(entry, "SUPNODE_") && !strings.HasPrefix(entry, envGuardian) {
 			env = append(env, entry)
 		}
 	}
@@ -185,13 +185,13 @@ func (g *guardian) becomeReady() error {
 	r, err := g.read(make([]byte, maxMessage))
 	switch {
 	case errors.Is(err, io.EOF):
-		return errors.New("it ended before it was ready; does main call supnode.Guard, or Main, before anything else?")
+		return errors.New("process exited during startup; main must call supnode.Guard or supnode.Main first")
 	case err != nil:
-		return fmt.Errorf("it does not become ready: %w", err)
+		return fmt.Errorf("wait for handshake: %w", err)
 	case r.Failed != "":
 		return errors.New(r.Failed)
 	case !r.Ready:
-		return errors.New("it does not become ready: it speaks out of turn")
+		return errors.New("unexpected message during handshake")
 	}
 	return g.conn.SetReadDeadline(time.Time{})
 }
@@ -204,7 +204,7 @@ func (g *guardian) read(buffer []byte) (r report, err error) {
 	return r, decoder.Unmarshal(buffer[:n], &r)
 }
 
-// follow passes on what the guardian says until it is dead.
+// follow forwards the guardian's reports until it exits.
 func (g *guardian) follow() {
 	defer close(g.reports)
 	said := make(chan struct{})
@@ -219,20 +219,20 @@ func (g *guardian) follow() {
 			g.reports <- r
 		}
 	}()
-	g.bury()
-	// Its end of the socket may live on in a process that was being forked: what it said is there already.
-	_ = g.conn.SetReadDeadline(time.Now().Add(lastWords))
+	g.wait()
+	// A child between fork and exec may hold the socket open, so do not wait for EOF.
+	_ = g.conn.SetReadDeadline(time.Now().Add(drainTimeout))
 	<-said
 	g.conn.Close()
 }
 
-// bury waits for the guardian's death and reaps it, and nothing else.
-func (g *guardian) bury() { _, _ = g.process.Wait() }
+// wait reaps the guardian process.
+func (g *guardian) wait() { _, _ = g.process.Wait() }
 
 func (g *guardian) kill() { _ = g.process.Kill() }
 
-// send sends an order and the descriptors that go with it, -1 for none. A guardian that cannot be told is killed: what
-// follows is its loss.
+// send sends an order with descriptors, skipping those that are -1. If the write fails it kills the
+// guardian, and the failure is handled as a lost guardian.
 func (g *guardian) send(o order, given ...int) error {
 	message, memory, err := encodeOrder(o)
 	if err != nil {

@@ -13,8 +13,9 @@ import (
 // leastGrace is the least time between the two steps of the second fence.
 const leastGrace = 20 * time.Millisecond
 
-// Lease says until when commands may run. A renewal is one system call, on the timer that the guardian waits for. When the
-// timer has fired before, the lease is over, whether or not the guardian has seen it: setting it wiped that out (A6).
+// Lease sets the deadline at which the guardian kills all commands. If the timer has already fired,
+// the lease has lapsed even if the guardian has not noticed: rearming the timer erased the expiry
+// (A6).
 func (r *Runner) Lease(l agent.Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -29,7 +30,7 @@ func (r *Runner) Lease(l agent.Lease) {
 		r.session, r.fenced, r.overdue = l.Session, 0, false
 		r.unlease()
 		r.leased, r.unlease = context.WithCancel(context.Background())
-		r.rouse()
+		r.wakeLoop()
 	}
 	if err != nil || !pending && !another {
 		r.lapse()
@@ -38,13 +39,13 @@ func (r *Runner) Lease(l agent.Lease) {
 	r.setAlarm()
 }
 
-// Fence kills everything at once; nothing starts before the lease of another session.
+// Fence kills all commands immediately. Nothing starts until a new session has a lease.
 func (r *Runner) Fence() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.closing {
 		r.over()
-		r.rouse()
+		r.wakeLoop()
 	}
 }
 
@@ -54,7 +55,7 @@ func (r *Runner) lapse() {
 		r.lapsed = r.session
 	}
 	r.over()
-	r.rouse()
+	r.wakeLoop()
 }
 
 // over ends the session: the timer fires at once, and the guardian does what it does at a deadline.
@@ -69,10 +70,11 @@ func (r *Runner) over() {
 	r.setAlarm()
 }
 
-// The second fence has two steps: at its instant commands are killed by their groups, and a quarter of the budget later, if
-// that was not confirmed either, the guardian is killed, with which all that is left comes to this process.
+// The second fence backs up the guardian in two steps. The runner first kills the commands' process
+// groups. If exits are still unconfirmed a quarter of the fence budget later, it kills the guardian
+// and sweeps up its descendants.
 
-// setAlarm makes sure that the second fence is looked at in time. While leases are renewed it is looked at once a lease.
+// setAlarm schedules the next check of the second fence, about once per lease period.
 func (r *Runner) setAlarm() {
 	if at := r.secondFenceAt(); !r.overdue && (r.alarmAt == 0 || at < r.alarmAt) {
 		r.alarmAt = at
@@ -106,7 +108,7 @@ func (r *Runner) checkFence() {
 		return
 	}
 	left := 0
-	for _, c := range r.charges {
+	for _, c := range r.tasks {
 		if c.handed {
 			left++
 		}
@@ -122,19 +124,19 @@ func (r *Runner) checkFence() {
 		r.alarmAt = now() + max(r.fence/4, int64(leastGrace))
 		r.alarm.set(r.alarmAt)
 	default:
-		r.config.Logger.Error("the guardian did not confirm the end of its commands in time; killing it too", "commands", left)
+		r.config.Logger.Error("guardian missed the fence deadline; killing it", "commands", left)
 		r.alarmAt, r.overdue = 0, false
 		r.guardian.kill()
 	}
 }
 
-// killGroups kills commands by their groups behind the guardian's back. A number is that of a command as long as the guardian
-// has not reaped it.
+// killGroups kills process groups without the guardian. A PID is safe to use while it is still the
+// guardian's child.
 func (r *Runner) killGroups() {
 	if r.config.Isolation != Group {
 		return // the numbers are of another namespace; all dies with the guardian
 	}
-	for _, c := range r.charges {
+	for _, c := range r.tasks {
 		if s, alive := readStat(c.pid); c.pid != 0 && alive && s.parent == r.guardian.process.Pid {
 			_ = unix.Kill(-c.pid, unix.SIGKILL)
 		}

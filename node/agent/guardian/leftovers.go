@@ -14,12 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// leftoverRound is the pause between two looks for processes that are being killed.
+// leftoverRound is the interval between scans for leftover processes.
 const leftoverRound = 2 * time.Millisecond
 
-// KillLeftovers kills every process that descends from a guardian of the node with this UUID, or of a [FormerNodes] of its data
-// directory, until two looks in a row find none (one may miss what is just being forked), and says how many it killed. A node
-// does so before it registers, with its locks held (P1). It fails when ctx ends first; the error names a process that lives.
+// KillLeftovers kills every process started under the given node IDs (see [FormerNodes]) and
+// returns their number. It scans until two consecutive passes find nothing, because one pass can
+// miss a fork. A node calls it with its locks held, before registering (P1). If ctx ends first, the
+// error names a surviving process.
 func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed int, err error) {
 	if nodeID == "" {
 		return 0, errors.New("kill leftovers: no node id")
@@ -49,7 +50,7 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 		clean = 0
 		select {
 		case <-ctx.Done():
-			return len(seen), fmt.Errorf("process %d, left over from an earlier run of this node, cannot be killed; end it by hand: %w",
+			return len(seen), fmt.Errorf("cannot kill process %d, left over from a previous run of this node; stop it manually: %w",
 				living, errors.Join(refused, ctx.Err()))
 		case <-time.After(leftoverRound):
 		}

@@ -152,7 +152,7 @@ func TestANoteStaysAsLongAsWhatItSpeaksOf(t *testing.T) {
 	l := newPlay(t, playing{Programs: []Program{p}})
 	pid := waitTicks(t, file)
 	l.killBoth()
-	n, err := leaveNote(l.dir, uuid.NewString())
+	n, err := writeRunRecord(l.dir, uuid.NewString())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestANoteStaysAsLongAsWhatItSpeaksOf(t *testing.T) {
 func TestAKilledNodeLeavesNoFiles(t *testing.T) {
 	l := newPlay(t, playing{})
 	found := func() (paths []string) {
-		for _, dir := range noteDirs() {
+		for _, dir := range runRecordDirs() {
 			all, _ := filepath.Glob(filepath.Join(dir, "*"+l.nodeID+"*"))
 			paths = append(paths, all...)
 		}
@@ -175,11 +175,11 @@ func TestAKilledNodeLeavesNoFiles(t *testing.T) {
 	if len(found()) != 1 {
 		t.Fatalf("its note, and no more: %v", found())
 	}
-	doors := readNote(found()[0]).doors()
-	if err := os.MkdirAll(doors, 0o700); err != nil {
+	socketDir := readRunRecord(found()[0]).socketDir()
+	if err := os.MkdirAll(socketDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(doors, "door"), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(socketDir, "door"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	l.kill()
@@ -200,7 +200,7 @@ func TestAProcessThatIsEndingIsAFormerNode(t *testing.T) {
 	defer func() {
 		_ = c.Process.Kill()
 		_ = c.Wait()
-		for _, n := range lostNotes(dir) {
+		for _, n := range staleRunRecords(dir) {
 			n.remove()
 		}
 	}()
@@ -217,7 +217,7 @@ func init() {
 		return
 	}
 	dir, id, _ := strings.Cut(argument, " ")
-	if _, err := leaveNote(dir, id); err != nil {
+	if _, err := writeRunRecord(dir, id); err != nil {
 		panic(err)
 	}
 	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)

@@ -10,9 +10,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A vigil is the pure schedule of a command's liveness probes: one at a time, each with its time, and a count of those that failed in a
-// row.
-type vigil struct {
+// probeSchedule is the state machine that times a command's probes and counts consecutive failures.
+// One probe runs at a time.
+type probeSchedule struct {
 	spec     sup.Liveness
 	n        uint64 // the number of the last probe
 	underway bool   // it has not come to its end
@@ -24,45 +24,45 @@ type vigil struct {
 	answered bool   // a probe has succeeded
 }
 
-func newVigil(spec sup.Liveness, now agent.Instant) *vigil {
-	return &vigil{spec: spec, due: now + int64(spec.InitialDelay)}
+func newProbeSchedule(spec sup.Liveness, now agent.Instant) *probeSchedule {
+	return &probeSchedule{spec: spec, due: now + int64(spec.InitialDelay)}
 }
 
-type vigilAct uint8
+type probeAction uint8
 
 const (
-	vigilRests  vigilAct = iota
-	vigilProbes          // begin probe n
-	vigilEnds            // end probe n: its time is over
+	probeWait   probeAction = iota
+	probeStart              // begin probe n
+	probeCancel             // end probe n: its time is over
 )
 
 // turn says what to do now, and when to ask again.
-func (v *vigil) turn(now agent.Instant) (act vigilAct, again agent.Instant) {
+func (v *probeSchedule) turn(now agent.Instant) (act probeAction, again agent.Instant) {
 	switch {
 	case v.underway && !v.late && now >= v.until:
 		v.late = true
 		v.fail(noAnswer(v.spec.Timeout.Std()))
-		return vigilEnds, v.due
+		return probeCancel, v.due
 	case v.underway && !v.late:
-		return vigilRests, v.until
+		return probeWait, v.until
 	case now < v.due:
-		return vigilRests, v.due
+		return probeWait, v.due
 	}
 	v.due = now + int64(v.spec.Interval)
 	if v.underway { // it was to end long ago
-		v.fail(noAnswer(v.spec.Timeout.Std()) + ", and it does not end")
-		return vigilRests, v.due
+		v.fail(noAnswer(v.spec.Timeout.Std()) + ", and the previous probe is still running")
+		return probeWait, v.due
 	}
 	v.n++
 	v.underway, v.late, v.until = true, false, now+int64(v.spec.Timeout)
-	return vigilProbes, v.until
+	return probeStart, v.until
 }
 
 // postpone says that a probe cannot begin now. It counts as nothing.
-func (v *vigil) postpone(until agent.Instant) { v.underway, v.due = false, until }
+func (v *probeSchedule) postpone(until agent.Instant) { v.underway, v.due = false, until }
 
-// result takes the end of a probe; why says what was wrong, "" that nothing was.
-func (v *vigil) result(n uint64, why string) {
+// result records the outcome of probe n. An empty why means success.
+func (v *probeSchedule) result(n uint64, why string) {
 	if n != v.n || !v.underway {
 		return
 	}
@@ -78,15 +78,15 @@ func (v *vigil) result(n uint64, why string) {
 
 func noAnswer(timeout time.Duration) string { return "no answer within " + timeout.String() }
 
-func (v *vigil) fail(why string) { v.failed, v.why = v.failed+1, why }
+func (v *probeSchedule) fail(why string) { v.failed, v.why = v.failed+1, why }
 
-// verdict says that the command is hung, and why; "" = it is not.
-func (v *vigil) verdict() string {
+// verdict returns the exit detail once the failure threshold is reached, and "" before.
+func (v *probeSchedule) verdict() string {
 	switch {
 	case v.failed < v.spec.Failures:
 		return ""
 	case v.failed == 1:
 		return "liveness probe failed: " + v.why
 	}
-	return fmt.Sprintf("liveness probe failed %d times in a row, the last time: %s", v.failed, v.why)
+	return fmt.Sprintf("liveness probe failed %d times in a row: %s", v.failed, v.why)
 }

@@ -16,15 +16,16 @@ import (
 // lockRetry is the pause between two tries for a lock.
 const lockRetry = 5 * time.Millisecond
 
-// A Lock is the guardian's file, locked. [Start] hands it to the guardian, which lets go of it when nothing that it started
-// is left: who holds it knows that the guardian of an earlier process and its commands are gone (P1).
+// Lock is an exclusive lock on the guardian's lock file. [Start] passes it to the guardian, which
+// holds it until all its commands are dead. Acquiring it therefore proves that the previous
+// guardian is gone (P1).
 type Lock struct {
 	path string
 	file *os.File // nil while the guardian alone holds it
 }
 
-// Acquire locks the file, which it creates, and waits for an earlier guardian to let go of it, until ctx ends at most. The
-// error says which process holds it.
+// Acquire creates and locks the file at path, waiting up to wait for a previous guardian to exit.
+// On timeout the error names the holder.
 func Acquire(ctx context.Context, path string, wait time.Duration) (*Lock, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return nil, fmt.Errorf("guardian lock: %w", err)
@@ -56,8 +57,8 @@ func (l *Lock) acquire(ctx context.Context, wait time.Duration) error {
 	if !errors.Is(err, unix.EWOULDBLOCK) {
 		return fmt.Errorf("guardian lock: flock %s: %w", l.path, err)
 	}
-	return fmt.Errorf("%s is still locked after %v by %s: either supnode runs with this data directory, "+
-		"or commands of an earlier one cannot be killed; look for them with ps -ef, end them, and start again", l.path, wait, holder(file))
+	return fmt.Errorf("%s is still locked after %v by %s: either another supnode is using this data directory, "+
+		"or commands from a previous run cannot be killed; find them with ps -ef, stop them and retry", l.path, wait, holder(file))
 }
 
 func flock(file *os.File) error {
@@ -82,14 +83,14 @@ func holder(file *os.File) string {
 	return "another process"
 }
 
-// inscribe writes the guardian's pid into the file, for people.
-func (l *Lock) inscribe(pid int) {
+// writePID records the holder for error messages.
+func (l *Lock) writePID(pid int) {
 	if l.file.Truncate(0) == nil {
 		_, _ = l.file.WriteAt([]byte(strconv.Itoa(pid)+"\n"), 0)
 	}
 }
 
-// Release lets go of this process's hold. Once a guardian has it, the lock is free only when the guardian has ended.
+// Release closes this process's descriptor. A guardian that inherited the lock keeps it.
 func (l *Lock) Release() {
 	if l.file != nil {
 		l.file.Close()

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// MaxLogPage bounds what one read gives, in bytes.
+	// MaxLogPage is the maximum number of bytes returned by one read.
 	MaxLogPage = 256 << 10
-	// MaxLogLines bounds the last lines that are looked for.
+	// MaxLogLines is the maximum value of LogRead.Lines.
 	MaxLogLines = 1_000_000
 	// maxLogWaiters bounds the reads that wait for output; one more is answered at once.
 	maxLogWaiters = 128
 )
 
-// A LogCursor is a place in a child's log. It is known by its file, whatever the file is called by then. The zero cursor is where
-// the first file will begin.
+// LogCursor is a position in a child's log. It identifies the file by inode, so it survives
+// rotation. The zero value is the start of the first file.
 type LogCursor struct {
 	Device uint64 `cbor:"1,keyasint"`
 	Inode  uint64 `cbor:"2,keyasint"`
@@ -36,28 +36,29 @@ func (c LogCursor) sameFile(o LogCursor) bool {
 	return c.Device == o.Device && c.Inode == o.Inode && c.Born == o.Born
 }
 
-// LogRead asks for a part of a child's log: from a cursor; else from where an incarnation, or a later one, begins; else the last
-// Lines.
+// LogRead requests part of a log. It starts at From if set, otherwise at the start of incarnation
+// Begin or a later one, otherwise at the last Lines lines.
 type LogRead struct {
 	Key   sup.Key          `cbor:"1,keyasint"`
 	From  *LogCursor       `cbor:"2,keyasint,omitempty"`
 	Begin *sup.Incarnation `cbor:"3,keyasint,omitempty"`
 	Lines int              `cbor:"4,keyasint,omitempty"` // -1 = all that is kept
-	// Wait is how long to wait for something to read when there is nothing, in ns.
+	// Wait is how long to wait for new output.
 	Wait time.Duration `cbor:"5,keyasint,omitempty"`
-	// Times asks for the time before each line.
+	// Times prefixes each line with its timestamp.
 	Times bool `cbor:"6,keyasint,omitempty" since:"2,optional"`
 }
 
-// LogPage answers a LogRead. Without a Next nothing is there yet to go on from: the same is asked again.
+// LogPage is the result of a LogRead. If Next is nil, repeat the same request.
 type LogPage struct {
 	Data []byte     `cbor:"1,keyasint,omitempty"`
 	Next *LogCursor `cbor:"2,keyasint,omitempty"`
-	// More says that there is more to read now.
+	// More reports that more output is available now.
 	More bool `cbor:"3,keyasint,omitempty"`
-	// Lost says that the log was rotated away over what stands between the cursor and Data.
+	// Lost reports that output between the cursor and Data was removed by rotation.
 	Lost bool `cbor:"4,keyasint,omitempty"`
-	// Incarnation is the one whose output Data is: a page ends where another begins. Zero = one of an earlier supnode process.
+	// Incarnation wrote Data; a page never spans two. It is zero for output from before supnode
+	// last started.
 	Incarnation sup.Incarnation `cbor:"5,keyasint"`
 	// Written is when the log was written last, in ns of Unix time; 0 = there is no log.
 	Written int64 `cbor:"6,keyasint,omitempty" since:"2"`
@@ -92,7 +93,7 @@ func (l *Logs) Read(ctx context.Context, q LogRead) (LogPage, error) {
 	return l.read(path, q)
 }
 
-// A listener is those who wait for a log.
+// listener is shared by the readers waiting for one log.
 type listener struct {
 	more  chan struct{} // closed when something is written
 	count int
@@ -288,8 +289,8 @@ func (files logFiles) page(at LogCursor, begins []begin, times bool, p *LogPage)
 	return nil
 }
 
-// untilBegin is how far a page that has come to a place in file i may go: to the file's end, or to where another incarnation than its
-// own begins. An empty page learns which one its own is.
+// untilBegin returns the offset in file i at which the page must end: the start of the next
+// incarnation or the end of the file. It sets the incarnation of an empty page.
 func (files logFiles) untilBegin(i int, offset int64, begins []begin, p *LogPage) (end int64) {
 	for _, b := range begins { // in order; those in files that are no more come first
 		in := slices.IndexFunc(files, func(f logFile) bool { return f.id.sameFile(b.at) })

@@ -15,12 +15,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// LogConfig bounds what is kept of each child's output.
+// LogConfig configures log rotation and retention.
 type LogConfig struct {
 	MaxSize  int64         // bytes at which a file is rotated; default 10 MiB
 	MaxFiles int           // files that are kept: CHILD.log, CHILD.log.1, …; default 3
-	MaxAge   time.Duration // after which the log of a command that does not run here goes; default 30 days
-	MaxTotal int64         // bytes that all logs together may take before the oldest of those go; default a tenth of the disk
+	MaxAge   time.Duration // retention of logs of commands that are not running; default 30 days
+	MaxTotal int64         // total size above which the oldest are removed; default 10% of the disk
 }
 
 // The defaults of LogConfig, and its bounds.
@@ -44,7 +44,8 @@ func (c LogConfig) withDefaults() LogConfig {
 }
 
 const (
-	// maxBegins bounds the logs of which it is remembered where incarnations begin, maxPlaces how many of one.
+	// maxBegins limits the logs whose incarnation offsets are remembered, maxPlaces the offsets per
+	// log.
 	maxBegins, maxPlaces = 2 * maxCommands, 8
 )
 
@@ -70,7 +71,7 @@ type begin struct {
 	at  LogCursor
 }
 
-// NewLogs are the logs in a directory, which is made when the first is written.
+// NewLogs returns the logs stored in dir, which is created on the first write.
 func NewLogs(dir string, c LogConfig, logger hclog.Logger) *Logs {
 	return &Logs{
 		dir: dir, config: c.withDefaults(), logger: logger, places: make(chan struct{}, maxLogWaiters),
@@ -158,10 +159,10 @@ func (l *Logs) block(path string, why error) {
 	}
 }
 
-// LogHealth is how the logs do, for people.
+// LogHealth reports whether command output is being written.
 type LogHealth struct {
 	Blocked int    // logs of running commands that cannot be written now: their output is dropped
-	Why     string // of one of them
+	Why     string // the error of one blocked log
 	Lost    uint64 // bytes that were dropped since the start
 }
 
@@ -171,12 +172,12 @@ func (h LogHealth) String() string {
 		lost = fmt.Sprintf("; %d bytes of output were lost since the start", h.Lost)
 	}
 	if h.Blocked == 0 {
-		return "output is written" + lost
+		return "logs are writable" + lost
 	}
-	return fmt.Sprintf("output of %d commands is lost, as their logs cannot be written: %s%s", h.Blocked, h.Why, lost)
+	return fmt.Sprintf("dropping the output of %d commands whose logs cannot be written: %s%s", h.Blocked, h.Why, lost)
 }
 
-// Health is how the logs do now.
+// Health returns the current status of the logs.
 func (l *Logs) Health() LogHealth {
 	h := LogHealth{Lost: l.lost.Load()}
 	l.mu.Lock()

@@ -217,7 +217,7 @@ func TestALogThatHangsHoldsNobodyUp(t *testing.T) {
 	c.flush()
 	fmt.Fprint(c, "kept\n")
 	c.flush()
-	if text, err := os.ReadFile(c.path); err != nil || !strings.Contains(string(text), "its disk does not answer\n") || !strings.HasSuffix(string(text), "\x00kept\n") {
+	if text, err := os.ReadFile(c.path); err != nil || !strings.Contains(string(text), "the disk is not responding\n") || !strings.HasSuffix(string(text), "\x00kept\n") {
 		t.Errorf("%d bytes, %v", len(text), err)
 	}
 	c.release()

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// When the lines of a log were written stands beside it, as people and their tools read the log itself: the times of CHILD.log are
-// in .CHILD.log.times. Such a file begins with which log file it is of, as that may be renamed by others; then come spans, in order.
-// What lies in none has no time: it was written by an earlier version, or by others.
+// Timestamps are stored in .CHILD.log.times so that CHILD.log holds only the command's output. The
+// header identifies the log file by inode and is followed by spans in order. Bytes outside any span
+// have no timestamp.
 
 // A span is a part of a log file that was written within one millisecond.
 type span struct {
@@ -84,7 +84,7 @@ func openTimes(path string, flags int) (t *lineTimes, header []byte, err error) 
 	return &lineTimes{File: f, count: max(0, info.Size()-timesHeader) / spanSize}, header, nil
 }
 
-// timesFor opens the times of the log's file to go on with them. Those of files before it are kept as long as these.
+// timesFor opens the timestamps of the current log file for appending, rotating older ones.
 func (l *Logs) timesFor(log string, id LogCursor) (*lineTimes, error) {
 	path := timesPath(log)
 	t, header, err := openTimes(path, os.O_RDWR)

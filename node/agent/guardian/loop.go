@@ -12,48 +12,47 @@ import (
 )
 
 const (
-	// maxDispatch bounds the commands sent to the guardian in one turn, so that what is to stop need not wait for all that is
-	// to start.
+	// maxDispatch limits the spawns sent per iteration, so that a bulk start cannot delay stops.
 	maxDispatch = 64
 	// relaunchFirst is the pause before a second try to start a guardian; it doubles up to relaunchMost. A guardian that lived
 	// for relaunchCalm is replaced at once.
 	relaunchFirst, relaunchMost, relaunchCalm = 100 * time.Millisecond, 5 * time.Second, 10 * time.Second
-	// closeWithin is how long a guardian may take to clear away before it is killed.
+	// closeWithin is how long a guardian may take to shut down before it is killed.
 	closeWithin = 2 * time.Second
 )
 
-// loop is what only the runner's goroutine touches.
+// loop holds the state owned by the runner's goroutine.
 type loop struct {
-	numbers  map[uint64]*charge
-	probes   map[uint64]*probe
-	last     uint64
-	queue    []*charge // prepared, in the order of their preparation's end
-	told     sup.Session
-	prepared chan preparedCharge
-	launched chan launchResult
-	swept    chan struct{}
-	relaunch *time.Timer
-	tries    int
-	busy     bool // launching or sweeping: something will come on launched or swept
-	leaving  bool // the guardian was let go
-	patience *time.Timer
-	heard    time.Time // when the guardian said something, or was made
+	numbers    map[uint64]*task
+	probes     map[uint64]*probe
+	last       uint64
+	queue      []*task // prepared tasks waiting to be sent
+	told       sup.Session
+	prepared   chan preparedTask
+	launched   chan launchResult
+	swept      chan struct{}
+	relaunch   *time.Timer
+	tries      int
+	busy       bool // launching or sweeping: something will come on launched or swept
+	leaving    bool // the guardian was told to exit
+	closeTimer *time.Timer
+	heard      time.Time // time of the guardian's last message
 
-	asked      time.Time // when the guardian was last asked whether it turns
-	unanswered int       // looks in a row
+	asked      time.Time // time of the last ping
+	unanswered int       // consecutive unanswered pings
 }
 
-type preparedCharge struct {
-	charge    *charge
-	ready     spawn
-	program   Program
-	asks      spawn
-	readiness *readiness
-	cgroup    *cgroup
-	output    *output
-	door      *door
-	killed    uint64 // see famine
-	err       error
+type preparedTask struct {
+	task        *task
+	ready       spawn
+	program     Program
+	probeSpawn  spawn
+	readiness   *readiness
+	cgroup      *cgroup
+	output      *output
+	childSocket *childSocket
+	killed      uint64 // the host's OOM kill count before the start
+	err         error
 }
 
 type launchResult struct {
@@ -62,13 +61,13 @@ type launchResult struct {
 }
 
 func (l *loop) make() {
-	l.numbers = map[uint64]*charge{}
+	l.numbers = map[uint64]*task{}
 	l.probes = map[uint64]*probe{}
-	l.prepared = make(chan preparedCharge)
+	l.prepared = make(chan preparedTask)
 	l.launched = make(chan launchResult, 1)
 	l.swept = make(chan struct{}, 1)
 	l.relaunch = stoppedTimer()
-	l.patience = stoppedTimer()
+	l.closeTimer = stoppedTimer()
 }
 
 func stoppedTimer() *time.Timer {
@@ -77,12 +76,12 @@ func stoppedTimer() *time.Timer {
 	return t
 }
 
-// run owns the charges and the guardian.
+// run is the runner's event loop. It owns the tasks and the guardian.
 func (r *Runner) run() {
 	defer close(r.done)
 	defer r.leave()
-	look := time.NewTicker(r.config.look)
-	defer look.Stop()
+	ping := time.NewTicker(r.config.ping)
+	defer ping.Stop()
 	for {
 		var reports chan report
 		if r.guardian != nil {
@@ -92,10 +91,10 @@ func (r *Runner) run() {
 		case <-r.wake:
 		case p := <-r.loop.prepared:
 			r.onPrepared(p)
-		case said, alive := <-reports:
+		case msg, alive := <-reports:
 			if alive {
 				r.loop.heard = time.Now()
-				r.onReport(said)
+				r.onReport(msg)
 			} else {
 				r.onDeath()
 			}
@@ -105,9 +104,9 @@ func (r *Runner) run() {
 			r.onLaunched(result)
 		case <-r.loop.relaunch.C:
 			r.launch()
-		case <-look.C:
-			r.look()
-		case <-r.loop.patience.C:
+		case <-ping.C:
+			r.ping()
+		case <-r.loop.closeTimer.C:
 			if r.guardian != nil {
 				r.guardian.kill()
 			}
@@ -118,7 +117,7 @@ func (r *Runner) run() {
 	}
 }
 
-// turn does what was asked since the last one; true when everything is over.
+// turn handles pending requests and reports whether the runner has shut down.
 func (r *Runner) turn() (ended bool) {
 	r.mu.Lock()
 	fresh, touched, lapsed, closing := r.fresh, r.touched, r.lapsed, r.closing
@@ -128,13 +127,13 @@ func (r *Runner) turn() (ended bool) {
 		r.sink(agent.GuardianLapsed{Session: lapsed})
 	}
 	if closing {
-		return r.depart()
+		return r.beginClose()
 	}
 	for _, c := range fresh {
 		r.prepare(c)
 	}
 	for _, c := range touched {
-		r.heed(c)
+		r.applyRequests(c)
 	}
 	r.dispatch()
 	return false
@@ -147,8 +146,8 @@ func (r *Runner) current(s sup.Session) bool {
 	return s == r.session && r.fenced == 0
 }
 
-// prepare looks up, beside the goroutine, what a command needs of the disk.
-func (r *Runner) prepare(c *charge) {
+// prepare resolves a command in the background, because file system access may block.
+func (r *Runner) prepare(c *task) {
 	switch {
 	case c.refusal != "":
 		r.finish(c, c.initFailed(c.refusal))
@@ -160,13 +159,13 @@ func (r *Runner) prepare(c *charge) {
 	if c.spawn.InitTimeout > 0 {
 		within := time.Duration(c.spawn.InitTimeout)
 		c.slow = time.AfterFunc(within, func() {
-			r.touch(id{c.spawn.Key, c.spawn.Inc}, func(c *charge) { c.tooSlow = true })
+			r.touch(id{c.spawn.Key, c.spawn.Inc}, func(c *task) { c.tooSlow = true })
 		})
 	}
 	r.work.Go(func() {
-		p := preparedCharge{charge: c, killed: r.famine.killed(time.Second)}
+		p := preparedTask{task: c, killed: r.oomCounter.killed(time.Second)}
 		if p.program, p.err = ParseProgram(c.spawn.Args); p.err == nil {
-			if p.ready, p.asks, p.readiness, p.err = p.program.order(r.config, c.spawn); p.err == nil {
+			if p.ready, p.probeSpawn, p.readiness, p.err = p.program.order(r.config, c.spawn); p.err == nil {
 				p.cgroup, p.err = r.confine(p.program.Limits, c.spawn.Inc)
 			}
 			if p.err == nil {
@@ -175,7 +174,7 @@ func (r *Runner) prepare(c *charge) {
 				p.output, p.err = newOutput(log)
 			}
 			if p.err == nil {
-				p.door = r.openDoor(c.spawn, &p.ready)
+				p.childSocket = r.openChildSocket(c.spawn, &p.ready)
 			}
 		}
 		select {
@@ -186,8 +185,8 @@ func (r *Runner) prepare(c *charge) {
 	})
 }
 
-func (r *Runner) onPrepared(p preparedCharge) {
-	c := p.charge
+func (r *Runner) onPrepared(p preparedTask) {
+	c := p.task
 	switch {
 	case c.phase != preparation: // it was stopped meanwhile
 		p.discard()
@@ -195,23 +194,23 @@ func (r *Runner) onPrepared(p preparedCharge) {
 		p.discard()
 		r.finish(c, c.initFailed(p.err.Error()))
 	default:
-		c.phase, c.ready, c.program, c.asks, c.cgroup, c.output = waiting, p.ready, p.program, p.asks, p.cgroup, p.output
-		c.readiness, c.door, c.killed = p.readiness, p.door, p.killed
+		c.phase, c.ready, c.program, c.probeSpawn, c.cgroup, c.output = waiting, p.ready, p.program, p.probeSpawn, p.cgroup, p.output
+		c.readiness, c.childSocket, c.killed = p.readiness, p.childSocket, p.killed
 		r.loop.queue = append(r.loop.queue, c)
 	}
 }
 
 // discard undoes what was prepared.
-func (p preparedCharge) discard() {
+func (p preparedTask) discard() {
 	if p.output != nil {
 		p.output.discard()
 	}
 	p.cgroup.end(nil) // it is empty
 	p.readiness.close()
-	_ = p.door.Close()
+	_ = p.childSocket.Close()
 }
 
-// dispatch sends to the guardian what waits for it, and ends what waits for a session that is over.
+// dispatch sends prepared tasks to the guardian and fails those whose session has expired.
 func (r *Runner) dispatch() {
 	r.mu.Lock()
 	session, over := r.session, r.fenced != 0
@@ -253,13 +252,13 @@ func (r *Runner) dispatch() {
 		r.work.Go(c.output.pump)
 	}
 	if len(r.loop.queue) > 0 {
-		r.rouse()
+		r.wakeLoop()
 	}
 }
 
-// suspect kills a guardian that hangs: it has not answered for the start of a charge within its init_timeout (S14a), nor said
-// anything else for a while, and so could stop and kill nothing either. What it started ends with it, and this node's lease.
-func (r *Runner) suspect(c *charge) {
+// killIfHung kills a guardian that has not answered a spawn within init_timeout (S14a) and is
+// otherwise silent, since it could not stop commands either. This also ends the node's lease.
+func (r *Runner) killIfHung(c *task) {
 	if r.guardian == nil { // it is lost already
 		return
 	}
@@ -268,15 +267,15 @@ func (r *Runner) suspect(c *charge) {
 		c.slow.Reset(max(silentFor-silent, silentFor/10))
 		return
 	}
-	r.config.Logger.Error("the guardian hangs; killing it", "pid", r.guardian.process.Pid, "silent", silent, "asked_to_start", c.spawn.Key)
+	r.config.Logger.Error("killing unresponsive guardian", "pid", r.guardian.process.Pid, "silent", silent, "child", c.spawn.Key)
 	r.guardian.kill()
 }
 
-// unsent are the charges that the guardian does not know.
-func (r *Runner) unsent() (list []*charge) {
+// unsent returns the tasks that have not been sent to the guardian.
+func (r *Runner) unsent() (list []*task) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, c := range r.charges {
+	for _, c := range r.tasks {
 		if c.phase == preparation || c.phase == waiting {
 			list = append(list, c)
 		}
@@ -286,38 +285,38 @@ func (r *Runner) unsent() (list []*charge) {
 
 func (r *Runner) send(o order, fd int) {
 	if err := r.guardian.send(o, fd); err != nil {
-		r.config.Logger.Error("cannot tell the guardian", "error", err)
+		r.config.Logger.Error("cannot send order to guardian", "error", err)
 	}
 }
 
 // signal sends a signal to all processes of a command, or to its first one alone.
-func (r *Runner) signal(c *charge, s unix.Signal, main bool) {
+func (r *Runner) signal(c *task, s unix.Signal, main bool) {
 	if r.guardian != nil && !r.loop.leaving {
 		r.send(order{Signal: &signalling{ID: c.number, Signal: int(s), Main: main}}, -1)
 	}
 }
 
-func (r *Runner) onReport(said report) {
+func (r *Runner) onReport(msg report) {
 	switch {
-	case said.Started != nil:
-		r.onStarted(*said.Started)
-	case said.Exit != nil:
+	case msg.Started != nil:
+		r.onStarted(*msg.Started)
+	case msg.Exit != nil:
 		if !r.loop.leaving {
-			r.send(order{Acks: []uint64{said.Exit.ID}}, -1)
+			r.send(order{Acks: []uint64{msg.Exit.ID}}, -1)
 		}
-		if p := r.loop.probes[said.Exit.ID]; p != nil {
-			r.onProbeExit(p, *said.Exit)
+		if p := r.loop.probes[msg.Exit.ID]; p != nil {
+			r.onProbeExit(p, *msg.Exit)
 		}
-		if c := r.loop.numbers[said.Exit.ID]; c != nil {
-			c.left, c.ran = said.Exit.Left, time.Since(c.began)
+		if c := r.loop.numbers[msg.Exit.ID]; c != nil {
+			c.left, c.ran = msg.Exit.Left, time.Since(c.began)
 			r.mu.Lock()
 			fenced := c.spawn.Session != r.session || r.fenced != 0
 			r.mu.Unlock()
-			r.clear(c, syscall.WaitStatus(said.Exit.Status), fenced)
+			r.clear(c, syscall.WaitStatus(msg.Exit.Status), fenced)
 		}
-	case said.Lapsed != nil:
+	case msg.Lapsed != nil:
 		r.mu.Lock()
-		if *said.Lapsed == r.session {
+		if *msg.Lapsed == r.session {
 			r.lapse()
 		}
 		r.mu.Unlock()
@@ -341,34 +340,34 @@ func (r *Runner) onStarted(s started) {
 		c.pid = s.PID
 		r.mu.Unlock()
 		if c.readiness == nil {
-			r.becomesReady(c)
+			r.markReady(c)
 		} else {
 			r.awaitReady(c)
 		}
-		r.heed(c)
+		r.applyRequests(c)
 	}
 }
 
-// clear ends a command of which the guardian knows nothing more; one in a cgroup when that is empty too, one that nobody asked to end when its
-// last words are there.
-func (r *Runner) clear(c *charge, status syscall.WaitStatus, fenced bool) {
+// clear finishes a task after the guardian reported its exit. It first removes the task's cgroup
+// and, after an unexpected exit, collects the last output.
+func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 	byItself := !fenced && !c.asked && (c.forced == "" || c.hung != "")
 	if c.cgroup == nil && !byItself {
 		r.exit(c, status, fenced)
 		return
 	}
-	r.endVigil(c)
+	r.stopProbes(c)
 	delete(r.loop.numbers, c.number)
 	c.phase, c.status, c.fenced = clearing, status, fenced
 	killed := c.killed
 	r.work.Go(func() {
-		note, said := c.cgroup.end(r.quit), &words{}
-		if note == "" && byItself && status.Signaled() && status.Signal() == syscall.SIGKILL && r.famine.killed(0) > killed {
+		note, tail := c.cgroup.end(r.quit), &outputTail{}
+		if note == "" && byItself && status.Signaled() && status.Signal() == syscall.SIGKILL && r.oomCounter.killed(0) > killed {
 			note = outOfMemory
 		}
 		if byItself {
-			said = c.output.lastWords()
+			tail = c.output.waitTail()
 		}
-		r.touch(id{c.spawn.Key, c.spawn.Inc}, func(c *charge) { c.cleared, c.said = &note, said })
+		r.touch(id{c.spawn.Key, c.spawn.Inc}, func(c *task) { c.cleared, c.tail = &note, tail })
 	})
 }

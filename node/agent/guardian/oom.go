@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// A famine knows how many processes this host's kernel has killed for want of memory. That of a command without a limit says only that it
-// was killed.
-type famine struct {
+// oomCounter tracks the host's OOM kill count, the only evidence of an OOM kill for a command
+// without a memory limit.
+type oomCounter struct {
 	vmstat string // /proc/vmstat
 
 	mu    sync.Mutex // guards the rest
@@ -20,8 +20,8 @@ type famine struct {
 	count uint64
 }
 
-// killed is the number as it was within a time before now; 0 where the kernel does not say.
-func (f *famine) killed(within time.Duration) uint64 {
+// killed returns the count, cached for at most the given time, or 0 if it is unavailable.
+func (f *oomCounter) killed(within time.Duration) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.at) < within {
@@ -35,5 +35,5 @@ func (f *famine) killed(within time.Duration) uint64 {
 	return f.count
 }
 
-// outOfMemory is what may have ended a command that somebody killed.
-const outOfMemory = "perhaps killed by the kernel, as this host ran out of memory meanwhile: see dmesg"
+// outOfMemory is the exit detail of a SIGKILL that coincided with an OOM kill.
+const outOfMemory = "possibly killed by the kernel because the host ran out of memory; see dmesg"

@@ -21,7 +21,7 @@ type output struct {
 	read  *os.File
 	write int // the command's end, -1 once it is handed over; blocking, as commands expect
 	log   outputLog
-	said  words         // the last ones; to be read when pump is over
+	tail  outputTail    // valid after pump returns
 	ended chan struct{} // closed then
 }
 
@@ -61,11 +61,11 @@ func (o *output) discard() {
 	o.log.release()
 }
 
-// lastWords waits for those of a command that has ended.
-func (o *output) lastWords() *words {
+// waitTail drains the pipe of an exited command and returns its last output.
+func (o *output) waitTail() *outputTail {
 	o.finish()
 	<-o.ended
-	return &o.said
+	return &o.tail
 }
 
 // finish makes pump return soon.
@@ -95,7 +95,7 @@ func (o *output) pump() {
 			case err != nil || n == 0:
 				return true
 			default:
-				o.said.hear((*buffer)[:n])
+				o.tail.add((*buffer)[:n])
 				_, _ = o.log.Write((*buffer)[:n])
 			}
 		}

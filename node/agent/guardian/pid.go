@@ -11,7 +11,7 @@ import (
 )
 
 // pidOf is the number of a command's first process as the host has it; 0 = it is gone.
-func (r *Runner) pidOf(c *charge) int {
+func (r *Runner) pidOf(c *task) int {
 	if r.config.Isolation == Group || r.guardian == nil {
 		return c.pid
 	}

@@ -28,7 +28,7 @@ const dialWithin = 3 * time.Second
 func (r *Runner) Dial(ctx context.Context, k sup.Key, inc sup.Incarnation, port int) (net.Conn, error) {
 	name := id{k, inc}
 	r.mu.Lock()
-	c := r.charges[name]
+	c := r.tasks[name]
 	runs := c != nil && c.pid != 0 && c.cleared == nil
 	r.mu.Unlock()
 	if !runs {
@@ -162,7 +162,7 @@ func (r *Runner) own(name id, t tag, inodes []string) bool {
 	known := func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		c := r.charges[name]
+		c := r.tasks[name]
 		return c != nil && !slices.ContainsFunc(inodes, func(i string) bool { return !slices.Contains(c.listens, i) })
 	}
 	if len(inodes) == 0 || known() {
@@ -176,7 +176,7 @@ func (r *Runner) own(name id, t tag, inodes []string) bool {
 		}
 	}
 	r.mu.Lock()
-	if c := r.charges[name]; c != nil {
+	if c := r.tasks[name]; c != nil {
 		c.listens = append(c.listens, found...)
 		c.listens = c.listens[max(0, len(c.listens)-maxKnown):]
 	}

@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beUrgent gives the main thread, which does all of the guardian's work, as large and early a share of the processors as
-// ordinary processes can have, so that a busy machine does not delay the fence. Not a real-time one: the threads of Go's
-// runtime wait for each other, and one that nothing outruns would keep the one that it waits for from running.
+// raisePriority gives the calling thread the highest normal priority, so that load does not delay
+// the fence. A real-time priority could starve the runtime threads that it waits for.
 //
-// Nothing that it forks inherits that. It needs the right to (root has it), and leaves a process alone whose owner gave it a
-// priority, which commands are to inherit.
-func beUrgent() {
+// Children do not inherit it. Nothing changes without CAP_SYS_NICE or if the operator has set a
+// priority.
+func raisePriority() {
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil || attr.Policy != unix.SCHED_NORMAL || attr.Nice != 0 {
 		return

@@ -19,43 +19,43 @@ import (
 const (
 	// maxProbes bounds the probes of a node that are under way; further ones wait.
 	maxProbes = 256
-	// probeLater is how long one that waits waits.
+	// probeLater is the retry delay when maxProbes are running.
 	probeLater = 50 * time.Millisecond
 )
 
 // A probe is one of liveness or readiness under way.
 type probe struct {
-	n       uint64             // in the vigil
-	number  uint64             // in messages, of a command; 0 = it is none
-	cancel  context.CancelFunc // of one that is none
+	n       uint64             // sequence number in the schedule
+	number  uint64             // ID in guardian messages; 0 for a network probe
+	cancel  context.CancelFunc // cancels a network probe
 	output  *output
 	pid     int // guarded by Runner.mu
-	charge  *charge
+	task    *task
 	exiting bool // its exit was told
 }
 
-// probed is the end of a probe.
+// probed is the result of a probe.
 type probed struct {
 	n   uint64
 	why string
 }
 
-// watchOver begins the vigil over a command that has started.
-func (r *Runner) watchOver(c *charge) {
+// startLiveness schedules liveness probes for a command that is ready.
+func (r *Runner) startLiveness(c *task) {
 	if c.program.Liveness == nil {
 		return
 	}
-	c.vigil = newVigil(*c.program.Liveness, now())
-	r.keepVigil(c)
+	c.schedule = newProbeSchedule(*c.program.Liveness, now())
+	r.advanceProbes(c)
 }
 
-// keepVigil does what is due for a command's probes. Once the session is over they fail for that.
-func (r *Runner) keepVigil(c *charge) {
+// advanceProbes collects probe results and starts or cancels probes that are due.
+func (r *Runner) advanceProbes(c *task) {
 	if !r.current(c.spawn.Session) {
-		r.endVigil(c)
+		r.stopProbes(c)
 		return
 	}
-	v := c.vigil
+	v := c.schedule
 	r.mu.Lock()
 	results := c.probed
 	c.probed = nil
@@ -64,56 +64,56 @@ func (r *Runner) keepVigil(c *charge) {
 		v.result(p.n, p.why)
 	}
 	if v.answered && c.starting() {
-		r.becomesReady(c)
+		r.markReady(c)
 		return
 	}
 	for {
 		act, again := v.turn(now())
 		if why := v.verdict(); why != "" {
 			c.hung, c.forced = why, why
-			r.endVigil(c)
+			r.stopProbes(c)
 			r.signal(c, unix.SIGKILL, false)
 			return
 		}
 		switch act {
-		case vigilProbes:
+		case probeStart:
 			r.beginProbe(c)
 			continue
-		case vigilEnds:
+		case probeCancel:
 			r.endProbe(c.probe)
 			continue
 		}
-		if c.ring != nil {
-			c.ring.Stop()
+		if c.probeTimer != nil {
+			c.probeTimer.Stop()
 		}
 		name := id{c.spawn.Key, c.spawn.Inc}
-		c.ring = time.AfterFunc(time.Duration(again-now()), func() { r.touch(name, func(*charge) {}) })
+		c.probeTimer = time.AfterFunc(time.Duration(again-now()), func() { r.touch(name, func(*task) {}) })
 		return
 	}
 }
 
-// endVigil ends what is done for a command's probes.
-func (r *Runner) endVigil(c *charge) {
-	if c.vigil == nil {
+// stopProbes cancels a command's current and future probes.
+func (r *Runner) stopProbes(c *task) {
+	if c.schedule == nil {
 		return
 	}
-	if c.ring != nil {
-		c.ring.Stop()
+	if c.probeTimer != nil {
+		c.probeTimer.Stop()
 	}
-	if c.vigil.underway {
+	if c.schedule.underway {
 		r.endProbe(c.probe)
 	}
-	c.vigil = nil
+	c.schedule = nil
 }
 
-func (r *Runner) beginProbe(c *charge) {
+func (r *Runner) beginProbe(c *task) {
 	if r.probes.Load() >= maxProbes || r.guardian == nil {
-		c.vigil.postpone(now() + int64(probeLater))
+		c.schedule.postpone(now() + int64(probeLater))
 		return
 	}
-	p := &probe{n: c.vigil.n, charge: c}
+	p := &probe{n: c.schedule.n, task: c}
 	c.probe = p
-	if l := c.vigil.spec; l.Command != nil {
+	if l := c.schedule.spec; l.Command != nil {
 		r.runProbe(p)
 	} else {
 		ctx, cancel := context.WithTimeout(r.probing(), time.Duration(l.Timeout))
@@ -132,15 +132,15 @@ func (r *Runner) beginProbe(c *charge) {
 			} else {
 				err = probeHTTP(ctx, dial, l.HTTP)
 			}
-			r.ended(p, wordsOf(err, l.Timeout.Std()))
+			r.ended(p, probeFailure(err, l.Timeout.Std()))
 		})
 	}
 }
 
 // ended tells the runner's goroutine how a probe ended.
 func (r *Runner) ended(p *probe, why string) {
-	s := p.charge.spawn
-	r.touch(id{s.Key, s.Inc}, func(c *charge) { c.probed = append(c.probed, probed{p.n, why}) })
+	s := p.task.spawn
+	r.touch(id{s.Key, s.Inc}, func(c *task) { c.probed = append(c.probed, probed{p.n, why}) })
 }
 
 // endProbe ends a probe that takes too long, or is of no use any more.
@@ -153,7 +153,7 @@ func (r *Runner) endProbe(p *probe) {
 	}
 }
 
-// runProbe has the guardian run a probe's command beside the one that it is for.
+// runProbe asks the guardian to run a command probe.
 func (r *Runner) runProbe(p *probe) {
 	var err error
 	if p.output, err = newOutput(noLog{io.Discard}); err != nil {
@@ -162,9 +162,9 @@ func (r *Runner) runProbe(p *probe) {
 	}
 	r.loop.last++
 	p.number = r.loop.last
-	ask := *p.charge.probeOrder()
-	ask.ID, ask.Of = p.number, p.charge.number
-	if err := r.guardian.send(order{Spawn: &ask}, p.output.write, p.charge.cgroup.descriptor(&ask)); err != nil {
+	ask := *p.task.probeOrder()
+	ask.ID, ask.Of = p.number, p.task.number
+	if err := r.guardian.send(order{Spawn: &ask}, p.output.write, p.task.cgroup.descriptor(&ask)); err != nil {
 		p.output.discard()
 		r.ended(p, err.Error())
 		return
@@ -179,41 +179,41 @@ func (r *Runner) runProbe(p *probe) {
 func (r *Runner) onProbeStarted(p *probe, s started) {
 	if s.PID != 0 {
 		r.mu.Lock()
-		p.pid, p.charge.probePID = s.PID, s.PID
+		p.pid, p.task.probePID = s.PID, s.PID
 		r.mu.Unlock()
 		return
 	}
 	if s.Refused {
-		r.overProbe(p, "its command is ending")
-		r.endVigil(p.charge)
+		r.finishProbe(p, "its command is ending")
+		r.stopProbes(p.task)
 		return
 	}
-	r.overProbe(p, cannotStart(syscall.Errno(s.Errno), p.charge.probeOrder().Path, p.charge.probeOrder().Dir))
+	r.finishProbe(p, cannotStart(syscall.Errno(s.Errno), p.task.probeOrder().Path, p.task.probeOrder().Dir))
 }
 
-// onProbeExit is its end: nothing of it is left. One that its command took along says nothing about that.
+// onProbeExit handles a probe's exit. The result is ignored if its command has exited too.
 func (r *Runner) onProbeExit(p *probe, e exit) {
 	why, status := "", syscall.WaitStatus(e.Status)
 	if !status.Exited() || status.ExitStatus() != 0 {
 		why = describe(status)
 	}
-	r.overProbe(p, why)
+	r.finishProbe(p, why)
 	if e.With {
-		r.endVigil(p.charge)
+		r.stopProbes(p.task)
 	}
 }
 
-func (r *Runner) overProbe(p *probe, why string) {
+func (r *Runner) finishProbe(p *probe, why string) {
 	p.exiting = true
 	delete(r.loop.probes, p.number)
 	r.probes.Add(-1)
 	r.mu.Lock()
-	if p.pid != 0 && p.charge.probePID == p.pid {
-		p.charge.probePID = 0
+	if p.pid != 0 && p.task.probePID == p.pid {
+		p.task.probePID = 0
 	}
 	r.mu.Unlock()
 	r.work.Go(func() {
-		if text := p.output.lastWords().String(); why != "" && text != "" {
+		if text := p.output.waitTail().String(); why != "" && text != "" {
 			why += ": " + text
 		}
 		r.ended(p, why)
@@ -240,7 +240,7 @@ func probeTCP(ctx context.Context, dial dialing, addr string) error {
 	return conn.Close()
 }
 
-// probeHTTP asks once, follows nothing, and trusts whoever answers: that it is alive is all that is asked.
+// probeHTTP sends one GET request. It neither follows redirects nor verifies certificates.
 func probeHTTP(ctx context.Context, dial dialing, url string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -260,8 +260,8 @@ func probeHTTP(ctx context.Context, dial dialing, url string) error {
 	return nil
 }
 
-// wordsOf is what an error says of a probe.
-func wordsOf(err error, timeout time.Duration) string {
+// probeFailure describes a probe's error, or returns "" for nil.
+func probeFailure(err error, timeout time.Duration) string {
 	var late net.Error
 	switch {
 	case err == nil:

@@ -89,7 +89,7 @@ func TestAHungCommandIsACrash(t *testing.T) {
 		hang func() // makes it fail; until then it is alive
 		want string
 	}{
-		{"command", often("/bin/sh", "-c", "echo >> "+ran+"; cat "+file), func() { os.Remove(file) }, "liveness probe failed 2 times in a row, the last time: exit status 1: cat: " + file + ": No such file"},
+		{"command", often("/bin/sh", "-c", "echo >> "+ran+"; cat "+file), func() { os.Remove(file) }, "liveness probe failed 2 times in a row: exit status 1: cat: " + file + ": No such file"},
 		{"a command that hangs", quick(often("/bin/sh", "-c", "sleep 1000 & sleep 1000")), nil, noAnswer(patience)},
 		{"a command killed", often("/bin/sh", "-c", "kill -SEGV $$"), nil, "signal: segmentation fault"},
 		{"a command that is no program", often("/dev/null"), nil, "/dev/null"},
@@ -201,21 +201,21 @@ func TestAProbeThatFailsForItsCommandsEndSaysNothing(t *testing.T) {
 func TestExited(t *testing.T) {
 	const three, killed = syscall.WaitStatus(3 << 8), syscall.WaitStatus(syscall.SIGKILL)
 	for name, c := range map[string]struct {
-		charge charge
+		task   task
 		status syscall.WaitStatus
 		fenced bool
 		reason sup.ExitReason
 		detail string
 	}{
-		"by itself":                   {charge{}, three, false, sup.ExitError, "exit status 3"},
-		"well":                        {charge{}, 0, false, sup.ExitNormal, ""},
-		"hung":                        {charge{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
-		"well, before it seemed hung": {charge{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
-		"fenced":                      {charge{}, killed, true, sup.ExitKilled, leaseOver},
-		"killed by somebody":          {charge{}, killed, false, sup.ExitError, "signal: killed"},
-		"asked":                       {charge{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
+		"by itself":                   {task{}, three, false, sup.ExitError, "exit status 3"},
+		"well":                        {task{}, 0, false, sup.ExitNormal, ""},
+		"hung":                        {task{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
+		"well, before it seemed hung": {task{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
+		"fenced":                      {task{}, killed, true, sup.ExitKilled, leaseOver},
+		"killed by somebody":          {task{}, killed, false, sup.ExitError, "signal: killed"},
+		"asked":                       {task{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
 	} {
-		if e := c.charge.exited(c.status, c.fenced); e.Reason != c.reason || e.Detail != c.detail {
+		if e := c.task.exited(c.status, c.fenced); e.Reason != c.reason || e.Detail != c.detail {
 			t.Errorf("%s: %+v", name, e)
 		}
 	}

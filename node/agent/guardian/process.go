@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A charge is an incarnation that the runner was given and whose end it has not told.
-type charge struct {
+// task is the runner's record of an incarnation, from Spawn until its exit is reported.
+type task struct {
 	spawn   agent.Spawn
-	refusal string // why it is not even tried
+	refusal string // why the spawn is rejected, if it is
 
 	// Guarded by Runner.mu.
 	touched  bool          // is among Runner.touched
@@ -26,37 +26,37 @@ type charge struct {
 	handed   bool          // the guardian was told to start it
 	pid      int           // of its process once it runs
 	probePID int           // of a probe's that runs
-	cleared  *string       // its cgroup is gone: what is to be said of it
-	said     *words        // its last ones, once it is cleared
-	signals  []unix.Signal // somebody sends it these
+	cleared  *string       // set after cleanup: the resource limit it hit, if any
+	tail     *outputTail   // last output, set with cleared
+	signals  []unix.Signal // signals waiting to be sent
 	listens  []string      // sockets that are its processes', see Dial
 	probed   []probed      // probes that have ended
-	isReady  bool          // it said so, or its time has come
+	isReady  bool          // READY=1 arrived or ready.after elapsed
 
-	// Of the runner's goroutine.
-	phase     phase
-	number    uint64 // in messages
-	ready     spawn  // once it is sent, only its file and directory
-	output    *output
-	slow      *time.Timer // runs out when init takes too long
-	late      *time.Timer // runs out when stopping takes too long
-	program   Program
-	cgroup    *cgroup            // nil = it has no limits
-	status    syscall.WaitStatus // once it is clearing
-	fenced    bool               // likewise
-	began     time.Time          // when it was started
-	killed    uint64             // how many the kernel had killed then for want of memory
-	ran       time.Duration      // until its end
-	left      bool               // others of it were alive when its first process had ended
-	asks      spawn              // its liveness probe, if that is a command
-	readiness *readiness         // nil = it has started as soon as it runs
-	door      *door              // nil = it has none
-	vigil     *vigil             // nil = none is kept
-	ring      *time.Timer        // calls for the vigil
-	probe     *probe             // the last one
-	hung      string             // what the vigil ended with: the detail of its exit
-	asked     bool               // that is sent
-	forced    string             // SIGKILL is sent: the detail of its exit
+	// Owned by the runner's goroutine.
+	phase       phase
+	number      uint64 // ID in messages to the guardian
+	ready       spawn  // once it is sent, only its file and directory
+	output      *output
+	slow        *time.Timer // runs out when init takes too long
+	late        *time.Timer // runs out when stopping takes too long
+	program     Program
+	cgroup      *cgroup            // nil = it has no limits
+	status      syscall.WaitStatus // once it is clearing
+	fenced      bool               // likewise
+	began       time.Time          // when it was started
+	killed      uint64             // the host's OOM kill count before the start
+	ran         time.Duration      // total run time
+	left        bool               // descendants outlived the main process
+	probeSpawn  spawn              // its liveness probe, if that is a command
+	readiness   *readiness         // nil = it has started as soon as it runs
+	childSocket *childSocket       // nil = it has none
+	schedule    *probeSchedule     // nil unless probes are active
+	probeTimer  *time.Timer        // fires when the schedule needs attention
+	probe       *probe             // the last one
+	hung        string             // exit detail if it was killed as unhealthy
+	asked       bool               // the stop signal was sent
+	forced      string             // SIGKILL is sent: the detail of its exit
 }
 
 type phase uint8
@@ -70,21 +70,21 @@ const (
 	over
 )
 
-func (c *charge) ended(reason sup.ExitReason, detail string) agent.Ended {
+func (c *task) ended(reason sup.ExitReason, detail string) agent.Ended {
 	return agent.Ended{Key: c.spawn.Key, Inc: c.spawn.Inc, Reason: reason, Detail: detail}
 }
 
-func (c *charge) initFailed(detail string) agent.Ended {
+func (c *task) initFailed(detail string) agent.Ended {
 	e := c.ended(sup.ExitError, detail)
 	e.InitFailed, e.Unfit = true, c.phase < runs
 	return e
 }
 
-// leaseOver is the detail of what ended because its lease did.
-const leaseOver = "its node's lease was over"
+// leaseOver is the exit detail of a command killed by lease expiry.
+const leaseOver = "node lease expired"
 
-// exited is the end of a charge that the guardian reports.
-func (c *charge) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
+// exited converts a wait status to an exit event.
+func (c *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	forced, killed := c.forced, status.Signaled() && status.Signal() == syscall.SIGKILL
 	switch {
 	case c.hung != "" && killed:
@@ -102,15 +102,15 @@ func (c *charge) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	return c.ended(reason, detail)
 }
 
-// atOnce is a run that is hardly one.
-const atOnce = 2 * time.Second
+// shortRun is the run time below which a successful exit suggests a misconfiguration.
+const shortRun = 2 * time.Second
 
-// hint says what an end with status 0 may mean to somebody who did not want it; empty = nothing.
-func (c *charge) hint() string {
+// hint explains an exit with status 0 that was probably unintended, or returns "".
+func (c *task) hint() string {
 	switch {
 	case c.left:
 		return sup.WentToBackground
-	case c.spawn.MayEnd || c.ran >= atOnce || len(c.program.NormalExit) > 0: // it is to end, or it did not at once
+	case c.spawn.MayEnd || c.ran >= shortRun || len(c.program.NormalExit) > 0:
 		return ""
 	case c.program.StdinOpen:
 		return sup.EndedAtOnce
@@ -118,8 +118,8 @@ func (c *charge) hint() string {
 	return sup.EndedAtOnce + sup.OrWithStdin
 }
 
-// heed does what was asked of a charge.
-func (r *Runner) heed(c *charge) {
+// applyRequests acts on the requests recorded by touch.
+func (r *Runner) applyRequests(c *task) {
 	r.mu.Lock()
 	c.touched = false
 	stop, stopIn, stopBy, kill, tooSlow, cleared, isReady := c.stop, c.stopIn, c.stopBy, c.kill, c.tooSlow, c.cleared, c.isReady
@@ -140,11 +140,11 @@ func (r *Runner) heed(c *charge) {
 			r.finish(c, c.ended(sup.ExitShutdown, "stopped before it was started"))
 		} else if tooSlow {
 			within := time.Duration(c.spawn.InitTimeout)
-			r.finish(c, c.initFailed("was not started within "+within.String()+" (init_timeout): a disk or the guardian does not answer"))
+			r.finish(c, c.initFailed("was not started within "+within.String()+" (init_timeout): a file system or the guardian is not responding"))
 		}
 	case sent:
 		if tooSlow {
-			r.suspect(c)
+			r.killIfHung(c)
 		}
 	case clearing:
 		if cleared != nil {
@@ -155,28 +155,28 @@ func (r *Runner) heed(c *charge) {
 			r.signal(c, s, true)
 		}
 		if stop || kill != "" {
-			r.endVigil(c)
+			r.stopProbes(c)
 		}
 		if kill != "" && c.forced == "" {
 			c.forced = kill
 			r.signal(c, unix.SIGKILL, false)
 		} else if stop && c.forced == "" {
-			r.ask(c, stopBy, untimely(time.Duration(stopIn)))
+			r.ask(c, stopBy, stopTimeoutDetail(time.Duration(stopIn)))
 		} else if c.starting() && c.forced == "" && isReady {
-			r.becomesReady(c)
+			r.markReady(c)
 		} else if c.starting() && c.forced == "" && tooSlow {
-			r.giveUp(c)
-		} else if c.vigil != nil {
-			r.keepVigil(c)
+			r.killUnready(c)
+		} else if c.schedule != nil {
+			r.advanceProbes(c)
 		}
 	}
 }
 
-// ask asks a charge to stop and sets the time for it.
-func (r *Runner) ask(c *charge, by agent.Instant, untimely string) {
+// ask sends the stop signal once and sets the deadline for SIGKILL.
+func (r *Runner) ask(c *task, by agent.Instant, stopTimeoutDetail string) {
 	if !c.asked {
 		c.asked = true
-		r.signal(c, c.program.asker(), c.program.StopSignalTo == sup.StopMain)
+		r.signal(c, c.program.stopSignal(), c.program.StopSignalTo == sup.StopMain)
 	}
 	if c.late != nil {
 		c.late.Stop()
@@ -185,21 +185,21 @@ func (r *Runner) ask(c *charge, by agent.Instant, untimely string) {
 	if by != never {
 		name := id{c.spawn.Key, c.spawn.Inc}
 		c.late = time.AfterFunc(time.Duration(by-now()), func() {
-			r.touch(name, func(c *charge) { c.kill = untimely })
+			r.touch(name, func(c *task) { c.kill = stopTimeoutDetail })
 		})
 	}
 }
 
-// finish ends a charge and tells the sink.
-func (r *Runner) finish(c *charge, e agent.Ended) {
+// finish releases a task's resources and reports its exit.
+func (r *Runner) finish(c *task, e agent.Ended) {
 	for _, t := range []*time.Timer{c.slow, c.late} {
 		if t != nil {
 			t.Stop()
 		}
 	}
-	r.endVigil(c)
+	r.stopProbes(c)
 	c.readiness.close()
-	_ = c.door.Close()
+	_ = c.childSocket.Close()
 	if g := c.cgroup; g != nil && c.phase != clearing { // nothing runs in it, or all of it is dead
 		r.work.Go(func() { g.end(r.quit) })
 	}
@@ -214,8 +214,8 @@ func (r *Runner) finish(c *charge, e agent.Ended) {
 	c.phase = over
 	delete(r.loop.numbers, c.number)
 	r.mu.Lock()
-	if name := (id{c.spawn.Key, c.spawn.Inc}); r.charges[name] == c {
-		delete(r.charges, name)
+	if name := (id{c.spawn.Key, c.spawn.Inc}); r.tasks[name] == c {
+		delete(r.tasks, name)
 	}
 	r.mu.Unlock()
 	r.sink(e)

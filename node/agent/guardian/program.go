@@ -22,11 +22,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Program is the argument of the behavior exec.
+// Program is the argument of the exec behavior.
 type Program sup.ExecArgs
 
-// ParseProgram reads the args of a child spec. They were looked at before they came into the log, by a version of supnode
-// that may be another one.
+// ParseProgram parses and validates the args of a child spec, which another version of supnode may
+// have accepted.
 func ParseProgram(args []json.RawMessage) (Program, error) {
 	a, wrong := sup.ParseExecArgs(args)
 	if len(wrong) > 0 {
@@ -35,10 +35,11 @@ func ParseProgram(args []json.RawMessage) (Program, error) {
 	return Program(a), nil
 }
 
-// notInherited are variables that speak of the supnode process and would mislead a command.
-var notInherited = []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "INVOCATION_ID", "JOURNAL_STREAM", marker}
+// notInherited lists variables that describe supnode's own service and would mislead a command.
+var notInherited = []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "INVOCATION_ID", "JOURNAL_STREAM", envGuardian}
 
-// environment is a command's: who it is, then its own variables, then those of its files, then supnode's but SUPNODE_*.
+// environment builds a command's environment. In order of precedence: its identity, env, env_file,
+// and supnode's environment without SUPNODE_*.
 func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []string) []string {
 	env := []string{
 		envNodeID + "=" + nodeID, // first, so that it is the one that counts
@@ -68,12 +69,11 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 	return env
 }
 
-// denied refuses variables that may have an allowed program do something else. Those of the supnode process itself are not a
-// child's choice.
+// denied checks env and env_file against exec.deny_env. Inherited variables are exempt.
 func (p Program) denied(deny Deny, files []string) error {
 	refuse := func(where, name string) error {
 		if glob := deny.Forbids(name); glob != "" {
-			return fmt.Errorf("%s sets the variable %s, which this node forbids (exec.deny_env: %s); leave it out", where, name, glob)
+			return fmt.Errorf("%s sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", where, name, glob)
 		}
 		return nil
 	}
@@ -129,7 +129,7 @@ func (p Program) resolve(allow Allow, env []string) (string, error) {
 	return file, checkScript(file)
 }
 
-// misplaced says so of a command that has its arguments with it; empty = it has none.
+// misplaced returns a hint if command appears to include its arguments.
 func misplaced(command string) string {
 	words := strings.Fields(command)
 	if len(words) < 2 {
@@ -145,7 +145,7 @@ func (p Program) checkDir() error {
 	info, err := os.Stat(p.Dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("dir %q does not exist on this node; create it or name another", p.Dir)
+		return fmt.Errorf("dir %q does not exist on this node; create it or change dir", p.Dir)
 	case err != nil:
 		return fmt.Errorf("dir %q cannot be entered: %w", p.Dir, err)
 	case !info.IsDir():
@@ -175,42 +175,41 @@ func lookUp(name string, env []string) (string, error) {
 	return "", fmt.Errorf("command %q is not in PATH (%s) on this node; %s", name, list, cmp.Or(misplaced(name), "give its absolute path"))
 }
 
-// order turns a spawn into what the guardian is told, what it is told for a probe that is a command, and what the start waits for, or
-// into the text of its init failure.
-func (p Program) order(c Config, a agent.Spawn) (runs, asks spawn, w *readiness, err error) {
-	if runs, asks, err = p.prepare(c, a); err != nil {
-		return runs, asks, nil, err
+// order builds the spawn requests for a command and its liveness probe, and sets up readiness.
+func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn spawn, w *readiness, err error) {
+	if runs, probeSpawn, err = p.prepare(c, a); err != nil {
+		return runs, probeSpawn, nil, err
 	}
 	if why := trust.Changeable(runs.Path); why != "" {
-		c.Logger.Warn("a command that others may change runs as this process's user", "child", a.Key.String(), "command", runs.Path, "why", why)
+		c.Logger.Warn("command can be modified by other users", "child", a.Key.String(), "command", runs.Path, "reason", why)
 	}
 	if ready := p.ready(a); ready != nil {
 		w, err = newReadiness(*ready, &runs, c)
 	}
-	return runs, asks, w, err
+	return runs, probeSpawn, w, err
 }
 
-// prepare is what order does without a trace: it looks at this host alone.
-func (p Program) prepare(c Config, a agent.Spawn) (runs, asks spawn, err error) {
+// prepare is the part of order that has no side effects.
+func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err error) {
 	var files []string
 	for _, path := range p.EnvFile {
 		more, err := readEnvFile(path)
 		if err != nil {
-			return runs, asks, err
+			return runs, probeSpawn, err
 		}
 		files = append(files, more...)
 	}
 	if err := p.denied(c.DenyEnv, files); err != nil {
-		return runs, asks, err
+		return runs, probeSpawn, err
 	}
 	who, theirs, err := c.Users.find(p.User)
 	if err != nil {
-		return runs, asks, err
+		return runs, probeSpawn, err
 	}
 	env := p.environment(a.Spawn, string(c.Node), c.NodeID, files, inherited(crash.Environ(), theirs))
 	file, err := p.resolve(c.Allow, env)
 	if err != nil {
-		return runs, asks, err
+		return runs, probeSpawn, err
 	}
 	dir := p.Dir
 	if dir == "" {
@@ -221,16 +220,16 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, asks spawn, err error) 
 		runs.OpenFiles = p.Limits.OpenFiles
 		var own unix.Rlimit
 		if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &own); err == nil && uint64(runs.OpenFiles) > own.Max {
-			return runs, asks, fmt.Errorf("limits.open_files %d is more than the %d that this node's own process may have; raise that (ulimit -Hn, LimitNOFILE= of systemd)", runs.OpenFiles, own.Max)
+			return runs, probeSpawn, fmt.Errorf("limits.open_files %d exceeds supnode's hard limit of %d; raise it with ulimit -Hn or systemd's LimitNOFILE=", runs.OpenFiles, own.Max)
 		}
 	}
 	if l := p.Liveness; l != nil {
-		asks, err = runs.probe("liveness", l.Command, c.Allow)
+		probeSpawn, err = runs.probe("liveness", l.Command, c.Allow)
 	}
-	return runs, asks, err
+	return runs, probeSpawn, err
 }
 
-// probe is the order to run a command that asks after this one; the zero one when there is no command.
+// probe derives the spawn request of a command probe. It is zero if command is nil.
 func (s spawn) probe(what string, command []string, allow Allow) (spawn, error) {
 	if command == nil {
 		return spawn{}, nil
@@ -243,8 +242,8 @@ func (s spawn) probe(what string, command []string, allow Allow) (spawn, error) 
 	return s, nil
 }
 
-// asker is the signal that asks the program to stop.
-func (p Program) asker() unix.Signal {
+// stopSignal returns the signal that asks the program to stop.
+func (p Program) stopSignal() unix.Signal {
 	if s := unix.SignalNum(string(p.StopSignal)); s != 0 {
 		return s
 	}

@@ -102,7 +102,7 @@ func TestParseProgram(t *testing.T) {
 	for _, c := range []struct{ args, text string }{
 		{``, "needs an argument"},
 		{`{"command": "/a"} | {"command": "/b"}`, "a string or a number"},
-		{`"sleep 1"`, "is an object"},
+		{`"sleep 1"`, "must be an object"},
 		{`{"args": ["x"]}`, "needs a command"},
 		{`{"command": "/a", "args": "x"}`, "args[0].args"},
 		{`{"command": "/a", "env": {"A=B": "c"}}`, "A=B"},

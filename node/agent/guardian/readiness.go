@@ -21,10 +21,10 @@ import (
 // notifySocket is the variable by which a command finds where to say that it is ready.
 const notifySocket = "NOTIFY_SOCKET"
 
-// A readiness is what the start of a command waits for: its ready. Probes are kept by a vigil, as those of liveness are.
+// readiness is the condition that completes a command's start.
 type readiness struct {
 	spec       sup.Ready
-	asks       spawn         // its probe, if that is a command
+	probeSpawn spawn         // its probe, if that is a command
 	user       *account      // of the command; nil = supnode's own
 	socket     *net.UnixConn // of notify; open as long as the command runs, which may go on to speak
 	timer      *time.Timer   // of after
@@ -32,7 +32,8 @@ type readiness struct {
 	*strangers               // of tcp and http
 }
 
-// trialTime is how long a command has to live that replaces another one and does not say when it is ready; at most half its init_timeout.
+// trialTime is how long a replacement without a readiness check must stay up, capped at half of
+// init_timeout.
 const trialTime = time.Second
 
 // ready is how a command is known to have started; nil = as soon as it runs.
@@ -52,7 +53,7 @@ func newReadiness(spec sup.Ready, runs *spawn, c Config) (w *readiness, err erro
 	w = &readiness{spec: spec, user: runs.User}
 	if !spec.Notify {
 		w.strangers = strangersOf(spec)
-		w.asks, err = runs.probe("ready", spec.Command, c.Allow)
+		w.probeSpawn, err = runs.probe("ready", spec.Command, c.Allow)
 		return w, err
 	}
 	// An abstract name: it needs no directory that the command's user may enter, and goes with the socket.
@@ -112,69 +113,69 @@ func (w *readiness) hears(control []byte) bool {
 	return err == nil && (who.Uid == 0 || int(who.Uid) == os.Geteuid() || w.user != nil && who.Uid == w.user.UID)
 }
 
-// starting says that a command runs whose start is not over.
-func (c *charge) starting() bool { return c.phase >= runs && c.readiness != nil && !c.readiness.over }
+// starting reports whether the command is running but not yet ready.
+func (c *task) starting() bool { return c.phase >= runs && c.readiness != nil && !c.readiness.over }
 
 // probeOrder is the order for the probe that is due, if that is a command.
-func (c *charge) probeOrder() *spawn {
+func (c *task) probeOrder() *spawn {
 	if c.starting() {
-		return &c.readiness.asks
+		return &c.readiness.probeSpawn
 	}
-	return &c.asks
+	return &c.probeSpawn
 }
 
 // awaitReady begins to wait for a command that runs.
-func (r *Runner) awaitReady(c *charge) {
+func (r *Runner) awaitReady(c *task) {
 	w, name := c.readiness, id{c.spawn.Key, c.spawn.Inc}
-	ready := func() { r.touch(name, func(c *charge) { c.isReady = true }) }
+	ready := func() { r.touch(name, func(c *task) { c.isReady = true }) }
 	switch {
 	case w.spec.Notify:
 		r.work.Go(func() { w.listen(ready) })
 	case w.spec.After > 0:
 		w.timer = time.AfterFunc(w.spec.After.Std(), ready)
 	default:
-		c.vigil = newVigil(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP,
+		c.schedule = newProbeSchedule(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP,
 			Interval: w.spec.Interval, Timeout: w.spec.Timeout, Failures: math.MaxInt}, now())
-		r.keepVigil(c)
+		r.advanceProbes(c)
 	}
 }
 
-// becomesReady ends the start of a command.
-func (r *Runner) becomesReady(c *charge) {
+// markReady ends the start of a command.
+func (r *Runner) markReady(c *task) {
 	if c.slow != nil {
 		c.slow.Stop()
 	}
 	if c.readiness != nil {
-		r.endVigil(c)
+		r.stopProbes(c)
 		c.readiness.over = true
 	}
 	r.sink(agent.Started{Key: c.spawn.Key, Inc: c.spawn.Inc, PID: r.pidOf(c)})
-	r.watchOver(c)
+	r.startLiveness(c)
 }
 
-// giveUp kills a command that was not ready in time.
-func (r *Runner) giveUp(c *charge) {
+// killUnready kills a command that was not ready in time.
+func (r *Runner) killUnready(c *task) {
 	why := "was not ready within " + time.Duration(c.spawn.InitTimeout).String() + " (init_timeout)"
 	switch {
-	case c.vigil != nil && c.vigil.why != "":
-		why += ": " + c.vigil.why
+	case c.schedule != nil && c.schedule.why != "":
+		why += ": " + c.schedule.why
 	case c.readiness.spec.Notify:
-		why += ": it did not say READY=1 to " + notifySocket
+		why += ": it did not send READY=1 to " + notifySocket
 	}
 	c.hung, c.forced = why, why
-	r.endVigil(c)
+	r.stopProbes(c)
 	r.signal(c, unix.SIGKILL, false)
 }
 
-// exit ends a charge of which nothing runs any more. An end before it is ready is a failed start, with the last words of the command; a
-// normal one is the success of those that may end.
-func (r *Runner) exit(c *charge, status syscall.WaitStatus, fenced bool) {
+// exit finishes a task whose processes are gone. An exit before readiness is a failed start, unless
+// it is normal and the child is not permanent.
+func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 	e := c.exited(status, fenced)
 	if e.Reason == sup.ExitNormal && e.Detail == "" {
 		e.Detail = c.hint()
 	}
-	if c.said != nil {
-		e.Output = c.said.lines()
+	if c.tail != nil {
+		e.Output = c.tail.lines()
 	}
 	switch {
 	case !c.starting():
@@ -185,7 +186,7 @@ func (r *Runner) exit(c *charge, status syscall.WaitStatus, fenced bool) {
 		if why != c.hung {
 			why = "ended before it was ready: " + why
 		}
-		if text := c.said.String(); text != "" {
+		if text := c.tail.String(); text != "" {
 			why += ": " + text
 		}
 		e = c.initFailed(why)

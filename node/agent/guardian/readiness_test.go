@@ -95,7 +95,7 @@ func TestAnEndBeforeItIsReady(t *testing.T) {
 		"ends well, and may":          {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal}},
 		"is too slow":                 {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): waiting"}},
 		"is too slow for a probe":     {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): exit status 1"}},
-		"never says so":               {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): it did not say READY=1 to NOTIFY_SOCKET"}},
+		"never says so":               {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET"}},
 		"is stopped":                  {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated"}},
 		"is no program of this probe": {"exec sleep 1000", until(sup.Ready{Command: []string{"/dev/null"}}), 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Unfit: true, Detail: `ready: command "/dev/null" is not executable; chmod +x /dev/null`}},
 	} {
@@ -125,7 +125,7 @@ func TestAnEndBeforeItIsReady(t *testing.T) {
 func (r *rig) pid(s agent.Spawn) int {
 	r.Runner.mu.Lock()
 	defer r.Runner.mu.Unlock()
-	if c := r.charges[id{s.Key, s.Inc}]; c != nil {
+	if c := r.tasks[id{s.Key, s.Inc}]; c != nil {
 		return c.pid
 	}
 	return 0

@@ -23,8 +23,8 @@ func (c *Config) complete() error {
 	if c.NodeID == "" || c.DataDir == "" || c.Lock == nil {
 		return errors.New("guardian: NodeID, DataDir and Lock are needed")
 	}
-	if c.look == 0 {
-		c.look = lookEvery
+	if c.ping == 0 {
+		c.ping = pingInterval
 	}
 	if c.Isolation == "" {
 		c.Isolation = Group
@@ -47,19 +47,20 @@ type id struct {
 	inc sup.Incarnation
 }
 
-// A Runner runs commands under a guardian. It implements [agent.Runner].
+// Runner runs commands under a guardian. It implements [agent.Runner].
 //
-// Its methods only note what is wanted and wake its goroutine, but for Lease and Fence, which set the shared timer at once.
+// Most methods record a request and return without waiting. Lease and Fence update the guardian's
+// timer synchronously.
 type Runner struct {
-	config  Config
-	sink    func(agent.Event)
-	logs    *Logs
-	cgroups *cgroups
-	confine func(*sup.Limits, sup.Incarnation) (*cgroup, error)
-	timer   int // shared with the guardian
-	alarm   *alarm
-	note    *note // nil = it could not be written
-	famine  famine
+	config     Config
+	sink       func(agent.Event)
+	logs       *Logs
+	cgroups    *cgroups
+	confine    func(*sup.Limits, sup.Incarnation) (*cgroup, error)
+	timer      int // shared with the guardian
+	alarm      *alarm
+	record     *runRecord // nil = it could not be written
+	oomCounter oomCounter
 
 	wake   chan struct{}
 	done   chan struct{} // the goroutine has ended
@@ -67,28 +68,28 @@ type Runner struct {
 	work   sync.WaitGroup
 	probes atomic.Int64 // under way
 
-	mu       sync.Mutex
-	session  sup.Session   // guarded by mu, as all below
-	deadline agent.Instant // of the session's lease
-	fence    int64         // F
-	fenced   agent.Instant // since when the session is over; 0 = it isn't
-	lapsed   sup.Session   // whose lapse is to be told to the sink; zero = none
-	alarmAt  agent.Instant // when the second fence is looked at; 0 = not at all
-	overdue  bool          // the first step of the second fence is done
-	closing  bool
-	looks    int                // of Startable, under way
-	leased   context.Context    // ends with the session
-	unlease  context.CancelFunc // ends it
-	charges  map[id]*charge     // bounded by maxCommands
-	fresh    []*charge          // spawned and not seen by the goroutine
-	touched  []*charge          // asked to stop, likewise
-	guardian *guardian          // nil while there is none; written by the goroutine only
+	mu         sync.Mutex
+	session    sup.Session   // guarded by mu, as all below
+	deadline   agent.Instant // of the session's lease
+	fence      int64         // F
+	fenced     agent.Instant // since when the session is over; 0 = it isn't
+	lapsed     sup.Session   // whose lapse is to be told to the sink; zero = none
+	alarmAt    agent.Instant // when the second fence is looked at; 0 = not at all
+	overdue    bool          // the first step of the second fence is done
+	closing    bool
+	preflights int                // of Startable, under way
+	leased     context.Context    // ends with the session
+	unlease    context.CancelFunc // ends it
+	tasks      map[id]*task       // bounded by maxCommands
+	fresh      []*task            // spawned and not seen by the goroutine
+	touched    []*task            // asked to stop, likewise
+	guardian   *guardian          // nil while there is none; written by the goroutine only
 
 	loop loop // of the goroutine
 }
 
-// Start starts a guardian and gives the runner that speaks to it. The sink is called by one goroutine, one event at a time;
-// it must not block, and hears nothing after Close has returned.
+// Start starts a guardian and returns its runner. sink is called from a single goroutine, must not
+// block, and is not called after Close returns.
 func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
@@ -102,9 +103,9 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 		unix.Close(timer)
 		return nil, err
 	}
-	n, err := leaveNote(c.DataDir, c.NodeID)
+	n, err := writeRunRecord(c.DataDir, c.NodeID)
 	if err != nil {
-		c.Logger.Warn("should this process be killed with its guardian, and the data directory be emptied, nobody will find what they leave", "why", err)
+		c.Logger.Warn("cannot write run record; child sockets and cleanup after a data directory wipe are disabled", "error", err)
 	}
 	groups := openCgroups(c.Cgroup, c.NodeID, c.Logger)
 	g, err := launch(c, timer, groups, n)
@@ -116,19 +117,19 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 		return nil, err
 	}
 	r := &Runner{
-		config:  c,
-		sink:    sink,
-		logs:    c.Logs,
-		cgroups: groups,
-		confine: groups.of,
-		timer:   timer,
-		alarm:   a,
-		note:    n,
-		famine:  famine{vmstat: "/proc/vmstat"},
-		wake:    make(chan struct{}, 1),
-		done:    make(chan struct{}),
-		quit:    make(chan struct{}),
-		charges: map[id]*charge{},
+		config:     c,
+		sink:       sink,
+		logs:       c.Logs,
+		cgroups:    groups,
+		confine:    groups.of,
+		timer:      timer,
+		alarm:      a,
+		record:     n,
+		oomCounter: oomCounter{vmstat: "/proc/vmstat"},
+		wake:       make(chan struct{}, 1),
+		done:       make(chan struct{}),
+		quit:       make(chan struct{}),
+		tasks:      map[id]*task{},
 	}
 	r.leased, r.unlease = context.WithCancel(context.Background())
 	r.loop.make()
@@ -138,32 +139,32 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 	return r, nil
 }
 
-// Spawn starts an incarnation's command. Started or Ended follows; an incarnation that the runner has is not started twice.
+// Spawn starts an incarnation and reports Started or Ended to the sink. Duplicates are ignored.
 func (r *Runner) Spawn(s agent.Spawn) {
-	c := &charge{spawn: s}
+	c := &task{spawn: s}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name := id{s.Key, s.Inc}
-	if r.closing || r.charges[name] != nil {
+	if r.closing || r.tasks[name] != nil {
 		return
 	}
-	if len(r.charges) >= maxCommands {
-		c.refusal = fmt.Sprintf("the node runs %d commands already; run more nodes", maxCommands)
+	if len(r.tasks) >= maxCommands {
+		c.refusal = fmt.Sprintf("node has reached its limit of %d commands; add more nodes", maxCommands)
 	} else {
-		r.charges[name] = c
+		r.tasks[name] = c
 	}
 	r.fresh = append(r.fresh, c)
-	r.rouse()
+	r.wakeLoop()
 }
 
-// Stop sends SIGTERM to an incarnation's process group, and kills it after the timeout (S14). Of two Stops the nearer end
-// counts.
+// Stop sends the stop signal and kills the command after the timeout (S14). If it is called twice,
+// the earlier deadline applies.
 func (r *Runner) Stop(s agent.Stop) {
 	end := never
 	if s.Timeout >= 0 {
 		end = now() + s.Timeout
 	}
-	r.touch(id{s.Key, s.Inc}, func(c *charge) {
+	r.touch(id{s.Key, s.Inc}, func(c *task) {
 		if !c.stop || end < c.stopBy {
 			c.stop, c.stopBy, c.stopIn = true, end, s.Timeout
 		}
@@ -175,16 +176,16 @@ const never agent.Instant = 1<<63 - 1
 
 // Kill kills an incarnation at once.
 func (r *Runner) Kill(k agent.Kill) {
-	r.touch(id{k.Key, k.Inc}, func(c *charge) { c.kill = "killed" })
+	r.touch(id{k.Key, k.Inc}, func(c *task) { c.kill = "killed" })
 }
 
 // maxSignals bounds the signals that wait to be sent to a command.
 const maxSignals = 64
 
-// Signal sends a signal to an incarnation's first process. What ends on it has ended by itself. sent is false when no such process runs, or
-// too many signals wait for it.
+// Signal sends a signal to an incarnation's main process. A resulting exit is treated like any
+// unrequested exit. It returns false if the process is not running or too many signals are pending.
 func (r *Runner) Signal(k sup.Key, inc sup.Incarnation, s unix.Signal) (sent bool) {
-	r.touch(id{k, inc}, func(c *charge) {
+	r.touch(id{k, inc}, func(c *task) {
 		if sent = c.pid != 0 && c.cleared == nil && len(c.signals) < maxSignals; sent {
 			c.signals = append(c.signals, s)
 		}
@@ -192,11 +193,11 @@ func (r *Runner) Signal(k sup.Key, inc sup.Incarnation, s unix.Signal) (sent boo
 	return sent
 }
 
-// touch notes something about a charge, if there is such a one, and has the goroutine look at it.
-func (r *Runner) touch(name id, note func(*charge)) {
+// touch updates a task under the lock, if it exists, and queues it for the event loop.
+func (r *Runner) touch(name id, note func(*task)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.charges[name]
+	c := r.tasks[name]
 	if c == nil {
 		return
 	}
@@ -205,25 +206,25 @@ func (r *Runner) touch(name id, note func(*charge)) {
 		c.touched = true
 		r.touched = append(r.touched, c)
 	}
-	r.rouse()
+	r.wakeLoop()
 }
 
-// rouse wakes the goroutine.
-func (r *Runner) rouse() {
+// wakeLoop wakes the event loop.
+func (r *Runner) wakeLoop() {
 	select {
 	case r.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Close kills everything, waits until nothing is left, and ends the runner and its guardian: then the guardian's duplicate of
-// the listener and the lock are closed too.
+// Close kills all commands and waits for the guardian to exit, which releases its copies of the
+// listener and the lock.
 func (r *Runner) Close() {
 	r.mu.Lock()
 	if !r.closing {
 		r.closing = true
 		r.over()
-		r.rouse()
+		r.wakeLoop()
 	}
 	r.mu.Unlock()
 	<-r.done

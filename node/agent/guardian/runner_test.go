@@ -119,12 +119,12 @@ func TestStartFailuresSayWhatToDo(t *testing.T) {
 		{"directory", Program{Command: dir + "/../" + filepath.Base(dir)}, "is not allowed"},
 		{"not executable", Program{Command: noExec}, "chmod +x"},
 		{"interpreter", Program{Command: noInterpreter}, "is a script for /nowhere/sh, which does not exist on this node"},
-		{"line ends of Windows", Program{Command: write("windows", "#!/usr/bin/env sh\r\nexit\r\n", 0o755)}, `has the line ends of Windows, so its interpreter is not found: sed -i 's/\r$//' ` + dir + "/windows"},
+		{"line ends of Windows", Program{Command: write("windows", "#!/usr/bin/env sh\r\nexit\r\n", 0o755)}, `has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' ` + dir + "/windows"},
 		{"a byte-order mark", Program{Command: write("mark", "\ufeff#!/bin/sh\n", 0o755)}, "begins with a byte-order mark"},
-		{"no program", Program{Command: noProgram}, "neither a program of this machine"},
+		{"no program", Program{Command: noProgram}, "neither an executable of this machine"},
 		{"bad dir", Program{Command: noInterpreter, Dir: "/no/dir"}, `dir "/no/dir" does not exist`},
 		{"dir is a file", Program{Command: noInterpreter, Dir: noExec}, "is not a directory"},
-		{"reserved", Program{Command: noInterpreter, Env: map[string]string{"SUPNODE_NODE_ID": "x"}}, "SUPNODE_NODE_ID is set by the node itself"},
+		{"reserved", Program{Command: noInterpreter, Env: map[string]string{"SUPNODE_NODE_ID": "x"}}, "SUPNODE_NODE_ID is reserved"},
 		{"too long", Program{Command: write("script", "#!/bin/sh\n", 0o755), Args: []string{strings.Repeat("x", 9<<20)}}, "more than"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestACommandKnowsWhoItIs(t *testing.T) {
 			t.Errorf("no line %q", want)
 		}
 	}
-	for _, not := range []string{"SUPNODE_SECRET", marker, "socket", "timerfd", "pidfd"} {
+	for _, not := range []string{"SUPNODE_SECRET", envGuardian, "socket", "timerfd", "pidfd"} {
 		if strings.Contains(string(text), not) {
 			t.Errorf("a command is not to see %s in\n%s", not, text)
 		}

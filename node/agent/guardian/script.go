@@ -32,10 +32,10 @@ func checkScript(file string) error {
 	case !is || len(words) == 0:
 		return nil
 	case strings.HasSuffix(text, "\r"):
-		return fmt.Errorf(`%s has the line ends of Windows, so its interpreter is not found: sed -i 's/\r$//' %s`, file, file)
+		return fmt.Errorf(`%s has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' %s`, file, file)
 	}
 	if _, err := os.Stat(words[0]); filepath.IsAbs(words[0]) && errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s is a script for %s, which does not exist on this node; install it, or mend its first line", file, words[0])
+		return fmt.Errorf("%s is a script for %s, which does not exist on this node; install it, or fix the #! line", file, words[0])
 	}
 	return nil
 }

@@ -9,23 +9,23 @@ import (
 	"github.com/supnode/supnode/node/agent"
 )
 
-// maxLooks bounds the questions whether commands could start that are looked into at a time: a file system that hangs keeps each.
-const maxLooks = 8
+// maxPreflights limits concurrent Startable calls, each of which may block on a file system.
+const maxPreflights = 8
 
-// Startable says why commands with these args could not be started on this host, one text each; empty = it could, as far as can be
-// seen without starting it. known is false when that cannot be said within ctx.
+// Startable checks commands without starting them. It returns one message per command, empty if no
+// problem was found. known is false if the check could not finish before ctx ended.
 func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (wrong []string, known bool) {
 	answer := make(chan []string, 1)
 	r.mu.Lock()
-	if r.closing || r.looks >= maxLooks {
+	if r.closing || r.preflights >= maxPreflights {
 		r.mu.Unlock()
 		return nil, false
 	}
-	r.looks++
+	r.preflights++
 	r.work.Go(func() {
 		defer func() {
 			r.mu.Lock()
-			r.looks--
+			r.preflights--
 			r.mu.Unlock()
 		}()
 		wrong := make([]string, 0, len(commands))

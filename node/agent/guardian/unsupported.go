@@ -13,29 +13,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Commands need what Linux alone has: timers that go on while a host sleeps, child subreapers, death signals. Elsewhere nodes run Go
-// behaviors.
+// Commands need Linux features: CLOCK_BOOTTIME timers, subreapers and parent death signals.
 
-// Runner runs nothing here.
+// Runner is a placeholder on platforms other than Linux.
 type Runner struct{ agent.Runner }
 
-// Start refuses to run commands.
+// Start always fails.
 func Start(Config, func(agent.Event)) (*Runner, error) {
-	return nil, errors.New("commands run on Linux only: leave out exec.enabled here, and give this node Go behaviors")
+	return nil, errors.New("commands require Linux; remove exec.enabled to run only Go behaviors on this node")
 }
 
-// Health says that nothing runs.
+// Health returns the zero status.
 func (*Runner) Health() Health { return Health{} }
 
-// Signal finds nothing that runs.
+// Signal returns false.
 func (*Runner) Signal(sup.Key, sup.Incarnation, unix.Signal) bool { return false }
 
-// Dial finds nothing that runs.
+// Dial always fails.
 func (*Runner) Dial(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
-	return nil, errors.New("no commands run here")
+	return nil, errors.New("commands require Linux")
 }
 
-// Startable knows of nothing.
+// Startable reports an unknown result.
 func (*Runner) Startable(context.Context, [][]json.RawMessage) (wrong []string, known bool) {
 	return nil, false
 }
@@ -43,8 +42,8 @@ func (*Runner) Startable(context.Context, [][]json.RawMessage) (wrong []string, 
 // RunIfGuardian does nothing: no process is a guardian here.
 func RunIfGuardian() {}
 
-// KillLeftovers finds none.
+// KillLeftovers does nothing.
 func KillLeftovers(context.Context, string, ...string) (killed int, err error) { return 0, nil }
 
-// FormerNodes are none.
+// FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }

@@ -20,15 +20,15 @@ const (
 	maxFDs = 3
 )
 
-// An order is what supnode tells the guardian. One message carries one order; any of its fields may be set together.
+// order is a message from the runner to the guardian. Several fields may be set.
 type order struct {
 	Session *sup.Session `cbor:"1,keyasint,omitempty"` // spawns are for this one from now on
 	Spawn   *spawn       `cbor:"2,keyasint,omitempty"` // its output pipe comes with the message
 	Signal  *signalling  `cbor:"3,keyasint,omitempty"`
 	Acks    []uint64     `cbor:"4,keyasint,omitempty"` // exits that need not be repeated
-	// Elsewhere is the length of the true order, which is in the message's last descriptor.
-	Elsewhere int64 `cbor:"5,keyasint,omitempty"`
-	Look      bool  `cbor:"6,keyasint,omitempty"` // it is to answer with Turns
+	// MemfdSize is the size of an oversized order passed in the message's last descriptor.
+	MemfdSize int64 `cbor:"5,keyasint,omitempty"`
+	Ping      bool  `cbor:"6,keyasint,omitempty"` // requests a Pong
 }
 
 // A spawn asks for a command. ID is the runner's number for it, used once in a guardian's life.
@@ -39,7 +39,8 @@ type spawn struct {
 	Args    []string    `cbor:"4,keyasint"`
 	Env     []string    `cbor:"5,keyasint"`
 	Dir     string      `cbor:"6,keyasint"`
-	// Of is the running command that this one is a probe of; it lives no longer, and its end comes first. 0 = it is none.
+	// Of is the ID of the command that this one probes, or 0. A probe is killed when its command
+	// exits and is reported first.
 	Of uint64 `cbor:"7,keyasint,omitempty"`
 	// InCgroup says that a second descriptor comes with the message: the directory of the cgroup to start it in.
 	InCgroup  bool     `cbor:"8,keyasint,omitempty"`
@@ -63,7 +64,7 @@ type report struct {
 	Started *started     `cbor:"3,keyasint,omitempty"`
 	Exit    *exit        `cbor:"4,keyasint,omitempty"` // repeated until acknowledged
 	Lapsed  *sup.Session `cbor:"5,keyasint,omitempty"` // the timer fired in this session
-	Turns   bool         `cbor:"6,keyasint,omitempty"` // it takes orders: the answer to Look
+	Pong    bool         `cbor:"6,keyasint,omitempty"` // answers a Ping
 }
 
 // started answers a spawn.
@@ -78,8 +79,8 @@ type started struct {
 type exit struct {
 	ID     uint64 `cbor:"1,keyasint"`
 	Status uint32 `cbor:"2,keyasint"`           // as wait4 gives it
-	With   bool   `cbor:"3,keyasint,omitempty"` // of a probe: its command has ended too, and took it along
-	Left   bool   `cbor:"4,keyasint,omitempty"` // others of it were alive when its first process had ended
+	With   bool   `cbor:"3,keyasint,omitempty"` // the probe was killed because its command exited
+	Left   bool   `cbor:"4,keyasint,omitempty"` // descendants outlived the main process
 }
 
 var (
@@ -95,7 +96,7 @@ var (
 			DupMapKey:         cbor.DupMapKeyEnforcedAPF,
 			ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 			MaxArrayElements:  1 << 20,
-			UTF8:              cbor.UTF8DecodeInvalid, // the kernel's words are bytes
+			UTF8:              cbor.UTF8DecodeInvalid, // arguments and variables are arbitrary bytes
 		}.DecMode()
 		if err != nil {
 			panic(err)
@@ -126,7 +127,7 @@ func encodeOrder(o order) (message []byte, memory int, err error) {
 		}
 		written += n
 	}
-	message, err = encoder.Marshal(order{Elsewhere: int64(len(message))})
+	message, err = encoder.Marshal(order{MemfdSize: int64(len(message))})
 	return message, memory, err
 }
 
@@ -136,23 +137,23 @@ func decodeOrder(message []byte, fds []int) (order, []int, error) {
 	if err := decoder.Unmarshal(message, &o); err != nil {
 		return order{}, fds, err
 	}
-	if o.Elsewhere == 0 {
+	if o.MemfdSize == 0 {
 		return o, fds, nil
 	}
-	if len(fds) == 0 || o.Elsewhere < 0 || o.Elsewhere > maxOrder {
-		return order{}, fds, errors.New("an order elsewhere without its memory file")
+	if len(fds) == 0 || o.MemfdSize < 0 || o.MemfdSize > maxOrder {
+		return order{}, fds, errors.New("oversized order has no memory file")
 	}
 	memory := fds[len(fds)-1]
 	fds = fds[:len(fds)-1]
 	defer unix.Close(memory)
-	message = make([]byte, o.Elsewhere)
+	message = make([]byte, o.MemfdSize)
 	for read := 0; read < len(message); {
 		n, err := unix.Pread(memory, message[read:], int64(read))
 		if err != nil {
 			return order{}, fds, err
 		}
 		if n == 0 {
-			return order{}, fds, errors.New("an order in a memory file is cut short")
+			return order{}, fds, errors.New("oversized order is truncated")
 		}
 		read += n
 	}

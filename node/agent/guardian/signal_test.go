@@ -114,10 +114,10 @@ func TestAHostWithoutMemory(t *testing.T) {
 		}
 	}
 	says(7)
-	r.famine.vmstat = vmstat
+	r.oomCounter.vmstat = vmstat
 	for killed, want := range map[int]string{7: "signal: killed", 8: outOfMemory + " (signal: killed)"} {
 		says(7)
-		r.famine.killed(0)
+		r.oomCounter.killed(0)
 		s := r.shell("exec sleep 1000")
 		r.waitStarted(s)
 		says(killed)

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tidyEvery is how often it is seen which logs nobody needs any more.
-const tidyEvery = time.Hour
+// pruneInterval is how often retention is applied.
+const pruneInterval = time.Hour
 
-// oldLog is the log of a command, with all that partOfLog to it.
+// oldLog is a command's log with its rotated files and timestamps.
 type oldLog struct {
 	path  string // of CHILD.log
 	files []string
@@ -25,12 +25,13 @@ type oldLog struct {
 	last  time.Time // when something was written last
 }
 
-// Keep removes, until ctx ends, the logs that are older than MaxAge of commands that do not run here, and beyond MaxTotal the oldest of them.
+// Keep applies MaxAge and MaxTotal periodically until ctx ends. It never removes the log of a
+// running command.
 func (l *Logs) Keep(ctx context.Context) {
-	t := time.NewTicker(tidyEvery)
+	t := time.NewTicker(pruneInterval)
 	defer t.Stop()
 	for {
-		l.tidy(ctx, time.Now())
+		l.prune(ctx, time.Now())
 		select {
 		case <-ctx.Done():
 			return
@@ -39,13 +40,13 @@ func (l *Logs) Keep(ctx context.Context) {
 	}
 }
 
-func (l *Logs) tidy(ctx context.Context, now time.Time) {
+func (l *Logs) prune(ctx context.Context, now time.Time) {
 	logs, total, err := l.all(ctx)
 	if err != nil {
-		l.logger.Warn("old logs can't be looked at", "dir", l.dir, "error", err)
+		l.logger.Warn("cannot list command logs", "dir", l.dir, "error", err)
 	}
 	slices.SortFunc(logs, func(a, b *oldLog) int { return a.last.Compare(b.last) })
-	most := l.mostTotal()
+	most := l.maxTotal()
 	for _, old := range logs {
 		aged := now.Sub(old.last) > l.config.MaxAge
 		if !aged && total <= most {
@@ -58,12 +59,12 @@ func (l *Logs) tidy(ctx context.Context, now time.Time) {
 		l.logger.Info("removed an old log", "log", old.path, "bytes", old.size, "last_written", old.last.UTC().Format(time.RFC3339), "too_old", aged)
 	}
 	if total > most {
-		l.logger.Warn("the logs of commands that run here take more than exec.logs.max_total: lower exec.logs.max_size or max_files", "bytes", total, "max_total", most)
+		l.logger.Warn("logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files", "bytes", total, "max_total", most)
 	}
 }
 
-// mostTotal is how many bytes all logs together may take.
-func (l *Logs) mostTotal() int64 {
+// maxTotal is how many bytes all logs together may take.
+func (l *Logs) maxTotal() int64 {
 	if l.config.MaxTotal > 0 {
 		return l.config.MaxTotal
 	}
@@ -83,7 +84,7 @@ func (l *Logs) remove(old *oldLog) bool {
 	}
 	for _, f := range old.files {
 		if err := os.Remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			l.logger.Warn("an old log can't be removed", "error", err)
+			l.logger.Warn("cannot remove old log", "error", err)
 			return false
 		}
 	}

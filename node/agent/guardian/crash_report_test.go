@@ -48,12 +48,12 @@ func TestASignalIsNoAnswerToWhetherAProcessEnds(t *testing.T) {
 
 // A look at what the kernel has killed may come when supnode's process is among that already.
 func TestTheLastLookDoesNotHideWhatTheKernelKilled(t *testing.T) {
-	k := toll{3, 3}
-	k.look(4)
+	k := oomHistory{3, 3}
+	k.record(4)
 	if !k.rose(4) {
 		t.Error("the last look took what it found for something of the past")
 	}
-	k.look(4)
+	k.record(4)
 	if k.rose(4) {
 		t.Error("what was killed two looks ago still counts")
 	}

@@ -25,7 +25,7 @@ func reasonOf(status syscall.WaitStatus, asked, forced bool, normal []int) sup.E
 	return sup.ExitError
 }
 
-// describe says how a command ended, for people.
+// describe formats a wait status.
 func describe(status syscall.WaitStatus) string {
 	switch {
 	case status.Signaled() && status.CoreDump():
@@ -51,12 +51,12 @@ func detailOf(status syscall.WaitStatus, reason sup.ExitReason, forcedBecause st
 func cannotStart(errno syscall.Errno, file, dir string) string {
 	does := map[syscall.Errno]string{
 		syscall.ENOENT:  fmt.Sprintf("its interpreter (the #! line of a script, the loader of a program) or dir %s does not exist on this node", dir),
-		syscall.EACCES:  fmt.Sprintf("this process's user may not execute it or enter dir %s", dir),
-		syscall.EPERM:   "this process's user may not execute it",
-		syscall.ENOEXEC: "it is neither a program of this machine nor a script with a #! line",
+		syscall.EACCES:  fmt.Sprintf("the command's user may not execute it or enter dir %s", dir),
+		syscall.EPERM:   "the command's user may not execute it",
+		syscall.ENOEXEC: "it is neither an executable for this machine nor a script with a #! line",
 		syscall.E2BIG:   "its arguments and environment are too long",
 		syscall.EAGAIN:  "the node has too many processes or commands; raise the process limit or run fewer",
-		syscall.ENOMEM:  "the node has no memory for it",
+		syscall.ENOMEM:  "the node is out of memory",
 		syscall.ETXTBSY: "its file is open for writing",
 		syscall.EMFILE:  "the node has too many open files; raise the limit of open files",
 		syscall.ENOSYS:  "its limits need Linux 5.7 or later",
@@ -69,8 +69,10 @@ func cannotStart(errno syscall.Errno, file, dir string) string {
 	return fmt.Sprintf("%s cannot be started: %s", file, why)
 }
 
-// killedAtOnce says that a command had no time to stop.
+// killedAtOnce is the exit detail of a stop without a grace period.
 const killedAtOnce = "killed at once"
 
-// untimely says that a command was killed for not stopping.
-func untimely(timeout time.Duration) string { return "did not stop within " + timeout.String() }
+// stopTimeoutDetail is the exit detail of a command that ignored its stop signal.
+func stopTimeoutDetail(timeout time.Duration) string {
+	return "did not stop within " + timeout.String()
+}

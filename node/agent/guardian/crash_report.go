@@ -19,40 +19,40 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A child that ended supnode's process would end the next one too, so the cluster is to know before it starts anything elsewhere
-// (S46). The guardian is what is left to tell: it reads what Go's runtime wrote, or sees that the kernel had no memory, and
-// answers for the node's port until the node is back.
+// A child that crashed one node would crash the next, so the cluster must learn the cause before it
+// reschedules anything (S46). The guardian outlives supnode: it reads the runtime's crash output or
+// detects an OOM kill, and serves the result on the node's port.
 
 const (
-	// answerFor is how long a guardian answers for a process that is gone: an election and a lease are over by then.
+	// answerFor is how long the crash report is served. It outlasts an election and a lease.
 	answerFor = time.Minute
-	// heirEvery is the pause between two looks for the node's next process.
-	heirEvery = 5 * time.Millisecond
+	// successorPoll is the interval between checks for a new supnode process.
+	successorPoll = 5 * time.Millisecond
 	// endsWithin is how long a process that was killed may take to end after it has closed its files: it gives its memory back.
 	endsWithin = 500 * time.Millisecond
 )
 
-// cause is what ended supnode's process; nil = nothing that it ran, as far as can be seen, or it lives.
-func (w *warden) cause() *sup.Crash {
+// cause returns the reason supnode crashed, or nil if it is alive or no child can be responsible.
+func (w *reaper) cause() *sup.Crash {
 	file := os.NewFile(fdCrash, "crash")
 	x := crash.Read(file)
-	if x == nil && w.toll.rose(oomKills()) && ends(fdMain, endsWithin) {
-		x = &sup.Crash{Why: "the kernel killed it, as there was no memory left", Memory: true}
-		w.blame(x)
+	if x == nil && w.oomHistory.rose(oomKills()) && ends(fdMain, endsWithin) {
+		x = &sup.Crash{Why: "killed by the OOM killer: no memory left", Memory: true}
+		w.attributeOOM(x)
 		_ = crash.Note(file, x) // for the next process, should this one not live to answer
 	}
 	return x
 }
 
-// A toll is how many processes the kernel had killed for want of memory by the last look but one, and by the last. That one may have
-// been asked for by a process that was then killed before the guardian looked.
-type toll [2]uint64
+// oomHistory holds the OOM kill count at the last two pings. The older one is the baseline, because
+// supnode may have been killed between sending a ping and the guardian handling it.
+type oomHistory [2]uint64
 
-func (t *toll) look(killed uint64) { t[0], t[1] = t[1], killed }
+func (t *oomHistory) record(killed uint64) { t[0], t[1] = t[1], killed }
 
-func (t *toll) rose(killed uint64) bool { return killed > t[0] }
+func (t *oomHistory) rose(killed uint64) bool { return killed > t[0] }
 
-// ends reports whether the process of a pidfd, which has closed its files, comes to its end too within a time.
+// ends reports whether the process behind pidfd exits within the given time.
 func ends(pidfd int, within time.Duration) bool {
 	ended := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
 	for until := time.Now().Add(within); ; {
@@ -63,14 +63,13 @@ func ends(pidfd int, within time.Duration) bool {
 	}
 }
 
-// answer tells whoever dials the node's port what ended its process, until the next one wants it. The lock is free already, so that
-// this can begin.
+// answer serves the crash report on the node's port until a new supnode process takes the lock.
 func answer(x *sup.Crash, lock string) {
 	words := rpc.LastWords(x)
 	_ = unix.SetNonblock(fdListener, true)
 	for until := time.Now().Add(answerFor); time.Now().Before(until) && !locked(lock); {
 		ready := []unix.PollFd{{Fd: fdListener, Events: unix.POLLIN}}
-		if n, err := unix.Poll(ready, int(heirEvery/time.Millisecond)); err != nil || n == 0 {
+		if n, err := unix.Poll(ready, int(successorPoll/time.Millisecond)); err != nil || n == 0 {
 			continue
 		}
 		conn, _, err := unix.Accept4(fdListener, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
@@ -93,7 +92,7 @@ func locked(path string) bool {
 	return unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil
 }
 
-// oomKills is how many processes the kernel has killed for want of memory, where supnode ran.
+// oomKills returns the OOM kill count of supnode's cgroup or host.
 func oomKills() (n uint64) {
 	text := make([]byte, 64<<10) // /proc/vmstat is the longest
 	length := 0
@@ -110,8 +109,9 @@ func oomKills() (n uint64) {
 	return n
 }
 
-// blame finds the command that has most of the memory there is: the kernel kills the largest process, and not always that of many.
-func (w *warden) blame(x *sup.Crash) {
+// attributeOOM names the command that uses more than half of the memory. The kernel kills the
+// largest single process, which may be supnode if the command has many small ones.
+func (w *reaper) attributeOOM(x *sup.Crash) {
 	used := map[*command]uint64{}
 	for _, pid := range pids() {
 		if c := w.tags[readTag(pid)]; c != nil {
@@ -155,8 +155,8 @@ func memoryLimit() uint64 {
 	return limit
 }
 
-// memoryEvents is the file that counts the processes that the kernel kills for want of memory where this one runs: of its
-// cgroup, version 2 or 1, or of the machine.
+// memoryEvents returns the file that counts OOM kills in this process's cgroup (v2 or v1) or,
+// failing that, on the host.
 func memoryEvents() string {
 	cgroups, _ := os.ReadFile("/proc/self/cgroup")
 	mounts, err := os.Open("/proc/self/mountinfo")

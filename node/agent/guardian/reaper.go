@@ -22,40 +22,41 @@ const (
 	fdLock                // the locked file, closed second to last (P0)
 	fdListener            // the node's listening socket or /dev/null, closed first of the two (P0)
 	fdCrash               // where the runtime writes what ends supnode, or /dev/null (S46)
-	fdMemory              // counts what the kernel kills for want of memory, where supnode runs
+	fdMemory              // the file with the OOM kill count of supnode's cgroup or host
 	fdEnd
 )
 
 const (
-	// maxReceives bounds the orders taken in one turn, so that the timer is looked at between them.
+	// maxReceives limits the orders handled per iteration, so that they cannot delay the fence.
 	maxReceives = 64
-	// roundEvery is the pause between two looks at what is to die and has not died yet, slowRound later ones'.
+	// roundEvery is the polling interval for killed processes. It backs off to slowRound.
 	roundEvery, slowRound = 2 * time.Millisecond, 20 * time.Millisecond
 	// repeatEvery is the pause between two reports of an exit that is not acknowledged.
 	repeatEvery = 500 * time.Millisecond
 )
 
-// A warden is the guardian process: one goroutine on the main thread, which forks, kills, waits, and never blocks.
-type warden struct {
+// reaper is the event loop of the guardian process. It forks, kills and reaps commands on a single
+// thread.
+type reaper struct {
 	epoll    int
-	bell     int // an eventfd that SIGCHLD rings
+	sigchld  int // an eventfd that SIGCHLD makes readable
 	children *ownChildren
 	score    oomScore
 
-	toll toll
+	oomHistory oomHistory
 
 	nodeID   string // what all commands have in common
 	session  sup.Session
 	fired    bool          // the timer fired: no spawn until another session
-	purging  bool          // everything is to die
-	since    agent.Instant // when the oldest thing that is to die began to
+	purging  bool          // all descendants are being killed
+	since    agent.Instant // when the current round of killing began
 	commands map[uint64]*command
 	tags     map[tag]*command
 	leaders  map[int]*command      // running commands by pid
 	owners   map[int]*command      // strays whose command is known
 	doubts   map[int]agent.Instant // strays of unknown origin, since when they are known
-	doomed   map[int]agent.Instant // strays that were killed, and since when they, and what is below them, should be gone
-	sweepAt  agent.Instant         // the next sweep is not before: sweeping is not to take the machine from the dying
+	killed   map[int]agent.Instant // strays that were killed, and since when they, and what is below them, should be gone
+	sweepAt  agent.Instant         // earliest next sweep; leaves CPU time for processes to exit
 	ending   int                   // commands that ended and whose strays may live
 
 	out      []report // not sent yet: at most two per command and a few
@@ -64,31 +65,31 @@ type warden struct {
 	buffer   []byte
 }
 
-// stand is the guardian's whole life; it returns the exit status.
-func stand(isolation Isolation) int {
-	w := &warden{
+// runGuardian is the main function of the guardian process. It returns the exit status.
+func runGuardian(isolation Isolation) int {
+	w := &reaper{
 		commands: map[uint64]*command{},
 		tags:     map[tag]*command{},
 		leaders:  map[int]*command{},
 		owners:   map[int]*command{},
 		doubts:   map[int]agent.Instant{},
-		doomed:   map[int]agent.Instant{},
+		killed:   map[int]agent.Instant{},
 		buffer:   make([]byte, 2*maxMessage),
 	}
 	if err := w.prepare(isolation); err != nil {
-		w.tell(report{Failed: err.Error()})
+		w.report(report{Failed: err.Error()})
 		w.flush()
 		return 1
 	}
-	w.tell(report{Ready: true})
+	w.report(report{Ready: true})
 	w.flush()
 	w.watch()
 	w.end()
 	return 0
 }
 
-// prepare makes the process a guardian: nothing of it reaches commands, and everything of theirs comes back to it.
-func (w *warden) prepare(isolation Isolation) (err error) {
+// prepare makes the process a subreaper and hides its descriptors from commands.
+func (w *reaper) prepare(isolation Isolation) (err error) {
 	if err := closeOnExec(fdControl); err != nil {
 		return err
 	}
@@ -102,20 +103,20 @@ func (w *warden) prepare(isolation Isolation) (err error) {
 	if err := unix.Prctl(unix.PR_SET_NAME, uintptr(unsafe.Pointer(&comm)), 0, 0, 0); err != nil {
 		return os.NewSyscallError("prctl name", err)
 	}
-	beUrgent()
-	w.toll = toll{oomKills(), oomKills()}
+	raisePriority()
+	w.oomHistory = oomHistory{oomKills(), oomKills()}
 	// Caught and dropped, not ignored: an ignored signal would stay ignored in commands, which are stopped by SIGTERM.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT)
 	if w.children, err = openOwnChildren(); err != nil {
 		return err
 	}
-	if w.bell, err = ringOnChild(); err != nil {
+	if w.sigchld, err = sigchldEventFD(); err != nil {
 		return err
 	}
 	if w.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return os.NewSyscallError("epoll_create1", err)
 	}
-	for _, fd := range []int{fdControl, fdTimer, fdMain, w.bell} {
+	for _, fd := range []int{fdControl, fdTimer, fdMain, w.sigchld} {
 		event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)}
 		if err := unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, fd, &event); err != nil && (fd != fdMain || !errors.Is(err, unix.EPERM)) {
 			return os.NewSyscallError("epoll_ctl", err)
@@ -124,8 +125,8 @@ func (w *warden) prepare(isolation Isolation) (err error) {
 	return nil
 }
 
-// ringOnChild makes an eventfd that becomes readable whenever a child changes state.
-func ringOnChild() (int, error) {
+// sigchldEventFD makes an eventfd that becomes readable whenever a child changes state.
+func sigchldEventFD() (int, error) {
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
 		return -1, os.NewSyscallError("eventfd", err)
@@ -141,10 +142,10 @@ func ringOnChild() (int, error) {
 	return fd, nil
 }
 
-// watch turns until supnode ends or lets go of the guardian.
-func (w *warden) watch() {
+// watch runs the event loop until supnode exits or closes the control socket.
+func (w *reaper) watch() {
 	for {
-		ready := w.wait(w.patience())
+		ready := w.wait(w.pollTimeout())
 		if ready[fdMain] {
 			return
 		}
@@ -161,7 +162,7 @@ func (w *warden) watch() {
 }
 
 // wait waits for the descriptors, at most that many milliseconds, -1 for ever.
-func (w *warden) wait(milliseconds int) (ready map[int]bool) {
+func (w *reaper) wait(milliseconds int) (ready map[int]bool) {
 	var events [8]unix.EpollEvent
 	n, err := unix.EpollWait(w.epoll, events[:], milliseconds)
 	if err != nil { // EINTR; anything else shows as a failed read next
@@ -170,9 +171,9 @@ func (w *warden) wait(milliseconds int) (ready map[int]bool) {
 	ready = make(map[int]bool, n)
 	for _, e := range events[:n] {
 		switch int(e.Fd) {
-		case w.bell:
+		case w.sigchld:
 			var count [8]byte
-			_, _ = unix.Read(w.bell, count[:])
+			_, _ = unix.Read(w.sigchld, count[:])
 		case fdControl:
 			if e.Events&unix.EPOLLOUT != 0 {
 				w.full = false
@@ -186,8 +187,8 @@ func (w *warden) wait(milliseconds int) (ready map[int]bool) {
 	return ready
 }
 
-// patience is how long the guardian may wait for something to happen, in milliseconds.
-func (w *warden) patience() int {
+// pollTimeout returns the timeout of the next wait in milliseconds.
+func (w *reaper) pollTimeout() int {
 	switch {
 	case w.purging || w.ending > 0:
 		if now()-w.since > int64(10*slowRound) {
@@ -201,7 +202,7 @@ func (w *warden) patience() int {
 }
 
 // receive takes orders; false when supnode has closed its end.
-func (w *warden) receive() bool {
+func (w *reaper) receive() bool {
 	for range maxReceives {
 		control := make([]byte, unix.CmsgSpace(4*maxFDs))
 		n, controlled, _, _, err := unix.Recvmsg(fdControl, w.buffer, control, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
@@ -219,7 +220,7 @@ func (w *warden) receive() bool {
 			os.Stderr.WriteString(guardianName + ": " + err.Error() + "\n")
 			return false
 		}
-		w.obey(o, fds)
+		w.handleOrder(o, fds)
 		for _, fd := range fds {
 			unix.Close(fd)
 		}
@@ -241,7 +242,7 @@ func descriptors(control []byte) (fds []int) {
 	return fds
 }
 
-func (w *warden) obey(o order, fds []int) {
+func (w *reaper) handleOrder(o order, fds []int) {
 	if o.Session != nil {
 		w.enter(*o.Session)
 	}
@@ -258,15 +259,15 @@ func (w *warden) obey(o order, fds []int) {
 	for _, id := range o.Acks {
 		w.forget(id)
 	}
-	if o.Look {
-		w.toll.look(oomKills())
-		w.tell(report{Turns: true})
+	if o.Ping {
+		w.oomHistory.record(oomKills())
+		w.report(report{Pong: true})
 	}
 }
 
-// enter makes way for another session. supnode enters it after everything of the former one is reported gone (A4);
-// should anything be left, it dies, and spawns are refused until it has.
-func (w *warden) enter(s sup.Session) {
+// enter switches to a new session. All commands of the previous one should be gone (A4). Any that
+// remain are killed, and spawns are refused until they are dead.
+func (w *reaper) enter(s sup.Session) {
 	if s == w.session {
 		return
 	}
@@ -276,15 +277,15 @@ func (w *warden) enter(s sup.Session) {
 	}
 }
 
-// tell queues a report.
-func (w *warden) tell(r report) { w.out = append(w.out, r) }
+// report queues a report for the runner.
+func (w *reaper) report(r report) { w.out = append(w.out, r) }
 
-// flush sends what is queued, and now and then again the exits that are not acknowledged.
-func (w *warden) flush() {
+// flush sends queued reports and periodically repeats unacknowledged exits.
+func (w *reaper) flush() {
 	if t := now(); len(w.out) == 0 && t >= w.repeatAt {
 		for _, c := range w.commands {
 			if c.state == gone && t-c.told >= int64(repeatEvery) {
-				w.tellExit(c)
+				w.reportExit(c)
 			}
 		}
 		w.repeatAt = t + int64(repeatEvery)
@@ -307,6 +308,6 @@ func (w *warden) flush() {
 }
 
 // await says what to wait for on the control socket.
-func (w *warden) await(events uint32) {
+func (w *reaper) await(events uint32) {
 	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_MOD, fdControl, &unix.EpollEvent{Events: events, Fd: fdControl})
 }

@@ -23,24 +23,24 @@ const (
 )
 
 // purge kills everything that the guardian knows of, and everything that comes up, until nothing is left.
-func (w *warden) purge() {
+func (w *reaper) purge() {
 	w.dying()
 	w.purging, w.sweepAt = true, 0
 	for pid := range w.leaders {
 		_ = unix.Kill(-pid, unix.SIGKILL)
-		w.doom(pid, now())
+		w.killChild(pid, now())
 	}
 }
 
 // dying notes when the oldest thing that is to die began to.
-func (w *warden) dying() {
+func (w *reaper) dying() {
 	if !w.purging && w.ending == 0 {
 		w.since = now()
 	}
 }
 
 // reap takes the children that are dead; none is left when it returns true.
-func (w *warden) reap() (none bool) {
+func (w *reaper) reap() (none bool) {
 	for range maxReaps {
 		pid, err := deadChild()
 		if err != nil {
@@ -67,7 +67,7 @@ func (w *warden) reap() (none bool) {
 		}
 		delete(w.owners, pid)
 		delete(w.doubts, pid)
-		delete(w.doomed, pid)
+		delete(w.killed, pid)
 		if c != nil {
 			w.dying()
 			delete(w.leaders, pid)
@@ -82,7 +82,7 @@ func (w *warden) reap() (none bool) {
 }
 
 // survived is the ended command of which a dead child was, if it has no environment any more by its group; nil = none is known.
-func (w *warden) survived(pid int) *command {
+func (w *reaper) survived(pid int) *command {
 	if c := w.owners[pid]; c != nil {
 		return c
 	}
@@ -121,7 +121,7 @@ func deadChild() (int, error) {
 //
 // Nothing escapes: when a command is dead each of its descendants is or hangs under a child of the guardian, and the list of
 // the guardian's children is exact, because it grows at its end and only reap, which is not running, shortens it.
-func (w *warden) sweep() {
+func (w *reaper) sweep() {
 	began := now()
 	if !w.purging && w.ending == 0 || began < w.sweepAt {
 		return
@@ -139,9 +139,9 @@ func (w *warden) sweep() {
 }
 
 // sweepAll kills every child, and asks of none whose it is: commands are gone when no stray is left.
-func (w *warden) sweepAll(children []int, t agent.Instant) {
+func (w *reaper) sweepAll(children []int, t agent.Instant) {
 	for _, pid := range children {
-		w.doom(pid, t)
+		w.killChild(pid, t)
 	}
 	if len(children) == len(w.leaders) {
 		w.conclude(nil)
@@ -150,18 +150,18 @@ func (w *warden) sweepAll(children []int, t agent.Instant) {
 }
 
 // sweepEnded kills the strays of the commands that have ended.
-func (w *warden) sweepEnded(children []int, t agent.Instant) {
+func (w *reaper) sweepEnded(children []int, t agent.Instant) {
 	busy := map[*command]bool{}
 	for _, pid := range children {
 		if w.leaders[pid] == nil && w.strays(pid, busy) {
-			w.doom(pid, t)
+			w.killChild(pid, t)
 		}
 	}
 	w.conclude(busy)
 }
 
 // conclude calls those of the ended commands gone that are not busy with strays.
-func (w *warden) conclude(busy map[*command]bool) {
+func (w *reaper) conclude(busy map[*command]bool) {
 	if w.ending == 0 {
 		return
 	}
@@ -172,27 +172,27 @@ func (w *warden) conclude(busy map[*command]bool) {
 				c.of.probe = nil
 			}
 			w.ending--
-			w.tellExit(c)
+			w.reportExit(c)
 		}
 	}
 }
 
 // doom kills a child, and those below it when it takes long to die.
-func (w *warden) doom(pid int, t agent.Instant) {
-	due, doomed := w.doomed[pid]
+func (w *reaper) killChild(pid int, t agent.Instant) {
+	due, killed := w.killed[pid]
 	switch {
-	case !doomed:
+	case !killed:
 		_ = unix.Kill(pid, unix.SIGKILL)
 	case t < due:
 		return
 	default:
 		killTree(pid, 0)
 	}
-	w.doomed[pid] = t + int64(deepAfter)
+	w.killed[pid] = t + int64(deepAfter)
 }
 
 // strays says whether a stray is to be killed, and notes the commands that cannot be called gone before it is.
-func (w *warden) strays(pid int, busy map[*command]bool) (kill bool) {
+func (w *reaper) strays(pid int, busy map[*command]bool) (kill bool) {
 	owner, known := w.owners[pid]
 	if !known {
 		t := readTag(pid)

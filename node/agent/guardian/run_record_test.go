@@ -23,15 +23,15 @@ func FuzzReadNote(f *testing.F) {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if n := readNote(path); n != nil && n.doors() != filepath.Join(dir, id) {
-			t.Errorf("the doors are in %s", n.doors())
+		if n := readRunRecord(path); n != nil && n.socketDir() != filepath.Join(dir, id) {
+			t.Errorf("the doors are in %s", n.socketDir())
 		}
 	})
 }
 
 // Whatever a guardian is told, it is an order or an error.
 func FuzzDecodeOrder(f *testing.F) {
-	for _, o := range []order{{Spawn: &spawn{ID: 1, Path: "/bin/true", Args: []string{"true"}}, Acks: []uint64{1}}, {Elsewhere: 9}, {Elsewhere: -1, Look: true}} {
+	for _, o := range []order{{Spawn: &spawn{ID: 1, Path: "/bin/true", Args: []string{"true"}}, Acks: []uint64{1}}, {MemfdSize: 9}, {MemfdSize: -1, Ping: true}} {
 		b, err := encoder.Marshal(o)
 		if err != nil {
 			f.Fatal(err)
@@ -48,7 +48,7 @@ func FuzzDecodeOrder(f *testing.F) {
 		for _, fd := range left {
 			unix.Close(fd)
 		}
-		if err == nil && (o.Elsewhere == 0) != (len(left) == 1) {
+		if err == nil && (o.MemfdSize == 0) != (len(left) == 1) {
 			t.Errorf("%+v, and %d descriptors are left", o, len(left))
 		}
 	})

@@ -17,7 +17,7 @@ import (
 // workWithin bounds how long Close waits for work that hangs in a file system.
 const workWithin = 5 * time.Second
 
-// follow makes a guardian the runner's.
+// follow adopts g as the current guardian.
 func (r *Runner) follow(g *guardian) {
 	r.mu.Lock()
 	r.guardian = g
@@ -26,7 +26,7 @@ func (r *Runner) follow(g *guardian) {
 	r.work.Go(g.follow)
 }
 
-// onDeath is the death of the guardian: what descends from it is killed before anything is reported (A6).
+// onDeath handles the guardian's exit. Its descendants are killed before anything is reported (A6).
 func (r *Runner) onDeath() {
 	r.mu.Lock()
 	g := r.guardian
@@ -37,35 +37,35 @@ func (r *Runner) onDeath() {
 		r.loop.tries = 0
 	}
 	if !r.loop.leaving {
-		r.config.Logger.Warn("the guardian is lost; killing what it started", "pid", g.process.Pid)
+		r.config.Logger.Warn("guardian exited unexpectedly; killing its commands", "pid", g.process.Pid)
 	}
 	r.work.Go(func() {
 		r.cgroups.killAll(r.quit)
 		if _, err := KillLeftovers(context.Background(), r.config.NodeID); err != nil {
-			r.config.Logger.Error("cannot look for what the guardian left", "error", err)
+			r.config.Logger.Error("cannot kill leftover processes", "error", err)
 		}
 		g.cgroup.end(r.quit)
 		r.loop.swept <- struct{}{}
 	})
 }
 
-// onSwept tells the loss of a guardian, now that nothing of what it started is left.
+// onSwept reports the loss of a guardian once all its descendants are dead.
 func (r *Runner) onSwept() {
 	r.loop.busy = false
 	if r.loop.leaving {
 		return
 	}
 	r.loseProbes()
-	r.sink(agent.GuardianLost{}) // first: it makes the ends below those of a lapse, one uncounted event (A6, S16)
+	r.sink(agent.GuardianLost{}) // first, so that the exits below do not count as crashes (A6, S16)
 	for _, c := range r.known() {
 		r.finish(c, c.ended(sup.ExitError, "guardian lost"))
 	}
 	r.loop.relaunch.Reset(r.relaunchIn())
 }
 
-// known are the charges that the guardian knew, in the order in which it was told of them.
-func (r *Runner) known() []*charge {
-	return slices.SortedFunc(maps.Values(r.loop.numbers), func(a, b *charge) int { return cmp.Compare(a.number, b.number) })
+// known returns the tasks sent to the guardian, oldest first.
+func (r *Runner) known() []*task {
+	return slices.SortedFunc(maps.Values(r.loop.numbers), func(a, b *task) int { return cmp.Compare(a.number, b.number) })
 }
 
 // relaunchIn is the pause before the next try to start a guardian.
@@ -81,7 +81,7 @@ func (r *Runner) relaunchIn() time.Duration {
 func (r *Runner) launch() {
 	r.loop.busy = true
 	r.work.Go(func() {
-		g, err := launch(r.config, r.timer, r.cgroups, r.note)
+		g, err := launch(r.config, r.timer, r.cgroups, r.record)
 		r.loop.launched <- launchResult{g, err}
 	})
 }
@@ -90,40 +90,40 @@ func (r *Runner) onLaunched(result launchResult) {
 	r.loop.busy = false
 	if result.err != nil {
 		wait := r.relaunchIn()
-		r.config.Logger.Error("no guardian; commands wait", "error", result.err, "again_in", wait)
+		r.config.Logger.Error("cannot restart guardian", "error", result.err, "retry_in", wait)
 		r.loop.relaunch.Reset(wait)
 		return
 	}
-	r.config.Logger.Info("a new guardian stands", "pid", result.guardian.process.Pid)
+	r.config.Logger.Info("guardian restarted", "pid", result.guardian.process.Pid)
 	r.follow(result.guardian)
 }
 
-// depart is a turn of a runner that is closing; true when there is no guardian and nothing that it left.
-func (r *Runner) depart() (gone bool) {
+// beginClose tells the guardian to exit and reports whether it and its descendants are gone.
+func (r *Runner) beginClose() (gone bool) {
 	r.loop.relaunch.Stop()
 	if r.guardian != nil && !r.loop.leaving {
 		r.loop.leaving = true
-		_ = r.guardian.conn.CloseWrite() // its order to clear away; what it still says is read
-		r.loop.patience.Reset(closeWithin)
+		_ = r.guardian.conn.CloseWrite() // EOF makes it exit; remaining reports are still read
+		r.loop.closeTimer.Reset(closeWithin)
 	}
 	return r.guardian == nil && !r.loop.busy
 }
 
-// leave frees what the runner has, after its last turn.
+// leave releases the runner's resources after the event loop ends.
 func (r *Runner) leave() {
 	r.mu.Lock()
-	charges := make([]*charge, 0, len(r.charges))
-	for _, c := range r.charges {
-		charges = append(charges, c)
+	tasks := make([]*task, 0, len(r.tasks))
+	for _, c := range r.tasks {
+		tasks = append(tasks, c)
 	}
 	r.mu.Unlock()
-	for _, c := range charges {
+	for _, c := range tasks {
 		r.finish(c, c.ended(sup.ExitKilled, leaseOver))
 	}
 	r.loseProbes()
 	close(r.quit)
 	r.alarm.stop()
-	r.loop.patience.Stop()
+	r.loop.closeTimer.Stop()
 	worked := make(chan struct{})
 	go func() {
 		r.work.Wait()
@@ -134,9 +134,9 @@ func (r *Runner) leave() {
 	select {
 	case <-worked:
 	case <-time.After(workWithin):
-		r.config.Logger.Error("a file system does not answer; leaving what waits for it")
+		r.config.Logger.Error("abandoning blocked file system operations at shutdown")
 	}
 	unix.Close(r.timer)
-	r.note.remove()
+	r.record.remove()
 	r.config.Lock.Release()
 }

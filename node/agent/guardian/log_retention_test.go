@@ -51,7 +51,7 @@ func TestOldLogsGo(t *testing.T) {
 			}
 			l := NewLogs(dir, LogConfig{MaxAge: 30 * time.Hour, MaxTotal: c.max}, hclog.NewNullLogger())
 			defer l.of(sup.Key{Supervisor: "pool", Child: "runs"}).release()
-			l.tidy(t.Context(), now)
+			l.prune(t.Context(), now)
 			var left []string
 			if err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
 				if err == nil && !d.IsDir() {
