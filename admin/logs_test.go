@@ -183,7 +183,7 @@ func TestTheLogOfARealCommand(t *testing.T) {
 	}
 	await.True(f.t, "it begins", shown(1, ""))
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
-	await.True(f.t, "it begins again", shown(2, "pool/w1 was started again on node n3"))
+	await.True(f.t, "it begins again", shown(2, "pool/w1 restarted on node n3"))
 	if err := nodes[2].Close(); err != nil { // no goodbye: as a crash
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestTheLogOfARealCommand(t *testing.T) {
 	if err := <-ended; !errors.Is(err, io.EOF) {
 		t.Errorf("the log ends: %v", err)
 	}
-	if !shown(3, "pool/w1 is no more")() {
+	if !shown(3, "pool/w1 was removed")() {
 		t.Errorf("%s", notes.String())
 	}
 	// What was shown is what was written: each life's lines in order, none missing.

@@ -29,6 +29,8 @@ func TestEachFieldOfACommandHasFlags(t *testing.T) {
 		"user":           {"--user=1000"},
 		"umask":          {"--umask=022"},
 		"stdin_open":     {"--stdin-open"},
+		"group":          {"--group=www"},
+		"watchdog":       {"--watchdog=30s"},
 		"stop_signal_to": {"--stop-signal-to=main"},
 		"normal_exit":    {"--normal-exit=0,3", "--normal-exit=5"},
 	}
@@ -38,6 +40,7 @@ func TestEachFieldOfACommandHasFlags(t *testing.T) {
 		Limits:   &supervisor.Limits{Memory: 256 << 20, CPUs: 0.5, PIDs: 7, OpenFiles: 99},
 		Ready:    &supervisor.Ready{TCP: "127.0.0.1:80", Interval: 2e9, Timeout: 3e9},
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
+		Group: "www", Watchdog: 30e9,
 	}
 	cmd := &cobra.Command{}
 	f := describeChild(cmd)

@@ -37,7 +37,7 @@ type ExecArgs struct {
 	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment."`
 	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of an environment file, or a list of paths, read on the node at each start. Later settings override earlier ones." want:"the path of a file, or a list of paths"`
 	Dir          string            `json:"dir,omitempty" doc:"Absolute path of the working directory. Default: /."`
-	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH" doc:"Signal that requests a graceful stop. Default: SIGTERM."`
+	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH,SIGTSTP,SIGTTIN,SIGTTOU,SIGALRM,SIGPWR,SIGRTMIN+3" doc:"Signal that requests a graceful stop. Default: SIGTERM."`
 	Liveness     *Liveness         `json:"liveness,omitempty" doc:"Liveness probe. Default: none."`
 	Limits       *Limits           `json:"limits,omitempty" doc:"Resource limits for the command and its descendants."`
 	Ready        *Ready            `json:"ready,omitempty" doc:"Readiness condition. Default: ready as soon as the process starts." since:"2"`
@@ -46,6 +46,8 @@ type ExecArgs struct {
 	StdinOpen    bool              `json:"stdin_open,omitempty" doc:"Keep stdin open instead of connecting it to /dev/null." since:"2"`
 	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Recipient of the stop signal: group (the default) for all processes, or main for the main process only." since:"2"`
 	NormalExit   []int             `json:"normal_exit,omitempty" doc:"Exit statuses that count as a normal exit. Default: 0." since:"2"`
+	Group        string            `json:"group,omitempty" doc:"Name or ID of the group to run as. Default: the user's primary group." text:"any" since:"3"`
+	Watchdog     Duration          `json:"watchdog,omitempty" doc:"Abort the command unless it sends WATCHDOG=1 to NOTIFY_SOCKET this often, like systemd's WatchdogSec. Default: disabled." since:"3"`
 }
 
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
@@ -64,7 +66,12 @@ const (
 )
 
 // StopSignals lists the valid stop signals.
-var StopSignals = []StopSignal{"SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGWINCH"}
+var StopSignals = slices.Concat(stopSignalsV1, stopSignalsV3)
+
+var (
+	stopSignalsV1 = []StopSignal{"SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGWINCH"}
+	stopSignalsV3 = []StopSignal{"SIGTSTP", "SIGTTIN", "SIGTTOU", "SIGALRM", "SIGPWR", "SIGRTMIN+3"}
+)
 
 // ParseExecArgs parses the arguments of an exec child. Error locations are relative to the child,
 // as in args[0].command.
@@ -126,8 +133,12 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		o.wrong("dir", "%q is a relative path; use an absolute path", a.Dir)
 	}
 	if strings.ContainsAny(a.User, ": \t\n\x00") {
-		o.wrong("user", "%q is not a user name or ID; groups are taken from the user and cannot be set", a.User)
+		o.wrong("user", "%q is not a user name or ID; set the group with the group field", a.User)
 	}
+	if strings.ContainsAny(a.Group, ":\t\n\x00") {
+		o.wrong("group", "%q is not a group name or ID", a.Group)
+	}
+	o.between("watchdog", a.Watchdog, minProbeInterval, maxProbeWait)
 	for i, s := range a.Args {
 		if strings.Contains(s, "\x00") {
 			o.wrong(fmt.Sprintf("args[%d]", i), nul)

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 )
 
 // Ready is the condition under which a command counts as started. Exactly one of Notify, After,
@@ -78,5 +79,11 @@ func (c ChildSpec) Held() (place string, v any) {
 		return "", nil
 	}
 	a, _ := ParseExecArgs(c.Args[:1])
+	if slices.Contains(stopSignalsV3, a.StopSignal) { // a new value of an old field
+		return "args[0]", struct {
+			Args       ExecArgs
+			StopSignal bool `json:"stop_signal" since:"3"`
+		}{a, true}
+	}
 	return "args[0]", a
 }

@@ -26,6 +26,8 @@ type FlatCommand struct {
 	StdinOpen    json.RawMessage `json:"stdin_open,omitempty"`
 	StopSignalTo json.RawMessage `json:"stop_signal_to,omitempty"`
 	NormalExit   json.RawMessage `json:"normal_exit,omitempty"`
+	Group        json.RawMessage `json:"group,omitempty"`
+	Watchdog     json.RawMessage `json:"watchdog,omitempty"`
 }
 
 // nested converts a flat command to the behavior and args form.

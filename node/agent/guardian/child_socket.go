@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
@@ -12,50 +13,53 @@ import (
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/node/agent"
 	"golang.org/x/sys/unix"
 )
 
-// envChildSocket is the variable by which a command finds its own door: a Unix socket at which the node hears it alone.
+// envChildSocket holds the path of a command's child socket.
 const envChildSocket = "SUPNODE_CHILD_SOCKET"
 
-// maxSocketConns bounds the connections of one door.
+// maxSocketConns limits concurrent connections to one child socket.
 const maxSocketConns = 16
 
-// A door is the listener of one incarnation: it takes connections of that one's processes only. It is open from before the command
-// runs until nothing of it is left.
+// childSocket is a listener that accepts only the processes of one incarnation.
 type childSocket struct {
 	*net.UnixListener
-	tag    tag
+	owns   func(pid int) bool
+	warned bool
 	places chan struct{} // one for each connection
-	shut   chan struct{} // closed with the door
+	shut   chan struct{} // closed by Close
 	once   sync.Once
 	log    hclog.Logger
 }
 
-// openChildSocket opens the door of a command that is about to start, in a directory, and tells it where that is.
-func openChildSocket(dir string, runs *spawn, log hclog.Logger) (*childSocket, error) {
-	d := &childSocket{tag: tagOf(runs.Env), places: make(chan struct{}, maxSocketConns), shut: make(chan struct{}), log: log}
-	path := filepath.Join(dir, d.tag.name())
+// openChildSocket creates a child socket in dir and adds its path to the command's environment.
+func openChildSocket(dir string, runs *spawn, owns func(int) bool, log hclog.Logger) (*childSocket, error) {
+	d := &childSocket{owns: owns, places: make(chan struct{}, maxSocketConns), shut: make(chan struct{}), log: log}
+	path := filepath.Join(dir, runs.socketName())
 	err := os.MkdirAll(dir, 0o755)
 	if err == nil {
 		d.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the command's own door: %w", err)
+		return nil, fmt.Errorf("create child socket: %w", err)
 	}
-	if err = os.Chmod(path, 0o600); err == nil && runs.User != nil {
+	mode := os.FileMode(0o600)
+	if runs.User == nil && os.Geteuid() == 0 {
+		mode = 0o666 // the command may switch to any user; Accept checks every client
+	}
+	if err = os.Chmod(path, mode); err == nil && runs.User != nil {
 		err = os.Chown(path, int(runs.User.UID), int(runs.User.GID))
 	}
 	if err != nil {
 		d.Close()
-		return nil, fmt.Errorf("open the command's own door: %w", err)
+		return nil, fmt.Errorf("create child socket: %w", err)
 	}
 	runs.Env = slices.Insert(runs.Env, 0, envChildSocket+"="+path)
 	return d, nil
 }
 
-// Close closes the door; a nil one is none.
+// Close closes the socket. d may be nil.
 func (d *childSocket) Close() error {
 	if d == nil {
 		return nil
@@ -79,15 +83,18 @@ func (d *childSocket) Accept() (net.Conn, error) {
 		}
 		c := &caller{UnixConn: conn, leave: sync.OnceFunc(func() { <-d.places })}
 		pid, err := peer(conn)
-		if err == nil && d.tag.has(pid, map[int]bool{}) {
+		if err == nil && d.owns(pid) {
 			return c, nil
 		}
-		d.log.Warn("a process that is none of the command's was turned away from its door", "child", d.tag.supervisor+"/"+d.tag.child, "pid", pid)
+		if !d.warned {
+			d.warned = true
+			d.log.Warn("rejected child socket connection from an unrelated process", "pid", pid)
+		}
 		c.Close()
 	}
 }
 
-// A caller is a connection that gives its place back.
+// caller is a connection that counts toward maxSocketConns.
 type caller struct {
 	*net.UnixConn
 	leave func()
@@ -112,16 +119,22 @@ func peer(conn *net.UnixConn) (pid int, err error) {
 	return int(who.Pid), nil
 }
 
-// openChildSocket opens the door of a command, unless there is no place for one: it runs without it then.
-func (r *Runner) openChildSocket(s agent.Spawn, runs *spawn) *childSocket {
+// openChildSocket returns nil if the command has to run without a child socket.
+func (r *Runner) openChildSocket(c *task, runs *spawn) *childSocket {
 	if r.config.Door == nil || r.record == nil {
 		return nil
 	}
-	d, err := openChildSocket(r.record.socketDir(), runs, r.config.Logger)
+	log := r.config.Logger.With("child", c.spawn.Key.String())
+	d, err := openChildSocket(r.record.socketDir(), runs, func(pid int) bool { return r.owner(pid) == c }, log)
 	if err != nil {
-		r.config.Logger.Warn("a command has no "+envChildSocket, "child", s.Key.String(), "error", err)
+		log.Warn("starting command without "+envChildSocket, "error", err)
 		return nil
 	}
-	r.work.Go(func() { r.config.Door(d, s.Key, s.Inc) })
 	return d
+}
+
+// socketName returns a short unique name. Children placed together share an incarnation number.
+func (s *spawn) socketName() string {
+	sum := sha256.Sum256([]byte(s.Key.String()))
+	return fmt.Sprintf("%d-%x", s.Inc.Token(), sum[:6])
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A command's door belongs to the user that it runs as, and to nobody else.
+// Only the command's user can open its child socket.
 func TestADoorIsTheCommandsUsers(t *testing.T) {
 	uid := uint32(os.Geteuid())
 	runs := &spawn{Env: []string{envIncarnation + "=7"}}
 	if user := nobody(); user != nil {
 		uid, runs.User = user.Uid, &account{UID: user.Uid, GID: user.Gid}
 	}
-	d, err := openChildSocket(t.TempDir(), runs, hclog.NewNullLogger())
+	d, err := openChildSocket(t.TempDir(), runs, nil, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

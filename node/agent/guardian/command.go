@@ -17,7 +17,9 @@ type command struct {
 	id      uint64
 	session sup.Session
 	pid     int // and its process group
-	tag     tag
+	key     sup.Key
+	inc     sup.Incarnation
+	mark    commandMark
 	state   commandState
 	status  uint32        // as wait4 gives it, once it ended
 	start   uint64        // clock ticks since boot, no later than its true start
@@ -25,6 +27,8 @@ type command struct {
 	of      *command      // the command that this one probes, if any
 	probe   *command      // its current probe, if any
 	left    bool          // descendants outlived the main process
+	notify  *notifySocket // nil unless it uses sd_notify
+	adopted bool          // pid comes from MAINPID and may not lead a process group
 }
 
 // forget drops a command whose exit is acknowledged.
@@ -34,8 +38,9 @@ func (w *reaper) forget(id uint64) {
 		return
 	}
 	delete(w.commands, id)
-	if w.tags[c.tag] == c {
-		delete(w.tags, c.tag)
+	if w.marks[c.mark] == c { // the next probe may have it already
+		delete(w.marks, c.mark)
+		w.markPool.put(c.mark)
 	}
 }
 
@@ -79,22 +84,35 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 		cgroup = fds[1]
 	}
 	start := uint64(now() / int64(tick))
-	pid, err := w.fork(s, fds[0], cgroup)
+	var mark commandMark
+	if of != nil {
+		mark = of.mark | probeMark
+	} else {
+		mark = w.markPool.get()
+	}
+	mark.inherit()
+	var pid int
+	notify, err := w.openNotifySocket(s)
+	if err == nil {
+		pid, err = w.fork(s, fds[0], cgroup)
+	}
 	if err != nil {
+		w.closeNotifySocket(notify)
+		w.markPool.put(mark)
 		errno := unix.EINVAL
 		errors.As(err, &errno)
 		w.report(report{Started: &started{ID: s.ID, Errno: int(errno)}})
 		return
 	}
-	c := &command{id: s.ID, session: s.Session, pid: pid, tag: tagOf(s.Env), start: start, of: of}
+	c := &command{id: s.ID, session: s.Session, pid: pid, key: s.Key, inc: s.Inc, mark: mark, start: start, of: of, notify: notify}
+	if notify != nil {
+		w.notifiers[notify.fd] = c
+	}
 	if of != nil {
 		of.probe = c
 	}
-	w.commands[c.id], w.leaders[pid] = c, c
-	if c.tag.nodeID != "" {
-		w.tags[c.tag], w.nodeID = c, c.tag.nodeID
-	}
-	w.report(report{Started: &started{ID: s.ID, PID: pid}})
+	w.commands[c.id], w.leaders[pid], w.marks[mark] = c, c, c
+	w.report(report{Started: &started{ID: s.ID, PID: pid, Mark: mark}})
 }
 
 // signal signals the process group of a running command.
@@ -103,9 +121,10 @@ func (w *reaper) signal(id uint64, s unix.Signal) {
 	if c == nil || c.state != running {
 		return
 	}
-	_ = unix.Kill(-c.pid, s)
+	_ = unix.Kill(-c.group(), s)
 	if s == unix.SIGKILL {
-		_ = unix.Kill(c.pid, s) // it may have moved to another group
+		w.killed[c.pid] = now() + int64(deepAfter) // also stops it from passing its role to MAINPID
+		_ = unix.Kill(c.pid, s)                    // it may have moved to another group
 	}
 }
 

@@ -114,15 +114,13 @@ func oomKills() (n uint64) {
 func (w *reaper) attributeOOM(x *sup.Crash) {
 	used := map[*command]uint64{}
 	for _, pid := range pids() {
-		if c := w.tags[readTag(pid)]; c != nil {
+		if c := w.owner(pid); c != nil {
 			used[c] += residentSet(pid)
 		}
 	}
 	for c, bytes := range used { // one at most
 		if bytes > memoryLimit()/2 {
-			token, _ := strconv.ParseUint(c.tag.incarnation, 10, 64)
-			x.Child, x.Incarnation = sup.Key{Supervisor: sup.Name(c.tag.supervisor), Child: sup.ChildID(c.tag.child)}, sup.IncarnationOf(token)
-			x.Behavior = sup.ExecBehavior
+			x.Child, x.Incarnation, x.Behavior = c.key, c.inc, sup.ExecBehavior
 		}
 	}
 }

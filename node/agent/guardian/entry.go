@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,7 +26,7 @@ var entered atomic.Bool
 
 func init() {
 	if os.Getenv(envGuardian) != "" {
-		// PDEATHSIG fires when the forking thread ends, so all forks come from the main thread, which ends last.
+		// Reserve the main thread for RunIfGuardian.
 		runtime.LockOSThread()
 	}
 }
@@ -39,7 +40,14 @@ func RunIfGuardian() {
 		return
 	}
 	unblockSignals()
-	os.Exit(runGuardian(Isolation(isolation)))
+	_ = unix.Prctl(unix.PR_SET_NAME, uintptr(unsafe.Pointer(&comm)), 0, 0, 0)
+	// The kernel reparents orphans to the main thread. Forking from another one keeps them in a list
+	// of their own, so the cost of an exit does not depend on the number of commands.
+	go func() {
+		runtime.LockOSThread() // PDEATHSIG fires when the forking thread exits
+		os.Exit(runGuardian(Isolation(isolation)))
+	}()
+	select {}
 }
 
 // unblockSignals re-executes the process with an empty signal mask if it inherited blocked signals.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,26 +20,26 @@ import (
 // maxEnvFile bounds an env_file, in bytes: what the kernel takes as a whole environment is not much more.
 const maxEnvFile = 1 << 20
 
-// readEnvFile reads the variables of a file, as NAME=VALUE in their order. What is in the file is a secret: no error says
-// anything of it but the number of a line.
-func readEnvFile(path string) ([]string, error) {
+// readEnvFile returns the NAME=VALUE entries of a file in order. The content is secret, so errors
+// and warnings give only line numbers.
+func readEnvFile(path string, warn func(line int, problem string)) ([]string, error) {
 	text, err := readRegular(path, maxEnvFile)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("env_file %s does not exist on this node; create it, or pin the child to a node that has it", path)
 	case errors.Is(err, os.ErrPermission):
-		return nil, fmt.Errorf("env_file %s cannot be read by this process's user; change its owner or its mode", path)
+		return nil, fmt.Errorf("env_file %s cannot be read by supnode's user; change its owner or its mode", path)
 	case err != nil:
 		return nil, fmt.Errorf("env_file %s: %w", path, err)
 	}
-	env, err := parseEnv(text)
+	env, err := parseEnv(text, warn)
 	if err != nil {
 		return nil, fmt.Errorf("env_file %s, %w", path, err)
 	}
 	return env, nil
 }
 
-// readRegular reads a file whole. It waits for no writer of a pipe, and takes nothing that has no end.
+// readRegular reads a regular file of limited size. It does not block on a FIFO.
 func readRegular(path string, most int64) ([]byte, error) {
 	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -62,23 +63,30 @@ func readRegular(path string, most int64) ([]byte, error) {
 	return text, nil
 }
 
-// parseEnv reads the lines of an environment file. One is NAME=VALUE, blank, or a comment with # or ; in front. White space around a
-// value is no part of it; a value in quotes is what is between them, which may be several lines. In double quotes a
-// backslash takes the meaning from a following ", \, $ or `; nothing else is special, and nothing is expanded.
-func parseEnv(text []byte) (env []string, err error) {
+// parseEnv parses the format described in docs/exec.md. It calls warn for entries that systemd,
+// Docker or a shell would read differently.
+func parseEnv(text []byte, warn func(line int, problem string)) (env []string, err error) {
 	clean, err := plain.Text(text)
-	if at := (*plain.NotUTF8)(nil); errors.As(err, &at) { // the bytes of a secret, perhaps: they are taken as they are
+	if at := (*plain.NotUTF8)(nil); errors.As(err, &at) { // a secret may be binary
 		clean, err = bytes.TrimPrefix(text, []byte("\ufeff")), nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	p := envText{rest: clean, line: 1}
-	for len(p.rest) > 0 {
+	for warnings := 0; len(p.rest) > 0; {
 		at := p.line
+		p.warning = ""
 		entry, why := p.entry()
+		if strings.ContainsRune(entry, 0) {
+			why = "the value contains a NUL byte"
+		}
 		if why != "" {
 			return nil, fmt.Errorf("line %d: %s", at, why)
+		}
+		if p.warning != "" && warnings < maxEnvWarnings {
+			warnings++
+			warn(at, p.warning)
 		}
 		if entry != "" {
 			env = append(env, entry)
@@ -92,15 +100,17 @@ const blank = " \t\v\f\r"
 
 // envText is what is left of an environment file.
 type envText struct {
-	rest []byte
-	line int // of the first of rest
+	rest    []byte
+	line    int    // number of the next line
+	warning string // about the current entry
 }
 
-// entry takes what is on the next line; an empty one when that sets nothing. why says what is wrong with it.
+// entry parses the next entry, which is empty for a comment or a blank line. why describes a syntax
+// error.
 func (p *envText) entry() (entry, why string) {
 	line := p.take(lineEnd(p.rest))
 	if bytes.IndexByte(line, 0) >= 0 {
-		return "", "it has a NUL byte in it"
+		return "", "the line contains a NUL byte"
 	}
 	line = bytes.TrimLeft(line, blank)
 	if len(line) == 0 || line[0] == '#' || line[0] == ';' {
@@ -113,18 +123,50 @@ func (p *envText) entry() (entry, why string) {
 	}
 	switch {
 	case !found:
-		return "", "it has no =; write NAME=VALUE"
+		return "", "missing =; write NAME=VALUE"
 	case !isEnvName(name):
-		return "", "what is before the = is not the name of a variable (letters, digits and _, not a digit first); write NAME=VALUE"
+		return "", "invalid variable name; use letters, digits and _, and do not start with a digit"
 	case slices.Contains(sup.ReservedEnv, name):
 		return "", name + " is set by supnode; use another name"
 	}
 	value = bytes.TrimLeft(value, blank)
 	if len(value) == 0 || value[0] != '\'' && value[0] != '"' {
-		return name + "=" + string(bytes.TrimRight(value, blank)), ""
+		return name + "=" + p.unquoted(value), ""
 	}
 	text, why := p.quoted(value)
 	return name + "=" + text, why
+}
+
+// maxEnvWarnings limits the warnings per file.
+const maxEnvWarnings = 10
+
+const warnExpansion = "variables, commands and ~ are not expanded; use single quotes if the text is meant literally"
+
+var (
+	envExpansion        = regexp.MustCompile(`(^|[^\\])\$[A-Za-z_{(]|^~/|^` + "`")
+	envComment          = regexp.MustCompile(`(^|\s)#\s|\s#`)
+	envNewEntry         = regexp.MustCompile(`^((export )?\w+ *=|[#;\r\n]|$)`)
+	envQuotedAssignment = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*=[^=\r\n]`)
+)
+
+// unquoted reads an unquoted value, of which line is the first line. A trailing backslash continues
+// it, as in systemd, unless the next line stands on its own: Docker's format has no continuations.
+func (p *envText) unquoted(line []byte) string {
+	var value []byte
+	for bytes.HasSuffix(line, []byte(`\`)) && !bytes.HasSuffix(line, []byte(`\\`)) && !envNewEntry.Match(p.rest) {
+		value = append(value, line[:len(line)-1]...)
+		line = p.take(lineEnd(p.rest))
+	}
+	value = bytes.Trim(append(value, line...), blank)
+	switch {
+	case envComment.Match(value):
+		p.warning = "the text after # is part of the value; put the comment on its own line or quote the value"
+	case bytes.ContainsRune(value, '\\'):
+		p.warning = "backslashes are kept, whereas systemd treats them as escapes; quote the value"
+	case envExpansion.Match(value):
+		p.warning = warnExpansion
+	}
+	return string(value)
 }
 
 // quoted reads a value in quotes, of which opened is the first line.
@@ -132,27 +174,34 @@ func (p *envText) quoted(opened []byte) (value, why string) {
 	quote := opened[0]
 	var b strings.Builder
 	for line := opened[1:]; ; {
+		lineBreak := "\n"
+		if quote == '"' && envExpansion.Match(line) {
+			p.warning = warnExpansion
+		}
 		for i := 0; i < len(line); i++ {
 			switch c := line[i]; {
 			case c == quote:
 				if rest := bytes.TrimLeft(line[i+1:], blank); len(rest) > 0 && (rest[0] != '#' || len(rest) == len(line[i+1:])) {
-					return "", "something follows the closing quote"
+					return "", "unexpected text after the closing quote"
 				}
 				return b.String(), ""
 			case c == '\\' && quote == '"' && i+1 < len(line) && strings.IndexByte("\"\\$`", line[i+1]) >= 0:
 				i++
 				b.WriteByte(line[i])
+			case c == '\\' && quote == '"' && i+1 == len(line):
+				lineBreak = ""
 			default:
 				b.WriteByte(c)
 			}
 		}
 		if len(p.rest) == 0 {
-			return "", "the quote that opens its value is not closed"
+			return "", "unterminated quote"
 		}
-		b.WriteByte('\n')
-		if line = p.take(lineEnd(p.rest)); bytes.IndexByte(line, 0) >= 0 {
-			return "", "its value has a NUL byte in it"
+		b.WriteString(lineBreak)
+		if envQuotedAssignment.Match(p.rest) {
+			p.warning = "the quoted value includes a line that looks like an assignment; a closing quote may be missing"
 		}
+		line = p.take(lineEnd(p.rest))
 	}
 }
 

@@ -33,25 +33,27 @@ func TestEnvFileFormat(t *testing.T) {
 		{"A=''\nB=\"\"\n", []string{"A=", "B="}, ""},
 		{"A=caf\xe9\n", []string{"A=caf\xe9"}, ""},
 		{"A=1\nA=2\n", []string{"A=1", "A=2"}, ""},
+		{"A=-x \\\n-Dy=1\\\n z=2\nB=\"1\\\n2\"\nC='1\\\n2'", []string{"A=-x -Dy=1 z=2", "B=12", "C=1\\\n2"}, ""},
+		{"A=b\\\nC=d\\", []string{`A=b\`, `C=d\`}, ""},
 		{"A=b=c\n", []string{"A=b=c"}, ""},
 
-		{"A=b\nhunter2\n", nil, "line 2: it has no ="},
+		{"A=b\nhunter2\n", nil, "line 2: missing ="},
 		{"export A=1\nexport  B = 2\nexport=3\n", []string{"A=1", "B=2", "export=3"}, ""},
 		{"A=\"1\" # a note\nB='2'\t#\n", []string{"A=1", "B=2"}, ""},
-		{"A=\"1\"# no note\n", nil, "line 1: something follows the closing quote"},
+		{"A=\"1\"# no note\n", nil, "line 1: unexpected text after the closing quote"},
 		{"\xff\xfeA\x00=\x001\x00\r\x00\n\x00B\x00=\x002\x00", []string{"A=1", "B=2"}, ""},
 		{"A\x00=\x001\x00\n\x00", nil, "this looks like UTF-16 text"},
-		{"=hunter2\n", nil, "line 1: what is before"},
-		{"1A=hunter2\n", nil, "line 1: what is before"},
-		{"A=b\n\nB='hunter2\n\n", nil, "line 3: the quote that opens its value is not closed"},
-		{`A="hunter2" hunter3`, nil, "line 1: something follows the closing quote"},
-		{"A=\"1\n2\nhunter2\" x\n", nil, "line 1: something follows the closing quote"},
-		{"A=\"1\n2\"\nhunter2\n", nil, "line 3: it has no ="},
-		{"A=hun\x00ter2\n", nil, "line 1: it has a NUL byte"},
-		{"A='\nhun\x00ter2'\n", nil, "line 1: its value has a NUL byte"},
+		{"=hunter2\n", nil, "line 1: invalid variable name"},
+		{"1A=hunter2\n", nil, "line 1: invalid variable name"},
+		{"A=b\n\nB='hunter2\n\n", nil, "line 3: unterminated quote"},
+		{`A="hunter2" hunter3`, nil, "line 1: unexpected text after the closing quote"},
+		{"A=\"1\n2\nhunter2\" x\n", nil, "line 1: unexpected text after the closing quote"},
+		{"A=\"1\n2\"\nhunter2\n", nil, "line 3: missing ="},
+		{"A=hun\x00ter2\n", nil, "line 1: the line contains a NUL byte"},
+		{"A='\nhun\x00ter2'\n", nil, "line 1: the value contains a NUL byte"},
 		{"\nSUPNODE_NODE_ID=hunter2\n", nil, "line 2: SUPNODE_NODE_ID is set by supnode"},
 	} {
-		env, err := parseEnv([]byte(c.text))
+		env, err := parseEnv([]byte(c.text), func(int, string) {})
 		switch {
 		case c.why == "":
 			if d := cmp.Diff(c.want, env); d != "" || err != nil {
@@ -66,7 +68,7 @@ func TestEnvFileFormat(t *testing.T) {
 func FuzzEnvFile(f *testing.F) {
 	f.Add([]byte("A='\"\nB=\"\\\"\n#\r\n\x00=\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		env, err := parseEnv(text)
+		env, err := parseEnv(text, func(int, string) {})
 		if err != nil {
 			return
 		}
@@ -128,7 +130,7 @@ func TestEnvFileFailuresSayWhatToDo(t *testing.T) {
 		pipe:                       "not a regular file",
 		"/dev/zero":                "not a regular file",
 		write("large", "A="+strings.Repeat("x", maxEnvFile)):     "larger than 1048576 bytes",
-		write("bad", "A=1\nhunter2\n"):                           "bad, line 2: it has no =; write NAME=VALUE",
+		write("bad", "A=1\nhunter2\n"):                           "bad, line 2: missing =; write NAME=VALUE",
 		write("long", "A="+strings.Repeat("hunter2", 140<<10/7)): "its arguments and environment are too long",
 	} {
 		e := r.waitEnd(r.start(Program{Command: "/bin/true", EnvFile: []string{write("good", "B=hunter2\n"), path}}))
@@ -144,10 +146,31 @@ func TestEnvFileFailuresSayWhatToDo(t *testing.T) {
 	go func() {
 		runtime.LockOSThread() // it ends with the goroutine: nobody else gets its user
 		_, _ = unix.SetfsuidRetUid(65534)
-		_, err := readEnvFile(unreadable)
+		_, err := readEnvFile(unreadable, nil)
 		failed <- err
 	}()
-	if err := <-failed; err == nil || !strings.Contains(err.Error(), "cannot be read by this process's user") {
+	if err := <-failed; err == nil || !strings.Contains(err.Error(), "cannot be read by supnode's user") {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestEnvFileWarnings(t *testing.T) {
+	for text, want := range map[string]string{
+		"A=hunter2 # comment": "after #",
+		"A=$PATH:/hunter2":    "not expanded",
+		`A="${hunter2}"`:      "not expanded",
+		"A=~/hunter2":         "not expanded",
+		`A=hunter\ 2`:         "backslashes",
+		"A=hunter2\\\nB=1":    "backslashes",
+		"A=\"hunter2\nB=2\"":  "closing quote",
+		`A='$B \ # c'`:        "",
+		`A="\$B" # comment`:   "",
+		"A=#fff\nB=a#b$1":     "",
+	} {
+		got := ""
+		_, err := parseEnv([]byte(text), func(_ int, problem string) { got += problem })
+		if err != nil || !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "hunter") {
+			t.Errorf("%q: warned %q (%v), want %q", text, got, err, want)
+		}
 	}
 }

@@ -83,6 +83,7 @@ func TestPIDNamespaceKillsAllWithTheGuardian(t *testing.T) {
 }
 
 func TestPIDNamespaceIsOtherwiseLikeAGroup(t *testing.T) {
+	before, _ := os.ReadFile("/proc/self/mounts")
 	needRoot(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -133,7 +134,7 @@ func TestPIDNamespaceIsOtherwiseLikeAGroup(t *testing.T) {
 	}
 	r.guardianPID(g)
 	mounts, err := os.ReadFile("/proc/self/mounts")
-	if err != nil || strings.Count(string(mounts), " /proc proc ") != 1 {
+	if err != nil || strings.Count(string(mounts), " /proc proc ") != strings.Count(string(before), " /proc proc ") {
 		t.Errorf("mounts of this process: %s %v", mounts, err)
 	}
 	listener.Close()

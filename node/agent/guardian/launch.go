@@ -35,6 +35,8 @@ type guardian struct {
 	conn    *net.UnixConn
 	reports chan report // closed after the process is reaped and its reports are read
 	since   time.Time
+
+	lockLimit uint64 // its hard RLIMIT_LOCKS, the base of command marks
 }
 
 // launch starts a guardian and waits until it is ready. On success the lock is the guardian's alone.
@@ -52,6 +54,7 @@ func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, erro
 	if err := markOf(c.NodeID).put(g.process.Pid); err != nil {
 		c.Logger.Warn("cannot mark commands; they may survive if the guardian is killed", "error", err)
 	}
+	g.lockLimit = lockLimit(g.process.Pid).Max
 	if err := g.becomeReady(); err != nil {
 		g.kill()
 		g.wait()

@@ -58,10 +58,11 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 	return len(seen), nil
 }
 
-// belongs says whether a process descends from a guardian of one of the nodes: by the mark, by the cgroup, or, where neither could
-// be had, by the environment.
+// belongs reports whether a process was started by one of the nodes. Their guardians are gone, so
+// ancestry cannot tell. The cgroup and the environment only add processes that lack the node mark,
+// such as those of the first release.
 func belongs(pid int, nodes []string) bool {
-	m, marked := readMark(pid)
+	m, marked := nodeMarkIn(lockLimit(pid).Max)
 	for _, node := range nodes {
 		if marked && m == markOf(node) {
 			return true
@@ -70,9 +71,9 @@ func belongs(pid int, nodes []string) bool {
 	if cgroupOf(pid, nodes) != "" {
 		return true
 	}
-	t := readTag(pid)
+	env, _ := os.ReadFile(procPath(pid, "environ"))
 	for _, node := range nodes {
-		if t.nodeID == node {
+		if strings.Contains("\x00"+string(env), "\x00"+envNodeID+"="+node+"\x00") {
 			return true
 		}
 	}

@@ -260,7 +260,7 @@ func TestTheProcessKeepsItsOwnChildren(t *testing.T) {
 }
 
 func TestMarks(t *testing.T) {
-	const unlimited, m = ^uint64(0), mark(5)
+	const unlimited, m = ^uint64(0), nodeMark(5)
 	for _, c := range []struct{ present, limit uint64 }{
 		{unlimited, 1<<62 - 1<<markBits + 5},
 		{1<<62 - 1<<markBits + 5, 1<<62 - 1<<markBits + 5}, // the same node again
@@ -274,7 +274,7 @@ func TestMarks(t *testing.T) {
 			t.Errorf("under %x: %x, want %x", c.present, limit, c.limit)
 		}
 		text := fmt.Sprintf("Max x  1 2 y\nMax file locks            17                   %-20d locks     \nMax z  3 4 z\n", c.limit)
-		if got, marked := markIn([]byte(text)); marked != (c.limit != 0) || marked && got != m {
+		if got, marked := nodeMarkIn(parseLockLimit([]byte(text)).Max); marked != (c.limit != 0) || marked && got != m {
 			t.Errorf("%x read as %v %v", c.limit, got, marked)
 		}
 	}
@@ -286,7 +286,7 @@ func FuzzMarkIn(f *testing.F) {
 	f.Add([]byte("\nMax file locks 1 281474976710661 locks"))
 	f.Add([]byte("\nMax file locks"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if m, marked := markIn(text); marked && m >= 1<<markBits {
+		if m, marked := nodeMarkIn(parseLockLimit(text).Max); marked && m >= 1<<markBits {
 			t.Errorf("%x", m)
 		}
 	})

@@ -153,7 +153,7 @@ func TestABlockedLogIsSeen(t *testing.T) {
 	if h := l.Health(); h.Blocked != 1 || h.Lost != 50 || !strings.Contains(h.Why, "w1.log: ") || !strings.Contains(h.Why, "is a directory") {
 		t.Errorf("%+v", h)
 	}
-	if n := strings.Count(said.String(), "output of a command is dropped"); n != 1 {
+	if n := strings.Count(said.String(), "dropping output"); n != 1 {
 		t.Errorf("told %d times: %s", n, said.String())
 	}
 	if err := os.Remove(path); err != nil {
@@ -165,7 +165,7 @@ func TestABlockedLogIsSeen(t *testing.T) {
 	if err != nil || !strings.HasPrefix(string(text), "supnode: 50 bytes of output are missing here: open ") || !strings.HasSuffix(string(text), "is a directory\nkept\n") {
 		t.Errorf("%q %v", text, err)
 	}
-	if h := l.Health(); h.Blocked != 0 || h.Lost != 50 || !strings.Contains(said.String(), "written again") {
+	if h := l.Health(); h.Blocked != 0 || h.Lost != 50 || !strings.Contains(said.String(), "writable again") {
 		t.Errorf("%+v, %s", h, said.String())
 	}
 	if err := errors.Join(os.MkdirAll(path+".2/x", 0o750), os.WriteFile(path+".1", nil, 0o640)); err != nil {
@@ -208,7 +208,7 @@ func TestALogThatHangsHoldsNobodyUp(t *testing.T) {
 	if took := time.Since(began); took < stallFor || took > stallFor+10*time.Second {
 		t.Errorf("10 MB took %v", took)
 	}
-	if h := l.Health(); h.Blocked != 1 || h.Lost < 9<<20 || !strings.Contains(h.Why, "does not answer") {
+	if h := l.Health(); h.Blocked != 1 || h.Lost < 9<<20 || !strings.Contains(h.Why, "not responding") {
 		t.Errorf("%+v", h)
 	}
 	if err := errors.Join(os.Remove(c.path), reader.Close()); err != nil { // the disk answers

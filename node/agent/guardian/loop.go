@@ -159,7 +159,7 @@ func (r *Runner) prepare(c *task) {
 	if c.spawn.InitTimeout > 0 {
 		within := time.Duration(c.spawn.InitTimeout)
 		c.slow = time.AfterFunc(within, func() {
-			r.touch(id{c.spawn.Key, c.spawn.Inc}, func(c *task) { c.tooSlow = true })
+			r.touch(c.id(), func(c *task) { c.tooSlow = true })
 		})
 	}
 	r.work.Go(func() {
@@ -174,7 +174,7 @@ func (r *Runner) prepare(c *task) {
 				p.output, p.err = newOutput(log)
 			}
 			if p.err == nil {
-				p.childSocket = r.openChildSocket(c.spawn, &p.ready)
+				p.childSocket = r.openChildSocket(c, &p.ready)
 			}
 		}
 		select {
@@ -196,6 +196,7 @@ func (r *Runner) onPrepared(p preparedTask) {
 	default:
 		c.phase, c.ready, c.program, c.probeSpawn, c.cgroup, c.output = waiting, p.ready, p.program, p.probeSpawn, p.cgroup, p.output
 		c.readiness, c.childSocket, c.killed = p.readiness, p.childSocket, p.killed
+		c.notify.watchdog = p.program.Watchdog.Std()
 		r.loop.queue = append(r.loop.queue, c)
 	}
 }
@@ -206,7 +207,6 @@ func (p preparedTask) discard() {
 		p.output.discard()
 	}
 	p.cgroup.end(nil) // it is empty
-	p.readiness.close()
 	_ = p.childSocket.Close()
 }
 
@@ -300,6 +300,10 @@ func (r *Runner) onReport(msg report) {
 	switch {
 	case msg.Started != nil:
 		r.onStarted(*msg.Started)
+	case msg.Notified != nil:
+		if c := r.loop.numbers[msg.Notified.ID]; c != nil {
+			r.onNotified(c, msg.Notified)
+		}
 	case msg.Exit != nil:
 		if !r.loop.leaving {
 			r.send(order{Acks: []uint64{msg.Exit.ID}}, -1)
@@ -336,9 +340,10 @@ func (r *Runner) onStarted(s started) {
 		r.finish(c, c.initFailed(cannotStart(syscall.Errno(s.Errno), c.ready.Path, c.ready.Dir)))
 	default:
 		c.phase, c.began = runs, time.Now()
-		r.mu.Lock()
-		c.pid = s.PID
-		r.mu.Unlock()
+		r.track(c, s.PID, s.Mark)
+		if socket := c.childSocket; socket != nil { // only now can its clients be identified
+			r.work.Go(func() { r.config.Door(socket, c.spawn.Key, c.spawn.Inc) })
+		}
 		if c.readiness == nil {
 			r.markReady(c)
 		} else {
@@ -351,6 +356,7 @@ func (r *Runner) onStarted(s started) {
 // clear finishes a task after the guardian reported its exit. It first removes the task's cgroup
 // and, after an unexpected exit, collects the last output.
 func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
+	r.untrack(c)
 	byItself := !fenced && !c.asked && (c.forced == "" || c.hung != "")
 	if c.cgroup == nil && !byItself {
 		r.exit(c, status, fenced)
@@ -368,6 +374,6 @@ func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 		if byItself {
 			tail = c.output.waitTail()
 		}
-		r.touch(id{c.spawn.Key, c.spawn.Inc}, func(c *task) { c.cleared, c.tail = &note, tail })
+		r.touch(c.id(), func(c *task) { c.cleared, c.tail = &note, tail })
 	})
 }

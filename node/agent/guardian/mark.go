@@ -13,23 +13,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A mark is a number by which the descendants of a node's guardians are known, whatever they do. It is put in the hard limit of
-// file locks (ulimit -x), which the kernel hands down from process to process and has not looked at since Linux 2.4: a program
-// can wipe its environment, leave its session and its parent, or gain capabilities, and has it still.
-type mark uint64
+// nodeMark identifies the processes of a node after its guardian has died. It is stored in the hard
+// RLIMIT_LOCKS (ulimit -x), which is inherited and which Linux does not enforce.
+type nodeMark uint64
 
-// markBits is the size of a mark. What is above it in the limit makes the limit large enough for everybody, and lets the node
-// of a command that is a supnode itself, whose limit is not to grow, choose a lower one.
+// markBits is the width of a mark. The higher bits keep the limit large and let a nested supnode,
+// which cannot raise it, choose a lower value.
 const markBits = 48
 
 // markOf is the mark of a node.
-func markOf(nodeID string) mark {
+func markOf(nodeID string) nodeMark {
 	sum := sha256.Sum256([]byte(nodeID))
-	return mark(binary.BigEndian.Uint64(sum[:]) >> (64 - markBits))
+	return nodeMark(binary.BigEndian.Uint64(sum[:]) >> (64 - markBits))
 }
 
 // limitUnder is the highest limit with the mark that is not above the present one; 0 = there is none.
-func (m mark) limitUnder(present uint64) uint64 {
+func (m nodeMark) limitUnder(present uint64) uint64 {
 	present = min(present, 1<<62)
 	above := present >> markBits
 	if above<<markBits|uint64(m) > present {
@@ -42,7 +41,7 @@ func (m mark) limitUnder(present uint64) uint64 {
 }
 
 // put marks a process, and with it what it starts from now on.
-func (m mark) put(pid int) error {
+func (m nodeMark) put(pid int) error {
 	var present unix.Rlimit
 	if err := unix.Prlimit(pid, unix.RLIMIT_LOCKS, nil, &present); err != nil {
 		return os.NewSyscallError("prlimit", err)
@@ -54,23 +53,26 @@ func (m mark) put(pid int) error {
 	return os.NewSyscallError("prlimit", unix.Prlimit(pid, unix.RLIMIT_LOCKS, &unix.Rlimit{Cur: min(present.Cur, limit), Max: limit}, nil))
 }
 
-// readMark reads the mark of a process, a zombie too; false when it has none.
-func readMark(pid int) (mark, bool) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/limits")
-	if err != nil {
-		return 0, false
-	}
-	return markIn(text)
+// nodeMarkIn extracts the mark from a hard limit.
+func nodeMarkIn(hard uint64) (nodeMark, bool) {
+	return nodeMark(hard & (1<<markBits - 1)), hard >= 1<<markBits && hard <= 1<<62
 }
 
-// markIn finds the mark in what /proc/PID/limits says.
-func markIn(limits []byte) (mark, bool) {
+// lockLimit returns the RLIMIT_LOCKS of a process, which may be a zombie, or zero if it is gone.
+func lockLimit(pid int) (limit unix.Rlimit) {
+	if err := unix.Prlimit(pid, unix.RLIMIT_LOCKS, nil, &limit); errors.Is(err, os.ErrPermission) {
+		return parseLockLimit(readProc(pid, "limits", make([]byte, 4096)))
+	}
+	return limit
+}
+
+// parseLockLimit parses /proc/PID/limits. It returns 0 for "unlimited".
+func parseLockLimit(limits []byte) (limit unix.Rlimit) {
 	_, line, _ := bytes.Cut(limits, []byte("\nMax file locks"))
 	line, _, _ = bytes.Cut(line, []byte("\n"))
-	values := bytes.Fields(line) // soft, hard, unit
-	if len(values) < 2 {
-		return 0, false
+	if values := bytes.Fields(line); len(values) >= 2 {
+		limit.Cur, _ = strconv.ParseUint(string(values[0]), 10, 64)
+		limit.Max, _ = strconv.ParseUint(string(values[1]), 10, 64)
 	}
-	hard, err := strconv.ParseUint(string(values[1]), 10, 64)
-	return mark(hard & (1<<markBits - 1)), err == nil && hard >= 1<<markBits
+	return limit
 }

@@ -71,7 +71,7 @@ func (o *output) waitTail() *outputTail {
 // finish makes pump return soon.
 func (o *output) finish() { _ = o.read.SetReadDeadline(time.Now().Add(drainFor)) }
 
-var pumpBuffers = sync.Pool{New: func() any { b := make([]byte, 32<<10); return &b }}
+var readBuffers = sync.Pool{New: func() any { b := make([]byte, 32<<10); return &b }}
 
 // pump copies the output to the log until the command's end is closed everywhere. It holds a buffer only while there is
 // something to copy.
@@ -84,8 +84,8 @@ func (o *output) pump() {
 		return
 	}
 	_ = raw.Read(func(fd uintptr) (done bool) {
-		buffer := pumpBuffers.Get().(*[]byte)
-		defer pumpBuffers.Put(buffer)
+		buffer := readBuffers.Get().(*[]byte)
+		defer readBuffers.Put(buffer)
 		for {
 			n, err := unix.Read(int(fd), *buffer)
 			switch {

@@ -5,6 +5,7 @@ package guardian
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -13,108 +14,152 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A port that another process held before a command began says nothing of that command, which may just fail to listen there. Who listens
-// there later may do so for it, as the proxy of a container does.
+// foreignTTL is how long a socket is assumed not to be the command's. It may be passed one later.
+const foreignTTL = time.Second
 
-// lookAgain is the pause between two searches for the processes that hold a port.
-const lookAgain = 5 * time.Second
-
-// strangers are the sockets that listened on a probe's port before its command began.
-type strangers struct {
-	before []string
-
-	mu     sync.Mutex // guards the rest: an HTTP probe that was given up may still be connecting
-	taken  string     // what was wrong at the last search
-	looked time.Time
+// identifySockets updates p.owned if all contains a socket whose owner is unknown. The node runs one
+// such scan of /proc at a time.
+func (r *Runner) identifySockets(ctx context.Context, c *task, all []listenSocket, p *portCache) error {
+	if !slices.ContainsFunc(all, func(l listenSocket) bool {
+		owned, seen := p.owned[l.inode]
+		return !seen || !owned && time.Since(p.scanned) > foreignTTL
+	}) {
+		return nil
+	}
+	select {
+	case r.scanLock <- struct{}{}:
+		defer func() { <-r.scanLock }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	holders, hidden := findHolders(r.processes(c), all)
+	// Without CAP_SYS_PTRACE, a process with file capabilities or another user ID hides its
+	// descriptors. It is credited with the sockets of its user that no visible process holds.
+	var visible map[inode]int
+	if len(hidden) > 0 && len(holders) < len(all) {
+		visible, _ = findHolders(pids(), all)
+	}
+	p.owned, p.scanned = map[inode]bool{}, time.Now()
+	for _, l := range all {
+		p.owned[l.inode] = holders[l.inode] != 0 || hidden[l.uid] && visible[l.inode] == 0
+	}
+	return nil
 }
 
-// strangersOf finds them; none where /proc does not tell.
-func strangersOf(spec sup.Ready) *strangers {
-	s := &strangers{}
+// findHolders maps sockets to the first of the processes that has them open. hidden is the set of
+// user IDs of the processes that could not be inspected.
+func findHolders(processes []int, sockets []listenSocket) (holders map[inode]int, hidden map[uint32]bool) {
+	holders, hidden = map[inode]int{}, map[uint32]bool{}
+	wanted := map[string]inode{}
+	for _, l := range sockets {
+		wanted[fmt.Sprintf("socket:[%d]", l.inode)] = l.inode
+	}
+	for _, pid := range processes {
+		fds, err := numericEntries(procPath(pid, "fd"))
+		for _, fd := range fds {
+			var link string
+			if link, err = os.Readlink(procPath(pid, "fd/"+strconv.Itoa(fd))); errors.Is(err, os.ErrPermission) {
+				break
+			}
+			if socket, found := wanted[link]; found {
+				holders[socket] = pid
+				delete(wanted, link)
+			}
+			if len(wanted) == 0 {
+				return holders, hidden
+			}
+		}
+		if errors.Is(err, os.ErrPermission) {
+			if s, found := readStat(pid); found && !s.ending() { // a zombie's descriptors are denied too
+				if uid, found := lastStatusValue(pid, "Uid"); found {
+					hidden[uint32(uid)] = true
+				}
+			}
+		}
+	}
+	return holders, hidden
+}
+
+// priorListeners returns the sockets that already listen on the port of a readiness probe. They prove
+// nothing about the command. A later listener counts even if it is foreign, like a container's proxy.
+func priorListeners(spec sup.Ready) []listenSocket {
 	port := ""
 	if spec.TCP != "" {
 		_, port, _ = net.SplitHostPort(spec.TCP)
 	} else if u, err := url.Parse(spec.HTTP); err == nil {
 		port = cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	}
-	if n, err := strconv.Atoi(port); err == nil {
-		all, _ := listeners(n)
-		for _, l := range all {
-			s.before = append(s.before, l.inode)
-		}
+	n, err := strconv.Atoi(port)
+	if err != nil {
+		return nil
 	}
-	return s
+	all, _ := listeners(n)
+	return all
 }
 
-// dialer connects for the readiness of a command, and refuses a connection that a stranger of this host has taken.
-func (r *Runner) dialer(a agent.Spawn, s *strangers) dialing {
+// readinessDialer returns a dialer that rejects connections to prior listeners.
+func (r *Runner) readinessDialer(c *task) dialing {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		if err != nil || len(s.before) == 0 {
+		if err != nil || len(c.readiness.prior) == 0 {
 			return conn, err
 		}
-		if why := r.taken(a, s, conn.RemoteAddr()); why != "" {
+		if err := r.checkPortConflict(ctx, c, conn.RemoteAddr().(*net.TCPAddr).AddrPort()); err != nil {
 			conn.Close()
-			return nil, fmt.Errorf("%s is taken: %s", addr, why)
+			return nil, fmt.Errorf("%s is taken: %w", addr, err)
 		}
 		return conn, nil
 	}
 }
 
-// taken says which stranger takes the connections to an address; empty = none is known to.
-func (r *Runner) taken(a agent.Spawn, s *strangers, remote net.Addr) string {
-	at, err := netip.ParseAddrPort(remote.String())
-	if err != nil || !ofThisHost(at.Addr().Unmap()) {
-		return ""
+// checkPortConflict returns an error if only prior listeners of other processes serve an address.
+func (r *Runner) checkPortConflict(ctx context.Context, c *task, at netip.AddrPort) error {
+	w, addr, port := c.readiness, at.Addr().Unmap().WithZone(""), int(at.Port())
+	if !addr.IsLoopback() && !slices.Contains(interfaceIPs(net.InterfaceAddrs), addr) {
+		return nil
 	}
-	all, _ := listeners(int(at.Port()))
-	by := takers(at.Addr().Unmap(), all)
-	if len(by) == 0 || slices.ContainsFunc(by, func(inode string) bool { return !slices.Contains(s.before, inode) }) {
-		return ""
+	all, _ := listeners(port)
+	serving := acceptors(addr, all)
+	prior := slices.DeleteFunc(slices.Clone(w.prior), func(l listenSocket) bool { return !slices.Contains(serving, l.inode) })
+	if len(serving) == 0 || len(prior) < len(serving) {
+		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.taken != "" && time.Since(s.looked) < lookAgain {
-		return s.taken
-	}
-	s.taken, s.looked = "", time.Now()
-	if !r.own(id{a.Key, a.Inc}, r.tag(a.Key, a.Inc), by) { // it may have been handed an old socket
-		s.taken = heldBy(by) + " listened there before this command began"
-	}
-	return s.taken
-}
-
-// ofThisHost reports whether an address is one of this host's.
-func ofThisHost(at netip.Addr) bool {
-	if at.IsLoopback() {
-		return true
-	}
-	own, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(own, func(a net.Addr) bool {
-		p, err := netip.ParsePrefix(a.String())
-		return err == nil && p.Addr() == at.WithZone("")
+	return c.withPort(ctx, port, func(p *portCache) error {
+		if err := r.identifySockets(ctx, c, all, p); err != nil || p.owned[prior[0].inode] {
+			return err
+		}
+		if w.conflict == nil {
+			w.conflict = fmt.Errorf("%s was listening before this command started", r.describeHolder(prior[0]))
+		}
+		return w.conflict
 	})
 }
 
-// heldBy names the process that holds one of these sockets, as far as this one may know.
-func heldBy(inodes []string) string {
-	for _, pid := range pids() {
-		if len(socketsOf(pid, inodes)) == 0 {
-			continue
+func interfaceIPs(list func() ([]net.Addr, error)) (ips []netip.Addr) {
+	addrs, _ := list()
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			ips = append(ips, p.Addr())
 		}
-		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		who := fmt.Sprintf("process %d (%s)", pid, strings.TrimSpace(string(name)))
-		if t := readTag(pid); t.child != "" {
-			who += " of " + sup.Key{Supervisor: sup.Name(t.supervisor), Child: sup.ChildID(t.child)}.String()
-		}
-		return who
 	}
-	return "another process"
+	return ips
+}
+
+func (r *Runner) describeHolder(l listenSocket) string {
+	holders, _ := findHolders(pids(), []listenSocket{l})
+	pid := holders[l.inode]
+	if pid == 0 {
+		return "another process"
+	}
+	name, _ := os.ReadFile(procPath(pid, "comm"))
+	text := fmt.Sprintf("process %d (%s)", pid, strings.TrimSpace(string(name)))
+	if c := r.owner(pid); c != nil {
+		text += " of " + c.spawn.Key.String()
+	}
+	return text
 }

@@ -3,196 +3,261 @@
 package guardian
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
 )
 
-// dialWithin bounds a connection to a command of this host.
-const dialWithin = 3 * time.Second
+const (
+	// dialTimeout allows for SYN retransmissions after 1 and 3 seconds when a backlog overflows.
+	dialTimeout = 5 * time.Second
+	// routeTTL bounds how long a socket that joins the port with SO_REUSEPORT goes unnoticed. Every
+	// other change is detected per connection.
+	routeTTL = 100 * time.Millisecond
+	// maxPorts bounds the ports cached per command.
+	maxPorts = 64
+	// maxSourcePorts bounds the search for a source port that selects a socket on a shared port.
+	maxSourcePorts = 1000
+	// maxDrain is the longest that open connections delay a stop signal.
+	maxDrain = time.Second
+)
 
-// Dial connects to a port at which processes of an incarnation's command listen, and nobody else: at loopback, or at the one address
-// where they do.
+// route is an address at which a command accepts connections.
+type route struct {
+	to      netip.AddrPort
+	device  uint32
+	sockets []inode // the command's listeners at this address
+	shared  bool    // other processes listen there too, with SO_REUSEPORT
+}
+
+// portCache is what is known about one port of a command. It is guarded by task.portLock.
+type portCache struct {
+	routes   []route // the last one that worked comes first; never modified in place
+	resolved time.Time
+	owned    map[inode]bool // the listeners seen by the last scan
+	scanned  time.Time
+}
+
+// Dial connects to a TCP port on which a process of the incarnation listens. It never returns a
+// connection to another program. The result has all methods of [*net.TCPConn].
+//
+// Dial fails once the incarnation is stopping. Open connections delay its stop signal by at most one
+// second or a quarter of the stop timeout, whichever is shorter.
 func (r *Runner) Dial(ctx context.Context, k sup.Key, inc sup.Incarnation, port int) (net.Conn, error) {
-	name := id{k, inc}
-	r.mu.Lock()
-	c := r.tasks[name]
-	runs := c != nil && c.pid != 0 && c.cleared == nil
-	r.mu.Unlock()
-	if !runs {
-		return nil, errors.New("it does not run there any more")
+	if port < 1 || port > 65535 {
+		return nil, fmt.Errorf("invalid port %d", port)
 	}
-	t := r.tag(k, inc)
-	before, err := listeners(port)
+	c, err := r.addConn(id{k, inc})
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range before {
-		at, takers := l.reached(before)
-		if !r.own(name, t, takers) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := r.dialPort(ctx, c, port, routeTTL)
+	if err != nil && ctx.Err() == nil {
+		conn, err = r.dialPort(ctx, c, port, 0)
+	}
+	if err != nil {
+		r.removeConn(c)
+		return nil, err
+	}
+	return &trackedConn{TCPConn: conn, release: sync.OnceFunc(func() { r.removeConn(c) })}, nil
+}
+
+type trackedConn struct {
+	*net.TCPConn
+	release func()
+}
+
+func (c *trackedConn) Close() error {
+	defer c.release()
+	return c.TCPConn.Close()
+}
+
+func (r *Runner) addConn(name id) (*task, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.tasks[name]
+	switch {
+	case c == nil || r.byPID[c.pid] != c:
+		return nil, errors.New("the command is not running")
+	case c.stop:
+		return nil, errors.New("the command is stopping")
+	}
+	c.conns++
+	return c, nil
+}
+
+func (r *Runner) removeConn(c *task) {
+	r.mu.Lock()
+	c.conns--
+	drained := c.stop && c.conns == 0
+	r.mu.Unlock()
+	if drained {
+		r.touch(c.id(), func(*task) {})
+	}
+}
+
+// dialPort tries the routes of a port in turn, resolving them first if they are older than maxAge.
+func (r *Runner) dialPort(ctx context.Context, c *task, port int, maxAge time.Duration) (*net.TCPConn, error) {
+	var routes []route
+	oldest := time.Now().Add(-maxAge) // before waiting for the lock, so that a burst resolves once
+	err := c.withPort(ctx, port, func(p *portCache) (err error) {
+		if p.resolved.Before(oldest) {
+			err = r.resolveRoutes(ctx, c, port, p)
+		}
+		routes = p.routes
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = fmt.Errorf("the command is not listening on port %d", port)
+	for i, route := range routes {
+		// Leave time for the other routes in case a firewall drops this one.
+		attempt, cancel := context.WithTimeout(ctx, dialTimeout/time.Duration(min(len(routes)-i, 3)))
+		var conn *net.TCPConn
+		conn, err = route.dial(attempt)
+		cancel()
+		if err != nil {
 			continue
 		}
-		d := net.Dialer{Timeout: dialWithin}
-		conn, err := d.DialContext(ctx, "tcp", netip.AddrPortFrom(at, uint16(port)).String())
-		if err != nil {
-			return nil, err
+		if i > 0 {
+			_ = c.withPort(ctx, port, func(p *portCache) error {
+				p.routes = preferRoute(p.routes, route.to)
+				return nil
+			})
 		}
-		// The sockets that were the command's before still listen, so one of them has taken the connection.
-		after, err := listeners(port)
-		if _, now := l.reached(after); err == nil && slices.Equal(now, takers) {
-			return conn, nil
+		return conn, nil
+	}
+	return nil, err
+}
+
+// withPort calls f with the cache of a port locked.
+func (c *task) withPort(ctx context.Context, port int, f func(*portCache) error) error {
+	select {
+	case c.portLock <- struct{}{}:
+		defer func() { <-c.portLock }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if c.ports[port] == nil {
+		if c.ports == nil || len(c.ports) >= maxPorts {
+			c.ports = map[int]*portCache{}
+		}
+		c.ports[port] = &portCache{}
+	}
+	return f(c.ports[port])
+}
+
+func preferRoute(routes []route, to netip.AddrPort) []route {
+	if i := slices.IndexFunc(routes, func(r route) bool { return r.to == to }); i > 0 {
+		return slices.Concat(routes[i:i+1], routes[:i], routes[i+1:])
+	}
+	return routes
+}
+
+func (r *Runner) resolveRoutes(ctx context.Context, c *task, port int, p *portCache) error {
+	began := time.Now()
+	all, err := listeners(port)
+	if err == nil {
+		err = r.identifySockets(ctx, c, all, p)
+	}
+	if err != nil {
+		return err
+	}
+	var routes []route
+	for _, l := range all {
+		for _, addr := range l.localAddrs() {
+			to := netip.AddrPortFrom(addr, uint16(port))
+			if !p.owned[l.inode] || slices.ContainsFunc(routes, func(r route) bool { return r.to == to }) {
+				continue
+			}
+			sockets := acceptors(addr, all)
+			if own := slices.DeleteFunc(sockets, func(i inode) bool { return !p.owned[i] }); len(own) > 0 {
+				routes = append(routes, route{to: to, device: l.device, sockets: own, shared: len(own) < len(sockets)})
+			}
+		}
+	}
+	if len(p.routes) > 0 {
+		routes = preferRoute(routes, p.routes[0].to)
+	}
+	p.routes, p.resolved = routes, began
+	return nil
+}
+
+// localAddrs returns the addresses at which a local client reaches the socket.
+func (l listenSocket) localAddrs() (list []netip.Addr) {
+	candidates := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
+	if !l.addr.IsUnspecified() {
+		candidates = []netip.Addr{l.addr}
+	} else if device, err := net.InterfaceByIndex(int(l.device)); err == nil {
+		candidates = interfaceIPs(device.Addrs)
+	}
+	for _, addr := range candidates {
+		if addr.Is6() && addr.IsLinkLocalUnicast() {
+			addr = addr.WithZone(strconv.Itoa(int(l.device)))
+		}
+		if acceptors(addr, []listenSocket{l}) != nil {
+			list = append(list, addr)
+		}
+	}
+	return list
+}
+
+// dial connects. If the command's socket listens both before and after, it has the connection.
+func (r route) dial(ctx context.Context) (*net.TCPConn, error) {
+	if r.current() {
+		conn, err := r.connect(ctx)
+		if err != nil || r.current() {
+			return conn, err
 		}
 		conn.Close()
-		return nil, fmt.Errorf("whoever listens on port %d changes right now", port)
 	}
-	return nil, fmt.Errorf("none of its processes listens on port %d, or others do too", port)
+	return nil, fmt.Errorf("the command stopped listening on %s", r.to)
 }
 
-// tag is that of an incarnation's processes.
-func (r *Runner) tag(k sup.Key, inc sup.Incarnation) tag {
-	return tag{nodeID: r.config.NodeID, supervisor: string(k.Supervisor), child: string(k.Child), incarnation: strconv.FormatUint(inc.Token(), 10)}
+func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
+	d := net.Dialer{KeepAlive: -1}
+	if !r.shared {
+		return d.DialTCP(ctx, "tcp", netip.AddrPort{}, r.to)
+	}
+	// The kernel picks among SO_REUSEPORT sockets by hashing the source address.
+	for range maxSourcePorts {
+		from := netip.AddrPortFrom(r.to.Addr(), 1<<15+rand.N[uint16](1<<15))
+		if from == r.to || !r.accepts(from) {
+			continue
+		}
+		if conn, err := d.DialTCP(ctx, "tcp", from, r.to); !errors.Is(err, unix.EADDRINUSE) {
+			return conn, err
+		}
+	}
+	return nil, fmt.Errorf("the command shares %s with another process", r.to)
 }
 
-// A listening is a socket that listens, as /proc/net tells it.
-type listening struct {
-	addr  netip.Addr
-	inode string
+// accepts reports whether the kernel would give a connection from an address to the command.
+func (r route) accepts(from netip.AddrPort) bool {
+	found, _ := sockDiag(0, r.to, from, r.device)
+	return len(found) == 1 && slices.Contains(r.sockets, found[0].inode)
 }
 
-// reached is where a listener is connected to, and which sockets of all may take a connection that is made there.
-func (l listening) reached(all []listening) (at netip.Addr, inodes []string) {
-	if at = l.addr; at.IsUnspecified() {
-		at = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-		if l.addr.Is6() {
-			at = netip.IPv6Loopback()
-		}
+// current reports whether the route still leads to the command.
+func (r route) current() bool {
+	if !r.shared && r.accepts(netip.AddrPort{}) {
+		return true
 	}
-	return at, takers(at, all)
-}
-
-// takers are the sockets of all that may take a connection to an address. One of that very address is preferred, then one of all addresses
-// of its family; one of all IPv6 addresses may take IPv4 too.
-func takers(at netip.Addr, all []listening) (inodes []string) {
-	var general, both []string
-	for _, l := range all {
-		switch {
-		case l.addr == at:
-			inodes = append(inodes, l.inode)
-		case l.addr.IsUnspecified() && l.addr.Is6() == at.Is6():
-			general = append(general, l.inode)
-		case l.addr.IsUnspecified() && l.addr.Is6():
-			both = append(both, l.inode)
-		}
-	}
-	if inodes == nil {
-		inodes = general
-	}
-	if inodes == nil {
-		inodes = both
-	}
-	slices.Sort(inodes)
-	return inodes
-}
-
-// listeners are the sockets that listen on a port. The kernel lists those that listen before all others.
-func listeners(port int) (all []listening, err error) {
-	for _, path := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		f, err := os.Open(path)
-		if errors.Is(err, os.ErrNotExist) {
-			continue // a host without IPv6
-		}
-		if err != nil {
-			return nil, err
-		}
-		lines := bufio.NewScanner(f)
-		for lines.Scan() {
-			l, at, listens := parseListener(lines.Text())
-			if at == port && listens {
-				all = append(all, l)
-			}
-			if at != 0 && !listens {
-				break
-			}
-		}
-		f.Close()
-		if err := lines.Err(); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
-}
-
-// parseListener reads a line of /proc/net/tcp or tcp6; port 0: it is none.
-func parseListener(line string) (l listening, port int, listens bool) {
-	f := strings.Fields(line)
-	if len(f) < 10 {
-		return l, 0, false
-	}
-	addr, number, _ := strings.Cut(f[1], ":")
-	words, err := hex.DecodeString(addr)
-	n, err2 := strconv.ParseUint(number, 16, 16)
-	if err != nil || err2 != nil || len(words) != 4 && len(words) != 16 {
-		return l, 0, false
-	}
-	for i := 0; i < len(words); i += 4 { // each word is written as a number of this host's
-		binary.NativeEndian.PutUint32(words[i:], binary.BigEndian.Uint32(words[i:]))
-	}
-	l.addr, _ = netip.AddrFromSlice(words)
-	l.addr, l.inode = l.addr.Unmap(), f[9]
-	return l, int(n), f[3] == "0A"
-}
-
-// maxKnown bounds the sockets that are known to be a command's.
-const maxKnown = 64
-
-// own reports whether all of these sockets are a command's.
-func (r *Runner) own(name id, t tag, inodes []string) bool {
-	known := func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		c := r.tasks[name]
-		return c != nil && !slices.ContainsFunc(inodes, func(i string) bool { return !slices.Contains(c.listens, i) })
-	}
-	if len(inodes) == 0 || known() {
-		return len(inodes) > 0
-	}
-	var found []string
-	looked := map[int]bool{}
-	for _, pid := range pids() {
-		if t.has(pid, looked) {
-			found = append(found, socketsOf(pid, inodes)...)
-		}
-	}
-	r.mu.Lock()
-	if c := r.tasks[name]; c != nil {
-		c.listens = append(c.listens, found...)
-		c.listens = c.listens[max(0, len(c.listens)-maxKnown):]
-	}
-	r.mu.Unlock()
-	return known()
-}
-
-// socketsOf are those of these sockets that a process has; none when it is gone, or not ours to look at.
-func socketsOf(pid int, inodes []string) (found []string) {
-	dir := "/proc/" + strconv.Itoa(pid) + "/fd/"
-	files, _ := os.ReadDir(dir)
-	for _, f := range files {
-		link, _ := os.Readlink(dir + f.Name())
-		if i, is := strings.CutPrefix(link, "socket:["); is && slices.Contains(inodes, strings.TrimSuffix(i, "]")) {
-			found = append(found, strings.TrimSuffix(i, "]"))
-		}
-	}
-	return found
+	all, _ := listeners(int(r.to.Port()))
+	sockets := acceptors(r.to.Addr(), all)
+	own := slices.DeleteFunc(sockets, func(i inode) bool { return !slices.Contains(r.sockets, i) })
+	return len(own) > 0 && (r.shared || len(own) == len(sockets))
 }

@@ -8,67 +8,173 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+	"golang.org/x/sys/unix"
 )
 
-// A port is reached through its own command alone: not through another one, also one that was placed by the same entry, nor where somebody else listens.
-func TestAPortIsReachedThroughItsOwnCommand(t *testing.T) {
-	foreign, err := net.Listen("tcp", "127.0.0.1:0")
+// serve starts a server that overwrites its environment and greets clients with its child ID.
+// SIGUSR1 closes its listener. setup is Perl code that runs before bind.
+func (r *rig) serve(host string, port int, setup string) agent.Spawn {
+	r.t.Helper()
+	s := r.perl(Program{Ready: &sup.Ready{Notify: true}}, fmt.Sprintf(`
+		$name = $ENV{SUPNODE_CHILD}; $0 = "server"; $SIG{PIPE} = "IGNORE"; $SIG{USR1} = sub { close L };
+		($err, $at) = Socket::getaddrinfo("%s", %d);
+		socket L, $at->{family}, SOCK_STREAM, 0; setsockopt L, SOL_SOCKET, SO_REUSEADDR, 1;
+		%s;
+		bind L, $at->{addr} or die $!; listen L, 1024; notify("READY=1");
+		while (accept C, L) { print C $name; close C } sleep`, host, port, setup))
+	r.waitStarted(s)
+	return s
+}
+
+func (r *rig) greet(s agent.Spawn, port int) error {
+	conn, err := r.Dial(r.t.Context(), s.Key, s.Inc, port)
 	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if text, err := io.ReadAll(conn); string(text) != string(s.Key.Child) {
+		return fmt.Errorf("dialed %s, reached %q (%v)", s.Key, text, err)
+	}
+	return nil
+}
+
+func TestDialReachesOnlyTheCommand(t *testing.T) {
+	r, port := newRig(t), machine.Base(1)+1
+	server := r.serve("0.0.0.0", port, "")
+	other := spawnOf(r.session, "other", r.index, Program{Command: "/bin/sleep", Args: []string{"1000"}})
+	r.Spawn(other)
+	r.waitStarted(other)
+	if _, err := r.Dial(t.Context(), other.Key, other.Inc, port); err == nil {
+		t.Error("reached another command's port")
+	}
+	if err := r.greet(server, port); err != nil {
 		t.Fatal(err)
 	}
-	defer foreign.Close()
-	port := machine.Base(1) + 1
-	r := newRig(t)
-	listens := r.start(Program{Command: testBinary(), Env: map[string]string{"ROLE": fmt.Sprintf("listen:0.0.0.0:%d", port)}})
-	beside := spawnOf(r.session, "beside", r.index, Program{Command: "/bin/sleep", Args: []string{"1000"}})
-	r.Spawn(beside)
-	r.waitStarted(listens, beside)
-	await.True(t, "it listens", func() bool { all, _ := listeners(port); return len(all) > 0 })
-	if _, err := r.Dial(t.Context(), beside.Key, beside.Inc, port); err == nil {
-		t.Error("another command's port is reached")
+	r.Signal(server.Key, server.Inc, unix.SIGUSR1)
+	await.Nil(t, "the port is free", func() error {
+		foreign, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err == nil {
+			t.Cleanup(func() { foreign.Close() })
+		}
+		return err
+	})
+	if _, err := r.Dial(t.Context(), server.Key, server.Inc, port); err == nil {
+		t.Error("a cached route led to a foreign listener")
 	}
-	if _, err := r.Dial(t.Context(), listens.Key, listens.Inc, foreign.Addr().(*net.TCPAddr).Port); err == nil {
-		t.Error("a port is reached at which no command listens")
+}
+
+func TestDialReachesEveryKindOfListener(t *testing.T) {
+	r, port := newRig(t), machine.Base(1)+1
+	kinds := [][2]string{
+		{"127.0.0.2", ""},
+		{"0.0.0.0", `setsockopt L, SOL_SOCKET, 25, "lo"`}, // SO_BINDTODEVICE
+		{"127.0.0.1", "if (fork) { close L; sleep } exit if fork; setsid; setuid(65534)"},
 	}
-	conn, err := r.Dial(t.Context(), listens.Key, listens.Inc, port)
+	if l, err := net.Listen("tcp", "[::1]:0"); err == nil {
+		l.Close()
+		kinds = append(kinds, [][2]string{
+			{"::", ""}, {"::1", ""}, {"::ffff:127.0.0.1", ""},
+			{"::", "setsockopt L, Socket::IPPROTO_IPV6, Socket::IPV6_V6ONLY, 1"},
+		}...)
+	}
+	for _, kind := range kinds {
+		s := r.serve(kind[0], port, kind[1])
+		if err := r.greet(s, port); err != nil {
+			t.Errorf("%q: %v", kind, err)
+		}
+		fast, _ := listeners(port)
+		slow, _ := procListeners(port)
+		if len(fast) != 1 || !slices.Equal(slow, []listenSocket{{addr: fast[0].addr, inode: fast[0].inode, uid: fast[0].uid}}) {
+			t.Errorf("%q: sock_diag lists %v, /proc lists %v", kind, fast, slow)
+		}
+		r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
+		r.waitEnd(s)
+	}
+}
+
+func TestDialSelectsAmongReusePortListeners(t *testing.T) {
+	r, port := newRig(t), machine.Base(1)+1
+	const reuse = "setsockopt L, SOL_SOCKET, SO_REUSEPORT, 1"
+	servers := []agent.Spawn{r.serve("0.0.0.0", port, reuse), r.serve("0.0.0.0", port, reuse)}
+	for i := range 40 {
+		if err := r.greet(servers[i%2], port); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestDialBurstDoesNotScanProc(t *testing.T) {
+	r, port := newRig(t), machine.Base(1)+1
+	s := r.serve("127.0.0.1", port, "")
+	if err := r.greet(s, port); err != nil {
+		t.Fatal(err)
+	}
+	r.scanLock <- struct{}{} // any further scan would block
+	var clients sync.WaitGroup
+	for range 500 {
+		clients.Go(func() {
+			if err := r.greet(s, port); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	clients.Wait()
+}
+
+func TestStopDrainsConnections(t *testing.T) {
+	r, port := newRig(t), machine.Base(1)+1
+	s := r.serve("127.0.0.1", port, "")
+	conn, err := r.Dial(t.Context(), s.Key, s.Inc, port)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if text, err := io.ReadAll(conn); string(text) != "hello" || err != nil {
-		t.Errorf("%q %v", text, err)
+	began := time.Now()
+	stopIn(r, time.Minute)(s)
+	if r.greet(s, port) == nil {
+		t.Error("connected to a stopping command")
+	}
+	if e := r.waitEnd(s); e.Reason != sup.ExitShutdown || time.Since(began) < maxDrain {
+		t.Errorf("after %v: %+v", time.Since(began), e)
 	}
 }
 
-// A connection goes to the socket of the very address, else to one of all addresses: the kernel chooses so.
-func TestWhoIsReached(t *testing.T) {
-	for _, test := range []struct {
-		line   string
-		port   int
-		addr   string
-		takers []string
-	}{
-		{"0: 00000000:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 11 1", 8080, "127.0.0.1", []string{"12"}},
-		{"1: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 12 1", 8080, "127.0.0.1", []string{"12"}},
-		{"2: 00000000000000000000000000000000:1F90 0:0000 0A 00000000:00000000 00:00000000 00000000 0 0 13 1", 8080, "::1", []string{"13"}},
-		{"3: 0000000000000000FFFF00000200007F:1F90 0:0000 0A 00000000:00000000 00:00000000 00000000 0 0 14 1", 8080, "127.0.0.2", []string{"14"}},
-	} {
-		all := []listening{{netip.MustParseAddr("0.0.0.0"), "11"}, {netip.MustParseAddr("127.0.0.1"), "12"}, {netip.MustParseAddr("::"), "13"}, {netip.MustParseAddr("127.0.0.2"), "14"}}
-		l, port, listens := parseListener(test.line)
-		at, takers := l.reached(all)
-		if port != test.port || !listens || at.String() != test.addr || !slices.Equal(takers, test.takers) {
-			t.Errorf("%s: port %d, at %s, taken by %v", test.line, port, at, takers)
+func TestAcceptors(t *testing.T) {
+	var all []listenSocket
+	for i, addr := range []string{"::", "127.0.0.2", "0.0.0.0"} {
+		all = append(all, listenSocket{addr: netip.MustParseAddr(addr), inode: inode(i)})
+	}
+	for _, c := range []struct {
+		to    string
+		among int
+		want  inode
+	}{{"127.0.0.1", 3, 2}, {"127.0.0.1", 2, 0}, {"127.0.0.2", 3, 1}, {"::1", 3, 0}} {
+		if got := acceptors(netip.MustParseAddr(c.to), all[:c.among]); !slices.Equal(got, []inode{c.want}) {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
-	both := []listening{{netip.MustParseAddr("::"), "21"}, {netip.MustParseAddr("127.0.0.2"), "22"}}
-	if by := takers(netip.MustParseAddr("127.0.0.1"), both); !slices.Equal(by, []string{"21"}) {
-		t.Errorf("IPv4 at a socket of all IPv6 addresses is taken by %v", by)
+}
+
+func BenchmarkListenerCheck(b *testing.B) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
 	}
-	if _, port, _ := parseListener("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode"); port != 0 {
-		t.Error("the headline is taken for a socket")
+	defer l.Close()
+	to := netip.MustParseAddrPort(l.Addr().String())
+	all, _ := listeners(int(to.Port()))
+	r := route{to: to, sockets: acceptors(to.Addr(), all)}
+	for b.Loop() {
+		if !r.accepts(netip.AddrPort{}) {
+			b.Fatal("listener not found")
+		}
 	}
 }

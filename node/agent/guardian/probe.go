@@ -83,11 +83,7 @@ func (r *Runner) advanceProbes(c *task) {
 			r.endProbe(c.probe)
 			continue
 		}
-		if c.probeTimer != nil {
-			c.probeTimer.Stop()
-		}
-		name := id{c.spawn.Key, c.spawn.Inc}
-		c.probeTimer = time.AfterFunc(time.Duration(again-now()), func() { r.touch(name, func(*task) {}) })
+		r.wakeAt(c, &c.probeTimer, again)
 		return
 	}
 }
@@ -120,7 +116,7 @@ func (r *Runner) beginProbe(c *task) {
 		p.cancel = cancel
 		dial := new(net.Dialer).DialContext
 		if c.starting() {
-			dial = r.dialer(c.spawn, c.readiness.strangers)
+			dial = r.readinessDialer(c)
 		}
 		r.probes.Add(1)
 		r.work.Go(func() {

@@ -117,7 +117,7 @@ func TestAHungCommandIsACrash(t *testing.T) {
 				c.hang()
 			}
 			e := r.waitEnd(s)
-			if e.Reason != sup.ExitError || e.InitFailed || !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row, ") || !strings.Contains(e.Detail, c.want) {
+			if e.Reason != sup.ExitError || e.InitFailed || !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row: ") || !strings.Contains(e.Detail, c.want) {
 				t.Errorf("%+v, want %q", e, c.want)
 			}
 			if left := leftovers(r.nodeID); len(left) > 0 {

@@ -16,6 +16,9 @@ type task struct {
 	spawn   agent.Spawn
 	refusal string // why the spawn is rejected, if it is
 
+	portLock chan struct{} // guards ports
+	ports    map[int]*portCache
+
 	// Guarded by Runner.mu.
 	touched  bool          // is among Runner.touched
 	stop     bool          // Stop was called,
@@ -29,7 +32,9 @@ type task struct {
 	cleared  *string       // set after cleanup: the resource limit it hit, if any
 	tail     *outputTail   // last output, set with cleared
 	signals  []unix.Signal // signals waiting to be sent
-	listens  []string      // sockets that are its processes', see Dial
+	mark     commandMark
+	conns    int           // open connections from Dial
+	drainBy  agent.Instant // until when they delay the stop signal
 	probed   []probed      // probes that have ended
 	isReady  bool          // READY=1 arrived or ready.after elapsed
 
@@ -55,9 +60,14 @@ type task struct {
 	probeTimer  *time.Timer        // fires when the schedule needs attention
 	probe       *probe             // the last one
 	hung        string             // exit detail if it was killed as unhealthy
-	asked       bool               // the stop signal was sent
-	forced      string             // SIGKILL is sent: the detail of its exit
+	asked       bool               // a stop is in progress
+	notify      notifyState
+	suspended   bool   // it was sent a signal that may have stopped it
+	signalled   bool   // the stop signal was sent
+	forced      string // SIGKILL is sent: the detail of its exit
 }
+
+func (c *task) id() id { return id{c.spawn.Key, c.spawn.Inc} }
 
 type phase uint8
 
@@ -87,7 +97,7 @@ const leaseOver = "node lease expired"
 func (c *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	forced, killed := c.forced, status.Signaled() && status.Signal() == syscall.SIGKILL
 	switch {
-	case c.hung != "" && killed:
+	case c.hung != "" && killed, c.notify.aborted:
 		return c.ended(sup.ExitError, c.hung)
 	case c.hung != "": // it ended by itself, and its probe failed for that
 		forced = ""
@@ -122,7 +132,7 @@ func (c *task) hint() string {
 func (r *Runner) applyRequests(c *task) {
 	r.mu.Lock()
 	c.touched = false
-	stop, stopIn, stopBy, kill, tooSlow, cleared, isReady := c.stop, c.stopIn, c.stopBy, c.kill, c.tooSlow, c.cleared, c.isReady
+	stop, stopIn, kill, tooSlow, cleared, isReady := c.stop, c.stopIn, c.kill, c.tooSlow, c.cleared, c.isReady
 	signals := c.signals
 	c.signals = nil
 	r.mu.Unlock()
@@ -153,6 +163,7 @@ func (r *Runner) applyRequests(c *task) {
 	case runs:
 		for _, s := range signals {
 			r.signal(c, s, true)
+			c.suspended = c.suspended || s == unix.SIGSTOP || s == unix.SIGTSTP || s == unix.SIGTTIN || s == unix.SIGTTOU
 		}
 		if stop || kill != "" {
 			r.stopProbes(c)
@@ -161,7 +172,7 @@ func (r *Runner) applyRequests(c *task) {
 			c.forced = kill
 			r.signal(c, unix.SIGKILL, false)
 		} else if stop && c.forced == "" {
-			r.ask(c, stopBy, stopTimeoutDetail(time.Duration(stopIn)))
+			r.advanceStop(c)
 		} else if c.starting() && c.forced == "" && isReady {
 			r.markReady(c)
 		} else if c.starting() && c.forced == "" && tooSlow {
@@ -169,30 +180,46 @@ func (r *Runner) applyRequests(c *task) {
 		} else if c.schedule != nil {
 			r.advanceProbes(c)
 		}
+		r.checkWatchdog(c)
 	}
 }
 
-// ask sends the stop signal once and sets the deadline for SIGKILL.
-func (r *Runner) ask(c *task, by agent.Instant, stopTimeoutDetail string) {
-	if !c.asked {
-		c.asked = true
+// advanceStop takes the next step of a graceful stop: drain connections, send the stop signal, kill.
+func (r *Runner) advanceStop(c *task) {
+	r.mu.Lock()
+	next, timeout, drainBy, conns := max(c.stopBy, c.notify.stopBy), c.stopIn, c.drainBy, c.conns
+	r.mu.Unlock()
+	c.asked = true
+	switch {
+	case !c.signalled && conns > 0 && now() < drainBy:
+		next = drainBy
+	case !c.signalled:
+		c.signalled = true
+		if c.suspended {
+			r.signal(c, unix.SIGCONT, true)
+		}
 		r.signal(c, c.program.stopSignal(), c.program.StopSignalTo == sup.StopMain)
+	case now() >= next:
+		c.forced = stopTimeoutDetail(time.Duration(timeout))
+		r.signal(c, unix.SIGKILL, false)
+		return
 	}
-	if c.late != nil {
-		c.late.Stop()
-		c.late = nil
+	r.wakeAt(c, &c.late, next)
+}
+
+// wakeAt sets one of a task's timers to run applyRequests at the given instant.
+func (r *Runner) wakeAt(c *task, timer **time.Timer, at agent.Instant) {
+	if *timer != nil {
+		(*timer).Stop()
 	}
-	if by != never {
-		name := id{c.spawn.Key, c.spawn.Inc}
-		c.late = time.AfterFunc(time.Duration(by-now()), func() {
-			r.touch(name, func(c *task) { c.kill = stopTimeoutDetail })
-		})
+	if at != never {
+		*timer = time.AfterFunc(time.Duration(at-now()), func() { r.touch(c.id(), func(*task) {}) })
 	}
 }
 
 // finish releases a task's resources and reports its exit.
 func (r *Runner) finish(c *task, e agent.Ended) {
-	for _, t := range []*time.Timer{c.slow, c.late} {
+	for _, t := range []*time.Timer{c.slow, c.late, c.notify.timer} {
 		if t != nil {
 			t.Stop()
 		}
@@ -212,6 +239,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 		}
 	}
 	c.phase = over
+	r.untrack(c)
 	delete(r.loop.numbers, c.number)
 	r.mu.Lock()
 	if name := (id{c.spawn.Key, c.spawn.Inc}); r.tasks[name] == c {

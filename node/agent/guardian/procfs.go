@@ -4,110 +4,37 @@ package guardian
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
-	"io"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// What a command finds in its environment, and by which its descendants are known.
-const (
-	envSupervisor  = "SUPNODE_SUPERVISOR"
-	envChild       = "SUPNODE_CHILD"
-	envNode        = "SUPNODE_NODE"
-	envIncarnation = "SUPNODE_INCARNATION"
-	envNodeID      = "SUPNODE_NODE_ID"
-	envProbe       = "SUPNODE_PROBE"
-)
+func procPath(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
 
-// maxEnviron bounds what is read of a process's environment; the kernel lets it be no larger.
-const maxEnviron = 8 << 20
-
-// A tag says to which incarnation a process belongs. The zero tag is that of a process that does not say.
-type tag struct{ nodeID, supervisor, child, incarnation, probe string }
-
-func (t *tag) note(entry string) {
-	name, value, _ := strings.Cut(entry, "=")
-	set := func(field *string) {
-		if *field == "" { // as getenv, the first one counts
-			*field = value
-		}
-	}
-	switch name {
-	case envNodeID:
-		set(&t.nodeID)
-	case envSupervisor:
-		set(&t.supervisor)
-	case envChild:
-		set(&t.child)
-	case envProbe:
-		set(&t.probe)
-	case envIncarnation:
-		set(&t.incarnation)
-	}
-}
-
-// name is a short one for what belongs to the incarnation: its number alone is also that of others, which the same entry placed here.
-func (t tag) name() string {
-	sum := sha256.Sum256([]byte(t.supervisor + "/" + t.child))
-	return fmt.Sprintf("%s-%x", t.incarnation, sum[:6])
-}
-
-// is reports whether another tag is of the same incarnation, a probe's too.
-func (t tag) is(other tag) bool {
-	other.probe = t.probe
-	return t == other
-}
-
-// has reports whether a process is one of the incarnation's: it, or one that it descends from, has the tag. known has those that were
-// looked at before.
-func (t tag) has(pid int, known map[int]bool) bool {
-	is, seen := known[pid]
-	if seen || pid <= 1 {
-		return is
-	}
-	known[pid] = false // should numbers be used again meanwhile
-	if is = t.is(readTag(pid)); !is {
-		s, there := readStat(pid)
-		is = there && t.has(s.parent, known)
-	}
-	known[pid] = is
-	return is
-}
-
-// tagOf reads the tag of an environment.
-func tagOf(env []string) (t tag) {
-	for _, entry := range env {
-		t.note(entry)
-	}
-	return t
-}
-
-// readTag reads the tag of a process. A process that is gone, is becoming another program, has wiped its environment or is
-// not ours to read has the zero tag.
-func readTag(pid int) tag { return readTagAt("/proc/" + strconv.Itoa(pid) + "/environ") }
-
-func readTagAt(path string) (t tag) {
-	f, err := os.Open(path)
+// readProc reads a small file of a process in three system calls. It returns nil on failure.
+func readProc(pid int, name string, buffer []byte) []byte {
+	fd, err := unix.Open(procPath(pid, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return t
+		return nil
 	}
-	defer f.Close()
-	env, err := io.ReadAll(io.LimitReader(f, maxEnviron))
-	if err != nil || !bytes.Contains(env, []byte(envNodeID+"=")) {
-		return t
+	defer unix.Close(fd)
+	n, err := unix.Read(fd, buffer)
+	if err != nil {
+		return nil
 	}
-	for entry := range bytes.SplitSeq(env, []byte{0}) {
-		if bytes.HasPrefix(entry, []byte("SUPNODE_")) {
-			t.note(string(entry))
-		}
-	}
-	return t
+	return buffer[:n]
+}
+
+// lastStatusValue returns the last number on a line of /proc/PID/status.
+func lastStatusValue(pid int, key string) (int, bool) {
+	status, _ := os.ReadFile(procPath(pid, "status"))
+	_, line, _ := bytes.Cut(status, []byte("\n"+key+":"))
+	line, _, _ = bytes.Cut(line, []byte("\n"))
+	n, err := strconv.Atoi(string(line[bytes.LastIndexByte(line, '\t')+1:]))
+	return n, err == nil
 }
 
 // tick is the unit of a process's start in /proc/PID/stat: USER_HZ is 100 wherever Go runs.
@@ -133,10 +60,7 @@ func (s stat) ending() bool {
 
 // readStat reads a process's stat; false when the process is gone.
 func readStat(pid int) (stat, bool) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return stat{}, false
-	}
+	text := readProc(pid, "stat", make([]byte, 1024))
 	_, rest, found := bytes.Cut(text[max(0, bytes.LastIndexByte(text, ')')):], []byte(") "))
 	f := bytes.Fields(rest)
 	if !found || len(f) < 20 {
@@ -149,21 +73,27 @@ func readStat(pid int) (stat, bool) {
 	return stat{state: f[0][0], parent: int(number(1)), flags: number(6), threads: int(number(17)), start: number(19)}, true
 }
 
-// pids lists the processes that /proc shows.
+// pids lists all visible processes.
 func pids() []int {
-	dir, err := os.Open("/proc")
+	list, _ := numericEntries("/proc")
+	return list
+}
+
+// numericEntries lists the entries of a directory whose names are numbers.
+func numericEntries(path string) ([]int, error) {
+	dir, err := os.Open(path)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
+	names, err := dir.Readdirnames(-1)
 	list := make([]int, 0, len(names))
 	for _, name := range names {
-		if pid, err := strconv.Atoi(name); err == nil {
-			list = append(list, pid)
+		if n, err := strconv.Atoi(name); err == nil {
+			list = append(list, n)
 		}
 	}
-	return list
+	return list, err
 }
 
 // childrenOf lists the children of a process, zombies too. The list is exact only for a caller that asks for its own
@@ -196,8 +126,8 @@ func appendPIDs(list []int, text []byte) []int {
 // maxDepth bounds how deep killTree looks; deeper ones come up when those above them die.
 const maxDepth = 64
 
-// killTree kills the descendants of a process and not the process itself. It is not exact: it is there for trees whose upper
-// part takes long to die.
+// killTree kills the descendants of a process that is slow to exit. It may miss some, which are
+// killed once they are orphaned.
 func killTree(pid, depth int) {
 	if depth == maxDepth {
 		return
@@ -208,15 +138,15 @@ func killTree(pid, depth int) {
 	}
 }
 
-// ownChildren lists the children of the thread that opened it, which is how a single-threaded forker and subreaper learns
-// its own without being able to run out of descriptors.
+// ownChildren lists the children of one of the guardian's threads. The file stays open so that
+// listing cannot fail for lack of descriptors.
 type ownChildren struct {
 	fd     int
 	buffer []byte
 }
 
-func openOwnChildren() (*ownChildren, error) {
-	path := fmt.Sprintf("/proc/self/task/%d/children", unix.Gettid())
+func openOwnChildren(thread int) (*ownChildren, error) {
+	path := fmt.Sprintf("/proc/self/task/%d/children", thread)
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("%s (the kernel needs CONFIG_PROC_CHILDREN, and /proc must be mounted): %w", path, err)

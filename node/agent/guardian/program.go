@@ -35,14 +35,29 @@ func ParseProgram(args []json.RawMessage) (Program, error) {
 	return Program(a), nil
 }
 
+// Variables that identify a command.
+const (
+	envSupervisor  = "SUPNODE_SUPERVISOR"
+	envChild       = "SUPNODE_CHILD"
+	envNode        = "SUPNODE_NODE"
+	envIncarnation = "SUPNODE_INCARNATION"
+	envNodeID      = "SUPNODE_NODE_ID"
+	envProbe       = "SUPNODE_PROBE"
+)
+
 // notInherited lists variables that describe supnode's own service and would mislead a command.
-var notInherited = []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "INVOCATION_ID", "JOURNAL_STREAM", envGuardian}
+var notInherited = []string{
+	"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDNAMES",
+	"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID", "MANAGERPID", "MANAGERPIDFDID", "PIDFILE", "FDSTORE",
+	"RUNTIME_DIRECTORY", "STATE_DIRECTORY", "CACHE_DIRECTORY", "LOGS_DIRECTORY", "CONFIGURATION_DIRECTORY",
+	"CREDENTIALS_DIRECTORY", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE", envGuardian,
+}
 
 // environment builds a command's environment. In order of precedence: its identity, env, env_file,
 // and supnode's environment without SUPNODE_*.
 func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []string) []string {
 	env := []string{
-		envNodeID + "=" + nodeID, // first, so that it is the one that counts
+		envNodeID + "=" + nodeID,
 		envSupervisor + "=" + string(s.Key.Supervisor),
 		envChild + "=" + string(s.Key.Child),
 		envNode + "=" + node,
@@ -186,6 +201,9 @@ func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn spawn, w *read
 	if ready := p.ready(a); ready != nil {
 		w, err = newReadiness(*ready, &runs, c)
 	}
+	if p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify {
+		runs.enableNotify(p.Watchdog.Std())
+	}
 	return runs, probeSpawn, w, err
 }
 
@@ -193,7 +211,11 @@ func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn spawn, w *read
 func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err error) {
 	var files []string
 	for _, path := range p.EnvFile {
-		more, err := readEnvFile(path)
+		more, err := readEnvFile(path, func(line int, problem string) {
+			if !a.Inc.IsZero() { // not a preflight check
+				c.Logger.Warn("suspicious line in env_file", "child", a.Key.String(), "file", path, "line", line, "reason", problem)
+			}
+		})
 		if err != nil {
 			return runs, probeSpawn, err
 		}
@@ -202,7 +224,7 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err e
 	if err := p.denied(c.DenyEnv, files); err != nil {
 		return runs, probeSpawn, err
 	}
-	who, theirs, err := c.Users.find(p.User)
+	who, theirs, err := c.Users.find(p.User, p.Group)
 	if err != nil {
 		return runs, probeSpawn, err
 	}
@@ -215,7 +237,10 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err e
 	if dir == "" {
 		dir = "/"
 	}
-	runs = spawn{Session: a.Session, Path: file, Args: append([]string{p.Command}, p.Args...), Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: who}
+	runs = spawn{
+		Session: a.Session, Key: a.Key, Inc: a.Inc, Path: file, Args: append([]string{p.Command}, p.Args...),
+		Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: who,
+	}
 	if p.Limits != nil && p.Limits.OpenFiles > 0 {
 		runs.OpenFiles = p.Limits.OpenFiles
 		var own unix.Rlimit
@@ -244,7 +269,7 @@ func (s spawn) probe(what string, command []string, allow Allow) (spawn, error) 
 
 // stopSignal returns the signal that asks the program to stop.
 func (p Program) stopSignal() unix.Signal {
-	if s := unix.SignalNum(string(p.StopSignal)); s != 0 {
+	if s := SignalNumber(p.StopSignal); s != 0 {
 		return s
 	}
 	return unix.SIGTERM

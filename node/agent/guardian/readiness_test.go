@@ -143,7 +143,7 @@ func TestAStrangersPortIsNoReadiness(t *testing.T) {
 		s.InitTimeout = int64(machine.Stretch(time.Second))
 		r.Spawn(s)
 		want := fmt.Sprintf("%s is taken: process %d (", taken, os.Getpid())
-		if e := r.waitEnd(s); !e.InitFailed || !strings.Contains(e.Detail, want) || !strings.HasSuffix(e.Detail, "listened there before this command began") {
+		if e := r.waitEnd(s); !e.InitFailed || !strings.Contains(e.Detail, want) || !strings.HasSuffix(e.Detail, "was listening before this command started") {
 			t.Errorf("%+v: %+v", ready, e)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/signal"
 	"time"
-	"unsafe"
 
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
@@ -38,26 +37,31 @@ const (
 // reaper is the event loop of the guardian process. It forks, kills and reaps commands on a single
 // thread.
 type reaper struct {
-	epoll    int
-	sigchld  int // an eventfd that SIGCHLD makes readable
-	children *ownChildren
-	score    oomScore
+	epoll   int
+	sigchld int          // an eventfd that SIGCHLD makes readable
+	forked  *ownChildren // children of the forking thread
+	orphans *ownChildren // children of the main thread
+	score   oomScore
 
 	oomHistory oomHistory
 
-	nodeID   string // what all commands have in common
 	session  sup.Session
 	fired    bool          // the timer fired: no spawn until another session
 	purging  bool          // all descendants are being killed
 	since    agent.Instant // when the current round of killing began
 	commands map[uint64]*command
-	tags     map[tag]*command
+	marks    map[commandMark]*command
+	markPool markPool
 	leaders  map[int]*command      // running commands by pid
-	owners   map[int]*command      // strays whose command is known
-	doubts   map[int]agent.Instant // strays of unknown origin, since when they are known
-	killed   map[int]agent.Instant // strays that were killed, and since when they, and what is below them, should be gone
+	owners   map[int]*command      // cached owners of orphans
+	killed   map[int]agent.Instant // killed children, and when to kill their descendants too
 	sweepAt  agent.Instant         // earliest next sweep; leaves CPU time for processes to exit
-	ending   int                   // commands that ended and whose strays may live
+	ending   map[*command]bool     // commands in state ended
+	zombies  bool                  // SIGCHLD arrived since the last complete reap
+
+	notifyPoll int              // an epoll descriptor for all notify sockets
+	notifiers  map[int]*command // by descriptor
+	demoted    map[int]bool     // main processes replaced through MAINPID; swept like orphans
 
 	out      []report // not sent yet: at most two per command and a few
 	full     bool     // the control socket takes no more for now
@@ -68,13 +72,15 @@ type reaper struct {
 // runGuardian is the main function of the guardian process. It returns the exit status.
 func runGuardian(isolation Isolation) int {
 	w := &reaper{
-		commands: map[uint64]*command{},
-		tags:     map[tag]*command{},
-		leaders:  map[int]*command{},
-		owners:   map[int]*command{},
-		doubts:   map[int]agent.Instant{},
-		killed:   map[int]agent.Instant{},
-		buffer:   make([]byte, 2*maxMessage),
+		commands:  map[uint64]*command{},
+		marks:     map[commandMark]*command{},
+		leaders:   map[int]*command{},
+		owners:    map[int]*command{},
+		ending:    map[*command]bool{},
+		killed:    map[int]agent.Instant{},
+		notifiers: map[int]*command{},
+		demoted:   map[int]bool{},
+		buffer:    make([]byte, 2*maxMessage),
 	}
 	if err := w.prepare(isolation); err != nil {
 		w.report(report{Failed: err.Error()})
@@ -100,14 +106,15 @@ func (w *reaper) prepare(isolation Isolation) (err error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return os.NewSyscallError("prctl subreaper", err)
 	}
-	if err := unix.Prctl(unix.PR_SET_NAME, uintptr(unsafe.Pointer(&comm)), 0, 0, 0); err != nil {
-		return os.NewSyscallError("prctl name", err)
-	}
 	raisePriority()
 	w.oomHistory = oomHistory{oomKills(), oomKills()}
 	// Caught and dropped, not ignored: an ignored signal would stay ignored in commands, which are stopped by SIGTERM.
-	signal.Notify(make(chan os.Signal, 1), unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT)
-	if w.children, err = openOwnChildren(); err != nil {
+	signal.Notify(make(chan os.Signal, 1), unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT,
+		unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
+	if w.forked, err = openOwnChildren(unix.Gettid()); err != nil {
+		return err
+	}
+	if w.orphans, err = openOwnChildren(os.Getpid()); err != nil {
 		return err
 	}
 	if w.sigchld, err = sigchldEventFD(); err != nil {
@@ -116,7 +123,10 @@ func (w *reaper) prepare(isolation Isolation) (err error) {
 	if w.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return os.NewSyscallError("epoll_create1", err)
 	}
-	for _, fd := range []int{fdControl, fdTimer, fdMain, w.sigchld} {
+	if w.notifyPoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+		return os.NewSyscallError("epoll_create1", err)
+	}
+	for _, fd := range []int{fdControl, fdTimer, fdMain, w.sigchld, w.notifyPoll} {
 		event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)}
 		if err := unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, fd, &event); err != nil && (fd != fdMain || !errors.Is(err, unix.EPERM)) {
 			return os.NewSyscallError("epoll_ctl", err)
@@ -155,7 +165,12 @@ func (w *reaper) watch() {
 		if ready[fdControl] && !w.receive() {
 			return
 		}
-		w.reap()
+		if ready[w.notifyPoll] {
+			w.pollNotifySockets()
+		}
+		if w.zombies || w.purging || len(w.ending) > 0 { // waitid visits every child
+			w.reap()
+		}
 		w.sweep()
 		w.flush()
 	}
@@ -172,6 +187,7 @@ func (w *reaper) wait(milliseconds int) (ready map[int]bool) {
 	for _, e := range events[:n] {
 		switch int(e.Fd) {
 		case w.sigchld:
+			w.zombies = true
 			var count [8]byte
 			_, _ = unix.Read(w.sigchld, count[:])
 		case fdControl:
@@ -190,7 +206,7 @@ func (w *reaper) wait(milliseconds int) (ready map[int]bool) {
 // pollTimeout returns the timeout of the next wait in milliseconds.
 func (w *reaper) pollTimeout() int {
 	switch {
-	case w.purging || w.ending > 0:
+	case w.purging || len(w.ending) > 0:
 		if now()-w.since > int64(10*slowRound) {
 			return int(slowRound / time.Millisecond)
 		}
@@ -251,7 +267,7 @@ func (w *reaper) handleOrder(o order, fds []int) {
 	}
 	if o.Signal != nil {
 		if c := w.commands[o.Signal.ID]; o.Signal.Main && c != nil && c.state == running {
-			_ = unix.Kill(c.pid, unix.Signal(o.Signal.Signal))
+			w.signalMain(c, unix.Signal(o.Signal.Signal))
 		} else {
 			w.signal(o.Signal.ID, unix.Signal(o.Signal.Signal))
 		}
@@ -272,7 +288,7 @@ func (w *reaper) enter(s sup.Session) {
 		return
 	}
 	w.session, w.fired = s, false
-	if len(w.leaders) > 0 || w.ending > 0 {
+	if len(w.leaders) > 0 || len(w.ending) > 0 {
 		w.purge()
 	}
 }
@@ -302,6 +318,9 @@ func (w *reaper) flush() {
 			w.full = true
 			w.await(unix.EPOLLIN | unix.EPOLLOUT)
 		default:
+			if n := w.out[0].Notified; n != nil {
+				w.commands[n.ID].notify.pending = nil
+			}
 			w.out = w.out[1:] // sent; or supnode is gone, which the next turn sees
 		}
 	}

@@ -62,11 +62,12 @@ type Runner struct {
 	record     *runRecord // nil = it could not be written
 	oomCounter oomCounter
 
-	wake   chan struct{}
-	done   chan struct{} // the goroutine has ended
-	quit   chan struct{} // closed before done: preparations may be dropped
-	work   sync.WaitGroup
-	probes atomic.Int64 // under way
+	wake     chan struct{}
+	done     chan struct{} // the goroutine has ended
+	quit     chan struct{} // closed before done: preparations may be dropped
+	work     sync.WaitGroup
+	probes   atomic.Int64  // under way
+	scanLock chan struct{} // see identifySockets
 
 	mu         sync.Mutex
 	session    sup.Session   // guarded by mu, as all below
@@ -81,9 +82,11 @@ type Runner struct {
 	leased     context.Context    // ends with the session
 	unlease    context.CancelFunc // ends it
 	tasks      map[id]*task       // bounded by maxCommands
-	fresh      []*task            // spawned and not seen by the goroutine
-	touched    []*task            // asked to stop, likewise
-	guardian   *guardian          // nil while there is none; written by the goroutine only
+	byPID      map[int]*task      // running tasks
+	byMark     map[commandMark]*task
+	fresh      []*task   // spawned and not seen by the goroutine
+	touched    []*task   // asked to stop, likewise
+	guardian   *guardian // nil while there is none; written by the goroutine only
 
 	loop loop // of the goroutine
 }
@@ -130,6 +133,9 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 		done:       make(chan struct{}),
 		quit:       make(chan struct{}),
 		tasks:      map[id]*task{},
+		byPID:      map[int]*task{},
+		byMark:     map[commandMark]*task{},
+		scanLock:   make(chan struct{}, 1),
 	}
 	r.leased, r.unlease = context.WithCancel(context.Background())
 	r.loop.make()
@@ -141,7 +147,7 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 
 // Spawn starts an incarnation and reports Started or Ended to the sink. Duplicates are ignored.
 func (r *Runner) Spawn(s agent.Spawn) {
-	c := &task{spawn: s}
+	c := &task{spawn: s, portLock: make(chan struct{}, 1)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name := id{s.Key, s.Inc}
@@ -160,12 +166,15 @@ func (r *Runner) Spawn(s agent.Spawn) {
 // Stop sends the stop signal and kills the command after the timeout (S14). If it is called twice,
 // the earlier deadline applies.
 func (r *Runner) Stop(s agent.Stop) {
-	end := never
+	end, drainBy := never, now()+int64(maxDrain)
 	if s.Timeout >= 0 {
-		end = now() + s.Timeout
+		end, drainBy = now()+s.Timeout, min(drainBy, now()+s.Timeout/4)
 	}
 	r.touch(id{s.Key, s.Inc}, func(c *task) {
-		if !c.stop || end < c.stopBy {
+		if !c.stop || drainBy < c.drainBy {
+			c.drainBy = drainBy
+		}
+		if !c.stop || end < c.stopBy || s.Timeout == 0 { // 0 also overrides EXTEND_TIMEOUT_USEC
 			c.stop, c.stopBy, c.stopIn = true, end, s.Timeout
 		}
 	})

@@ -73,7 +73,7 @@ func TestTheStopSignalIsTheChosenOne(t *testing.T) {
 				short = "TERM"
 			}
 			s := r.start(Program{Command: "/bin/bash", Args: []string{"-c",
-				`for s in TERM INT QUIT HUP ABRT USR1 USR2 WINCH; do trap "echo $s > $0; exit 0" $s; done; echo on > $0; while :; do sleep 0.01; done`, up}, StopSignal: name})
+				`for s in TERM INT QUIT HUP ABRT USR1 USR2 WINCH TSTP TTIN TTOU ALRM PWR RTMIN+3; do trap "echo $s > $0; exit 0" $s; done; echo on > $0; while :; do sleep 0.01; done`, up}, StopSignal: name})
 			r.waitStarted(s)
 			await.True(t, "the script is up", func() bool { text, _ := os.ReadFile(up); return string(text) == "on\n" })
 			stopIn(r, time.Minute)(s)
@@ -121,7 +121,7 @@ func TestStartFailuresSayWhatToDo(t *testing.T) {
 		{"interpreter", Program{Command: noInterpreter}, "is a script for /nowhere/sh, which does not exist on this node"},
 		{"line ends of Windows", Program{Command: write("windows", "#!/usr/bin/env sh\r\nexit\r\n", 0o755)}, `has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' ` + dir + "/windows"},
 		{"a byte-order mark", Program{Command: write("mark", "\ufeff#!/bin/sh\n", 0o755)}, "begins with a byte-order mark"},
-		{"no program", Program{Command: noProgram}, "neither an executable of this machine"},
+		{"no program", Program{Command: noProgram}, "neither an executable for this machine"},
 		{"bad dir", Program{Command: noInterpreter, Dir: "/no/dir"}, `dir "/no/dir" does not exist`},
 		{"dir is a file", Program{Command: noInterpreter, Dir: noExec}, "is not a directory"},
 		{"reserved", Program{Command: noInterpreter, Env: map[string]string{"SUPNODE_NODE_ID": "x"}}, "SUPNODE_NODE_ID is reserved"},

@@ -69,8 +69,8 @@ func TestThePIDIsThatOfTheHost(t *testing.T) {
 					}
 				}
 				await.Nil(t, "the pid of "+s.Key.String(), func() error { // while it becomes its program it has no environment
-					if tag := readTag(pid); pid == 0 || tag.child != string(s.Key.Child) {
-						return fmt.Errorf("%d is that of %+v", pid, tag)
+					if env, _ := os.ReadFile(procPath(pid, "environ")); !strings.Contains(string(env), envChild+"="+string(s.Key.Child)+"\x00") {
+						return fmt.Errorf("%d belongs to another command", pid)
 					}
 					return nil
 				})

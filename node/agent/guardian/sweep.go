@@ -4,6 +4,8 @@ package guardian
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -14,15 +16,11 @@ import (
 const (
 	// maxReaps bounds the children reaped in one turn.
 	maxReaps = 1024
-	// doubtFor is how long a stray of unknown origin may be between two programs, where it has no environment, before it is
-	// taken for the ended command's.
-	doubtFor = 10 * time.Millisecond
-	// deepAfter is how long dying may take before the descendants of the dying are killed too, rather than when they come up,
-	// and the pause before they are looked for again.
+	// deepAfter is how long a killed child may take to exit before killTree is applied.
 	deepAfter = 20 * time.Millisecond
 )
 
-// purge kills everything that the guardian knows of, and everything that comes up, until nothing is left.
+// purge starts killing all descendants.
 func (w *reaper) purge() {
 	w.dying()
 	w.purging, w.sweepAt = true, 0
@@ -32,14 +30,14 @@ func (w *reaper) purge() {
 	}
 }
 
-// dying notes when the oldest thing that is to die began to.
+// dying records when the current round of killing began.
 func (w *reaper) dying() {
-	if !w.purging && w.ending == 0 {
+	if !w.purging && len(w.ending) == 0 {
 		w.since = now()
 	}
 }
 
-// reap takes the children that are dead; none is left when it returns true.
+// reap collects exited children and reports whether the guardian has no children left.
 func (w *reaper) reap() (none bool) {
 	for range maxReaps {
 		pid, err := deadChild()
@@ -47,32 +45,38 @@ func (w *reaper) reap() (none bool) {
 			return errors.Is(err, unix.ECHILD)
 		}
 		if pid == 0 {
+			w.zombies = false
 			return false
+		}
+		if c := w.leaders[pid]; c != nil && c.notify != nil && w.killed[pid] == 0 {
+			w.readNotifications(c, maxNotifyReads)
+			w.followMainPID(c)
 		}
 		c := w.leaders[pid]
 		if c != nil {
-			// While the zombie is there its number names this group and no other. Whoever is in it dies at this moment.
+			// The unreaped zombie keeps its process group ID from being reused.
 			_ = unix.Kill(-pid, unix.SIGKILL)
 		}
 		of := c
-		if c == nil && w.ending > 0 && !w.purging {
-			of = w.survived(pid)
+		if c == nil && len(w.ending) > 0 && !w.purging {
+			of = w.rootOwner(pid)
 		}
 		var status unix.WaitStatus
 		if got, err := unix.Wait4(pid, &status, unix.WNOHANG, nil); err != nil || got != pid {
 			return false
 		}
-		if c == nil && of != nil && status.Signaled() && status.Signal() == unix.SIGKILL {
+		if c == nil && of != nil && of.state == ended && status.Signaled() && status.Signal() == unix.SIGKILL {
 			of.left = true
 		}
 		delete(w.owners, pid)
-		delete(w.doubts, pid)
+		delete(w.demoted, pid)
 		delete(w.killed, pid)
 		if c != nil {
 			w.dying()
 			delete(w.leaders, pid)
+			w.closeNotifySocket(c.notify)
 			c.state, c.status = ended, uint32(status)
-			w.ending++
+			w.ending[c] = true
 			if p := c.probe; p != nil {
 				w.signal(p.id, unix.SIGKILL)
 			}
@@ -81,24 +85,7 @@ func (w *reaper) reap() (none bool) {
 	return false
 }
 
-// survived is the ended command of which a dead child was, if it has no environment any more by its group; nil = none is known.
-func (w *reaper) survived(pid int) *command {
-	if c := w.owners[pid]; c != nil {
-		return c
-	}
-	group, err := unix.Getpgid(pid)
-	if err != nil {
-		return nil
-	}
-	for _, c := range w.commands {
-		if c.pid == group && c.state == ended {
-			return c
-		}
-	}
-	return nil
-}
-
-// deadChild names a child that is dead and leaves it so; 0 when none is.
+// deadChild returns an exited child without reaping it, or 0.
 func deadChild() (int, error) {
 	for {
 		var info unix.Siginfo
@@ -116,29 +103,33 @@ func deadChild() (int, error) {
 	}
 }
 
-// sweep kills the strays of commands that have ended: descendants that were left to the guardian because those above them
-// died. A command with none left is gone, and reported so. When everything is to die every child is a stray.
+// sweep kills the orphans of ended commands and reports the commands that have none left.
 //
-// Nothing escapes: when a command is dead each of its descendants is or hangs under a child of the guardian, and the list of
-// the guardian's children is exact, because it grows at its end and only reap, which is not running, shortens it.
+// Once a main process has exited, each of its descendants is at or below an orphan. The list of
+// orphans is exact: the kernel only appends to it, and only reap removes entries.
 func (w *reaper) sweep() {
 	began := now()
-	if !w.purging && w.ending == 0 || began < w.sweepAt {
+	if !w.purging && len(w.ending) == 0 || began < w.sweepAt {
 		return
 	}
-	children, err := w.children.list()
+	children, err := w.orphans.list()
+	if err == nil && w.purging {
+		var forked []int
+		forked, err = w.forked.list()
+		children = append(children, forked...)
+	}
 	if err != nil {
 		return // the next round tries again; nothing is reported on a guess
 	}
 	if w.purging {
 		w.sweepAll(children, began)
 	} else {
-		w.sweepEnded(children, began)
+		w.sweepEnded(slices.AppendSeq(children, maps.Keys(w.demoted)), began)
 	}
 	w.sweepAt = now() + 2*(now()-began)
 }
 
-// sweepAll kills every child, and asks of none whose it is: commands are gone when no stray is left.
+// sweepAll kills every child regardless of its owner.
 func (w *reaper) sweepAll(children []int, t agent.Instant) {
 	for _, pid := range children {
 		w.killChild(pid, t)
@@ -149,35 +140,32 @@ func (w *reaper) sweepAll(children []int, t agent.Instant) {
 	w.purging = len(children) > 0
 }
 
-// sweepEnded kills the strays of the commands that have ended.
+// sweepEnded kills the orphans of ended commands.
 func (w *reaper) sweepEnded(children []int, t agent.Instant) {
 	busy := map[*command]bool{}
 	for _, pid := range children {
-		if w.leaders[pid] == nil && w.strays(pid, busy) {
+		if w.leaders[pid] == nil && w.mustKill(pid, busy) {
 			w.killChild(pid, t)
 		}
 	}
 	w.conclude(busy)
 }
 
-// conclude calls those of the ended commands gone that are not busy with strays.
+// conclude reports the ended commands that are not busy.
 func (w *reaper) conclude(busy map[*command]bool) {
-	if w.ending == 0 {
-		return
-	}
-	for _, c := range w.commands {
-		if c.state == ended && !busy[c] && c.probe == nil { // else the next round
+	for c := range w.ending {
+		if !busy[c] && c.probe == nil { // else the next round
 			c.state = gone
 			if c.of != nil {
 				c.of.probe = nil
 			}
-			w.ending--
+			delete(w.ending, c)
 			w.reportExit(c)
 		}
 	}
 }
 
-// doom kills a child, and those below it when it takes long to die.
+// killChild kills a child, and later its descendants if it is slow to exit.
 func (w *reaper) killChild(pid int, t agent.Instant) {
 	due, killed := w.killed[pid]
 	switch {
@@ -191,37 +179,21 @@ func (w *reaper) killChild(pid int, t agent.Instant) {
 	w.killed[pid] = t + int64(deepAfter)
 }
 
-// strays says whether a stray is to be killed, and notes the commands that cannot be called gone before it is.
-func (w *reaper) strays(pid int, busy map[*command]bool) (kill bool) {
-	owner, known := w.owners[pid]
-	if !known {
-		t := readTag(pid)
-		owner, known = w.tags[t]
-		if known {
-			w.owners[pid] = owner // until it is reaped, whatever program it becomes
-		} else if t.nodeID != "" && t.nodeID == w.nodeID {
-			return true // of a command that was gone
-		}
-	}
-	if known {
+// mustKill reports whether an orphan must be killed, and adds the commands that wait for it to busy.
+func (w *reaper) mustKill(pid int, busy map[*command]bool) (kill bool) {
+	if owner := w.rootOwner(pid); owner != nil {
 		if owner.state == ended {
 			busy[owner] = true
 		}
 		return owner.state != running
 	}
-	// It has wiped its environment or wears another's: it may be of any command that is not younger than itself.
-	first, doubted := w.doubts[pid]
-	if !doubted {
-		first = now()
-		w.doubts[pid] = first
-	}
-	s, readable := readStat(pid)
-	for _, c := range w.commands {
-		// A probe leaves what is unknown to its command: it would be there every few seconds to take what is another's.
-		if c.state == ended && c.of == nil && (!readable || c.start <= s.start) {
-			busy[c] = true
-			kill = true
+	// An orphan that erased its mark may belong to any older command, and must not outlive it.
+	// Probes are exempt because they exit every few seconds.
+	s, found := readStat(pid)
+	for c := range w.ending {
+		if c.of == nil && (!found || c.start <= s.start) {
+			busy[c], kill = true, true
 		}
 	}
-	return kill && now()-first >= int64(doubtFor)
+	return kill
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/lease"
+
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -29,7 +31,40 @@ func TestACommandRunsAsItsUser(t *testing.T) {
 			t.Errorf("user %q: %+v, want %q", name, e, want)
 		}
 	}
-	if _, _, err := (Users{}).find("daemon"); err == nil || !strings.Contains(err.Error(), "name it in exec.users") {
+	if _, _, err := (Users{}).find("daemon", ""); err == nil || !strings.Contains(err.Error(), "add it to exec.users") {
 		t.Errorf("without exec.users: %v", err)
+	}
+}
+
+func TestUsersAndGroupsFromNSS(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	bin := t.TempDir()
+	for name, script := range map[string]string{
+		"getent": `case $3 in ldapuser) echo ldapuser:x:61001:61001::/:;; ldapgroup) echo ldapgroup:x:61002:;; *) exit 2; esac`,
+		"id":     "echo 61001 61002 61003",
+	} {
+		if err := os.WriteFile(bin+"/"+name, []byte("#!/bin/sh\n"+script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", bin)
+	r := newRig(t, func(c *Config) { c.Users = Users{"ldapuser"} })
+	for group, want := range map[string]string{
+		"": "61001 61002 61003", "ldapgroup": "61002 61001 61003", "root": "not allowed", "missing": "does not exist",
+	} {
+		e := r.waitEnd(r.start(Program{Command: "/usr/bin/id", Args: []string{"-G"}, Group: group}))
+		if !strings.Contains(e.Output+e.Detail, want) {
+			t.Errorf("group %q: got %+v, want %q", group, e, want)
+		}
+	}
+}
+
+func TestSystemdDirectoriesAreNotInherited(t *testing.T) {
+	own := []string{"STATE_DIRECTORY=/a", "RUNTIME_DIRECTORY=/a", "CREDENTIALS_DIRECTORY=/a", "APP_DIRECTORY=/b"}
+	env := strings.Join(Program{}.environment(lease.Spawn{}, "n1", "id", nil, own), " ")
+	if strings.Contains(env, "=/a") || !strings.Contains(env, "=/b") {
+		t.Error(env)
 	}
 }

@@ -43,11 +43,15 @@ type spawn struct {
 	// exits and is reported first.
 	Of uint64 `cbor:"7,keyasint,omitempty"`
 	// InCgroup says that a second descriptor comes with the message: the directory of the cgroup to start it in.
-	InCgroup  bool     `cbor:"8,keyasint,omitempty"`
-	Umask     string   `cbor:"9,keyasint,omitempty"` // octal
-	OpenFiles int      `cbor:"10,keyasint,omitempty"`
-	StdinOpen bool     `cbor:"11,keyasint,omitempty"`
-	User      *account `cbor:"12,keyasint,omitempty"` // nil = supnode's own
+	InCgroup  bool            `cbor:"8,keyasint,omitempty"`
+	Umask     string          `cbor:"9,keyasint,omitempty"` // octal
+	OpenFiles int             `cbor:"10,keyasint,omitempty"`
+	StdinOpen bool            `cbor:"11,keyasint,omitempty"`
+	User      *account        `cbor:"12,keyasint,omitempty"` // nil = supnode's own
+	Key       sup.Key         `cbor:"13,keyasint"`
+	Inc       sup.Incarnation `cbor:"14,keyasint"`
+	// NotifySocket is the address at which to receive sd_notify messages, if any.
+	NotifySocket string `cbor:"15,keyasint,omitempty"`
 }
 
 // signalling asks for a signal to a command's process group, or to its first process alone.
@@ -59,20 +63,22 @@ type signalling struct {
 
 // A report is what the guardian tells supnode.
 type report struct {
-	Ready   bool         `cbor:"1,keyasint,omitempty"` // it is set up
-	Failed  string       `cbor:"2,keyasint,omitempty"` // it can't be set up; it exits
-	Started *started     `cbor:"3,keyasint,omitempty"`
-	Exit    *exit        `cbor:"4,keyasint,omitempty"` // repeated until acknowledged
-	Lapsed  *sup.Session `cbor:"5,keyasint,omitempty"` // the timer fired in this session
-	Pong    bool         `cbor:"6,keyasint,omitempty"` // answers a Ping
+	Ready    bool          `cbor:"1,keyasint,omitempty"` // it is set up
+	Failed   string        `cbor:"2,keyasint,omitempty"` // it can't be set up; it exits
+	Started  *started      `cbor:"3,keyasint,omitempty"`
+	Exit     *exit         `cbor:"4,keyasint,omitempty"` // repeated until acknowledged
+	Lapsed   *sup.Session  `cbor:"5,keyasint,omitempty"` // the timer fired in this session
+	Pong     bool          `cbor:"6,keyasint,omitempty"` // answers a Ping
+	Notified *notification `cbor:"7,keyasint,omitempty"`
 }
 
 // started answers a spawn.
 type started struct {
-	ID      uint64 `cbor:"1,keyasint"`
-	PID     int    `cbor:"2,keyasint,omitempty"`
-	Errno   int    `cbor:"3,keyasint,omitempty"` // why it could not be started
-	Refused bool   `cbor:"4,keyasint,omitempty"` // the lease was over, or is another session's
+	ID      uint64      `cbor:"1,keyasint"`
+	PID     int         `cbor:"2,keyasint,omitempty"`
+	Errno   int         `cbor:"3,keyasint,omitempty"` // why it could not be started
+	Refused bool        `cbor:"4,keyasint,omitempty"` // the lease was over, or is another session's
+	Mark    commandMark `cbor:"5,keyasint,omitempty"`
 }
 
 // exit says that a command and all its descendants are gone.

@@ -1,0 +1,84 @@
+//go:build linux
+
+package guardian
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestNotifyProtocol(t *testing.T) {
+	r := newRig(t)
+	cases := []struct {
+		name, script         string
+		watchdog, init, stop time.Duration
+		want                 string
+	}{
+		{name: "ready after setuid", script: `setuid(65534); notify("READY=1"); exit 3`, want: "exit status 3"},
+		{name: "failure status", script: `notify("STATUS=no config\nERRNO=2"); exit 1`,
+			want: "ended before it was ready: exit status 1; last status: no config (no such file or directory)"},
+		{name: "main PID", script: `$p = $$; if ($c = fork) { notify("MAINPID=$c\nREADY=1"); exit }
+			select undef, undef, undef, 0.01 while kill 0, $p; exit 4`, want: "exit status 4"},
+		{name: "stop reaches the new main process", stop: time.Minute, want: "exit status 5",
+			script: `pipe R, W; $p = $$; if (fork) { close W; <R>; exit } setsid; $SIG{TERM} = sub { exit 5 };
+			notify("MAINPID=$$"); close W; select undef, undef, undef, 0.01 while kill 0, $p; notify("READY=1"); sleep`},
+		{name: "foreign main PID", script: `notify("MAINPID=" . getppid . "\nREADY=1"); exit 6`, want: "exit status 6"},
+		{name: "watchdog", watchdog: 100 * time.Millisecond, want: "watchdog timeout: no WATCHDOG=1 within 100ms",
+			script: `$ENV{WATCHDOG_USEC} == 100000 or die; $SIG{ABRT} = sub { exit }; notify("READY=1"); sleep`},
+		{name: "watchdog fed", watchdog: 2 * time.Second, want: "exit status 7",
+			script: `notify("READY=1"); for (1..25) { notify("WATCHDOG=1"); select undef, undef, undef, 0.1 } exit 7`},
+		{name: "watchdog set at run time", want: "watchdog timeout: no WATCHDOG=1 within 50ms",
+			script: `$SIG{ABRT} = "IGNORE"; notify("READY=1\nWATCHDOG_USEC=50000"); sleep`},
+		{name: "watchdog trigger", want: "watchdog triggered by the command",
+			script: `$SIG{ABRT} = sub { exit }; notify("READY=1"); notify("WATCHDOG=trigger"); sleep`},
+		{name: "extend start", init: 2 * time.Second, want: "exit status 8",
+			script: `notify("EXTEND_TIMEOUT_USEC=60000000"); select undef, undef, undef, 2.3; notify("READY=1"); exit 8`},
+		{name: "extend stop", stop: 2 * time.Second, want: "exit status 9", script: `$SIG{TERM} = sub {
+			notify("STOPPING=1\nEXTEND_TIMEOUT_USEC=60000000"); select undef, undef, undef, 2.3; exit 9 };
+			notify("READY=1"); sleep`},
+	}
+	var spawns []agent.Spawn
+	for _, c := range cases {
+		s := r.perl(Program{Ready: &sup.Ready{Notify: true}, Watchdog: sup.Of(c.watchdog)}, c.script, func(s *agent.Spawn) {
+			s.InitTimeout, s.ShutdownTimeout = int64(c.init), int64(200*time.Millisecond)
+		})
+		if c.stop > 0 {
+			r.waitStarted(s)
+			stopIn(r, c.stop)(s)
+		}
+		spawns = append(spawns, s)
+	}
+	for i, c := range cases {
+		if e := r.waitEnd(spawns[i]); e.Detail != c.want || (e.Reason == sup.ExitError) != (c.stop == 0) {
+			t.Errorf("%s: got %+v, want %q", c.name, e, c.want)
+		}
+	}
+}
+
+// systemd-notify fails unless the descriptor of its BARRIER=1 is closed.
+func TestSystemdNotify(t *testing.T) {
+	if _, err := exec.LookPath("systemd-notify"); err != nil {
+		t.Skip("systemd-notify is not installed")
+	}
+	r := newRig(t)
+	s := r.start(Program{Command: "sh", Args: []string{"-c", "systemd-notify --ready && exit 3"}, Ready: &sup.Ready{Notify: true}})
+	if e := r.waitEnd(s); e.Detail != "exit status 3" {
+		t.Errorf("%+v", e)
+	}
+}
+
+func FuzzNotification(f *testing.F) {
+	f.Add("READY=1\nSTATUS=\x1b[0m\nWATCHDOG_USEC=18446744073709551615\nEXTEND_TIMEOUT_USEC=9223372036854775807")
+	f.Fuzz(func(t *testing.T, message string) {
+		var n notification
+		n.merge(message)
+		if n.Extend < 0 || n.Extend > maxNotifyTimeout || n.Status != nil && strings.ContainsAny(*n.Status, "\n\x1b") {
+			t.Errorf("%+v", n)
+		}
+	})
+}
