@@ -68,7 +68,7 @@ type signalChild struct {
 	Writing
 	OneChild
 	Body struct {
-		Signal string `json:"signal" doc:"SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGABRT, SIGUSR1, SIGUSR2, SIGWINCH or SIGKILL." example:"SIGHUP"`
+		Signal string `json:"signal" doc:"Signal name, such as SIGHUP, TTIN or RTMIN+1." example:"SIGHUP"`
 	}
 }
 

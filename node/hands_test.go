@@ -149,7 +149,7 @@ func TestSignalsReachACommandWhereverItRuns(t *testing.T) {
 		child  sup.ChildID
 		signal string
 		want   sup.Code
-	}{{"w", "HUP", sup.CodeNotRunning}, {"go", "HUP", sup.CodeInvalidSpec}, {"none", "HUP", sup.CodeChildNotFound}, {"w", "SIGSTOP", sup.CodeInvalidSpec}} {
+	}{{"w", "HUP", sup.CodeNotRunning}, {"go", "HUP", sup.CodeInvalidSpec}, {"none", "HUP", sup.CodeChildNotFound}, {"w", "SIGFOO", sup.CodeInvalidSpec}} {
 		if err := pool.SignalChild(ctx, x.child, x.signal); code(err) != x.want {
 			t.Errorf("%s to %s: %v, want %s", x.signal, x.child, err, x.want)
 		}

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -53,7 +52,7 @@ func (s *Service) Signal(ctx context.Context, k sup.Key, signal string) error {
 }
 
 func (s *Service) signalLocal(q signalRequest) error {
-	if r := s.runner.Load(); r == nil || !r.Signal(q.Key, q.Inc, unix.SignalNum(q.Signal)) {
+	if r := s.runner.Load(); r == nil || !r.Signal(q.Key, q.Inc, guardian.SignalNumber(sup.StopSignal(q.Signal))) {
 		return notRunning(q.Key, "is starting, stopping or moving; try again in a moment")
 	}
 	return nil
