@@ -261,6 +261,7 @@ func (s *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)
 	for _, status := range childStates {
 		gauge(descChildren, float64(c.Children[status]), string(status))
 	}
+	s.collectHealth(gauge)
 	gauge(descMoving, float64(c.Moving))
 	gauge(descToMove, float64(c.ToMove))
 	for _, status := range []sup.Status{sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusStopped} {
