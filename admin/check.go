@@ -30,6 +30,10 @@ func (to route) checkBody(ctx context.Context, body []byte, held *share) *sup.Pr
 			return p
 		}
 	}
+	return to.validate(body)
+}
+
+func (to route) validate(body []byte) *sup.Problem {
 	v, err := parse(body)
 	if err != nil {
 		return invalid(fieldError(&huma.ErrorDetail{Location: "body", Message: err.Error()}))

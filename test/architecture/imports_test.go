@@ -23,6 +23,7 @@ var layers = [][]string{
 	{""}, // package supnode
 	{"cli"},
 	{"admin"},
+	{"cli/yamlfile"},
 	{"node"},
 	{"node/internal/membership"},
 	{"node/internal/bootstrap", "node/internal/election", "node/internal/locator", "node/internal/recovery", "node/internal/routing"},

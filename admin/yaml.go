@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/cli/yamlfile"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+type manifestSource struct {
+	Source string `json:"source" doc:"One manifest as YAML or JSON."`
+}
+
+type parsedManifest struct {
+	Name sup.Name `json:"name" doc:"The supervisor's name."`
+	JSON string   `json:"json" doc:"The manifest as JSON text, for PUT /v1/supervisors/{sup}."`
+	YAML string   `json:"yaml" doc:"The manifest as YAML text, without comments."`
+}
+
+func (a *api) yamlRoutes() {
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: "/v1/manifests/parse", OperationID: "parse-manifest", Tags: []string{"supervisors"},
+		Summary:     "Validate a manifest and convert it between YAML and JSON",
+		Description: "Uses the same parser as `supnode apply` and changes nothing. Error messages start with the line and column.",
+		Metadata:    map[string]any{needs: Viewer}, Responses: refuses(asking),
+	}, func(ctx context.Context, in *struct{ Body manifestSource }) (*struct{ Body parsedManifest }, error) {
+		parsed, err := a.parseManifest(ctx, in.Body.Source)
+		if wrong, ok := errors.AsType[yamlfile.Errors](err); ok {
+			fields := make([]sup.FieldError, len(wrong))
+			for i, e := range wrong {
+				fields[i] = sup.FieldError{Location: "source", Message: fmt.Sprintf("line %d, column %d: %s", e.Line, e.Column, e.Message)}
+			}
+			err = sup.InvalidSpec(fields)
+		}
+		return &struct{ Body parsedManifest }{parsed}, err
+	})
+}
+
+func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedManifest, err error) {
+	if held := ctx.Value(shareKey{}).(*share); !held.looks { // aliases can make a small source large
+		if p := held.look(ctx); p != nil {
+			return parsed, p
+		}
+	}
+	defer looked(ctx)
+	file, err := yamlfile.Parse("manifest", []byte(source))
+	if err != nil {
+		return parsed, err
+	}
+	text := file.JSON()
+	if len(text) > MaxBody {
+		return parsed, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxBody, Detail: fmt.Sprintf("the manifest exceeds %d bytes as JSON", MaxBody)}
+	}
+	name, fields := a.validateManifest(text)
+	var wrong yamlfile.Errors
+	for _, e := range fields {
+		locate := file.Errorf
+		if strings.HasPrefix(e.Message, "unknown field") {
+			locate = file.ErrorAtKey
+		}
+		wrong = append(wrong, locate(e.Location, "%s: %s", e.Location, e.Message))
+	}
+	if wrong != nil {
+		return parsed, wrong
+	}
+	yaml, err := yamlfile.FromJSON(text)
+	return parsedManifest{Name: name, JSON: string(text), YAML: string(yaml)}, err
+}
+
+// validateManifest runs the checks of the apply route that need no cluster.
+func (a *api) validateManifest(text []byte) (sup.Name, []sup.FieldError) {
+	if p := a.routes["PUT /v1/supervisors/{sup}"].validate(text); p != nil {
+		return "", p.Errors
+	}
+	var spec sup.Spec
+	if err := json.Unmarshal(text, &spec); err != nil {
+		return "", []sup.FieldError{fieldError(&huma.ErrorDetail{Location: "body", Message: explain(text, &spec, err).Error()})}
+	}
+	_, wrong := spec.Prepared()
+	if spec.Name == "" {
+		wrong = append(wrong, sup.FieldError{Location: "name", Message: "this field is required"})
+	}
+	return spec.Name, wrong[:min(len(wrong), maxWrong)]
+}

@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/test/expect"
+)
+
+func TestParseManifest(t *testing.T) {
+	t.Parallel()
+	f := newFace(t)
+	parse := func(status int, source string) map[string]any {
+		body, _ := json.Marshal(manifestSource{source})
+		return f.must(status, http.MethodPost, "/v1/manifests/parse", string(body))
+	}
+	const source = "name: pool\nchildren:\n  - id: w\n    behavior: b\n    args: [9007199254740993]\n"
+	got := parse(http.StatusOK, source)
+	if back := parse(http.StatusOK, got["json"].(string)); got["name"] != "pool" || back["yaml"] != source {
+		t.Errorf("round trip: %v, then %v", got, back)
+	}
+	for source, want := range map[string]string{
+		"name: a\nchilden: []\n":                           `line 2, column 1: childen: unknown field`,
+		"name: a\nchildren:\n  - {id: a b, command: /x}\n": "line 3, column 10: children[0].id",
+		"name: [\n":               "line ",
+		"children: []\n":          "name: this field is required",
+		"name: a\n---\nname: b\n": "line ",
+		"":                        "line 1",
+	} {
+		if detail := parse(http.StatusBadRequest, source)["detail"].(string); !strings.Contains(detail, want) {
+			t.Errorf("%q: got %q, want %q", source, detail, want)
+		}
+	}
+}
+
+func TestPublishedManifestSchema(t *testing.T) {
+	t.Parallel()
+	text, err := ManifestSchema()
+	var schema struct{ Definitions map[string]any }
+	if err != nil || json.Unmarshal(text, &schema) != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	for _, ref := range regexp.MustCompile(`"\$ref":"([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
+		if schema.Definitions[strings.TrimPrefix(ref[1], "#/definitions/")] == nil {
+			t.Errorf("dangling reference %s", ref[1])
+		}
+	}
+	var out strings.Builder
+	writeBody(&out, json.RawMessage(text))
+	expect.File(t, "../docs/manifest.schema.json", out.String())
+}
