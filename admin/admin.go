@@ -80,6 +80,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.snapshotRoutes()
 	a.supervisorRoutes()
 	a.applyRoutes()
+	a.yamlRoutes()
 	a.childRoutes()
 	a.checkpointRoutes()
 	a.nameRoutes()
@@ -152,6 +153,10 @@ func (a *api) problem(ctx context.Context, method string, err error) *sup.Proble
 	var p *sup.Problem
 	switch {
 	case errors.As(err, &p):
+		if p.MayCommit && method == http.MethodGet {
+			p = new(*p)
+			p.MayCommit = false
+		}
 	case ctx.Err() != nil && method == http.MethodGet:
 		p = sup.ShuttingDown("")
 	case ctx.Err() != nil:

@@ -19,13 +19,13 @@ import (
 const octets = "application/octet-stream"
 
 type putCheckpoint struct {
-	Patience
+	Writing
 	OneChild
 	RawBody []byte `contentType:"application/octet-stream"`
 }
 
 type deleteCheckpoint struct {
-	Patience
+	Writing
 	OneChild
 }
 
@@ -56,29 +56,27 @@ func (a *api) checkpointRoutes() {
 		octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
 	}}
 	a.huma.OpenAPI().Paths[path].Get.Responses["204"] = &huma.Response{Description: "No checkpoint"}
-	changes := refuses(asking, sup.CodeQuotaExceeded, sup.CodeNotAnActor, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
+	changes := refuses(changing, sup.CodeNotAnActor, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
 	register(a, huma.Operation{
 		Method: http.MethodPut, Path: path, OperationID: "put-checkpoint", Summary: "Replace a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
 		Description: fmt.Sprintf("Stores the body, up to %d bytes, for the child's next start. A running child is not notified and "+
 			"may overwrite it.", fsm.MaxCheckpoint), Responses: changes,
 	}, func(ctx context.Context, in *putCheckpoint) (*struct{}, error) {
-		return nil, a.saveCheckpoint(ctx, in.Patience, in.OneChild, append([]byte{}, in.RawBody...))
+		return a.saveCheckpoint(ctx, in.Writing, in.OneChild, append([]byte{}, in.RawBody...))
 	})
 	a.huma.OpenAPI().Paths[path].Put.RequestBody.Required = false // an empty checkpoint is valid
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: path, OperationID: "delete-checkpoint", Summary: "Delete a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
 		Responses: changes,
 	}, func(ctx context.Context, in *deleteCheckpoint) (*struct{}, error) {
-		return nil, a.saveCheckpoint(ctx, in.Patience, in.OneChild, nil)
+		return a.saveCheckpoint(ctx, in.Writing, in.OneChild, nil)
 	})
 }
 
-func (a *api) saveCheckpoint(ctx context.Context, t Patience, of OneChild, state []byte) error {
-	ctx, err := t.apply(ctx)
-	if err != nil {
-		return err
-	}
-	return a.node.PutCheckpoint(ctx, actor.RefTo(string(of.Supervisor), string(of.Child)), state)
+func (a *api) saveCheckpoint(ctx context.Context, w Writing, of OneChild, state []byte) (*struct{}, error) {
+	return once(ctx, a, w, []any{"checkpoint", of, state}, func(ctx context.Context) (*struct{}, error) {
+		return nil, a.node.PutCheckpoint(ctx, actor.RefTo(string(of.Supervisor), string(of.Child)), state)
+	})
 }
 
 // readOctets buffers a raw body, ignoring its Content-Type.

@@ -9,7 +9,7 @@ import (
 )
 
 type transferLeadership struct {
-	Patience
+	Writing
 	To sup.NodeName `query:"to" maxLength:"63" doc:"The new leader. Defaults to any up-to-date server."`
 }
 
@@ -20,16 +20,14 @@ type transferred struct {
 func (a *api) raftRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/raft/transfer-leadership", OperationID: "transfer-leadership", Tags: []string{"nodes"},
-		Responses: refuses(asking, sup.CodeOutcomeUnknown, sup.CodeNodeNotFound, sup.CodeNodeUnreachable), Summary: "Transfer leadership",
+		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeUnreachable), Summary: "Transfer leadership",
 		Description: "Returns when another server is the leader, or immediately if the named server already is. " +
 			"Children are not affected.",
 		Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *transferLeadership) (*struct{ Body transferred }, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
-		leader, err := a.node.TransferLeadership(ctx, in.To)
+		leader, err := once(ctx, a, in.Writing, []any{"transfer-leadership", in.To}, func(ctx context.Context) (sup.NodeName, error) {
+			return a.node.TransferLeadership(ctx, in.To)
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -18,7 +18,7 @@ type newServer struct {
 }
 
 type oneServer struct {
-	Patience
+	Writing
 	Server sup.NodeName `path:"server" maxLength:"63"`
 }
 
@@ -39,45 +39,37 @@ func (a *api) serverRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/servers", OperationID: "add-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(asking, sup.CodeNodeInUse, sup.CodeNodeUnreachable, sup.CodeOlderNodes), Summary: "Promote an agent to a server",
+		Responses: refuses(changing, sup.CodeNodeInUse, sup.CodeNodeUnreachable), Summary: "Promote an agent to a server",
 		Description: "The node replicates the log, then becomes a voter once all other servers are up." + joinsLater,
 	}, func(ctx context.Context, in *struct {
-		Patience
+		Writing
 		Body newServer
 	}) (*struct{ Body sup.ServerInfo }, error) {
-		return changed(ctx, in.Patience, in.Body.Name, a.node.AddServer)
+		return a.joinServer(ctx, in.Writing, "add-server", in.Body.Name, a.node.AddServer)
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/servers/{server}/replace", OperationID: "replace-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(asking, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeNodeUnreachable, sup.CodeOlderNodes), Summary: "Replace a server that lost its data",
+		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeNodeUnreachable), Summary: "Replace a server that lost its data",
 		Description: "The server joins with a new Raft identity, and its previous identity is removed." + joinsLater,
 	}, func(ctx context.Context, in *oneServer) (*struct{ Body sup.ServerInfo }, error) {
-		return changed(ctx, in.Patience, in.Server, a.node.ReplaceServer)
+		return a.joinServer(ctx, in.Writing, "replace-server", in.Server, a.node.ReplaceServer)
 	})
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/servers/{server}", OperationID: "remove-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(asking, sup.CodeOutcomeUnknown, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeOlderNodes), Summary: "Demote a server to an agent, or cancel its promotion",
+		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse), Summary: "Demote a server to an agent, or cancel its promotion",
 		Description: "The node and its children keep running. Fails with node_in_use unless a majority of the " +
 			"remaining servers are up and caught up. A leader transfers leadership first.",
 		DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *oneServer) (*struct{}, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return nil, a.node.RemoveServer(ctx, in.Server)
+		return once(ctx, a, in.Writing, []any{"remove-server", in.Server}, func(ctx context.Context) (*struct{}, error) {
+			return nil, a.node.RemoveServer(ctx, in.Server)
+		})
 	})
 }
 
-// changed answers with what a server is after a change of it.
-func changed(ctx context.Context, p Patience, name sup.NodeName, change func(context.Context, sup.NodeName) (sup.ServerInfo, error)) (*struct{ Body sup.ServerInfo }, error) {
-	ctx, err := p.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
-	is, err := change(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	return &struct{ Body sup.ServerInfo }{is}, nil
+// joinServer runs an add or replace operation and responds with the server's state.
+func (a *api) joinServer(ctx context.Context, w Writing, op string, name sup.NodeName,
+	join func(context.Context, sup.NodeName) (sup.ServerInfo, error)) (*struct{ Body sup.ServerInfo }, error) {
+	info, err := once(ctx, a, w, []any{op, name}, func(ctx context.Context) (sup.ServerInfo, error) { return join(ctx, name) })
+	return &struct{ Body sup.ServerInfo }{info}, err
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -75,6 +77,9 @@ func (s *server) proposeCheckpoint(ctx context.Context, lead *election.Leadershi
 		return nil, err
 	}
 	r, err := lead.Driver.Ask(ctx, cmd)
+	if errors.Is(err, leader.ErrOver) {
+		return nil, fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, err)
+	}
 	if err == nil && r.Status == fsm.Stale {
 		return &sup.Problem{Code: sup.CodeStale, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
 			Detail: fmt.Sprintf("another incarnation of %s is running or has saved a newer checkpoint", c.Key)}, nil

@@ -117,7 +117,14 @@ func (r *Router) findLeader(ctx context.Context) (Target, bool) {
 
 // AtLeader calls try until a leader answers, retrying after redirects, broken connections and lost
 // leadership. It fails with no_leader if none is reached within the leader timeout of ctx.
-func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target) error) error {
+func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target) error) (failure error) {
+	reached := false // a leader may have received the request
+	defer func() {
+		if p, ok := errors.AsType[*sup.Problem](failure); ok && reached && p.Code == sup.CodeNoLeader {
+			uncertain := *p
+			uncertain.MayCommit, failure = true, &uncertain
+		}
+	}()
 	limit := request.LeaderTimeout(ctx)
 	lost := time.Now()
 	for {
@@ -128,6 +135,7 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 			release()
 			var p *sup.Problem
 			var other *rpc.NotLeader
+			reached = reached || errors.Is(err, rpc.ErrOutcomeUnknown) || at.Local && !errors.As(err, &other)
 			switch {
 			case err == nil || (errors.As(err, &p) && p.Code != sup.CodeNoLeader):
 				return err

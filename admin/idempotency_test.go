@@ -1,0 +1,98 @@
+package admin
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/supnodetest"
+)
+
+// sampleBodies holds a valid body for each write that needs one, by operation ID.
+var sampleBodies = map[string]string{
+	"start-supervisor": `{"name": "other"}`,
+	"apply-manifest":   `{"name": "x"}`,
+	"start-child":      `{"id": "y", "command": "/bin/true"}`,
+	"signal-child":     `{"signal": "SIGHUP"}`,
+	"call-child":       `{"type": "t"}`,
+	"cast-to-child":    `{"type": "t"}`,
+	"call-name":        `{"type": "t"}`,
+	"cast-to-name":     `{"type": "t"}`,
+	"put-name":         `{"supervisor": "x", "child": "x"}`,
+	"set-cluster":      `{"fast_failover": "off"}`,
+	"add-server":       `{"name": "x"}`,
+}
+
+// Every write in the OpenAPI document is sent with a key that another request has used. Only a
+// route that passes the key on to the replicated state can notice.
+func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
+	t.Parallel()
+	f, _ := startReal(t, 1)
+	f.untilReady()
+	const key = keyHeader + ": used"
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "x", "children": [
+		{"id": "x", "names": ["x"], "command": "/bin/sleep", "args": ["1000"]}]}`, key)
+	parameter := regexp.MustCompile(`\{\w+\}`)
+	for path, item := range f.api.huma.OpenAPI().Paths {
+		for _, op := range []*huma.Operation{item.Post, item.Put, item.Patch, item.Delete} {
+			if op == nil || op.Responses["101"] != nil || op.Extensions["x-supnode-role"] == Viewer {
+				continue // tunnels and viewer operations change no state
+			}
+			if !slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == keyHeader }) {
+				t.Errorf("%s does not declare %s; embed Writing in its input", op.OperationID, keyHeader)
+				continue
+			}
+			w := f.ask(op.Method, parameter.ReplaceAllString(path, "x"), sampleBodies[op.OperationID], key)
+			if !regexp.MustCompile(`"code": ?"idempotency_key_reused"`).Match(w.Body.Bytes()) {
+				t.Errorf("%s ignored the key, or needs an entry in sampleBodies: %d %s", op.OperationID, w.Code, w.Body)
+			}
+		}
+	}
+}
+
+func TestRepeatedWriteReturnsFirstOutcome(t *testing.T) {
+	t.Parallel()
+	f, _ := startReal(t, 3)
+	f.untilReady()
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "x", "children": [{"id": "x", "command": "/bin/sleep", "args": ["1000"]}]}`)
+	const checkpoint = "/v1/supervisors/x/children/x/checkpoint"
+	for method, body := range map[string]string{http.MethodPut: "old", http.MethodDelete: ""} {
+		f.must(http.StatusNoContent, method, checkpoint, body, keyHeader+": "+method)
+		f.must(http.StatusNoContent, http.MethodPut, checkpoint, "new")
+		f.must(http.StatusNoContent, method, checkpoint, body, keyHeader+": "+method)
+		if got := f.ask(http.MethodGet, checkpoint, "").Body.String(); got != "new" {
+			t.Errorf("a repeated %s changed the checkpoint to %q", method, got)
+		}
+	}
+	transfer := func() any {
+		return f.must(http.StatusOK, http.MethodPost, "/v1/raft/transfer-leadership", "", keyHeader+": transfer")["leader"]
+	}
+	if first, second := transfer(), transfer(); first != second {
+		t.Errorf("leadership moved twice: to %s, then to %s", first, second)
+	}
+	for range 2 { // n1 serves this API, and removes itself
+		f.must(http.StatusNoContent, http.MethodDelete, "/v1/servers/n1", "", keyHeader+": remove")
+	}
+}
+
+func TestNoLeaderReportsWhetherWriteMayCommit(t *testing.T) {
+	t.Parallel()
+	c := supnodetest.Start(t, 3, commands)
+	leader := c.Leader()
+	a, g, err := newAPI(c.Node(leader), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &face{t: t, handler: g, api: a}
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "x"}`)
+	c.CutOff(leader)
+	// The first write enters the isolated leader's log. By the second, it has stepped down.
+	for _, want := range []bool{true, false} {
+		p := f.must(http.StatusServiceUnavailable, http.MethodDelete, "/v1/supervisors/x?timeout=50ms", "")
+		if p["code"] != "no_leader" || p["may_commit"] != want {
+			t.Errorf("got %v, want may_commit %t", p, want)
+		}
+	}
+}
