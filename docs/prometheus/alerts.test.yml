@@ -1,9 +1,9 @@
-# What the alerts say when: promtool test rules alerts.test.yml
+# Timing and edge cases: promtool test rules alerts.test.yml
 rule_files: [alerts.yml]
 evaluation_interval: 30s
 
 tests:
-  - name: all is well
+  - name: healthy cluster
     interval: 30s
     input_series:
       - {series: 'supnode_has_leader{job="a", instance="n1"}', values: 1x60}
@@ -11,10 +11,10 @@ tests:
       - {series: 'supnode_leader{job="a", instance="n1"}', values: 1x60}
       - {series: 'supnode_leader{job="a", instance="n2"}', values: 0x60}
       - {series: 'supnode_server_up{job="a", instance="n1", server="n2"}', values: 1x60}
-      - {series: 'supnode_server_up{job="a", instance="n2", server="n1"}', values: 0x60} # who does not lead hears less
+      - {series: 'supnode_server_up{job="a", instance="n2", server="n1"}', values: 0x60} # a follower's view is ignored
       - {series: 'supnode_nodes{job="a", instance="n1", status="down"}', values: 0x60}
       - {series: 'supnode_children{job="a", instance="n1", status="pending"}', values: 0x60}
-      - {series: 'supnode_children{job="a", instance="n1", status="backoff"}', values: 0 1x4 0x50} # a moment is none
+      - {series: 'supnode_children{job="a", instance="n1", status="backoff"}', values: 0 1x4 0x50} # brief backoff
       - {series: 'supnode_events_total{job="a", instance="n1", type="restart_intensity_exceeded"}', values: 0x60}
       - {series: 'supnode_lease_lapses_total{job="a", instance="n1"}', values: 2x60}
       - {series: 'supnode_certificate_expiry_timestamp_seconds{job="a", instance="n1", certificate="rpc.tls"}', values: 2000000x60}
@@ -41,8 +41,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: a, severity: critical}
             exp_annotations:
-              summary: No node of a knows a leader
-              description: "Nothing is started, moved or changed, and children stop when their leases end. Start the servers that are down: a majority is enough. /readyz of any server names those that it misses."
+              summary: "Cluster a has no leader"
+              description: "Changes are rejected, and children stop when their leases expire unless they use on_disconnect: keep. Start enough servers for a quorum; /readyz on any server lists the unreachable ones."
       - {eval_time: 5m, alertname: SupnodeNodeCutOff}
 
   - name: all nodes are down, or their network is
@@ -57,8 +57,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: a, severity: critical}
             exp_annotations:
-              summary: No node of a answers Prometheus
-              description: "All are down, or it doesn't reach them, and none of the other alerts can tell. Run `supnode status` on one of the hosts; where nothing runs, start the servers: a majority is enough."
+              summary: "No node of a can be scraped"
+              description: "All nodes are down or unreachable, so no other alert can fire. Run `supnode status` on one of the hosts."
 
   - name: one node is cut off, and the leader misses it
     interval: 30s
@@ -73,17 +73,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: a, instance: n2, severity: warning}
             exp_annotations:
-              summary: n2 knows no leader, while others do
-              description: "Its children have stopped and run elsewhere. Look at the network between it and the servers; its /readyz says whom it does not reach."
+              summary: "n2 cannot reach the leader"
+              description: "The node's children are moved to other nodes where possible. Check its network; its /readyz lists the unreachable servers."
       - eval_time: 5m
         alertname: SupnodeServerBehind
         exp_alerts:
           - exp_labels: {job: a, server: n2, severity: critical}
             exp_annotations:
-              summary: Server n2 does not keep up
-              description: "One loss more may leave no majority. `supnode servers list` says why: start it, or replace it when its disk is lost."
+              summary: "Server n2 is down or lagging"
+              description: "Another server failure may cost the quorum. `supnode servers list` gives the reason."
 
-  - name: a supervisor has stopped by its intensity, seen by two servers
+  - name: restart intensity exceeded, without per-supervisor metrics
     interval: 30s
     input_series:
       - {series: 'supnode_events_total{job="a", instance="n1", type="restart_intensity_exceeded"}', values: 0x4 1x20}
@@ -94,5 +94,22 @@ tests:
         exp_alerts:
           - exp_labels: {job: a, severity: critical}
             exp_annotations:
-              summary: A supervisor of a has seen more crashes than it allows
-              description: "It has stopped with all its children, unless its manifest says `exceeded: wait`. `supnode sup list` shows which; mend the cause, then apply its manifest to start it again."
+              summary: "a exceeded its restart intensity"
+              description: "The supervisor and all its children have stopped. See `supnode sup show `, fix the cause and run `supnode sup resume`."
+
+  - name: a crash every four minutes is a loop; one crash or a long rollout is not
+    interval: 1m
+    input_series:
+      - {series: 'supnode_leader{job="a", instance="n1"}', values: 1x20}
+      - {series: 'supnode_supervisor_failed{job="a", instance="n1", supervisor="loop"}', values: 0x20}
+      - {series: 'supnode_events_total{job="a", instance="n1", type="child_restarted"}', values: 0+5x20}
+      - {series: 'supnode_supervisor_children{job="a", instance="n1", supervisor="once", state="crashing"}', values: 0x5 1 1 0x15}
+      - {series: 'supnode_supervisor_children{job="a", instance="n1", supervisor="loop", state="crashing"}', values: 0x2 1 0x2 1 0x2 1 0x2 1 0x2 1}
+    alert_rule_test:
+      - eval_time: 19m
+        alertname: SupnodeCrashLoop
+        exp_alerts:
+          - exp_labels: {job: a, supervisor: loop, severity: warning}
+            exp_annotations:
+              summary: Children of loop are crashing repeatedly
+              description: "`supnode ps loop` shows the exits and `supnode logs` the output."

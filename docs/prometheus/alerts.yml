@@ -1,11 +1,12 @@
-# Alerts of a supnode cluster for Prometheus. Scrape every node's admin address under one job, then name this file in rule_files:
+# Prometheus alerts for supnode. Scrape every node's admin address in one job and add this file to rule_files:
 #
 #   scrape_configs:
 #     - job_name: supnode
 #       static_configs: [{targets: [10.0.0.1:8101, 10.0.0.2:8101, 10.0.0.3:8101]}]
-#       authorization: {credentials_file: /etc/prometheus/supnode.token}   # a viewer's, where the nodes have tokens
+#       authorization: {credentials_file: /etc/prometheus/supnode.token}   # a viewer token, if tokens are enabled
 #
-# With several clusters give each a job of its own. critical wakes somebody; warning is for the next working hour.
+# Use one job per cluster. Page on critical alerts; warnings can wait for working hours.
+# Workload alerts use only the leader's series, because a partitioned server's state is stale.
 groups:
   - name: supnode
     rules:
@@ -14,98 +15,116 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No node of {{ $labels.job }} knows a leader
-          description: "Nothing is started, moved or changed, and children stop when their leases end. Start the servers that are down: a majority is enough. /readyz of any server names those that it misses."
+          summary: "Cluster {{ $labels.job }} has no leader"
+          description: "Changes are rejected, and children stop when their leases expire unless they use on_disconnect: keep. Start enough servers for a quorum; /readyz on any server lists the unreachable ones."
 
       - alert: SupnodeIsSilent
         expr: max by (job) (last_over_time(supnode_has_leader[1d])) unless max by (job) (supnode_has_leader)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No node of {{ $labels.job }} answers Prometheus
-          description: "All are down, or it doesn't reach them, and none of the other alerts can tell. Run `supnode status` on one of the hosts; where nothing runs, start the servers: a majority is enough."
+          summary: "No node of {{ $labels.job }} can be scraped"
+          description: "All nodes are down or unreachable, so no other alert can fire. Run `supnode status` on one of the hosts."
 
       - alert: SupnodeNodeCutOff
         expr: supnode_has_leader == 0 unless on (job) (max by (job) (supnode_has_leader) == 0)
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} knows no leader, while others do"
-          description: "Its children have stopped and run elsewhere. Look at the network between it and the servers; its /readyz says whom it does not reach."
+          summary: "{{ $labels.instance }} cannot reach the leader"
+          description: "The node's children are moved to other nodes where possible. Check its network; its /readyz lists the unreachable servers."
 
       - alert: SupnodeNodeLost
-        expr: max by (job) (supnode_nodes{status="down"}) > 0
+        expr: max by (job) (supnode_nodes{status="down"} and on (job, instance) supnode_leader == 1) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Nodes of {{ $labels.job }} that are lost: {{ $value }}"
-          description: "Their children run elsewhere where they can. `supnode nodes list` names them: start them again, or `supnode nodes remove` an agent that is gone for good."
+          summary: "{{ $value }} node(s) of {{ $labels.job }} are down"
+          description: "See `supnode nodes list`. Restart them, or run `supnode nodes remove` for an agent that will not return."
 
       - alert: SupnodeServerBehind
         expr: min by (job, server) (supnode_server_up and on (job, instance) supnode_leader == 1) == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Server {{ $labels.server }} does not keep up
-          description: "One loss more may leave no majority. `supnode servers list` says why: start it, or replace it when its disk is lost."
+          summary: "Server {{ $labels.server }} is down or lagging"
+          description: "Another server failure may cost the quorum. `supnode servers list` gives the reason."
 
+      # Here and below, the second line covers versions without per-supervisor metrics.
       - alert: SupnodeChildrenWaitForANode
-        expr: max by (job) (supnode_children{status="pending"}) > 0
+        expr: |
+          max by (job, supervisor) (supnode_supervisor_children{state="pending"} and on (job, instance) supnode_leader == 1) > 0
+          or (max by (job) (supnode_children{status="pending"}) > 0 unless on (job) supnode_supervisor_failed)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Children of {{ $labels.job }} that no node can take: {{ $value }}"
-          description: "Each says why in its pending_reason, as the dashboard does: a node that it is pinned to, a tag, a behavior or a command that no node has."
+          summary: "{{ $value }} child(ren) of {{ or $labels.supervisor $labels.job }} cannot be placed"
+          description: "`supnode ps --status pending` gives the reason, such as a pinned node that is down or a missing tag."
 
+      # Crashes in 4 of the last 20 minutes. A `for` clause would reset whenever the child runs briefly.
       - alert: SupnodeCrashLoop
-        expr: max by (job) (supnode_children{status="backoff"}) > 0
-        for: 10m
+        expr: |
+          count_over_time((max by (job, supervisor) (supnode_supervisor_children{state="crashing"} and on (job, instance) supnode_leader == 1) > 0)[20m:1m]) >= 4
+          or (count_over_time((max by (job) (supnode_children{status="backoff"} > 0
+            or increase(supnode_events_total{type="child_restarted"}[2m]) > 0))[20m:1m]) >= 15 unless on (job) supnode_supervisor_failed)
         labels: {severity: warning}
         annotations:
-          summary: "Children of {{ $labels.job }} that crash again and again: {{ $value }}"
-          description: "The dashboard names them with their last words; `supnode children logs` has the rest."
+          summary: "Children of {{ or $labels.supervisor $labels.job }} are crashing repeatedly"
+          description: "`supnode ps {{ $labels.supervisor }}` shows the exits and `supnode logs` the output."
+
+      - alert: SupnodeSupervisorDegraded
+        expr: |
+          max by (job, supervisor) (supnode_supervisor_children{state="desired"} and on (job, instance) supnode_leader == 1)
+          - max by (job, supervisor) (supnode_supervisor_children{state="ready"} and on (job, instance) supnode_leader == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} child(ren) of {{ $labels.supervisor }} are not ready"
+          description: "Fewer children than desired have been ready for 15 minutes. See `supnode ps {{ $labels.supervisor }}`."
 
       - alert: SupnodeTooManyRestarts
-        expr: max by (job) (increase(supnode_events_total{type="restart_intensity_exceeded"}[10m])) > 0
+        expr: |
+          max by (job, supervisor) (supnode_supervisor_failed and on (job, instance) supnode_leader == 1) > 0
+          or (max by (job) (increase(supnode_events_total{type="restart_intensity_exceeded"}[10m])) > 0 unless on (job) supnode_supervisor_failed)
         labels: {severity: critical}
         annotations:
-          summary: A supervisor of {{ $labels.job }} has seen more crashes than it allows
-          description: "It has stopped with all its children, unless its manifest says `exceeded: wait`. `supnode sup list` shows which; mend the cause, then apply its manifest to start it again."
+          summary: "{{ or $labels.supervisor $labels.job }} exceeded its restart intensity"
+          description: "The supervisor and all its children have stopped. See `supnode sup show {{ $labels.supervisor }}`, fix the cause and run `supnode sup resume`."
 
       - alert: SupnodeLeaseLapsed
         expr: increase(supnode_lease_lapses_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has lost its lease, and its children were stopped for it"
-          description: "Renewals came too late: a busy machine, a slow disk of the leader, or the network between. Compare supnode_lease_remaining_seconds and supnode_commit_seconds at that time; a larger lease_ttl bears more."
+          summary: "The lease of {{ $labels.instance }} expired and its children were stopped"
+          description: "Check the host's load, the leader's disk and the network. Compare supnode_lease_remaining_seconds with supnode_commit_seconds, and consider a longer lease_ttl."
 
       - alert: SupnodeSlowCommits
         expr: histogram_quantile(0.99, sum by (job, le) (rate(supnode_commit_seconds_bucket[5m]))) > 0.3
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: One in a hundred entries of {{ $labels.job }} takes {{ $value | humanizeDuration }} to commit
-          description: "That is a tenth of the usual lease, and leases are next. Look at the disks of the servers and at the network between them."
+          summary: "99th percentile commit latency of {{ $labels.job }} is {{ $value | humanizeDuration }}"
+          description: "Slow commits delay lease renewals. Check the servers' disks and the network between them."
 
       - alert: SupnodeChildHangs
         expr: supnode_actors_hanging > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Go behaviors on {{ $labels.instance }} that were to stop, and do not return: {{ $value }}"
-          description: "Nothing replaces them until they do. /readyz of the node names them; when it has to be, restart the node: its other children move."
+          summary: "{{ $value }} Go behavior(s) on {{ $labels.instance }} did not return after being stopped"
+          description: "They cannot be replaced until they return. The node's /readyz lists them; restart the node if necessary."
 
       - alert: SupnodeLogsAreLost
         expr: supnode_exec_logs_blocked > 0 or increase(supnode_exec_log_lost_bytes_total[10m]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Output of commands on {{ $labels.instance }} is not written
-          description: "The disk is full, or a log's path is taken. /readyz of the node says which under exec_logs."
+          summary: "Command output on {{ $labels.instance }} cannot be written"
+          description: "The disk is full or a log path is unusable. See exec_logs in the node's /readyz."
 
       - alert: SupnodeCertificateExpires
         expr: supnode_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: A certificate of {{ $labels.instance }} ({{ $labels.certificate }}) expires in {{ $value | humanizeDuration }}
-          description: "`supnode tls renew` makes a new one; copy it over the old file, and the node takes it up by itself."
+          summary: "Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Run `supnode tls renew` and replace the file. The node reloads it automatically."
