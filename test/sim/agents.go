@@ -13,6 +13,7 @@ type agentShell struct {
 	machine *agent.Machine
 	stream  *stream // nil = none
 	dialing bool
+	granted uint64 // the newest renewal that was answered
 	wake    uint64 // the newest timer
 	over    bool
 }
@@ -66,11 +67,11 @@ func (a *agentShell) do(act agent.Action) {
 		}
 		if s := a.stream; s != nil && s.id == act.Stream {
 			s.frame(act.Frame)
+			a.awaitGrant(s, act.Frame.Renew)
 		}
 	case agent.Hangup:
 		if s := a.stream; s != nil && s.id == act.Stream {
-			s.agentLearns(0)
-			s.leaderLearns(w.net.delay())
+			a.hangUp(s)
 		}
 	case agent.Spawn:
 		w.stats.Spawns++
@@ -83,6 +84,7 @@ func (a *agentShell) do(act agent.Action) {
 		a.p.runner.lease(act)
 	case agent.Fence:
 		w.stats.Fenced++
+		w.checkLapse(h)
 		a.p.runner.fenceAll()
 	case agent.Exit:
 		w.tell("%s exits: %s", h.name, act.Why)
@@ -118,6 +120,11 @@ func (a *agentShell) do(act agent.Action) {
 	}
 }
 
+func (a *agentShell) hangUp(s *stream) {
+	s.agentLearns(0)
+	s.leaderLearns(s.n.delay())
+}
+
 // up takes a stream that was opened.
 func (a *agentShell) up(s *stream) {
 	a.stream = s
@@ -134,6 +141,9 @@ func (a *agentShell) down(s *stream) {
 }
 
 func (a *agentShell) received(stream uint64, f lease.ToAgent) {
+	if f.Grant != nil {
+		a.granted = f.Grant.Seq
+	}
 	a.step(agent.Received{Stream: stream, Frame: f})
 }
 
@@ -146,8 +156,9 @@ func (a *agentShell) dial(d int64) {
 	w := a.p.h.w
 	a.p.post(d, tagStream, sourceTimer, func() {
 		l := w.believed()
+		via, ok := w.net.route(a.p.h, l)
 		switch {
-		case l == nil || !w.net.joined(a.p.h, l.p.h) || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
+		case !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
 			a.dialing = false
 			a.dial(w.between(10*millisecond, 50*millisecond))
 		case l.p.paused: // the kernel accepts, nobody answers
@@ -155,13 +166,14 @@ func (a *agentShell) dial(d int64) {
 			a.dial(w.between(100*millisecond, 300*millisecond))
 		default:
 			a.p.h.cluster = w.clusters
-			a.p.post(2*w.net.delay(), tagStream, sourceTimer, func() {
+			a.p.post(w.net.handshake(via), tagStream, sourceTimer, func() {
 				a.dialing = false
-				if l.shell == nil || l.over || !w.net.joined(a.p.h, l.p.h) || a.stream != nil {
+				via, ok := w.net.route(a.p.h, l)
+				if l.shell == nil || l.over || !ok || a.stream != nil {
 					a.dial(w.between(10*millisecond, 50*millisecond))
 					return
 				}
-				w.net.open(a.p, l)
+				w.net.open(a.p, l, via)
 			})
 		}
 	})

@@ -52,7 +52,7 @@ var (
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays",
-		"grant_beside_before_commit"}
+		"grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added"}
 )

@@ -121,6 +121,11 @@ var mutants = []struct {
 	{"version_of_the_program", rough(every{faultInstall: 1000}, func(p *Plan) { p.Mixed = true }), 5, []string{"E1"}},
 	{"upgraded_too_early", rough(every{faultInstall: 1000}, func(p *Plan) { p.Mixed = true }), 5, []string{"E1"}},
 	{"older_server_added", rough(every{faultInstall: 200, faultDisk: 600}, func(p *Plan) { p.Mixed = true }), 60, []string{"E1"}},
+	// The relay.
+	{"no_relay", slowCutLinks, 5, []string{"A8"}},
+	{"no_early_search", slowCutLinks, 40, []string{"A8"}},
+	{"relay_loss_is_proof", rough(every{faultKill: 3000, faultBreak: 200}, withCutLinks), 30, safety},
+	{"relay_grants", rough(every{faultPartition: 1000}, withCutLinks), 100, safety},
 	// The world.
 	{"guardian_no_deadline", rough(every{faultPause: 700}, func(p *Plan) { p.GoShare = 0 }), 30, safety},
 	{"p0_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare, p.Settings.FastFailover = true, 0, "loopback" }), 60, safety},

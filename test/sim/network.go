@@ -52,7 +52,8 @@ type stream struct {
 	id                uint64
 	agent             *process
 	leader            *leadership
-	agentUp, leaderUp bool // as each side has it
+	via               *process // the relay; nil for a direct stream
+	agentUp, leaderUp bool     // as each side has it
 	toLeader, toAgent pipe
 	agentSaw, leadSaw bool // the break
 	sides             int  // that have ended
@@ -69,8 +70,11 @@ type pipe struct {
 }
 
 // open makes a stream; both sides learn of it, the leader's a little later.
-func (n *network) open(a *process, l *leadership) {
-	s := &stream{n: n, id: sources + n.w.id(), agent: a, leader: l}
+func (n *network) open(a *process, l *leadership, via *process) {
+	s := &stream{n: n, id: sources + n.w.id(), agent: a, leader: l, via: via}
+	if via != nil {
+		s.watchRelay()
+	}
 	s.toLeader = pipe{s: s, from: a.h, to: l.p.h}
 	s.toAgent = pipe{s: s, from: l.p.h, to: a.h}
 	n.streams = append(n.streams, s)
@@ -96,6 +100,9 @@ func (p *pipe) send(extra int64, arrive func()) {
 	if p.lost != 0 && p.lost <= w.now {
 		return
 	}
+	if p.s.via != nil {
+		extra += p.s.n.delay()
+	}
 	p.last = max(p.last+1, w.now+p.s.n.delay()+extra)
 	w.at(p.last, tagFrame, func() { p.arrive(arrive) })
 }
@@ -104,7 +111,7 @@ func (p *pipe) arrive(do func()) {
 	w := p.s.n.w
 	switch {
 	case p.lost != 0 && p.lost <= w.now:
-	case !p.s.n.reaches(p.from, p.to) || len(p.held) > 0: // TCP keeps it
+	case !p.passes() || len(p.held) > 0: // TCP keeps it
 		p.held = append(p.held, do)
 	default:
 		do()
@@ -113,7 +120,7 @@ func (p *pipe) arrive(do func()) {
 
 // release lets go what a partition held, in order.
 func (p *pipe) release() {
-	if len(p.held) == 0 || !p.s.n.reaches(p.from, p.to) {
+	if len(p.held) == 0 || !p.passes() {
 		return
 	}
 	held := p.held

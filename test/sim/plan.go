@@ -39,6 +39,8 @@ type Plan struct {
 	Belief    int64 // how long a deposed leader may go on believing, at most
 	Rules     rules // of supervision that the clients use
 	Keep      keepPlan
+	Relay     bool // servers relay streams
+	CutLinks  bool // single links of the leader fail
 	Deadly    bool // one Go child ends the processes that run it
 	Mixed     bool // the cluster begins with the former version, and is upgraded
 	Most      int  // how many children an entry concerns at most; 0 = as many as there are here
@@ -101,6 +103,9 @@ func (p Plan) String() string {
 		if every > 0 {
 			fmt.Fprintf(&b, " %s/%dms", faultNames[k], every/millisecond)
 		}
+	}
+	if p.Relay {
+		b.WriteString(" relay")
 	}
 	if p.Mixed {
 		b.WriteString(" mixed")

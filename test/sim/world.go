@@ -35,6 +35,7 @@ type Stats struct {
 	Counted, Exceeded, Shutdowns, Changes             int // counted restarts, intensities exceeded, auto-shutdowns, manifests applied
 	Bound, Chosen                                     int // births of children with max_per_node, with a custom selector
 	Levels                                            int // lives in trees that were looked at when another child started or stopped
+	Relayed                                           int // streams opened through a relay
 	Panics                                            int // processes that a child ended (S46)
 	Joins, Recoveries, Upgrades                       int // servers that got a vote, clusters that went on with one server, or with a later version
 	Parts, Carried                                    int // parts of manifests, entries that went on with what others had left over (F1)
@@ -66,6 +67,7 @@ func (s *Stats) add(t Stats) {
 	s.Exits += t.Exits
 	s.Restores += t.Restores
 	s.Refused += t.Refused
+	s.Relayed += t.Relayed
 	s.Panics += t.Panics
 	s.Resumes += t.Resumes
 	s.Abandons += t.Abandons
@@ -174,6 +176,7 @@ func newWorld(seed uint64, o Options) *World {
 	w.plan.drawOperations(seed)
 	w.plan.drawRules(seed)
 	w.plan.drawMost(seed)
+	w.plan.drawRelay(seed)
 	w.plan.drawVersion(seed)
 	if o.Tune != nil {
 		o.Tune(&w.plan)
@@ -202,6 +205,9 @@ func (w *World) begin() {
 	}
 	w.beginKeep()
 	w.beginFaults()
+	if w.plan.CutLinks {
+		w.cutLeaderLinks()
+	}
 	w.at(w.plan.Until, tagWatch, w.heal)
 }
 

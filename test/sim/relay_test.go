@@ -1,0 +1,28 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+func withCutLinks(p *Plan) {
+	p.Relay, p.CutLinks, p.Plain, p.Settings.FastFailover = true, true, 2, "loopback"
+	p.GoShare, p.Stubborn, p.Long, p.Clients = 100, 90, 2*second, 2
+}
+
+// slowCutLinks uses the default lease and round trips of up to 80 ms.
+var slowCutLinks = rough(nil, func(p *Plan) {
+	withCutLinks(p)
+	p.Settings.LeaseTTL, p.Settings.HeartbeatInterval = 3*second, 500*millisecond
+	p.Delay, p.Commit, p.Until, p.Clients = 40*millisecond, 80*millisecond, 30*second, 0
+})
+
+func TestCutLinkCostsNoLease(t *testing.T) {
+	seeds := make([]uint64, budget(5, 50, 500))
+	for i := range seeds {
+		seeds[i] = uint64(i + 1)
+	}
+	if stats, _, _ := swarm(t, seeds, Options{Tune: slowCutLinks}, time.Time{}); stats.Relayed < len(seeds) {
+		t.Errorf("only %d relayed streams in %d histories", stats.Relayed, len(seeds))
+	}
+}
