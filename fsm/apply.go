@@ -123,6 +123,10 @@ func (s *State) request(key string, c *Command) Result {
 		return s.purgeSupervisor(c.PurgeSupervisor)
 	case c.Rollback != nil:
 		return s.rollback(key, c.Rollback)
+	case c.Activate != nil:
+		return s.activate(key, c.Activate)
+	case c.Passivate != nil:
+		return s.passivate(c.Passivate)
 	case c.Drain != nil:
 		return s.drainNode(c.Drain)
 	case c.ForgetNode != nil:

@@ -74,6 +74,8 @@ type Child struct {
 	PID int `cbor:"62,keyasint,omitempty" since:"2"`
 	// Halted says that somebody stopped it by hand: it stays down until somebody starts it (S47).
 	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`
+	// OnDemand marks a child that was created by key or has passivated. While Halted, it is passive.
+	OnDemand bool `cbor:"150,keyasint,omitempty" since:"3"`
 	// Now says that a Stopping one is to be killed at once (S48).
 	Now bool `cbor:"64,keyasint,omitempty" since:"2"`
 
@@ -155,6 +157,8 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusRunning
 	case c.Phase == Stopping || c.Why != 0:
 		return sup.StatusStopping
+	case c.passive():
+		return sup.StatusPassive
 	case c.Phase == Unplaced && !c.Wants && !c.Due && c.Part != PartReplaced:
 		if c.Halted {
 			return sup.StatusStopped

@@ -43,6 +43,9 @@ type Command struct {
 	ApplyManifest   *ApplyManifest   `cbor:"25,keyasint,omitempty"`
 	StopChild       *StopChild       `json:"stop_child" cbor:"26,keyasint,omitempty" since:"2"`
 
+	Activate  *Activate  `json:"actors on demand" cbor:"150,keyasint,omitempty" since:"3"`
+	Passivate *Passivate `json:"passivation" cbor:"151,keyasint,omitempty" since:"3"`
+
 	Drain      *Drain      `cbor:"40,keyasint,omitempty"`
 	ForgetNode *ForgetNode `cbor:"41,keyasint,omitempty"`
 	Rebalance  *Rebalance  `cbor:"42,keyasint,omitempty"`
@@ -418,6 +421,8 @@ func (c *Command) Concerns() (k sup.Key) {
 		k = c.StopChild.Key
 	case c.SetName != nil:
 		k = c.SetName.Key
+	case c.Activate != nil:
+		k = c.Activate.Key
 	case c.RestartChild != nil:
 		k = c.RestartChild.Key
 	case c.StartChild != nil:

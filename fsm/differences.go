@@ -30,6 +30,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 		case c.Why == WhyTerminate:
 		case !sv.record.simple():
 			now.Children = append(now.Children, *s.asNamed(c))
+		case c.passive(): // see currentSpec
 		default:
 			if fields := c.Spec.Differing(spec.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))); len(fields) > 0 {
 				restarts = append(restarts, sup.Change{Action: sup.ChangeRestart, Child: c.Key.Child, Fields: fields})

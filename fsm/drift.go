@@ -37,7 +37,7 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))
 		switch i.Status {
-		case sup.StatusRunning, sup.StatusStarting, sup.StatusExited: // one that has ended well is to stay so (S2)
+		case sup.StatusRunning, sup.StatusStarting, sup.StatusPassive, sup.StatusExited: // one that has ended well is to stay so (S2)
 		case sup.StatusPending:
 			words = append(words, fmt.Sprintf("child %s is waiting for a node: %s", c.Key, i.PendingReason))
 		case sup.StatusDisconnected:

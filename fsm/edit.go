@@ -90,7 +90,7 @@ func (s *State) requestPlacement(sv *supervisor, c *Child) *Child {
 		c.Due = false
 		sv.dues--
 	}
-	c.Halted = false
+	c.Spec, c.Halted = sv.currentSpec(c), false
 	if c.IsSupervisor() {
 		s.startSub(sv, c)
 		return c

@@ -35,6 +35,10 @@ func (s *State) haltChild(sv *supervisor, key string, c *StopChild) Result {
 		return refused(s.terminated(c.Key))
 	}
 	child = s.answerStartWaiters(sv, child, s.stoppedManually(c.Key))
+	if child.OnDemand { // messages must not undo an operator's stop
+		child = s.editChild(sv, child)
+		child.Spec, child.OnDemand = sv.currentSpec(child), false
+	}
 	switch {
 	case child.Phase != Unplaced:
 		s.stopSlot(sv, child, WhyHalt)

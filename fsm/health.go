@@ -52,7 +52,7 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 		case status == sup.StatusStopped:
 			h.Stopped += workers
 			continue
-		case status == sup.StatusExited && !c.lastExitFailed():
+		case status == sup.StatusPassive, status == sup.StatusExited && !c.lastExitFailed():
 			continue
 		case status == sup.StatusRunning:
 			h.Ready++

@@ -39,6 +39,8 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 		if sv := s.supervisors.get(c.StartChild.Supervisor); sv.idle() {
 			return sv.prospectOfAdd(c.StartChild)
 		}
+	case c.Activate != nil:
+		return s.prospectsOfActivate(c.Activate)
 	case c.RestartChild != nil:
 		sv := s.supervisors.get(c.RestartChild.Key.Supervisor)
 		if child := s.Child(c.RestartChild.Key); child != nil && sv.idle() && child.Phase == Unplaced && child.Why == 0 {

@@ -204,6 +204,8 @@ func (c *Command) requested() sup.Event {
 		e.Reason = "terminate_child"
 	case c.StopChild != nil:
 		e.Reason = "stop_child"
+	case c.Activate != nil:
+		e.Reason = "activate_child"
 	case c.RestartChild != nil:
 		e.Reason = "restart_child"
 	case c.Drain != nil && c.Drain.Undo:

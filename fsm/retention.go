@@ -68,7 +68,7 @@ func (s *State) treeStopping(sv *supervisor) {
 	t.Retains = true
 	for c := range sv.children.all() {
 		if !c.Final && c.Spec.Restart != sup.Temporary {
-			t.retain(&Child{Spec: s.asNamed(c), Own: c.Own, Halted: c.Halted || c.Why == WhyHalt})
+			t.retain(&Child{Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt})
 		}
 	}
 	if op := sv.record.Op; op != nil {
@@ -155,7 +155,7 @@ func (s *State) addInitialChild(sv *supervisor, spec sup.ChildSpec, remaining in
 		return
 	}
 	old, c := t.retained[len(t.retained)-remaining], s.newChild(sv, spec)
-	if c.Own = old.Own; old.Halted {
+	if c.Own, c.OnDemand = old.Own, old.OnDemand; old.Halted {
 		s.halt(sv, c)
 	} else {
 		s.queueStart(sv, c)

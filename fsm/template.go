@@ -22,16 +22,19 @@ func (rec *Supervisor) next(args [][]byte) sup.ChildSpec {
 
 // startFromTemplate adds a child made from the template; the request is done when its init has returned (S31, S34).
 func (s *State) startFromTemplate(sv *supervisor, key string, c *StartChild) Result {
+	if c.Spec != nil {
+		return refused(s.wrongStrategy(sv.record))
+	}
+	return s.addFromTemplate(sv, key, sv.record.next(c.Args))
+}
+
+func (s *State) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
 	rec := sv.record
 	limit := rec.Spec.MaxChildren
 	if limit == 0 {
 		limit = MaxChildren
 	}
-	spec := rec.next(c.Args)
-	switch {
-	case c.Spec != nil:
-		return refused(s.wrongStrategy(rec))
-	case sv.children.len() >= limit:
+	if sv.children.len() >= limit {
 		return refused(s.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}
 	if wrong := spec.ArgsBeyond(); wrong != nil {

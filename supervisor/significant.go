@@ -33,6 +33,10 @@ func (s Spec) warnings(at string) (warnings []string) {
 		if why := c.shellSyntaxWarning(at + string(c.ID)); why != "" {
 			warnings = append(warnings, why)
 		}
+		if c.Significant && s.AutoShutdown.Stops(false) && (c.Restart == Permanent || c.Restart == "") {
+			warnings = append(warnings, fmt.Sprintf("exits of significant child %q will not trigger auto_shutdown because it is permanent; "+
+				"set restart: transient or temporary", at+string(c.ID)))
+		}
 		if c.Supervisor != nil {
 			warnings = append(warnings, c.Supervisor.warnings(at+string(c.ID)+"/")...)
 		}

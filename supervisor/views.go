@@ -21,6 +21,8 @@ const (
 	StatusStopped    Status = "stopped"
 	StatusEnded      Status = "ended" // the child was removed
 
+	// StatusPassive is an idle actor that has stopped and is started again by its next message.
+	StatusPassive Status = "passive"
 	// StatusDisconnected is a child with on_disconnect: keep whose node is down. It may still be running.
 	StatusDisconnected Status = "disconnected"
 )

@@ -190,6 +190,11 @@ func sizeOf(c *fsm.Command) int {
 		for _, a := range c.StartChild.Args {
 			n += len(a) + 8
 		}
+	case c.Activate != nil:
+		n += 256
+		for _, a := range c.Activate.Args {
+			n += len(a) + 8
+		}
 	case c.Delivered != nil:
 		if o := c.Delivered.Outcome; o != nil {
 			n += 256 + len(o.Reply)

@@ -1,0 +1,144 @@
+package fsm
+
+import (
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A passive child is a stopped child (S47) with OnDemand set, which any message may start again.
+// It is an ordinary record, so placement, checkpoints, names and resume need no special cases.
+
+// Activate starts a passive child, and completes when the child is running.
+type Activate struct {
+	Key sup.Key `cbor:"1,keyasint"`
+	// Create adds a missing child from the supervisor's template, with Args appended.
+	Create bool     `cbor:"2,keyasint,omitempty"`
+	Args   [][]byte `cbor:"3,keyasint,omitempty"`
+}
+
+// Passivate gracefully stops an idle incarnation. It has no effect if the incarnation is not
+// running or its supervisor is busy.
+type Passivate struct {
+	Key sup.Key         `cbor:"1,keyasint"`
+	Inc sup.Incarnation `cbor:"2,keyasint"`
+}
+
+// passive reports whether the child is stopped until its next message.
+func (c *Child) passive() bool { return c.OnDemand && c.Halted && c.Why == 0 && c.Part == 0 }
+
+// onDemandSupervisor returns the named supervisor if its children can run on demand. In an ordered
+// group, an activation could wait for the very sibling that needs it.
+func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
+	sv := s.supervisors.get(n)
+	switch {
+	case sv == nil:
+		return nil, s.supervisorNotFound(n)
+	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
+		return nil, s.supervisorStopped(sv.record)
+	case sv.record.Spec.Strategy.InOrder():
+		return nil, needsStrategy(sv.record, "running children on demand requires one_for_one or simple_one_for_one")
+	}
+	return sv, nil
+}
+
+func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {
+	return &sup.Problem{
+		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
+		Detail: fmt.Sprintf("supervisor %q has strategy %s; %s", rec.Name, rec.Spec.Strategy, requirement),
+	}
+}
+
+func (s *State) passivate(req *Passivate) Result {
+	sv, p := s.onDemandSupervisor(req.Key.Supervisor)
+	if p != nil {
+		return refused(p)
+	}
+	c := sv.children.get(req.Key.Child)
+	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !s.isLost(c) {
+		c = s.editChild(sv, c)
+		if c.OnDemand = true; sv.record.simple() {
+			c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
+		}
+		s.stopSlot(sv, c, WhyHalt)
+	}
+	return done(req.Key.Supervisor, req.Key.Child)
+}
+
+func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != sup.ExecBehavior }
+
+// activate does not queue behind an apply, because the init of an updated child may be the sender.
+func (s *State) activate(key string, req *Activate) Result {
+	k := req.Key
+	sv, p := s.onDemandSupervisor(k.Supervisor)
+	if p != nil {
+		return refused(p)
+	}
+	c := sv.children.get(k.Child)
+	switch {
+	case c == nil && req.Create:
+		return s.createOnDemand(sv, key, req)
+	case c == nil:
+		return refused(s.childNotFound(k))
+	case c.Phase == Running:
+		return Result{Status: OK, Outcome: &Outcome{Supervisor: k.Supervisor, Child: k.Child, Node: c.Node, Incarnation: c.Inc.Token()}}
+	case c.passive():
+		c = s.queueStart(sv, c)
+	case c.OnDemand && c.Why == WhyHalt:
+		c = s.editChild(sv, c)
+		c.Why = WhyRestart
+	case c.Why != 0 && c.Why != WhyHalt, c.goesByChange(): // whether it returns is known once it has stopped
+		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), 0))
+	case c.Why == WhyHalt, c.Phase == Unplaced && !c.Wants && !c.Due:
+		return refused(&sup.Problem{
+			Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
+			Detail: fmt.Sprintf("child %s is %s; restart it to run it again", k, c.Status(s.clock)),
+		})
+	case len(c.Waiters) >= MaxQueue:
+		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
+	}
+	s.await(sv, c, key, false)
+	return Result{Status: Pending}
+}
+
+func (s *State) createOnDemand(sv *supervisor, key string, req *Activate) Result {
+	rec := sv.record
+	switch {
+	case !rec.simple():
+		return refused(needsStrategy(rec, "creating children by key requires simple_one_for_one"))
+	case rec.starting():
+		return refused(busy(fmt.Sprintf("supervisor %q is starting; try again", rec.Name), 0))
+	case req.Key.Child.IsGenerated():
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "id", Message: "IDs of the form child_N are reserved for generated children"}}))
+	}
+	res := s.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
+	if c := sv.children.get(req.Key.Child); c != nil {
+		c = s.editChild(sv, c)
+		c.OnDemand, c.Own = true, len(req.Args)+1
+	}
+	return res
+}
+
+// currentSpec returns the spec that a child starts with. An apply skips passive template children,
+// of which there may be very many; they adopt the template when they stop being passive.
+func (sv *supervisor) currentSpec(c *Child) *sup.ChildSpec {
+	if !c.passive() || !sv.record.simple() {
+		return c.Spec
+	}
+	return new(sv.record.placing().ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
+}
+
+func (s *State) prospectsOfActivate(req *Activate) []Prospect {
+	sv, p := s.onDemandSupervisor(req.Key.Supervisor)
+	if p != nil {
+		return nil
+	}
+	switch c := sv.children.get(req.Key.Child); {
+	case c == nil && req.Create && sv.record.simple():
+		spec := sv.record.placing().ChildTemplate.Make(req.Key.Child, req.Args)
+		return sv.prospectsOfChild(&Child{Key: req.Key, Spec: &spec}, nil)
+	case c != nil && c.passive():
+		return sv.prospectsOfChildAs(c, sv.currentSpec(c))
+	}
+	return nil
+}
