@@ -28,7 +28,7 @@ type listChildren struct {
 // Choosing holds the filter and pagination parameters of a child list.
 type Choosing struct {
 	Node   sup.NodeName `query:"node" doc:"Only children on this node."`
-	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
+	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,disconnected,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
 	Limit  int          `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
 	After  string       `query:"after" doc:"The next value from the previous page."`
 }
@@ -105,13 +105,13 @@ func (a *api) childRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "terminate-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Terminate and remove a child", Tags: tags,
 		Description: "Deletes the child's spec, names and checkpoint. Returns when the child has stopped.", DefaultStatus: http.StatusNoContent,
-	}, func(ctx context.Context, in *stopOneChild) (*struct{}, error) {
+	}, func(ctx context.Context, in *stopOneChild) (*terminateResponse, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
 			return nil, err
 		}
-		_, err = a.node.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
-		return nil, err
+		done, err := a.node.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
+		return &terminateResponse{orphanNodes(done)}, err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/restart", OperationID: "restart-child", Responses: refuses(changing, stopped, placing, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Restart a child", Tags: tags,
@@ -131,7 +131,7 @@ func (a *api) childRoutes() {
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/stop", OperationID: "stop-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Stop a child without removing it", Tags: tags,
 		Description: "The child stays stopped until it is restarted, its spec is changed by an apply, or its " +
 			"supervisor restarts. Returns when the child has stopped.",
-	}, func(ctx context.Context, in *stopOneChild) (*struct{ Body sup.ChildInfo }, error) {
+	}, func(ctx context.Context, in *stopOneChild) (*stopResponse[sup.ChildInfo], error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
 			return nil, err
@@ -144,7 +144,7 @@ func (a *api) childRoutes() {
 		if child.Status != sup.StatusStopped { // it was started again since
 			child.Status, child.Node, child.PID, child.Incarnation, child.StartedAt = sup.StatusStopped, "", 0, 0, nil
 		}
-		return &struct{ Body sup.ChildInfo }{child}, nil
+		return &stopResponse[sup.ChildInfo]{orphanNodes(done), child}, nil
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/signal", OperationID: "signal-child", Summary: "Send a signal to a command", Tags: tags,

@@ -125,7 +125,7 @@ func manifest(ctx context.Context, spec sup.Spec, wrong ...sup.FieldError) (sup.
 	return spec, nil
 }
 
-func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*struct{ Body sup.Info }, error) {
+func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*stopResponse[sup.Info], error) {
 	ctx, err := in.apply(ctx)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*struct{ 
 	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor}); ok && now.Supervisor.Status == sup.StatusStopped && !reused(*now.Supervisor, done) {
 		info = *now.Supervisor
 	}
-	return &struct{ Body sup.Info }{supervisorView(info)}, nil
+	return &stopResponse[sup.Info]{orphanNodes(done), supervisorView(info)}, nil
 }
 
 // asStarted picks the view that answers a start request: now, if that supervisor is still running,

@@ -249,6 +249,7 @@ func (c *command) printChild(ans client.Answer) error {
 		{"args", args(ch.Args)},
 		{"restart", string(ch.Restart)},
 		{"selector", selector(ch.Selector)},
+		{"on disconnect", onDisconnect(ch)},
 		{"requires", tags(ch.Require)},
 		{"names", strings.Join(ch.Names, " ")},
 		{"replica of", string(ch.ReplicaOf)},

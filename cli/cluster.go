@@ -52,9 +52,9 @@ func (c *command) clusterGroup() *cobra.Command {
 			})
 		},
 	}
-	set := c.clusterSet()
-	c.asks(show, set, upgrade)
-	return group("cluster", "Manage cluster-wide settings and upgrades", show, set, upgrade)
+	set, shutdown := c.clusterSet(), c.clusterShutdown()
+	c.asks(show, set, shutdown, upgrade)
+	return group("cluster", "Manage cluster-wide settings and upgrades", show, set, shutdown, upgrade)
 }
 
 // settings are those that can be changed.

@@ -28,6 +28,8 @@ var childSamples = map[string]sample{
 	"significant":      {`true`, "significant"},
 	"backoff":          {`{"initial":"3s","max":"4s","factor":3,"jitter":0.5,"reset_after":"7s"}`, "3s, times 3 up to 4s"},
 	"require":          {`{"zone":"a"}`, "zone=a"},
+	"on_disconnect":    {`"keep"`, "keep"},
+	"replace_after":    {`"17s"`, "replace after 17s"},
 	"max_per_node":     {`77`, "77"},
 	"after":            {`["first"]`, "first"},
 	"update":           {`{"max_parallel":3,"min_healthy_time":"7s"}`, "3 at a time, available after 7s"},
@@ -56,6 +58,9 @@ func TestAFieldOfAChildIsOnEveryFace(t *testing.T) {
 			}
 			isDocumented(t, f, "ChildSpec", "Child")
 			child := map[string]json.RawMessage{"id": []byte(`"w"`), "behavior": []byte(`"exec"`), "args": []byte(`[{"command":"/bin/sleep","args":["1000"]}]`)}
+			if name == "replace_after" {
+				child["on_disconnect"] = []byte(`"keep"`)
+			}
 			child[name] = json.RawMessage(has.value)
 			manifest, err := json.Marshal(child)
 			if err != nil {
@@ -73,6 +78,9 @@ func TestAFieldOfAChildIsOnEveryFace(t *testing.T) {
 				return
 			}
 			line := []string{"children", "start", "pool", "-o", "json", "--id", "w"}
+			if name == "replace_after" {
+				line = append(line, "--on-disconnect=keep")
+			}
 			line = append(line, asFlags(name, f.Type, has.value)...)
 			is(t, name, has.value, s.run(0, append(line, "--", "/bin/sleep", "1000")...))
 			s.run(0, "children", "terminate", "pool", id)

@@ -51,7 +51,7 @@ func (c *command) nodes() *cobra.Command {
 					{"incarnation", fmt.Sprint(n.Incarnation)},
 					{"tags", tags(n.Tags)},
 					{"behaviors", strings.Join(n.Behaviors, ", ")},
-				}, staying(n)...))
+				}, append(staying(n), orphans(n)...)...))
 			})
 		},
 	}
@@ -91,9 +91,9 @@ func (c *command) nodes() *cobra.Command {
 		},
 	}
 	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
-	rebalance := c.rebalance()
-	c.asks(list, show, drain, undrain, remove, rebalance)
-	return group("nodes", "Manage nodes", c.adopt(), list, show, drain, undrain, remove, rebalance)
+	rebalance, release := c.rebalance(), c.releaseNode()
+	c.asks(list, show, drain, undrain, release, remove, rebalance)
+	return group("nodes", "Manage nodes", c.adopt(), list, show, drain, undrain, release, remove, rebalance)
 }
 
 // changeNode is a command that asks something of one node.

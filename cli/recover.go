@@ -84,6 +84,7 @@ func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
 	if len(r.Lost) > 0 {
 		fmt.Fprintf(c.Out, "%s must be stopped and never restarted with the old data.\n", nodeList(r.Lost))
 	}
+	fmt.Fprint(c.Out, "First stop supnode on unreachable hosts that may run commands with on_disconnect: keep, or they could run twice.\n")
 	fmt.Fprintf(c.Out, "All children will stop. They restart %s after this server starts, once the old cluster's leases "+
 		"have expired.\n", r.Settled.Round(time.Second))
 }

@@ -142,6 +142,7 @@ func (c *command) show(ctx context.Context, r client.Request, print func(client.
 	if err != nil {
 		return err
 	}
+	c.warnOfOrphans(ans)
 	return c.printAnswer(ans, print)
 }
 

@@ -7,6 +7,7 @@ type Census struct {
 	Children    map[sup.Status]int
 	Supervisors map[sup.Status]int
 	Nodes       map[NodeStatus]int
+	Orphans     int // abandoned commands that may still be running
 	Moving      int // children that are told to stop to run on another node
 	ToMove      int // further children of draining nodes, and those that a Rebalance is to move
 }
@@ -31,5 +32,6 @@ func (s *State) Census() Census {
 	for n := range s.Nodes() {
 		c.Nodes[n.Status]++
 	}
+	c.Orphans = len(s.Orphans(""))
 	return c
 }

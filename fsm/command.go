@@ -381,6 +381,8 @@ type Outcome struct {
 	Reply       []byte       `cbor:"22,keyasint,omitempty"` // of a Deliver: what a call was answered, JSON
 	Unkept      int          `cbor:"23,keyasint,omitempty"` // bytes of a Reply that is not kept
 	Claim       uint64       `cbor:"24,keyasint,omitempty"` // of a Deliver that is pending; never kept
+	// OrphanNodes may still run a copy of what was stopped. The leader adds them to its reply.
+	OrphanNodes []sup.NodeName `cbor:"120,keyasint,omitempty" since:"3,optional"`
 }
 
 // Completion pairs a request's key with its outcome; nil: it had no effect, and may be asked again under its key.

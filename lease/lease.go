@@ -19,6 +19,8 @@ type FromAgent struct {
 	Renew    *Renew        `cbor:"3,keyasint,omitempty"`
 	Reports  []fsm.Report  `cbor:"4,keyasint,omitempty"` // repeated until acknowledged; at most MaxBatch
 	Goodbye  *Goodbye      `cbor:"5,keyasint,omitempty"`
+	// Stopped confirms in-place stops. It is sent once per order.
+	Stopped []Held `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // MaxBatch bounds the reports, acknowledgements and orders of one frame.
@@ -69,6 +71,8 @@ type ToAgent struct {
 	Acks       []Ack       `cbor:"7,keyasint,omitempty"`
 	// Farewell answers Goodbye: Left is committed (Done), or the leader can't move anything and the node is to stop in place.
 	Farewell *Farewell `cbor:"8,keyasint,omitempty"`
+	// Shutdown tells the holder of a session to leave because the cluster is shutting down.
+	Shutdown *sup.Session `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Welcome answers Hello.
@@ -138,6 +142,8 @@ type Stop struct {
 	Inc     sup.Incarnation `cbor:"3,keyasint"`
 	Timeout int64           `cbor:"4,keyasint"`           // ns, 0 = kill at once, -1 = infinity
 	Move    bool            `cbor:"5,keyasint,omitempty"` // its Move is proposed; its end is reported as ReportMoved
+	// InPlace stops a child of a leaving node without freeing its slot. Stopped confirms it (P4).
+	InPlace bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // Ack says that a report of Inc of that kind is committed or was stale: it need not be repeated.

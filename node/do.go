@@ -115,7 +115,7 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 	case fsm.Refused:
 		return Outcome{}, res.Problem
 	case fsm.OK:
-		return *res.Outcome, nil
+		return s.withOrphans(req.Command, *res.Outcome), nil
 	case fsm.Stale: // a manifest from the config file that was already created
 		return Outcome{Supervisor: req.Command.StartSupervisor.Spec.Name}, nil
 	}
@@ -142,7 +142,7 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 	case o == nil: // the previous claim was released without sending, so claim again
 		return s.handleDo(ctx, req)
 	}
-	return *o, nil
+	return s.withOrphans(req.Command, *o), nil
 }
 
 // committed returns the reply to DoCommitted: the target of cmd. known is false if the ID of a new

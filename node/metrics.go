@@ -150,6 +150,8 @@ var (
 	descCommit       = describe("raft_commit_index", "Index of the last committed entry.")
 	descApplied      = describe("raft_applied_index", "Index of the last entry applied by this server.")
 	descChildren     = describe("children", "Children in this server's replica, by status.", "status")
+	descOrphans      = describe("children_orphaned", "Commands given up after replace_after that may still be running.")
+	descUnleased     = describe("agent_children_without_lease", "Commands with on_disconnect: keep that are running on this node while it has no lease.")
 	descMoving       = describe("children_moving", "Children that are stopping in order to move to another node.")
 	descToMove       = describe("children_to_move", "Children not yet moving that are on a draining node or selected by a rebalance.")
 	descSups         = describe("supervisors", "Supervisors in this server's replica, by status.", "status")
@@ -185,7 +187,7 @@ var (
 )
 
 // childStates lists the values of the status label.
-var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusExited, sup.StatusStopped}
+var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusDisconnected, sup.StatusExited, sup.StatusStopped}
 
 // Describe implements prometheus.Collector. The collector is unchecked because its metrics depend
 // on the node's role.
@@ -212,6 +214,7 @@ func (l collector) Collect(to chan<- prometheus.Metric) {
 	for phase, count := range map[string]int{"starting": a.Starting, "running": a.Running, "stopping": a.Stopping, "fenced": a.Fenced} {
 		gauge(descHere, float64(count), phase)
 	}
+	gauge(descUnleased, boolValue(!a.Live)*float64(a.Keeps))
 	gauge(descReports, float64(a.Unacknowledged))
 	if n.exec != nil {
 		h := n.exec.Health()
@@ -262,6 +265,7 @@ func (s *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)
 		gauge(descChildren, float64(c.Children[status]), string(status))
 	}
 	s.collectHealth(gauge)
+	gauge(descOrphans, float64(c.Orphans))
 	gauge(descMoving, float64(c.Moving))
 	gauge(descToMove, float64(c.ToMove))
 	for _, status := range []sup.Status{sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusStopped} {

@@ -182,8 +182,9 @@ func (n *Node) Close() error {
 }
 
 // Leave moves the node's children to other nodes and then stops it, within ShutdownTimeout and ctx.
-// Children that could not be moved are logged and listed in the node_left event. On a stopped node,
-// Leave is equivalent to Close.
+// Children that cannot be moved stop in their supervisors' stop order and are listed in the
+// node_left event. A server waits for other leaving nodes that need it for their quorum. On a
+// stopped node, Leave is equivalent to Close.
 func (n *Node) Leave(ctx context.Context) error {
 	if n.life.IsClosing() {
 		return n.Close()
@@ -194,6 +195,9 @@ func (n *Node) Leave(ctx context.Context) error {
 		s.election.Resign(ctx)
 	}
 	_, err := n.agent.Leave(ctx)
+	if s := n.server(); s != nil {
+		s.sustainQuorum(ctx)
+	}
 	n.commands.Drain(ctx)
 	return errors.Join(err, n.Close())
 }

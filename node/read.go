@@ -264,7 +264,7 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName) su
 	info := sup.NodeInfo{
 		Name: m.Name, Addr: m.Addr, Status: string(m.Status), Role: "agent", Tags: map[string]string{},
 		Behaviors: slices.Clone(m.Behaviors), ChildCount: state.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
-		Drained: m.Drained, Admin: m.Admin,
+		Drained: m.Drained, Admin: m.Admin, Orphans: listOrphans(state, m.Name),
 	}
 	if m.Since != 0 {
 		at := time.Unix(0, m.Since).UTC()

@@ -83,8 +83,13 @@ func (n *Node) Ready() Ready {
 	}
 	a := n.agent.Status()
 	left := time.Duration(a.Deadline - n.clock.Now())
-	if a.Live && left > 0 {
+	if a.Leaving && a.Over {
+		check("lease", false, "the node has left the cluster; restart supnode to rejoin")
+	} else if a.Live && left > 0 {
 		check("lease", true, "session %s, %s left, %s", a.Session, left.Round(time.Millisecond), plain.Count(a.Children, "child", "children"))
+	} else if a.Keeps > 0 {
+		check("lease", false, "no lease: %s with on_disconnect: keep still running; nothing starts until the leader grants one",
+			plain.Count(a.Keeps, "command", "commands"))
 	} else {
 		check("lease", false, "no lease: children are stopped until the leader grants one")
 	}

@@ -32,6 +32,7 @@ type child struct {
 	own      bool    // stopped by this node alone (P3): its slot is freed by Left, its end is no exit to report
 	keep     bool    // survives a lapse
 	fenced   bool    // counted in Machine.fenced
+	confirm  bool    // the leader waits for its in-place stop
 }
 
 // Holding returns the incarnations on this node, sorted by key.
@@ -110,6 +111,10 @@ func (m *Machine) stop(st lease.Stop) {
 	if m.session.IsZero() || st.Session != m.session {
 		return
 	}
+	if st.InPlace {
+		m.stopInPlace(st)
+		return
+	}
 	m.early = slices.DeleteFunc(m.early, func(sp lease.Spawn) bool { return sp.Key == st.Key && !st.Inc.Less(sp.Inc) })
 	c := m.children[st.Key]
 	if c != nil && !st.Inc.Less(c.inc) {
@@ -173,6 +178,9 @@ func (m *Machine) ended(ev Ended) {
 		return
 	}
 	m.drop(ev.Key, c)
+	if c.confirm {
+		m.leave.stopped = append(m.leave.stopped, lease.Held{Key: ev.Key, Inc: ev.Inc})
+	}
 	if c.own || !m.tracks(c) {
 		m.noteStoppedInPlace(ev.Key)
 		return

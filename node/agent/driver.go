@@ -316,6 +316,9 @@ func (d *Driver) logChanges(was, is Status) {
 	if is.Session != was.Session && !is.Session.IsZero() {
 		d.log.Info("registered", "session", is.Session)
 	}
+	if is.Leaving && !was.Leaving {
+		d.log.Info("leaving the cluster", "children", is.Children)
+	}
 	if is.Differs != was.Differs && is.Differs != "" {
 		d.log.Warn("config file is not up to date: the cluster settings take precedence; change them with `supnode cluster set`", "settings", is.Differs)
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
@@ -22,7 +23,8 @@ type leave struct {
 	sent   Instant
 	done   bool // what it said
 
-	kept []sup.Key
+	kept    []sup.Key
+	stopped []lease.Held // in-place stops to confirm in this step
 }
 
 // beginLeave begins a goodbye, or brings its end nearer.
@@ -33,8 +35,11 @@ func (m *Machine) beginLeave(by Instant) {
 		m.refused += uint64(len(m.early))
 		m.early, m.attempt = nil, attempt{}
 	}
-	l.by = min(l.by, by)
-	span := max(0, l.by-l.at)
+	if by > l.by {
+		return
+	}
+	l.by = by
+	span := max(0, l.by-m.now)
 	l.killAt = l.by - min(m.budget, span/4)
 	l.hereAt = l.killAt - min(m.longest(), span/2)
 }
@@ -59,6 +64,10 @@ func (m *Machine) leaving() {
 	if !l.on {
 		return
 	}
+	for batch := range slices.Chunk(l.stopped, lease.MaxBatch) {
+		m.send(lease.FromAgent{Stopped: batch})
+	}
+	l.stopped = nil
 	none := len(m.children) == 0
 	granted := m.deadline != 0
 	switch {
@@ -104,6 +113,22 @@ func (m *Machine) settle() {
 	}
 }
 
+// stopInPlace performs one step of the leader's ordered shutdown (P4).
+func (m *Machine) stopInPlace(st lease.Stop) {
+	l := &m.leave
+	if !l.on {
+		return
+	}
+	c := m.children[st.Key]
+	if c == nil || c.inc != st.Inc {
+		l.stopped = append(l.stopped, lease.Held{Key: st.Key, Inc: st.Inc})
+		return
+	}
+	l.why = cmp.Or(l.why, "the remaining children are temporary, or no other node can take them")
+	c.own, c.confirm = c.own || c.phase != stopping, true
+	m.halt(st.Key, c, st.Timeout)
+}
+
 // stopHere stops every child within its own shutdown timeout and by killAt.
 func (m *Machine) stopHere(why string) {
 	l := &m.leave
@@ -117,7 +142,7 @@ func (m *Machine) stopHere(why string) {
 		if c.shutdown >= 0 {
 			timeout = min(timeout, c.shutdown)
 		}
-		c.own = c.phase != stopping
+		c.own = c.own || c.phase != stopping
 		m.halt(k, c, timeout)
 	}
 }

@@ -95,6 +95,9 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 		m.grant(*f.Grant)
 	}
 	if !current || m.usable() { // a deposed leader would stop children it does not know
+		if f.Shutdown != nil && *f.Shutdown == m.session {
+			m.beginLeave(never)
+		}
 		for _, st := range f.Stops {
 			m.stop(st)
 		}

@@ -93,8 +93,7 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	}
 }
 
-// adopt sends a newly registered agent the orders for all its slots. The agent answers a spawn of a
-// resumed command with the command's current state.
+// adopt sends a newly registered agent the orders for its slots.
 func (m *Machine) adopt(v *member) { m.compare(v, nil) }
 
 // forgetOrders drops what was ordered of a member: its session or its stream is another.

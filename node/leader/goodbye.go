@@ -10,6 +10,10 @@ import (
 func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	v := m.current(s.node)
 	over := v == nil || !v.live || v.session != g.Session
+	if !over && !v.saidGoodbye {
+		v.saidGoodbye = true
+		m.holdMoves()
+	}
 	switch {
 	case over && g.Done:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
@@ -28,6 +32,7 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 		m.moves.lookAt = m.now
 	default:
 		switch other, silent := m.others(v); {
+		case m.ordersShutdown():
 		case !other && silent:
 			return // one may turn up, as after a change of leader, or is declared dead in time; the agent asks again
 		case !other:

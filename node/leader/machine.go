@@ -42,6 +42,9 @@ type Config struct {
 	Renewals *Renewals
 	// Most limits the children affected by one entry (F1); 0 means MaxPlacements.
 	Most int
+	// OrderedShutdown makes the leader sequence the in-place stops of leaving nodes (P4). Without it,
+	// and before state version 3, each node stops its remaining children concurrently.
+	OrderedShutdown bool
 	// Mutant disables one clause of the protocol in the simulation. It is empty in production.
 	Mutant Mutant
 }
@@ -79,6 +82,7 @@ type Machine struct {
 	parts    parts
 
 	disconnects disconnects
+	shutdown    shutdown
 }
 
 // New returns the machine for a term whose Establish entry was just applied to st.
@@ -101,6 +105,8 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	for n := range st.Nodes() {
 		m.know(n)
 	}
+	m.shutdown.repeatAt = never
+	m.holdMoves()
 	m.placer.rescan = true
 	m.placer.againAt = m.l3
 	m.st = nil
@@ -146,6 +152,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 	m.timers()
 	if !m.over {
 		m.moveChildren()
+		m.repeatShutdown()
 		m.propose()
 		m.sendOrders()
 		m.setWake()
@@ -202,7 +209,7 @@ func (m *Machine) timers() {
 // setWake asks for a Tick when the next thing is due.
 func (m *Machine) setWake() {
 	at := min(m.grants.due(len(m.log.open)), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
-		m.disconnects.scanAt, m.retireAt(), m.releaseAt())
+		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt())
 	if at != never && at != m.wake {
 		m.wake = at
 		m.do(Wake{At: at})

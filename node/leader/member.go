@@ -34,6 +34,9 @@ type member struct {
 	down      bool    // no more grants: its end is proposed or about to be (L4)
 	leaving   bool    // its Leave is proposed
 
+	saidGoodbye bool                        // its agent knows that it is leaving
+	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
+
 	probing bool
 	crash   *sup.Crash // what its guardian said of the end of its process; nil = nothing
 	proof   Instant    // a refusal becomes a proof of death then (P2); 0 = none
@@ -137,6 +140,9 @@ func (m *Machine) received(ev Received) {
 	}
 	if len(f.Reports) > 0 {
 		m.reports(s, f.Reports)
+	}
+	if len(f.Stopped) > 0 {
+		m.stoppedInPlace(s, f.Stopped)
 	}
 	if f.Goodbye != nil {
 		m.goodbye(s, f.Goodbye)

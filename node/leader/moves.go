@@ -84,7 +84,7 @@ func (m *Machine) moveChildren() {
 	for n := range m.st.Nodes() {
 		v := m.know(n)
 		all := n.Status == fsm.MemberDraining || v.leaving
-		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || !m.mayDrain(n) {
+		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || m.skipsMoves(v) || !m.mayDrain(n) {
 			delete(mv.of, n.Name)
 			continue
 		}
@@ -333,6 +333,10 @@ func (m *Machine) stopInPlace(v *member, d *departure) {
 		if len(todo) > 0 {
 			return
 		}
+	}
+	if m.ordersShutdown() {
+		m.beginStopInPlace(v)
+		return
 	}
 	d.told = v.stream.id
 	m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the remaining children are temporary, or no other node can take them"}})

@@ -221,7 +221,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	done := make(chan struct{})
 	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
-		Machine:  leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL)},
+		Machine:  leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true},
 		Clock:    m.cfg.Clock,
 		Wall:     func() int64 { return time.Now().UnixNano() },
 		View:     m.replica.FSM.View,

@@ -85,6 +85,11 @@ func (m *Manager) replace(ctx context.Context, name sup.NodeName) error {
 			return inUse(name, fmt.Sprintf("%s is up and has its data: there is nothing to replace", name))
 		}
 	}
+	var unreleased bool
+	m.replica.FSM.View(func(s *fsm.State) { unreleased = s.NeedsRelease(name) })
+	if unreleased {
+		return fsm.ReleaseRequired(name)
+	}
 	return m.admit(ctx, name)
 }
 

@@ -24,6 +24,9 @@ type HangDetector struct {
 // or in a canceled init (S14a).
 func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *sup.Problem {
 	c := blockingChild(s, cmd)
+	if p := waitsForNode(s, c); p != nil {
+		return p
+	}
 	if c == nil || c.Phase != fsm.Stopping && !(c.Phase == fsm.Placed && c.Hanging) {
 		*d = HangDetector{}
 		return nil
@@ -47,6 +50,24 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Detail: text}
+}
+
+// waitsForNode returns a stop_pending problem if c cannot be stopped because its node is down (K7),
+// unless its replace_after is about to expire.
+func waitsForNode(s *fsm.State, c *fsm.Child) *sup.Problem {
+	if c == nil || !c.Disconnected() || c.Phase != fsm.Stopping {
+		return nil
+	}
+	when := "the node reconnects"
+	if at, expires := c.ReplaceAt(); expires {
+		if time.Duration(at-s.Clock()) < overdueAfter {
+			return nil
+		}
+		when += " or replace_after expires"
+	}
+	return &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node,
+		Detail: fmt.Sprintf("child %s may still be running on node %s, which is down; the request is committed and "+
+			"continues when %s. If the host is dead, run `supnode nodes release %s`", c.Key, c.Node, when, c.Node)}
 }
 
 // Target returns the key that cmd acts on. For a template child, the generated ID is available only

@@ -41,6 +41,8 @@ func IsClientCommand(c fsm.Command) bool {
 		take(&c.SetName) +
 		take(&c.Drain) +
 		take(&c.ForgetNode) +
+		take(&c.ReleaseNode) +
+		take(&c.ShutdownCluster) +
 		take(&c.Rebalance) +
 		take(&c.Upgrade) +
 		take(&c.Set)
@@ -65,7 +67,7 @@ func IsClaim(c fsm.Command) bool {
 
 // RequiredRole returns the role needed to submit c.
 func RequiredRole(c fsm.Command) sup.Role {
-	if c.ForgetNode != nil || c.Upgrade != nil || c.Set != nil {
+	if c.ForgetNode != nil || c.ReleaseNode != nil || c.ShutdownCluster != nil || c.Upgrade != nil || c.Set != nil {
 		return sup.RoleAdmin
 	}
 	return sup.RoleOperator

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func (c *command) releaseNode() *cobra.Command {
+	return &cobra.Command{
+		Use: "release NODE", Short: "Declare a down node's commands dead so that they restart elsewhere",
+		Long: "Commands with on_disconnect: keep wait for their node while it is down. Release the node only\n" +
+			"after making sure that its host is powered off or that supnode is stopped there. Otherwise\n" +
+			"those commands run twice until the node reconnects.",
+		Args: takes("NODE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			release := client.Request{Method: http.MethodPost, Path: []string{"v1", "nodes", args[0], "release"}}
+			return c.show(cmd.Context(), release, func(client.Answer) error {
+				if c.output == "table" {
+					fmt.Fprintf(c.Out, "%s released\n", args[0])
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func (c *command) clusterShutdown() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use: "shutdown --yes", Short: "Stop all children before a planned outage",
+		Long: "Stop every child gracefully, in stop order, and wait until all have stopped. The hosts can then\n" +
+			"be stopped in any order. Children start again when supnode is restarted on the nodes.",
+		Args: takes(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !yes {
+				return usagef("this stops every child in the cluster until supnode is restarted; add --yes to confirm")
+			}
+			cl, err := c.cluster()
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			_, err = cl.Do(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "shutdown"}})
+			if err != nil {
+				return err
+			}
+			return c.awaitShutdown(cmd.Context(), cl)
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all children are to be stopped")
+	return cmd
+}
+
+// awaitShutdown polls the nodes until none is leaving any more.
+func (c *command) awaitShutdown(ctx context.Context, cl *client.Client) error {
+	for shown := 0; ; {
+		var list struct{ Nodes []supervisor.NodeInfo }
+		ans, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: []string{"v1", "nodes"}})
+		if err == nil {
+			err = ans.Into(&list)
+		}
+		if err != nil {
+			return err
+		}
+		var leaving, unreachable []supervisor.NodeName
+		for _, n := range list.Nodes {
+			switch status := fsm.NodeStatus(n.Status); {
+			case status == fsm.MemberUp:
+				return fmt.Errorf("node %s joined during the shutdown and accepts children; run the command again", n.Name)
+			case status == fsm.MemberDraining:
+				leaving = append(leaving, n.Name)
+			case n.ChildCount+len(n.Orphans) > 0:
+				unreachable = append(unreachable, n.Name)
+			}
+		}
+		switch {
+		case len(leaving) == 0 && len(unreachable) > 0:
+			return fmt.Errorf("all reachable children have stopped, but commands with on_disconnect: keep may still be "+
+				"running on %s; stop supnode there", nodeList(unreachable))
+		case len(leaving) == 0:
+			return c.printAnswer(ans, func(client.Answer) error {
+				_, err := fmt.Fprintln(c.Out, "all children have stopped; you can now stop the hosts in any order")
+				return err
+			})
+		case len(leaving) != shown:
+			shown = len(leaving)
+			fmt.Fprintf(c.Err, "waiting for %s\n", nodeList(leaving))
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// warnOfOrphans tells the user if a copy of a stopped child may still be running.
+func (c *command) warnOfOrphans(ans client.Answer) {
+	if nodes := ans.Header.Get("Supnode-Orphans"); nodes != "" {
+		fmt.Fprintf(c.Err, "supnode: warning: a copy may still be running on %s; it stops when the node reconnects\n", nodes)
+	}
+}
+
+func orphans(n supervisor.NodeInfo) (lines [][2]string) {
+	for _, o := range n.Orphans {
+		lines = append(lines, [2]string{"orphan", fmt.Sprintf("%s/%s (may still be running)", o.Supervisor, o.Child)})
+	}
+	return lines
+}
+
+func onDisconnect(ch supervisor.ChildInfo) string {
+	if ch.ReplaceAfter != nil {
+		return fmt.Sprintf("%s, replace after %s", ch.OnDisconnect, ch.ReplaceAfter)
+	}
+	return string(ch.OnDisconnect)
+}

@@ -1,0 +1,137 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// shutdown stops the children that leaving nodes cannot hand over, in stop order across those nodes
+// (P4). The stops are not committed: Left frees the slots, so that groups later restart in order.
+// A new leader repeats the sequence, and agents immediately confirm what has already stopped.
+type shutdown struct {
+	holdUntil Instant // moves of ordered children wait until then for more nodes to leave
+	repeatAt  Instant
+	// awaited has the children that are currently stopping, by top-level supervisor.
+	awaited map[sup.Name]map[sup.Key]bool
+}
+
+// ordersShutdown reports whether all agents support in-place stops.
+func (m *Machine) ordersShutdown() bool { return m.cfg.OrderedShutdown && m.st.Version() >= 3 }
+
+// holdMoves gives nodes that were signalled together time to announce it. Otherwise the first would
+// move its children, out of order, to nodes that are about to leave.
+func (m *Machine) holdMoves() {
+	if m.now >= m.shutdown.holdUntil {
+		m.shutdown.holdUntil = m.now + m.st.Lease().H/5
+	}
+}
+
+// skipsMoves reports whether a leaving node's children must not be moved now.
+func (m *Machine) skipsMoves(v *member) bool {
+	if !m.ordersShutdown() || !v.leaving && !m.st.Node(v.name).Leaving() {
+		return false
+	}
+	if other, silent := m.others(v); !other && !silent || v.stopped != nil {
+		m.beginStopInPlace(v)
+		return true
+	}
+	if !v.saidGoodbye { // it leaves by ShutdownCluster and must be told, or has yet to reach this leader
+		m.shutdown.repeatAt = min(m.shutdown.repeatAt, m.now+m.st.Lease().H)
+	}
+	if m.now < m.shutdown.holdUntil {
+		for c := range m.st.On(v.name) {
+			if m.st.HasStopOrder(c) {
+				m.moves.look(m.shutdown.holdUntil)
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (m *Machine) beginStopInPlace(v *member) {
+	if v.stopped == nil {
+		v.stopped, m.shutdown.repeatAt = map[sup.Key]sup.Incarnation{}, m.now
+	}
+}
+
+// repeatShutdown derives all outstanding orders from the state, every H while nodes are leaving.
+func (m *Machine) repeatShutdown() {
+	s := &m.shutdown
+	if m.now < s.repeatAt {
+		return
+	}
+	s.repeatAt, s.awaited = never, map[sup.Name]map[sup.Key]bool{}
+	for n := range m.st.Nodes() {
+		v := m.know(n)
+		if !n.Leaving() && v.stopped == nil {
+			continue
+		}
+		s.repeatAt = m.now + m.st.Lease().H
+		if v.connected() && !v.saidGoodbye {
+			m.send(v.stream, lease.ToAgent{Shutdown: new(v.session)})
+		}
+		if v.stopped != nil {
+			for c := range m.st.On(n.Name) {
+				s.awaited[treeOf(c.Key)] = nil
+			}
+		}
+	}
+	m.stopNext(slices.Sorted(maps.Keys(s.awaited)))
+}
+
+// stopNext orders the next stops in some trees.
+func (m *Machine) stopNext(trees []sup.Name) {
+	remains := func(c *fsm.Child) bool {
+		v := m.members[c.Node]
+		return v != nil && v.stopped != nil && !v.down && v.session == c.Session && v.stopped[c.Key] != c.Inc
+	}
+	stops := map[sup.NodeName][]lease.Stop{}
+	for _, tree := range trees {
+		awaited := map[sup.Key]bool{}
+		for _, c := range m.st.NextToStop(tree, remains) {
+			awaited[c.Key] = true
+			stops[c.Node] = append(stops[c.Node],
+				lease.Stop{Session: c.Session, Key: c.Key, Inc: c.Inc, Timeout: int64(c.StopTimeout()), InPlace: true})
+		}
+		m.shutdown.awaited[tree] = awaited
+	}
+	for _, n := range slices.Sorted(maps.Keys(stops)) {
+		if v := m.members[n]; v.connected() {
+			for batch := range slices.Chunk(stops[n], lease.MaxBatch) {
+				m.send(v.stream, lease.ToAgent{Stops: batch})
+			}
+		}
+	}
+}
+
+// stoppedInPlace takes an agent's confirmations and continues in the trees that were waiting for them.
+func (m *Machine) stoppedInPlace(s *stream, stopped []lease.Held) {
+	v := m.current(s.node)
+	if v == nil || v.stopped == nil {
+		return
+	}
+	var trees []sup.Name
+	for _, h := range stopped {
+		if c := m.st.Child(h.Key); c == nil || c.Inc != h.Inc || c.Node != v.name {
+			continue
+		}
+		v.stopped[h.Key] = h.Inc
+		if awaited := m.shutdown.awaited[treeOf(h.Key)]; awaited[h.Key] {
+			if delete(awaited, h.Key); len(awaited) == 0 {
+				trees = append(trees, treeOf(h.Key))
+			}
+		}
+	}
+	m.stopNext(trees)
+}
+
+func treeOf(k sup.Key) sup.Name {
+	top, _, _ := strings.Cut(string(k.Supervisor), "/")
+	return sup.Name(top)
+}
