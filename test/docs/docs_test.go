@@ -126,10 +126,11 @@ func TestTheClusterOfTheReadmeRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for name, kind := range map[string]string{"readme.yaml": "yaml", "pool.json": "json"} {
-		block := first(string(text), kind)
+	_, workload, _ := strings.Cut(string(text), "`shop.yaml`")
+	for name, section := range map[string]string{"readme.yaml": string(text), "shop.yaml": workload} {
+		block := first(section, "yaml")
 		if block == "" {
-			t.Fatalf("the README has no %s", kind)
+			t.Fatalf("the README has no %s", name)
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(block), 0o644); err != nil {
 			t.Fatal(err)
@@ -144,14 +145,14 @@ for i in 1 2 3; do
   supnode config check n$i.yaml
 done
 mkdir app
-printf '#!/bin/sh\nexec sleep 1000\n' > app/worker
-chmod +x app/worker
-sed -i "s|/opt/app|$PWD/app|" pool.json
+printf '#!/bin/sh\nexec sleep 1000\n' > app/web
+chmod +x app/web
+sed -i "s|/opt/app|$PWD/app|" shop.yaml
 for i in 1 2 3; do supnode start --config n$i.yaml & done
 until [ "$(supnode nodes list 2> /dev/null | grep -cw up)" = 3 ]; do sleep 0.1; done
-supnode sup start pool.json
-supnode children list pool`)
-	if err != nil || !strings.Contains(printed, "w1  running") {
+supnode apply shop.yaml
+supnode children list shop`)
+	if err != nil || !strings.Contains(printed, "web.3  running") {
 		t.Errorf("%v\n%s", err, printed)
 	}
 }
