@@ -2,7 +2,9 @@ package node
 
 import (
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/behaviors"
+	"github.com/supnode/supnode/node/internal/monitor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -13,8 +15,15 @@ func (n *Node) useBehaviors() {
 		registry = actor.NewRegistry()
 	}
 	n.newCourier()
+	monitors := monitor.New(adapter{n}, n.life, &n.callbacks)
+	log := logbridge.ToSlog(n.log.Named("actors"))
+	if n.cfg.Slog != nil {
+		log = n.cfg.Slog.With("node", string(n.cfg.Name))
+	}
 	r := behaviors.Start(behaviors.Config{
-		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, Monitor: n.monitor, Keep: n.saveActorCheckpoint, Cluster: n, Encode: n.cfg.EncodeMessages,
+		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, ActorLogger: log,
+		Monitor: monitors.Monitor, Observe: monitors.Observe, Passivate: n.passivate,
+		Keep: n.saveActorCheckpoint, Cluster: n, Encode: n.cfg.EncodeMessages,
 		Logger: n.log.Named("actors"),
 	}, n.agent.Sink)
 	n.actors = r.System()

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
@@ -65,7 +67,8 @@ type Config struct {
 
 	Manifests []sup.Spec   // supervisors to create, each once in the cluster's lifetime
 	File      string       // optional source file of Manifests, named in drift warnings
-	Logger    hclog.Logger // nil disables logging
+	Logger    hclog.Logger // logging is disabled if both Logger and Slog are nil
+	Slog      *slog.Logger // takes precedence over Logger
 	Version   string
 
 	// Waits, if set, is called by Start with the reason a server's first start is waiting, and
@@ -151,6 +154,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Exec.Logs.MaxAge == 0 {
 		c.Exec.Logs.MaxAge = guardian.DefaultLogAge
+	}
+	if c.Slog != nil {
+		c.Logger = logbridge.ToHCLog(c.Slog)
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()

@@ -29,17 +29,17 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 	if key == "" {
 		return send(ctx)
 	}
-	return n.deliveries.Once(ctx, delivery.Message{Key: k, Type: in.Type, Value: in.Value, Timeout: timeout}, key, send)
+	return n.deliveries.Once(ctx, delivery.NewMessage(k, in, false, timeout), key, send)
 }
 
 func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (json.RawMessage, error) {
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)), in)
+	reply, err := n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
 	if err != nil && ctx.Err() != nil {
 		return nil, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was canceled before child %s answered: it may have been handled and is not retried", in.Type, k))
 	}
-	return reply, messageProblem(k, in.Type, err, timeout)
+	return reply, messageError(k, in, err, timeout)
 }
 
 // CastChild queues a JSON-encoded message for an actor on any node. If key is set, all casts with
@@ -49,25 +49,50 @@ func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key 
 		return n.cast(ctx, k, in)
 	}
 	send := func(ctx context.Context) (json.RawMessage, error) { return nil, n.cast(ctx, k, in) }
-	_, err := n.deliveries.Once(ctx, delivery.Message{Key: k, Cast: true, Type: in.Type, Value: in.Value}, key, send)
+	_, err := n.deliveries.Once(ctx, delivery.NewMessage(k, in, true, 0), key, send)
 	return err
 }
 
 func (n *Node) cast(ctx context.Context, k sup.Key, in actor.Incoming) error {
 	asking, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	err := n.courier.CastJSON(asking, actor.RefTo(string(k.Supervisor), string(k.Child)), in)
+	err := n.courier.CastJSON(asking, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return messageProblem(k, in.Type, err, 0)
+	return messageError(k, in, err, 0)
 }
 
-// messageProblem converts an actor error to an API problem.
-func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) error {
+// messageError converts the result of a send. Typed clients also get the structured failure.
+func messageError(k sup.Key, in actor.Incoming, err error, timeout time.Duration) error {
 	if err == nil {
 		return nil
 	}
+	p := *messageProblem(k, in.Type, err, timeout)
+	if in.Wire != nil {
+		p.Failure = failureOf(err)
+	}
+	return &p
+}
+
+func failureOf(err error) *sup.MessageFailure {
+	f := &sup.MessageFailure{Kind: sup.FailedDelivery, Errors: actor.ErrorNames(err)}
+	if e, ok := errors.AsType[*actor.HandlerError](err); ok {
+		f.Kind, f.Node, f.Message = sup.FailedHandler, sup.NodeName(e.Node), e.Text
+	} else if e, ok := errors.AsType[*actor.PanicError](err); ok {
+		f.Kind, f.Message = sup.FailedPanic, e.Value
+	} else if e, ok := errors.AsType[*actor.MessageError](err); ok {
+		f.Kind, f.Node, f.Message = sup.FailedRequest, sup.NodeName(e.Node), e.Err.Error()
+		if e.Answer {
+			f.Kind = sup.FailedReply
+		}
+	}
+	f.Message = fsm.KeptText(f.Message) // it may be stored under an idempotency key
+	return f
+}
+
+// messageProblem converts an actor error to an API problem.
+func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) *sup.Problem {
 	p := &sup.Problem{Code: sup.CodeCallFailed, Supervisor: k.Supervisor, Child: k.Child, Detail: err.Error()}
 	var known *sup.Problem
 	var wrong *actor.MessageError
@@ -151,6 +176,10 @@ type Place struct {
 	Node        sup.NodeName `json:"node,omitempty"`        // set while running
 	Addr        string       `json:"addr,omitempty"`        // RPC address of Node
 	Incarnation uint64       `json:"incarnation,omitempty"` // set while running
+	// Assigned is the incarnation that is starting or stopping on Node.
+	Assigned uint64 `json:"assigned,omitempty" since:"3"`
+	// OnDemand means that a message activates the child if it is passive.
+	OnDemand bool `json:"on_demand,omitempty" since:"3"`
 }
 
 // String returns the status, with the reason if the child is pending.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/node/internal/request"
 )
 
@@ -15,21 +16,17 @@ const MaxRequest = request.MaxSize
 // maxAsker bounds the length of a requester's name, in bytes.
 const maxAsker = 128
 
-type idempotencyKeyKey struct{}
-
 // WithIdempotencyKey attaches an idempotency key to ctx. Retries with the same key take effect
 // once, on any node and across restarts of the caller. Use each key for only one request.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
-	return context.WithValue(ctx, idempotencyKeyKey{}, key)
+	return reqctx.WithIdempotencyKey(ctx, key)
 }
-
-type atOnceKey struct{}
 
 // AtOnce makes stop, terminate and restart requests made with ctx kill children immediately,
 // including those that are already stopping.
-func AtOnce(ctx context.Context) context.Context { return context.WithValue(ctx, atOnceKey{}, true) }
+func AtOnce(ctx context.Context) context.Context { return reqctx.WithAtOnce(ctx) }
 
-func atOnce(ctx context.Context) bool { return ctx.Value(atOnceKey{}) != nil }
+func atOnce(ctx context.Context) bool { return reqctx.AtOnce(ctx) }
 
 type askerKey struct{}
 
@@ -38,10 +35,7 @@ func WithAsker(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, askerKey{}, strings.ToValidUTF8(name[:min(len(name), maxAsker)], ""))
 }
 
-func idempotencyKey(ctx context.Context) string {
-	key, _ := ctx.Value(idempotencyKeyKey{}).(string)
-	return key
-}
+func idempotencyKey(ctx context.Context) string { return reqctx.IdempotencyKey(ctx) }
 
 // DefaultLeaderTimeout is how long a request waits for a leader when its context does not say otherwise.
 const DefaultLeaderTimeout = request.DefaultLeaderTimeout

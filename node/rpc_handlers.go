@@ -64,6 +64,9 @@ func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.E
 	if err := n.authorize(ctx, from, request.RequiredRole(req.Command)); err != nil {
 		return err
 	}
+	if p := req.Command.Passivate; p != nil { // as with checkpoints, a node speaks only for its own children
+		return n.authorizeCheckpoints(ctx, from, []fsm.Checkpoint{{Key: p.Key, Inc: p.Inc}})
+	}
 	_, err := request.Prepare(req.Command)
 	return err
 }

@@ -68,7 +68,7 @@ func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Handle{at, name}, nil
+	return newHandle(at, name), nil
 }
 
 // Find returns a handle to an existing supervisor, including a stopped one whose record is retained
@@ -78,7 +78,7 @@ func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
 	if _, err := at.Supervisor(ctx, name); err != nil {
 		return nil, err
 	}
-	return &Handle{at, name}, nil
+	return newHandle(at, name), nil
 }
 
 // Apply updates the supervisor to match o and returns the changes. It starts new children, stops

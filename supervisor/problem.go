@@ -77,6 +77,8 @@ type Problem struct {
 	Bound       int64        `json:"bound,omitempty" cbor:"13,keyasint,omitempty"`
 	Name        string       `json:"name,omitempty" cbor:"14,keyasint,omitempty"`     // a global name
 	Selector    string       `json:"selector,omitempty" cbor:"15,keyasint,omitempty"` // a custom selector
+	// Failure is set for messages from a typed client.
+	Failure *MessageFailure `json:"failure,omitempty" cbor:"150,keyasint,omitempty" since:"3,optional"`
 
 	// MayCommit is set with no_leader if a leader received the write before contact was lost, so
 	// it may still take effect. Retry with the same idempotency key to get the outcome.

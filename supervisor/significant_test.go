@@ -28,6 +28,11 @@ func TestS39SignificantWithoutAutoShutdownIsWarnedOf(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	s.AutoShutdown = AllSignificant
+	want = []string{`exits of significant child "a" will not trigger auto_shutdown because it is permanent; set restart: transient or temporary`}
+	if got := s.Warnings(); !slices.Equal(got, want) {
+		t.Errorf("%q", got)
+	}
+	s.Children[0].Restart = Transient
 	if got := s.Warnings(); len(got) != 0 {
 		t.Errorf("%q", got)
 	}

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/wire"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
@@ -84,6 +86,22 @@ type Message struct {
 	Type    string        `cbor:"3,keyasint"`
 	Value   []byte        `cbor:"4,keyasint"`
 	Timeout time.Duration `cbor:"5,keyasint"`
+	// Omitted when zero, so that older nodes compute the same hash for JSON messages.
+	Wire   bool              `cbor:"6,keyasint,omitempty"`
+	Pinned actor.Incarnation `cbor:"7,keyasint,omitempty"`
+}
+
+// NewMessage returns the identity of a call or cast.
+func NewMessage(k sup.Key, in actor.Incoming, cast bool, timeout time.Duration) Message {
+	m := Message{Key: k, Cast: cast, Type: in.Type, Value: in.Value, Timeout: timeout, Pinned: in.Incarnation}
+	if in.Wire != nil {
+		// A typed client's retry has less time left, and may encode maps in another order.
+		m.Wire, m.Timeout, m.Value = true, 0, in.Wire
+		if sorted, err := wire.JSON(in.Wire); err == nil {
+			m.Value = sorted
+		}
+	}
+	return m
 }
 
 // claimCommand returns the command that claims key for this node.

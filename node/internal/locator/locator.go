@@ -26,8 +26,8 @@ const (
 	// deadlineMargin ends the leader search early, so that the caller sees no_leader, not a timeout.
 	deadlineMargin = 5 * time.Millisecond
 	minPoll        = 10 * time.Millisecond
-	// MaxPoll is the longest pause between an agent's queries about a child.
-	MaxPoll = 250 * time.Millisecond
+	// maxPoll is the longest pause between an agent's queries about a child.
+	maxPoll = 250 * time.Millisecond
 )
 
 // Node is the local node.
@@ -38,6 +38,8 @@ type Node interface {
 	StateRevision() uint64
 	// ReadPlace queries the leader, or any server if stale is set, and returns the index it read at.
 	ReadPlace(ctx context.Context, k sup.Key, stale bool) (Place, uint64, error)
+	// Activate starts a passive child and waits until it runs.
+	Activate(ctx context.Context, k sup.Key) (index uint64, err error)
 }
 
 // Locator implements courier.Directory. Servers read their replica; agents query and cache.
@@ -87,7 +89,10 @@ func (l *Locator) route(p Place) courier.Place {
 	if addr == "" {
 		addr = p.Addr
 	}
-	return courier.Place{Node: p.Node, Addr: addr, Incarnation: actor.Incarnation(p.Incarnation)}
+	return courier.Place{
+		Node: p.Node, Addr: addr, Incarnation: actor.Incarnation(max(p.Incarnation, p.Assigned)),
+		Transitional: p.Assigned != 0, OnDemand: p.OnDemand,
+	}
 }
 
 // Missed implements courier.Directory.
@@ -106,7 +111,7 @@ func (l *Locator) Ask(ctx context.Context, k actor.Key) (courier.Place, error) {
 	case err != nil:
 		return courier.Place{}, err
 	case !p.runs():
-		return courier.Place{}, fmt.Errorf("%w: it is %s", actor.ErrGone, p)
+		return l.route(p), fmt.Errorf("%w: it is %s", actor.ErrGone, p)
 	}
 	return l.route(p), nil
 }
@@ -181,6 +186,15 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 			if ctx.Err() == nil {
 				continue
 			}
+		case p.Status == sup.StatusPassive:
+			index, err := l.activate(ctx, k)
+			if err == nil {
+				err = server.FSM.WaitIndex(ctx, index)
+			}
+			if err != nil {
+				return courier.Place{}, false, err
+			}
+			continue
 		case p.runs() && actor.Incarnation(p.Incarnation) > not:
 			return l.route(p), true, nil
 		}
@@ -200,11 +214,25 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 	}
 }
 
+// activate starts a passive child and returns the log index from which it is no longer passive.
+func (l *Locator) activate(ctx context.Context, k actor.Key) (uint64, error) {
+	index, err := l.node.Activate(ctx, sup.KeyOf(k))
+	return index, actorError(err)
+}
+
 // poll is Find on a node without a replica.
 func (l *Locator) poll(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (courier.Place, bool, error) {
 	stale := false // ask the leader first, so that "not found" is reliable
-	for pause := minPoll; ; pause = min(2*pause, MaxPoll) {
+	for pause := minPoll; ; pause = min(2*pause, maxPoll) {
 		p, err := l.read(ctx, k, stale)
+		if err != nil && stale { // the server may be lagging
+			p, err = l.read(ctx, k, false)
+		}
+		if err == nil && p.Status == sup.StatusPassive {
+			if _, err = l.activate(ctx, k); err == nil {
+				p, err = l.read(ctx, k, false)
+			}
+		}
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return courier.Place{}, false, err

@@ -2,6 +2,7 @@ package locator
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -14,6 +15,8 @@ type Place struct {
 	Node        sup.NodeName
 	Addr        string
 	Incarnation uint64 // zero unless the child is running
+	Assigned    uint64 // the incarnation that is starting or stopping
+	OnDemand    bool
 }
 
 func (p Place) runs() bool { return p.Incarnation != 0 }
@@ -29,6 +32,8 @@ func (p Place) String() string {
 func Lookup(s *fsm.State, k sup.Key) (Place, error) {
 	c := s.Child(k)
 	switch {
+	case c == nil && returnsWithSubtree(s, k):
+		return Place{Status: sup.StatusRestarting}, nil
 	case c == nil:
 		return Place{}, s.NoChild(k)
 	case c.IsSupervisor():
@@ -38,12 +43,45 @@ func Lookup(s *fsm.State, k sup.Key) (Place, error) {
 		return Place{}, &sup.Problem{Code: sup.CodeNotAnActor, Supervisor: k.Supervisor, Child: k.Child,
 			Detail: fmt.Sprintf("child %s is a command (behavior %s) and cannot receive messages", k, sup.ExecBehavior)}
 	}
-	p := Place{Status: c.Status(s.Clock()), Reason: c.PendingReason}
-	if c.Phase == fsm.Running {
-		p.Node, p.Incarnation = c.Node, c.Inc.Token()
+	p := Place{Status: c.Status(s.Clock()), Reason: c.PendingReason, OnDemand: c.OnDemand}
+	if c.Phase != fsm.Unplaced {
+		if p.Node = c.Node; c.Phase == fsm.Running {
+			p.Incarnation = c.Inc.Token()
+		} else {
+			p.Assigned = c.Inc.Token()
+		}
 		if l := s.Node(c.Node); l != nil {
 			p.Addr = l.Addr
 		}
 	}
 	return p, nil
+}
+
+// returnsWithSubtree reports whether a child has no record only because a sub-supervisor above it
+// is restarting. Calls wait for such a child as they do for any other restart.
+func returnsWithSubtree(s *fsm.State, k sup.Key) bool {
+	var path []sup.ChildID
+	for s.Child(k) == nil {
+		parent, nested := k.Supervisor.Parent()
+		if rec := s.Supervisor(k.Supervisor); !nested || rec != nil && rec.Status == sup.StatusRunning {
+			return false
+		}
+		path, k = append(path, k.Child), parent
+	}
+	ancestor := s.Child(k)
+	if status := ancestor.Status(s.Clock()); status == sup.StatusStopped || status == sup.StatusExited {
+		return false
+	}
+	spec := ancestor.Spec
+	for _, id := range slices.Backward(path) {
+		if spec.Supervisor == nil {
+			return false
+		}
+		i := slices.IndexFunc(spec.Supervisor.Children, func(c sup.ChildSpec) bool { return c.ID == id })
+		if i < 0 {
+			return false
+		}
+		spec = &spec.Supervisor.Children[i]
+	}
+	return true
 }

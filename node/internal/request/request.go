@@ -38,6 +38,8 @@ func IsClientCommand(c fsm.Command) bool {
 		take(&c.StopChild) +
 		take(&c.RestartChild) +
 		take(&c.TerminateChild) +
+		take(&c.Activate) +
+		take(&c.Passivate) +
 		take(&c.SetName) +
 		take(&c.Drain) +
 		take(&c.ForgetNode) +
@@ -70,6 +72,9 @@ func RequiredRole(c fsm.Command) sup.Role {
 	if c.ForgetNode != nil || c.ReleaseNode != nil || c.ShutdownCluster != nil || c.Upgrade != nil || c.Set != nil {
 		return sup.RoleAdmin
 	}
+	if c.Passivate != nil || c.Activate != nil && !c.Activate.Create {
+		return sup.RoleViewer // part of running and messaging actors, which every node may do
+	}
 	return sup.RoleOperator
 }
 
@@ -91,11 +96,13 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		start.Spec, errs = &spec, spec.Validate()
 		cmd.StartChild = &start
 	case cmd.StartChild != nil:
-		args := make([]json.RawMessage, len(cmd.StartChild.Args))
-		for i, a := range cmd.StartChild.Args {
-			args[i] = a
+		errs = validateArgs(cmd.StartChild.Args)
+	case cmd.Activate != nil:
+		errs = validateArgs(cmd.Activate.Args)
+		if id := cmd.Activate.Key.Child; !id.Valid() {
+			errs = append(errs, sup.FieldError{Location: "id", Message: fmt.Sprintf(
+				"invalid child ID %.140q: use 1 to %d letters, digits, _, - and non-leading dots", id, sup.MaxChildID)})
 		}
-		errs = sup.ValidateArgs(args)
 	case cmd.SetName != nil:
 		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
 			errs = []sup.FieldError{{Location: "name", Message: why}}
@@ -183,4 +190,12 @@ func CheckKey(key string) error {
 // effect.
 func OutcomeUnknown(k sup.Key, detail string) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeOutcomeUnknown, Supervisor: k.Supervisor, Child: k.Child, Detail: detail}
+}
+
+func validateArgs(raw [][]byte) []sup.FieldError {
+	args := make([]json.RawMessage, len(raw))
+	for i, a := range raw {
+		args[i] = a
+	}
+	return sup.ValidateArgs(args)
 }

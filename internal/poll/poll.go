@@ -1,0 +1,23 @@
+// Package poll waits for conditions that have no notification.
+package poll
+
+import (
+	"context"
+	"time"
+)
+
+const minInterval, maxInterval = 5 * time.Millisecond, 250 * time.Millisecond
+
+// Until calls check, with exponential backoff, until it reports true or fails, or ctx is done.
+func Until(ctx context.Context, check func() (bool, error)) error {
+	for pause := minInterval; ; pause = min(2*pause, maxInterval) {
+		if done, err := check(); done || err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
+	}
+}
