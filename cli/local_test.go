@@ -80,7 +80,7 @@ func TestCertificatesThatEndSoonAreToldAndRenewed(t *testing.T) {
 
 func TestNodeAdoptRefusesWhatIsNoDataDir(t *testing.T) {
 	t.Parallel()
-	if status, _, errs := run(t, "node adopt "+t.TempDir(), ""); status != 1 || !strings.Contains(errs, "no data directory") {
+	if status, _, errs := run(t, "node adopt "+t.TempDir(), ""); status != 1 || !strings.Contains(errs, "not a node's data directory") {
 		t.Errorf("status %d, %q", status, errs)
 	}
 }

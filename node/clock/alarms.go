@@ -2,18 +2,18 @@ package clock
 
 import "container/heap"
 
-// alarm rings once.
+// alarm fires once.
 type alarm struct {
 	at    int64
-	rang  chan struct{} // buffered
+	fired chan struct{} // buffered
 	index int           // in the heap; -1 = not in it
 }
 
-// alarms is those that have not rung, the earliest first.
+// alarms holds the pending alarms, earliest first.
 type alarms struct{ heap alarmHeap }
 
 func (s *alarms) add(at int64) *alarm {
-	a := &alarm{at: at, rang: make(chan struct{}, 1)}
+	a := &alarm{at: at, fired: make(chan struct{}, 1)}
 	heap.Push(&s.heap, a)
 	return a
 }
@@ -24,10 +24,10 @@ func (s *alarms) remove(a *alarm) {
 	}
 }
 
-// ring rings every alarm that is due.
-func (s *alarms) ring(now int64) {
+// fire fires every alarm that is due.
+func (s *alarms) fire(now int64) {
 	for len(s.heap) > 0 && s.heap[0].at <= now {
-		heap.Pop(&s.heap).(*alarm).rang <- struct{}{}
+		heap.Pop(&s.heap).(*alarm).fired <- struct{}{}
 	}
 }
 

@@ -4,8 +4,7 @@ import (
 	"sync"
 )
 
-// BootClock is CLOCK_BOOTTIME. All its alarms share one timer of the kernel's, which rings on resume when its instant passed
-// while the host slept.
+// BootClock is a Clock backed by CLOCK_BOOTTIME. Its alarms share one kernel timer.
 type BootClock struct {
 	timer *bootTimer
 	done  chan struct{}
@@ -27,7 +26,7 @@ func Boot() (*BootClock, error) {
 	return c, nil
 }
 
-// Close stops the clock's goroutine and waits for it. Alarms that have not rung never will; Now goes on working.
+// Close stops the clock's goroutine. Pending alarms never fire, but Now still works.
 func (c *BootClock) Close() error {
 	c.mu.Lock()
 	c.closed = true
@@ -46,17 +45,17 @@ func (c *BootClock) After(at int64) (<-chan struct{}, func()) {
 	defer c.mu.Unlock()
 	a := c.alarms.add(at)
 	c.arm()
-	return a.rang, func() {
+	return a.fired, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.alarms.remove(a)
 	}
 }
 
-// arm rings what is due and sets the timer to the earliest alarm. An alarm that was removed leaves it set too early:
-// it then rings for nobody and is set again.
+// arm fires due alarms and sets the timer to the next one. A removed alarm causes a harmless early
+// wakeup.
 func (c *BootClock) arm() {
-	c.alarms.ring(c.Now())
+	c.alarms.fire(c.Now())
 	at, ok := c.alarms.next()
 	if !ok || c.closed || c.armed == at {
 		return

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lookEvery bounds how late an alarm rings after the host has slept: Go's own timers stand still meanwhile.
-const lookEvery = 100 * time.Millisecond
+// pollInterval bounds how late an alarm fires after suspend, during which Go timers stop.
+const pollInterval = 100 * time.Millisecond
 
-// bootTimer looks at the clock now and then.
+// bootTimer polls the clock.
 type bootTimer struct {
 	mu     sync.Mutex // guards at and closed
 	at     int64      // 0 = not set
@@ -20,7 +20,7 @@ type bootTimer struct {
 
 func newBootTimer() (*bootTimer, error) { return &bootTimer{change: make(chan struct{}, 1)}, nil }
 
-// set has the timer ring at an instant.
+// set sets the deadline.
 func (t *bootTimer) set(at int64) { t.alter(func() { t.at = at }) }
 
 func (t *bootTimer) close() error {
@@ -38,36 +38,36 @@ func (t *bootTimer) alter(f func()) {
 	}
 }
 
-// wait waits until the timer rings; false = it was closed.
+// wait returns true when the timer fires and false when it is closed.
 func (t *bootTimer) wait() bool {
 	for {
 		t.mu.Lock()
 		at, closed := t.at, t.closed
 		left := time.Duration(at - sinceBoot())
-		rings := at != 0 && left <= 0
-		if rings {
+		due := at != 0 && left <= 0
+		if due {
 			t.at = 0
 		}
 		t.mu.Unlock()
 		switch {
 		case closed:
 			return false
-		case rings:
+		case due:
 			return true
 		case at == 0:
 			<-t.change
 			continue
 		}
-		look := time.NewTimer(min(left, lookEvery))
+		poll := time.NewTimer(min(left, pollInterval))
 		select {
 		case <-t.change:
-		case <-look.C:
+		case <-poll.C:
 		}
-		look.Stop()
+		poll.Stop()
 	}
 }
 
-// sinceBoot reads the clock that goes on while a Mac sleeps.
+// sinceBoot reads CLOCK_MONOTONIC, which advances during sleep on macOS.
 func sinceBoot() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {

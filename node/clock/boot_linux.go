@@ -22,7 +22,7 @@ func newBootTimer() (*bootTimer, error) {
 	return &bootTimer{fd: fd, file: os.NewFile(uintptr(fd), "timerfd")}, nil
 }
 
-// set has the timer ring at an instant.
+// set sets the deadline.
 func (t *bootTimer) set(at int64) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(at)}
 	if err := unix.TimerfdSettime(t.fd, unix.TFD_TIMER_ABSTIME, &spec, nil); err != nil {
@@ -30,7 +30,7 @@ func (t *bootTimer) set(at int64) {
 	}
 }
 
-// wait waits until the timer rings; false = it was closed.
+// wait returns true when the timer fires and false when it is closed.
 func (t *bootTimer) wait() bool {
 	var ticks [8]byte
 	for {

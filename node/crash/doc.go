@@ -1,10 +1,11 @@
-// Package crash finds out whose code ended a node's process.
+// Package crash identifies the child that crashed a node's process. It is an implementation detail of
+// package node.
 //
-// A panic in a goroutine that a behavior started by itself, and Go's fatal errors, end the whole process; nothing in it can
-// prevent or report that. But the runtime writes what happened, and the labels of the goroutine that it happened to, which
-// package actor gives to all that runs for a child. [Record] has that written to a file, and reads the one that the former process
-// left. A process that the kernel kills for want of memory writes nothing: its guardian does, with [Note].
+// A fatal runtime error, or a panic in a goroutine started by a behavior, cannot be recovered. The
+// runtime's crash output includes the goroutine labels that package actor sets for each child.
+// [Record] directs that output to a file and reads the file of the previous process. After an OOM
+// kill, the guardian writes the file with [Note].
 //
-// The file is the node's own, but what the runtime writes to is one for the whole process: where several nodes run in one, the last
-// that started has it, and a program that calls debug.SetCrashOutput itself takes it over.
+// The crash output is process-wide: the last node to start, or any later call of
+// debug.SetCrashOutput, takes it over.
 package crash

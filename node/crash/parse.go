@@ -10,12 +10,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxWhy bounds what is kept of a panic, in bytes.
+// maxWhy bounds the recorded panic message, in bytes.
 const maxWhy = 256
 
-// parse reads what the runtime wrote, or [Note]; nil when nothing that ran in the process was the cause. The first goroutine in it is
-// the one that it happened to. A panic comes with its value, in lines that are indented from the second on; other fatal errors have
-// been told on stderr alone.
+// parse parses the output of the runtime or of [Note]. It returns nil if the cause was external.
+// The first goroutine is the one that crashed. Only panics include a message; other fatal errors
+// print theirs to stderr.
 func parse(text string) *sup.Crash {
 	x := new(sup.Crash)
 	if json.Unmarshal([]byte(text), x) == nil {
@@ -25,7 +25,7 @@ func parse(text string) *sup.Crash {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
 		switch {
-		case strings.HasPrefix(line, "SIGQUIT: "), strings.HasPrefix(line, "SIGABRT: "): // somebody wants to see its goroutines
+		case strings.HasPrefix(line, "SIGQUIT: "), strings.HasPrefix(line, "SIGABRT: "): // a requested goroutine dump
 			return nil
 		case x.Why == "" && strings.HasPrefix(line, "panic: "):
 			x.Why = clip(line)
@@ -42,7 +42,7 @@ func parse(text string) *sup.Crash {
 	return x
 }
 
-// attribute says whose code it was by the labels of a goroutine: "key": "value", "key": "value"}]:
+// attribute sets the child from goroutine labels of the form "key": "value", "key": "value"}]:
 func attribute(x *sup.Crash, labels string) {
 	values := map[string]string{}
 	for {

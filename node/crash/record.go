@@ -15,23 +15,23 @@ import (
 // maxRead bounds what is read of a file.
 const maxRead = 64 << 10
 
-// Record has the runtime write to a file how this process ends, should it end by what it runs, and says how the one before did;
-// nil = otherwise. The caller closes the file when the node ends.
-func Record(path string) (file *os.File, former *sup.Crash, err error) {
+// Record directs the runtime's crash output to path and returns the crash of the previous process,
+// if any. The caller closes the file at shutdown.
+func Record(path string) (file *os.File, previous *sup.Crash, err error) {
 	file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o640)
 	if err != nil {
-		return nil, nil, fmt.Errorf("what ends the process cannot be recorded: %w", err)
+		return nil, nil, fmt.Errorf("set up crash recording: %w", err)
 	}
-	former = Read(file)
+	previous = Read(file)
 	showLabels()
 	if err = file.Truncate(0); err == nil {
 		err = debug.SetCrashOutput(file, debug.CrashOptions{})
 	}
 	if err != nil {
 		file.Close()
-		return nil, former, fmt.Errorf("what ends the process cannot be recorded: %w", err)
+		return nil, previous, fmt.Errorf("set up crash recording: %w", err)
 	}
-	return file, former, nil
+	return file, previous, nil
 }
 
 // Read reads a file that [Record] made.
@@ -41,7 +41,7 @@ func Read(file io.ReaderAt) *sup.Crash {
 	return parse(string(text[:n]))
 }
 
-// Note writes into a file of [Record] how a process ended that could not say so.
+// Note records a crash on behalf of a process that could not write it.
 func Note(file io.Writer, x *sup.Crash) error {
 	text, err := json.Marshal(x)
 	if err == nil {
@@ -55,10 +55,10 @@ const (
 	withLabels = "tracebacklabels=1"
 )
 
-// own is the environment's GODEBUG as this process was given it.
+// own returns the original value of GODEBUG.
 var own = sync.OnceValues(func() (string, bool) { return os.LookupEnv(setting) })
 
-// showLabels has the runtime write the labels of goroutines. It looks at its environment again whenever that changes.
+// showLabels adds goroutine labels to tracebacks. The runtime rereads GODEBUG when it changes.
 func showLabels() {
 	given, _ := own()
 	if !strings.Contains(given, "tracebacklabels=") {
@@ -66,7 +66,7 @@ func showLabels() {
 	}
 }
 
-// Environ is os.Environ without what this package changed: for what the process starts.
+// Environ returns os.Environ with the original GODEBUG, for child processes.
 func Environ() []string {
 	given, there := own()
 	env := os.Environ()

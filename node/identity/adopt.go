@@ -13,16 +13,16 @@ import (
 // adoptWait is how long Adopt waits for the lock.
 const adoptWait = time.Second
 
-// Adopted is what a directory that was adopted is.
+// Adopted describes an adopted directory.
 type Adopted struct {
 	Name    sup.NodeName
 	ID      string
 	Cluster string // empty when it had not joined one
 }
 
-// Adopt makes a copied or moved data directory the node's own (`supnode node adopt`). It is for whoever knows that the
-// original will never be started again, and that the copy is the original's last state: an older one has forgotten votes and
-// entries that the node had acknowledged. Adopting a directory that is in its place changes nothing.
+// Adopt accepts a copied or moved data directory as the original (`supnode node adopt`). The
+// original must never be started again, and the copy must be its latest state. Adopting a directory
+// that has not moved does nothing.
 func Adopt(dir string) (Adopted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -34,7 +34,7 @@ func Adopt(dir string) (Adopted, error) {
 		return Adopted{}, err
 	}
 	if !there {
-		return Adopted{}, fmt.Errorf("%s is no data directory of a node: there is no %s in it", dir, File)
+		return Adopted{}, fmt.Errorf("%s is not a node's data directory: it has no %s", dir, File)
 	}
 	db, err := lock(context.Background(), dir, adoptWait)
 	if err != nil {
@@ -48,7 +48,7 @@ func Adopt(dir string) (Adopted, error) {
 		case !found:
 			return rec, fmt.Errorf("%s has no identity in it: there is nothing to adopt", path)
 		}
-		if rec.place, err = locate(path); err != nil {
+		if rec.location, err = locate(path); err != nil {
 			return rec, err
 		}
 		return rec, save(db, rec)

@@ -1,7 +1,7 @@
 package identity
 
-// fileSystem is what tells the file system of a file from all others, now and after a reboot; it is not known here.
+// fileSystem is not implemented on macOS.
 func fileSystem(string) string { return "" }
 
-// disk names a block device by what stays when its number changes; it is not known here.
+// disk is not implemented on macOS.
 func disk(uint64) string { return "" }

@@ -9,10 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fileSystem is what tells the file system of a file from all others, now and after a reboot; empty where the kernel says
-// nothing that lasts. f_fsid is made of the file system's UUID (ext4; btrfs adds the subvolume, so a snapshot is another one) or of
-// the device's number, which fits in its first half and says nothing. There the file's handle counts: NFS servers find a file by it after a
-// reboot, and it has the inode's generation, drawn at random.
+// fileSystem returns an identifier of path's file system that survives reboots, or "". On ext4 and
+// btrfs, f_fsid derives from the UUID (and subvolume). Elsewhere it is only the device number, so
+// the file handle, which contains a random inode generation, is used instead.
 func fileSystem(path string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(path, &st) != nil {
@@ -33,8 +32,9 @@ func fileSystem(path string) string {
 // sysDevices is where the kernel describes block devices by number.
 var sysDevices = "/sys/dev/block"
 
-// disk names a block device by what stays when its number changes: the file of a loop device, the volume's UUID, the hardware's
-// serial number, else where it is plugged in. File systems without one device (btrfs, NFS, overlay) have none: theirs is "none".
+// disk returns an identifier of a block device that survives renumbering: its backing file, UUID,
+// serial number or bus path. It returns "none" for file systems without a single device, such as
+// btrfs, NFS and overlay.
 func disk(device uint64) string {
 	if unix.Major(device) == 0 {
 		return "none"

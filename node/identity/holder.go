@@ -17,10 +17,10 @@ type Holder struct {
 	Command string
 }
 
-// InUseError says that another process is this node.
+// InUseError means that another process has locked the data directory.
 type InUseError struct {
 	Dir     string
-	Holders []Holder // as far as this process may see them
+	Holders []Holder // those visible to this process
 	waited  time.Duration
 }
 
@@ -30,7 +30,7 @@ func (e *InUseError) Error() string {
 		var all []string
 		for _, h := range e.Holders {
 			if h.PID == os.Getpid() {
-				all = append(all, "this very process")
+				all = append(all, "this process")
 				continue
 			}
 			all = append(all, fmt.Sprintf("process %d (%s)", h.PID, h.Command))
@@ -39,9 +39,9 @@ func (e *InUseError) Error() string {
 	}
 	still := ""
 	if waited := e.waited.Round(time.Second); waited > 0 {
-		still = fmt.Sprintf(", after %v still", waited)
+		still = fmt.Sprintf(" (waited %v)", waited)
 	}
-	return fmt.Sprintf("the data directory %s is in use by %s%s: a data directory serves one node; stop that one, or give this node a node.data_dir of its own",
+	return fmt.Sprintf("the data directory %s is in use by %s%s: stop that node, or use a different node.data_dir",
 		e.Dir, who, still)
 }
 

@@ -21,17 +21,17 @@ const (
 	File = "state.db"
 	// RaftDir is where the Raft stores are in the data directory.
 	RaftDir = "raft"
-	// DefaultWait is how long Open waits for a former process to end.
+	// DefaultWait is how long Open waits for a previous process to exit.
 	DefaultWait = 10 * time.Second
-	// lockLook is how often it looks, while it waits, whether it is still to.
-	lockLook = 100 * time.Millisecond
+	// lockPoll is how often Open checks for cancellation while waiting.
+	lockPoll = 100 * time.Millisecond
 )
 
-// Options are what Open needs.
+// Options configures Open.
 type Options struct {
 	Dir  string       // created 0700
-	Name sup.NodeName // refused when the directory is another node's; empty = whose it is, and a new one is refused
-	// Wait is how long to wait for the lock: the former process of the node may be ending still. 0 = DefaultWait, <0 = not at all.
+	Name sup.NodeName // must match the directory; if empty, any existing identity is accepted
+	// Wait bounds the wait for the lock. Zero means DefaultWait; a negative value does not wait.
 	Wait time.Duration
 }
 
@@ -44,8 +44,7 @@ type Identity struct {
 	rec record
 }
 
-// Open locks the data directory and checks that it is this node's; ctx bounds the wait for the lock, too. Its errors say what
-// to do.
+// Open locks the data directory and verifies that it belongs to this node.
 func Open(ctx context.Context, o Options) (*Identity, error) {
 	if o.Wait == 0 {
 		o.Wait = DefaultWait
@@ -71,9 +70,10 @@ func Open(ctx context.Context, o Options) (*Identity, error) {
 	return i, nil
 }
 
-// Empty reports whether a directory is no node's yet, and changes nothing. One that has lost its identity is refused.
+// Empty reports whether dir has no identity yet. It returns an error if dir has a Raft log but no
+// identity.
 func Empty(dir string) (bool, error) {
-	// The log first: it is made after state.db, so a log without state.db is no start that is under way.
+	// Check the log first: a concurrent start creates it after state.db.
 	logThere, err := exists(store.Path(filepath.Join(dir, RaftDir)))
 	if err != nil {
 		return false, err
@@ -85,7 +85,7 @@ func Empty(dir string) (bool, error) {
 	return !stateThere, err
 }
 
-// admit reads the record, or makes it in a new directory, and checks it.
+// admit loads and verifies the record, or creates it in a new directory.
 func (i *Identity) admit(name sup.NodeName) error {
 	here, err := locate(filepath.Join(i.dir, File))
 	if err != nil {
@@ -104,30 +104,30 @@ func (i *Identity) admit(name sup.NodeName) error {
 	case !found && logThere:
 		return lostState(i.dir)
 	case !found && name == "":
-		return fmt.Errorf("%s is no data directory of a node: nothing is recorded in it", i.dir)
+		return fmt.Errorf("%s is not a node's data directory: it has no identity", i.dir)
 	case !found:
-		i.rec = record{ID: uuid.NewString(), Name: name, place: here}
+		i.rec = record{ID: uuid.NewString(), Name: name, location: here}
 		return i.create()
 	case name != "" && rec.Name != name:
-		return fmt.Errorf("the data directory %s is node %s's, not %s's: name that node, or give %s a node.data_dir of its own", i.dir, rec.Name, name, name)
-	case !rec.place.same(here):
-		return &CopiedError{Dir: i.dir, Node: rec.Name, made: rec.place, here: here}
+		return fmt.Errorf("the data directory %s belongs to node %s, not %s: correct node.name, or use a different node.data_dir for %s", i.dir, rec.Name, name, name)
+	case !rec.location.same(here):
+		return &CopiedError{Dir: i.dir, Node: rec.Name, made: rec.location, here: here}
 	case rec.Raft && !logThere:
-		return fmt.Errorf("%s is gone and node %s had it: it held the node's votes, and without them the node could vote twice in one term. "+
-			"Put the file back if it was moved; else %s", logPath, name, store.Anew)
+		return fmt.Errorf("%s is missing: without its recorded votes, node %s could vote twice in one term. "+
+			"Put the file back if it was moved; otherwise %s", logPath, name, store.ReplaceAdvice)
 	}
 	i.rec = rec
-	if rec.place == here {
+	if rec.location == here {
 		return nil
 	}
-	i.rec.place = here // a device has another number, or a former version did not know the file system
+	i.rec.location = here // the device was renumbered, or an older version wrote the record
 	if err := save(i.db, i.rec); err != nil {
 		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
 	}
 	return nil
 }
 
-// create writes the first record, and makes sure that the file itself outlives a power cut.
+// create writes the first record and syncs the directory entries.
 func (i *Identity) create() error {
 	if err := save(i.db, i.rec); err != nil {
 		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
@@ -145,21 +145,21 @@ func (i *Identity) create() error {
 }
 
 func lostState(dir string) error {
-	return fmt.Errorf("%s is gone, or empty, and %s is there: a node that has lost its identity is another node to the cluster. "+
-		"Put the file back if it was moved; else %s", filepath.Join(dir, File), store.Path(filepath.Join(dir, RaftDir)), store.Anew)
+	return fmt.Errorf("%s is missing or empty, but %s exists: the node has lost its identity. "+
+		"Put the file back if it was moved; otherwise %s", filepath.Join(dir, File), store.Path(filepath.Join(dir, RaftDir)), store.ReplaceAdvice)
 }
 
-// lock opens state.db, whose lock says that this process is the node.
+// lock opens and exclusively locks state.db.
 func lock(ctx context.Context, dir string, wait time.Duration) (*bbolt.DB, error) {
 	path := filepath.Join(dir, File)
 	if err := store.Sound(path, 50*time.Millisecond); err != nil {
-		return nil, fmt.Errorf("%w: %s", err, store.Anew)
+		return nil, fmt.Errorf("%w: %s", err, store.ReplaceAdvice)
 	}
 	began := time.Now()
 	var db *bbolt.DB
 	var err error
 	for {
-		db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: min(max(wait, 1), lockLook)}) // 0 would be for ever
+		db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: min(max(wait, 1), lockPoll)}) // 0 would be for ever
 		if !errors.Is(err, berrors.ErrTimeout) || time.Since(began) >= wait || ctx.Err() != nil {
 			break
 		}
@@ -170,12 +170,12 @@ func lock(ctx context.Context, dir string, wait time.Duration) (*bbolt.DB, error
 	case errors.Is(err, berrors.ErrTimeout):
 		return nil, &InUseError{Dir: dir, Holders: holders(path), waited: time.Since(began)}
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
-		return nil, fmt.Errorf("%s is damaged (%w): %s", path, err, store.Anew)
+		return nil, fmt.Errorf("%s is damaged (%w): %s", path, err, store.ReplaceAdvice)
 	}
 	return nil, fmt.Errorf("cannot open %s: %w", path, store.Explain(err))
 }
 
-// Close gives the directory up. Everything that acts for the node must have ended before.
+// Close unlocks the directory. All other components must have stopped.
 func (i *Identity) Close() error { return i.db.Close() }
 
 // ID is the node's UUID, the same for the directory's life.
@@ -193,15 +193,16 @@ func (i *Identity) Gen() uint64 { return i.get().Gen }
 // RaftDir is where the Raft stores belong.
 func (i *Identity) RaftDir() string { return filepath.Join(i.dir, RaftDir) }
 
-// SetCluster records the node's cluster. A cluster other than the recorded one is refused: the node must stop.
+// SetCluster records the node's cluster. It fails if a different one is already recorded.
 func (i *Identity) SetCluster(id string) error {
 	if id == "" {
 		return errors.New("the cluster's UUID is empty")
 	}
 	return i.update(func(r *record) error {
 		if r.Cluster != "" && r.Cluster != id {
-			return fmt.Errorf("the data directory %s belongs to cluster %s, and the servers it reaches are cluster %s: correct cluster.servers, "+
-				"or give this node a node.data_dir of its own for that cluster", i.dir, r.Cluster, id)
+			return fmt.Errorf("the data directory %s belongs to cluster %s, but the configured servers "+
+				"belong to cluster %s: correct cluster.servers, "+
+				"or use an empty node.data_dir to join that cluster", i.dir, r.Cluster, id)
 		}
 		r.Cluster = id
 		return nil
@@ -213,7 +214,7 @@ func (i *Identity) SetGen(gen uint64) error {
 	return i.update(func(r *record) error { r.Gen = max(r.Gen, gen); return nil })
 }
 
-// RaftCreated records that the Raft log exists: from now on its absence is a loss, and refused.
+// RaftCreated records that the Raft log exists. From then on, Open fails if it is missing.
 func (i *Identity) RaftCreated() error {
 	return i.update(func(r *record) error { r.Raft = true; return nil })
 }
@@ -227,8 +228,7 @@ func (i *Identity) get() record {
 	return i.rec
 }
 
-// update changes the record, on disk, then in memory; nothing is written when nothing changes. A failure to write means
-// that the disk does not take it: what was to be remembered is not, and the node must stop.
+// update changes the record on disk and then in memory. A write error is fatal to the node.
 func (i *Identity) update(change func(*record) error) error {
 	now := i.get()
 	same := now
@@ -274,14 +274,14 @@ func prepare(dir string) error {
 	case err != nil:
 		return fmt.Errorf("node.data_dir: %w", err)
 	case !st.IsDir():
-		return fmt.Errorf("node.data_dir %s is not a directory: name one, or a path where one can be made", dir)
+		return fmt.Errorf("node.data_dir %s is not a directory", dir)
 	case st.Mode().Perm()&0o022 != 0:
-		return fmt.Errorf("node.data_dir %s can be written by other users (mode %04o): chmod 700 it, or name a path where a directory can be made", dir, st.Mode().Perm())
+		return fmt.Errorf("node.data_dir %s is writable by other users (mode %04o): chmod 700 it, or use a new directory", dir, st.Mode().Perm())
 	}
 	return nil
 }
 
-// exists says whether there is a file with something in it.
+// exists reports whether path exists and is not empty.
 func exists(path string) (bool, error) {
 	st, err := os.Stat(path)
 	switch {

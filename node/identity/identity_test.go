@@ -142,7 +142,7 @@ func TestP1_ASecondProcessIsRefusedByName(t *testing.T) {
 	}
 	pid := first.cmd.Process.Pid
 	_, err := Open(context.Background(), Options{Dir: dir, Name: "n1", Wait: -1})
-	expect.Error(t, err, dir, "process "+strconv.Itoa(pid), "one node", "node.data_dir of its own")
+	expect.Error(t, err, dir, "process "+strconv.Itoa(pid), "stop that node", "node.data_dir")
 	var inUse *InUseError
 	if !errors.As(err, &inUse) || len(inUse.Holders) != 1 || inUse.Holders[0].PID != pid {
 		t.Errorf("%#v", err)
@@ -172,7 +172,7 @@ func TestAStartWaitsForTheFormerProcess(t *testing.T) {
 	again := hold(t, dir)
 	began := time.Now()
 	_, err = Open(context.Background(), Options{Dir: dir, Name: "n1", Wait: time.Second})
-	expect.Error(t, err, "s still", "process "+strconv.Itoa(again.cmd.Process.Pid))
+	expect.Error(t, err, "(waited ", "process "+strconv.Itoa(again.cmd.Process.Pid))
 	if d := time.Since(began); d < time.Second || d > 8*time.Second {
 		t.Errorf("the wait of a second took %v", d)
 	}
@@ -193,7 +193,7 @@ func TestP1_ACopiedDirectoryIsRefusedUntilAdopted(t *testing.T) {
 	if out, err := exec.Command("cp", "-a", dir, copied).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	refused(t, copied, copied, "node n1", "is a copy", "supnode node adopt "+copied, "never be started again", "node.name of its own")
+	refused(t, copied, copied, "node n1", "is a copy", "supnode node adopt "+copied, "never be started again", "new node.name")
 	var ce *CopiedError
 	if _, err := Open(context.Background(), Options{Dir: copied, Name: "n1"}); !errors.As(err, &ce) {
 		t.Errorf("%T", err)
@@ -241,7 +241,7 @@ func TestAnotherNodesDirectoryIsRefused(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	open(t, dir).Close()
 	_, err := Open(context.Background(), Options{Dir: dir, Name: "n2", Wait: -1})
-	expect.Error(t, err, dir, "is node n1's, not n2's", "node.data_dir of its own")
+	expect.Error(t, err, dir, "belongs to node n1, not n2", "node.data_dir")
 }
 
 func TestAnotherClusterIsRefused(t *testing.T) {
@@ -250,7 +250,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	if err := i.SetCluster("c1"); err != nil {
 		t.Fatal(err)
 	}
-	expect.Error(t, i.SetCluster("c2"), dir, "belongs to cluster c1", "are cluster c2", "cluster.servers")
+	expect.Error(t, i.SetCluster("c2"), dir, "belongs to cluster c1", "belong to cluster c2", "cluster.servers")
 	expect.Error(t, i.SetCluster(""), "empty")
 	i.Close()
 	i = open(t, dir)
@@ -304,7 +304,7 @@ func TestALogWithoutItsIdentityIsRefused(t *testing.T) {
 	if err := os.Rename(path, path+".away"); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, dir, path, "is gone", "Put the file back")
+	refused(t, dir, path, "is missing", "Put the file back")
 	if _, err := os.Stat(path); err == nil {
 		t.Error("the refused start made a new identity")
 	}
@@ -314,7 +314,7 @@ func TestALogWithoutItsIdentityIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	db.Close()
-	refused(t, dir, path, "is gone, or empty")
+	refused(t, dir, path, "is missing or empty")
 	if err := os.Rename(path+".away", path); err != nil {
 		t.Fatal(err)
 	}
@@ -381,9 +381,9 @@ func TestDirectoriesThatWillNotDo(t *testing.T) {
 	if err := errors.Join(os.Mkdir(open777, 0o700), os.Chmod(open777, 0o777)); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, open777, "can be written by other users (mode 0777)", "chmod 700")
+	refused(t, open777, "is writable by other users (mode 0777)", "chmod 700")
 	_, err := Adopt(filepath.Join(root, "nowhere"))
-	expect.Error(t, err, "no data directory", File)
+	expect.Error(t, err, "not a node's data directory", File)
 	empty := filepath.Join(root, "empty")
 	if err := os.Mkdir(empty, 0o755); err != nil {
 		t.Fatal(err)

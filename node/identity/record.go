@@ -15,17 +15,17 @@ const format = "1"
 
 var bucket = []byte("identity")
 
-// record is what state.db says, one key a field, as text.
+// record is the content of state.db. Each field is stored as text under its own key.
 type record struct {
-	ID      string
-	Name    sup.NodeName
-	Cluster string
-	Gen     uint64
-	Raft    bool // the Raft log exists
-	place   place
+	ID       string
+	Name     sup.NodeName
+	Cluster  string
+	Gen      uint64
+	Raft     bool // the Raft log exists
+	location location
 }
 
-// merge takes what another record knows more: facts are added, never taken back.
+// merge adds the information in o without removing any.
 func (r *record) merge(o record) {
 	if o.Cluster != "" {
 		r.Cluster = o.Cluster
@@ -67,11 +67,11 @@ func read(tx *bbolt.Tx) (record, bool, error) {
 	}
 	r := record{
 		ID: get("id"), Name: sup.NodeName(get("name")), Cluster: get("cluster"), Gen: number("generation"), Raft: get("raft") == "yes",
-		place: place{device: number("device"), inode: number("inode"), machine: get("machine")},
+		location: location{device: number("device"), inode: number("inode"), machine: get("machine")},
 	}
-	r.place.system, r.place.disk = get("system"), get("disk")
-	if get("place_sum") != r.placeSum() { // a former version has written since, and knows neither
-		r.place.system, r.place.disk = "", ""
+	r.location.system, r.location.disk = get("system"), get("disk")
+	if get("place_sum") != r.placeSum() { // an older version rewrote the record without these fields
+		r.location.system, r.location.disk = "", ""
 	}
 	if r.ID == "" || r.Name == "" {
 		errs = append(errs, errors.New("no id or no name"))
@@ -80,7 +80,7 @@ func read(tx *bbolt.Tx) (record, bool, error) {
 		errs = append(errs, errors.New("its checksum is wrong"))
 	}
 	if len(errs) > 0 {
-		return record{}, false, fmt.Errorf("it is damaged (%w): put it back from before the damage", errors.Join(errs...))
+		return record{}, false, fmt.Errorf("it is damaged (%w): restore the file from a backup", errors.Join(errs...))
 	}
 	return r, true, nil
 }
@@ -91,7 +91,7 @@ func write(tx *bbolt.Tx, r record) error {
 		return err
 	}
 	for _, f := range append(r.fields(), [][2]string{{"sum", r.sum()},
-		{"system", r.place.system}, {"disk", r.place.disk}, {"place_sum", r.placeSum()}}...) {
+		{"system", r.location.system}, {"disk", r.location.disk}, {"place_sum", r.placeSum()}}...) {
 		if err := b.Put([]byte(f[0]), []byte(f[1])); err != nil {
 			return err
 		}
@@ -108,16 +108,16 @@ func (r record) fields() [][2]string {
 	return [][2]string{
 		{"format", format}, {"id", r.ID}, {"name", string(r.Name)}, {"cluster", r.Cluster},
 		{"generation", strconv.FormatUint(r.Gen, 10)}, {"raft", raft},
-		{"device", strconv.FormatUint(r.place.device, 10)}, {"inode", strconv.FormatUint(r.place.inode, 10)}, {"machine", r.place.machine},
+		{"device", strconv.FormatUint(r.location.device, 10)}, {"inode", strconv.FormatUint(r.location.inode, 10)}, {"machine", r.location.machine},
 	}
 }
 
-// placeSum is a checksum of the place: of what former versions know too.
+// placeSum checksums the location, including the fields that older versions write.
 func (r record) placeSum() string {
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%+q", []string{fmt.Sprint(r.place.device, r.place.inode), r.place.machine, r.place.system, r.place.disk})))
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%+q", []string{fmt.Sprint(r.location.device, r.location.inode), r.location.machine, r.location.system, r.location.disk})))
 }
 
-// sum is a checksum of the fields: bbolt keeps none of what it stores, and a turned bit would make this node another one.
+// sum checksums the fields, because bbolt does not.
 func (r record) sum() string {
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	for _, f := range r.fields() {

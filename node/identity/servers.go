@@ -10,10 +10,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// serversBucket has the address of each server, by name. Programs that do not know it leave it as it is.
+// serversBucket maps server names to addresses. Older versions ignore it.
 var serversBucket = []byte("servers")
 
-// Servers are the cluster's servers and their addresses as they were kept last: where to look for the cluster, and no more.
+// Servers returns the saved server addresses, which are only hints for finding the cluster.
 func (i *Identity) Servers() map[sup.NodeName]string {
 	kept := map[sup.NodeName]string{}
 	err := i.db.View(func(tx *bbolt.Tx) error {
@@ -32,7 +32,7 @@ func (i *Identity) Servers() map[sup.NodeName]string {
 	return kept
 }
 
-// SetServers keeps who the servers are, and where.
+// SetServers saves the server addresses.
 func (i *Identity) SetServers(servers map[sup.NodeName]string) error {
 	if maps.Equal(servers, i.Servers()) {
 		return nil

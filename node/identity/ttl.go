@@ -9,12 +9,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// leaseBucket has the cluster's lease_ttl as the node heard it last. Programs that do not know it leave it as it is.
+// leaseBucket holds the last known lease_ttl. Older versions ignore it.
 var leaseBucket, ttlKey = []byte("lease"), []byte("ttl")
 
-// LeaseTTL is the cluster's as it was kept last; 0 = it is not known.
+// LeaseTTL returns the saved lease_ttl of the cluster, or 0.
 func (i *Identity) LeaseTTL() (ttl time.Duration) {
-	_ = i.db.View(func(tx *bbolt.Tx) error { // what can't be read is not known
+	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
 		if b := tx.Bucket(leaseBucket); b != nil {
 			ttl, _ = time.ParseDuration(string(b.Get(ttlKey)))
 		}
@@ -23,7 +23,7 @@ func (i *Identity) LeaseTTL() (ttl time.Duration) {
 	return ttl
 }
 
-// SetLeaseTTL keeps the cluster's lease_ttl.
+// SetLeaseTTL saves the cluster's lease_ttl.
 func (i *Identity) SetLeaseTTL(ttl time.Duration) error {
 	if ttl == i.LeaseTTL() {
 		return nil

@@ -1,9 +1,9 @@
-// Package store keeps what Raft must not lose: its log, its term and vote, and its snapshots, in one directory.
+// Package store persists a server's Raft log, term, vote and snapshots in one directory. It is an
+// implementation detail of package node.
 //
-// It is the seam behind which the log store can be exchanged (Log). What it keeps: a failed write is the end. A node
-// that went on after one would flap between stepping down and being elected, or forget a vote, so the first error of any write, and of
-// any read that should have succeeded, is handed to Options.Fatal once and answered by the same error ever after. And nothing damaged is
-// started from: Open reads the newest snapshot whole, and says what to do when it is not what was written.
+// Every I/O error is fatal: a server that continued could forget a vote or flap between leader and
+// follower. The first error goes to Options.Fatal, and all later operations return it. Open verifies
+// the log and the newest snapshot, and refuses damaged data with instructions for the operator.
 //
 //	s, err := store.Open(store.Options{Dir: dir, Logger: log, Fatal: exit})
 //	r, err := raft.NewRaft(conf, fsm, s.Log(), s.Stable(), s.Snapshots(), transport)

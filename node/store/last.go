@@ -6,9 +6,9 @@ import (
 	"io/fs"
 )
 
-// Last is how far the log in a Raft directory has come: the term and the index of its newest entry, which a snapshot may have taken
-// in. Of two servers the one with the higher term has more of what was acknowledged; the index decides between equal terms.
-// Nothing is written there, and a server may be running on it.
+// Last returns the term and index of the newest entry or snapshot in a Raft directory. The server
+// with the higher term, then the higher index, has the more recent log. Last is read-only and works
+// while the server is running.
 func Last(dir string) (term, index uint64, err error) {
 	newest, err := ReadLog(dir, 0, 1)
 	if err != nil {

@@ -7,14 +7,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// guardedLog is a Log whose first error is its last.
+// guardedLog is a Log that fails permanently after its first error.
 type guardedLog struct {
-	inner Log
-	latch *latch
-	pace  *pace
+	inner   Log
+	latch   *latch
+	latency *latency
 }
 
-// do runs one operation unless the store has failed before: after a failed fsync nobody knows what is on disk.
+// do runs an operation unless the store has failed. After a failed fsync, the disk contents are
+// unknown.
 func (g *guardedLog) do(op string, f func() error) error {
 	if err := g.latch.open(); err != nil {
 		return err
@@ -22,9 +23,9 @@ func (g *guardedLog) do(op string, f func() error) error {
 	return g.latch.check(op, f())
 }
 
-// write is do for what changes the disk.
+// write is do with latency tracking.
 func (g *guardedLog) write(op string, f func() error) error {
-	defer g.pace.begin()()
+	defer g.latency.begin()()
 	return g.do(op, f)
 }
 
@@ -68,7 +69,7 @@ func (g *guardedLog) SetUint64(key []byte, value uint64) error {
 	return g.write("write "+string(key), func() error { return g.inner.SetUint64(key, value) })
 }
 
-// Get passes on that there is no such key.
+// Get does not treat a missing key as a failure.
 func (g *guardedLog) Get(key []byte) ([]byte, error) {
 	if err := g.latch.open(); err != nil {
 		return nil, err
@@ -91,20 +92,19 @@ func (g *guardedLog) GetUint64(key []byte) (uint64, error) {
 	return v, g.latch.check("read "+string(key), err)
 }
 
-// keyNotFound says that a stable store has no such key. Raft knows that by its text alone, so every store says it so.
+// keyNotFound compares the error text, as Raft itself does.
 func keyNotFound(err error) bool { return err != nil && err.Error() == "not found" }
 
-// entries reads the log once, from its first entry to its last: bbolt keeps no checksums of what it stores, and Raft, or the
-// state machine, would meet a damaged entry in the midst of its work, or take it for another kind and pass it over. It says
-// where the unbroken end of the log begins, 0 for an empty one.
-func entries(dir string, log Log, verify func([]byte) error) (begins uint64, err error) {
+// verifyLog checks every entry, because bbolt does not checksum values. It returns the first index
+// of the contiguous tail of the log, or 0 if the log is empty.
+func verifyLog(dir string, log Log, verify func([]byte) error) (begins uint64, err error) {
 	begins, err1 := log.FirstIndex()
 	last, err2 := log.LastIndex()
 	if err := errors.Join(err1, err2); err != nil || last == 0 {
 		return 0, err
 	}
 	damaged := func(index uint64, what string, args ...any) error {
-		return fmt.Errorf("%s is damaged (entry %d of the log: %w): %s", Path(dir), index, fmt.Errorf(what, args...), Anew)
+		return fmt.Errorf("%s is damaged (entry %d of the log: %w): %s", Path(dir), index, fmt.Errorf(what, args...), ReplaceAdvice)
 	}
 	var term uint64
 	for index := begins; index <= last; index++ {
@@ -120,11 +120,11 @@ func entries(dir string, log Log, verify func([]byte) error) (begins uint64, err
 		case err != nil:
 			return 0, damaged(index, "%w", err)
 		case entry.Index != index:
-			return 0, damaged(index, "it calls itself %d", entry.Index)
+			return 0, damaged(index, "it has index %d", entry.Index)
 		case entry.Term < term || entry.Term == 0:
 			return 0, damaged(index, "its term %d follows term %d", entry.Term, term)
 		case entry.Type > raft.LogConfiguration:
-			return 0, damaged(index, "it is of an unknown kind")
+			return 0, damaged(index, "unknown entry type")
 		case entry.Type == raft.LogCommand && verify != nil:
 			if err := verify(entry.Data); err != nil {
 				return 0, damaged(index, "%w", err)
@@ -135,8 +135,8 @@ func entries(dir string, log Log, verify func([]byte) error) (begins uint64, err
 	return begins, nil
 }
 
-// afterGap finds an entry that is there and whose predecessor is not, between a missing one and the last. A log has a gap where
-// a server was given a snapshot: what it had before ends somewhere below, what came later begins right after.
+// afterGap returns the first index after the gap that contains missing. Installing a snapshot can
+// leave such a gap.
 func afterGap(log raft.LogStore, missing, last uint64) (uint64, error) {
 	for last-missing > 1 {
 		middle := missing + (last-missing)/2
@@ -152,10 +152,10 @@ func afterGap(log raft.LogStore, missing, last uint64) (uint64, error) {
 	return last, nil
 }
 
-// forget deletes what the newest snapshot, which ends at an index, has replaced: the entries before the unbroken end of the log,
-// or all of them when the log ends before the snapshot does. They may never have been committed, and a leader would send
-// them to servers that lag.
-func forget(log Log, begins, snapshot uint64) error {
+// dropSuperseded deletes the entries that an installed snapshot replaced: those before the
+// contiguous tail, or all of them if the log ends before the snapshot. They may be uncommitted and
+// must not be replicated.
+func dropSuperseded(log Log, begins, snapshot uint64) error {
 	first, err1 := log.FirstIndex()
 	last, err2 := log.LastIndex()
 	if err := errors.Join(err1, err2); err != nil || last == 0 {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Entry is an entry of the log, for those who look at it.
+// Entry is a log entry as returned by ReadLog.
 type Entry struct {
 	Index, Term uint64
 	Kind        string   // command, noop, configuration, …
@@ -25,11 +25,11 @@ type Entry struct {
 // MaxRead bounds the entries of one ReadLog.
 const MaxRead = 100_000
 
-// ReadLog reads entries of the log in a Raft directory, from an index on, or with 0 the newest; at most limit. Nothing is
-// written there. A server may be running on it: the log is read from a copy of a moment at which it was whole.
+// ReadLog returns up to limit entries starting at index from, or the newest ones if from is 0. It
+// reads a consistent copy, so it works while the server is running.
 func ReadLog(dir string, from uint64, limit int) ([]Entry, error) {
 	if limit < 1 || limit > MaxRead {
-		return nil, fmt.Errorf("%d entries can't be read: ask for 1 to %d", limit, MaxRead)
+		return nil, fmt.Errorf("cannot read %d entries: the limit must be between 1 and %d", limit, MaxRead)
 	}
 	path := Path(dir)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -41,11 +41,11 @@ func ReadLog(dir string, from uint64, limit int) ([]Entry, error) {
 	}
 	defer os.RemoveAll(temp)
 	copied := filepath.Join(temp, LogFile)
-	if err := copyWhole(path, copied); err != nil {
+	if err := copyConsistent(path, copied); err != nil {
 		return nil, err
 	}
 	if err := Sound(copied, 0); err != nil {
-		return nil, fmt.Errorf("of %s a copy was read: %w", path, err)
+		return nil, fmt.Errorf("read a copy of %s: %w", path, err)
 	}
 	log, err := openFile(copied)
 	if err != nil {
@@ -64,7 +64,7 @@ func ReadLog(dir string, from uint64, limit int) ([]Entry, error) {
 	for index := max(from, first); index <= last && len(out) < limit; index++ {
 		var entry raft.Log
 		err := log.GetLog(index, &entry)
-		if errors.Is(err, raft.ErrLogNotFound) { // a snapshot came in its place
+		if errors.Is(err, raft.ErrLogNotFound) { // replaced by a snapshot
 			if index, err = afterGap(log, index, last); err == nil {
 				err = log.GetLog(index, &entry)
 			}
@@ -89,9 +89,9 @@ func ReadLog(dir string, from uint64, limit int) ([]Entry, error) {
 // copyTries bounds how often a log that is being written is copied.
 const copyTries = 50
 
-// copyWhole copies a log that may be written meanwhile. bbolt writes over no page that the newest meta's tree has before the
-// next meta is there: a copy is whole when the newest meta is the same before and after.
-func copyWhole(from, to string) error {
+// copyConsistent copies a log that may be in use. bbolt does not overwrite reachable pages before
+// its next commit, so the copy is consistent if the transaction ID did not change.
+func copyConsistent(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -113,10 +113,10 @@ func copyWhole(from, to string) error {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return fmt.Errorf("%s is written so fast that no copy of it is whole: try again, or stop the server first", from)
+	return fmt.Errorf("%s changes too quickly to copy: try again, or stop the server first", from)
 }
 
-// newestMeta is the transaction that the newest meta tells of.
+// newestMeta returns the ID of the last committed transaction.
 func newestMeta(f *os.File) (uint64, error) {
 	t := &tree{file: f}
 	if _, _, err := t.meta(); err != nil {

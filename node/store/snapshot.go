@@ -17,7 +17,7 @@ import (
 // snapshotDir is where raft.FileSnapshotStore keeps its snapshots.
 func snapshotDir(dir string) string { return filepath.Join(dir, "snapshots") }
 
-// snapshots is a snapshot store whose first error is its last.
+// snapshots is a snapshot store that fails permanently after its first error.
 type snapshots struct {
 	inner raft.SnapshotStore
 	latch *latch
@@ -42,7 +42,7 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return l, s.latch.check("list the snapshots", err)
 }
 
-// Open reads one of the snapshots that List named. One that was compacted away meanwhile is no failure of the store.
+// Open does not treat a snapshot that was deleted since List as a failure.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := s.latch.open(); err != nil {
 		return nil, nil, err
@@ -72,9 +72,10 @@ func (k *sink) Cancel() error {
 	return k.latch.check("drop an unfinished snapshot", k.SnapshotSink.Cancel())
 }
 
-// check reads the newest snapshot whole and sees that the log, whose unbroken end begins at first, goes on where it ends. Raft
-// itself would take an older snapshot, or none, and then panic with "log not found". It returns the snapshot's index, 0 = none.
-func check(dir string, log Log, first uint64, files raft.SnapshotStore) (newest uint64, err error) {
+// verifySnapshots verifies the newest snapshot and that the log, contiguous from first, continues
+// it. Raft would silently fall back to an older one and then panic. It returns the snapshot's
+// index, or 0.
+func verifySnapshots(dir string, log Log, first uint64, files raft.SnapshotStore) (newest uint64, err error) {
 	names, err := snapshotNames(dir)
 	if err != nil {
 		return 0, err
@@ -105,14 +106,13 @@ func check(dir string, log Log, first uint64, files raft.SnapshotStore) (newest 
 	}
 	if first > newest+1 {
 		return 0, fmt.Errorf("the Raft log %s begins at entry %d and no snapshot in %s reaches it (they were removed, or are another node's): %s",
-			Path(dir), first, snapshotDir(dir), Anew)
+			Path(dir), first, snapshotDir(dir), ReplaceAdvice)
 	}
 	return newest, nil
 }
 
-// damaged says what is wrong with the newest snapshot, and what helps. Going back to the snapshot before it is right only
-// when the log surely holds what came between: its entry where the damaged one ends must be of the same term. An entry of
-// another term was replaced by that snapshot and must never be applied.
+// damaged explains how to recover from a damaged newest snapshot. Falling back to the previous one
+// is safe only if the log covers the difference and has the snapshot's term at its index.
 func damaged(dir string, log Log, first uint64, names []snapshotName, readable func(snapshotName) error, cause error) error {
 	newest := names[0]
 	what := fmt.Sprintf("the newest snapshot %s is damaged", filepath.Join(snapshotDir(dir), newest.id))
@@ -122,9 +122,9 @@ func damaged(dir string, log Log, first uint64, names []snapshotName, readable f
 	}
 	var last raft.Log
 	if err := log.GetLog(newest.index, &last); err == nil && last.Term == newest.term && first <= before+1 && (before > 0 || len(names) == 1) {
-		return fmt.Errorf("%s (%w): move it away and start again; what is left before it and the log hold all that is needed", what, cause)
+		return fmt.Errorf("%s (%w): move it away and start again; the log and earlier snapshots are sufficient", what, cause)
 	}
-	return fmt.Errorf("%s (%w): %s", what, cause, Anew)
+	return fmt.Errorf("%s (%w): %s", what, cause, ReplaceAdvice)
 }
 
 // snapshotName is a snapshot's directory, named TERM-INDEX-MILLISECONDS.
@@ -134,7 +134,7 @@ type snapshotName struct {
 	made        int64
 }
 
-// snapshotNames are the finished snapshots there are, newest first, readable or not.
+// snapshotNames lists the completed snapshots, newest first, including unreadable ones.
 func snapshotNames(dir string) ([]snapshotName, error) {
 	entries, err := os.ReadDir(snapshotDir(dir))
 	if err != nil {

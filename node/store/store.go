@@ -20,27 +20,26 @@ const (
 	LogFile = "raft.db"
 	// RetainedSnapshots is how many snapshots are kept on disk.
 	RetainedSnapshots = 2
-	// lockWait bounds the wait for raft.db's lock: state.db's is taken before, so a former process is gone by then.
+	// lockWait is short because the previous process has already released state.db.
 	lockWait = time.Second
 )
 
-// Log is a log store with a stable store: the seam for other ones.
+// Log combines Raft's log store and stable store.
 type Log interface {
 	raft.LogStore
 	raft.StableStore
 	Close() error
 }
 
-// Options are what Open needs.
+// Options configures Open.
 type Options struct {
 	Dir    string       // created 0700
 	Logger hclog.Logger // nil = none
-	// Fatal is called with the first error of the store, on the goroutine that met it: the node must stop, saying why. What is
-	// asked of the store afterwards fails with the same error. Required.
+	// Fatal is called synchronously with the store's first error and must stop the node. Required.
 	Fatal func(error)
-	// Verify says what is wrong with the bytes of a command in the log; nil = nothing is looked at.
+	// Verify, if set, checks the data of a command entry.
 	Verify func([]byte) error
-	// Wrap puts a layer between the store's rules and the log store, for tests that break it; nil = none.
+	// Wrap, if set, wraps the underlying store. Tests use it to inject faults.
 	Wrap func(Log) Log
 }
 
@@ -52,7 +51,7 @@ type Store struct {
 	snaps  *snapshots
 }
 
-// Open opens or creates the store in o.Dir, and checks that it can be started from.
+// Open opens or creates the store in o.Dir and verifies its contents.
 func Open(o Options) (*Store, error) {
 	if o.Fatal == nil {
 		return nil, errors.New("store: Options.Fatal is required")
@@ -75,24 +74,24 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot use the snapshot directory %s: %w", snapshotDir(o.Dir), Explain(err)), log.Close())
 	}
-	if err := sound(o, log, files); err != nil {
+	if err := verify(o, log, files); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	guarded := &guardedLog{inner: log, latch: latch, pace: &pace{open: map[*write]struct{}{}}}
+	guarded := &guardedLog{inner: log, latch: latch, latency: &latency{open: map[*write]struct{}{}}}
 	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: &snapshots{inner: files, latch: latch}}, nil
 }
 
-// sound sees that the log and the snapshots can be started from, and leaves of the log what belongs to them.
-func sound(o Options, log Log, files raft.SnapshotStore) error {
-	begins, err := entries(o.Dir, log, o.Verify)
+// verify checks the log and the snapshots, and drops superseded entries.
+func verify(o Options, log Log, files raft.SnapshotStore) error {
+	begins, err := verifyLog(o.Dir, log, o.Verify)
 	if err != nil {
 		return err
 	}
-	newest, err := check(o.Dir, log, begins, files)
+	newest, err := verifySnapshots(o.Dir, log, begins, files)
 	if err != nil {
 		return err
 	}
-	if err := forget(log, begins, newest); err != nil {
+	if err := dropSuperseded(log, begins, newest); err != nil {
 		return fmt.Errorf("cannot write the Raft log %s: %w", Path(o.Dir), Explain(err))
 	}
 	return nil
@@ -102,46 +101,44 @@ func sound(o Options, log Log, files raft.SnapshotStore) error {
 // rather than written with every entry.
 func openLog(path string) (Log, error) {
 	if err := Sound(path, lockWait); err != nil {
-		return nil, fmt.Errorf("%w: %s", err, Anew)
+		return nil, fmt.Errorf("%w: %s", err, ReplaceAdvice)
 	}
 	log, err := openFile(path)
 	switch {
 	case err == nil:
 		return log, nil
 	case errors.Is(err, berrors.ErrTimeout):
-		return nil, fmt.Errorf("%s is locked by another process: is a tool reading it? End that first", path)
+		return nil, fmt.Errorf("%s is locked by another process: stop that process first", path)
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
-		return nil, fmt.Errorf("%s is damaged (%w): %s", path, err, Anew)
+		return nil, fmt.Errorf("%s is damaged (%w): %s", path, err, ReplaceAdvice)
 	}
 	return nil, fmt.Errorf("cannot open the Raft log %s: %w", path, Explain(err))
 }
 
-// openFile is where it is decided what the log store is.
 func openFile(path string) (Log, error) {
 	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
 		Timeout: lockWait, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
 	}})
 }
 
-// Anew is what helps when a part of a data directory is damaged, or lost. A copy of it from before is no help: it has forgotten votes, and
-// entries that the node acknowledged since.
-const Anew = "move the whole data directory away, start the node with an empty one, then run `supnode servers replace` with its name, " +
-	"or `supnode nodes remove` for an agent; a copy from before must not take its place, as it has forgotten what the node promised since"
+// ReplaceAdvice is the remedy for a damaged or incomplete data directory.
+const ReplaceAdvice = "move the whole data directory away, start the node with an empty one, then run `supnode servers replace` with its name, " +
+	"or `supnode nodes remove` for an agent; do not restore an older copy, which lacks acknowledged votes and entries"
 
-// Log is the log for Raft: the newest entries are read from memory.
+// Log returns the log store.
 func (s *Store) Log() raft.LogStore { return s.recent }
 
-// Stable is the stable store for Raft.
+// Stable returns the stable store.
 func (s *Store) Stable() raft.StableStore { return s.log }
 
-// Snapshots is the snapshot store for Raft.
+// Snapshots returns the snapshot store.
 func (s *Store) Snapshots() raft.SnapshotStore { return s.snaps }
 
-// Path is where the log store's file is in a Raft directory.
+// Path returns the path of the log file in a Raft directory.
 func Path(dir string) string { return filepath.Join(dir, LogFile) }
 
-// Close closes the log store; Raft must be shut down before. Whoever still asks for something is refused, and Fatal is not called for it: Raft
-// leaves a goroutine behind that looks at the log every 10 s.
+// Close closes the store after Raft has shut down. Later calls fail without calling Fatal, because
+// Raft leaks a goroutine that polls the log.
 func (s *Store) Close() error {
 	s.log.latch.close()
 	return s.log.inner.Close()
@@ -149,7 +146,7 @@ func (s *Store) Close() error {
 
 var errClosed = errors.New("the Raft store is closed")
 
-// latch keeps the first error and hands it on once.
+// latch records the first error and reports it once.
 type latch struct {
 	fatal func(error)
 	mu    sync.Mutex // guards err
@@ -163,7 +160,7 @@ func (l *latch) open() error {
 	return l.err
 }
 
-// close has everything fail from here on.
+// close makes all further operations fail.
 func (l *latch) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,7 +169,7 @@ func (l *latch) close() {
 	}
 }
 
-// check turns an error into the end of the store.
+// check fails the store if err is not nil.
 func (l *latch) check(op string, err error) error {
 	if err == nil {
 		return nil

@@ -316,12 +316,12 @@ func TestADamagedLogIsRefusedInWords(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := store.Open(store.Options{Dir: dir, Fatal: func(error) {}})
-	expect.Error(t, err, store.Path(dir), "is damaged", "supnode servers replace", "a copy from before must not")
+	expect.Error(t, err, store.Path(dir), "is damaged", "supnode servers replace", "do not restore an older copy")
 }
 
 // TestADamagedNewestSnapshotIsRefusedWithTheRemedy: Raft would take the one before, or none, and panic or diverge.
 func TestADamagedNewestSnapshotIsRefusedWithTheRemedy(t *testing.T) {
-	const goBack, anew = "move it away and start again; what is left", "supnode servers replace"
+	const goBack, anew = "move it away and start again; the log", "supnode servers replace"
 	flip := func(t *testing.T, path string) {
 		b, err := os.ReadFile(path)
 		if err != nil {

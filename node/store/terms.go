@@ -6,13 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Terms is Stable for a Raft that runs once started is closed. Raft panics when it can't save its term, and would take the whole program
-// along; Options.Fatal has been called by then, so it is enough that the goroutine goes no further.
+// Terms returns a stable store that, once started is closed, exits the calling goroutine when a
+// term cannot be saved. Raft would panic and crash the embedding program; Options.Fatal has already
+// been called.
 func (s *Store) Terms(started <-chan struct{}) raft.StableStore { return terms{s.log, started} }
 
 type terms struct {
 	raft.StableStore
-	started <-chan struct{} // until then the goroutine is that of raft.NewRaft's caller, which is told of errors
+	started <-chan struct{} // before that, raft.NewRaft returns the error
 }
 
 func (t terms) SetUint64(key []byte, value uint64) error {

@@ -14,9 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The layout of a bbolt file: pages of one size; each begins with its number, its kind, and how many elements and further
-// pages it has. The first two are the metas: the newer one that is whole tells where the root is. Numbers are in the order of
-// the machine's bytes.
+// Layout of a bbolt file. Each page starts with its ID, type, element count and overflow count. Of
+// the two meta pages, the newer valid one points to the root. Integers are in native byte order.
 const (
 	boltMagic     = 0xED0CDAED
 	pageHeader    = 16 // bytes: number 8, kind 2, count 2, overflow 4
@@ -33,10 +32,9 @@ const (
 
 var native = binary.NativeEndian
 
-// Sound checks that the tree in a bbolt file is whole, page by page, before bbolt opens it: bbolt maps files into memory and
-// trusts them. Beyond the end of one that was cut short, or led astray by turned bits, it would end the process with a fault, or
-// a stack, and no word. A file that is not there, is empty, locked, or can't be opened, is for whoever opens it to report. What helps depends on the
-// file: the caller says it.
+// Sound verifies the page structure of a bbolt file. bbolt trusts its memory map and crashes on
+// truncated or corrupt files. Sound returns nil for a missing, empty, locked or unreadable file,
+// which opening it will report.
 func Sound(path string, wait time.Duration) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -45,7 +43,7 @@ func Sound(path string, wait time.Duration) error {
 	defer f.Close()
 	for until := time.Now().Add(wait); unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(until) {
-			return nil // in use, and so it is whole
+			return nil // in use by another process
 		}
 	}
 	info, err := f.Stat()
@@ -57,7 +55,7 @@ func Sound(path string, wait time.Duration) error {
 	var disk *fs.PathError
 	switch err := t.check(); {
 	case errors.As(err, &cut):
-		return fmt.Errorf("%s is cut short: it has %d bytes of %d", path, info.Size(), cut.want)
+		return fmt.Errorf("%s is truncated: it has %d of %d bytes", path, info.Size(), cut.want)
 	case errors.As(err, &disk):
 		return Explain(disk)
 	case err != nil:
@@ -66,12 +64,13 @@ func Sound(path string, wait time.Duration) error {
 	return nil
 }
 
-// cutError says that a file is shorter than what its meta tells.
+// cutError means that a file is shorter than its meta page says.
 type cutError struct{ want uint64 }
 
-func (e *cutError) Error() string { return "cut short" }
+func (e *cutError) Error() string { return "truncated" }
 
-// tree is a bbolt file that is being checked. It is read, not mapped: what can't be read is then an error.
+// tree is a bbolt file being verified. It uses reads, not a memory map, so that faults become
+// errors.
 type tree struct {
 	file io.ReaderAt
 	size uint64 // of the file, in bytes
@@ -104,13 +103,13 @@ func (t *tree) read(at, size uint64) ([]byte, error) {
 	return b, nil
 }
 
-// meta reads the newer of the two metas that are whole.
+// meta reads the newer valid meta page.
 func (t *tree) meta() (root, free uint64, err error) {
 	found := false
 	try := func(at uint64) {
 		m, err := t.read(at+pageHeader, metaSize)
 		if err != nil {
-			return // no file is that short, or it is not at this place
+			return // not a meta page offset
 		}
 		sum := fnv.New64a()
 		sum.Write(m[:metaSize-8])
@@ -130,12 +129,12 @@ func (t *tree) meta() (root, free uint64, err error) {
 	case !found:
 		return 0, 0, errors.New("it has no meta page")
 	case t.page < 1024 || t.high < 3:
-		return 0, 0, errors.New("its meta page tells nonsense")
+		return 0, 0, errors.New("its meta page is invalid")
 	}
 	return root, free, nil
 }
 
-// at is a page with those that follow it.
+// at reads a page and its overflow pages.
 func (t *tree) at(id uint64) (page []byte, err error) {
 	if id < 2 || id >= t.high {
 		return nil, fmt.Errorf("there is no page %d", id)
@@ -145,10 +144,10 @@ func (t *tree) at(id uint64) (page []byte, err error) {
 	}
 	more := uint64(native.Uint32(page[12:]))
 	if got := native.Uint64(page); got != id {
-		return nil, fmt.Errorf("page %d calls itself %d", id, got)
+		return nil, fmt.Errorf("page %d has ID %d", id, got)
 	}
 	if id+more >= t.high {
-		return nil, fmt.Errorf("page %d goes on beyond the end", id)
+		return nil, fmt.Errorf("page %d extends past the end of the file", id)
 	}
 	for i := id; i <= id+more; i++ {
 		if t.seen[i] {
@@ -162,10 +161,10 @@ func (t *tree) at(id uint64) (page []byte, err error) {
 	return page, nil
 }
 
-// walk checks a page and what is below it; its keys are from low on and less than high, where these are given.
+// walk checks a subtree whose keys must be in [low, high). A nil bound is open.
 func (t *tree) walk(id uint64, low, high []byte, depth int) error {
 	if depth > maxTreeDepth {
-		return errors.New("its tree has no end")
+		return errors.New("its tree is too deep")
 	}
 	page, err := t.at(id)
 	if err != nil {
@@ -174,7 +173,7 @@ func (t *tree) walk(id uint64, low, high []byte, depth int) error {
 	return t.elements(page, fmt.Sprintf("page %d", id), low, high, depth)
 }
 
-// elements checks a page's elements: one in the file, or a small bucket's that is kept in a value.
+// elements checks the elements of a page or an inline bucket.
 func (t *tree) elements(page []byte, name string, low, high []byte, depth int) error {
 	kind, count := native.Uint16(page[8:]), int(native.Uint16(page[10:]))
 	if kind != branchPage && kind != leafPage {
@@ -225,13 +224,13 @@ func (t *tree) elements(page []byte, name string, low, high []byte, depth int) e
 
 func (t *tree) bucket(value []byte, name string, depth int) error {
 	if len(value) < bucketHeader {
-		return fmt.Errorf("%s has half a bucket", name)
+		return fmt.Errorf("%s has a truncated bucket", name)
 	}
 	if root := native.Uint64(value); root != 0 {
 		return t.walk(root, nil, nil, depth+1)
 	}
 	if value = value[bucketHeader:]; len(value) < pageHeader || depth > maxTreeDepth {
-		return fmt.Errorf("%s has half a bucket", name)
+		return fmt.Errorf("%s has a truncated bucket", name)
 	}
 	return t.elements(value, name+", a bucket in it", nil, nil, depth+1)
 }
@@ -250,11 +249,11 @@ func (t *tree) freelist(id uint64) error {
 		count, ids = native.Uint64(ids), ids[8:]
 	}
 	if native.Uint16(page[8:]) != freelistPage || count > uint64(len(ids))/8 {
-		return fmt.Errorf("page %d is no list of free pages", id)
+		return fmt.Errorf("page %d is not a freelist", id)
 	}
 	for i := range count {
 		if free := native.Uint64(ids[8*i:]); free < 2 || free >= t.high || t.seen[free] {
-			return fmt.Errorf("page %d is called free", free)
+			return fmt.Errorf("page %d is wrongly listed as free", free)
 		}
 	}
 	return nil

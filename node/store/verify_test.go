@@ -38,7 +38,7 @@ func TestACutLogIsRefused(t *testing.T) {
 			s.Close()
 			t.Fatalf("opened with %d of %d bytes", size, info.Size())
 		}
-		if !strings.Contains(err.Error(), "cut short") {
+		if !strings.Contains(err.Error(), "truncated") {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 	}

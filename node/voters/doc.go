@@ -1,7 +1,6 @@
-// Package voters decides how the servers of a cluster change: who gets a vote next, who loses it, and who can't be spared
-// (protocol.md, B3, B4, B6). Its functions know what a leader finds at a moment, and nothing else; package node asks the servers, and has
-// Raft carry out what comes of it.
+// Package voters holds the pure rules for Raft membership changes: when a server may be promoted or
+// removed (docs/protocol.md, B3, B4, B6). It is an implementation detail of package node.
 //
-// Whatever the order of joins, removals, reboots and lost disks: nothing that was acknowledged is lost, and as long as a majority of the
-// servers has its disks they find a leader. TestServersChangeAndNothingIsLost plays that.
+// In any order of joins, removals, restarts and disk losses, no acknowledged write is lost, and a
+// leader is elected as long as a majority of the servers keep their data.
 package voters

@@ -9,21 +9,22 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// Found is a server of the configuration as its leader finds it at a moment.
+// Found is a configured server with the result of the leader's probe.
 type Found struct {
 	raft.Server
-	Not string // why it does not count: it does not answer, or lacks a part of the leader's log; empty = it has all
+	Not string // why it is unreachable or behind; empty if it has the leader's log
 }
 
-// Move is the next change of the configuration; a zero one is none.
+// Move is a configuration change. The zero value changes nothing.
 type Move struct {
-	Vote   raft.ServerID // to be given
+	Vote   raft.ServerID // server to promote
 	Remove raft.ServerID
 }
 
-// Next says how joins go on (B3), and what those wait for that do not. A server without a vote gets it when it has the leader's
-// log, and so has every voter but those that are being replaced: otherwise the new majority might have to be made with a server that lacks what was acknowledged.
-// Only then does the replaced one lose its vote, and only if those that stay are a majority.
+// Next returns the next step of the pending joins (B3), and the reasons the others must wait. A
+// server is promoted once it and all voters that are not being replaced have the leader's log;
+// otherwise the new quorum might depend on a server without acknowledged entries. The replaced
+// server is removed afterwards, if a quorum remains.
 func Next(conf []Found) (m Move, waits map[raft.ServerID]string) {
 	waits = map[raft.ServerID]string{}
 	for i, s := range conf {
@@ -51,7 +52,7 @@ func Next(conf []Found) (m Move, waits map[raft.ServerID]string) {
 	return m, waits
 }
 
-// mayVote says why a server has to wait for its vote; empty = it need not.
+// mayVote returns the reason s cannot be promoted yet, or "".
 func mayVote(conf []Found, s Found) string {
 	if s.Not != "" {
 		return s.Not
@@ -59,14 +60,14 @@ func mayVote(conf []Found, s Found) string {
 	for i, v := range conf {
 		replaced := slices.ContainsFunc(conf[i+1:], func(later Found) bool { return rpc.NodeOf(later.ID) == rpc.NodeOf(v.ID) })
 		if v.Suffrage == raft.Voter && v.Not != "" && !replaced {
-			return fmt.Sprintf("it gets its vote when all other servers are up; %s: %s", rpc.NodeOf(v.ID), v.Not)
+			return fmt.Sprintf("it becomes a voter when all other servers are up; %s: %s", rpc.NodeOf(v.ID), v.Not)
 		}
 	}
 	return ""
 }
 
-// MayRemove says why a voter can't be removed (B6): those that stay, are up and have the leader's log must be a majority of the new
-// configuration. Empty = it can.
+// MayRemove returns the reason a voter cannot be removed, or "". A majority of the remaining voters
+// must be up and have the leader's log (B6).
 func MayRemove(conf []Found, id raft.ServerID) string {
 	stay, have := 0, 0
 	var without []string
@@ -86,16 +87,16 @@ func MayRemove(conf []Found, id raft.ServerID) string {
 	if stay == 0 {
 		return "it is the only server"
 	}
-	return fmt.Sprintf("of the %d servers that would stay %d are up and have the leader's log, which is no majority (%s)", stay, have, strings.Join(without, "; "))
+	return fmt.Sprintf("no majority would remain: of %d remaining servers, %d would be up to date (%s)", stay, have, strings.Join(without, "; "))
 }
 
-// IsLost reports whether so many voters are gone that those left are no majority.
+// IsLost reports whether the voters that are not gone are too few for a quorum.
 func IsLost(all []raft.ServerID, gone func(raft.ServerID) bool) bool {
 	left := slices.DeleteFunc(slices.Clone(all), gone)
 	return len(left) < len(all) && 2*len(left) <= len(all)
 }
 
-// Joins reports whether a server has yet to get its vote, or was replaced and has it still.
+// Joins reports whether s is part of an unfinished join or replacement.
 func Joins(conf []raft.Server, s raft.Server) bool {
 	return s.Suffrage != raft.Voter || slices.ContainsFunc(conf, func(o raft.Server) bool { return o.ID != s.ID && rpc.NodeOf(o.ID) == rpc.NodeOf(s.ID) })
 }

@@ -2,12 +2,14 @@ package edges
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/test/await"
 )
 
@@ -37,7 +39,7 @@ func TestABackupIsOneFileThatIsChecked(t *testing.T) {
 	if status, _, said = supnode(t, "snapshot", "save", nowhere, "--addr", l.admin); status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, nowhere+" can't be written: no such file or directory")
+	wantWords(t, said, "cannot write "+nowhere+": no such file or directory")
 	whole, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +52,7 @@ func TestABackupIsOneFileThatIsChecked(t *testing.T) {
 		if status != 1 || out != "" {
 			t.Errorf("%s: status %d: %s", name, status, out)
 		}
-		wantWords(t, said, "cannot restore "+file)
+		wantWords(t, said, "invalid backup "+file)
 	}
 	later := bytes.Clone(whole)
 	later[len("SUPNSNAP")]++ // the version of the state
@@ -59,7 +61,7 @@ func TestABackupIsOneFileThatIsChecked(t *testing.T) {
 	if status != 1 {
 		t.Errorf("a backup of a later version: status %d", status)
 	}
-	wantWords(t, said, "has format 3, but this supnode supports at most 2", "run the version that wrote it")
+	wantWords(t, said, fmt.Sprintf("has format %d, but this supnode supports at most %d", format.Version+1, format.Version), "run the version that wrote it")
 	if status, out, _ := supnode(t, "raft", "last", l.data); status != 0 || !regexp.MustCompile(`^term   [2-9]\nindex  `).MatchString(out) {
 		t.Errorf("status %d: %s", status, out)
 	}

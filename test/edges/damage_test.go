@@ -86,7 +86,7 @@ func TestADamagedDataDir(t *testing.T) {
 			if said, ended := l.tried(t); ended {
 				refusals++
 				if !strings.Contains(said, path) || strings.Contains(said, "goroutine ") || strings.Contains(said, "panic") ||
-					!(strings.Contains(said, "damaged") || strings.Contains(said, "cut short") || strings.Contains(said, "gone")) {
+					!(strings.Contains(said, "damaged") || strings.Contains(said, "truncated") || strings.Contains(said, "missing")) {
 					t.Errorf("%s: %.3000s", name, said)
 				}
 			}

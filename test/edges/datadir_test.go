@@ -65,8 +65,8 @@ func TestADataDirOfAnotherCluster(t *testing.T) {
 	o.Ready(other.admin)
 	put(t, file, fmt.Sprintf("node: {name: a1, data_dir: %s}\ncluster: {servers: [{name: n1, addr: %q}]}\nrpc: {listen: %q}\nadmin: {listen: %q}\n",
 		data, other.rpc, machine.Addr(), admin))
-	refused(t, file, 1, "the data directory "+data+" belongs to cluster ", "and the servers it reaches are cluster ",
-		"correct cluster.servers", "a node.data_dir of its own")
+	refused(t, file, 1, "the data directory "+data+" belongs to cluster ", "but the configured servers belong to cluster ",
+		"correct cluster.servers", "node.data_dir")
 	o.Leaves(syscall.SIGTERM)
 
 	file, admin = agentOf(t, w, "a1", data) // at home it is welcome
@@ -85,17 +85,17 @@ func TestADataDirThatIsNotThisNodes(t *testing.T) {
 	p.Leaves(syscall.SIGTERM)
 	file := filepath.Join(l.dir, "n2.yaml")
 	put(t, file, fmt.Sprintf("node: {name: n2, data_dir: %s}\ncluster: {servers: [{name: n2, addr: %q}]}\nadmin: {listen: %q}\n", l.data, l.rpc, l.admin))
-	refused(t, file, 1, "the data directory "+l.data+" is node n1's, not n2's", "a node.data_dir of its own")
+	refused(t, file, 1, "the data directory "+l.data+" belongs to node n1, not n2", "node.data_dir")
 
 	notOne := filepath.Join(l.dir, "file")
 	put(t, notOne, "")
 	put(t, file, strings.Replace(mustRead(t, l.file), l.data, notOne, 1))
-	refused(t, file, 1, notOne+" is not a directory", "name one")
+	refused(t, file, 1, notOne+" is not a directory")
 
 	if err := os.Chmod(l.data, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, l.file, 1, l.data+" can be written by other users (mode 0777)", "chmod 700")
+	refused(t, l.file, 1, l.data+" is writable by other users (mode 0777)", "chmod 700")
 	if err := os.Chmod(l.data, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -146,8 +146,8 @@ func TestADataDirWithSomethingMissing(t *testing.T) {
 		lose  string
 		words []string
 	}{
-		"its identity": {"state.db", []string{"state.db is gone", "Put the file back", "supnode servers replace"}},
-		"its Raft log": {"raft/raft.db", []string{"raft.db is gone and node n1 had it", "could vote twice", "Put the file back"}},
+		"its identity": {"state.db", []string{"state.db is missing", "Put the file back", "supnode servers replace"}},
+		"its Raft log": {"raft/raft.db", []string{"raft.db is missing", "could vote twice", "Put the file back"}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()

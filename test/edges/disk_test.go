@@ -77,7 +77,7 @@ func TestADiskThatTakesNoMore(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-		}, nil, []string{"read-only file system", "mount the file system for writing", dirOf}},
+		}, nil, []string{"read-only file system", "remount the file system read-write", dirOf}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()

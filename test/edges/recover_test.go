@@ -110,13 +110,13 @@ func TestAMajorityIsLostForGood(t *testing.T) {
 		if status, _, said = supnode(t, "raft", "recover", data, "--lost", lost, "--yes"); status != 1 {
 			t.Errorf("--lost %s: status %d", lost, status)
 		}
-		wantWords(t, said, "besides n1 the servers are n2,n3: name them all with --lost")
+		wantWords(t, said, "the servers other than n1 are n2,n3: list them all with --lost")
 	}
 	status, out, said := supnode(t, "raft", "recover", data, "--lost", "n2,n3") // nobody says yes
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, out+said, "The log of n1 ends at term", "What n2 and n3 acknowledged after that is lost", "nothing was changed")
+	wantWords(t, out+said, "The log of n1 ends at term", "Later writes acknowledged by n2 and n3 will be lost", "nothing was changed")
 
 	// n2 is not lost. What root does belongs to the node's own user all the same.
 	w.check(t, filepath.WalkDir(data, func(path string, _ fs.DirEntry, err error) error {
@@ -132,7 +132,7 @@ func TestAMajorityIsLostForGood(t *testing.T) {
 		t.Errorf("%+v, %v", is, err)
 	}
 	w.check(t, w.Node("n1").Start())
-	w.endsSaying(t, "n1", "n2 was declared lost but is reachable", "take the recovery back")
+	w.endsSaying(t, "n1", "n2 was declared lost but is reachable", "undo the recovery")
 	kept, err := filepath.Glob(filepath.Join(data, "raft-before-recovery-*"))
 	if err != nil || len(kept) != 1 || !strings.Contains(out, kept[0]) {
 		t.Fatalf("%v, %v; it said\n%s", kept, err, out)
@@ -206,7 +206,7 @@ func TestABackupIsPutBack(t *testing.T) {
 	}
 	wantWords(t, said, "nothing was changed")
 	out := recovered(t, data, "--from", file, "--node", "n1")
-	wantWords(t, out, "What was started, stopped or changed since then is lost", "n2 and n3 must be stopped")
+	wantWords(t, out, "All changes made after the backup will be lost", "n2 and n3 must be stopped")
 	w.check(t, w.Node("n3").Start())
 	w.runs(t, "n3")
 	w.check(t, w.Node("n1").Start())

@@ -146,7 +146,7 @@ func TestAProcessThatEndsItselfSaysWhy(t *testing.T) {
 	if status := n3.Ends(); status != 70 {
 		t.Errorf("status %d", status)
 	}
-	if said := n3.Said(); !strings.Contains(said, "the process ends") || !strings.Contains(said, "did not stop within the fence budget") {
+	if said := n3.Said(); !strings.Contains(said, "terminating the process") || !strings.Contains(said, "did not stop within the fence budget") {
 		t.Errorf("its last words: %s", said)
 	}
 }

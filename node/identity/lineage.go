@@ -8,10 +8,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// formerBucket has the UUIDs of the clusters that the node was in before its own was recovered out of them.
+// formerBucket holds the IDs of the clusters that the node left because of a recovery.
 var formerBucket = []byte("former")
 
-// MoveTo records that the node's cluster was recovered as another one, and that the node goes with it.
+// MoveTo moves the node to the recovered successor of its cluster.
 func (i *Identity) MoveTo(cluster string) error {
 	if was := i.Cluster(); was != "" && was != cluster {
 		err := i.db.Update(func(tx *bbolt.Tx) error {
@@ -28,9 +28,9 @@ func (i *Identity) MoveTo(cluster string) error {
 	return i.update(func(r *record) error { r.Cluster = cluster; return nil })
 }
 
-// WasIn reports whether the node was in a cluster before its own was recovered out of that one.
+// WasIn reports whether the node left cluster because of a recovery.
 func (i *Identity) WasIn(cluster string) (was bool) {
-	_ = i.db.View(func(tx *bbolt.Tx) error { // what can't be read is not known
+	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
 		if b := tx.Bucket(formerBucket); b != nil {
 			was = b.Get([]byte(cluster)) != nil
 		}

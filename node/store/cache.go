@@ -7,14 +7,13 @@ import (
 )
 
 const (
-	// CachedEntries is how many of the newest log entries are kept in memory at most,
+	// CachedEntries bounds the number of recent entries kept in memory.
 	CachedEntries = 512
-	// CachedBytes how much they may hold together: an entry may be as large as a request.
+	// CachedBytes bounds their total size.
 	CachedBytes = 16 << 20
 )
 
-// recentLog is a log store whose newest entries are read from memory: the state machine and the servers that follow closely
-// ask for them at once.
+// recentLog caches the newest entries, which the state machine and followers read immediately.
 type recentLog struct {
 	raft.LogStore
 
@@ -31,7 +30,7 @@ func (r *recentLog) GetLog(index uint64, log *raft.Log) error {
 	return r.LogStore.GetLog(index, log)
 }
 
-// recent is an entry that is in memory, or nil.
+// recent returns a cached entry, or nil.
 func (r *recentLog) recent(index uint64) *raft.Log {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -41,8 +40,8 @@ func (r *recentLog) recent(index uint64) *raft.Log {
 	return r.entries[index-r.entries[0].Index]
 }
 
-// IsMonotonic has Raft clear the log when it has installed a snapshot (raft.MonotonicLogStore): what came before may never have
-// been committed, and once this server led it would send it to those that lag.
+// IsMonotonic makes Raft clear the log after installing a snapshot. The earlier entries may be
+// uncommitted and must not be replicated.
 func (r *recentLog) IsMonotonic() bool { return true }
 
 func (r *recentLog) StoreLog(log *raft.Log) error { return r.StoreLogs([]*raft.Log{log}) }
@@ -68,7 +67,7 @@ func (r *recentLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange forgets what is in memory first: what is deleted must not be read.
+// DeleteRange clears the cache first, so that deleted entries cannot be read.
 func (r *recentLog) DeleteRange(first, last uint64) error {
 	r.mu.Lock()
 	r.forget()

@@ -9,21 +9,21 @@ import (
 )
 
 func TestP1_ADiskMayBeRenumberedAndNotCopied(t *testing.T) {
-	made := place{device: 7 << 8, inode: 13, machine: "m", system: "ext4-a", disk: "serial 1"}
+	made := location{device: 7 << 8, inode: 13, machine: "m", system: "ext4-a", disk: "serial 1"}
 	for _, c := range []struct {
 		name string
-		move func(*place)
+		move func(*location)
 		same bool
 	}{
-		{"in its place", func(*place) {}, true},
-		{"another device number", func(p *place) { p.device++ }, true},
-		{"a copy on the same file system", func(p *place) { p.inode++ }, false},
-		{"a copy on another file system with the same inode, whose device has the old number", func(p *place) { p.system = "ext4-b" }, false},
-		{"a clone of the disk beside it", func(p *place) { p.device++; p.disk = "serial 2" }, false},
-		{"another machine", func(p *place) { p.machine = "n" }, false},
-		{"another number, and no word of the disk", func(p *place) { p.device++; p.disk = "" }, false},
-		{"another number, and no word of the file system", func(p *place) { p.device++; p.system = "" }, false},
-		{"the same number, and no word of either", func(p *place) { p.system, p.disk = "", "" }, true},
+		{"in its place", func(*location) {}, true},
+		{"another device number", func(p *location) { p.device++ }, true},
+		{"a copy on the same file system", func(p *location) { p.inode++ }, false},
+		{"a copy on another file system with the same inode, whose device has the old number", func(p *location) { p.system = "ext4-b" }, false},
+		{"a clone of the disk beside it", func(p *location) { p.device++; p.disk = "serial 2" }, false},
+		{"another machine", func(p *location) { p.machine = "n" }, false},
+		{"another number, and no word of the disk", func(p *location) { p.device++; p.disk = "" }, false},
+		{"another number, and no word of the file system", func(p *location) { p.device++; p.system = "" }, false},
+		{"the same number, and no word of either", func(p *location) { p.system, p.disk = "", "" }, true},
 	} {
 		now := made
 		c.move(&now)

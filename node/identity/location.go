@@ -9,25 +9,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// place is where a state.db lies. A copy has another inode or file system, a clone of a disk another disk or machine id.
-type place struct {
+// location identifies where state.db is stored. A copy differs in inode or file system; a cloned
+// disk differs in disk or machine ID.
+type location struct {
 	device, inode uint64
 	machine       string // empty where the host has no machine id, as in some containers
-	// What the kernel finds again at the next boot, when it may number its devices otherwise. Empty: not known.
+	// Identifiers that survive device renumbering; empty if unknown.
 	system string // the file system
 	disk   string // the disk, as the hardware or the volume manager calls it
 }
 
-// same reports whether a file at now is the one that was at p. Where the file system is known it decides; a device of another
-// number must be the same disk as well, for a cloned disk has the same file system.
-func (p place) same(now place) bool {
+// same reports whether now is the same file as p. A renumbered device must also be the same disk,
+// because a clone has the same file system ID.
+func (p location) same(now location) bool {
 	if p.inode != now.inode || p.machine != now.machine || p.system != "" && now.system != "" && p.system != now.system {
 		return false
 	}
 	return p.device == now.device || p.system != "" && p.system == now.system && p.disk != "" && p.disk == now.disk
 }
 
-func (p place) String() string {
+func (p location) String() string {
 	m := p.machine
 	if m == "" {
 		m = "without id"
@@ -38,13 +39,13 @@ func (p place) String() string {
 // machineIDs are the files that hold a machine's id; the first that has one counts.
 var machineIDs = []string{"/etc/machine-id", "/var/lib/dbus/machine-id"}
 
-// locate says where a file lies.
-func locate(path string) (place, error) {
+// locate returns the location of a file.
+func locate(path string) (location, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
-		return place{}, fmt.Errorf("stat %s: %w", path, err)
+		return location{}, fmt.Errorf("stat %s: %w", path, err)
 	}
-	p := place{device: uint64(st.Dev), inode: st.Ino}
+	p := location{device: uint64(st.Dev), inode: st.Ino}
 	p.system, p.disk = fileSystem(path), disk(uint64(st.Dev))
 	for _, f := range machineIDs {
 		if b, err := os.ReadFile(f); err == nil {
@@ -56,15 +57,15 @@ func locate(path string) (place, error) {
 	return p, nil
 }
 
-// CopiedError says that a data directory is not where it was made.
+// CopiedError means that a data directory was copied or moved.
 type CopiedError struct {
 	Dir        string
 	Node       sup.NodeName
-	made, here place
+	made, here location
 }
 
 func (e *CopiedError) Error() string {
-	return fmt.Sprintf("the data directory %s of node %s is a copy, or was moved to another disk or machine (made as %v, now %v): "+
-		"two directories with one identity would be one node twice. If the original will never be started again, run once: supnode node adopt %s. "+
-		"If it will, start this node with an empty node.data_dir and a node.name of its own", e.Dir, e.Node, e.made, e.here, e.Dir)
+	return fmt.Sprintf("the data directory %s of node %s is a copy, or was moved to another disk or machine (created as %v, now %v): "+
+		"two nodes must not share an identity. If the original will never be started again, run: supnode node adopt %s. "+
+		"Otherwise, start this node with an empty node.data_dir and a new node.name", e.Dir, e.Node, e.made, e.here, e.Dir)
 }
