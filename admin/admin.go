@@ -80,6 +80,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.snapshotRoutes()
 	a.supervisorRoutes()
 	a.applyRoutes()
+	a.historyRoutes()
 	a.yamlRoutes()
 	a.childRoutes()
 	a.checkpointRoutes()

@@ -14,6 +14,7 @@ import (
 
 type applyManifest struct {
 	Writing
+	Conditional
 	Supervisor sup.Name `path:"sup"`
 	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
 	Body       sup.Spec
@@ -21,13 +22,14 @@ type applyManifest struct {
 
 type changeList struct {
 	Changes  []sup.Change `json:"changes"`
+	ETag     string       `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
 	Refused  string       `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
 	Warnings []string     `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
 }
 
 func (a *api) applyRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeDuplicateSupervisor),
+		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeDuplicateSupervisor, sup.CodeETagMismatch),
 		Summary: "Apply a manifest", Tags: []string{"supervisors"},
 		Description: "Creates the supervisor or updates it to match the manifest: starts new children, restarts " +
 			"changed ones and deletes those that the manifest omits. The manifest's order becomes the start " +
@@ -57,24 +59,33 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if spec, err = manifest(ctx, spec, wrong...); err != nil {
 		return nil, err
 	}
-	list := changeList{Changes: []sup.Change{}, Warnings: spec.Warnings()}
 	if in.DryRun {
-		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: &spec})
-		if err != nil {
-			return nil, err
-		}
-		list.Changes, list.Warnings = append(list.Changes, ans.Changes...), append(list.Warnings, ans.Apart...)
-		if ans.Fails != nil {
-			list.Refused = ans.Fails.Detail
-		}
-		return &struct{ Body changeList }{list}, nil
+		return a.dryRun(ctx, &spec, in.etag())
 	}
-	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec, Home: a.node.Name()}}, in.IdempotencyKey)
+	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag()}}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
+	list := changeList{Changes: []sup.Change{}, Warnings: spec.Warnings()}
 	list.Changes = append(list.Changes, done.Changes...)
 	list.Warnings = append(list.Warnings, a.drift(ctx, &spec)...)
+	return &struct{ Body changeList }{list}, nil
+}
+
+// dryRun previews the apply of a prepared manifest.
+func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string) (*struct{ Body changeList }, error) {
+	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec})
+	if err != nil {
+		return nil, err
+	}
+	if p := sup.CheckETag(spec.Name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
+		return nil, p
+	}
+	list := changeList{Changes: []sup.Change{}, ETag: ans.ETag, Warnings: spec.Warnings()}
+	list.Changes, list.Warnings = append(list.Changes, ans.Changes...), append(list.Warnings, ans.Apart...)
+	if ans.Fails != nil {
+		list.Refused = ans.Fails.Detail
+	}
 	return &struct{ Body changeList }{list}, nil
 }
 

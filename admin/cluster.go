@@ -62,6 +62,7 @@ type settings struct {
 	HeartbeatInterval *sup.Duration `json:"heartbeat_interval,omitempty" doc:"How often nodes renew their leases: at least 10ms, at most a third of lease_ttl."`
 	FastFailover      string        `json:"fast_failover,omitempty" enum:"loopback,refused,off" doc:"When a refused connection counts as proof that a node is dead."`
 	EventHistory      *int64        `json:"event_history,omitempty" doc:"Size of the retained event history in bytes: at least 65536."`
+	RetainedBytes     int64         `json:"retained_bytes,omitempty" minimum:"1" doc:"Size limit of old revisions and the data of stopped supervisors, in bytes. Lowering it evicts data immediately."`
 }
 
 type clusterSet struct {
@@ -102,7 +103,7 @@ func (a *api) setCluster(ctx context.Context, in *setCluster) (*struct{ Body clu
 
 // command builds the Set command. Zero means unchanged there, so it is rejected here.
 func (s settings) command() (*fsm.Set, error) {
-	set := &fsm.Set{FastFailover: s.FastFailover}
+	set := &fsm.Set{FastFailover: s.FastFailover, RetainedBytes: s.RetainedBytes}
 	if s.EventHistory != nil {
 		if set.EventHistory = *s.EventHistory; set.EventHistory <= 0 {
 			return nil, invalidAt("event_history", "%d bytes is too small; the minimum is 64KiB", set.EventHistory)
@@ -121,7 +122,7 @@ func (s settings) command() (*fsm.Set, error) {
 		}
 	}
 	if *set == (fsm.Set{}) {
-		return nil, invalidAt("body", "specify at least one of lease_ttl, heartbeat_interval, fast_failover and event_history")
+		return nil, invalidAt("body", "specify at least one of lease_ttl, heartbeat_interval, fast_failover, event_history and retained_bytes")
 	}
 	return set, nil
 }
@@ -134,6 +135,7 @@ func changedSettings(before, after *sup.ClusterInfo) []settingChange {
 		{"heartbeat_interval", before.HeartbeatInterval.String(), after.HeartbeatInterval.String()},
 		{"fast_failover", before.FastFailover, after.FastFailover},
 		{"event_history", sup.Size(before.EventHistory).String(), sup.Size(after.EventHistory).String()},
+		{"retained_bytes", sup.Size(before.RetainedBytes).String(), sup.Size(after.RetainedBytes).String()},
 		{"node_lost_after", before.NodeLostAfter.String(), after.NodeLostAfter.String()},
 	} {
 		if c.From != c.To {

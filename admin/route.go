@@ -80,6 +80,9 @@ func (to route) check(r *http.Request) *sup.Problem {
 	if keys := r.Header.Values(keyHeader); to.keyed && (len(keys) > 1 || len(keys) == 1 && keys[0] == "") {
 		wrong = append(wrong, sup.FieldError{Location: "header." + keyHeader, Message: "expected exactly one non-empty key"})
 	}
+	if tags := r.Header.Values("If-Match"); len(tags) > 1 || len(tags) == 1 && tags[0] == "" { // must not become unconditional
+		wrong = append(wrong, sup.FieldError{Location: "header.If-Match", Message: "expected exactly one non-empty etag"})
+	}
 	if len(wrong) == 0 {
 		return nil
 	}

@@ -24,14 +24,16 @@ type applied struct {
 	Changes    json.RawMessage `json:"changes"`
 	Refused    string          `json:"refused,omitempty"`
 	Warnings   []string        `json:"warnings,omitempty"`
+	ETag       string          `json:"etag,omitempty"`
 
 	manifest manifest
+	ifMatch  string
 }
 
 func (c *command) apply() *cobra.Command {
 	var dryRun bool
 	var watch time.Duration
-	var config string
+	var config, ifMatch string
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
 		Short: "Create or update supervisors from manifests",
@@ -54,6 +56,12 @@ func (c *command) apply() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("if-match") {
+				if len(files) != 1 || ifMatch == "" {
+					return usagef("--if-match requires an etag and exactly one manifest")
+				}
+				files[0].ifMatch = ifMatch
+			}
 			cl, err := c.cluster()
 			if err != nil {
 				return err
@@ -71,6 +79,9 @@ func (c *command) apply() *cobra.Command {
 				}
 			}
 			if err := refusals(files); dryRun {
+				if len(files) == 1 && files[0].ETag != "" && c.output == "table" {
+					fmt.Fprintln(c.Err, "etag:", files[0].ETag)
+				}
 				return errors.Join(c.reportApplied(files), err)
 			} else if err != nil {
 				return err
@@ -99,6 +110,7 @@ func (c *command) apply() *cobra.Command {
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
+	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.asks(cmd)
 	return cmd
 }
@@ -212,6 +224,7 @@ func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error
 	}
 	ans, err := cl.Do(ctx, client.Request{
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),
+		IfMatch: f.ifMatch,
 	})
 	if err != nil {
 		if err = f.manifest.place(err); errors.As(err, &refusedFile{}) {
@@ -222,12 +235,13 @@ func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error
 	var list struct {
 		Changes  json.RawMessage
 		Refused  string
+		ETag     string
 		Warnings []string
 	}
 	if err := ans.Into(&list); err != nil {
 		return err
 	}
-	f.Changes, f.Refused, f.Warnings = list.Changes, list.Refused, list.Warnings
+	f.Changes, f.Refused, f.Warnings, f.ETag = list.Changes, list.Refused, list.Warnings, list.ETag
 	return nil
 }
 

@@ -30,6 +30,7 @@ func (c *command) clusterGroup() *cobra.Command {
 					{"heartbeat_interval", i.HeartbeatInterval.String()},
 					{"fast_failover", i.FastFailover},
 					{"event_history", supervisor.Size(i.EventHistory).String()},
+					{"retained_bytes", when(i.RetainedBytes > 0, fmt.Sprintf("%s (%d bytes in use)", supervisor.Size(i.RetainedBytes), i.RetainedInUse))},
 					{"node_lost_after", i.NodeLostAfter.String()},
 				})
 			})
@@ -58,13 +59,13 @@ func (c *command) clusterGroup() *cobra.Command {
 }
 
 // settings are those that can be changed.
-var settings = []string{"lease_ttl", "heartbeat_interval", "fast_failover", "event_history"}
+var settings = []string{"lease_ttl", "heartbeat_interval", "fast_failover", "event_history", "retained_bytes"}
 
 func (c *command) clusterSet() *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use: "set SETTING=VALUE…", Short: "Change cluster-wide settings",
-		Long: "Change " + strings.Join(settings[:3], ", ") + " or " + settings[3] + " on all nodes,\noverriding their config files.\n" +
+		Long: "Change " + strings.Join(settings[:4], ", ") + " or " + settings[4] + " on all nodes,\noverriding their config files.\n" +
 			"\nChildren are not restarted. A longer lease_ttl takes effect immediately. Shortening it may take\n" +
 			"several steps with server restarts in between; the error message gives the next step.",
 		Example: "  supnode cluster set lease_ttl=10s heartbeat_interval=1s --dry-run",
@@ -128,10 +129,10 @@ func settingsBody(args []string) ([]byte, error) {
 			return nil, usagef("%s is given twice", name)
 		}
 		body[name] = value
-		if name == "event_history" {
+		if name == "event_history" || name == "retained_bytes" {
 			var size supervisor.Size
 			if err := size.UnmarshalText([]byte(value)); err != nil {
-				return nil, usagef("event_history: %w", err)
+				return nil, usagef("%s: %w", name, err)
 			}
 			body[name] = int64(size)
 		}

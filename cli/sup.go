@@ -77,7 +77,9 @@ func (c *command) sup() *cobra.Command {
 	stop.Flags().StringVar(&reason, "reason", "", "reason to record in the event and the supervisor's status (default shutdown)")
 	restart := c.restartAll()
 	c.asks(list, show, start, restart, stop)
-	return group("sup", "Manage supervisors", list, show, start, restart, stop)
+	g := group("sup", "Manage supervisors", list, show, start, restart, stop)
+	g.AddCommand(c.historyCommands()...)
+	return g
 }
 
 func (c *command) printSupervisors(all []json.RawMessage) error {

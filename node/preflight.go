@@ -12,6 +12,9 @@ import (
 // fail. Retries are not checked, so they get the recorded outcome.
 func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Problem {
 	apply := cmd.ApplyManifest
+	if cmd.Rollback != nil { // if it cannot be resolved, Apply refuses it
+		s.replica.FSM.View(func(state *fsm.State) { apply, _ = state.ResolveRollback(cmd.Rollback) })
+	}
 	if apply == nil {
 		return nil
 	}

@@ -146,13 +146,10 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		a.Place = (*Place)(&p)
 		return a, err
 	case QueryCheckpoint:
-		k := sup.Key{Supervisor: q.Supervisor, Child: q.Child}
-		c := state.Child(k)
-		if c == nil {
-			return a, state.NoChild(k)
-		}
-		a.Checkpoint = c.Kept
-		return a, nil
+		kept, p := state.Checkpoint(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
+		return Answer{Checkpoint: kept}, orNil(p)
+	case QueryHistory, QueryManifest:
+		return queryHistory(state, q)
 	case QuerySupervisor, QueryChildren, QueryChild, QueryCount:
 		if q.Kind == QueryChildren && q.Supervisor == "" {
 			break // children of all supervisors
@@ -215,6 +212,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			return a, p
 		}
 		a.Changes, a.Apart = changes, state.Apart(q.Manifest.Name, changes)
+		a.ETag = state.ETag(q.Manifest.Name)
 	case QueryRebalance:
 		a.Moves = state.PlanRebalance(min(limit, fsm.MaxMoves))
 	case QueryCluster:

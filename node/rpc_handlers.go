@@ -73,7 +73,11 @@ func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.E
 
 // serveRead answers another node's query, redacted unless the caller is an operator.
 func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, error) {
-	if err := n.authorize(ctx, from, sup.RoleViewer); err != nil {
+	role := sup.RoleViewer
+	if q.Kind == QueryHistory || q.Kind == QueryManifest {
+		role = sup.RoleOperator
+	}
+	if err := n.authorize(ctx, from, role); err != nil {
 		return nil, err
 	}
 	var a Answer

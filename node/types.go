@@ -47,6 +47,8 @@ type Query struct {
 	// Set makes QueryCluster validate and preview a change of settings.
 	Set  *fsm.Set `json:"cluster set" cbor:"12,keyasint,omitempty" since:"2"`
 	Name string   `json:"name" cbor:"13,keyasint,omitempty" since:"2"` // global name, for QueryNames or QueryChild
+	// Revision selects the manifest of a QueryManifest; 0 means the current specs.
+	Revision *uint64 `json:"manifest history" cbor:"80,keyasint,omitempty" since:"3"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.
@@ -74,6 +76,10 @@ type Answer struct {
 	Events      []sup.Event      `json:"events,omitempty"`               // for QueryEvents
 	LastEvent   uint64           `json:"last_event,omitempty"`           // for QueryEvents: ID of the newest event
 	Checkpoint  *fsm.Kept        `json:"checkpoint,omitempty" since:"2"` // for QueryCheckpoint; nil if there is none
+
+	Revisions []sup.Revision `json:"revisions,omitempty" since:"3"` // for QueryHistory
+	Manifest  *sup.Spec      `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
+	ETag      string         `json:"etag,omitempty" since:"3"`      // for QueryManifest and QueryChanges
 }
 
 // Status is a node's local view of the cluster (GET /v1/status).

@@ -64,6 +64,9 @@ func clusterInfo(s *fsm.State, change *fsm.Set) *sup.ClusterInfo {
 	c := &sup.ClusterInfo{ID: s.Cluster(), Version: s.Version(), Latest: format.Version, Older: s.Older(format.Version),
 		HeartbeatInterval: sup.Duration(set.HeartbeatInterval), LeaseTTL: sup.Duration(set.LeaseTTL), FastFailover: set.FastFailover, EventHistory: set.EventHistory,
 		NodeLostAfter: sup.Duration(set.Lease().Wait()).Round(time.Millisecond)}
+	if s.Version() >= 3 {
+		c.RetainedBytes, c.RetainedInUse = set.RetentionLimit(), s.RetainedBytes()
+	}
 	if c.Older == nil {
 		c.Older = []sup.NodeReason{}
 	}

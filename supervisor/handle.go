@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/supnode/supnode/actor/ref"
 )
@@ -84,11 +83,8 @@ func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
 // Apply updates the supervisor to match o and returns the changes. It starts new children, stops
 // removed ones and restarts changed ones. A stopped supervisor is started. o.Name may be empty.
 func (h *Handle) Apply(ctx context.Context, o Options) ([]Change, error) {
-	if o.Name == "" {
-		o.Name = h.name
-	}
-	if o.Name != h.name {
-		return nil, InvalidSpec([]FieldError{{Location: "name", Message: fmt.Sprintf("the handle refers to supervisor %q, not %q", h.name, o.Name)}})
+	if err := h.setName(&o); err != nil {
+		return nil, err
 	}
 	return h.at.ApplyManifest(ctx, o)
 }

@@ -233,6 +233,8 @@ type ClusterInfo struct {
 	LeaseTTL          Duration     `json:"lease_ttl"`
 	FastFailover      string       `json:"fast_failover"`
 	EventHistory      int64        `json:"event_history" doc:"Size limit of the event history, in bytes."`
+	RetainedBytes     int64        `json:"retained_bytes,omitempty" doc:"Size limit of old revisions and the data of stopped supervisors, in bytes." since:"3"`
+	RetainedInUse     int64        `json:"retained_in_use,omitempty" doc:"Bytes that count towards retained_bytes now." since:"3"`
 	NodeLostAfter     Duration     `json:"node_lost_after" doc:"Time a node must be unreachable before its children are replaced, unless a refused connection proves that it has exited. Derived from lease_ttl."`
 	Revoked           []Revoked    `json:"revoked,omitempty" doc:"Removed nodes whose certificates are revoked." since:"2"`
 }

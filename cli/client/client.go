@@ -93,12 +93,13 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Request is an API request.
 type Request struct {
-	Method string
-	Path   []string // elements, not escaped
-	Query  url.Values
-	Body   []byte // JSON; nil = none
-	Key    string // idempotency key of a write; generated if empty
-	Light  bool   // generate a key only if there is another address to fail over to
+	Method  string
+	Path    []string // elements, not escaped
+	Query   url.Values
+	Body    []byte // JSON; nil = none
+	Key     string // idempotency key of a write; generated if empty
+	Light   bool   // generate a key only if there is another address to fail over to
+	IfMatch string // etag on which an apply is conditional
 }
 
 // Answer is a successful response.
@@ -295,6 +296,9 @@ func (c *Client) request(ctx context.Context, addr string, r Request) (*http.Req
 	}
 	if r.Key != "" && r.Method != http.MethodGet {
 		req.Header.Set("Idempotency-Key", r.Key)
+	}
+	if r.IfMatch != "" {
+		req.Header.Set("If-Match", `"`+strings.Trim(r.IfMatch, `"`)+`"`)
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)

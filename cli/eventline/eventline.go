@@ -46,6 +46,7 @@ var colours = map[sup.EventType]string{
 	sup.EventNodeFailureDetected: red, sup.EventChildHanging: red, sup.EventNodeJoined: blue, sup.EventNodeLeft: yellow, sup.EventNodeDraining: yellow, sup.EventNodeUndrained: blue,
 	sup.EventChildDisconnected: yellow, sup.EventChildReconnected: green, sup.EventNodeReleased: yellow,
 	sup.EventLeaderChanged: blue, sup.EventRestartIntensityExceeded: red, sup.EventChangeRequested: grey,
+	sup.EventCheckpointsEvicted: red,
 }
 
 // Write prints one event: its time, its type, and what it concerns. A line with the date comes before the first event of another day.
@@ -98,7 +99,7 @@ func About(e sup.Event) string {
 	switch e.Type {
 	case sup.EventSupervisorStarted:
 		return string(e.Supervisor)
-	case sup.EventSupervisorStopped:
+	case sup.EventSupervisorStopped, sup.EventCheckpointsEvicted:
 		return fmt.Sprintf("%s: %s", e.Supervisor, e.Reason)
 	case sup.EventChildStarted:
 		return run

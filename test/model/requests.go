@@ -19,9 +19,13 @@ func (c *Cluster) StartSupervisor(key string, spec sup.Spec) Answer {
 }
 
 func (c *Cluster) create(key string, spec sup.Spec) {
+	previous := c.Sup(spec.Name)
+	if previous != nil && previous.previous != nil { // its start was cancelled
+		previous = previous.previous
+	}
 	c.Sups = slices.DeleteFunc(c.Sups, func(x *Sup) bool { return x.Name == spec.Name })
 	s := c.beginStart(spec, nil)
-	s.starters = []string{key}
+	s.starters, s.previous = []string{key}, previous
 	s.advance()
 }
 

@@ -26,7 +26,8 @@ type Sup struct {
 	Name sup.Name
 	Spec sup.Spec
 
-	created uint64 // the entry
+	previous *Sup   // the stopped supervisor that returns if this one fails to start
+	created  uint64 // the entry
 
 	Op       op
 	change   *manifest // of applying
@@ -312,6 +313,7 @@ func (s *Sup) opOver() bool {
 	was := s.Op
 	s.Op = idle
 	if was == starting {
+		s.previous = nil
 		s.c.emit(sup.Event{Type: sup.EventSupervisorStarted, Supervisor: s.Name})
 		for _, key := range s.starters {
 			s.c.end(key, "")
@@ -384,6 +386,9 @@ func (s *Sup) stepStop() bool {
 		s.c.Sups = slices.DeleteFunc(s.c.Sups, func(x *Sup) bool {
 			return x == s || x.created >= s.created && strings.HasPrefix(string(x.Name), string(s.Name)+"/")
 		})
+		if s.previous != nil {
+			s.c.Sups = append(s.c.Sups, s.previous)
+		}
 	} else {
 		s.c.emit(sup.Event{Type: sup.EventSupervisorStopped, Supervisor: s.Name, Reason: s.Reason})
 	}

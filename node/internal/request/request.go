@@ -34,6 +34,9 @@ func IsClientCommand(c fsm.Command) bool {
 	given := take(&c.StartSupervisor) +
 		take(&c.StopSupervisor) +
 		take(&c.ApplyManifest) +
+		take(&c.ResumeSupervisor) +
+		take(&c.PurgeSupervisor) +
+		take(&c.Rollback) +
 		take(&c.StartChild) +
 		take(&c.StopChild) +
 		take(&c.RestartChild) +

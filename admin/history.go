@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Conditional holds the precondition of an apply.
+type Conditional struct {
+	IfMatch string `header:"If-Match" maxLength:"64" pattern:"^\"?[0-9]+\\.[0-9]+\"?$" patternDescription:"one etag, such as \"1.42\"" doc:"Fail with etag_mismatch if the supervisor was edited after a dry run or an export returned this etag."`
+}
+
+func (c Conditional) etag() string { return strings.Trim(c.IfMatch, `"`) }
+
+type writeSupervisor struct {
+	Writing
+	Supervisor sup.Name `path:"sup"`
+}
+
+type revisionList struct {
+	Revisions []sup.Revision `json:"revisions" doc:"Oldest first. The last one is the current revision."`
+}
+
+type exportManifest struct {
+	Reading
+	Supervisor sup.Name `path:"sup"`
+	Revision   uint64   `query:"revision" minimum:"1" doc:"The revision to return. Default: the current specs."`
+}
+
+type exported struct {
+	ETag string `header:"ETag" doc:"Identifies the supervisor's last edit; pass it to an apply as If-Match."`
+	Body sup.Spec
+}
+
+type rollback struct {
+	Writing
+	Conditional
+	Supervisor sup.Name `path:"sup"`
+	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
+	Body       rollbackTarget
+}
+
+type rollbackTarget struct {
+	Revision uint64 `json:"revision" minimum:"1" doc:"The revision to apply."`
+}
+
+func (a *api) historyRoutes() {
+	const path = "/v1/supervisors/{sup}"
+	tags := []string{"supervisors"}
+	missing := []sup.Code{sup.CodeSupervisorNotFound, sup.CodeOlderNodes}
+	starting := []sup.Code{sup.CodeNotRetained, sup.CodeNameTaken, sup.CodeStopPending}
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/resume", OperationID: "resume-supervisor", Tags: tags,
+		Summary: "Resume a stopped supervisor",
+		Description: "Starts the children that the supervisor had when it stopped, except temporary ones, with their " +
+			"checkpoints. If a child fails to start, the supervisor stays stopped and its data remains retained.",
+		Responses: refuses(changing, missing, starting, stopped, placing, sup.CodeConflict),
+	}, a.resumeSupervisor)
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/purge", OperationID: "purge-supervisor", Tags: tags,
+		Summary:     "Delete a stopped supervisor",
+		Description: "Permanently deletes its record, checkpoints and manifest history.",
+		Responses:   refuses(changing, missing, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
+	}, func(ctx context.Context, in *writeSupervisor) (*struct{}, error) {
+		ctx, err := in.apply(ctx)
+		if err == nil {
+			_, err = a.node.Do(ctx, fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
+		}
+		return nil, err
+	})
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: path + "/history", OperationID: "list-revisions", Tags: tags,
+		Summary:   "List the last ten successful manifests",
+		Responses: refuses(asking, missing), Metadata: map[string]any{needs: Operator},
+	}, func(ctx context.Context, in *getSupervisor) (*read[revisionList], error) {
+		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryHistory, Supervisor: in.Supervisor, Revision: new(uint64)})
+		if err != nil {
+			return nil, err
+		}
+		return answered(ans, revisionList{append([]sup.Revision{}, ans.Revisions...)}), nil
+	})
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: path + "/manifest", OperationID: "export-manifest", Tags: tags,
+		Summary: "Export a manifest",
+		Description: "The current specs include direct children that were added individually. Exporting them fails " +
+			"with conflict while the replicas of a set differ.",
+		Responses: refuses(asking, missing, stopped, sup.CodeNotRetained, sup.CodeConflict), Metadata: map[string]any{needs: Operator},
+	}, a.exportManifest)
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/rollback", OperationID: "rollback-supervisor", Tags: tags,
+		Summary:     "Apply an earlier revision",
+		Description: "Behaves like an apply of that revision's manifest, and records a new revision.",
+		Responses:   refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy, sup.CodeETagMismatch),
+	}, a.rollback)
+}
+
+func (a *api) resumeSupervisor(ctx context.Context, in *writeSupervisor) (*struct{ Body sup.Info }, error) {
+	ctx, err := in.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	done, err := a.node.Do(ctx, fsm.Command{ResumeSupervisor: &fsm.ResumeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
+	if err != nil {
+		return nil, err
+	}
+	info := sup.Info{Name: in.Supervisor, Status: sup.StatusRunning}
+	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor}); ok {
+		info = *now.Supervisor
+	}
+	return &struct{ Body sup.Info }{supervisorView(info)}, nil
+}
+
+func (a *api) exportManifest(ctx context.Context, in *exportManifest) (*exported, error) {
+	ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryManifest, Supervisor: in.Supervisor, Revision: &in.Revision})
+	if err != nil {
+		return nil, err
+	}
+	export, err := ans.Export()
+	return &exported{ETag: `"` + export.ETag + `"`, Body: export.Manifest}, err
+}
+
+func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeList }, error) {
+	ctx, err := in.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if in.DryRun {
+		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: in.Supervisor, Revision: &in.Body.Revision})
+		if err != nil {
+			return nil, err
+		}
+		return a.dryRun(ctx, ans.Manifest, in.etag())
+	}
+	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag()}
+	done, err := a.node.Do(ctx, fsm.Command{Rollback: cmd}, in.IdempotencyKey)
+	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...)}}, err
+}

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// historyCommands returns the sup subcommands for stopped supervisors and manifest history.
+func (c *command) historyCommands() []*cobra.Command {
+	resume := &cobra.Command{
+		Use: "resume SUP", Short: "Restart a stopped supervisor with its children and checkpoints", Args: takes("SUP"),
+		Long: "Start the children that a supervisor had when it stopped, with their checkpoints. This includes\n" +
+			"children that were added individually, but not temporary ones. If a child fails to start, the\n" +
+			"supervisor stays stopped and nothing is lost.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "resume"), c.printSupervisor)
+		},
+	}
+	purge := &cobra.Command{
+		Use: "purge SUP", Short: "Delete a stopped supervisor with its checkpoints and history", Args: takes("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "purge"), c.says("purged %s", args[0]))
+		},
+	}
+	history := &cobra.Command{
+		Use: "history SUP", Short: "List the last ten successful manifests", Args: takes("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.show(cmd.Context(), supRequest(http.MethodGet, args[0], "history"), c.printRevisions)
+		},
+	}
+	all := []*cobra.Command{resume, purge, history, c.supExport(), c.supRollback()}
+	c.asks(all...)
+	return all
+}
+
+func supRequest(method, name, operation string) client.Request {
+	return client.Request{Method: method, Path: []string{"v1", "supervisors", name, operation}}
+}
+
+func (c *command) printRevisions(ans client.Answer) error {
+	var list struct{ Revisions []supervisor.Revision }
+	if err := ans.Into(&list); err != nil {
+		return err
+	}
+	rows := [][]string{{"REVISION", "TIME", "CHILDREN", "CHANGES"}}
+	for _, r := range list.Revisions {
+		var changes []string
+		for _, ch := range r.Changes[:min(len(r.Changes), 3)] {
+			changes = append(changes, strings.TrimSpace(string(ch.Action)+" "+string(ch.Child))+
+				when(len(ch.Fields) > 0, " ("+strings.Join(ch.Fields, ", ")+")"))
+		}
+		if more := len(r.Changes) + r.MoreChanges - len(changes); more > 0 {
+			changes = append(changes, fmt.Sprintf("%d more", more))
+		}
+		rows = append(rows, []string{fmt.Sprint(r.Revision), clock(r.Time), fmt.Sprint(r.Children), strings.Join(changes, ", ")})
+	}
+	return table(c.Out, rows)
+}
+
+func (c *command) supExport() *cobra.Command {
+	var revision uint64
+	cmd := &cobra.Command{
+		Use: "export SUP", Short: "Print a supervisor's manifest", Args: takes("SUP"),
+		Long: "Print a supervisor's current specs, or an earlier revision, as YAML (or JSON with -o json).\n" +
+			"The first line of the YAML is a comment with the etag for apply --if-match.",
+		Example: "  supnode sup export shop > shop.yaml\n  supnode sup export shop --revision 3",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r := supRequest(http.MethodGet, args[0], "manifest")
+			if cmd.Flags().Changed("revision") {
+				r.Query = url.Values{"revision": {fmt.Sprint(revision)}}
+			}
+			return c.show(cmd.Context(), r, func(ans client.Answer) error {
+				text, err := yamlfile.FromJSON(ans.Body)
+				if err == nil {
+					_, err = fmt.Fprintf(c.Out, "# etag: %s\n%s", strings.Trim(ans.Header.Get("ETag"), `"`), text)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().Uint64Var(&revision, "revision", 0, "revision `number` from sup history (default: the current specs)")
+	return cmd
+}
+
+func (c *command) supRollback() *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "rollback SUP REVISION", Short: "Apply an earlier revision of a manifest", Args: takes("SUP", "REVISION"),
+		Long: "Apply a revision listed by sup history. Like any apply, this removes children that the\n" +
+			"revision does not declare. Checkpoints are not rolled back.",
+		Example: "  supnode sup history shop\n  supnode sup rollback shop 3 --dry-run",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			revision, err := strconv.ParseUint(args[1], 10, 64)
+			if err != nil || revision == 0 {
+				return usagef("%q is not a revision number; see supnode sup history %s", args[1], args[0])
+			}
+			r := supRequest(http.MethodPost, args[0], "rollback")
+			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), url.Values{"dry_run": {fmt.Sprint(dryRun)}}
+			cl, err := c.cluster()
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			ans, err := cl.Do(cmd.Context(), r)
+			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}
+			if err == nil {
+				err = ans.Into(&result[0])
+			}
+			if err != nil {
+				return err
+			}
+			c.warn(&result[0], nil)
+			err = c.printAnswer(ans, func(client.Answer) error { return c.printChanges(result) })
+			if !dryRun && c.output == "table" {
+				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
+			}
+			return errors.Join(err, refusals(result))
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
+	return cmd
+}
