@@ -28,6 +28,7 @@ type command struct {
 	probe   *command      // its current probe, if any
 	left    bool          // descendants outlived the main process
 	notify  *notifySocket // nil unless it uses sd_notify
+	keep    bool          // exempt from the fence
 	adopted bool          // pid comes from MAINPID and may not lead a process group
 }
 
@@ -64,7 +65,9 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 	}
 	of := w.commands[s.Of]
 	late := s.Of != 0 && (of == nil || of.state != running || of.probe != nil)
-	if s.Session != w.session || w.fired && !ignoresDeadline || w.purging || late {
+	unleased := s.Session != w.session || w.fired && !ignoresDeadline || w.purging
+	probesKeep := of != nil && of.keep
+	if unleased && !probesKeep || late {
 		w.report(report{Started: &started{ID: s.ID, Refused: true}})
 		return
 	}
@@ -105,6 +108,8 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 		return
 	}
 	c := &command{id: s.ID, session: s.Session, pid: pid, key: s.Key, inc: s.Inc, mark: mark, start: start, of: of, notify: notify}
+	c.keep = s.Keep || probesKeep
+	w.sparing = w.sparing || c.keep
 	if notify != nil {
 		w.notifiers[notify.fd] = c
 	}
@@ -128,7 +133,7 @@ func (w *reaper) signal(id uint64, s unix.Signal) {
 	}
 }
 
-// deadline is the end of the lease: everything dies, and nothing starts until another session (A3).
+// deadline fences at the end of the lease. Nothing starts until another session (A3).
 func (w *reaper) deadline() {
 	var count [8]byte
 	_, _ = unix.Read(fdTimer, count[:])
@@ -140,7 +145,7 @@ func (w *reaper) deadline() {
 		w.report(report{Lapsed: &s})
 	}
 	w.fired = true
-	w.purge()
+	w.fence()
 }
 
 // reportExit reports that nothing of a command is left.
@@ -153,6 +158,7 @@ func (w *reaper) reportExit(c *command) {
 // process waits for the lock before it rewrites the run record.
 func (w *reaper) end() {
 	x := w.cause() // before the purge frees the memory
+	w.sparing = false
 	w.purge()
 	for {
 		if w.reap() {

@@ -39,7 +39,8 @@ func (r *Runner) Lease(l agent.Lease) {
 	r.setAlarm()
 }
 
-// Fence kills all commands immediately. Nothing starts until a new session has a lease.
+// Fence immediately kills all commands except keep commands. Nothing starts until a new session has
+// a lease.
 func (r *Runner) Fence() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -109,7 +110,7 @@ func (r *Runner) checkFence() {
 	}
 	left := 0
 	for _, c := range r.tasks {
-		if c.handed {
+		if c.handed && !c.spawn.Keep {
 			left++
 		}
 	}
@@ -137,6 +138,9 @@ func (r *Runner) killGroups() {
 		return // the numbers are of another namespace; all dies with the guardian
 	}
 	for _, c := range r.tasks {
+		if c.spawn.Keep {
+			continue
+		}
 		if s, alive := readStat(c.pid); c.pid != 0 && alive && s.parent == r.guardian.process.Pid {
 			_ = unix.Kill(-c.pid, unix.SIGKILL)
 		}

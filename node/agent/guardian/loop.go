@@ -153,7 +153,7 @@ func (r *Runner) prepare(c *task) {
 		r.finish(c, c.initFailed(c.refusal))
 		return
 	case !r.current(c.spawn.Session):
-		r.finish(c, c.ended(sup.ExitKilled, leaseOver))
+		r.finish(c, c.notStarted())
 		return
 	}
 	if c.spawn.InitTimeout > 0 {
@@ -217,7 +217,7 @@ func (r *Runner) dispatch() {
 	r.mu.Unlock()
 	if over {
 		for _, c := range r.unsent() {
-			r.finish(c, c.ended(sup.ExitKilled, leaseOver))
+			r.finish(c, c.notStarted())
 		}
 	}
 	if r.guardian == nil {
@@ -234,7 +234,7 @@ func (r *Runner) dispatch() {
 			continue
 		}
 		if c.spawn.Session != session {
-			r.finish(c, c.ended(sup.ExitKilled, leaseOver))
+			r.finish(c, c.notStarted())
 			continue
 		}
 		r.loop.last++
@@ -313,9 +313,7 @@ func (r *Runner) onReport(msg report) {
 		}
 		if c := r.loop.numbers[msg.Exit.ID]; c != nil {
 			c.left, c.ran = msg.Exit.Left, time.Since(c.began)
-			r.mu.Lock()
-			fenced := c.spawn.Session != r.session || r.fenced != 0
-			r.mu.Unlock()
+			fenced := !c.spawn.Keep && !r.leases(c)
 			r.clear(c, syscall.WaitStatus(msg.Exit.Status), fenced)
 		}
 	case msg.Lapsed != nil:
@@ -335,7 +333,7 @@ func (r *Runner) onStarted(s started) {
 	switch {
 	case c == nil:
 	case s.Refused:
-		r.finish(c, c.ended(sup.ExitKilled, leaseOver))
+		r.finish(c, c.notStarted())
 	case s.Errno != 0:
 		r.finish(c, c.initFailed(cannotStart(syscall.Errno(s.Errno), c.ready.Path, c.ready.Dir)))
 	default:

@@ -119,7 +119,7 @@ func (r *Runner) checkWatchdog(c *task) {
 	case s.aborted:
 		c.forced = c.hung
 		r.signal(c, unix.SIGKILL, false)
-	case !r.current(c.spawn.Session) || now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
+	case !r.leases(c) || now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
 		// Without a lease the command could not be restarted. If this check is late, supnode was
 		// paused and keepalives may be unread.
 		r.resetWatchdog(c)

@@ -51,7 +51,8 @@ func (r *Runner) startLiveness(c *task) {
 
 // advanceProbes collects probe results and starts or cancels probes that are due.
 func (r *Runner) advanceProbes(c *task) {
-	if !r.current(c.spawn.Session) {
+	leased := r.leases(c)
+	if !leased && !c.spawn.Keep {
 		r.stopProbes(c)
 		return
 	}
@@ -69,6 +70,9 @@ func (r *Runner) advanceProbes(c *task) {
 	}
 	for {
 		act, again := v.turn(now())
+		if !leased { // it could not be restarted, and the cause may be a fenced dependency (K5)
+			v.failed = 0
+		}
 		if why := v.verdict(); why != "" {
 			c.hung, c.forced = why, why
 			r.stopProbes(c)
@@ -112,7 +116,7 @@ func (r *Runner) beginProbe(c *task) {
 	if l := c.schedule.spec; l.Command != nil {
 		r.runProbe(p)
 	} else {
-		ctx, cancel := context.WithTimeout(r.probing(), time.Duration(l.Timeout))
+		ctx, cancel := context.WithTimeout(r.probing(c), time.Duration(l.Timeout))
 		p.cancel = cancel
 		dial := new(net.Dialer).DialContext
 		if c.starting() {
@@ -268,8 +272,11 @@ func probeFailure(err error, timeout time.Duration) string {
 	return err.Error()
 }
 
-// probing is the context of probes: it ends with the session, so that none outlives its lease.
-func (r *Runner) probing() context.Context {
+// probing returns the context of a task's probes, which ends when the task is fenced.
+func (r *Runner) probing(c *task) context.Context {
+	if c.spawn.Keep {
+		return context.Background()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.leased

@@ -238,7 +238,7 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err e
 		dir = "/"
 	}
 	runs = spawn{
-		Session: a.Session, Key: a.Key, Inc: a.Inc, Path: file, Args: append([]string{p.Command}, p.Args...),
+		Session: a.Session, Keep: a.Keep, Key: a.Key, Inc: a.Inc, Path: file, Args: append([]string{p.Command}, p.Args...),
 		Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: who,
 	}
 	if p.Limits != nil && p.Limits.OpenFiles > 0 {

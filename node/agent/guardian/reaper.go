@@ -48,6 +48,7 @@ type reaper struct {
 	session  sup.Session
 	fired    bool          // the timer fired: no spawn until another session
 	purging  bool          // all descendants are being killed
+	sparing  bool          // except those of keep commands; set by the first one, until the guardian exits
 	since    agent.Instant // when the current round of killing began
 	commands map[uint64]*command
 	marks    map[commandMark]*command
@@ -281,15 +282,15 @@ func (w *reaper) handleOrder(o order, fds []int) {
 	}
 }
 
-// enter switches to a new session. All commands of the previous one should be gone (A4). Any that
-// remain are killed, and spawns are refused until they are dead.
+// enter switches to a new session. Only keep commands should remain from the previous one (A4). Any
+// others are killed, and spawns are refused until they are dead.
 func (w *reaper) enter(s sup.Session) {
 	if s == w.session {
 		return
 	}
 	w.session, w.fired = s, false
 	if len(w.leaders) > 0 || len(w.ending) > 0 {
-		w.purge()
+		w.fence()
 	}
 }
 

@@ -20,13 +20,15 @@ const (
 	deepAfter = 20 * time.Millisecond
 )
 
-// purge starts killing all descendants.
+// purge starts killing all descendants that are not spared.
 func (w *reaper) purge() {
 	w.dying()
 	w.purging, w.sweepAt = true, 0
 	for pid := range w.leaders {
-		_ = unix.Kill(-pid, unix.SIGKILL)
-		w.killChild(pid, now())
+		if !w.spares(pid) {
+			_ = unix.Kill(-pid, unix.SIGKILL)
+			w.killChild(pid, now())
+		}
 	}
 }
 
@@ -129,12 +131,13 @@ func (w *reaper) sweep() {
 	w.sweepAt = now() + 2*(now()-began)
 }
 
-// sweepAll kills every child regardless of its owner.
+// sweepAll kills every child that is not spared.
 func (w *reaper) sweepAll(children []int, t agent.Instant) {
+	children = slices.DeleteFunc(children, w.spares)
 	for _, pid := range children {
 		w.killChild(pid, t)
 	}
-	if len(children) == len(w.leaders) {
+	if !slices.ContainsFunc(children, func(pid int) bool { return w.leaders[pid] == nil }) {
 		w.conclude(nil)
 	}
 	w.purging = len(children) > 0

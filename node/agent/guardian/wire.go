@@ -52,6 +52,8 @@ type spawn struct {
 	Inc       sup.Incarnation `cbor:"14,keyasint"`
 	// NotifySocket is the address at which to receive sd_notify messages, if any.
 	NotifySocket string `cbor:"15,keyasint,omitempty"`
+	// Keep exempts the command from the fence.
+	Keep bool `cbor:"120,keyasint,omitempty"`
 }
 
 // signalling asks for a signal to a command's process group, or to its first process alone.
