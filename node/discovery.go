@@ -47,7 +47,7 @@ func (n *Node) checkConfiguredServers(ctx context.Context) {
 		if s.Name == n.cfg.Name {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+		ctx, cancel := context.WithTimeout(ctx, n.peers.CallTimeout())
 		err := n.port.Call(ctx, s.Addr, s.Name, peers.MethodWho, peers.WhoRequest{Node: n.cfg.Name}, nil)
 		cancel()
 		var refused *rpc.RefusedError

@@ -124,6 +124,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.initNetworking()
+	n.tasks.Go(func() { n.peers.WatchLatency(run, n.log) })
 	n.registerBootstrapHandlers()
 	s, err := n.startServer(ctx)
 	if err != nil {
@@ -141,6 +142,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		s.run()
 	}
 	n.tasks.Go(func() { n.pollRevoked(run) })
+	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
 	n.tasks.Go(func() { n.logs.Keep(run) })
 	n.tasks.Go(func() { n.startManifests(run) })
@@ -270,6 +272,7 @@ func (n *Node) initNetworking() {
 	n.bootstrap = bootstrap.New(bootstrap.Config{
 		Name: n.cfg.Name, DataDir: n.cfg.DataDir, Servers: servers, Waits: n.cfg.Waits,
 	}, n.id.ID(), n.peers, n.log)
+	n.port.SetRelaying(rpc.Relaying{Addr: n.memberAddr, Serves: func() bool { return n.server() != nil }})
 	n.port.SetCluster(n.id.Cluster())
 	n.port.OnRecovery(n.recovery.CameFrom, n.recovery.Recovered)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/bootstrap"
@@ -166,7 +165,7 @@ func (s *server) retire() error {
 // run starts the server's background loops.
 func (s *server) run() {
 	s.node.metrics.registry.MustRegister(s.node.metrics.serverCollectors()...)
-	for _, task := range []func(context.Context){s.replica.Run, s.election.Run, s.members.Run, s.observeEvents} {
+	for _, task := range []func(context.Context){s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.observeEvents} {
 		s.tasks.Go(func() { task(s.ctx) })
 	}
 }
@@ -192,7 +191,7 @@ func (s *server) applied(a fsm.Applied) {
 func (s *server) startRaft(founders bootstrap.Founders) error {
 	n := s.node
 	o := replica.Options{
-		Port: n.port, Peers: s.members.RaftPeers(), Timeout: time.Duration(n.peers.Lease().RaftTimeout()),
+		Port: n.port, Peers: s.members.RaftPeers(), Timeout: n.peers.ElectionTimeout(s.ctx),
 		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit,
 	}
 	if founders != nil {

@@ -15,7 +15,7 @@ import (
 // Raft timeouts from this lease.
 func (n *Node) remember(learned agent.Remember) error {
 	n.peers.SetLease(learned.Lease)
-	if s := n.server(); s != nil && !learned.Lease.Outlasts(int64(s.replica.Timeout)) { // it was down when the TTL was lowered
+	if s := n.server(); s != nil && learned.Lease.Margin(n.port.RoundTrip()) >= 0 && !learned.Lease.Outlasts(int64(s.replica.Timeout)) { // it was down when the TTL was lowered
 		n.log.Warn("restart this server: its election timeout is based on a previous lease_ttl and could outlast the leases", "lease_ttl", time.Duration(learned.Lease.TTL))
 	}
 	if err := n.id.SetGen(learned.Gen); err != nil {

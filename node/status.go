@@ -93,6 +93,9 @@ func (n *Node) Ready() Ready {
 	} else {
 		check("lease", false, "no lease: children are stopped until the leader grants one")
 	}
+	if warning := n.networkWarning(); warning != "" {
+		check("network", true, "%s", warning)
+	}
 	if n.id.Cluster() == "" {
 		check("cluster", false, "the cluster ID is not yet recorded in %s", n.cfg.DataDir)
 	}

@@ -90,7 +90,7 @@ func (p *Port) greeted(c *conn, ok bool) string {
 // serve performs the handshake and dispatches the connection by its traffic class.
 func (p *Port) serve(c *conn) {
 	g, ok := p.acceptHandshake(c)
-	c.tunnel = g.Class == classTunnel
+	c.tunnel = g.Class == classTunnel || g.Class == classRelay
 	if why := p.greeted(c, ok); why != "" {
 		p.warn("closed a connection", "from", c.raw.RemoteAddr().String(), "reason", why)
 		ok = false
@@ -114,6 +114,8 @@ func (p *Port) serve(c *conn) {
 		s := newSyncConn(p, c, g.From)
 		f(s)
 		s.finish()
+	case classRelay:
+		p.serveRelay(c, g.Target)
 	case classCall:
 		p.serveCalls(c, g.From)
 	case classMessage:

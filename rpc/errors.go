@@ -23,6 +23,7 @@ var (
 type NotLeader struct {
 	Leader sup.NodeName // empty = not known
 	Addr   string       // of the leader's node port; empty = not known
+	Relays bool         // the node offers to relay a sync stream to the leader
 }
 
 func (e *NotLeader) Error() string {

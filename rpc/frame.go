@@ -79,7 +79,7 @@ type framed struct {
 }
 
 func newFramed(c *conn) *framed {
-	return &framed{conn: c, r: bufio.NewReader(c), writing: make(chan struct{}, 1), timeout: c.port.cfg.WriteTimeout,
+	return &framed{conn: c, r: bufio.NewReader(c), writing: make(chan struct{}, 1), timeout: c.port.Timeout(c.port.cfg.WriteTimeout),
 		limit: c.port.maxFrame, closed: make(chan struct{})}
 }
 

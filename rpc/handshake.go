@@ -33,6 +33,7 @@ const (
 	classCall    class = 3
 	classMessage class = 4
 	classTunnel  class = 5
+	classRelay   class = 6
 )
 
 func (c class) String() string {
@@ -47,6 +48,8 @@ func (c class) String() string {
 		return "message"
 	case classTunnel:
 		return "tunnel"
+	case classRelay:
+		return "relay"
 	}
 	return fmt.Sprintf("class %d", uint8(c))
 }
@@ -66,6 +69,11 @@ type greeting struct {
 	Parcels int `cbor:"9,keyasint,omitempty"`
 	// Of a tunnel: what it is for, as a call before has agreed on.
 	Ticket string `cbor:"10,keyasint,omitempty"`
+	// Target is the node that a relay should connect to. Via names the relay in the inner greeting.
+	Target sup.NodeName `cbor:"130,keyasint,omitempty"`
+	Via    sup.NodeName `cbor:"131,keyasint,omitempty"`
+	// Wait is SyncOptions.Wait.
+	Wait time.Duration `cbor:"132,keyasint,omitempty"`
 }
 
 // reply answers a greeting.
@@ -75,14 +83,21 @@ type reply struct {
 	Version   string       `cbor:"3,keyasint,omitempty"`
 	Refused   string       `cbor:"4,keyasint,omitempty"` // why not, and what would be right
 	NotLeader bool         `cbor:"5,keyasint,omitempty"`
-	Leader    sup.NodeName `cbor:"6,keyasint,omitempty"`  // with NotLeader
-	Addr      string       `cbor:"7,keyasint,omitempty"`  // with NotLeader
-	Cluster   string       `cbor:"8,keyasint,omitempty"`  // with Refused, when it is for this cluster's sake
-	Reads     int          `cbor:"9,keyasint,omitempty"`  // as in the greeting
-	Guarded   bool         `cbor:"10,keyasint,omitempty"` // the node requires client tokens
-	Recovered bool         `cbor:"11,keyasint,omitempty"` // with Cluster: it was recovered out of the one that the greeting names
-	Parcels   int          `cbor:"12,keyasint,omitempty"` // as in the greeting
+	Leader    sup.NodeName `cbor:"6,keyasint,omitempty"`   // with NotLeader
+	Addr      string       `cbor:"7,keyasint,omitempty"`   // with NotLeader
+	Cluster   string       `cbor:"8,keyasint,omitempty"`   // with Refused, when it is for this cluster's sake
+	Reads     int          `cbor:"9,keyasint,omitempty"`   // as in the greeting
+	Guarded   bool         `cbor:"10,keyasint,omitempty"`  // the node requires client tokens
+	Recovered bool         `cbor:"11,keyasint,omitempty"`  // with Cluster: it was recovered out of the one that the greeting names
+	Parcels   int          `cbor:"12,keyasint,omitempty"`  // as in the greeting
+	Relays    bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
 }
+
+// electionPoll is how often a handshake that waits for an election checks for its result.
+const electionPoll = 5 * time.Millisecond
+
+// electing reports whether the node knows no leader, or was elected but is not serving yet.
+func (r reply) electing() bool { return r.NotLeader && (r.Leader == "" || r.Leader == r.From) }
 
 func preamble() []byte { return append([]byte(magic), protocolVersion) }
 
@@ -97,8 +112,8 @@ func opening(v any) ([]byte, error) {
 
 // acceptHandshake is the server's side of the handshake; false means that the connection is over and that it has been logged.
 func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
-	tune(c.raw)
-	deadline := time.Now().Add(p.cfg.HandshakeTimeout)
+	p.tune(c.raw)
+	deadline := time.Now().Add(p.HandshakeTimeout())
 	if err := c.raw.SetDeadline(deadline); err != nil {
 		return greeting{}, false
 	}
@@ -141,15 +156,19 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	if err == nil {
 		err = lenient.Unmarshal(b, &g)
 	}
-	if err == nil && (!g.From.Valid() || g.Class < classRaft || g.Class > classTunnel) {
+	if err == nil && (!g.From.Valid() || g.Class < classRaft || g.Class > classRelay) {
 		err = fmt.Errorf("invalid node name %.80q or traffic class (%v)", g.From, g.Class)
 	}
 	if err != nil {
 		p.warn("closed a connection with an invalid handshake", "from", from, "error", err)
 		return greeting{}, false
 	}
-	c.peer, c.reads, c.parcels = g.From, max(g.Reads, 1), g.Parcels
+	c.peer, c.reads, c.parcels, c.via = g.From, max(g.Reads, 1), g.Parcels, g.Via
 	r := p.checkGreeting(c, g)
+	for until := time.Now().Add(min(g.Wait, time.Until(deadline)/2)); r.electing() && time.Now().Before(until) && ctx.Err() == nil; {
+		time.Sleep(electionPoll)
+		r = p.checkGreeting(c, g)
+	}
 	if !r.OK {
 		if !r.NotLeader {
 			p.warn("refused a connection", "node", g.From, "from", from, "class", g.Class.String(), "reason", r.Refused)
@@ -199,9 +218,12 @@ func (p *Port) checkGreeting(c *conn, g greeting) reply {
 		name, addr, isMe := leader()
 		if !isMe {
 			r.NotLeader, r.Leader, r.Addr, r.Refused = true, name, addr, "not the leader"
+			r.Relays = !r.electing() && p.relays()
 			break
 		}
 		r.OK = true
+	case g.Class == classRelay && (g.Via != "" || !p.relays() || p.memberAddr(g.Target) == ""):
+		r.Refused = fmt.Sprintf("node %s does not relay connections to %.80q", p.cfg.Node, g.Target)
 	case g.Class == classRaft:
 		r.Refused = raft.refuses(g)
 		r.OK = r.Refused == ""
@@ -264,28 +286,30 @@ func (p *Port) dial(ctx context.Context, addr string, to sup.NodeName, cl class)
 	return p.dialWith(ctx, addr, to, greeting{Class: cl})
 }
 
-// dialWith is dial with a greeting in which the rest is filled in.
+// dialWith connects over the current route to a node.
 func (p *Port) dialWith(ctx context.Context, addr string, to sup.NodeName, g greeting) (*conn, error) {
-	if err := p.allowPlain("the address of node "+string(to), addr); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.HandshakeTimeout)
+	g.Via = p.route(to)
+	return p.connect(ctx, addr, to, g)
+}
+
+// connect opens a connection, through g.Via if that is set, and performs the handshake.
+func (p *Port) connect(ctx context.Context, addr string, to sup.NodeName, g greeting) (_ *conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.HandshakeTimeout()+g.Wait)
 	defer cancel()
-	stop := context.AfterFunc(p.ctx, cancel)
-	defer stop()
-	dial := p.cfg.Dial
-	if dial == nil {
-		dial = dialTCP
+	defer context.AfterFunc(p.ctx, cancel)()
+	var raw net.Conn
+	if g.Via != "" {
+		raw, err = p.dialRelay(ctx, g.Via, to)
+	} else {
+		raw, err = p.dialSocket(ctx, addr, to)
 	}
-	raw, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		if p.ctx.Err() != nil {
 			return nil, ErrClosed
 		}
-		return nil, fmt.Errorf("cannot reach node %s: %w", to, err)
+		return nil, err
 	}
-	tune(raw)
-	c := &conn{Conn: raw, raw: raw, port: p, peer: to}
+	c := &conn{Conn: raw, raw: raw, port: p, peer: to, via: g.Via, redials: g.Class == classCall || g.Class == classRaft}
 	if !p.track(c) {
 		raw.Close()
 		return nil, ErrClosed
@@ -342,7 +366,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	}
 	switch {
 	case r.NotLeader:
-		return &NotLeader{Leader: r.Leader, Addr: r.Addr}
+		return &NotLeader{Leader: r.Leader, Addr: r.Addr, Relays: r.Relays}
 	case !r.OK:
 		if r.Recovered && r.From == to {
 			p.notifyRecovered(g.Cluster, r.Cluster)

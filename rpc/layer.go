@@ -102,12 +102,23 @@ func (l *Layer[A]) Accept() (net.Conn, error) {
 
 // Dial connects to a server at any of its known addresses.
 func (l *Layer[A]) Dial(server A, timeout time.Duration) (net.Conn, error) {
+	if c := l.takeStandby(server); c != nil {
+		return c, nil
+	}
+	ctx, stop := context.WithTimeout(l.port.ctx, timeout)
+	defer stop()
+	c, err := l.dial(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (l *Layer[A]) dial(ctx context.Context, server A) (*raftConn, error) {
 	addrs := l.peers.Where(server)
 	if len(addrs) == 0 {
 		return nil, fmt.Errorf("no address is known for node %s: is it in cluster.servers?", NodeOf(server))
 	}
-	ctx, cancel := context.WithTimeout(l.port.ctx, timeout)
-	defer cancel()
 	c, err := l.dialAny(ctx, server, addrs)
 	if err != nil {
 		return nil, err
@@ -271,8 +282,9 @@ func (l *Layer[A]) keep(c *conn, accepted bool) *raftConn {
 // raftConn is a connection in Raft's hands.
 type raftConn struct {
 	*conn
-	forget   func()
-	accepted bool
+	standbyFor string // the server, while the connection is idle; guarded by Layer.mu
+	forget     func()
+	accepted   bool
 }
 
 func (c *raftConn) Close() error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -76,6 +77,8 @@ type Port struct {
 	listener  net.Listener
 	tls       *credentials // nil = plain text
 	advertise string
+	relaying  atomic.Pointer[Relaying]
+	ttl, rtt  atomic.Int64 // see SetTiming
 
 	ctx                      context.Context // ends with Close
 	cancel                   context.CancelFunc
@@ -104,6 +107,7 @@ type Port struct {
 	methods    map[string]Handler
 	raft       raftSink
 	callers    map[target]*caller
+	routes     map[sup.NodeName]*conn // the newest sync stream in use with each node
 	warnings   warnings
 }
 
@@ -130,6 +134,7 @@ func Open(cfg Config) (*Port, error) {
 	cfg.WriteTimeout = orDefault(cfg.WriteTimeout, DefaultWriteTimeout)
 	cfg.BindWait = orDefault(cfg.BindWait, DefaultBindWait)
 	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, parcels: 1, conns: map[*conn]struct{}{}, methods: map[string]Handler{},
+		routes:  map[sup.NodeName]*conn{},
 		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
 	if cfg.OldMessages {
 		p.parcels = 0

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
 
@@ -24,7 +25,7 @@ const userTimeout = 10 * time.Second
 const lingerFor = 250 * time.Millisecond
 
 // tune sets a socket's options; sockets that are not TCP have none.
-func tune(c net.Conn) {
+func (p *Port) tune(c net.Conn) {
 	t, ok := c.(*net.TCPConn)
 	if !ok {
 		return
@@ -34,7 +35,27 @@ func tune(c net.Conn) {
 		return
 	}
 	// Best effort: without it the connection only takes longer to be given up.
-	_ = rc.Control(func(fd uintptr) { _ = setUserTimeout(int(fd), userTimeout) })
+	_ = rc.Control(func(fd uintptr) {
+		_ = setUserTimeout(int(fd), p.Timeout(userTimeout))
+		retransmitEarly(int(fd))
+	})
+}
+
+// dialSocket opens a direct connection to a node, without a handshake.
+func (p *Port) dialSocket(ctx context.Context, addr string, to sup.NodeName) (net.Conn, error) {
+	if err := p.allowPlain("the address of node "+string(to), addr); err != nil {
+		return nil, err
+	}
+	dial := p.cfg.Dial
+	if dial == nil {
+		dial = dialTCP
+	}
+	raw, err := dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach node %s: %w", to, err)
+	}
+	p.tune(raw)
+	return raw, nil
 }
 
 // newSocketPoller returns a function that reports whether the socket accepts a small write without blocking

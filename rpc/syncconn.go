@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -20,6 +21,7 @@ type SyncConn struct {
 	f    *framed
 	port *Port
 	peer sup.NodeName
+	used sync.Once
 }
 
 func newSyncConn(p *Port, c *conn, peer sup.NodeName) *SyncConn {
@@ -29,7 +31,21 @@ func newSyncConn(p *Port, c *conn, peer sup.NodeName) *SyncConn {
 // DialSync opens a sync stream to node to, at addr. When that node is not the leader the error is a *NotLeader, which
 // may name the node to try next. ctx bounds the dialling only, as does the handshake time-out.
 func (p *Port) DialSync(ctx context.Context, addr string, to sup.NodeName) (*SyncConn, error) {
-	c, err := p.dial(ctx, addr, to, classSync)
+	return p.DialSyncWith(ctx, addr, to, SyncOptions{})
+}
+
+// SyncOptions are the options of DialSyncWith.
+type SyncOptions struct {
+	// Via is a server that relays the stream. If it is set, the relay resolves the address.
+	Via sup.NodeName
+	// Wait lets a node that knows no leader delay its answer until the election is over, so that a
+	// new leader accepts the stream without another handshake.
+	Wait time.Duration
+}
+
+// DialSyncWith is like DialSync, with options.
+func (p *Port) DialSyncWith(ctx context.Context, addr string, to sup.NodeName, o SyncOptions) (*SyncConn, error) {
+	c, err := p.connect(ctx, addr, to, greeting{Class: classSync, Via: o.Via, Wait: o.Wait})
 	if err != nil {
 		return nil, err
 	}
@@ -38,6 +54,9 @@ func (p *Port) DialSync(ctx context.Context, addr string, to sup.NodeName) (*Syn
 
 // Peer returns the name of the remote node, as verified by the handshake.
 func (s *SyncConn) Peer() sup.NodeName { return s.peer }
+
+// Via returns the server that relays the stream, or "" for a direct stream.
+func (s *SyncConn) Via() sup.NodeName { return s.f.conn.via }
 
 // Guarded reports whether the node that was dialled has tokens.
 func (s *SyncConn) Guarded() bool { return s.f.conn.guarded }
@@ -90,6 +109,9 @@ func (s *SyncConn) RecvToAgent() (lease.ToAgent, error) {
 
 func (s *SyncConn) recv(m any) error {
 	err := s.f.read(m)
+	if err == nil { // not earlier: a node may open several streams and use only one
+		s.used.Do(func() { s.port.setRoute(s.f.conn, true) })
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.Close()
 	}

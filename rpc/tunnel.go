@@ -33,7 +33,7 @@ func (p *Port) DialTunnel(ctx context.Context, addr string, to sup.NodeName, tic
 // clearUserTimeout lets the peer of a tunnel stop reading indefinitely, which the kernel would otherwise
 // treat as a failure. Tunnels detect dead peers with their own heartbeats.
 func clearUserTimeout(c net.Conn) {
-	if s, ok := c.(syscall.Conn); ok {
+	if s, ok := socketOf(c).(syscall.Conn); ok {
 		if rc, err := s.SyscallConn(); err == nil {
 			_ = rc.Control(func(fd uintptr) { _ = setUserTimeout(int(fd), 0) })
 		}

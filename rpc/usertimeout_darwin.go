@@ -11,5 +11,8 @@ func setUserTimeout(fd int, d time.Duration) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_RXT_CONNDROPTIME, int(d.Seconds()))
 }
 
+// retransmitEarly is only implemented on Linux.
+func retransmitEarly(int) {}
+
 // hungUp is what poll says of a socket whose peer sends nothing any more.
 const hungUp = unix.POLLHUP

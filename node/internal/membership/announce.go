@@ -47,7 +47,7 @@ func (m *Manager) announce(ctx context.Context) {
 		for i := range min(len(away), maxAnnounced) {
 			to := away[(turn*maxAnnounced+i)%len(away)]
 			wg.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+				ctx, cancel := context.WithTimeout(ctx, m.peers.CallTimeout())
 				defer cancel()
 				_ = m.peers.Port.Call(ctx, to.Addr, to.Name, MethodAnnounce, msg, nil) // most are down
 			})

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -58,7 +57,7 @@ func (m *Manager) AdvanceJoins(ctx context.Context) {
 func (m *Manager) invite(ctx context.Context, id raft.ServerID) {
 	name := rpc.NodeOf(id)
 	for _, addr := range m.resolve(raft.ServerAddress(id)) {
-		callCtx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+		callCtx, cancel := context.WithTimeout(ctx, m.peers.CallTimeout())
 		err := m.peers.Port.Call(callCtx, addr, name, MethodJoin, JoinRequest{ID: id, Leader: m.peers.ID()}, nil)
 		cancel()
 		if err == nil {
@@ -70,7 +69,7 @@ func (m *Manager) invite(ctx context.Context, id raft.ServerID) {
 
 // identify asks a node for the Raft ID it would have as a server.
 func (m *Manager) identify(ctx context.Context, name sup.NodeName, addr string) (reply JoinReply, err error) {
-	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.peers.CallTimeout())
 	defer cancel()
 	err = m.peers.Port.Call(ctx, addr, name, MethodJoin, JoinRequest{}, &reply)
 	return reply, err

@@ -4,7 +4,6 @@ package peers
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
@@ -52,22 +51,23 @@ func (c *Client) Stall() time.Duration { return time.Duration(c.Lease().Stall())
 // Server returns the named server with its most likely address.
 func (c *Client) Server(name sup.NodeName) Server { return Server{Name: name, Addr: c.Book.Addr(name)} }
 
-// CallTimeout bounds a short call to one server.
-const CallTimeout = time.Second
+// CallTimeout returns the timeout of a short call to one server.
+func (c *Client) CallTimeout() time.Duration { return c.Port.Timeout(time.Second) }
 
 // MaxFanOut bounds the concurrent calls of an operation that contacts many nodes.
 const MaxFanOut = 32
 
 // Call calls a server at each of its known addresses in turn, for at most CallTimeout in total.
 func (c *Client) Call(ctx context.Context, s Server, method string, req, resp any) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	limit := c.CallTimeout()
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	addrs := c.Book.Addrs(s.Name)
 	if len(addrs) == 0 {
 		addrs = []string{s.Addr}
 	}
 	for i, addr := range addrs {
-		one, cancel := context.WithTimeout(ctx, CallTimeout/time.Duration(len(addrs)-i+1)+CallTimeout/10)
+		one, cancel := context.WithTimeout(ctx, limit/time.Duration(len(addrs)-i+1)+limit/10)
 		err = c.Port.Call(one, addr, s.Name, method, req, resp)
 		cancel()
 		if err == nil {
@@ -97,7 +97,7 @@ func Describe(err error) string {
 	case errors.As(err, &refused):
 		return "it refuses this node: " + refused.Why
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Sprintf("no response within %s; check that it is running and not blocked by a firewall", CallTimeout)
+		return "no response in time; it may be down, behind a firewall or on a very slow network"
 	case errors.As(err, &network):
 		return network.Err.Error()
 	}

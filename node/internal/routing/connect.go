@@ -2,135 +2,165 @@ package routing
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
-	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// connectTimeout bounds the attempt to reach one server.
-	connectTimeout = 250 * time.Millisecond
-	// headStart is how long only the presumed leader is dialed. A silent host must not delay the
-	// search, whose duration is part of the lease budget (D in L5).
-	headStart = 25 * time.Millisecond
-	// rejectionBackoff is the minimum wait after the servers reject this node, so that many nodes
-	// with expired certificates cannot overload them with handshakes.
-	rejectionBackoff = 500 * time.Millisecond
-)
-
-// Connect implements agent.Connector. It dials the presumed leader and, after headStart, all other
-// servers. Only the leader accepts the stream.
-func (r *Router) Connect(search context.Context) (agent.Conn, error) {
-	ctx, cancel := context.WithTimeout(search, connectTimeout)
-	var dials sync.WaitGroup
-	defer dials.Wait()
-	defer cancel()
-	type result struct {
-		at   peers.Server
-		conn *rpc.SyncConn
-		err  error
-	}
-	results := make(chan result)
-	hint, others := r.LeaderName(), r.candidates()
-	dial := func(s peers.Server) {
-		dials.Go(func() {
-			conn, err := r.peers.Port.DialSync(ctx, s.Addr, s.Name)
-			if s.Name == hint && errors.Is(err, syscall.ECONNREFUSED) {
-				r.node.Suspect(s.Name)
-			}
-			if other := (*rpc.NotLeader)(nil); errors.As(err, &other) && other.Addr != "" {
-				r.peers.Book.AddHint(other.Leader, other.Addr) // tried on the next attempt
-			}
-			select {
-			case results <- result{s, conn, err}:
-			case <-ctx.Done():
-				if conn != nil {
-					conn.Close() // another one was faster
-				}
-			}
-		})
-	}
-	wait, open := time.Duration(0), 0
-	if i := slices.IndexFunc(others, func(s peers.Server) bool { return s.Name == hint }); i >= 0 {
-		dial(others[i])
-		others = slices.Delete(others, i, i+1)
-		wait, open = headStart, 1
-	}
-	next := time.NewTimer(wait)
-	defer next.Stop()
-	var errs []error
-	for {
-		select {
-		case <-next.C:
-			for _, s := range others {
-				dial(s)
-			}
-			open += len(others)
-			others = nil
-		case res := <-results:
-			if res.err == nil {
-				r.guarded.Store(res.conn.Guarded())
-				if res.at.Name != r.peers.Name {
-					r.peers.Book.MarkReachable(res.at.Name, res.at.Addr)
-				}
-				r.streamLeader.Store(&res.at.Name)
-				return agentConn{res.conn, r.node}, nil
-			}
-			errs = append(errs, res.err)
-			open--
-			next.Reset(0)
-		case <-ctx.Done():
-			r.streamLeader.Store(nil)
-			return nil, errors.Join(append(errs, ctx.Err())...)
-		}
-		if open == 0 && len(others) == 0 {
-			r.streamLeader.Store(nil)
-			err := errors.Join(errs...)
-			if rpc.TurnedAway(err) && !errors.As(err, new(*rpc.NotLeader)) {
-				_ = r.life.Sleep(search, rejectionBackoff+rand.N(rejectionBackoff))
-			}
-			return nil, err
-		}
+// Connect implements agent.Connector. It returns the next stream that Run opens.
+func (r *Router) Connect(ctx context.Context) (agent.Conn, error) {
+	select {
+	case s := <-r.streams:
+		return s, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 }
 
-// candidates returns every address at which the leader might be found.
-func (r *Router) candidates() (all []peers.Server) {
-	for _, s := range r.peers.Book.All() {
-		if s.Name == r.peers.Name {
-			all = append(all, peers.Server{Name: s.Name, Addr: r.peers.Port.Addr().String()})
+// Run supplies the agent with streams to the leader until ctx is done.
+func (r *Router) Run(ctx context.Context) {
+	var conn *rpc.SyncConn
+	var via sup.NodeName
+	for {
+		if conn == nil {
+			if conn = r.search(ctx, func() { r.stream.Store(nil) }); conn == nil {
+				return
+			}
+		}
+		if conn.Via() != "" {
+			r.log.Warn("cannot reach the leader directly; using a relay", "leader", conn.Peer(), "relay", conn.Via())
+		} else if via != "" {
+			r.log.Info("connected to the leader directly again", "leader", conn.Peer())
+		}
+		via = conn.Via()
+		s := r.newStream(ctx, conn)
+		r.guarded.Store(conn.Guarded())
+		r.stream.Store(s)
+		select {
+		case r.streams <- s:
+		case <-ctx.Done():
+		}
+		conn = r.watch(s)
+		s.Close()
+	}
+}
+
+// watch returns a replacement for s, or nil once s is closed. It searches while a grant is overdue,
+// and periodically while s is relayed. s stays open meanwhile, because the leader may only be slow.
+func (r *Router) watch(s *stream) *rpc.SyncConn {
+	timer := time.NewTimer(r.redialInterval())
+	defer timer.Stop()
+	for searched := time.Now(); ; {
+		select {
+		case <-s.ctx.Done():
+			return nil
+		case <-timer.C:
+		}
+		ttl := time.Duration(r.peers.Lease().TTL)
+		if wait := s.untilOverdue(); wait > 0 && (s.Via() == "" || time.Since(searched) < ttl) {
+			timer.Reset(wait)
 			continue
 		}
-		for _, addr := range r.peers.Book.Addrs(s.Name) {
-			all = append(all, peers.Server{Name: s.Name, Addr: addr})
+		// Closing s does not cancel the search: its pending handshakes are then needed most.
+		ctx, cancel := context.WithTimeout(s.parent, ttl)
+		conn := r.search(ctx, func() {
+			if s.ctx.Err() != nil {
+				r.stream.Store(nil)
+			}
+		})
+		cancel()
+		if conn != nil {
+			differs := conn.Peer() != s.Peer() || conn.Via() != s.Via()
+			if s.ctx.Err() != nil || differs && (s.untilOverdue() <= 0 || conn.Peer() == s.Peer() && conn.Via() == "") {
+				return conn
+			}
+			conn.Close()
 		}
+		searched = time.Now()
+		timer.Reset(r.redialInterval())
 	}
-	return all
 }
 
-// agentConn is the agent's end of a sync stream.
-type agentConn struct {
+// Relay returns the server through which this node reaches the leader, or "".
+func (r *Router) Relay() sup.NodeName {
+	if s := r.stream.Load(); s != nil {
+		return s.Via()
+	}
+	return ""
+}
+
+// maxPending bounds the unanswered renewals that a stream tracks. Only the oldest matters.
+const maxPending = 64
+
+// stream is the agent's end of a sync stream.
+type stream struct {
 	*rpc.SyncConn
-	node Node
+	router      *Router
+	parent, ctx context.Context // ctx is done once the stream is closed
+	cancel      context.CancelFunc
+
+	mu      sync.Mutex // guards pending
+	pending []renewal
 }
 
-func (c agentConn) Send(f lease.FromAgent) error { return c.SendFromAgent(f) }
+type renewal struct {
+	seq uint64
+	due time.Time // when its grant is overdue
+}
 
-func (c agentConn) Leader() sup.NodeName { return c.Peer() }
+func (r *Router) newStream(ctx context.Context, conn *rpc.SyncConn) *stream {
+	s := &stream{SyncConn: conn, router: r, parent: ctx}
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	return s
+}
 
-func (c agentConn) Recv() (lease.ToAgent, error) {
-	f, err := c.RecvToAgent()
-	if err != nil {
-		c.node.Suspect(c.Peer())
+func (s *stream) Leader() sup.NodeName { return s.Peer() }
+
+func (s *stream) Close() error {
+	s.cancel()
+	return s.SyncConn.Close()
+}
+
+func (s *stream) Send(f lease.FromAgent) error {
+	if f.Renew != nil {
+		terms, rtt := s.router.peers.Lease(), s.router.peers.Port.RoundTrip()
+		if !terms.AllowsBatching(rtt) { // every leader version commits such a renewal at once (L1)
+			f.Renew = new(*f.Renew)
+			f.Renew.Left = min(f.Renew.Left, terms.TTL/2-1)
+		}
+		s.mu.Lock()
+		if len(s.pending) < maxPending {
+			s.pending = append(s.pending, renewal{f.Renew.Seq, time.Now().Add(terms.GrantTimeout(rtt))})
+		}
+		s.mu.Unlock()
+	}
+	return s.SendFromAgent(f)
+}
+
+func (s *stream) Recv() (lease.ToAgent, error) {
+	f, err := s.RecvToAgent()
+	if err != nil && s.Via() == "" {
+		s.router.node.Suspect(s.Peer())
+	}
+	if f.Grant != nil {
+		s.mu.Lock()
+		s.pending = slices.DeleteFunc(s.pending, func(r renewal) bool { return r.seq <= f.Grant.Seq })
+		s.mu.Unlock()
 	}
 	return f, err
+}
+
+// untilOverdue returns the shortest time after which a grant can be overdue.
+func (s *stream) untilOverdue() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.pending) > 0 {
+		return time.Until(s.pending[0].due)
+	}
+	return s.router.peers.Lease().GrantTimeout(s.router.peers.Port.RoundTrip())
 }

@@ -43,28 +43,30 @@ type Router struct {
 	life  *lifetime.Lifetime
 	log   hclog.Logger
 
-	streamLeader atomic.Pointer[sup.NodeName] // the leader that the agent last connected to
-	guarded      atomic.Bool
-	diagnosis    atomic.Pointer[string] // why no leader is known
+	streams   chan *stream           // from Run to Connect
+	stream    atomic.Pointer[stream] // the latest; nil once a search for the next one fails
+	guarded   atomic.Bool
+	diagnosis atomic.Pointer[string] // why no leader is known
 }
 
 // New returns a Router.
 func New(n Node, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Router {
-	return &Router{node: n, peers: p, life: life, log: log}
+	return &Router{node: n, peers: p, life: life, log: log, streams: make(chan *stream)}
 }
 
 // LeaderGuarded reports whether the last known leader requires client tokens.
 func (r *Router) LeaderGuarded() bool { return r.guarded.Load() }
 
 // LeaderName returns the leader, or "" if unknown. It relies on the agent's stream where Raft is
-// absent or blocked on the disk.
+// absent, blocked on the disk or cut off from the leader.
 func (r *Router) LeaderName() sup.NodeName {
 	if s := r.node.Replica(); s != nil && !r.raftStalled(s) {
-		_, id := s.Raft.LeaderWithID()
-		return rpc.NodeOf(id)
+		if _, id := s.Raft.LeaderWithID(); id != "" || r.Relay() == "" {
+			return rpc.NodeOf(id)
+		}
 	}
-	if name := r.streamLeader.Load(); name != nil {
-		return *name
+	if s := r.stream.Load(); s != nil {
+		return s.Peer()
 	}
 	return ""
 }

@@ -1,0 +1,158 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// headStart is how long only the presumed leader is dialed. It saves handshakes on fast networks.
+	headStart = 25 * time.Millisecond
+	// searchTick is how often a search starts the attempts that are due.
+	searchTick = 10 * time.Millisecond
+	// rejectionBackoff is the minimum wait after the servers reject this node, so that many nodes
+	// with expired certificates cannot overload them with handshakes.
+	rejectionBackoff = 500 * time.Millisecond
+)
+
+// route is one way to a possible leader: an address or a relay.
+type route struct {
+	to   sup.NodeName
+	addr string
+	via  sup.NodeName
+}
+
+type attempt struct {
+	route
+	began time.Time
+	conn  *rpc.SyncConn
+	err   error
+}
+
+// redialInterval is how long an attempt may be pending before another one starts on the same route.
+// The first continues, so a slow network connects while a lost SYN costs less than TCP's one second.
+func (r *Router) redialInterval() time.Duration {
+	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip()
+}
+
+// search dials all servers until one accepts a sync stream, which only a leader does. If a server
+// names a leader that does not answer directly, it also dials through that server. It calls
+// leaderless whenever attempts fail or stall, and returns nil if ctx is done.
+func (r *Router) search(ctx context.Context, leaderless func()) *rpc.SyncConn {
+	ctx, cancel := context.WithCancel(ctx)
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	defer cancel()
+	tick := time.NewTicker(searchTick)
+	defer tick.Stop()
+	results := make(chan attempt)
+	hint, began := r.LeaderName(), time.Now()
+	plan := dialPlan{next: map[route]time.Time{}, offered: map[route]bool{}}
+	for {
+		now, interval := time.Now(), r.redialInterval()
+		for _, rt := range plan.routes(r.directRoutes()) {
+			if now.Before(plan.next[rt]) || hint != "" && rt.to != hint && now.Sub(began) < headStart {
+				continue
+			}
+			plan.next[rt] = now.Add(interval)
+			delete(plan.offered, rt)
+			dials.Go(func() { r.dial(ctx, attempt{route: rt, began: now}, interval, results) })
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			if now.Sub(began) > interval {
+				leaderless()
+			}
+		case a := <-results:
+			if a.err == nil {
+				return a.conn
+			}
+			if a.to == hint {
+				began = time.Time{} // ends the head start
+			}
+			plan.failed(a, r.peers.Name, interval)
+		}
+	}
+}
+
+// dialPlan paces the attempts of one search.
+type dialPlan struct {
+	next     map[route]time.Time // earliest time of the next attempt
+	offered  map[route]bool      // relayed routes offered since their last attempt
+	accepted bool                // some server accepts this node's credentials
+}
+
+func (p *dialPlan) routes(direct []route) []route {
+	for rt := range p.offered {
+		direct = append(direct, rt)
+	}
+	return direct
+}
+
+func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) {
+	now := time.Now()
+	var redirect *rpc.NotLeader
+	switch {
+	case a.via != "":
+		return
+	case errors.As(a.err, &redirect):
+		p.accepted = true
+		if redirect.Relays && a.to != self && redirect.Leader != self {
+			relayed := route{to: redirect.Leader, via: a.to}
+			if p.offered[relayed] = true; p.next[relayed].IsZero() {
+				p.next[relayed] = now.Add(interval / 4) // prefer a direct stream
+			}
+		}
+	case rpc.TurnedAway(a.err) && !p.accepted:
+		p.next[a.route] = now.Add(rejectionBackoff + rand.N(rejectionBackoff))
+		return
+	}
+	if now.Sub(a.began) < interval { // otherwise a newer attempt has started
+		p.next[a.route] = now.Add(searchTick + rand.N(3*searchTick))
+	}
+}
+
+// dial makes one attempt and records what it reveals about the servers.
+func (r *Router) dial(ctx context.Context, a attempt, wait time.Duration, results chan<- attempt) {
+	a.conn, a.err = r.peers.Port.DialSyncWith(ctx, a.addr, a.to, rpc.SyncOptions{Via: a.via, Wait: wait})
+	var redirect *rpc.NotLeader
+	if errors.As(a.err, &redirect) && redirect.Addr != "" {
+		r.peers.Book.AddHint(redirect.Leader, redirect.Addr)
+	}
+	if (a.err == nil || redirect != nil) && a.via == "" && a.to != r.peers.Name {
+		r.peers.Book.MarkReachable(a.to, a.addr)
+	}
+	if errors.Is(a.err, syscall.ECONNREFUSED) && a.to == r.LeaderName() {
+		r.node.Suspect(a.to)
+	}
+	select {
+	case results <- a:
+	case <-ctx.Done():
+		if a.conn != nil {
+			a.conn.Close() // another attempt was faster
+		}
+	}
+}
+
+// directRoutes returns every address at which the leader might be found.
+func (r *Router) directRoutes() (all []route) {
+	for _, s := range r.peers.Book.All() {
+		if s.Name == r.peers.Name {
+			all = append(all, route{to: s.Name, addr: r.peers.Port.Addr().String()})
+			continue
+		}
+		for _, addr := range r.peers.Book.Addrs(s.Name) {
+			all = append(all, route{to: s.Name, addr: addr})
+		}
+	}
+	return all
+}

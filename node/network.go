@@ -1,0 +1,37 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// memberAddr returns the RPC address of a server or, on a server, of any member. It returns "" for
+// other names.
+func (n *Node) memberAddr(name sup.NodeName) (addr string) {
+	if s := n.server(); s != nil && !slices.Contains(n.peers.Book.Names(), name) {
+		s.replica.FSM.View(func(state *fsm.State) {
+			if m := state.Node(name); m != nil {
+				addr = m.Addr
+			}
+		})
+	}
+	return cmp.Or(addr, n.peers.Book.Addr(name))
+}
+
+// networkWarning describes network problems that the node currently tolerates, or returns "".
+func (n *Node) networkWarning() string {
+	var warnings []string
+	if relay := n.router.Relay(); relay != "" {
+		warnings = append(warnings, fmt.Sprintf("the leader is only reachable through %s", relay))
+	}
+	if advice := peers.SlowNetworkAdvice(n.peers.Lease(), n.port.RoundTrip()); advice != "" {
+		warnings = append(warnings, advice)
+	}
+	return strings.Join(warnings, "; ")
+}

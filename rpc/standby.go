@@ -1,0 +1,72 @@
+package rpc
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// standbyConns is the number of idle connections kept to each server. A new leader needs one for
+// heartbeats and one for log entries.
+const standbyConns = 2
+
+// Preconnect opens idle connections to the given servers for later use by Dial, and closes those to
+// other servers. Followers otherwise first connect during an election, where a handshake can take
+// longer than the election timeout. Call it periodically, from one goroutine.
+func (l *Layer[A]) Preconnect(ctx context.Context, servers []A) {
+	if l.port.cfg.Dial != nil {
+		return // only TCP sockets can be checked while idle
+	}
+	missing := map[A]int{}
+	for _, s := range servers {
+		missing[s] = standbyConns
+	}
+	var unwanted []*raftConn
+	l.mu.Lock()
+	for c := range l.conns {
+		switch s := A(c.standbyFor); {
+		case s == "":
+		case slices.Contains(servers, s) && c.usable():
+			missing[s]--
+		default:
+			c.standbyFor = ""
+			unwanted = append(unwanted, c)
+		}
+	}
+	l.mu.Unlock()
+	for _, c := range unwanted {
+		c.Close()
+	}
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	for s, n := range missing {
+		for range n {
+			dials.Go(func() {
+				if c, err := l.dial(ctx, s); err == nil {
+					l.mu.Lock()
+					defer l.mu.Unlock()
+					c.standbyFor = string(s)
+				}
+			})
+		}
+	}
+}
+
+// takeStandby returns an idle connection to a server, or nil.
+func (l *Layer[A]) takeStandby(server A) *raftConn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.conns {
+		if A(c.standbyFor) == server && c.usable() {
+			c.standbyFor = ""
+			return c
+		}
+	}
+	return nil
+}
+
+// usable reports whether an idle connection is known to be open at both ends.
+func (c *conn) usable() bool {
+	writable, hungUp := newSocketPoller(socketOf(c))()
+	return writable && !hungUp
+}
