@@ -1,0 +1,140 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+)
+
+const defaultTTL = 3 * time.Second
+
+type scenario struct {
+	name     string
+	rtt, ttl time.Duration
+	fault    func(ctx context.Context, t *testbed, leader int) error
+}
+
+// Scenarios with a longer lease use the value that supnode recommends for their round trip.
+var scenarios = []scenario{
+	{"connect", 150 * time.Millisecond, defaultTTL, idle},
+	{"connect", 300 * time.Millisecond, defaultTTL, idle},
+	{"leader-lost", 100 * time.Millisecond, defaultTTL, loseLeader},
+	{"leader-lost", 100 * time.Millisecond, 4 * time.Second, loseLeader},
+	{"leader-lost", 300 * time.Millisecond, 9 * time.Second, loseLeader},
+	{"loss-5%-40s", 40 * time.Millisecond, defaultTTL, losePackets},
+	{"cut-agent", 0, defaultTTL, cutAgent},
+	{"cut-agent", 100 * time.Millisecond, defaultTTL, cutAgent},
+	{"cut-server", 0, defaultTTL, cutServer},
+	{"cut-server", 100 * time.Millisecond, defaultTTL, cutServer},
+}
+
+func (s scenario) String() string { return fmt.Sprintf("%s,rtt=%s,ttl=%s", s.name, s.rtt, s.ttl) }
+
+// idle waits long enough for a lease to expire.
+func idle(ctx context.Context, t *testbed, _ int) error { return cluster.Pause(ctx, t.ttl*3/2) }
+
+func loseLeader(ctx context.Context, t *testbed, leader int) error {
+	t.lost = names[leader]
+	for other := range names {
+		t.setCut(leader, other, true)
+	}
+	return idle(ctx, t, leader)
+}
+
+func losePackets(ctx context.Context, t *testbed, _ int) error {
+	t.degrade(t.rtt, 0.05)
+	defer t.degrade(t.rtt, 0)
+	return cluster.Pause(ctx, 40*time.Second)
+}
+
+func cutAgent(ctx context.Context, t *testbed, leader int) error {
+	return cutLink(ctx, t, leader, agent)
+}
+
+func cutServer(ctx context.Context, t *testbed, leader int) error {
+	return cutLink(ctx, t, leader, (leader+1)%servers)
+}
+
+// cutLink also checks that requests cross the cut in both directions, and that the node stops using
+// its relay once the link is back.
+func cutLink(ctx context.Context, t *testbed, leader, node int) error {
+	t.setCut(leader, node, true)
+	if err := idle(ctx, t, leader); err != nil {
+		return err
+	}
+	if _, err := t.request(ctx, node, "POST", "/v1/supervisors", `{"name": "empty"}`); err != nil {
+		return err
+	}
+	for i := range children {
+		if _, err := t.request(ctx, leader, "GET", fmt.Sprintf("/v1/supervisors/pool/children/w%d/logs", i), ""); err != nil {
+			return err
+		}
+	}
+	if err := t.ready(ctx); err != nil {
+		return err
+	}
+	t.setCut(leader, node, false)
+	return cluster.Until(ctx, "a direct connection", func(ctx context.Context) error {
+		out, err := t.request(ctx, node, "GET", "/readyz", "")
+		if bytes.Contains(out, []byte("only reachable through")) {
+			return errors.New("the node still uses a relay")
+		}
+		return err
+	})
+}
+
+type result struct {
+	killed int    // children on healthy nodes
+	terms  uint64 // Raft terms that began during the fault
+	advice string
+}
+
+// run plays the scenario on a new cluster. If it fails, the error names the directory with the logs.
+func (s scenario) run(ctx context.Context, binary string) (r result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 90*time.Second)
+	defer cancel()
+	t := &testbed{ttl: s.ttl}
+	if t.network, err = newNetwork(len(names)); err != nil {
+		return r, err
+	}
+	defer func() {
+		_, r.killed = t.count()
+		r.advice = t.advice()
+		t.stop()
+		if err == nil && r.killed > 0 {
+			err = fmt.Errorf("%d children were killed on healthy nodes", r.killed)
+		}
+		if err != nil {
+			err = fmt.Errorf("%w (logs: %s)", err, t.dir)
+		} else {
+			_ = os.RemoveAll(t.dir) // guardians may still be writing
+		}
+	}()
+	if t.dir, err = os.MkdirTemp("", "supnode-network-"); err != nil {
+		return r, err
+	}
+	t.degrade(s.rtt, 0)
+	if err := t.start(ctx, binary); err != nil {
+		return r, err
+	}
+	// Reach the steady state, and inject the fault at a random point between two renewals.
+	if err := cluster.Pause(ctx, 3*time.Second+rand.N(time.Second/2)); err != nil {
+		return r, err
+	}
+	leader, before, err := t.leader(ctx)
+	if err != nil {
+		return r, err
+	}
+	if err := s.fault(ctx, t, leader); err != nil {
+		return r, err
+	}
+	_, after, err := t.leader(ctx)
+	r.terms = max(after, before) - before
+	return r, errors.Join(err, t.settle(ctx))
+}
