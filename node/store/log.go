@@ -12,6 +12,7 @@ type guardedLog struct {
 	inner   Log
 	latch   *latch
 	latency *latency
+	verify  func([]byte) error
 }
 
 // do runs an operation unless the store has failed. After a failed fsync, the disk contents are
@@ -39,22 +40,40 @@ func (g *guardedLog) LastIndex() (i uint64, err error) {
 	return i, err
 }
 
-// GetLog passes raft.ErrLogNotFound on: Raft asks for entries that may be compacted.
+// GetLog never returns a damaged entry, so Raft cannot replicate one. A compacted entry is not a
+// failure.
 func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 	if err := g.latch.open(); err != nil {
 		return err
 	}
+	*log = raft.Log{} // decoding leaves absent fields unchanged
 	err := g.inner.GetLog(index, log)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return raft.ErrLogNotFound
 	}
-	return g.latch.check("read a log entry", err)
+	if err == nil {
+		err = verifyEntry(log, index, g.verify)
+	}
+	if err != nil {
+		return g.latch.corrupt("read a log entry", index, fmt.Errorf("entry %d is damaged: %w", index, err))
+	}
+	return nil
 }
 
 func (g *guardedLog) StoreLog(log *raft.Log) error { return g.StoreLogs([]*raft.Log{log}) }
 
+// StoreLogs adds checksums. It rejects damaged entries without failing the store, because the fault
+// is the sender's.
 func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
-	return g.write("write log entries", func() error { return g.inner.StoreLogs(logs) })
+	sealed := make([]*raft.Log, len(logs))
+	for i, e := range logs {
+		if err := verifyEntry(e, e.Index, g.verify); err != nil {
+			return fmt.Errorf("refusing to store damaged entry %d: %w", e.Index, err)
+		}
+		sealed[i] = new(*e)
+		sealed[i].Extensions = entrySum(e)
+	}
+	return g.write("write log entries", func() error { return g.inner.StoreLogs(sealed) })
 }
 
 func (g *guardedLog) DeleteRange(first, last uint64) error {
@@ -116,19 +135,14 @@ func verifyLog(dir string, log Log, verify func([]byte) error) (begins uint64, e
 				continue
 			}
 		}
+		if err == nil {
+			err = verifyEntry(&entry, index, verify)
+		}
 		switch {
 		case err != nil:
 			return 0, damaged(index, "%w", err)
-		case entry.Index != index:
-			return 0, damaged(index, "it has index %d", entry.Index)
 		case entry.Term < term || entry.Term == 0:
 			return 0, damaged(index, "its term %d follows term %d", entry.Term, term)
-		case entry.Type > raft.LogConfiguration:
-			return 0, damaged(index, "unknown entry type")
-		case entry.Type == raft.LogCommand && verify != nil:
-			if err := verify(entry.Data); err != nil {
-				return 0, damaged(index, "%w", err)
-			}
 		}
 		term = entry.Term
 	}

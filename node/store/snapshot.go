@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,8 +20,11 @@ func snapshotDir(dir string) string { return filepath.Join(dir, "snapshots") }
 
 // snapshots is a snapshot store that fails permanently after its first error.
 type snapshots struct {
-	inner raft.SnapshotStore
-	latch *latch
+	inner    raft.SnapshotStore
+	latch    *latch
+	dir      string
+	verify   func(io.Reader, uint64) error
+	rejected atomic.Pointer[error]
 }
 
 func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
@@ -31,15 +35,33 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Co
 	if err != nil {
 		return nil, s.latch.check("begin a snapshot", err)
 	}
-	return &sink{SnapshotSink: k, latch: s.latch}, nil
+	return newSink(k, s, raft.SnapshotMeta{Index: index, Term: term, Configuration: c, ConfigurationIndex: ci}), nil
 }
 
+// List omits snapshots with damaged metadata, which could otherwise sort first.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if err := s.latch.open(); err != nil {
 		return nil, err
 	}
-	l, err := s.inner.List()
-	return l, s.latch.check("list the snapshots", err)
+	names, err1 := snapshotNames(s.dir)
+	metas, err2 := s.inner.List()
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, s.latch.check("list the snapshots", err)
+	}
+	metas = slices.DeleteFunc(metas, func(m *raft.SnapshotMeta) bool { return verifyMeta(s.dir, m.ID, m) != nil })
+	if len(names) > 0 && (len(metas) == 0 || metas[0].Index < names[0].index) {
+		return nil, s.latch.corrupt("read snapshot "+names[0].id, names[0].index, errors.New("its meta.json is damaged"))
+	}
+	return metas, nil
+}
+
+// prune deletes old snapshots. Raft's own pruning would trust their metadata.
+func (s *snapshots) prune() error {
+	names, err := snapshotNames(s.dir)
+	for _, n := range names[min(len(names), RetainedSnapshots):] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(snapshotDir(s.dir), n.id)))
+	}
+	return err
 }
 
 // Open does not treat a snapshot that was deleted since List as a failure.
@@ -47,29 +69,24 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := s.latch.open(); err != nil {
 		return nil, nil, err
 	}
-	m, r, err := s.inner.Open(id)
-	if errors.Is(err, fs.ErrNotExist) {
+	m, r, err := openSnapshot(s.dir, s.inner, id)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return m, r, err
+	}
+	name, _ := parseSnapshotName(id)
+	return nil, nil, s.latch.corrupt("read snapshot "+id, name.index, err)
+}
+
+// openSnapshot opens a snapshot whose content and metadata are intact.
+func openSnapshot(dir string, files raft.SnapshotStore, id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	m, r, err := files.Open(id)
+	if err != nil {
 		return nil, nil, err
 	}
-	return m, r, s.latch.check("read snapshot "+id, err)
-}
-
-// sink is a snapshot that is being written.
-type sink struct {
-	raft.SnapshotSink
-	latch *latch
-}
-
-func (k *sink) Write(b []byte) (int, error) {
-	n, err := k.SnapshotSink.Write(b)
-	return n, k.latch.check("write a snapshot", err)
-}
-
-func (k *sink) Close() error { return k.latch.check("finish a snapshot", k.SnapshotSink.Close()) }
-
-// Cancel drops a snapshot that is not finished, as when its sender went away.
-func (k *sink) Cancel() error {
-	return k.latch.check("drop an unfinished snapshot", k.SnapshotSink.Cancel())
+	if err := verifyMeta(dir, id, m); err != nil {
+		return nil, nil, errors.Join(err, r.Close())
+	}
+	return m, r, nil
 }
 
 // verifySnapshots verifies the newest snapshot and that the log, contiguous from first, continues
@@ -92,7 +109,7 @@ func verifySnapshots(dir string, log Log, first uint64, files raft.SnapshotStore
 		if !known[n.id] {
 			return errors.New("its meta.json cannot be read")
 		}
-		_, r, err := files.Open(n.id)
+		_, r, err := openSnapshot(dir, files, n.id)
 		if err != nil {
 			return err
 		}
@@ -134,6 +151,12 @@ type snapshotName struct {
 	made        int64
 }
 
+func parseSnapshotName(id string) (n snapshotName, ok bool) {
+	n.id = id
+	_, err := fmt.Sscanf(id, "%d-%d-%d", &n.term, &n.index, &n.made)
+	return n, err == nil && !strings.HasSuffix(id, ".tmp")
+}
+
 // snapshotNames lists the completed snapshots, newest first, including unreadable ones.
 func snapshotNames(dir string) ([]snapshotName, error) {
 	entries, err := os.ReadDir(snapshotDir(dir))
@@ -142,14 +165,9 @@ func snapshotNames(dir string) ([]snapshotName, error) {
 	}
 	var out []snapshotName
 	for _, e := range entries {
-		n := snapshotName{id: e.Name()}
-		if !e.IsDir() || strings.HasSuffix(n.id, ".tmp") {
-			continue
+		if n, ok := parseSnapshotName(e.Name()); ok && e.IsDir() {
+			out = append(out, n)
 		}
-		if k, err := fmt.Sscanf(n.id, "%d-%d-%d", &n.term, &n.index, &n.made); k != 3 || err != nil {
-			continue
-		}
-		out = append(out, n)
 	}
 	// Raft's order: by term, index, and the time they were made.
 	slices.SortFunc(out, func(a, b snapshotName) int {

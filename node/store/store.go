@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -39,6 +41,13 @@ type Options struct {
 	Fatal func(error)
 	// Verify, if set, checks the data of a command entry.
 	Verify func([]byte) error
+	// VerifySnapshot, if set, checks the content of a new snapshot that ends at index. A snapshot that
+	// fails is discarded, so Raft keeps the log.
+	VerifySnapshot func(content io.Reader, index uint64) error
+	// Repair, if set, is called when the entry or snapshot at index turns out to be damaged after Open.
+	// It returns true if the caller will replace the data with a new snapshot. Otherwise the damage is
+	// fatal.
+	Repair func(index uint64, err error) bool
 	// Wrap, if set, wraps the underlying store. Tests use it to inject faults.
 	Wrap func(Log) Log
 }
@@ -62,7 +71,7 @@ func Open(o Options) (*Store, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the Raft directory: %w", Explain(err))
 	}
-	latch := &latch{fatal: o.Fatal}
+	latch := &latch{fatal: o.Fatal, repair: o.Repair}
 	log, err := openLog(filepath.Join(o.Dir, LogFile))
 	if err != nil {
 		return nil, err
@@ -70,15 +79,16 @@ func Open(o Options) (*Store, error) {
 	if o.Wrap != nil {
 		log = o.Wrap(log)
 	}
-	files, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, RetainedSnapshots, o.Logger)
+	files, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, math.MaxInt, o.Logger) // see snapshots.prune
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot use the snapshot directory %s: %w", snapshotDir(o.Dir), Explain(err)), log.Close())
 	}
 	if err := verify(o, log, files); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	guarded := &guardedLog{inner: log, latch: latch, latency: &latency{open: map[*write]struct{}{}}}
-	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: &snapshots{inner: files, latch: latch}}, nil
+	guarded := &guardedLog{inner: log, latch: latch, verify: o.Verify, latency: &latency{open: map[*write]struct{}{}}}
+	snaps := &snapshots{inner: files, latch: latch, dir: o.Dir, verify: o.VerifySnapshot}
+	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps}, nil
 }
 
 // verify checks the log and the snapshots, and drops superseded entries.
@@ -148,9 +158,10 @@ var errClosed = errors.New("the Raft store is closed")
 
 // latch records the first error and reports it once.
 type latch struct {
-	fatal func(error)
-	mu    sync.Mutex // guards err
-	err   error
+	fatal  func(error)
+	repair func(uint64, error) bool
+	mu     sync.Mutex // guards err
+	err    error
 }
 
 // open is nil until the store has failed.
@@ -185,4 +196,12 @@ func (l *latch) check(op string, err error) error {
 		l.fatal(err)
 	}
 	return err
+}
+
+// corrupt fails the store because of damaged data at index, unless it can be repaired.
+func (l *latch) corrupt(op string, index uint64, err error) error {
+	if l.open() == nil && l.repair != nil && l.repair(index, err) {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return l.check(op, err)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -19,6 +20,9 @@ const maxUnapplied = 256
 // its commit at once, and a lease renewal does not wait for earlier entries to be applied (F2).
 type applier struct {
 	*fsm.FSM
+	usage    *logUsage
+	digester *digester
+
 	work chan func()
 	quit chan struct{} // closed to discard the remaining work
 	done sync.WaitGroup
@@ -26,8 +30,11 @@ type applier struct {
 
 var _ raft.BatchingFSM = (*applier)(nil)
 
-func newApplier(f *fsm.FSM) *applier {
-	a := &applier{FSM: f, work: make(chan func(), maxUnapplied), quit: make(chan struct{})}
+func newApplier(f *fsm.FSM, u *logUsage, d *digester) *applier {
+	a := &applier{
+		FSM: f, usage: u, digester: d,
+		work: make(chan func(), maxUnapplied), quit: make(chan struct{}),
+	}
 	a.done.Go(func() {
 		for do := range a.work {
 			select {
@@ -64,13 +71,25 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 		later[i] = &unapplied{term: log.Term, ready: make(chan struct{})}
 		results[i] = later[i]
 	}
+	a.usage.add(logs)
 	a.work <- func() {
-		for i, result := range a.FSM.ApplyBatch(logs) {
+		for i, result := range a.applyAndSample(logs) {
 			later[i].result = result
 			close(later[i].ready)
 		}
 	}
 	return results
+}
+
+// applyAndSample applies logs, pausing for the digester at each multiple of digestStride.
+func (a *applier) applyAndSample(logs []*raft.Log) []any {
+	i := slices.IndexFunc(logs, func(e *raft.Log) bool { return e.Index%digestStride == 0 })
+	if i < 0 {
+		return a.FSM.ApplyBatch(logs)
+	}
+	results := a.FSM.ApplyBatch(logs[:i+1])
+	a.View(a.digester.sample)
+	return append(results, a.applyAndSample(logs[i+1:])...)
 }
 
 // Snapshot implements raft.FSM. The state is captured after all queued entries are applied.

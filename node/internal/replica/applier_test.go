@@ -19,7 +19,7 @@ import (
 func TestF2CommitsAreKnownBeforeTheyAreApplied(t *testing.T) {
 	t.Parallel()
 	f := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
-	a := newApplier(f)
+	a := newApplier(f, newLogUsage(), newDigester())
 	defer a.close()
 	tick := func(index uint64) *raft.Log {
 		b, err := fsm.Encode(fsm.Entry{Clock: int64(index), Commands: []fsm.Command{{Tick: &fsm.Tick{}}}}, 1)

@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,10 +23,6 @@ const (
 	// maxAppendEntries bounds a replication batch. Entries can be as large as requests, and a batch
 	// that exceeds IOTimeout is retried forever.
 	maxAppendEntries = 16
-	// snapshotThreshold is the number of new entries that triggers a snapshot.
-	snapshotThreshold = 16384
-	// trailingLogs are kept behind a snapshot for followers that lag.
-	trailingLogs = 4096
 	// stopTimeout bounds the wait for Raft to shut down.
 	stopTimeout = 5 * time.Second
 	// IOTimeout bounds the transfer of one Raft message.
@@ -47,18 +46,28 @@ type Replica struct {
 	leaderCh chan bool
 	started  chan struct{}
 	onCommit CommitObserver
+
+	usage       *logUsage
+	digester    *digester
+	corruptions atomic.Uint64
+	lastDamaged atomic.Uint64 // index
 }
 
 // Open opens the store in dir. It calls fatal when the store or the state machine fails later.
 func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
-	st, err := store.Open(store.Options{Dir: dir, Logger: log.Named("store"), Fatal: fatal, Verify: fsm.Verify})
+	r := &Replica{
+		FSM: fsm.NewFSM(log.Named("fsm"), fatal), dir: dir, log: log, usage: newLogUsage(), digester: newDigester(),
+		leaderCh: make(chan bool, 16), started: make(chan struct{}),
+	}
+	var err error
+	r.Store, err = store.Open(store.Options{
+		Dir: dir, Logger: log.Named("store"), Fatal: fatal,
+		Verify: fsm.Verify, VerifySnapshot: VerifySnapshot, Repair: r.repair,
+	})
 	if err != nil {
 		return nil, err
 	}
-	return &Replica{
-		FSM: fsm.NewFSM(log.Named("fsm"), fatal), Store: st,
-		dir: dir, log: log, leaderCh: make(chan bool, 16), started: make(chan struct{}),
-	}, nil
+	return r, nil
 }
 
 // Options configures Start.
@@ -77,8 +86,7 @@ func raftConfig(t time.Duration, log hclog.Logger, notify chan<- bool) *raft.Con
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = t, t, t
 	rc.CommitTimeout = min(50*time.Millisecond, t/4)
 	rc.MaxAppendEntries = maxAppendEntries
-	rc.SnapshotThreshold, rc.TrailingLogs = snapshotThreshold, trailingLogs
-	rc.SnapshotInterval = 30 * time.Second
+	rc.SnapshotThreshold = math.MaxUint64 // Replica.compact schedules snapshots
 	rc.NotifyCh = notify
 	rc.Logger = log
 	rc.NoLegacyTelemetry = true
@@ -111,7 +119,7 @@ func (r *Replica) Start(o Options) error {
 	if err := o.Created(); err != nil {
 		return err
 	}
-	r.applier = newApplier(r.FSM)
+	r.applier = newApplier(r.FSM, r.usage, r.digester)
 	r.Raft, err = raft.NewRaft(rc, r.applier, st.Log(), st.Terms(r.started), st.Snapshots(), r.trans)
 	if err != nil {
 		r.applier.close()
@@ -132,8 +140,14 @@ func (r *Replica) Started() bool {
 	}
 }
 
-// Run passes proposals to Raft until ctx is done.
-func (r *Replica) Run(ctx context.Context) { r.proposer.run(ctx) }
+// Run passes proposals to Raft, compacts the log and computes digests until ctx is done.
+func (r *Replica) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { r.compact(ctx) })
+	wg.Go(func() { r.digester.run(ctx) })
+	r.proposer.run(ctx)
+	wg.Wait()
+}
 
 // LeaderCh reports gains and losses of leadership. Raft blocks unless it is drained.
 func (r *Replica) LeaderCh() <-chan bool { return r.leaderCh }

@@ -1,0 +1,175 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/fsm"
+)
+
+const (
+	// A snapshot is taken after snapshotEntries entries, at most once per snapshotInterval, or as soon
+	// as the new entries exceed both snapshotBytes and the size of the last snapshot. The latter keeps
+	// the cost of snapshots proportional to the data written.
+	snapshotEntries  = 16384
+	snapshotBytes    = 32 << 20
+	snapshotInterval = 30 * time.Second
+	// trailingEntries are kept behind a snapshot for lagging followers, up to half the byte limit.
+	trailingEntries = 4096
+)
+
+// logUsage measures the committed log. Raft itself counts only entries.
+type logUsage struct {
+	wake chan struct{} // signaled when a snapshot is urgent
+
+	mu      sync.Mutex // guards the fields below
+	limit   int64      // bytes that trigger a snapshot
+	pending logSpan    // since the last snapshot
+	sizes   []int      // of the newest entries, oldest first
+}
+
+// logSpan describes a part of the log.
+type logSpan struct {
+	entries, bytes int64
+	damaged        int // failed reads
+}
+
+func newLogUsage() *logUsage { return &logUsage{wake: make(chan struct{}, 1), limit: snapshotBytes} }
+
+func (u *logUsage) add(logs []*raft.Log) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, e := range logs {
+		u.pending.entries++
+		u.pending.bytes += int64(len(e.Data))
+		u.sizes = append(u.sizes, len(e.Data))
+	}
+	u.sizes = u.sizes[max(0, len(u.sizes)-trailingEntries):]
+	if u.pending.bytes >= u.limit {
+		u.signal()
+	}
+}
+
+func (u *logUsage) markDamaged() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.pending.damaged++
+	u.signal()
+}
+
+func (u *logUsage) signal() {
+	select {
+	case u.wake <- struct{}{}:
+	default:
+	}
+}
+
+// plan reports whether a snapshot is due, what it would cover and how many entries to keep behind it.
+func (u *logUsage) plan() (span logSpan, trailing uint64, due bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.pending.damaged > 0 {
+		return u.pending, 0, true
+	}
+	room := u.limit / 2
+	for _, size := range slices.Backward(u.sizes) {
+		if room -= int64(size); room < 0 {
+			break
+		}
+		trailing++
+	}
+	return u.pending, trailing, u.pending.entries >= snapshotEntries || u.pending.bytes >= u.limit
+}
+
+// compacted records that a snapshot of the given size has replaced span.
+func (u *logUsage) compacted(span logSpan, size int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.pending.entries -= span.entries
+	u.pending.bytes -= span.bytes
+	u.pending.damaged -= span.damaged
+	u.limit = max(snapshotBytes, size)
+}
+
+// compact takes snapshots and truncates the log until ctx is done.
+func (r *Replica) compact(ctx context.Context) {
+	// The jitter keeps the servers from taking their periodic snapshots at the same time.
+	tick := time.NewTicker(snapshotInterval + rand.N(snapshotInterval))
+	defer tick.Stop()
+	for wake := r.usage.wake; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-wake:
+		}
+		wake = r.usage.wake
+		span, trailing, due := r.usage.plan()
+		if !due {
+			continue
+		}
+		if size, err := r.snapshot(ctx, trailing); err == nil {
+			r.usage.compacted(span, size)
+		} else if ctx.Err() == nil {
+			r.log.Error("snapshot failed; the Raft log is kept and will grow", "error", err)
+			wake = nil // back off until the next tick
+		}
+	}
+}
+
+// snapshot takes a snapshot, truncates the log to the trailing entries and returns the snapshot's size.
+func (r *Replica) snapshot(ctx context.Context, trailing uint64) (int64, error) {
+	conf := r.Raft.ReloadableConfig()
+	conf.TrailingLogs = trailing
+	if err := r.Raft.ReloadConfig(conf); err != nil {
+		return 0, err
+	}
+	done := make(chan error, 1)
+	go func() { done <- r.Raft.Snapshot().Error() }() // ends with Raft, which a hung disk can delay
+	select {
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	case err := <-done:
+		if err != nil {
+			return 0, err
+		}
+	}
+	metas, err := r.Store.Snapshots().List()
+	if len(metas) == 0 {
+		return 0, err
+	}
+	return metas[0].Size, nil
+}
+
+// VerifySnapshot implements store.Options.VerifySnapshot by loading the snapshot as a restart would.
+func VerifySnapshot(content io.Reader, index uint64) error {
+	state, err := fsm.Restore(content)
+	if err == nil && state.Index() > index { // it is lower if the last entries are not commands
+		err = fmt.Errorf("its content is at index %d: %w", state.Index(), fsm.ErrCorrupt)
+	}
+	return err
+}
+
+// repair implements store.Options.Repair. Data that is already applied is not lost: a snapshot of the
+// state in memory replaces it, and lagging followers receive that snapshot.
+func (r *Replica) repair(index uint64, err error) bool {
+	if !r.Started() || index > r.FSM.Index() {
+		return false
+	}
+	if r.lastDamaged.Swap(index) != index { // Raft retries the read until the snapshot is done
+		r.corruptions.Add(1)
+		r.log.Error("Raft data on disk is damaged; replacing it with a snapshot. Check the disk", "dir", r.dir, "error", err)
+	}
+	r.usage.markDamaged()
+	return true
+}
+
+// Corruptions returns the number of damaged entries and snapshots found since Start.
+func (r *Replica) Corruptions() uint64 { return r.corruptions.Load() }
