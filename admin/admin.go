@@ -89,6 +89,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.messageRoutes()
 	a.namedMessageRoutes()
 	a.logRoutes()
+	a.usageRoutes()
 	a.eventRoutes()
 	a.describeRest()
 	a.describeProblems()

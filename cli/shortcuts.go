@@ -14,7 +14,7 @@ func (c *command) shortcuts() []*cobra.Command {
 	logs := subcommand(c.children(), "logs")
 	logs.Parent().RemoveCommand(logs)
 	return []*cobra.Command{
-		c.ps(), logs,
+		c.ps(), c.top(), logs,
 		c.supervisorOrChild("stop", "Stop a supervisor or a child"),
 		c.supervisorOrChild("restart", "Restart a supervisor's children, or one child"),
 	}

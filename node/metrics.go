@@ -221,6 +221,7 @@ func (l collector) Collect(to chan<- prometheus.Metric) {
 		gauge(descGuardian, boolValue(h.Alive))
 		gauge(descFenced, boolValue(h.Fenced))
 		gauge(descCommands, float64(h.Commands))
+		n.commands.CollectUsage(to)
 		logs := n.logs.Health()
 		gauge(descLogs, float64(logs.Blocked))
 		to <- prometheus.MustNewConstMetric(descLost, prometheus.CounterValue, float64(logs.Lost))

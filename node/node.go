@@ -145,6 +145,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
 	n.tasks.Go(func() { n.logs.Keep(run) })
+	n.tasks.Go(func() { n.commands.SampleUsage(run) })
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })
 	n.tasks.Go(func() { n.learnServers(run) })

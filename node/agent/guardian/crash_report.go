@@ -115,7 +115,8 @@ func (w *reaper) attributeOOM(x *sup.Crash) {
 	used := map[*command]uint64{}
 	for _, pid := range pids() {
 		if c := w.owner(pid); c != nil {
-			used[c] += residentSet(pid)
+			resident, _ := readMemory(pid)
+			used[c] += uint64(resident)
 		}
 	}
 	for c, bytes := range used { // one at most
@@ -123,15 +124,6 @@ func (w *reaper) attributeOOM(x *sup.Crash) {
 			x.Child, x.Incarnation, x.Behavior = c.key, c.inc, sup.ExecBehavior
 		}
 	}
-}
-
-// residentSet is the memory of a process, in bytes.
-func residentSet(pid int) (bytes uint64) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
-	if f := strings.Fields(string(text)); len(f) > 1 {
-		bytes, _ = strconv.ParseUint(f[1], 10, 64)
-	}
-	return bytes * uint64(os.Getpagesize())
 }
 
 // memoryLimit is how much memory supnode and its commands can have, in bytes.

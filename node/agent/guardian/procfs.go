@@ -47,6 +47,9 @@ type stat struct {
 	threads int
 	flags   uint64 // PF_…
 	start   uint64 // clock ticks since boot
+
+	cpu, childCPU time.Duration
+	resident      int64 // bytes
 }
 
 // dead reports whether nothing runs any more: a zombie may have threads that do.
@@ -63,14 +66,19 @@ func readStat(pid int) (stat, bool) {
 	text := readProc(pid, "stat", make([]byte, 1024))
 	_, rest, found := bytes.Cut(text[max(0, bytes.LastIndexByte(text, ')')):], []byte(") "))
 	f := bytes.Fields(rest)
-	if !found || len(f) < 20 {
+	if !found || len(f) < 22 {
 		return stat{}, false
 	}
 	number := func(i int) uint64 {
 		n, _ := strconv.ParseUint(string(f[i]), 10, 64)
 		return n
 	}
-	return stat{state: f[0][0], parent: int(number(1)), flags: number(6), threads: int(number(17)), start: number(19)}, true
+	return stat{
+		state: f[0][0], parent: int(number(1)), flags: number(6), threads: int(number(17)), start: number(19),
+		cpu:      time.Duration(number(11)+number(12)) * tick,
+		childCPU: time.Duration(number(13)+number(14)) * tick,
+		resident: int64(number(21)) * int64(os.Getpagesize()),
+	}, true
 }
 
 // pids lists all visible processes.

@@ -47,3 +47,6 @@ func KillLeftovers(context.Context, string, ...string) (killed int, err error) {
 
 // FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }
+
+// Snapshot returns nil.
+func (*Runner) Snapshot() []CommandSnapshot { return nil }

@@ -47,6 +47,7 @@ type Service struct {
 	log     hclog.Logger
 
 	runner    atomic.Pointer[guardian.Runner] // nil if exec is disabled
+	sampler   *sampler
 	tunnels   *tunnels
 	forwarded chan struct{} // one element per multiplexed connection
 	draining  atomic.Bool
@@ -64,6 +65,7 @@ func New(c Cluster, logs *guardian.Logs, p *peers.Client, life *lifetime.Lifetim
 		return nil, s.signalLocal(q)
 	})
 	s.serveTunnels()
+	s.serveUsage()
 	return s
 }
 

@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+type usageReader interface {
+	Usage(context.Context, sup.UsageQuery) (sup.Usage, error)
+}
+
+type getUsage struct {
+	Patience
+	Supervisor sup.Name       `query:"supervisor" doc:"Only commands in this supervisor's tree."`
+	Child      sup.ChildID    `query:"child" doc:"Only this child. Requires supervisor."`
+	Node       sup.NodeName   `query:"node" doc:"Only commands on this node."`
+	Sort       sup.UsageOrder `query:"sort" enum:"cpu,memory,name" default:"cpu"`
+	Limit      int            `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+	History    bool           `query:"history" doc:"Include recent samples. Requires child."`
+}
+
+func (a *api) usageRoutes() {
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/usage", OperationID: "get-usage", Tags: []string{"children"},
+		Summary:   "Get the CPU and memory usage of commands",
+		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound),
+	}, func(ctx context.Context, in *getUsage) (*struct{ Body sup.Usage }, error) {
+		n, err := capability[usageReader](a)
+		if err == nil {
+			ctx, err = in.apply(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		usage, err := n.Usage(ctx, sup.UsageQuery{
+			Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Sort: in.Sort, Limit: in.Limit, History: in.History,
+		})
+		if !a.operates(ctx) { // the status is program output
+			for i := range usage.Commands {
+				usage.Commands[i].Status = ""
+			}
+		}
+		return &struct{ Body sup.Usage }{usage}, err
+	})
+}

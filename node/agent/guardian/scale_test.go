@@ -1,0 +1,76 @@
+//go:build linux
+
+package guardian
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
+)
+
+// sleepers starts a runner with n idle commands. restart restarts one of them.
+func sleepers(b *testing.B, n int) (r *Runner, restart func() time.Duration) {
+	dir, events, session := b.TempDir(), make(chan agent.Event, n+1), sup.Session{Gen: 1, Seq: 1}
+	lock, err := Acquire(b.Context(), filepath.Join(dir, "lock"), 0)
+	if err == nil {
+		r, err = Start(Config{NodeID: uuid.NewString(), DataDir: dir, Lock: lock, Allow: Allow{"/**"}},
+			func(e agent.Event) { events <- e })
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(r.Close)
+	r.Lease(agent.Lease{Session: session, Deadline: now() + int64(time.Hour), Fence: int64(time.Minute)})
+	var last agent.Spawn
+	start := func(i int) {
+		last = spawnOf(session, fmt.Sprint("c", i), last.Inc.Index+1, Program{Command: "/bin/sleep", Args: []string{"1000"}})
+		r.Spawn(last)
+		if e, failed := (<-events).(agent.Ended); failed {
+			b.Fatal(e.Detail)
+		}
+	}
+	for i := range n {
+		start(i)
+	}
+	return r, func() time.Duration {
+		began := time.Now()
+		r.Kill(agent.Kill{Key: last.Key, Inc: last.Inc})
+		<-events
+		start(n)
+		return time.Since(began)
+	}
+}
+
+// BenchmarkRestart alternates between two runners, so that both see the same machine load.
+func BenchmarkRestart(b *testing.B) {
+	_, besideFew := sleepers(b, 20)
+	_, besideMany := sleepers(b, 2000)
+	var few, many []time.Duration
+	for b.Loop() {
+		few, many = append(few, besideFew()), append(many, besideMany())
+	}
+	for unit, times := range map[string][]time.Duration{"µs-beside-20": few, "µs-beside-2000": many} {
+		slices.Sort(times)
+		b.ReportMetric(float64(times[len(times)/2].Microseconds()), unit)
+	}
+}
+
+func BenchmarkSnapshot1000(b *testing.B) {
+	r, _ := sleepers(b, 1000)
+	var before, after unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &before)
+	for b.Loop() {
+		if n := len(r.Snapshot()); n != 1000 {
+			b.Fatalf("found %d commands", n)
+		}
+	}
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &after)
+	b.ReportMetric(float64(after.Nano()-before.Nano())/1e6/float64(b.N), "cpu-ms/op")
+}
