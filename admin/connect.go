@@ -59,7 +59,7 @@ func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string
 		return nil, err
 	}
 	if in.Upgrade != TunnelProtocol && in.Upgrade != mux.Protocol {
-		return nil, invalidAt("header.Upgrade", "send Connection: Upgrade and Upgrade: %s, or use supnode forward", TunnelProtocol)
+		return nil, invalidAt("header.Upgrade", "missing Connection: Upgrade and Upgrade: %s; a reverse proxy must pass both headers on", TunnelProtocol)
 	}
 	select {
 	case a.tunnels <- struct{}{}:

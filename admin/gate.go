@@ -42,6 +42,7 @@ type gate struct {
 
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := time.Now()
+	r = g.restoreSlashes(r)
 	pattern := g.pattern(r)
 	out := &answer{ResponseWriter: w, node: g.node}
 	defer func() { g.metrics.answered(pattern, out, time.Since(began)) }()

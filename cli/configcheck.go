@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,7 @@ func (c *command) configGroup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, w := range append(cfg.Warnings, live.Endings(inUse, time.Now())...) {
+			for _, w := range slices.Concat(cfg.Warnings, live.Endings(inUse, time.Now()), nodeUserWarnings(args[0], cfg)) {
 				fmt.Fprintf(c.Err, "%s: warning: %s\n", args[0], w)
 			}
 			_, err = fmt.Fprintf(c.Out, "%s is valid: %s\n", args[0], describe(cfg))

@@ -48,6 +48,9 @@ func (c *command) tls() *cobra.Command {
 			for _, arg := range args {
 				name, hosts, _ := strings.Cut(arg, "=")
 				files, err := ca.IssueNode(dir, sup.NodeName(name), strings.FieldsFunc(hosts, func(r rune) bool { return r == ',' }), 0)
+				if err == nil {
+					err = shareWithService(files.CA, files.Cert, files.Key)
+				}
 				if err != nil {
 					return err
 				}
@@ -82,6 +85,9 @@ func (c *command) renew() *cobra.Command {
 					return usagef("%s", sup.NodeName(name).Wrong())
 				}
 				path, until, err := ca.Renew(sup.NodeName(name))
+				if err == nil {
+					err = shareWithService(path)
+				}
 				if err != nil {
 					return err
 				}

@@ -23,6 +23,7 @@ const hangupGrace = time.Second
 type reloader struct {
 	file    string
 	log     hclog.Logger
+	manager *service
 	tokens  *admin.Tokens
 	hangups chan os.Signal
 	leave   chan<- os.Signal
@@ -32,8 +33,8 @@ type reloader struct {
 }
 
 // startReloader starts a reloader; end stops it.
-func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal) (r *reloader, end func()) {
-	r = &reloader{file: file, log: log, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
+func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal, manager *service) (r *reloader, end func()) {
+	r = &reloader{file: file, log: log, manager: manager, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
 	attached := !signal.Ignored(syscall.SIGHUP) && hasTerminal() // nohup: the terminal may go
 	signal.Notify(r.hangups, syscall.SIGHUP)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -96,6 +97,7 @@ func (r *reloader) run(ctx context.Context, attached bool) {
 
 // reread reloads the settings that can change at run time.
 func (r *reloader) reread() {
+	defer r.manager.reloading()()
 	r.log.Info("SIGHUP: reloading certificates, tokens and log level; other config changes require a restart")
 	if cfg, err := config.Load(r.file); err != nil {
 		r.log.Error("invalid config file; log level unchanged", "error", err)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -33,6 +34,7 @@ type command struct {
 	program Program
 	addrs   []string
 	token   string
+	caCert  string
 	output  string
 	timeout time.Duration
 
@@ -91,6 +93,7 @@ func (c *command) asks(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
 		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default "+DefaultAddr+")")
 		cmd.Flags().StringVar(&c.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
+		cmd.Flags().StringVar(&c.caCert, "ca-cert", "", "PEM `file` of the CA that signed the API's certificate (env SUPNODE_CA_CERT)")
 		c.prints(cmd)
 		if cmd.Flags().Lookup("timeout") == nil { // a call has its own
 			cmd.Flags().DurationVar(&c.timeout, "timeout", 0, "how long to wait for a leader (default 10s)")
@@ -124,6 +127,9 @@ func (c *command) cluster() (*client.Client, error) {
 		return nil, usagef("invalid token: it contains whitespace or non-ASCII characters")
 	}
 	cl, err := client.New(addrs, token)
+	if ca := cmp.Or(c.caCert, os.Getenv("SUPNODE_CA_CERT")); err == nil && ca != "" {
+		err = cl.TrustCA(ca)
+	}
 	if err != nil {
 		return nil, usageError{err}
 	}

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
@@ -41,9 +40,15 @@ func (c *command) start() *cobra.Command {
 			signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 			defer signal.Stop(signals)
 			log := newLogger(cfg.Log, c.Err)
-			reload, end := startReloader(file, cfg, log, signals)
+			defer reapOrphans()()
+			manager := &service{log: log}
+			manager.extendTimeout(startTimeout)
+			reload, end := startReloader(file, cfg, log, signals, manager)
 			defer end()
-			return c.program.runNode(cmd.Context(), cfg, log, signals, reload)
+			if err = c.program.runNode(cmd.Context(), cfg, log, signals, reload); err != nil {
+				manager.status("failed: " + err.Error())
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "the node's config file")
@@ -80,16 +85,17 @@ func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logg
 			return errors.Join(err, server.Abandon())
 		}
 	}
-	server.Handle(admin.Starting())
+	gate := &startupGate{started: make(chan struct{})}
+	server.Handle(gate.waiting())
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
-	manager := &service{log: log}
-	manager.notify(daemon.SdNotifyReady)
+	manager := reload.manager
 	defer manager.startWatchdog(ctx)()
 	cfg.Node.Logger, cfg.Node.Version, cfg.Node.Behaviors, cfg.Node.Selectors = log, build(), p.Behaviors, p.Selectors
 	cfg.Node.Waits = func(why string) {
-		server.Handle(admin.Starting(why))
+		server.Handle(gate.waiting(why))
 		manager.status("waiting: " + why)
+		manager.ready() // the other servers may be installed much later
 	}
 	n, err := startUnlessSignalled(ctx, cfg.Node, signals)
 	if n == nil {
@@ -102,9 +108,9 @@ func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logg
 	}
 	server.Handle(handler)
 	log.Info("node started", "node", cfg.Node.Name)
-	manager.status("running")
+	defer manager.readyWhenJoined(ctx, n, func() { gate.open(handler) })()
 	manager.watch(func() { n.Status() })
-	err = p.untilEnd(ctx, n, log, signals, served)
+	err = p.untilEnd(ctx, n, log, signals, served, manager)
 	return errors.Join(err, server.Close(adminGrace))
 }
 
@@ -159,7 +165,7 @@ func startUnlessSignalled(ctx context.Context, cfg node.Config, signals <-chan o
 }
 
 // untilEnd runs Program.Beside and returns when the node has stopped.
-func (p Program) untilEnd(ctx context.Context, n *node.Node, log hclog.Logger, signals <-chan os.Signal, served <-chan error) error {
+func (p Program) untilEnd(ctx context.Context, n *node.Node, log hclog.Logger, signals <-chan os.Signal, served <-chan error, manager *service) error {
 	task := p.begin(ctx, n)
 	var failure error
 	select {
@@ -174,6 +180,7 @@ func (p Program) untilEnd(ctx context.Context, n *node.Node, log hclog.Logger, s
 		log.Info("leaving the cluster; send a second signal to stop immediately", "signal", sig.String())
 	case <-ctx.Done():
 	}
+	manager.stopping(2*n.ShutdownTimeout() + stopMargin) // once for Beside, once for the children
 	left := make(chan error, 1)
 	now := make(chan struct{})
 	go func() {

@@ -98,7 +98,10 @@ func addLine(file, line string) (err error) {
 	if _, err := f.WriteString(line); err != nil {
 		return errors.Join(fmt.Errorf("write the tokens file: %w", err), f.Truncate(int64(len(before)))) // a full disk takes a part
 	}
-	return f.Sync()
+	if len(before) == 0 {
+		err = shareWithService(file)
+	}
+	return errors.Join(err, f.Sync())
 }
 
 // validateTokens reports what is wrong with the text of a tokens file.

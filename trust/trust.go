@@ -53,10 +53,11 @@ func Readable(path string) string {
 		return ""
 	}
 	_, group := ids(info)
+	service, _ := ServiceGroup()
 	switch mode := info.Mode().Perm(); {
 	case mode&0o004 != 0:
 		return fmt.Sprintf("%s is readable by everybody (mode %04o): run chmod 600", path, mode)
-	case mode&0o040 != 0 && group != 0 && group != os.Getegid():
+	case mode&0o040 != 0 && group != 0 && group != service && group != os.Getegid():
 		return fmt.Sprintf("%s is readable by gid %d (mode %04o): run chmod 600", path, group, mode)
 	}
 	return ""

@@ -317,7 +317,7 @@ func element(name string) string {
 // unreachable describes a connection error and suggests a remedy.
 func unreachable(addr string, err error) error {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		return fmt.Errorf("the certificate of %s is signed by an unknown authority; set SSL_CERT_FILE to the CA certificate", addr)
+		return fmt.Errorf("the certificate of %s is signed by an unknown authority; pass the CA certificate with --ca-cert or SSL_CERT_FILE", addr)
 	}
 	var u *url.Error
 	if errors.As(err, &u) {

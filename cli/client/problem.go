@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 )
 
 // Problem is an API error in application/problem+json format.
@@ -46,6 +47,9 @@ func problemOf(addr string, res *http.Response, body []byte) *Problem {
 		return p
 	}
 	p = &Problem{Title: fmt.Sprintf("%s returned status %d", addr, res.StatusCode), Status: res.StatusCode, Detail: firstLine(body)}
+	if strings.HasPrefix(res.Header.Get("Content-Type"), "text/html") {
+		p.Detail = http.StatusText(res.StatusCode) + " (from a proxy or another web server)"
+	}
 	if to := res.Header.Get("Location"); to != "" {
 		p.Detail = fmt.Sprintf("not a supnode address: it redirects to %s", to)
 	}

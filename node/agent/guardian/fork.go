@@ -31,6 +31,10 @@ func (w *reaper) fork(s *spawn, output, cgroup int) (pid int, err error) {
 	}
 	if u := s.User; u != nil {
 		attributes.Credential = &syscall.Credential{Uid: u.UID, Gid: u.GID, Groups: u.Groups}
+		// The packaged unit lets commands bind low ports, and setuid would clear that.
+		if set, _ := unix.PrctlRetInt(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_IS_SET, unix.CAP_NET_BIND_SERVICE, 0, 0); set == 1 {
+			attributes.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE}
+		}
 		for _, pipe := range []int{stdin, output} { // so that it can open its /dev/stdout
 			if pipe != 0 {
 				_ = unix.Fchown(pipe, int(u.UID), int(u.GID))

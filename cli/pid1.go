@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"os"
+	"os/signal"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+func init() {
+	// Linux reparents orphans to the main thread. Reserving it for the main goroutine separates
+	// them from processes that other goroutines start and wait for.
+	if os.Getpid() == 1 {
+		runtime.LockOSThread()
+	}
+}
+
+// reapOrphans does init's job if this process is PID 1 of a container, until stop is called.
+func reapOrphans() (stop func()) {
+	if os.Getpid() != 1 {
+		return func() {}
+	}
+	exits := make(chan os.Signal, 1)
+	exits <- syscall.SIGCHLD // for zombies left by an entrypoint script
+	signal.Notify(exits, syscall.SIGCHLD)
+	var reaper sync.WaitGroup
+	reaper.Go(func() {
+		for range exits {
+			orphans, _ := os.ReadFile("/proc/self/task/1/children")
+			for field := range strings.FieldsSeq(string(orphans)) {
+				if pid, err := strconv.Atoi(field); err == nil {
+					_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil)
+				}
+			}
+		}
+	})
+	return func() {
+		signal.Stop(exits)
+		close(exits)
+		reaper.Wait()
+	}
+}

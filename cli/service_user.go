@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/trust"
+)
+
+// Directories of the packaged install.
+const (
+	serviceConfigDir = "/etc/supnode"
+	serviceDataDir   = "/var/lib/supnode"
+)
+
+// shareWithService lets the packaged service read files that root created in its config directory,
+// and enter the directories that lead to them. Files elsewhere are left alone.
+func shareWithService(paths ...string) error {
+	gid, found := trust.ServiceGroup()
+	if !found || os.Geteuid() != 0 {
+		return nil
+	}
+	for _, path := range paths {
+		access := os.FileMode(0o040)
+		for at := realPath(path); strings.HasPrefix(at, serviceConfigDir+"/"); at, access = filepath.Dir(at), 0o050 {
+			info, err := os.Stat(at)
+			if err == nil {
+				err = errors.Join(os.Chown(at, -1, gid), os.Chmod(at, info.Mode()&^0o070|access))
+			}
+			if err != nil {
+				return fmt.Errorf("make %s readable by the supnode service: %w", path, err)
+			}
+		}
+	}
+	return nil
+}
+
+// realPath returns an absolute path without symbolic links, or "" if the file does not exist.
+func realPath(path string) string {
+	path, _ = filepath.Abs(path)
+	path, _ = filepath.EvalSymlinks(path)
+	return path
+}
+
+// nodeUser returns the user that a node runs as, judging by its data directory.
+func nodeUser(dataDir string) (*user.User, error) {
+	info, err := os.Stat(dataDir)
+	switch {
+	case err == nil:
+		return user.LookupId(fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid))
+	case dataDir == serviceDataDir: // systemd creates it at the first start
+		return user.Lookup(trust.ServiceAccount)
+	}
+	return nil, err
+}
+
+// nodeUserWarnings finds problems that affect the node's user but not the one who runs the check.
+func nodeUserWarnings(file string, cfg *config.Config) (warnings []string) {
+	u, err := nodeUser(cfg.Node.DataDir)
+	if err != nil || u.Uid == "0" || u.Uid == strconv.Itoa(os.Geteuid()) {
+		return nil
+	}
+	files := []string{file}
+	if f := cfg.Admin.TokensFile; f != "" {
+		files = append(files, f)
+	}
+	if f := cfg.Node.RPC.TLS; f != nil {
+		files = append(files, f.CA, f.Cert, f.Key)
+	}
+	if f := cfg.Admin.TLS; f != nil {
+		files = append(files, f.Cert, f.Key)
+	}
+	for _, path := range files {
+		if at := inaccessible(u, path); at != "" {
+			warnings = append(warnings, fmt.Sprintf("the node's user %s cannot read %s; run: chgrp %s %s && chmod g+rX %[4]s",
+				u.Username, path, u.Gid, at))
+		}
+	}
+	if slices.ContainsFunc(cfg.Node.Exec.Users, func(name string) bool { return name != u.Username && name != u.Uid }) {
+		warnings = append(warnings, fmt.Sprintf("exec.users requires root, but the node's user is %s; "+
+			"set User=root with systemctl edit supnode", u.Username))
+	}
+	return warnings
+}
+
+// inaccessible returns the file or parent directory whose mode keeps u from reading path, or "".
+func inaccessible(u *user.User, path string) string {
+	groups, _ := u.GroupIds()
+	for at, need := realPath(path), os.FileMode(0o4); len(at) > 1; at, need = filepath.Dir(at), 0o1 {
+		info, err := os.Stat(at)
+		if err != nil {
+			return ""
+		}
+		switch owner := info.Sys().(*syscall.Stat_t); {
+		case fmt.Sprint(owner.Uid) == u.Uid:
+			need <<= 6
+		case slices.Contains(groups, fmt.Sprint(owner.Gid)):
+			need <<= 3
+		}
+		if info.Mode()&need == 0 {
+			return at
+		}
+	}
+	return ""
+}
