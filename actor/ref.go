@@ -37,6 +37,9 @@ func resolve(ctx context.Context, r *Ref) (*System, *slot, *cell, error) {
 	if sl, ok := place.(*slot); ok && (from == nil || from.slot.sys == sl.sys) {
 		return sl.sys, sl, from, nil
 	}
+	if sl, ok := place.(*slot); ok && sl.sys.o.External {
+		return sl.sys, sl, nil, nil
+	}
 	at := from
 	if c, ok := ctx.Value(backgroundKey{}).(*Context); ok && at == nil {
 		at = c.cell

@@ -40,6 +40,9 @@ type Options struct {
 	Keep func(ctx context.Context, k Key, inc Incarnation, seq uint64, state []byte) error
 	// Cluster backs Context.Cluster. It may be nil.
 	Cluster Cluster
+	// External marks the System of a client. Its refs use its Router even inside actors of another
+	// System, which may belong to a different cluster.
+	External bool
 	// Encode makes local messages and replies go through the wire encoding, for tests.
 	Encode bool
 	// CallTimeout applies to calls without a deadline. 0 means DefaultCallTimeout, and a negative

@@ -28,7 +28,7 @@ type listChildren struct {
 // Choosing holds the filter and pagination parameters of a child list.
 type Choosing struct {
 	Node   sup.NodeName `query:"node" doc:"Only children on this node."`
-	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,disconnected,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
+	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,disconnected,passive,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
 	Limit  int          `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
 	After  string       `query:"after" doc:"The next value from the previous page."`
 }
@@ -73,6 +73,7 @@ type signalChild struct {
 }
 
 func (a *api) childRoutes() {
+	a.activateRoutes()
 	tags := []string{"children"}
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children", OperationID: "list-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "List a supervisor's children in start order", Tags: tags,

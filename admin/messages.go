@@ -18,11 +18,19 @@ type callMessage struct {
 	Type    string          `json:"type" minLength:"1" maxLength:"128" doc:"The message type, as defined by the behavior." example:"pool.process"`
 	Value   json.RawMessage `json:"value,omitempty" doc:"The message payload. Defaults to null."`
 	Timeout *sup.Duration   `json:"timeout,omitempty" doc:"How long to wait for the child to start and reply: 5s by default, at most 10m." example:"5s"`
+	Typed
+}
+
+// Typed holds the message fields that the Go client uses.
+type Typed struct {
+	Wire        []byte `json:"wire,omitempty" doc:"The payload in the binary encoding of the Go client, in place of value. The reply uses the same encoding, and errors include a failure object."`
+	Incarnation uint64 `json:"incarnation,omitempty" doc:"Deliver only to this incarnation of the child."`
 }
 
 type castMessage struct {
 	Type  string          `json:"type" minLength:"1" maxLength:"128" doc:"The message type, as defined by the behavior." example:"pool.reset"`
 	Value json.RawMessage `json:"value,omitempty" doc:"The message payload. Defaults to null."`
+	Typed
 }
 
 type call struct {
@@ -40,6 +48,7 @@ type cast struct {
 // reply is the answer to a call.
 type reply struct {
 	Reply json.RawMessage `json:"reply" doc:"The actor's reply."`
+	Wire  []byte          `json:"wire,omitempty" doc:"The reply to a message sent in the binary encoding."`
 }
 
 // delivering are the codes of what is delivered, or not, to a child.
@@ -69,7 +78,7 @@ func (a *api) cast(ctx context.Context, in *cast) (*struct{}, error) {
 		return nil, err
 	}
 	looked(ctx)
-	return nil, a.node.CastChild(ctx, in.key(), incoming(in.Body.Type, in.Body.Value), in.IdempotencyKey)
+	return nil, a.node.CastChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Body.Value), in.IdempotencyKey)
 }
 
 func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error) {
@@ -85,13 +94,16 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 		return nil, err
 	}
 	looked(ctx)
-	answer, err := a.node.CallChild(ctx, in.key(), incoming(in.Body.Type, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)
+	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	return &struct{ Body reply }{reply{answer}}, nil
+	if in.Body.Wire != nil {
+		return &struct{ Body reply }{reply{Wire: answer}}, nil
+	}
+	return &struct{ Body reply }{reply{Reply: answer}}, nil
 }
 
-func incoming(typ string, value json.RawMessage) actor.Incoming {
-	return actor.Incoming{Type: typ, Value: compact(value)}
+func (t Typed) incoming(typ string, value json.RawMessage) actor.Incoming {
+	return actor.Incoming{Type: typ, Value: compact(value), Wire: t.Wire, Incarnation: actor.Incarnation(t.Incarnation)}
 }

@@ -43,7 +43,7 @@ var refusals = map[sup.Code]refusal{
 	sup.CodeBehaviorNotFound:      {http.StatusUnprocessableEntity, "No node has this behavior", []string{"behavior", "node"}, false},
 	sup.CodeSelectorNotRegistered: {http.StatusUnprocessableEntity, "Selector not registered on the leader", []string{"selector"}, false},
 	sup.CodeNoAvailableNode:       {http.StatusServiceUnavailable, "No eligible node", []string{"child", "reasons"}, false},
-	sup.CodeInitFailed:            {http.StatusBadGateway, "The child failed to start", []string{"child", "node", "reason"}, false},
+	sup.CodeInitFailed:            {http.StatusBadGateway, "The child failed to start", []string{"child", "node", "reason", "supervisor"}, false},
 	sup.CodeMaxRestartsExceeded:   {http.StatusConflict, "The supervisor stopped: too many restarts", []string{"max_restarts", "within"}, false},
 	sup.CodeCallTimeout:           {http.StatusGatewayTimeout, "The call timed out", []string{"child"}, false},
 	sup.CodeCallFailed:            {http.StatusBadGateway, "The call failed", []string{"child"}, false},
@@ -113,6 +113,9 @@ func (p problem) MarshalJSON() ([]byte, error) {
 	}
 	for _, name := range r.fields {
 		members = append(members, member{name, p.field(name)})
+	}
+	if p.Failure != nil {
+		members = append(members, member{"failure", p.Failure})
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

@@ -3,7 +3,48 @@ package supervisor
 import (
 	"context"
 	"encoding/json"
+	"errors"
+
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
 )
+
+// Ensure returns a handle to the supervisor o.Name once it is running, starting it if necessary.
+// Any number of programs may call it concurrently. An existing supervisor is left unchanged even if
+// o differs; use [Handle.Apply] to update it.
+//
+// A supervisor that stopped after too many restarts is resumed, because starting it again would
+// discard its dynamic children and their checkpoints.
+func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
+	if o.Name == "" {
+		return nil, InvalidSpec([]FieldError{{Location: "name", Message: "Ensure requires a supervisor name"}})
+	}
+	ctx = reqctx.WithIdempotencyKey(ctx, "") // it makes several requests, and is idempotent itself
+	h := newHandle(at, o.Name)
+	err := poll.Until(ctx, func() (bool, error) {
+		info, err := h.Stats(ctx)
+		switch {
+		case errors.As(err, new(*SupervisorNotFoundError)):
+		case err != nil || info.Status != StatusStopped:
+			return info.Status == StatusRunning, err
+		case info.Reason == ReasonMaxRestartsExceeded:
+			switch err := h.Resume(ctx); {
+			case errors.As(err, new(*ConflictError)): // another caller was first
+				return false, nil
+			case !errors.As(err, new(*NotRetainedError)) && !errors.As(err, new(*OlderNodesError)):
+				return true, err
+			}
+		}
+		if _, err = at.StartSupervisor(ctx, o); errors.As(err, new(*DuplicateSupervisorError)) {
+			return false, nil
+		}
+		return true, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return h, nil
+}
 
 // newHandle unwraps the Cluster that actors use, which would hide the optional methods.
 func newHandle(at Cluster, name Name) *Handle {

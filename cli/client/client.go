@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -23,7 +25,8 @@ import (
 const (
 	dialTimeout    = 3 * time.Second
 	healthInterval = 3 * time.Second // interval and timeout of health checks during a slow request
-	maxAnswer      = 256 << 20       // bytes
+	maxIdleConns   = 64
+	maxAnswer      = 256 << 20 // bytes
 )
 
 // DefaultAddr is the default admin address of a local node.
@@ -49,7 +52,7 @@ type Client struct {
 func New(addrs []string, token string) (*Client, error) {
 	c := &Client{token: token, silence: silence, healthInterval: healthInterval, http: &http.Client{
 		Transport: &http.Transport{
-			DialContext: dial, TLSHandshakeTimeout: dialTimeout, Proxy: proxy,
+			DialContext: dial, TLSHandshakeTimeout: dialTimeout, Proxy: proxy, MaxIdleConnsPerHost: maxIdleConns,
 		},
 		// Nodes never redirect, and following a redirect could apply a write to the wrong target.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -86,6 +89,11 @@ func isAddr(a string) bool {
 	}
 	port, err := strconv.Atoi(u.Port())
 	return u.Port() == "" || (err == nil && port > 0 && port < 1<<16)
+}
+
+// SetTLSConfig configures https connections. Call it before the first request.
+func (c *Client) SetTLSConfig(config *tls.Config) {
+	c.http.Transport.(*http.Transport).TLSClientConfig = config.Clone()
 }
 
 // Close drops idle connections.
@@ -128,7 +136,7 @@ func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
 	uncertain := false
 	err := c.failover(ctx, next, func(addr string) (err error) {
 		ans, err = c.ask(ctx, addr, r)
-		uncertain = uncertain || mayCommit(err)
+		uncertain = uncertain || MayCommit(err)
 		return err
 	})
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Code == "no_leader" && r.Method != http.MethodGet {
@@ -137,8 +145,11 @@ func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
 	return ans, err
 }
 
-// mayCommit reports whether a write that failed with err may have reached a leader.
-func mayCommit(err error) bool {
+// MayCommit reports whether a write that failed with err may have reached a leader.
+func MayCommit(err error) bool {
+	if attempts, ok := err.(interface{ Unwrap() []error }); ok {
+		return slices.ContainsFunc(attempts.Unwrap(), MayCommit)
+	}
 	if p := (*Problem)(nil); errors.As(err, &p) {
 		return p.MayCommit || p.Code == "" || unknown(err)
 	}
@@ -235,7 +246,9 @@ func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error
 		return Answer{}, unreachable(addr, causeOf(ctx, err))
 	}
 	if res.StatusCode >= http.StatusMultipleChoices {
-		return Answer{}, problemOf(addr, res, body)
+		p := problemOf(addr, res, body)
+		p.path = r.Path
+		return Answer{}, p
 	}
 	return Answer{Status: res.StatusCode, Header: res.Header, Body: body}, nil
 }

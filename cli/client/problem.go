@@ -1,9 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
+
+	"github.com/supnode/supnode/supervisor"
 	"strings"
 )
 
@@ -22,6 +27,8 @@ type Problem struct {
 	MayCommit bool `json:"may_commit"`
 	// Body is the complete response, including fields that this type omits.
 	Body []byte `json:"-"`
+
+	path []string // of the request
 }
 
 // Wrong describes an invalid field in a request.
@@ -38,6 +45,26 @@ func (p *Problem) Error() string {
 		return p.Detail
 	}
 	return p.Title + ": " + p.Detail
+}
+
+// Unwrap returns the error as a *supervisor.Problem, so that errors.As finds the type for its code.
+func (p *Problem) Unwrap() error {
+	var body struct {
+		supervisor.Problem
+		Reasons json.RawMessage `json:"reasons"` // an object here, a list in Problem
+	}
+	if p.Code == "" || json.Unmarshal(p.Body, &body) != nil {
+		return nil
+	}
+	typed := &body.Problem
+	typed.MayCommit = p.MayCommit
+	for _, node := range slices.Sorted(maps.Keys(p.Reasons)) {
+		typed.Reasons = append(typed.Reasons, supervisor.NodeReason{Node: supervisor.NodeName(node), Reason: p.Reasons[node]})
+	}
+	if len(p.path) > 2 && p.path[1] == "supervisors" { // most responses do not repeat it
+		typed.Supervisor = cmp.Or(typed.Supervisor, supervisor.Name(p.path[2]))
+	}
+	return typed
 }
 
 // problemOf decodes an error response. Other bodies become a Problem without a code.

@@ -1,0 +1,45 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/node"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+type activator interface {
+	GetOrStartChild(context.Context, sup.Key, []json.RawMessage) error
+}
+
+type activation struct {
+	Args []json.RawMessage `json:"args,omitempty" doc:"Appended to the template's args if the child is created."`
+}
+
+func (a *api) activateRoutes() {
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/activate", OperationID: "activate-child",
+		Summary: "Get or start a child by key", Tags: []string{"children"}, DefaultStatus: http.StatusNoContent,
+		Description: "Creates the child from the template of a simple_one_for_one supervisor if it does not exist, and " +
+			"starts it if it is passive. Concurrent requests create one child. Returns when it is running.",
+		Responses: refuses(changing, stopped, placing, sup.CodeWrongStrategy, sup.CodeNotRunning, sup.CodeStopPending,
+			sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+	}, func(ctx context.Context, in *struct {
+		Writing
+		OneChild
+		Body activation
+	}) (*struct{}, error) {
+		backend, err := capability[activator](a)
+		if err != nil {
+			return nil, err
+		}
+		if ctx, err = in.apply(ctx); err != nil {
+			return nil, err
+		}
+		compactArgs(sup.ChildSpec{Args: in.Body.Args})
+		looked(ctx)
+		return nil, backend.GetOrStartChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Args)
+	})
+}

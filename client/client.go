@@ -1,0 +1,252 @@
+// Package client connects a program to a supnode cluster without joining it. It uses the HTTP API
+// and does not depend on Raft.
+//
+// A [Client] can be used wherever package supervisor accepts a node, and its refs work with the
+// typed messages of package actor:
+//
+//	c, err := client.New(client.Config{Addrs: []string{"n1:8101", "n2:8101", "n3:8101"}})
+//	accounts, err := supervisor.Find(ctx, c, "accounts")
+//	alice, err := accounts.GetOrStart(ctx, "alice")
+//	balance, err := Deposit.Call(ctx, alice, 100)
+//
+// Errors match the same types as on a node, with errors.As and errors.Is.
+//
+// # Failover
+//
+// If a node is unreachable or has no leader, the client tries the other addresses, and keeps
+// retrying for [Config.RetryFor]. Every write and message carries an idempotency key, so retries
+// never execute it twice. Recording that key costs two Raft commits per message; programs that need
+// high message rates should embed a node instead.
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	transport "github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// DefaultRetryFor is the default of Config.RetryFor.
+const DefaultRetryFor = 10 * time.Second
+
+// ErrClosed is returned for requests on a closed Client.
+var ErrClosed = errors.New("the client is closed")
+
+// Config configures a Client.
+type Config struct {
+	// Addrs lists admin addresses: URLs, host:port pairs or unix:/path. At least one is required.
+	Addrs []string
+	// Token is the bearer token, if the cluster requires one.
+	Token string
+	// TLS configures https connections. The default trusts the system's certificate authorities.
+	TLS *tls.Config
+	// LeaderTimeout is how long each node waits for a leader. The default is the node's, 10 seconds.
+	LeaderTimeout time.Duration
+	// RetryFor is how long to retry after all addresses have failed. A negative value tries each
+	// address once.
+	RetryFor time.Duration
+}
+
+// Client is a connection to a cluster. It is safe for concurrent use.
+type Client struct {
+	http     *transport.Client
+	retryFor time.Duration
+	refs     *actor.System // runs no actors; sends the messages of this client's refs
+
+	open  context.Context // canceled by Close
+	close context.CancelFunc
+}
+
+var _ actor.Cluster = (*Client)(nil)
+
+// New returns a Client. It does not contact the cluster; see [Client.WaitReady].
+func New(cfg Config) (*Client, error) {
+	t, err := transport.New(cfg.Addrs, cfg.Token)
+	if err != nil {
+		return nil, err
+	}
+	t.Timeout = cfg.LeaderTimeout
+	t.SetTLSConfig(cfg.TLS)
+	c := &Client{http: t, retryFor: cmp.Or(cfg.RetryFor, DefaultRetryFor)}
+	c.refs = actor.NewSystem(actor.Options{Node: "client", Router: router{c}, External: true})
+	c.open, c.close = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// Close cancels requests and subscriptions in progress and closes the connections.
+func (c *Client) Close() {
+	c.close()
+	c.http.Close()
+}
+
+// HTTP returns the underlying transport, for routes that have no typed method.
+func (c *Client) HTTP() *transport.Client { return c.http }
+
+// WithIdempotencyKey sets the key of the write or message sent with ctx. A program that repeats the
+// request with the same key within 24 hours, even after a restart, gets the original result. Use
+// each key for one request only.
+func WithIdempotencyKey(ctx context.Context, key string) context.Context {
+	return reqctx.WithIdempotencyKey(ctx, key)
+}
+
+// AtOnce makes stops, terminations and restarts requested with ctx kill the children immediately.
+func AtOnce(ctx context.Context) context.Context { return reqctx.WithAtOnce(ctx) }
+
+// request is an API request with a path relative to /v1.
+type request struct {
+	method  string
+	path    []string
+	query   url.Values
+	body    any // []byte is sent as is, anything else as JSON
+	ifMatch string
+	message bool // outcome_unknown is the recorded result, so a retry cannot change it
+}
+
+func get(path ...string) request  { return request{method: http.MethodGet, path: path} }
+func post(path ...string) request { return request{method: http.MethodPost, path: path} }
+func put(path ...string) request  { return request{method: http.MethodPut, path: path} }
+func del(path ...string) request  { return request{method: http.MethodDelete, path: path} }
+
+func (r request) with(body any) request {
+	r.body = body
+	return r
+}
+
+// param sets a query parameter, unless value is empty.
+func (r request) param(name, value string) request {
+	if value != "" {
+		if r.query == nil {
+			r.query = url.Values{}
+		}
+		r.query.Set(name, value)
+	}
+	return r
+}
+
+// stopping applies AtOnce.
+func (r request) stopping(ctx context.Context) request {
+	if reqctx.AtOnce(ctx) {
+		return r.param("now", "true")
+	}
+	return r
+}
+
+func (r request) encode(key string) (req transport.Request, err error) {
+	if slices.Contains(r.path, "") { // it would address a different resource
+		return req, supervisor.InvalidSpec([]supervisor.FieldError{{Location: "name", Message: "names and IDs must not be empty"}})
+	}
+	req = transport.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch}
+	switch body := r.body.(type) {
+	case nil:
+	case []byte:
+		req.Body = body
+	default:
+		if req.Body, err = json.Marshal(body); err != nil {
+			return req, supervisor.InvalidSpec([]supervisor.FieldError{{Location: "request", Message: err.Error()}})
+		}
+	}
+	return req, nil
+}
+
+// untilClosed returns a context that Close cancels with ErrClosed.
+func (c *Client) untilClosed(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if c.open.Err() != nil {
+		cancel(ErrClosed)
+	}
+	stop := context.AfterFunc(c.open, func() { cancel(ErrClosed) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// contextError is like ctx.Err, but reports ErrClosed for a context canceled by Close.
+func contextError(ctx context.Context) error {
+	if context.Cause(ctx) == ErrClosed {
+		return ErrClosed
+	}
+	return ctx.Err()
+}
+
+// send performs r, with failover and retries under one idempotency key.
+func (c *Client) send(ctx context.Context, r request) (answer transport.Answer, err error) {
+	req, err := r.encode(cmp.Or(reqctx.IdempotencyKey(ctx), rand.Text()))
+	if err != nil {
+		return answer, err
+	}
+	ctx, cancel := c.untilClosed(ctx)
+	defer cancel()
+	var firstFailure time.Time
+	uncertain := false
+	_ = poll.Until(ctx, func() (bool, error) {
+		if answer, err = c.http.Do(ctx, req); err == nil {
+			return true, nil
+		}
+		firstFailure = cmp.Or(firstFailure, time.Now())
+		uncertain = uncertain || r.method != http.MethodGet && transport.MayCommit(err)
+		retry := transport.Passing(err) || !r.message && errors.As(err, new(*supervisor.OutcomeUnknownError))
+		return !retry || time.Since(firstFailure) >= c.retryFor, nil
+	})
+	switch {
+	case err == nil || !transport.Passing(err):
+	case ctx.Err() != nil:
+		if errors.Is(err, context.DeadlineExceeded) {
+			c.http.PreferNext() // the node may be frozen
+		}
+		err = fmt.Errorf("%w (last attempt: %v)", contextError(ctx), err)
+	case uncertain:
+		err = fmt.Errorf("%w: %w", &supervisor.Problem{Code: supervisor.CodeOutcomeUnknown, Detail: "the request may have taken effect"}, err)
+	}
+	return answer, err
+}
+
+// do performs a request whose response is not needed.
+func (c *Client) do(ctx context.Context, r request) error {
+	_, err := c.send(ctx, r)
+	return err
+}
+
+// fetch performs a request and decodes its response.
+func fetch[T any](ctx context.Context, c *Client, r request) (result T, err error) {
+	answer, err := c.send(ctx, r)
+	if err == nil {
+		err = answer.Into(&result)
+	}
+	return result, err
+}
+
+// fetchAll reads every page of a list. Its field has the name of the last path element.
+func fetchAll[T any](ctx context.Context, c *Client, r request) (all []T, err error) {
+	for {
+		page, err := fetch[map[string]json.RawMessage](ctx, c, r)
+		if err != nil {
+			return nil, err
+		}
+		var items []T
+		var next string
+		if err = json.Unmarshal(page[r.path[len(r.path)-1]], &items); err == nil && page["next"] != nil {
+			err = json.Unmarshal(page["next"], &next)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("decode response: %w", err)
+		}
+		if all = append(all, items...); next == "" {
+			return all, nil
+		}
+		r = r.param("after", next)
+	}
+}

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/supnode/supnode/supervisor"
+)
+
+var _ supervisor.HistoryCluster = (*Client)(nil)
+
+type changeList struct{ Changes []supervisor.Change }
+
+// StartSupervisor implements [supervisor.Start]. The node that receives the request becomes the
+// supervisor's home.
+func (c *Client) StartSupervisor(ctx context.Context, s supervisor.Spec) (supervisor.Name, error) {
+	info, err := fetch[supervisor.Info](ctx, c, post("supervisors").with(explicit(s)))
+	return info.Name, err
+}
+
+// ApplyManifest implements [supervisor.Handle.Apply].
+func (c *Client) ApplyManifest(ctx context.Context, s supervisor.Spec) ([]supervisor.Change, error) {
+	return c.ApplyIfMatch(ctx, s, "")
+}
+
+// ApplyIfMatch implements [supervisor.Handle.ApplyIfMatch].
+func (c *Client) ApplyIfMatch(ctx context.Context, s supervisor.Spec, etag string) ([]supervisor.Change, error) {
+	r := put("supervisors", string(s.Name)).with(explicit(s))
+	r.ifMatch = etag
+	list, err := fetch[changeList](ctx, c, r)
+	return list.Changes, err
+}
+
+// StopSupervisor implements [supervisor.Handle.Stop].
+func (c *Client) StopSupervisor(ctx context.Context, n supervisor.Name, reason string) error {
+	return c.do(ctx, del("supervisors", string(n)).param("reason", reason).stopping(ctx))
+}
+
+// Supervisor implements [supervisor.Handle.Stats].
+func (c *Client) Supervisor(ctx context.Context, n supervisor.Name) (supervisor.Info, error) {
+	return fetch[supervisor.Info](ctx, c, get("supervisors", string(n)))
+}
+
+// Supervisors lists all supervisors, including stopped ones.
+func (c *Client) Supervisors(ctx context.Context) ([]supervisor.Info, error) {
+	return fetchAll[supervisor.Info](ctx, c, get("supervisors"))
+}
+
+// ResumeSupervisor implements [supervisor.Handle.Resume].
+func (c *Client) ResumeSupervisor(ctx context.Context, n supervisor.Name) error {
+	return c.do(ctx, post("supervisors", string(n), "resume"))
+}
+
+// PurgeSupervisor implements [supervisor.Handle.Purge].
+func (c *Client) PurgeSupervisor(ctx context.Context, n supervisor.Name) error {
+	return c.do(ctx, post("supervisors", string(n), "purge"))
+}
+
+// History implements [supervisor.Handle.History].
+func (c *Client) History(ctx context.Context, n supervisor.Name) ([]supervisor.Revision, error) {
+	list, err := fetch[struct{ Revisions []supervisor.Revision }](ctx, c, get("supervisors", string(n), "history"))
+	return list.Revisions, err
+}
+
+// Export implements [supervisor.Handle.Export].
+func (c *Client) Export(ctx context.Context, n supervisor.Name, revision uint64) (export supervisor.Export, err error) {
+	r := get("supervisors", string(n), "manifest")
+	if revision != 0 {
+		r = r.param("revision", strconv.FormatUint(revision, 10))
+	}
+	answer, err := c.send(ctx, r)
+	if err == nil {
+		export.ETag, err = strings.Trim(answer.Header.Get("ETag"), `"`), answer.Into(&export.Manifest)
+	}
+	return export, err
+}
+
+// Rollback implements [supervisor.Handle.Rollback].
+func (c *Client) Rollback(ctx context.Context, n supervisor.Name, revision uint64) ([]supervisor.Change, error) {
+	list, err := fetch[changeList](ctx, c, post("supervisors", string(n), "rollback").with(map[string]uint64{"revision": revision}))
+	return list.Changes, err
+}
+
+// explicit fills in the fields for which zero means "default" in Go but is invalid in JSON. Unlike
+// WithDefaults, it does not expand counts.
+func explicit(s supervisor.Spec) supervisor.Spec {
+	if s.Intensity != nil {
+		s.Intensity = supervisor.Spec{Intensity: s.Intensity}.WithDefaults().Intensity
+	}
+	if s.ChildTemplate != nil {
+		s.ChildTemplate = new(explicitChild(*s.ChildTemplate))
+	}
+	children := s.Children
+	s.Children = nil
+	for _, child := range children {
+		s.Children = append(s.Children, explicitChild(child))
+	}
+	return s
+}
+
+func explicitChild(c supervisor.ChildSpec) supervisor.ChildSpec {
+	if c.Backoff != nil {
+		c.Backoff = supervisor.ChildSpec{Backoff: c.Backoff}.WithDefaults().Backoff
+	}
+	if c.Supervisor != nil {
+		c.Supervisor = new(explicit(*c.Supervisor))
+	}
+	return c
+}
