@@ -26,6 +26,7 @@ type readLogs struct {
 	OneChild
 	Lines  int          `query:"lines" minimum:"0" maximum:"1000000" default:"100" doc:"Number of lines to return from the end of the log."`
 	Follow bool         `query:"follow" doc:"Follow the log across restarts and moves until the child is removed."`
+	Poll   bool         `query:"poll" doc:"Like follow, but end the response with a heartbeat record once there is no more output. Pass its after cursor to the next poll."`
 	Node   sup.NodeName `query:"node" pattern:"^[a-z0-9-]{1,63}$" doc:"Read the log on this node. Defaults to the child's current or last node."`
 	Times  bool         `query:"timestamps" doc:"Prefix each line with its time, such as 2026-01-31T12:00:00.000Z, if known."`
 	After  string       `query:"after" maxLength:"1024" doc:"Resume from a record's after cursor. Overrides lines."`
@@ -64,7 +65,7 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 		return nil, err
 	}
 	leave, end := func() {}, context.CancelFunc(func() {})
-	if in.Follow {
+	if in.Follow || in.Poll {
 		if p := a.followers.enter(); p != nil {
 			return nil, p
 		}
@@ -75,7 +76,8 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 		end()
 		leave()
 	}
-	log, err := a.node.Logs(ctx, node.LogQuery{Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Lines: in.Lines, After: in.After, Follow: in.Follow, Times: in.Times})
+	log, err := a.node.Logs(ctx, node.LogQuery{Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Lines: in.Lines, After: in.After,
+		Follow: in.Follow || in.Poll, NoWait: in.Poll, Times: in.Times})
 	var first node.LogPiece
 	if err == nil {
 		first, err = log.Next(ctx)
@@ -88,10 +90,16 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 		defer over()
 		r, w := humago.Unwrap(c)
 		out := logWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience, heartbeat: a.followers.heartbeat, records: wantsRecords(r.Header.Get("Accept"))}
+		if in.Poll {
+			out.heartbeat = 0
+		}
 		out.begin()
 		piece, err := first, err
 		for err == nil {
 			if err = out.write(piece); err == nil {
+				if in.Poll && len(piece.Data) == 0 && piece.Note == "" {
+					return
+				}
 				piece, err = log.Next(ctx)
 			}
 		}

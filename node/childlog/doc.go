@@ -18,6 +18,7 @@ type Query struct {
 	Lines      int          // begin that many lines before the end; at most guardian.MaxLogLines
 	After      string       // resume at a Piece's After; overrides Lines
 	Follow     bool         // wait for new output, on any node
+	NoWait     bool         // with Follow: return a keepalive immediately instead of waiting for output
 	Times      bool         // prefix each line with its timestamp
 }
 

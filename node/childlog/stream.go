@@ -72,6 +72,7 @@ func newStream(from Source, k sup.Key, q Query) (*stream, error) {
 			return nil, err
 		}
 		s.place, s.begins = at, at.Cursor == nil
+		s.ended = q.NoWait // or every poll would repeat the note that the child is down
 	}
 	return s, nil
 }
@@ -186,13 +187,13 @@ func (s *stream) read(ctx context.Context) (guardian.LogPage, error) {
 		inc := s.place.Inc
 		q.Begin = &inc
 	}
-	if s.q.Follow && !s.drain {
+	if s.q.Follow && !s.drain && !s.q.NoWait {
 		q.Wait = Wait
 	}
 	began := time.Now()
 	p, err := s.from.Read(ctx, s.place.Node, q)
 	// A node with too many waiting readers answers immediately.
-	s.pause = s.q.Follow && !s.drain && err == nil && len(p.Data) == 0 && !p.Lost && time.Since(began) < pauseFor
+	s.pause = q.Wait > 0 && err == nil && len(p.Data) == 0 && !p.Lost && time.Since(began) < pauseFor
 	return p, err
 }
 
