@@ -26,6 +26,10 @@ func (s *State) advanceAll() {
 // leader or a restored replica continues where the last one stopped. While the state is Held,
 // stops and ordered starts wait.
 func (s *State) advance(sv *supervisor) {
+	s.paceSupervisor(sv)
+	if sv.record.restarting() && !sv.record.awaitsRollout() {
+		s.finishRestart(sv)
+	}
 	rec := sv.record
 	switch {
 	case rec.Status == sup.StatusStopped:
@@ -38,7 +42,7 @@ func (s *State) advance(sv *supervisor) {
 			s.startDone(sv)
 			s.runQueue(sv)
 		}
-		if rec.applying() && !s.held && s.changeStep(sv) && sv.record.Op.Left == 0 {
+		if rec.applying() && !s.held && s.changeStep(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
 			s.changeDone(sv)
 			s.runQueue(sv)
 		}
@@ -85,7 +89,8 @@ func (s *State) stepInOrder(sv *supervisor) {
 
 // underway reports whether children that start in order are on their way: one starts or stops, is due, or is to go down.
 func (sv *supervisor) underway() bool {
-	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 || sv.record.hasUnaddedChildren())
+	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 ||
+		sv.record.hasUnaddedChildren() || sv.record.awaitsRollout())
 }
 
 // nextDue is the first child in the start order that is due; nil = none.

@@ -28,6 +28,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		s.turn.applied.Results[i] = s.command(i, &e.Commands[i])
 		s.advanceAll()
 	}
+	s.pace()
 	for _, p := range e.Placements {
 		s.place(p)
 	}
@@ -35,7 +36,9 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		s.unplaced(u)
 		s.advanceAll() // what fails with it does not fail a second time
 	}
-	s.advanceAll()
+	if s.advanceAll(); len(e.Unplaced) > 0 {
+		s.pace()
+	}
 	s.enforceRetention()
 	s.growsNext() // who has stopped meanwhile is forgotten
 	s.requests.expire(s.clock, MaxKeys)
@@ -127,6 +130,10 @@ func (s *State) request(key string, c *Command) Result {
 		return s.activate(key, c.Activate)
 	case c.Passivate != nil:
 		return s.passivate(c.Passivate)
+	case c.RollingRestart != nil:
+		return s.askChild(key, c.RollingRestart.Supervisor, Queued{Key: key, RollingRestart: c.RollingRestart})
+	case c.CancelRollout != nil:
+		return s.cancelRollout(c.CancelRollout)
 	case c.Drain != nil:
 		return s.drainNode(c.Drain)
 	case c.ForgetNode != nil:

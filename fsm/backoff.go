@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"hash/fnv"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -8,8 +9,7 @@ import (
 
 // applyBackoff delays the restart of the editable child c after a crash (S20). The jitter is a
 // hash of the child and the entry, so replicas agree on it without a proposal.
-func (s *State) applyBackoff(c *Child) {
-	b := c.Spec.Backoff
+func (s *State) applyBackoff(c *Child, b *sup.Backoff) {
 	if b == nil || c.IsSupervisor() {
 		return
 	}
@@ -28,11 +28,27 @@ func (s *State) draw(c *Child) uint64 {
 
 // recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
 func (s *State) recordRunTime(c *Child) {
-	if b := c.Spec.Backoff; b != nil && c.Since != 0 && b.RanLong(sup.Duration(s.clock-c.Since)) {
-		c.Crashes = 0
+	if c.Since != 0 && c.backoff().RanLong(sup.Duration(s.clock-c.Since)) {
+		c.Crashes, c.Probation = 0, false
 	}
 	if c.Suspect != nil && c.Suspect.Inc != c.Inc && !s.onTrial(c) {
 		c.Suspect = nil
 	}
 	c.Since = 0
+}
+
+// defaultBackoff is a copy that the program cannot modify, since all replicas must agree on it.
+var defaultBackoff = sup.DefaultBackoff
+
+// backoff returns the child's backoff, or the default that rollouts impose (S54).
+func (c *Child) backoff() *sup.Backoff { return cmp.Or(c.Spec.Backoff, &defaultBackoff) }
+
+// relocateAfter is the number of consecutive backoffs from which a child avoids its node (S18).
+const relocateAfter = 5
+
+// avoidFailingNode makes the editable child c try another node if it keeps crashing.
+func (s *State) avoidFailingNode(c *Child) {
+	if s.version >= 3 && c.Crashes >= relocateAfter && len(c.Avoid) == 0 && c.LastNode != "" {
+		c.Avoid = []sup.NodeName{c.LastNode}
+	}
 }

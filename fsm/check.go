@@ -28,6 +28,7 @@ import (
 //	C14 a supervisor that is a child does what its parent's record of it says
 //	C15 a name is one child's, which is there, or comes again with its tree
 //	C16 retained data belongs to a top-level supervisor, matches its status and is counted correctly
+//	C20 steps and turns match their rollout, and the replica index matches the children
 func (s *State) Check() error {
 	waits := map[string]int{}
 	seats := 0

@@ -76,6 +76,9 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	if err := s.checkOp(sv, outstanding, waits); err != nil {
 		return err
 	}
+	if err := s.checkRollout(sv); err != nil {
+		return err
+	}
 	if err := s.checkOrder(sv); err != nil {
 		return err
 	}
@@ -103,7 +106,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("a free slot has a holder")
 	case c.Phase != Unplaced && (c.Wants || c.NotBefore != 0 || c.PendingReason != ""):
 		return bad("a held slot wants a node")
-	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder()):
+	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder() && s.version < 3):
 		return bad("it is due and cannot be")
 	case !c.Wants && (c.NotBefore != 0 && !c.Due || c.PendingReason != ""):
 		return bad("a slot waits for what it does not want")
@@ -230,7 +233,7 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 			return bad(fmt.Sprintf("%d first inits are outstanding", outstanding))
 		}
 	case sup.StatusRunning:
-		if op == nil && len(rec.Queue) > 0 || op != nil && op.Kind != OpApplying && (op.Kind != OpGroup || !rec.Spec.Strategy.InOrder()) {
+		if op == nil && len(rec.Queue) > 0 || op != nil && op.Kind != OpApplying && op.Kind != OpRestarting && (op.Kind != OpGroup || !rec.Spec.Strategy.InOrder()) {
 			return bad("it runs, and nothing keeps it from carrying out what it is asked")
 		}
 		if rec.applying() {
@@ -349,7 +352,7 @@ func (s *State) checkChange(sv *supervisor) error {
 	switch {
 	case op.Left != starts:
 		return bad(fmt.Sprintf("it starts %d children", starts))
-	case s.held || op.Down != 0:
+	case s.held || op.Down != 0 || sv.record.awaitsRollout():
 	case op.Next != nil && leaves == 0 && !(op.Singly && starts > 0):
 		return bad("it waits for no child to go down")
 	case op.Next == nil && starts == 0 && !sv.underway():

@@ -89,6 +89,14 @@ type Child struct {
 	// deleted with its record.
 	Final bool `cbor:"80,keyasint,omitempty" since:"3"`
 
+	// Turn is held during a planned replacement, and Step while a rollout affects the child.
+	Turn *Turn `cbor:"100,keyasint,omitempty" since:"3"`
+	Step *Step `cbor:"101,keyasint,omitempty" since:"3"`
+	// Probation is set on a child that a failed rollout left on its target version (S54).
+	Probation bool `cbor:"102,keyasint,omitempty" since:"3"`
+	// Unmovable is set if no other node could start the command when a drain tried to move it.
+	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
+
 	rev   uint64 // the turn that made this copy; it may change the copy until it ends
 	noted uint64 // the turn that noted a change of it
 }

@@ -70,6 +70,9 @@ type Command struct {
 	ResumeSupervisor *ResumeSupervisor `json:"sup resume" cbor:"80,keyasint,omitempty" since:"3"`
 	PurgeSupervisor  *PurgeSupervisor  `json:"sup purge" cbor:"81,keyasint,omitempty" since:"3"`
 	Rollback         *Rollback         `json:"sup rollback" cbor:"82,keyasint,omitempty" since:"3"`
+
+	RollingRestart *RollingRestart `json:"sup restart" cbor:"100,keyasint,omitempty" since:"3"`
+	CancelRollout  *CancelRollout  `json:"sup cancel" cbor:"101,keyasint,omitempty" since:"3"`
 }
 
 // Request identifies what a client asked for: the effect of a key happens once (S36).
@@ -189,6 +192,10 @@ type Rebalance struct {
 type Move struct {
 	Key sup.Key         `cbor:"1,keyasint"`
 	Inc sup.Incarnation `cbor:"2,keyasint"`
+	// Force moves a replica without a free turn, because its leaving node is running out of time.
+	Force bool `cbor:"100,keyasint,omitempty" since:"3"`
+	// Unfit records that no target can start the child's command, instead of moving it (S58).
+	Unfit bool `cbor:"101,keyasint,omitempty" since:"3"`
 }
 
 // Deliver is a client's message to an actor, under the client's key: Node is to deliver it, once, and says with Delivered what
@@ -383,6 +390,7 @@ type Outcome struct {
 	Claim       uint64       `cbor:"24,keyasint,omitempty"` // of a Deliver that is pending; never kept
 	// OrphanNodes may still run a copy of what was stopped. The leader adds them to its reply.
 	OrphanNodes []sup.NodeName `cbor:"120,keyasint,omitempty" since:"3,optional"`
+	Rollout     *Rollout       `cbor:"100,keyasint,omitempty" since:"3"` // of a RollingRestart
 }
 
 // Completion pairs a request's key with its outcome; nil: it had no effect, and may be asked again under its key.
@@ -415,6 +423,10 @@ func (c *Command) Concerns() (k sup.Key) {
 		k.Supervisor = c.ResumeSupervisor.Name
 	case c.PurgeSupervisor != nil:
 		k.Supervisor = c.PurgeSupervisor.Name
+	case c.RollingRestart != nil:
+		k.Supervisor = c.RollingRestart.Supervisor
+	case c.CancelRollout != nil:
+		k.Supervisor = c.CancelRollout.Supervisor
 	case c.Rollback != nil:
 		k.Supervisor = c.Rollback.Name
 	case c.TerminateChild != nil:

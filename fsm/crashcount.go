@@ -13,6 +13,12 @@ func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		s.queueRestart(sv, c, avoid...)
 		return
 	}
+	if sv.crashIsUncounted(c) {
+		c = s.queueRestart(sv, c, avoid...)
+		s.applyBackoff(c, c.backoff())
+		s.avoidFailingNode(c)
+		return
+	}
 	room, ok := s.count(sv, c)
 	if !ok {
 		s.exceeded(sv)
@@ -20,7 +26,10 @@ func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	}
 	s.edit(sv).TotalRestarts++
 	c = s.queueRestart(sv, c, avoid...)
-	s.applyBackoff(c)
+	if s.applyBackoff(c, c.Spec.Backoff); s.version >= 3 && c.Spec.Backoff == nil && room > 0 {
+		c.Crashes++ // waiting for the window is a backoff too
+	}
+	s.avoidFailingNode(c)
 	if _, alone := sv.record.Spec.Strategy.Reach(c.Order); alone {
 		c.NotBefore = max(c.NotBefore, room)
 	}

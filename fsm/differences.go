@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -13,15 +14,21 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 		}
 		return spec.Creation(), nil
 	}
+	spec = format.For(spec, s.version).(*sup.Spec) // as the log would have it
 	if p := s.mayApply(sv, spec); p != nil {
 		return nil, p
 	}
-	return s.changes(sv, spec)
+	changes, p := s.changes(sv, spec)
+	return s.withSubtreeChanges(sv, spec, changes, s.subtreesToRoll(sv, spec, changes)), p
 }
 
 // changes is what there is to do for the children and settings to be as a manifest says. A child that somebody terminates is
 // not there any more.
 func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Problem) {
+	diff, differing := sup.Spec.Diff, sup.ChildSpec.RestartFields
+	if s.version < 3 {
+		diff, differing = sup.Spec.Changes, sup.ChildSpec.Differing
+	}
 	now := *sv.record.Spec
 	now.Children = make([]sup.ChildSpec, 0, sv.children.len())
 	var restarts []sup.Change // of children that are made from a template, not all from the same when a change has ended early
@@ -32,12 +39,12 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 			now.Children = append(now.Children, *s.asNamed(c))
 		case c.passive(): // see currentSpec
 		default:
-			if fields := c.Spec.Differing(spec.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))); len(fields) > 0 {
+			if fields := differing(*c.Spec, spec.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))); len(fields) > 0 {
 				restarts = append(restarts, sup.Change{Action: sup.ChangeRestart, Child: c.Key.Child, Fields: fields})
 			}
 		}
 	}
-	changes := append(now.Changes(*spec), restarts...)
+	changes := append(append(diff(now, *spec), restarts...), s.partialSubtrees(sv, spec)...)
 	if len(changes) > MaxChanges {
 		return nil, &sup.Problem{
 			Code: sup.CodeQuotaExceeded, Supervisor: sv.record.Name, Bound: MaxChanges,

@@ -1,6 +1,10 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // byOperator is the reason of a node_draining that somebody asked for; one without a reason is a goodbye.
 const byOperator = "drained by an operator"
@@ -15,6 +19,9 @@ func (s *State) drainNode(c *Drain) Result {
 	outcome := Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	if m.node.Drained == !c.Undo {
 		return outcome
+	}
+	for _, child := range m.matching(func(c *Child) bool { return c.Unmovable }) {
+		s.editChild(s.supervisors.get(child.Key.Supervisor), child).Unmovable = false
 	}
 	n := *m.node
 	leaving := n.Leaving()
@@ -54,11 +61,13 @@ func (s *State) Moves(c *Child) Mobility {
 		return Mobility{}
 	case c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}
+	case c.Spec.IsJob(): // it is allowed to finish
+		return Mobility{}
 	case sv.record.Spec.Strategy.InOrder():
 		down := sv.record.Op != nil && sv.record.Op.Down != 0
 		return Mobility{Now: !down && c.Phase == Placed || sv.record.Op == nil && !sv.underway()}
 	}
-	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.singly()}
+	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.singly() || sv.record.restarting()}
 }
 
 // move stops a child that is to run elsewhere (S16). One that a Rebalance chose a node for, which can't take it any more,
@@ -72,13 +81,22 @@ func (s *State) move(c *Move) Result {
 	if child == nil || c.Inc.IsZero() || child.Inc != c.Inc || !s.Moves(child).Now {
 		return stale()
 	}
-	if child.Toward != "" && !s.reachable(child) {
+	if child.Toward != "" && (c.Unfit || !s.reachable(child)) {
 		child = s.editChild(sv, child)
 		s.note(child)
 		s.setMoveTarget(child, "")
 		if s.Node(child.Node).Status == MemberUp {
 			return stale()
 		}
+	}
+	switch free, paced := s.MoveTurns(child); {
+	case c.Unfit:
+		s.editChild(sv, child).Unmovable = true
+		return Result{Status: OK}
+	case paced && free == 0 && !c.Force:
+		return stale()
+	case paced && child.Turn == nil:
+		child = s.setTurn(sv, child, &Turn{Set: child.Spec.ReplicaOf, Healthy: child.Spec.Update.Healthy()})
 	}
 	s.stopSlot(sv, child, WhyMove)
 	return Result{Status: OK}
@@ -107,6 +125,9 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 		if why == "" {
 			why = s.unplaceableReason(c)
 		}
+		if why == "" {
+			why = s.moveObstacle(c)
+		}
 		if why != "" {
 			stay = append(stay, sup.Staying{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Reason: why})
 		}
@@ -133,4 +154,17 @@ func (s *State) unfit(c *Child) *sup.Problem {
 		p.Reasons = append(p.Reasons, sup.NodeReason{Node: m.node.Name, Reason: why})
 	}
 	return p
+}
+
+// moveObstacle explains why a child is not moved although a node is eligible, or returns "".
+func (s *State) moveObstacle(c *Child) string {
+	if c.Unmovable {
+		return "no other node can start its command; check the program, user, dir and exec.allow there"
+	}
+	if sv := s.supervisors.get(c.Key.Supervisor); sv.pacesMoves(c) {
+		if other := s.awaitedSibling(sv, c); other != nil && other.Turn == nil && other.Phase != Running && other.crashedLast() {
+			return fmt.Sprintf("it is the last available replica, and %s is failing", other.Key.Child)
+		}
+	}
+	return ""
 }

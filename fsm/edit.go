@@ -20,6 +20,8 @@ type turn struct {
 	touched []*supervisor
 	// room is how many children the entry may still free of lost sessions, or add to supervisors that start.
 	room int
+	// pacing is set while pace runs.
+	pacing bool
 	// trees may have changed in size, and limitChanged is set if retained_bytes may have.
 	trees        []*tree
 	limitChanged bool
@@ -104,7 +106,7 @@ func (s *State) requestPlacement(sv *supervisor, c *Child) *Child {
 // queueStart queues an unplaced child to start: immediately, or in its turn if the strategy orders
 // starts (S10).
 func (s *State) queueStart(sv *supervisor, c *Child) *Child {
-	if !sv.record.Spec.Strategy.InOrder() {
+	if !sv.record.Spec.Strategy.InOrder() && len(c.Spec.After) == 0 {
 		return s.requestPlacement(sv, c)
 	}
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 || c.Due {
@@ -178,6 +180,7 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 	s.emit(e)
 	s.recordRunTime(c)
 	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: s.wall}
+	c.Unmovable = false
 	if c.Why != WhyMove {
 		s.setMoveTarget(c, "")
 	}
@@ -213,6 +216,7 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	s.note(c)
 	s.setMoveTarget(c, "")
 	sv.children.drop(c.Key.Child)
+	sv.replicas.remove(c)
 	s.releaseNames(sv, c)
 	s.keepEnded(sv, c)
 	s.dropFromChange(sv, c)

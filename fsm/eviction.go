@@ -33,7 +33,7 @@ func specSize(s *sup.Spec) int64 {
 		n += childSize(s.ChildTemplate)
 	}
 	for i := range s.EmptySets {
-		n += childSize(&s.EmptySets[i].Spec)
+		n += childSize(&s.EmptySets[i].Spec) + int64(len(s.EmptySets[i].Subtree))
 	}
 	for i := range s.Children {
 		n += childSize(&s.Children[i])

@@ -24,6 +24,8 @@ func (s *State) enqueue(sv *supervisor, q Queued) Result {
 	switch {
 	case sv.record.Op == nil && len(sv.record.Queue) == 0 || s.isPending(sv, q):
 		return s.runQueued(sv, q)
+	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && (q.StartChild != nil || q.RestartChild != nil):
+		return s.runQueued(sv, q)
 	case q.ApplyManifest != nil && s.stuck(sv) != nil:
 		return s.runQueued(sv, q)
 	case len(sv.record.Queue) >= MaxQueue:
@@ -51,6 +53,8 @@ func (s *State) runQueued(sv *supervisor, q Queued) Result {
 		return s.startChild(sv, q.Key, q.StartChild)
 	case q.ApplyManifest != nil:
 		return s.change(sv, q.Key, q.ApplyManifest)
+	case q.RollingRestart != nil:
+		return s.beginRestart(sv, q.Key, q.RollingRestart)
 	case q.StopChild != nil:
 		return s.haltChild(sv, q.Key, q.StopChild)
 	}
@@ -72,6 +76,9 @@ func (s *State) startChild(sv *supervisor, key string, c *StartChild) Result {
 		return refused(s.quota(rec.Name, c.Spec.ID, "children of a supervisor", MaxChildren))
 	}
 	if p := s.mayName(rec.Name, []sup.ChildSpec{*c.Spec}, ""); p != nil {
+		return refused(p)
+	}
+	if p := sv.checkAfter(c.Spec); p != nil {
 		return refused(p)
 	}
 	if p := mayKeep(rec, c.Spec); p != nil {
@@ -146,7 +153,7 @@ func (s *State) terminateChild(key string, c *TerminateChild) Result {
 		return refused(s.missing(sv, c.Key))
 	}
 	s.markEdited(c.Key.Supervisor)
-	if child.Phase != Unplaced {
+	if child = s.leaveRollout(sv, child); child.Phase != Unplaced {
 		s.stopSlot(sv, child, WhyTerminate)
 		if c.Now {
 			s.killChild(c.Key)

@@ -32,7 +32,21 @@ func (s *State) applyManifest(key string, c *ApplyManifest) Result {
 	if p := s.mayApply(sv, &c.Spec); p != nil {
 		return refused(p)
 	}
+	if s.revertsApply(sv, &c.Spec) {
+		s.cancelTree(sv, rolloutCancelled(c.Spec.Name, " because the previous manifest was applied"))
+		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
+			c = new(*c)
+			c.IfMatch = ""
+		}
+	}
 	return s.enqueue(sv, Queued{Key: key, ApplyManifest: c})
+}
+
+// revertsApply reports whether spec is the last successful manifest and another is being applied.
+func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
+	t := s.trees.get(spec.Name)
+	return !s.held && sv.record.rolling() && t.manifest() != nil && t.Pending != nil &&
+		len(t.manifest().Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
 }
 
 // mayApply says why a supervisor that is there can't be made as a manifest says; nil = it can.
@@ -66,9 +80,15 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	if p = cmp.Or(s.checkETag(c), p); p != nil {
 		return refused(p)
 	}
+	if s.version >= 3 {
+		s.adoptMembership(sv, c.Spec.Children)
+	}
 	if s.treeApplying(sv, c.Spec); len(changes) == 0 {
 		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
 			s.treeApplied(sv.record.Name, true)
+			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
+				s.edit(sv).Rollout = nil // nothing is left of it
+			}
 		}
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
 	}
@@ -82,7 +102,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 			parts[ch.Child] = PartReplaced
 		}
 	}
-	next, waits := c.Spec, s.stuck(sv)
+	next, waits, subtrees := c.Spec, s.stuck(sv), s.subtreesToRoll(sv, &c.Spec, changes)
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: s.version >= 2 && !next.Strategy.InOrder()}
 	s.edit(sv).Op = op
 	for c := range sv.children.all() {
@@ -98,7 +118,9 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 		s.retryPlacement(waits)
 	}
 	var heirs []sup.ChildID
-	if op.Singly {
+	if s.version >= 3 {
+		s.beginApplyRollout(sv, parts, subtrees)
+	} else if op.Singly {
 		heirs = newOnes(changes)
 	}
 	for _, c := range slices.Collect(sv.children.all()) {
@@ -154,6 +176,8 @@ func (s *State) changeStep(sv *supervisor) bool {
 	switch op := sv.record.Op; {
 	case op.Next == nil:
 		return true
+	case op.Singly && sv.record.hasSteps():
+		return false
 	case op.Singly:
 		all := s.takeTurns(sv)
 		if all && sv.record.Op.Next != nil {
@@ -193,7 +217,13 @@ func (s *State) adoptManifest(sv *supervisor) {
 	made, selector := rec.Spec.ChildTemplate, rec.selector() // what the children were made from, and placed by
 	spec := next
 	spec.Children = nil
+	if spec.Name.Depth() > 1 {
+		spec.Name = "" // as in the parent's manifest
+	}
 	rec.Spec = &spec
+	if rec.rolling() {
+		s.adoptPolicies(sv, next.Children)
+	}
 	in := rec.intensity()
 	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > s.clock { // one that was still to come
 		rec.Stamps = rec.Stamps[:len(rec.Stamps)-1]
@@ -306,7 +336,7 @@ func (s *State) dropFromChange(sv *supervisor, c *Child) {
 	}
 	s.finishPart(sv, c, nil)
 	next := sv.record.Op.Next
-	if next == nil || c.Part == PartGone {
+	if next == nil || c.Part == PartGone || c.inStep(StepQueued) {
 		return
 	}
 	rest := *next
@@ -320,6 +350,7 @@ func (s *State) dropFromChange(sv *supervisor, c *Child) {
 func (s *State) changeDone(sv *supervisor) {
 	rec := s.edit(sv)
 	op := rec.Op
+	s.finishRollout(sv, op.Problem)
 	rec.Op = nil
 	s.markEdited(rec.Name)
 	s.treeApplied(rec.Name, op.Problem == nil)
@@ -338,7 +369,7 @@ func (s *State) changeDone(sv *supervisor) {
 
 // abortApply fails an apply that is interrupted by the stop of its supervisor.
 func (s *State) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
-	if op == nil || op.Kind != OpApplying {
+	if op == nil || op.Kind != OpApplying && op.Kind != OpRestarting {
 		return
 	}
 	for _, key := range op.Waiters {

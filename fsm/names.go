@@ -180,7 +180,7 @@ func (s *State) rename(sv *supervisor, next *sup.Spec) {
 		}
 		var p *sup.Problem
 		switch was, had := s.names.of[name]; {
-		case had && !within(was.Supervisor, next.Name):
+		case had && !within(was.Supervisor, topLevel(next.Name)):
 			p = s.nameTaken(name, was)
 		case !had && len(s.names.of) >= MaxNames:
 			p = s.quota(k.Supervisor, k.Child, "names of children", MaxNames)

@@ -27,6 +27,12 @@ func (s *State) unplaced(u Unplaceable) {
 	if p.Detail == "" { // the leader need not find words
 		p.Detail = s.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
 	}
+	if c.Started() && sv.mayStayPending(c) {
+		s.finishPart(sv, c, nil)
+	} else if c.inStep(StepActive) && sv.record.restarting() {
+		s.failRollout(sv, new(p))
+	}
+	c = sv.children.get(u.Key.Child)
 	if !c.Started() && !s.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
 		s.giveUpStart(sv, c, &p)
 		return
@@ -67,7 +73,11 @@ func (s *State) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 	s.finishPart(sv, c, p)
 	if sv.record.Spec.Strategy.InOrder() {
+		if sv.record.awaitsRollout() {
+			s.failRollout(sv, p)
+		}
 		if sv.record.applying() {
+			s.finishRollout(sv, p)
 			op := *sv.record.Op
 			waiters := op.Waiters
 			op.Waiters = nil

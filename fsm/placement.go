@@ -14,7 +14,9 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 	case MemberLeft:
 		return "left"
 	case MemberDraining:
-		return "draining"
+		if !c.startsInPlace(n) {
+			return "draining"
+		}
 	}
 	if sel := s.Selector(c); sel.Pinned() && sel.Node != n.Name {
 		return fmt.Sprintf("the child is pinned to %s", sel.Node)
@@ -34,7 +36,7 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 		}
 	}
 	if c.Spec.MaxPerNode > 0 {
-		others := s.CountOf(c.Key.Supervisor, n.Name)
+		others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.get(c.Key.Supervisor).reserved(n.Name, c)
 		if c.Phase != Unplaced && c.Node == n.Name {
 			others--
 		}

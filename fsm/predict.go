@@ -195,7 +195,7 @@ func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
 		return s.prospectsOfEnds(sv, []*Child{c}, nil)
 	case f != exitCrash:
 		return sv.next([]ending{{child: c, again: f == exitRestart}}, 0)
-	case c.Spec.Backoff != nil || !s.restartsNow(sv, c):
+	case c.Spec.Backoff != nil || sv.crashIsUncounted(c) || c.Crashes >= relocateAfter || !s.restartsNow(sv, c):
 		return nil
 	}
 	e := ending{child: c, again: true}

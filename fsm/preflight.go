@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -17,51 +18,39 @@ type Start struct {
 	Waits bool             // it is there and waits for a node: nothing is lost when it goes on with that
 }
 
-// Starts are children that a manifest with these changes would have started, at most limit of them; of a child that is a supervisor,
-// its children. Those that say the same but for their ids are one.
+// Starts returns up to limit of the workers that applying spec would start, given the result of
+// Changes. Children that differ only in their IDs are listed once.
 func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts []Start) {
-	concerned := make(map[sup.ChildID]bool, len(changes))
-	for _, ch := range changes {
-		concerned[ch.Child] = ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart
-	}
-	children := spec.Children
-	if spec.ChildTemplate != nil { // what a child adds to it are args
-		template := *spec.ChildTemplate
-		for _, ch := range changes {
-			if concerned[ch.Child] {
-				template.ID = ch.Child
-				children = []sup.ChildSpec{template}
-				break
-			}
+	started, example := map[sup.Key]bool{}, map[sup.Name]sup.ChildID{}
+	for _, ch := range slices.Backward(changes) {
+		if k := changedKey(spec.Name, ch); ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart {
+			started[k], example[k.Supervisor] = true, k.Child
 		}
 	}
 	seen := map[string]bool{}
-	var look func(n sup.Name, selector *sup.Selector, children []sup.ChildSpec)
-	look = func(n sup.Name, selector *sup.Selector, children []sup.ChildSpec) {
+	for m := range levels(spec) {
+		children := m.Children
+		if id := example[m.Name]; m.ChildTemplate != nil && id != "" { // its children differ only in args
+			children = []sup.ChildSpec{m.ChildTemplate.Make(id, nil)}
+		}
+		parent, _ := m.Name.Parent()
 		for _, c := range children {
-			switch {
-			case len(starts) >= limit || n == spec.Name && !concerned[c.ID]:
-				continue
-			case c.Selector == nil:
-				c.Selector = selector
+			k := sup.Key{Supervisor: m.Name, Child: c.ID}
+			if started[parent] {
+				started[k] = true
 			}
-			if sub := c.Supervisor; sub != nil {
-				own := sub.Selector
-				if own == nil {
-					own = c.Selector
-				}
-				look(n.Sub(c.ID), own, sub.Children)
+			if !started[k] || c.Supervisor != nil || len(starts) >= limit {
 				continue
 			}
-			c.MaxPerNode = 0 // who is where then is not known yet
+			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector), 0 // see overflow
 			if same := sameStart(&c); !seen[same] {
-				seen[same] = true
-				starts = append(starts, s.start(sup.Key{Supervisor: n, Child: c.ID}, c))
+				seen[same], c.Args = true, c.SpawnArgs()
+				starts = append(starts, s.start(k, c))
 			}
 		}
+		starts = append(starts, s.overflow(m, func(k sup.Key) bool { return started[k] })...)
 	}
-	look(spec.Name, spec.Selector, children)
-	return starts
+	return starts[:min(len(starts), limit)]
 }
 
 // sameStart is all of a spec that decides whether and where a child can start.

@@ -93,7 +93,7 @@ func (sv *supervisor) from(order uint64) []*Child {
 // hangs (S14a); of a child that is a supervisor, what that waits for. nil = no such child.
 func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	sv := s.supervisors.get(n)
-	if sv == nil || sv.record.Op == nil || sv.held == sv.active {
+	if sv == nil || sv.record.Op == nil || sv.held == sv.active && !sv.record.awaitsRollout() {
 		return nil
 	}
 	from := sv.record.Op.Cursor
@@ -103,6 +103,8 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	for _, c := range sv.from(max(from, 1) - 1) {
 		switch {
 		case c == nil:
+		case c.inStep(StepNested) && hangs == nil:
+			hangs = s.Within(c)
 		case c.Phase == Stopping:
 			return s.Within(c)
 		case c.Phase == Placed && hangs == nil:

@@ -24,6 +24,7 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 	for _, side := range b.sides { // who is, or goes, where its selector wants it stays there
 		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return b.preferredNode(c) != nil })
 	}
+	b.spreadSets(limit)
 	for len(b.moves) < limit && b.even() {
 	}
 	return b.moves

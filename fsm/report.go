@@ -84,6 +84,9 @@ func (s *State) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	sv.active++
 	s.answerStartWaiters(sv, c, nil)
+	if c.Part == PartStarts && c.Turn == nil {
+		s.countProgress(sv)
+	}
 	s.finishPart(sv, c, nil)
 	if first {
 		s.countInitDone(sv)
@@ -123,7 +126,9 @@ func (s *State) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, 
 		s.stoppedSlot(sv, c)
 		return
 	}
-	s.runExitAction(sv, c, f, nil, nil)
+	if !s.failRolloutOnExit(sv, c, f, nil) {
+		s.runExitAction(sv, c, f, nil, nil)
+	}
 }
 
 // initFailed says that an init did not succeed. A first start fails with it (S12, S31); a restart crashed (S18). When it is its node
@@ -140,8 +145,11 @@ func (s *State) initFailed(sv *supervisor, c *Child, detail string, unfit bool) 
 		return
 	case unfit && s.version >= 2 && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
 		p, avoid := s.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), s.tried(c)
-		c = s.queueRestart(sv, s.free(sv, c, sup.ExitError, detail), avoid...)
-		if s.applyBackoff(c); c.Spec.Backoff == nil {
+		if c = s.free(sv, c, sup.ExitError, detail); s.failRolloutOnExit(sv, c, exitCrash, p) {
+			return
+		}
+		c = s.queueRestart(sv, c, avoid...)
+		if s.applyBackoff(c, c.Spec.Backoff); c.Spec.Backoff == nil {
 			c.NotBefore = s.clock + unfitWait
 		}
 		s.answerStartWaiters(sv, c, explained(p, s.text("; it will be retried")))
@@ -153,7 +161,9 @@ func (s *State) initFailed(sv *supervisor, c *Child, detail string, unfit bool) 
 // startFailed frees a slot whose start failed with p.
 func (s *State) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
 	f, tried := sv.exitActionOf(c, sup.ExitError, true), s.tried(c)
-	s.runExitAction(sv, s.free(sv, c, sup.ExitError, detail), f, tried, p)
+	if c = s.free(sv, c, sup.ExitError, detail); !s.failRolloutOnExit(sv, c, f, p) {
+		s.runExitAction(sv, c, f, tried, p)
+	}
 }
 
 // tried are the nodes to leave out after a start that failed where it was placed, while another is eligible: all that were tried since

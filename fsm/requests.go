@@ -218,6 +218,10 @@ func (c *Command) requested() sup.Event {
 		e.Reason = "shutdown_cluster"
 	case c.ForgetNode != nil:
 		e.Reason, e.Node = "remove_node", c.ForgetNode.Node
+	case c.RollingRestart != nil:
+		e.Reason, e.Child = "restart", c.RollingRestart.Set
+	case c.CancelRollout != nil:
+		e.Reason = "cancel"
 	case c.Rebalance != nil:
 		e.Reason = "rebalance"
 	case c.Upgrade != nil:

@@ -117,6 +117,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			return fmt.Errorf("child %s has no spec, comes twice, or belongs elsewhere", c.Key)
 		}
 		b.sv.children.add(c)
+		b.sv.replicas.add(c)
 		b.sv.kept += c.Kept.size()
 		if c.Toward != "" {
 			s.aimed++
@@ -200,7 +201,7 @@ func (b *builder) index() error {
 		s.unfreed += m.lost.len()
 	}
 	for sv := range s.supervisors.all() {
-		if sv.record.hasUnaddedChildren() {
+		if s.trackPacing(sv); sv.record.hasUnaddedChildren() {
 			s.growing = append(s.growing, sv)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Where children don't depend on each other a change replaces each by itself, and few at a time: the others run on meanwhile, as
-// they are, until their turn comes. Whose turn it is has PartStarts, from its stop until the init of what takes its place has
-// returned. When that fails, what was there before comes back and the change ends: what had no turn yet stays as it is.
+// A child that an apply replaces in its turn has PartStarts from its stop until its successor has
+// started. If that fails, the previous spec is restored and the apply ends (S50). From state version
+// 3 on, advanceRollout decides whose turn it is; takeTurns and turnOf do so in version 2.
 
 // Swap is kept of a child that a change replaces, and then of what takes its place, until that runs.
 type Swap struct {
@@ -106,6 +106,11 @@ func (s *State) turnOf(sv *supervisor, c *Child) {
 			return
 		}
 	}
+	s.replaceInTurn(sv, c)
+}
+
+// replaceInTurn stops a child, or starts its successor if it is already down.
+func (s *State) replaceInTurn(sv *supervisor, c *Child) {
 	s.startsByChange(sv, c)
 	switch c = sv.children.get(c.Key.Child); {
 	case c.Phase == Unplaced && c.Why == 0:
@@ -165,6 +170,10 @@ func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, ho
 // startReplacement replaces a stopped child. If the apply has ended meanwhile, the child restarts
 // unchanged.
 func (s *State) startReplacement(sv *supervisor, c *Child) {
+	if r := sv.record.Rollout; r != nil && r.Cancelled && c.Part == PartStarts {
+		s.restoreChild(sv, c, c.Swap, sv.record.Op.Problem)
+		return
+	}
 	if sv.record.Op.Next == nil {
 		s.finishPart(sv, c, nil)
 		s.queueRestart(sv, sv.children.get(c.Key.Child))
@@ -183,6 +192,9 @@ func (s *State) startReplacement(sv *supervisor, c *Child) {
 		heir := s.addChild(sv, *next)
 		s.startsByChange(sv, heir)
 		s.editChild(sv, heir).Swap = swap
+		s.inheritTurn(sv, heir, c)
+	} else {
+		s.countProgress(sv)
 	}
 }
 
@@ -196,7 +208,8 @@ func (s *State) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 		sv.subs--
 	}
 	s.renameTree(sv, c, spec)
-	c.Spec, c.Crashes = spec, 0
+	s.storeSpec(sv, c, spec)
+	c.Crashes, c.Probation = 0, false
 	s.attachCheckpoint(sv, c)
 	if c.LastExit != nil && s.version >= 2 {
 		exit := *c.LastExit
@@ -232,8 +245,16 @@ func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 		what = s.text("the child was reverted and remains stopped")
 	}
 	s.endEarly(sv, explained(p, "; "+what))
-	if old.Old.ID == c.Key.Child || sv.record.simple() {
-		if c = s.setSpec(sv, c, old.Old); rests {
+	s.restoreChild(sv, c, old, p)
+}
+
+// restoreChild puts old back in the place of the unplaced child c, or removes c if old is nil. The
+// turn lasts until the restored child is available.
+func (s *State) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem) {
+	s.finishPart(sv, c, nil)
+	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
+	if old != nil && (old.Old.ID == c.Key.Child || sv.record.simple()) {
+		if c = s.setSpec(sv, c, old.Old); old.Idle && len(c.Waiters) == 0 {
 			c.Halted, c.LastExit = old.Halted, old.Exit
 		} else {
 			s.queueRestart(sv, c)
@@ -241,7 +262,9 @@ func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 		return
 	}
 	s.drop(sv, c, p)
-	s.addChild(sv, *old.Old)
+	if old != nil {
+		s.inheritTurn(sv, s.addChild(sv, *old.Old), c)
+	}
 }
 
 // leaveOut has a child not come back whose place a change has given to another.
@@ -250,6 +273,10 @@ func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
 		return
 	}
 	for c := range sv.children.all() {
+		if c.Step != nil && c.Step.Previous != nil && c.Step.Previous.Old.ID == id {
+			s.setStepState(sv, c, c.Step.State).Previous = nil
+			c = sv.children.get(c.Key.Child)
+		}
 		if c.Part == PartStarts && c.Swap != nil && c.Swap.Old.ID == id {
 			s.editChild(sv, c).Swap = nil
 			return
@@ -266,6 +293,7 @@ func (s *State) endEarly(sv *supervisor, p *sup.Problem) {
 		op.Problem = p
 	}
 	s.edit(sv).Op = &op
+	s.haltRollout(sv, p)
 	for _, c := range slices.Collect(sv.children.all()) {
 		switch old := c.Swap; {
 		case c.goesByChange():

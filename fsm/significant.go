@@ -5,7 +5,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // significantEnds stops the supervisor when the end of a child is what its auto_shutdown waits for (S38). How a child goes down with
 // its group is no end.
 func (s *State) significantEnds(sv *supervisor, c *Child) {
-	if !c.Spec.Significant || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
+	if !c.Spec.Significant || sv.awaitsApply(c) || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
 		return
 	}
 	s.stop(sv, sup.ReasonShutdown, nil)
@@ -21,7 +21,7 @@ func (sv *supervisor) significant() bool {
 	at := len(rows) - len(sv.from(sv.unended))
 	for i := range rows {
 		c := rows[(at-1-i+len(rows))%len(rows)]
-		if c != nil && c.Spec.Significant && (c.Phase != Unplaced || c.Wants || c.Due || c.Why != 0 || c.Part == PartReplaced || c.Halted) {
+		if c != nil && c.Spec.Significant && (c.Phase != Unplaced || c.Wants || c.Due || c.Why != 0 || c.Part == PartReplaced || sv.awaitsApply(c) || c.Halted) {
 			sv.unended = c.Order
 			return true
 		}

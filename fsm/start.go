@@ -93,6 +93,7 @@ func (s *State) newChild(sv *supervisor, spec sup.ChildSpec) *Child {
 	rec.NextOrder++
 	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: &spec, Order: rec.NextOrder, rev: s.turn.rev}
 	sv.children.add(c)
+	sv.replicas.add(c)
 	s.releaseStaleNames(c)
 	s.giveNames(rec.Name, spec)
 	if c.IsSupervisor() {
@@ -141,6 +142,9 @@ func (s *State) giveUpStart(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 	s.finishPart(sv, c, explained(p, s.text("; the child was not added")))
 	s.drop(sv, sv.children.get(c.Key.Child), p)
+	if c.inStep(StepActive) { // a new dependency
+		s.failRollout(sv, p)
+	}
 	s.startChildFailed(sv, c)
 }
 

@@ -44,6 +44,7 @@ type State struct {
 
 	unfreed int           // slots of sessions that are over
 	growing []*supervisor // supervisors that may lack initial children, by creation
+	paced   []*supervisor // supervisors that may need pacing
 	staged  orderedMap[string, staged]
 
 	trees     orderedMap[sup.Name, tree] // by top-level supervisor

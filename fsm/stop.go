@@ -73,6 +73,11 @@ func (s *State) exceeded(sv *supervisor) {
 // stopAll begins the stop op: nothing is started any more, requests that wait for a start or a restart fail, and children
 // stop in strictly reverse start order, or all at once (S13).
 func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
+	if sv.record.rolling() { // first, so that the parent's spec of this subtree is current
+		stopping := *sv.record
+		stopping.Status, stopping.Reason = sup.StatusStopping, reason
+		s.finishRollout(sv, s.supervisorStopped(&stopping))
+	}
 	s.treeStopping(sv)
 	rec := s.edit(sv)
 	queue, before := rec.Queue, rec.Op
@@ -92,7 +97,7 @@ func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
 
 // stayDown makes a child of a stopping supervisor not run again.
 func (s *State) stayDown(sv *supervisor, c *Child, p *sup.Problem) {
-	c = s.answerStartWaiters(sv, s.cancelStart(sv, c), p)
+	c = s.answerStartWaiters(sv, s.cancelStart(sv, s.setTurn(sv, c, nil)), p)
 	if c.Part != 0 {
 		c = s.editChild(sv, c)
 		c.Part, c.Swap = 0, nil

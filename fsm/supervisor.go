@@ -31,6 +31,10 @@ type Supervisor struct {
 	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // it stops or stopped by restart intensity (S45)
 	// Ended are the last children that are no more, in the order of their ends; at most MaxEnded.
 	Ended []*Child `cbor:"18,keyasint,omitempty" since:"2"`
+	// Rollout is the current or most recent rollout.
+	Rollout *Rollout `cbor:"100,keyasint,omitempty" since:"3"`
+	// Partial is set on a sub-supervisor from the start of a nested apply until one succeeds.
+	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
 
 	rev uint64 // the turn that made this copy
 }
@@ -40,10 +44,11 @@ type OpKind uint8
 
 // The operations of a supervisor.
 const (
-	OpStarting OpKind = 1 // its initial children start (S12)
-	OpGroup    OpKind = 2 // children stop and start in order (S8–S11): a group, or one by hand
-	OpStopping OpKind = 3 // its children stop in reverse start order (S13)
-	OpApplying OpKind = 4 // it is made as a manifest says
+	OpStarting   OpKind = 1 // its initial children start (S12)
+	OpGroup      OpKind = 2 // children stop and start in order (S8–S11): a group, or one by hand
+	OpStopping   OpKind = 3 // its children stop in reverse start order (S13)
+	OpApplying   OpKind = 4 // it is made as a manifest says
+	OpRestarting OpKind = 5 // its children restart in turns
 )
 
 // Op is the operation in progress of a supervisor. It is immutable.
@@ -93,7 +98,8 @@ type Queued struct {
 	// ApplyManifest is of a supervisor that was there when it was asked for.
 	ApplyManifest *ApplyManifest `cbor:"4,keyasint,omitempty"`
 	// StopChild is of a child that a change takes down.
-	StopChild *StopChild `cbor:"5,keyasint,omitempty" since:"2"`
+	StopChild      *StopChild      `cbor:"5,keyasint,omitempty" since:"2"`
+	RollingRestart *RollingRestart `cbor:"100,keyasint,omitempty" since:"3"`
 }
 
 func (rec *Supervisor) starting() bool { return rec.Op != nil && rec.Op.Kind == OpStarting }
@@ -115,6 +121,8 @@ type supervisor struct {
 	unended  uint64               // the Order of the significant child that was found not to have ended last (S38)
 	names    map[sup.ChildID]int  // where the manifest that namedBy points to has its children
 	namedBy  *sup.Spec
+	replicas replicaIndex
+	paced    bool // it is in State.paced
 	touched  bool // it changed in this turn and is to advance
 }
 
@@ -173,6 +181,7 @@ func (sv *supervisor) info(now, wall int64) sup.Info {
 	i.ChildCount, i.ChildrenByNode = sv.children.len(), make(map[sup.NodeName]int, len(sv.onNode))
 	i.TotalRestarts, i.NodeFailureRestarts, i.CreatedIndex = rec.TotalRestarts, rec.NodeFailureRestarts, rec.Created
 	i.RestartsInWindow, i.RestartsAt = len(window), restartsAt(window, now, wall)
+	i.Rollout = sv.rolloutInfo()
 	for n, k := range sv.onNode { // any order: it becomes a map again
 		i.ChildrenByNode[n] = k
 	}

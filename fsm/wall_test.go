@@ -40,6 +40,9 @@ func shown(s *State) (out []any) {
 	for v := range s.Supervisors() {
 		info, _ := s.Info(v.Name)
 		info.StartedAt, info.UptimeMS = time.Time{}, 0
+		if r := info.Rollout; r != nil {
+			r.StartedAt, r.EndedAt = time.Time{}, nil
+		}
 		out = append(out, info)
 		children, _ := s.Children(v.Name, "", 1000, nil)
 		for _, c := range children {

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 )
@@ -9,6 +10,16 @@ import (
 type EmptySet struct {
 	Index int       `cbor:"1,keyasint"` // position in the unexpanded manifest
 	Spec  ChildSpec `cbor:"2,keyasint"`
+	// Subtree is the unexpanded Spec.Supervisor. It is JSON because CBOR omits counts.
+	Subtree json.RawMessage `cbor:"3,keyasint,omitempty"`
+}
+
+func newEmptySet(index int, c ChildSpec) EmptySet {
+	e := EmptySet{Index: index, Spec: c}
+	if e.Spec.Count, e.Spec.Supervisor = nil, nil; c.Supervisor != nil {
+		e.Subtree = inJSON(c.Supervisor)
+	}
+	return e
 }
 
 // Collapsed reverses the expansion done by Prepared: each replica set becomes one child with a
@@ -50,11 +61,11 @@ func (s Spec) Collapsed() (Spec, error) {
 		if _, scaled := index[empty.Spec.ID]; scaled {
 			continue
 		}
-		one, err := Spec{Children: []ChildSpec{empty.Spec}}.Collapsed()
-		if err != nil {
-			return s, err
+		if empty.Spec.Count = new(0); empty.Subtree != nil {
+			if err := json.Unmarshal(empty.Subtree, &empty.Spec.Supervisor); err != nil {
+				return s, fmt.Errorf("%s: %w", empty.Spec.ID, err)
+			}
 		}
-		empty.Spec.Supervisor, empty.Spec.Count = one.Children[0].Supervisor, new(0)
 		children = slices.Insert(children, min(empty.Index, len(children)), empty.Spec)
 	}
 	earlier := make(map[ChildID]bool, len(children))

@@ -39,6 +39,7 @@ func (s Spec) counted() Spec {
 	children := make([]ChildSpec, 0, len(s.Children))
 	for index, c := range s.Children {
 		if c.Count != nil && *c.Count == 0 {
+			s.EmptySets = append(s.EmptySets, newEmptySet(index, c))
 			continue // no limit applies to its subtree, so it must not be expanded
 		}
 		if c.Supervisor != nil {
@@ -51,9 +52,6 @@ func (s Spec) counted() Spec {
 		}
 		n := *c.Count
 		c.Count = nil
-		if n == 0 {
-			s.EmptySets = append(s.EmptySets, EmptySet{Index: index, Spec: c})
-		}
 		for i := range n {
 			one := c
 			one.ID, one.ReplicaOf = c.ID.nth(i+1), c.ID

@@ -47,7 +47,8 @@ func (s Spec) Diff(next Spec) []Change {
 }
 
 func (e EmptySet) equal(other EmptySet) bool {
-	return len(Spec{Children: []ChildSpec{e.Spec}}.Diff(Spec{Children: []ChildSpec{other.Spec}})) == 0
+	return slices.Equal(e.Subtree, other.Subtree) &&
+		len(Spec{Children: []ChildSpec{e.Spec}}.Diff(Spec{Children: []ChildSpec{other.Spec}})) == 0
 }
 
 // RestartFields is like Differing, but ignores differences that do not change what runs, such as

@@ -42,6 +42,7 @@ const (
 	CodeNotListening          Code = "not_listening"
 	CodeStale                 Code = "stale"
 	CodeNotAServer            Code = "not_a_server"
+	CodeRolloutCancelled      Code = "rollout_cancelled"
 	CodeConflict              Code = "conflict"
 	CodeNotRetained           Code = "not_retained"
 	CodeETagMismatch          Code = "etag_mismatch"

@@ -63,6 +63,7 @@ type RolloutInfo struct {
 	Set       ChildID       `json:"set,omitempty" doc:"Replica set to which a restart is limited."`
 	Total     int           `json:"total" doc:"Number of children to replace, add or remove, including those of sub-supervisors."`
 	Done      int           `json:"done" doc:"Number of those children that are finished."`
+	Skipped   int           `json:"skipped,omitempty" doc:"Number of those children that a restart skipped because they had stopped or no node was eligible."`
 	Current   []ChildID     `json:"current,omitempty" doc:"Children being replaced now; at most 16."`
 	Failed    ChildID       `json:"failed_child,omitempty" doc:"Child that caused the rollout to fail."`
 	Code      Code          `json:"code,omitempty" doc:"Error code with which the rollout failed."`

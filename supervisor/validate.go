@@ -206,7 +206,7 @@ func (v *validator) child(at string, c ChildSpec) {
 func (v *validator) worker(at string, c ChildSpec) {
 	switch {
 	case c.Behavior == "":
-		v.add(at+"behavior", "a child needs a behavior or a command")
+		v.add(at+"behavior", `a child needs a behavior or a command (which implies behavior "exec")`)
 	case len(c.Behavior) > MaxBehaviorName:
 		v.add(at+"behavior", "a behavior name must be at most %d bytes", MaxBehaviorName)
 	case !validLabel(c.Behavior, MaxBehaviorName):

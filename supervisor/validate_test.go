@@ -179,7 +179,7 @@ func TestInvalidManifests(t *testing.T) {
 		{exec(`[{"command": "a", "liveness": {"tcp": "a:1", "failures": 0}}]`), "children[0].args[0].liveness.failures", "between 1 and 1000"},
 		{exec(`[{"command": "a", "liveness": {"tcp": "a:1", "failures": 1.5}}]`), "children[0].args[0].liveness.failures", "whole number"},
 		{exec(`[{"command": "a", "ready": true}]`), "children[0].args[0].ready", "ready must be an object"},
-		{exec(`[{"command": "a", "ready": {}}]`), "children[0].args[0].ready", "one of notify, after, command, tcp and http (found 0)"},
+		{exec(`[{"command": "a", "ready": {}}]`), "children[0].args[0].ready", "one of notify, after, exit, command, tcp and http (found 0)"},
 		{exec(`[{"command": "a", "ready": {"tcp": "a:1", "notify": true}}]`), "children[0].args[0].ready", "found 2"},
 		{exec(`[{"command": "a", "ready": {"notify": false}}]`), "children[0].args[0].ready.notify", "must be true or omitted"},
 		{exec(`[{"command": "a", "ready": {"notify": "yes"}}]`), "children[0].args[0].ready.notify", "must be true"},

@@ -1,0 +1,85 @@
+package fsm
+
+import (
+	"encoding/json"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(feature{
+	childOptions: []func(*scenario, *sup.ChildSpec){
+		func(g *scenario, c *sup.ChildSpec) {
+			c.Count, c.Update = new(2+g.rng.IntN(3)), &sup.Update{
+				MaxParallel: oneOf(g, nil, new(1), new(2)), MinHealthyTime: oneOf[sup.Duration](g, 0, 1e9, 5e9),
+			}
+		},
+		func(g *scenario, c *sup.ChildSpec) { c.Count, c.MaxPerNode = new(2), oneOf(g, 1, 2) },
+		func(g *scenario, c *sup.ChildSpec) { c.Port = oneOf(g, 80, 90) },
+		func(_ *scenario, c *sup.ChildSpec) {
+			c.Behavior, c.Restart = sup.ExecBehavior, sup.Transient
+			c.Args = []json.RawMessage{json.RawMessage(`{"command":"job","ready":{"exit":true}}`)}
+		},
+	},
+	specOptions: []func(*scenario, *sup.Spec){
+		func(g *scenario, s *sup.Spec) {
+			for i := 1; i < len(s.Children); i++ {
+				s.Children[i].After = subset(g, []sup.ChildID{s.Children[0].ID, s.Children[i-1].ID})
+			}
+		},
+		func(g *scenario, s *sup.Spec) {
+			if g.s.version >= 3 {
+				s.Selector = sup.SpreadReplicas
+			}
+		},
+	},
+	actions: []action{
+		onChild(3, anyChild, func(g *scenario, c *Child) *Command {
+			return g.request(Command{RollingRestart: &RollingRestart{
+				Supervisor: c.Key.Supervisor, Set: oneOf(g, "", c.Spec.ReplicaOf), Healthy: oneOf[sup.Duration](g, 0, 1e9),
+			}})
+		}),
+		onChild(2, anyChild, func(g *scenario, c *Child) *Command {
+			queued := oneOf(g, subset(g, g.s.Supervisor(c.Key.Supervisor).Queue)...)
+			return g.request(Command{CancelRollout: &CancelRollout{Supervisor: c.Key.Supervisor, Request: queued.Key}})
+		}),
+		onChild(3, placedChild, func(g *scenario, c *Child) *Command {
+			return &Command{Move: &Move{Key: c.Key, Inc: c.Inc, Force: g.oneIn(8), Unfit: g.oneIn(8)}}
+		}),
+	},
+	progress: func(g *scenario) *Command {
+		for _, c := range g.slots(func(c *Child) bool { return c.Spec.IsJob() && g.s.available(c, 0) }) {
+			return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitNormal}}
+		}
+		return nil
+	},
+	invariant: turnsWithinLimit,
+})
+
+// turnsWithinLimit checks that an entry which gives a running replica a turn leaves the set with
+// no more turns than any manifest allows (S51).
+func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
+	exempt := func(c Command) bool { return c.Move != nil && c.Move.Force || c.Register != nil }
+	if len(e.Commands) > 1 || slices.ContainsFunc(e.Commands, exempt) {
+		return nil
+	}
+	idle := g.slots(func(c *Child) bool { return c.Spec.ReplicaOf != "" && c.Turn == nil && g.s.available(c, 0) })
+	return func(Applied) {
+		for _, was := range idle {
+			c := g.s.Child(was.Key)
+			if c == nil || c.Turn == nil || c.Phase != Stopping || c.Disconnected() {
+				continue
+			}
+			limit := c.Spec.Update.Parallel(0)
+			if c.Step != nil {
+				limit = max(limit, c.Step.Update.Parallel(0))
+			}
+			holders := g.slots(func(x *Child) bool {
+				return x.Key.Supervisor == c.Key.Supervisor && x.Turn != nil && x.Turn.Set == c.Turn.Set && !x.Turn.Suspended
+			})
+			if c.Turn.Set != "" && len(holders) > limit {
+				g.Fatalf("%s was stopped although its set has %d turns and a limit of %d", c.Key, len(holders), limit)
+			}
+		}
+	}
+}

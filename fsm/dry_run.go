@@ -1,0 +1,132 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Limits on the old and new values in a dry run.
+const (
+	maxValueBytes   = 1 << 20
+	maxValueChanges = 1000
+)
+
+// levels yields a manifest and the manifests of all its sub-supervisors, with names and selectors.
+func levels(spec *sup.Spec) iter.Seq[*sup.Spec] {
+	return func(yield func(*sup.Spec) bool) {
+		for queue := []*sup.Spec{spec}; len(queue) > 0 && yield(queue[0]); queue = queue[1:] {
+			m := queue[0]
+			for i := range m.Children {
+				if m.Children[i].Supervisor != nil {
+					queue = append(queue, subManifest(m.Name, m, &m.Children[i]))
+				}
+			}
+		}
+	}
+}
+
+// changedKey returns the child that a change of supervisor n refers to, possibly as ID/CHILD.
+func changedKey(n sup.Name, ch sup.Change) sup.Key {
+	if !strings.Contains(string(ch.Child), "/") {
+		return sup.Key{Supervisor: n, Child: ch.Child}
+	}
+	k, _ := n.Sub(ch.Child).Parent()
+	return k
+}
+
+// AddValues fills in the old and new values of the restarts among the result of Changes.
+func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
+	restarts := map[sup.Key]*sup.Change{}
+	for i := 0; i < len(changes) && len(restarts) < maxValueChanges; i++ {
+		if changes[i].Action == sup.ChangeRestart {
+			restarts[changedKey(spec.Name, changes[i])] = &changes[i]
+		}
+	}
+	size := 0
+	add := func(c *Child, next sup.ChildSpec) {
+		if c == nil || restarts[c.Key] == nil || size > maxValueBytes {
+			return
+		}
+		restarts[c.Key].Values = c.Spec.FieldChanges(next)
+		for _, v := range restarts[c.Key].Values {
+			size += len(v.From) + len(v.To)
+		}
+	}
+	for m := range levels(spec) {
+		sv := s.supervisors.get(m.Name)
+		if sv == nil || sv.record.Spec.Strategy != m.Strategy {
+			continue
+		}
+		for _, next := range m.Children {
+			add(sv.children.get(next.ID), next)
+		}
+		for c := range sv.children.all() {
+			if m.ChildTemplate != nil && restarts[c.Key] != nil {
+				add(c, m.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
+			}
+		}
+	}
+}
+
+// PlacementWarnings names the replica sets that local_first would put on one node although
+// several are eligible.
+func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
+	for m := range levels(spec) {
+		for _, c := range m.Children {
+			c.Selector = cmp.Or(c.Selector, m.Selector, sup.LocalFirst)
+			if c.ID != c.ReplicaOf+".2" || c.Selector.Kind != sup.SelectLocalFirst || m.Spread != "" || c.MaxPerNode > 0 {
+				continue
+			}
+			if k := (sup.Key{Supervisor: m.Name, Child: c.ReplicaOf}); len(warnings) < maxDrift && len(s.start(k, c).Nodes) > 1 {
+				warnings = append(warnings, fmt.Sprintf("local_first places all replicas of %s on one node; set selector: spread to distribute them", k))
+			}
+		}
+	}
+	return warnings
+}
+
+// overflow returns the children of a manifest that max_per_node is certain to leave without a
+// node, one for each group with the same constraints. starts reports whether the apply starts a child.
+func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []Start) {
+	staying := map[sup.NodeName]int{}
+	var limited []sup.ChildSpec
+	for _, spec := range m.Children {
+		k := sup.Key{Supervisor: m.Name, Child: spec.ID}
+		switch c := s.Child(k); {
+		case !starts(k):
+			if c != nil {
+				staying[c.Node]++
+			}
+		case spec.MaxPerNode == 0, spec.IsJob():
+		case c == nil || !c.Wants && !c.Due && (c.Node == "" || s.Node(c.Node).Status == MemberUp):
+			limited = append(limited, spec)
+		}
+	}
+	needed := map[string]int{}
+	capacity := map[string]int{}
+	for _, spec := range limited {
+		k, limit := sup.Key{Supervisor: m.Name, Child: spec.ID}, spec.MaxPerNode
+		spec.Selector, spec.MaxPerNode, spec.Args = cmp.Or(spec.Selector, m.Selector), 0, nil
+		group := fmt.Sprint(limit, " ", sameStart(&spec))
+		if needed[group]++; needed[group] == 1 {
+			for _, n := range s.start(k, spec).Nodes {
+				capacity[group] += max(limit-staying[n.Name], 0)
+			}
+		}
+		if needed[group] != capacity[group]+1 {
+			continue
+		}
+		if st := s.start(k, spec); len(st.Nodes) > 0 { // otherwise Starts reports it anyway
+			for _, n := range st.Nodes {
+				st.Why = append(st.Why, sup.NodeReason{Node: n.Name, Reason: fmt.Sprintf("max_per_node is %d, and the node would be full", limit)})
+			}
+			st.Nodes = nil
+			unplaceable = append(unplaceable, st)
+		}
+	}
+	return unplaceable
+}

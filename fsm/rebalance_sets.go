@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// spreadSets evens out each replica set with selector spread, and withdraws its replicas from
+// balancing by load, which would undo that.
+func (b *balance) spreadSets(limit int) {
+	var sets []sup.Key
+	movable := map[sup.Key][]*Child{}
+	sides := map[sup.NodeName]*side{}
+	for _, x := range b.sides {
+		sides[x.node.Name] = x
+		x.free = slices.DeleteFunc(x.free, func(c *Child) bool {
+			if c.Spec.ReplicaOf == "" || !b.s.Selector(c).Spreads() {
+				return false
+			}
+			set := sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ReplicaOf}
+			if movable[set] == nil {
+				sets = append(sets, set)
+			}
+			movable[set] = append(movable[set], c)
+			return true
+		})
+	}
+	for _, set := range sets {
+		b.spreadSet(set, movable[set], sides, limit)
+	}
+}
+
+func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeName]*side, limit int) {
+	sv, counts := b.s.supervisors.get(set.Supervisor), map[sup.NodeName]int{}
+	for id := range sv.replicas.members[set.Child] { // any order: a count
+		c := sv.children.get(id)
+		counts[cmp.Or(c.Toward, c.Node)]++
+	}
+	fuller := func(x, y *side) int { return cmp.Or(counts[x.node.Name]-counts[y.node.Name], x.load-y.load) }
+	var sources []*side
+	on := map[*side][]*Child{}
+	for _, c := range movable {
+		x := sides[c.Node]
+		if on[x] = append(on[x], c); len(on[x]) == 1 {
+			sources = append(sources, x)
+		}
+	}
+	for len(sources) > 0 && len(b.moves) < limit {
+		from := slices.MaxFunc(sources, fuller)
+		c, to := on[from][0], from
+		for _, x := range b.sides {
+			if fuller(x, to) < 0 && b.s.Ineligible(c, x.node) == "" {
+				to = x
+			}
+		}
+		if counts[c.Node]-counts[to.node.Name] < 2 {
+			return
+		}
+		b.shift(c, from, to)
+		counts[c.Node]--
+		counts[to.node.Name]++
+		if on[from] = on[from][1:]; len(on[from]) == 0 {
+			sources = slices.DeleteFunc(sources, func(x *side) bool { return x == from })
+		}
+	}
+}

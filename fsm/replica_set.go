@@ -1,0 +1,229 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Every planned replacement of a replica (apply, restart, drain, leave, rebalance) holds a turn,
+// and a set has at most max_parallel of them (S51). Turns are replicated, so the limit holds across
+// operations and leaders.
+
+// Turn is held by a child from its planned stop until its successor is available, fails or proves
+// unplaceable. It is immutable.
+type Turn struct {
+	// Set is the replica set that is charged; a renamed successor is no longer a member of it.
+	Set sup.ChildID `cbor:"1,keyasint,omitempty"`
+	// Healthy is how long the successor must run before the turn ends.
+	Healthy sup.Duration `cbor:"2,keyasint,omitempty"`
+	// Node is the vacated place, which counts towards max_per_node for other children.
+	Node sup.NodeName `cbor:"3,keyasint,omitempty"`
+	// InPlace lets the successor start on Node although that node is drained.
+	InPlace bool `cbor:"4,keyasint,omitempty"`
+	// Suspended turns belong to disconnected children and do not count towards the limit.
+	Suspended bool `cbor:"5,keyasint,omitempty"`
+}
+
+// childIndex groups the IDs of a supervisor's children by a key. It holds no empty groups.
+type childIndex[K comparable] map[K]map[sup.ChildID]struct{}
+
+func (x *childIndex[K]) update(key K, id sup.ChildID, add bool) {
+	if !add {
+		if delete((*x)[key], id); len((*x)[key]) == 0 {
+			delete(*x, key)
+		}
+		if len(*x) == 0 {
+			*x = nil
+		}
+		return
+	}
+	if *x == nil {
+		*x = childIndex[K]{}
+	}
+	if (*x)[key] == nil {
+		(*x)[key] = map[sup.ChildID]struct{}{}
+	}
+	(*x)[key][id] = struct{}{}
+}
+
+// replicaIndex is derived from the Spec and Turn of a supervisor's children.
+type replicaIndex struct {
+	members    childIndex[sup.ChildID]  // by set
+	charged    childIndex[sup.ChildID]  // holders of turns that count, by Turn.Set
+	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
+	dependents int                      // children with after
+}
+
+func (x *replicaIndex) add(c *Child)    { x.update(c, 1) }
+func (x *replicaIndex) remove(c *Child) { x.update(c, -1) }
+
+func (x *replicaIndex) update(c *Child, by int) {
+	if set := c.Spec.ReplicaOf; set != "" {
+		x.members.update(set, c.Key.Child, by > 0)
+	}
+	if t := c.Turn; t != nil {
+		if x.turns.update(t.Node, c.Key.Child, by > 0); !t.Suspended {
+			x.charged.update(t.Set, c.Key.Child, by > 0)
+		}
+	}
+	if len(c.Spec.After) > 0 {
+		x.dependents += by
+	}
+}
+
+// storeSpec replaces the spec of a child without other effects.
+func (s *State) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
+	c = s.editChild(sv, c)
+	sv.replicas.remove(c)
+	c.Spec = spec
+	sv.replicas.add(c)
+	return c
+}
+
+func (s *State) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
+	if c.Turn == t {
+		return c
+	}
+	c = s.editChild(sv, c)
+	s.note(c) // the leader may have moves waiting for this turn
+	sv.replicas.remove(c)
+	c.Turn = t
+	sv.replicas.add(c)
+	return c
+}
+
+// endTurn releases the turn of a child and completes its step in a rollout.
+func (s *State) endTurn(sv *supervisor, c *Child) {
+	if c = s.setTurn(sv, c, nil); c.inStep(StepActive) {
+		s.setStepState(sv, c, StepDone)
+		s.countProgress(sv)
+	}
+}
+
+// releaseTurns ends the turns whose holders are available or are not going to start.
+func (s *State) releaseTurns(sv *supervisor) {
+	var holders []*Child
+	for _, ids := range sv.replicas.turns { // any order: sorted below
+		for id := range ids { // any order: sorted below
+			holders = append(holders, sv.children.get(id))
+		}
+	}
+	slices.SortFunc(holders, func(a, b *Child) int { return cmp.Compare(a.Order, b.Order) })
+	for _, c := range holders {
+		switch t := *c.Turn; {
+		case c.inStep(StepNested):
+		case c.isDown(), s.lacksNode(c), s.available(c, t.Healthy) && !c.Spec.IsJob():
+			s.endTurn(sv, c)
+		case t.Suspended != s.unreachable(c):
+			t.Suspended = !t.Suspended
+			s.setTurn(sv, c, &t)
+		}
+	}
+}
+
+// isDown reports whether a child has exited or was stopped, and is not going to start by itself.
+func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 }
+
+// unreachable reports whether a child holds a slot on a node that has no live session.
+func (s *State) unreachable(c *Child) bool {
+	return c.Node != "" && (s.isLost(c) || !s.Node(c.Node).Live())
+}
+
+// available reports whether a child has been ready for the given time.
+func (s *State) available(c *Child, healthy sup.Duration) bool {
+	return c.Phase == Running && s.clock-c.Since >= int64(healthy) && !s.unreachable(c)
+}
+
+// policy returns the update policy of a child. During an apply, the new manifest sets the pace.
+func (sv *supervisor) policy(c *Child) *sup.Update {
+	if c.inStep(StepQueued) {
+		return c.Step.Update
+	}
+	return c.Spec.Update
+}
+
+// freeTurns returns how many more turns c's set allows, not counting one that c holds itself.
+func (sv *supervisor) freeTurns(c *Child) int {
+	set := c.Spec.ReplicaOf
+	free := sv.policy(c).Parallel(len(sv.replicas.members[set])) - len(sv.replicas.charged[set])
+	if _, own := sv.replicas.charged[set][c.Key.Child]; own {
+		free++
+	}
+	return free
+}
+
+// awaitedSibling returns a replica that must recover before the running replica c may stop,
+// because c is the last available one (S52). It returns nil if c may stop.
+func (s *State) awaitedSibling(sv *supervisor, c *Child) (awaited *Child) {
+	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
+	if !s.available(c, 0) || policy.Parallel(len(members)) >= len(members) {
+		return nil
+	}
+	healthy := policy.Healthy()
+	if !s.available(c, healthy) {
+		healthy = 0 // any running sibling is as good as c
+	}
+	for id := range members { // any order: the result is the first in start order
+		switch other := sv.children.get(id); {
+		case id == c.Key.Child, other.isDown(), s.lacksNode(other), s.unreachable(other):
+		case s.available(other, healthy):
+			return nil
+		case awaited == nil || other.Order < awaited.Order:
+			awaited = other
+		}
+	}
+	return awaited
+}
+
+// pacesMoves reports whether a move of c takes a turn.
+func (sv *supervisor) pacesMoves(c *Child) bool {
+	return c.Spec.ReplicaOf != "" && !sv.record.Spec.Strategy.InOrder()
+}
+
+// MoveTurns returns how many running replicas of c's set, c included, may begin to move now.
+// paced is false if a move of c needs no turn.
+func (s *State) MoveTurns(c *Child) (free int, paced bool) {
+	switch sv := s.supervisors.get(c.Key.Supervisor); {
+	case !sv.pacesMoves(c):
+		return 0, false
+	case c.Phase != Running: // moving it disrupts nothing
+		return sup.MaxCount, true
+	case sv.freeTurns(c) <= 0 || s.awaitedSibling(sv, c) != nil:
+		return 0, true
+	default:
+		return sv.freeTurns(c), true
+	}
+}
+
+// reserved counts the places on a node that are kept for successors other than c.
+func (sv *supervisor) reserved(n sup.NodeName, c *Child) (places int) {
+	if sv == nil {
+		return 0
+	}
+	for id := range sv.replicas.turns[n] { // any order: a count
+		if id != c.Key.Child && sv.children.get(id).Phase == Unplaced {
+			places++
+		}
+	}
+	return places
+}
+
+// startsInPlace reports whether c may start on the draining node n.
+func (c *Child) startsInPlace(n *Node) bool {
+	return c.Phase == Unplaced && c.Turn != nil && c.Turn.InPlace && c.Turn.Node == n.Name && !n.Leaving()
+}
+
+// ReplicasByNode counts the placed replicas of the set with the given key.
+func (s *State) ReplicasByNode(set sup.Key) map[sup.NodeName]int {
+	counts := map[sup.NodeName]int{}
+	if sv := s.supervisors.get(set.Supervisor); sv != nil {
+		for id := range sv.replicas.members[set.Child] { // any order: a count
+			if c := sv.children.get(id); c.Node != "" {
+				counts[c.Node]++
+			}
+		}
+	}
+	return counts
+}

@@ -1,0 +1,189 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// CancelRollout ends a supervisor's running rollout and reverts its unfinished turns (S55).
+type CancelRollout struct {
+	Supervisor sup.Name `cbor:"1,keyasint"`
+	// Request restricts the cancellation to the restart with this idempotency key, which may
+	// still be queued.
+	Request string `cbor:"2,keyasint,omitempty"`
+}
+
+// failRolloutOnExit handles an exit that nobody asked for: it ends the child's turn, and fails the
+// rollout if the child was on the target version (S54). p is set if the child failed to start. It
+// reports whether the child was reverted, which replaces its exit action.
+func (s *State) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p *sup.Problem) bool {
+	if action == exitAbortStart || c.Step == nil && c.Turn == nil {
+		return false
+	}
+	crashed := c.crashedLast()
+	if c.inStep(StepActive) && (crashed || action == exitCrash) || c.inStep(StepDone) && crashed && c.Spec.ReplicaOf != "" {
+		if p == nil {
+			p = crashProblem(c)
+		}
+		if c.Step.Previous != nil {
+			if c.inStep(StepDone) {
+				r := s.editRollout(sv)
+				r.Done = max(r.Done-1, 0)
+			}
+			s.startsByChange(sv, c)
+			c.Swap = c.Step.Previous
+			s.revertChild(sv, c, p)
+			return true
+		}
+		s.failRollout(sv, p)
+	}
+	s.endTurn(sv, c)
+	return false
+}
+
+func (c *Child) crashedLast() bool {
+	return c.LastExit != nil && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
+}
+
+func crashProblem(c *Child) *sup.Problem {
+	why := cmp.Or(c.LastExit.Detail, string(c.LastExit.Reason))
+	if c.LastExit.Output != "" {
+		why += ": " + c.LastExit.Output
+	}
+	return &sup.Problem{
+		Code: sup.CodeInitFailed, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.LastNode, Reason: why,
+		Detail: fmt.Sprintf("child %s started and then exited: %s", c.Key, why),
+	}
+}
+
+// crashIsUncounted reports whether a crash of c is attributed to a rollout, so that it backs off
+// instead of counting towards the restart intensity (S54).
+func (sv *supervisor) crashIsUncounted(c *Child) bool {
+	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(StepQueued))
+}
+
+// mayStayPending reports whether a rollout continues although the child in turn has no node:
+// it had none before, or has lost it.
+func (sv *supervisor) mayStayPending(c *Child) bool {
+	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
+		return false
+	}
+	return c.Swap != nil && c.Swap.Down || c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
+}
+
+// failRollout halts a running rollout. Turns that have begun run to their end.
+func (s *State) failRollout(sv *supervisor, p *sup.Problem) {
+	if !sv.record.rolling() || sv.record.Rollout.Halted {
+		return
+	}
+	if sv.record.restarting() {
+		op := *sv.record.Op
+		op.Problem = p
+		s.edit(sv).Op = &op
+		s.haltRollout(sv, p)
+		return
+	}
+	for c := range sv.children.all() { // a group may be down, waiting for the rest to stop
+		if c.Part == PartReplaced && c.isDown() && c.Swap != nil && (!c.Swap.Idle || len(c.Waiters) > 0) {
+			s.queueRestart(sv, c)
+		}
+	}
+	s.endEarly(sv, p)
+}
+
+// haltRollout discards the remaining steps, here and at the other levels of the tree.
+func (s *State) haltRollout(sv *supervisor, p *sup.Problem) {
+	if !sv.record.rolling() || sv.record.Rollout.Halted {
+		return
+	}
+	r := s.editRollout(sv)
+	r.Halted, r.Stepping = true, false
+	for _, c := range slices.Collect(sv.children.all()) {
+		step := c.Step
+		if step == nil {
+			continue
+		}
+		if step.State == StepNested {
+			s.failRollout(s.subtree(c), p)
+			continue
+		}
+		c = s.editChild(sv, c)
+		c.Step = nil
+		switch {
+		case step.Previous != nil && (c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""):
+			s.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
+		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && c.Spec.ReplicaOf != "":
+			c.Probation = true
+		}
+	}
+	if parent, _ := s.rolloutParent(sv); parent != nil {
+		s.failRollout(parent, p)
+	}
+}
+
+func (s *State) cancelRollout(c *CancelRollout) Result {
+	sv := s.supervisors.get(c.Supervisor)
+	if sv == nil {
+		return refused(s.supervisorNotFound(c.Supervisor))
+	}
+	p := rolloutCancelled(c.Supervisor, "")
+	queued := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.RollingRestart != nil && q.Key == c.Request })
+	switch rec := sv.record; {
+	case c.Request != "" && queued >= 0:
+		s.edit(sv).Queue = slices.Concat(rec.Queue[:queued], rec.Queue[queued+1:])
+		s.complete(c.Request, &Outcome{Supervisor: rec.Name, Problem: p})
+	case !rec.rolling() || c.Request != "" && c.Request != rec.Rollout.Key:
+		detail := fmt.Sprintf("supervisor %q has no rollout in progress", rec.Name)
+		if rec.starting() {
+			detail += "; it is starting, and `supnode sup stop` aborts that"
+		}
+		return refused(&sup.Problem{Code: sup.CodeNotRunning, Supervisor: rec.Name, Detail: detail})
+	case s.held:
+		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
+	default:
+		s.cancelTree(sv, p)
+	}
+	return done(c.Supervisor, "")
+}
+
+func rolloutCancelled(n sup.Name, why string) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeRolloutCancelled, Supervisor: n, Detail: fmt.Sprintf("the rollout of %s was cancelled%s", n, why)}
+}
+
+// cancelTree cancels the rollout that sv takes part in, at every level.
+func (s *State) cancelTree(sv *supervisor, p *sup.Problem) {
+	for parent := sv; parent != nil; parent, _ = s.rolloutParent(sv) {
+		sv = parent
+	}
+	levels := []*supervisor{sv}
+	for i := 0; i < len(levels); i++ {
+		sv := levels[i]
+		s.editRollout(sv).Cancelled = true
+		for c := range sv.children.all() {
+			switch {
+			case c.inStep(StepNested):
+				levels = append(levels, s.subtree(c))
+			case c.inStep(StepActive) && c.Phase == Running && c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob() &&
+				s.awaitedSibling(sv, c) == nil: // ready, but not yet available
+				c = s.editChild(sv, c)
+				s.startsByChange(sv, c)
+				c.Swap = c.Step.Previous
+			}
+		}
+	}
+	s.failRollout(sv, p)
+	for _, sv := range levels {
+		for _, c := range slices.Collect(sv.children.all()) {
+			switch {
+			case c.Part != PartStarts, c.Why == WhyTerminate, c.Why == WhyHalt:
+			case c.Phase == Unplaced:
+				s.restoreChild(sv, c, c.Swap, p)
+			case c.Phase == Stopping || !c.Spec.IsJob():
+				s.stopSlot(sv, c, WhyChange)
+			}
+		}
+	}
+}

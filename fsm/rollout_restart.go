@@ -1,0 +1,89 @@
+package fsm
+
+import (
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// RollingRestart restarts a supervisor's children in turns, with their current specs.
+type RollingRestart struct {
+	Supervisor sup.Name `cbor:"1,keyasint"`
+	// Set limits the restart to one replica set.
+	Set sup.ChildID `cbor:"2,keyasint,omitempty"`
+	// Healthy raises every child's min_healthy_time for this restart.
+	Healthy sup.Duration `cbor:"3,keyasint,omitempty"`
+}
+
+func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
+
+func (s *State) beginRestart(sv *supervisor, key string, ask *RollingRestart) Result {
+	if ask.Set != "" && sv.replicas.members[ask.Set] == nil {
+		return refused(&sup.Problem{
+			Code: sup.CodeChildNotFound, Supervisor: ask.Supervisor, Child: ask.Set,
+			Detail: fmt.Sprintf("supervisor %q has no replica set %q", ask.Supervisor, ask.Set),
+		})
+	}
+	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Healthy: ask.Healthy, Stepping: true, Key: key}
+	for c := range sv.children.all() {
+		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && s.restartable(c) {
+			s.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
+			r.Total += s.countRestartable(c)
+		}
+	}
+	s.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: keys(key)}
+	s.beginRollout(sv, r)
+	return Result{Status: Pending}
+}
+
+// restartable reports whether a rolling restart includes a child (S53).
+func (s *State) restartable(c *Child) bool {
+	return c.Started() && !c.isDown() && !s.lacksNode(c) && c.Why != WhyTerminate && c.Why != WhyHalt && !c.Spec.IsJob()
+}
+
+func (s *State) countRestartable(c *Child) (n int) {
+	if !s.canRollInside(c) {
+		return 1
+	}
+	for c := range s.subtree(c).children.all() {
+		if s.restartable(c) {
+			n += s.countRestartable(c)
+		}
+	}
+	return n
+}
+
+func (s *State) skipRestart(sv *supervisor, c *Child) {
+	s.editChild(sv, c).Step = nil
+	for ; sv != nil; sv, _ = s.rolloutParent(sv) {
+		s.editRollout(sv).Skipped++
+	}
+}
+
+// restartInTurn restarts the editable child c without delay.
+func (s *State) restartInTurn(sv *supervisor, c *Child) {
+	if c.Crashes, c.NotBefore = 0, 0; c.Phase != Unplaced {
+		s.stopSlot(sv, c, WhyRestart)
+	}
+}
+
+// finishRestart ends a rolling restart whose steps are over.
+func (s *State) finishRestart(sv *supervisor) {
+	op, r := *sv.record.Op, sv.record.Rollout
+	o := Outcome{Supervisor: sv.record.Name}
+	if p := op.Problem; p != nil {
+		o.Child, o.Problem = p.Child, explained(p, fmt.Sprintf("; the restart stopped after %d of %d children, and the others were left as they are", r.Done, r.Total))
+	}
+	s.finishRollout(sv, op.Problem)
+	o.Rollout = sv.record.Rollout
+	for _, key := range op.Waiters {
+		s.complete(key, &o)
+	}
+	if sv.record.Spec.Strategy.InOrder() { // a group restart may be in progress
+		op.Kind, op.Waiters, op.Problem = OpGroup, nil, nil
+		s.edit(sv).Op = &op
+		return
+	}
+	s.edit(sv).Op = nil
+	s.runQueue(sv)
+}

@@ -1,0 +1,202 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A rollout continues inside a running sub-supervisor as an operation of that supervisor (S56).
+// The parent waits for it, but never the other way round: stopping the subtree ends both.
+
+// subtree returns the supervisor that the child c is.
+func (s *State) subtree(c *Child) *supervisor {
+	return s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+}
+
+// rolloutParent returns the parent whose rollout continues in sv, and sv's record there.
+func (s *State) rolloutParent(sv *supervisor) (*supervisor, *Child) {
+	if parent, c := s.parent(sv.record.Name); c != nil && c.inStep(StepNested) {
+		return parent, c
+	}
+	return nil, nil
+}
+
+// canRollInside reports whether c is a running sub-supervisor. A group that is blocked by a failing
+// child does not qualify: it might never get to the rollout, so it is replaced as a whole.
+func (s *State) canRollInside(c *Child) bool {
+	if !c.IsSupervisor() || c.Phase != Running || s.subtree(c).record.stopping() {
+		return false
+	}
+	if sub := s.subtree(c); sub.underway() {
+		for c := range sub.children.all() {
+			if c.NotBefore != 0 || s.lacksNode(c) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// subtreesToRoll returns the new specs of the sub-supervisors that an apply updates from within.
+func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Change) map[sup.ChildID]*sup.ChildSpec {
+	if s.version < 3 || sv.subs == 0 {
+		return nil
+	}
+	inside, affected := map[sup.ChildID]bool{}, 0
+	for _, ch := range changes {
+		if ch.Child != "" && ch.Action != sup.ChangeSet {
+			affected++
+			inside[ch.Child] = slices.Equal(ch.Fields, []string{"supervisor"})
+		}
+	}
+	if next.Strategy.InOrder() && (affected > 1 || s.stuck(sv) != nil) {
+		return nil
+	}
+	subtrees := map[sup.ChildID]*sup.ChildSpec{}
+	for i := range next.Children {
+		spec := &next.Children[i]
+		if c := sv.children.get(spec.ID); inside[spec.ID] && s.canRollInside(c) && c.Spec.Supervisor.Strategy == spec.Supervisor.Strategy {
+			subtrees[spec.ID] = spec
+		}
+	}
+	return subtrees
+}
+
+// subManifest returns the manifest to apply to the sub-supervisor spec of the manifest parent.
+func subManifest(of sup.Name, parent *sup.Spec, spec *sup.ChildSpec) *sup.Spec {
+	m := *spec.Supervisor
+	m.Name, m.Selector = of.Sub(spec.ID), cmp.Or(m.Selector, parent.Selector, sup.LocalFirst)
+	return &m
+}
+
+// withSubtreeChanges replaces the restart of each subtree by the changes inside it, as ID/CHILD.
+func (s *State) withSubtreeChanges(sv *supervisor, next *sup.Spec, changes []sup.Change, subtrees map[sup.ChildID]*sup.ChildSpec) []sup.Change {
+	if len(subtrees) == 0 {
+		return changes
+	}
+	var all []sup.Change
+	for _, ch := range changes {
+		spec := subtrees[ch.Child]
+		if spec == nil || ch.Action != sup.ChangeRestart {
+			all = append(all, ch)
+			continue
+		}
+		ch.Action = sup.ChangeSet
+		all = append(all, ch)
+		m := subManifest(sv.record.Name, next, spec)
+		sub := s.supervisors.get(m.Name)
+		inner, _ := s.changes(sub, m) // a refusal fails the subtree's turn
+		for _, in := range s.withSubtreeChanges(sub, m, inner, s.subtreesToRoll(sub, m, inner)) {
+			if in.Child != "" {
+				in.Child = "/" + in.Child
+			}
+			in.Child = ch.Child + in.Child
+			all = append(all, in)
+		}
+	}
+	return all
+}
+
+// partialSubtrees lists the sub-supervisors whose stored spec matches next although an unfinished
+// or failed rollout has left their children otherwise.
+func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.Change) {
+	for i := 0; i < len(next.Children) && sv.subs > 0; i++ {
+		spec := &next.Children[i]
+		c := sv.children.get(spec.ID)
+		if c == nil || !c.IsSupervisor() || c.Phase != Running ||
+			!s.subtree(c).record.Partial || len(c.Spec.RestartFields(*spec)) > 0 {
+			continue
+		}
+		if inner, _ := s.changes(s.subtree(c), subManifest(sv.record.Name, next, spec)); len(inner) > 0 {
+			changes = append(changes, sup.Change{Action: sup.ChangeRestart, Child: spec.ID, Fields: []string{"supervisor"}})
+		}
+	}
+	return changes
+}
+
+// beginSubtree continues the rollout inside c, unless c is busy with another operation.
+func (s *State) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
+	sub := s.subtree(c)
+	if sub.record.Op != nil || sub.underway() {
+		return false
+	}
+	c = s.setTurn(sv, c, t)
+	s.setStepState(sv, c, StepNested)
+	s.editRollout(sv).Subtrees++
+	if sv.record.restarting() {
+		s.beginRestart(sub, "", &RollingRestart{Healthy: sv.record.Rollout.Healthy})
+		return true
+	}
+	s.edit(sub).Partial = true
+	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
+	if res := s.change(sub, "", &ApplyManifest{Spec: *m}); res.Status != Pending {
+		s.finishSubtree(sub, res.Problem)
+	}
+	return true
+}
+
+// finishSubtree reports the end of a nested rollout to the parent, and updates the spec from which
+// the parent would restart the subtree.
+func (s *State) finishSubtree(sub *supervisor, p *sup.Problem) {
+	sv, c := s.rolloutParent(sub)
+	if sv == nil {
+		return
+	}
+	switch target := c.Step.Subtree; {
+	case target == nil:
+	case p == nil:
+		s.edit(sub).Partial = false
+		c = s.storeSpec(sv, c, target)
+	default:
+		spec := *c.Spec
+		spec.Supervisor = sub.partialManifest(spec.Supervisor, target.Supervisor)
+		c = s.storeSpec(sv, c, &spec)
+	}
+	s.setTurn(sv, c, nil).Step = nil
+	s.editRollout(sv).Subtrees--
+	if p != nil {
+		s.failRollout(sv, p)
+	}
+}
+
+// partialManifest describes sv after a failed rollout from old to target: completed replacements
+// stay, and unfinished ones count as not begun.
+func (sv *supervisor) partialManifest(old, target *sup.Spec) *sup.Spec {
+	lists := map[sup.ChildID]int{}
+	for _, spec := range slices.Concat(old.Children, target.Children) {
+		lists[spec.ID]++
+	}
+	current := map[sup.ChildID]*sup.ChildSpec{}
+	for c := range sv.children.all() {
+		if c.Part != PartStarts {
+			current[c.Key.Child] = c.Spec
+		} else if c.Swap != nil {
+			current[c.Swap.Old.ID] = c.Swap.Old
+		}
+	}
+	if r := sv.record.Rollout; r != nil && r.Adopted {
+		old, target = target, old
+	}
+	m := *old
+	m.Children = nil
+	for _, spec := range slices.Concat(old.Children, target.Children) {
+		if now := current[spec.ID]; now != nil {
+			m.Children = append(m.Children, *now)
+		} else if lists[spec.ID] == 2 { // it has exited or was terminated, and returns with the subtree
+			m.Children = append(m.Children, spec)
+		}
+		delete(current, spec.ID)
+		delete(lists, spec.ID)
+	}
+	return &m
+}
+
+func subtreeInterrupted(k sup.Key) *sup.Problem {
+	return &sup.Problem{
+		Code: sup.CodeSupervisorStopped, Supervisor: k.Supervisor, Child: k.Child,
+		Detail: fmt.Sprintf("sub-supervisor %s stopped or began to fail before it could be updated", k),
+	}
+}

@@ -1,0 +1,236 @@
+package fsm
+
+import (
+	"cmp"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// rolloutScan is one pass over the steps of a rollout.
+type rolloutScan struct {
+	dependencies
+	queued     []*Child
+	active     int                    // turns of the rollout, except suspended ones
+	suspended  int                    // turns of disconnected children
+	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
+	added      []*sup.ChildSpec       // new dependencies that have not been started
+}
+
+// advanceRollout begins the turns that the limits and dependencies allow now.
+func (s *State) advanceRollout(sv *supervisor) {
+	r := s.scanRollout(sv)
+	if len(r.queued)+len(r.added)+r.active+r.suspended == 0 {
+		s.editRollout(sv).Stepping = false
+		return
+	}
+	ready, added, p := r.passGates()
+	if p != nil {
+		s.failRollout(sv, p)
+		return
+	}
+	for _, spec := range added {
+		c := s.addChild(sv, *spec)
+		s.startsByChange(sv, c)
+		s.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
+	}
+	for _, class := range ready {
+		for _, c := range class {
+			if sv.record.hasSteps() && r.mayBegin(c) && s.beginTurn(sv, c) {
+				r.active++
+			}
+		}
+	}
+}
+
+func (s *State) scanRollout(sv *supervisor) *rolloutScan {
+	r := &rolloutScan{dependencies: s.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
+	needed, heirs := map[sup.ChildID]bool{}, map[sup.ChildID]bool{}
+	var next []sup.ChildSpec
+	if sv.singly() {
+		next = sv.record.Op.Next.Children
+	}
+	for i := range next {
+		for _, id := range next[i].After {
+			needed[id] = true
+		}
+	}
+	gated := len(needed)+sv.replicas.dependents > 0
+	for c := range sv.children.all() {
+		spec := c.Spec
+		switch {
+		case c.Step == nil || c.inStep(StepDone):
+			continue
+		case c.inStep(StepQueued):
+			if r.queued = append(r.queued, c); gated {
+				spec, heirs[c.Step.Heir] = s.stepTarget(sv, c), true
+			}
+		case c.Turn.Suspended:
+			r.suspended++
+		default:
+			r.active++
+		}
+		if gated && c.Why == WhyChange && c.Part == PartStarts {
+			spec, heirs[c.Step.Heir] = s.stepTarget(sv, c), true
+		}
+		if gated && spec != nil && r.unfinished[spec.ManifestID()] == 0 {
+			r.unfinished[spec.ManifestID()] = c.Order
+		}
+	}
+	for i := range next {
+		spec := &next[i]
+		if !needed[spec.ManifestID()] || heirs[spec.ID] {
+			continue
+		}
+		if c := sv.children.get(spec.ID); c == nil || c.Part == PartGone {
+			r.added, r.unfinished[spec.ManifestID()] = append(r.added, spec), sv.record.NextOrder+1
+		}
+	}
+	return r
+}
+
+// The order in which queued children get turns (S53).
+const (
+	classFailing = iota
+	classRunning
+	classDisconnected
+	turnClasses
+)
+
+// passGates returns the queued children and new dependencies whose own dependencies are finished
+// and available, or a problem if one of those has failed.
+func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.ChildSpec, p *sup.Problem) {
+	open := func(spec *sup.ChildSpec, order uint64) bool {
+		ok := true
+		for _, id := range spec.After {
+			// A restart waits only for earlier children, since stored specs may form a cycle.
+			if first := r.unfinished[id]; first != 0 {
+				ok = ok && first >= order && r.sv.record.restarting()
+			} else if dep := r.get(id); dep.state != depReady {
+				if ok = false; dep.state == depFailed && p == nil {
+					p = r.problem(spec.ID, dep.child)
+				}
+			}
+		}
+		return ok
+	}
+	for _, spec := range r.added {
+		if open(spec, 0) && r.sv.children.get(spec.ID) == nil {
+			added = append(added, spec)
+		}
+	}
+	waiting := map[sup.ChildID]bool{} // a set that waits does not scale down either
+	for _, c := range r.queued {
+		next := c.Spec
+		if !r.sv.record.simple() { // templates have no dependencies, and making their specs is costly
+			next = r.s.stepTarget(r.sv, c)
+		}
+		switch {
+		case next == nil && waiting[c.Spec.ManifestID()], next != nil && !open(next, c.Order):
+			waiting[c.Spec.ManifestID()] = true
+		case r.s.unreachable(c):
+			ready[classDisconnected] = append(ready[classDisconnected], c)
+		case c.Phase == Running:
+			ready[classRunning] = append(ready[classRunning], c)
+		default:
+			ready[classFailing] = append(ready[classFailing], c)
+		}
+	}
+	return ready, added, p
+}
+
+// mayBegin applies the limits of S49 and S51 to S53 to a queued child.
+func (r *rolloutScan) mayBegin(c *Child) bool {
+	s, sv := r.s, r.sv
+	if sv.record.Spec.Strategy.InOrder() {
+		return r.active+r.suspended+sv.busy()+sv.dues == 0 && sv.record.Op.Down == 0
+	}
+	switch {
+	case c.Phase == Placed && c.Spec.IsJob(): // jobs are allowed to finish
+		return false
+	case s.unreachable(c):
+		return r.active+r.suspended == 0 && !s.isLost(c)
+	case c.isDown(), c.Phase != Running && (c.Step.Urgent || c.Turn != nil):
+		return true
+	case r.active >= max(sv.together(), c.Step.Update.Parallel(0)):
+		return false
+	case c.Spec.ReplicaOf == "":
+		return true
+	}
+	return sv.freeTurns(c) > 0 && (s.scalesDown(sv, c) || s.awaitedSibling(sv, c) == nil)
+}
+
+// scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
+func (s *State) scalesDown(sv *supervisor, c *Child) bool {
+	return sv.singly() && sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(c.Spec.ReplicaOf+".1") != nil)
+}
+
+// stepTarget returns the spec that is to run in the place of a child, or nil if it is removed.
+func (s *State) stepTarget(sv *supervisor, c *Child) *sup.ChildSpec {
+	switch {
+	case sv.record.restarting():
+		return c.Spec
+	case c.Step.Subtree != nil:
+		return c.Step.Subtree
+	case sv.record.simple():
+		return s.successor(sv, c)
+	}
+	return sv.named(cmp.Or(c.Step.Heir, c.Key.Child))
+}
+
+// beginTurn begins to replace a queued child and reports whether it now holds a turn.
+func (s *State) beginTurn(sv *supervisor, c *Child) bool {
+	restart, next := sv.record.restarting(), s.stepTarget(sv, c)
+	if restart && !s.restartable(c) {
+		s.skipRestart(sv, c)
+		return false
+	}
+	t := &Turn{Set: c.Spec.ReplicaOf, Healthy: max(c.Step.Update.Healthy(), sv.record.Rollout.Healthy), Node: c.Node}
+	switch {
+	case (restart || c.Step.Subtree != nil) && s.canRollInside(c):
+		return s.beginSubtree(sv, c, t)
+	case !restart && !sv.singly():
+		s.failRollout(sv, subtreeInterrupted(c.Key))
+		return false
+	case next != nil && s.available(c, 0):
+		if p := s.checkPlaceable(sv, c, next, "with its new spec"); p != nil {
+			switch t.InPlace = s.fitsInPlace(c, next); {
+			case t.InPlace:
+			case c.Spec.ReplicaOf != "" && s.Node(c.Node).Leaving(): // it is about to be pending
+				return false
+			case restart:
+				s.skipRestart(sv, c)
+				return false
+			default:
+				s.failRollout(sv, p)
+				return false
+			}
+		}
+	}
+	c = s.setTurn(sv, c, t)
+	s.setMoveTarget(c, "")
+	step := s.setStepState(sv, c, StepActive)
+	if restart {
+		s.restartInTurn(sv, c)
+		return true
+	}
+	c.Swap = s.swap(c)
+	c.Swap.Heir, step.Previous = step.Heir, c.Swap
+	s.replaceInTurn(sv, s.cancelStart(sv, c))
+	return true
+}
+
+// fitsInPlace reports whether a replica that max_per_node keeps on a drained node can be replaced
+// there. Otherwise a service with one replica per host could not be updated during a drain.
+func (s *State) fitsInPlace(c *Child, next *sup.ChildSpec) bool {
+	if c.Node == "" || next.ReplicaOf == "" || next.MaxPerNode == 0 || s.Node(c.Node).Leaving() {
+		return false
+	}
+	n, successor := *s.Node(c.Node), *c
+	n.Status, successor.Spec = MemberUp, next
+	return s.Ineligible(&successor, &n) == ""
+}
+
+// inheritTurn passes the turn and step of a removed child to the child that takes its place.
+func (s *State) inheritTurn(sv *supervisor, heir, from *Child) {
+	s.setTurn(sv, heir, from.Turn).Step = from.Step
+}
