@@ -26,7 +26,7 @@ func TestAParameterWithoutAValueIsRefused(t *testing.T) {
 			body = `{"name": "pool"}`
 		}
 		w := f.ask(c.method, c.path, body)
-		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), c.name+" has no value; write "+c.name+"=VALUE or leave it out") {
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), c.name+" has no value; use "+c.name+"=VALUE or omit it") {
 			t.Errorf("%s %s: %d %s", c.method, c.path, w.Code, w.Body)
 		}
 	}

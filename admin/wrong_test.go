@@ -19,12 +19,11 @@ func TestAllMistakesOfAManifestAreToldTogether(t *testing.T) {
 	}{
 		{"/v1/supervisors", `{"name": "pool", "strategy": "one", "restart_intensity": {"max_restarts": "3", "exceeded": "wait"}, "children": [
 			{"id": "a", "behavior": "exec", "command": "/bin/true"}, {"id": "b", "behavior": "exec", "args": "x"}, {"id": "c/", "behavior": "exec", "args": [{"command": "x", "dir": "y"}]}]}`, []sup.FieldError{
-			{Location: "children[0].args", Message: `exec needs an argument that describes the command; for example: [{"command": "/bin/sleep", "args": ["60"]}]`},
-			{Location: "children[0].command", Message: `unknown field "command"; it belongs in a child's args: [{command: …}]`},
-			{Location: "children[1].args", Message: "expected array: write [{command: /bin/sleep, args: [60]}]"},
+			{Location: "children[0].command", Message: "command cannot be combined with behavior; omit behavior and write command, args and the other command fields on the child"},
+			{Location: "children[1].args", Message: "expected array, such as [--port, 8080]"},
 			{Location: "children[2].args[0].dir", Message: `"y" is a relative path; use an absolute path`},
 			{Location: "children[2].id", Message: `"c/" is not a child id; use 1 to 128 letters, digits, _, - or ., not beginning with a dot`},
-			{Location: "restart_intensity.max_restarts", Message: "expected integer: write a whole number, as 3"},
+			{Location: "restart_intensity.max_restarts", Message: "expected integer, such as 3"},
 			{Location: "strategy", Message: `expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"`},
 		}},
 		{"/v1/supervisors", `{"name": "pool", "strategy": "one-for-one", "children": [{"id": 7, "behavior": "exec", "restart": "always",
@@ -38,7 +37,7 @@ func TestAllMistakesOfAManifestAreToldTogether(t *testing.T) {
 		}},
 		{"/v1/supervisors/pool/children", `{"id": "a/", "behavior": "exec", "args": [{"command": "/bin/true"}], "user": "app"}`, []sup.FieldError{
 			{Location: "id", Message: `"a/" is not a child id; use 1 to 128 letters, digits, _, - or ., not beginning with a dot`},
-			{Location: "user", Message: `unknown field "user"; it belongs in a child's args: [{user: …}]`},
+			{Location: "user", Message: "user cannot be combined with behavior; omit behavior and write command, args and the other command fields on the child"},
 		}},
 	} {
 		var p sup.Problem

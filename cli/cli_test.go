@@ -43,7 +43,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // run runs a command line as a shell would split it at spaces ('…' kept together).
 func run(t *testing.T, line, stdin string) (status int, stdout, stderr string) {
 	t.Helper()
-	var args []string
+	args := []string{} // with nil, cobra would read os.Args
 	for _, m := range regexp.MustCompile(`'([^']*)'|(\S+)`).FindAllStringSubmatch(line, -1) {
 		args = append(args, m[1]+m[2])
 	}
@@ -160,10 +160,10 @@ func TestConfigCheckStartsNothing(t *testing.T) {
 	}
 	const good = "node: {name: n1, data_dir: ./data}\ncluster:\n  servers: [{name: n1, addr: 127.0.0.1:7101}]\n"
 	write(good)
-	open := file + ": warning: admin.listen 127.0.0.1:8101 without tokens: every local user can control this cluster, and run what exec allows as supnode's user: " +
-		"give admin.tokens_file, or admin.socket and admin.listen: off\n"
+	open := file + ": warning: admin.listen 127.0.0.1:8101 has no tokens: any local user can control this cluster and run allowed commands as supnode's user; " +
+		"set admin.tokens_file, or use admin.socket with admin.listen: off\n"
 	status, out, errs := run(t, "config check "+file, "")
-	want := file + " is right: node n1, server 1 of 1; data in " + dir + "/data, node port 127.0.0.1:7101, admin http://127.0.0.1:8101\n"
+	want := file + " is valid: node n1, server 1 of 1; data in " + dir + "/data, node port 127.0.0.1:7101, admin http://127.0.0.1:8101\n"
 	if status != 0 || out != want || errs != open {
 		t.Errorf("%d\n%s\n%s%s", status, want, out, errs)
 	}
@@ -213,7 +213,7 @@ func TestFollowingGoesOnUntilInterrupted(t *testing.T) {
 	var errs bytes.Buffer
 	status := Run(ctx, []string{"events", "--follow", "--since", "7", "--addr", s.URL}, IO{In: strings.NewReader(""), Out: out, Err: &errs})
 	want := "2026-01-02\n03:04:05.000  node_joined            n1\n03:04:06.000  node_left              n1\n"
-	if status != 0 || out.String() != want || strings.ReplaceAll(errs.String(), s.URL, "NODE") != "supnode: connection to NODE lost: event stream ended; trying again\n" {
+	if status != 0 || out.String() != want || strings.ReplaceAll(errs.String(), s.URL, "NODE") != "supnode: connection to NODE lost: event stream ended; retrying\n" {
 		t.Errorf("%d\n%s%s", status, out, &errs)
 	}
 	if diff := cmp.Diff([]string{"7", "8", "8"}, resumed); diff != "" {
@@ -246,7 +246,7 @@ func TestEventsOfAnotherHistory(t *testing.T) {
 	s := httptest.NewServer(c)
 	defer s.Close()
 	status, out, errs := run(t, "events --since 900 --addr "+s.URL, "")
-	if status != 0 || !strings.Contains(out, "node_joined") || !strings.Contains(errs, "event 900 is of another history; going on with event 3\n") {
+	if status != 0 || !strings.Contains(out, "node_joined") || !strings.Contains(errs, "event 900 is of another history; continuing from event 3\n") {
 		t.Errorf("%d %q %q", status, out, errs)
 	}
 }

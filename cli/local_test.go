@@ -26,13 +26,13 @@ func TestTLSInitMakesWhatAConfigNames(t *testing.T) {
 	}{
 		{"tls init --dir " + dir + " n1", "n1", 1}, // nothing is overwritten
 		{"tls init --dir " + dir + " n4 N_4", `"N_4" is not a node name`, 2},
-		{"tls init --dir " + dir + " n4 ca", "the CA's own files", 2},
+		{"tls init --dir " + dir + " n4 ca", "reserved for the CA", 2},
 	} {
 		if status, _, errs := run(t, c.line, ""); status != c.status || !strings.Contains(errs, c.want) {
 			t.Errorf("%s: status %d, %q", c.line, status, errs)
 		}
 	}
-	if status, _, errs := run(t, "tls init", ""); status != 2 || !strings.Contains(errs, "name the nodes") {
+	if status, _, errs := run(t, "tls init", ""); status != 2 || !strings.Contains(errs, "NODE is missing") {
 		t.Errorf("status %d, %q", status, errs)
 	}
 }

@@ -65,7 +65,7 @@ func TestLogsOfNothing(t *testing.T) {
 		"children logs":                                 "SUP",
 		"children logs pool a -f --addr " + down.URL:    "can't be reached",
 		"children logs pool a --addr " + down.URL:       "can't be reached",
-		"children logs pool a --follow --lines nothing": "--lines nothing: write a whole number",
+		"children logs pool a --follow --lines nothing": "--lines nothing: expected an integer",
 	} {
 		if status, out, err := run(t, line, ""); status == 0 || out != "" || !strings.Contains(err, want) {
 			t.Errorf("%s: %d %q %q", line, status, out, err)

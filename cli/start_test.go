@@ -106,7 +106,7 @@ func TestANodeRunsUntilItIsTold(t *testing.T) {
 				DataDir  string `json:"data_dir"`
 			}
 			line, _, _ := strings.Cut(s.Said(), "\n")
-			if err := json.Unmarshal([]byte(line), &first); err != nil || first.Message != "starting n1" || first.Admin != "http://"+s.admin ||
+			if err := json.Unmarshal([]byte(line), &first); err != nil || first.Message != "starting node" || first.Admin != "http://"+s.admin ||
 				first.DataDir != filepath.Join(s.dir, "data") || first.NodePort == "" {
 				t.Errorf("the first line is %s (%v)", line, err)
 			}
@@ -179,7 +179,7 @@ func TestASIGHUPIsALeaveOnlyWhenTheTerminalIsGone(t *testing.T) {
 			s := startServer(t, "", how)
 			s.Ready(s.admin)
 			s.Signal(syscall.SIGHUP)
-			s.Says("SIGHUP: reading certificates, tokens and the log level again")
+			s.Says("SIGHUP: reloading certificates, tokens and log level")
 			want := "signal=hangup"
 			if what == "a terminal" {
 				if err := hangUp(); err != nil {

@@ -69,13 +69,13 @@ func TestAFileThatIsNoListOfTokensIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	status, out, errs := run(t, "token new --role viewer --file "+file, "")
-	if status == 0 || out != "" || !strings.Contains(errs, "would not be a list of tokens") {
+	if status == 0 || out != "" || !strings.Contains(errs, "add the entry manually") {
 		t.Errorf("%d %q %q", status, out, errs)
 	}
 	if after, _ := os.ReadFile(file); string(after) != text {
 		t.Errorf("%s", after)
 	}
-	if status, _, errs := run(t, "token new --role root", ""); status != 2 || !strings.Contains(errs, "write viewer, operator or admin") {
+	if status, _, errs := run(t, "token new --role root", ""); status != 2 || !strings.Contains(errs, "expected viewer, operator or admin") {
 		t.Errorf("%d %s", status, errs)
 	}
 }

@@ -12,7 +12,7 @@ type duration time.Duration
 func (d *duration) UnmarshalText(b []byte) error {
 	v, err := time.ParseDuration(string(b))
 	if err != nil {
-		return fmt.Errorf(`%q is not a valid duration, such as "500ms", "3s" or "1m30s"`, b)
+		return fmt.Errorf(`%q is not a duration; use a value such as "500ms", "3s" or "1m30s"`, b)
 	}
 	if v <= 0 {
 		return fmt.Errorf("%q must be a positive duration, such as \"500ms\" or \"3s\"", b)

@@ -23,12 +23,12 @@ func TestWhoIsLetIn(t *testing.T) {
 		name, old, new string
 		wrong, warned  string
 	}{
-		{"a plain node port beside tokens", admin, "  tokens_file: " + tokens, "", "every local user can act as a node"},
-		{"a socket alone", admin, "  listen: off\n  socket: a.sock", "", "every local user can act as a node"},
-		{"nothing at all", admin, "  listen: off", "nobody could ask this node", ""},
-		{"a socket for everybody", admin, "  listen: off\n  socket: a.sock\n  socket_mode: \"0666\"", "", "admin.socket_mode 0666: every local user"},
-		{"a mode that is none", admin, "  socket: a.sock\n  socket_mode: \"rw\"", "is not a mode", ""},
-		{"a path that is too long", admin, "  socket: " + strings.Repeat("x", 120), "at most 107 bytes", ""},
+		{"a plain node port beside tokens", admin, "  tokens_file: " + tokens, "", "any local user can act as a node"},
+		{"a socket alone", admin, "  listen: off\n  socket: a.sock", "", "any local user can act as a node"},
+		{"nothing at all", admin, "  listen: off", "admin.socket is required", ""},
+		{"a socket for everybody", admin, "  listen: off\n  socket: a.sock\n  socket_mode: \"0666\"", "", "admin.socket_mode 0666: any local user"},
+		{"a mode that is none", admin, "  socket: a.sock\n  socket_mode: \"rw\"", "invalid mode", ""},
+		{"a path that is too long", admin, "  socket: " + strings.Repeat("x", 120), "the limit is 107 bytes", ""},
 		{"commands that others may change", "/opt/**", open + "/*", "", open + " is writable by everybody"},
 		{"one command and any environment", "/opt/**", "/opt/worker", "", "exec.allow without exec.deny_env"},
 		{"a variable that is none", "  isolation: group\n", "  deny_env: [\"A=b\"]\n", "is not the name of a variable", ""},
@@ -48,7 +48,7 @@ func TestWhoIsLetIn(t *testing.T) {
 	// Off loopback a plain node port makes tokens worthless.
 	src := strings.NewReplacer("127.0.0.1:7101", "10.0.0.1:7101", "127.0.0.1:7102", "10.0.0.2:7102", "127.0.0.1:7103", "10.0.0.3:7103",
 		admin, "  tokens_file: "+tokens).Replace(strings.Replace(good, "  insecure: false", "  insecure: true", 1))
-	if _, err := parse("n1.yaml", []byte(src), "/"); err == nil || !strings.Contains(err.Error(), "needs none of the tokens") {
+	if _, err := parse("n1.yaml", []byte(src), "/"); err == nil || !strings.Contains(err.Error(), "bypasses admin.tokens_file") {
 		t.Errorf("%v", err)
 	}
 }

@@ -148,7 +148,7 @@ func checkAddr(addr string, mayBeWildcard bool) string {
 		return fmt.Sprintf("%q has no port between 1 and 65535", addr)
 	}
 	if !mayBeWildcard && wildcard(net.JoinHostPort(host, port)) {
-		return fmt.Sprintf("other nodes cannot dial %q; use the host's address, such as 10.0.0.1:%s", addr, port)
+		return fmt.Sprintf("%q cannot be dialed by other nodes; use the host's address, such as 10.0.0.1:%s", addr, port)
 	}
 	return ""
 }

@@ -75,7 +75,7 @@ func TestAWholeFile(t *testing.T) {
 	if diff := cmp.Diff(Log{Level: "warn", JSON: true}, c.Log); diff != "" {
 		t.Error(diff)
 	}
-	if len(c.Warnings) != 1 || !strings.HasPrefix(c.Warnings[0], "admin.listen 127.0.0.1:8101 without tokens: every local user") {
+	if len(c.Warnings) != 1 || !strings.HasPrefix(c.Warnings[0], "admin.listen 127.0.0.1:8101 has no tokens: any local user") {
 		t.Errorf("warnings: %q", c.Warnings)
 	}
 }
@@ -152,7 +152,7 @@ func TestWhatIsDangerousIsWarnedOf(t *testing.T) {
 
 func TestAManifestIsNoConfigFile(t *testing.T) {
 	_, err := parse("pool.yaml", []byte("name: pool\nchildren: [{id: w1}]\n"), "/")
-	if err == nil || !strings.Contains(err.Error(), "it is for supnode apply pool.yaml") {
+	if err == nil || !strings.Contains(err.Error(), "use it with supnode apply pool.yaml") {
 		t.Error(err)
 	}
 }
@@ -208,7 +208,7 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 		{"log size in words", "max_size: 1MiB", "max_size: large", `n1.yaml:26:20: "large" is not a size; use a value such as "64MiB" or "1GiB"`},
 		{"log files", "max_files: 5", "max_files: 1001", `n1.yaml:26:37: exec.logs.max_files: 1001 is not between 1 and 1000`},
 		{"isolation", "isolation: group", "isolation: vm", `n1.yaml:24:14: exec.isolation: "vm" is not one of group, pid_namespace`},
-		{"relative glob", "/opt/**", "opt/**", `n1.yaml:25:23: "opt/**" can't match: commands are matched by their resolved absolute path; begin with /`},
+		{"relative glob", "/opt/**", "opt/**", `n1.yaml:25:23: "opt/**" must start with /: commands are matched by their resolved absolute path`},
 		{"bad glob", "/opt/**", "'/opt/['", `n1.yaml:25:23: "/opt/[" is not a glob: syntax error in pattern; * stands for anything within one element, ** across elements`},
 		{"log level", "level: warn", "level: loud", `n1.yaml:27:14: "loud" is not a log level: use one of trace, debug, info, warn, error`},
 		{"log format", "format: json", "format: xml", `n1.yaml:27:28: "xml" is not a log format: use text or json`},
@@ -285,7 +285,7 @@ supervisors:
 		`n1.yaml:12:3: unknown key "listn" in rpc; did you mean "listen"?`,
 		`n1.yaml:13:17: admin.listen 10.0.0.1:8101 is not a loopback address and has no authentication: listen on 127.0.0.1, set admin.tokens_file, or set admin.insecure: true on an isolated test network`,
 		`n1.yaml:14:19: exec.isolation: "vm" is not one of group, pid_namespace`,
-		`n1.yaml:14:31: "bin/*" can't match: commands are matched by their resolved absolute path; begin with /`,
+		`n1.yaml:14:31: "bin/*" must start with /: commands are matched by their resolved absolute path`,
 		`n1.yaml:15:14: "loud" is not a log level: use one of trace, debug, info, warn, error`,
 		`n1.yaml:15:28: "xml" is not a log format: use text or json`,
 		`n1.yaml:18:15: supervisors[0].strategy: "best" is not a strategy; use one_for_one, one_for_all, rest_for_one or simple_one_for_one`,
