@@ -57,7 +57,7 @@ func TestABodyWithThousandsOfErrorsIsToldOfAHundred(t *testing.T) {
 	t.Parallel()
 	f := newFace(t)
 	w := f.ask(http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [1`+strings.Repeat(",1", 9999)+`]}`)
-	if got := strings.Count(w.Body.String(), `"location"`); got != 100 || !strings.Contains(w.Body.String(), "children[0]: expected object: write fields and their values, as {id: w1} (and at least 100 more)") {
+	if got := strings.Count(w.Body.String(), `"location"`); got != 100 || !strings.Contains(w.Body.String(), "children[0]: expected object, such as {id: w1} (and at least 100 more)") {
 		t.Errorf("%d errors are told: %d %.300s", got, w.Code, w.Body)
 	}
 }

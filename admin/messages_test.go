@@ -65,7 +65,7 @@ func TestActorsAreCalledThroughAnyNode(t *testing.T) {
 			{`{"type": "till.hang", "timeout": "50ms"}`, http.StatusGatewayTimeout, "call_timeout", "within 50ms"},
 			{`{"type": "till.none"}`, http.StatusBadRequest, "invalid_spec", `type: "till.none" to child shop/` + to},
 			{`{"type": "till.add", "value": "x"}`, http.StatusBadRequest, "invalid_spec", "a JSON string, expected Go type int"},
-			{`{"type": "till.fail", "value": "panic at noon"}`, http.StatusBadGateway, "call_failed", "panicked at till.fail: panic at noon"},
+			{`{"type": "till.fail", "value": "panic at noon"}`, http.StatusBadGateway, "call_failed", "panicked while handling till.fail: panic at noon"},
 		} {
 			if c.code == "call_failed" && strings.Contains(c.body, "panic") { // the one that hangs ends first
 				f.must(http.StatusOK, http.MethodPost, at+"/restart", "")

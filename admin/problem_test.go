@@ -48,7 +48,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 		sup.CodePayloadTooLarge:       {413, "bound"},
 		sup.CodeQuotaExceeded:         {409, "bound"},
 		sup.CodeEventsCompacted:       {410, "bound"},
-		sup.CodeNoLeader:              {503, ""},
+		sup.CodeNoLeader:              {503, "may_commit"},
 		sup.CodeOlderNodes:            {409, "reasons"},
 		sup.CodeConflict:              {409, "supervisor"},
 		sup.CodeNotRetained:           {404, "supervisor"},

@@ -177,6 +177,9 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 	if s.version >= 2 {
 		e.Exit = sup.BareExit(detail)
 	}
+	if s.version >= 3 {
+		e.Cause = exitCause(c, reason, detail)
+	}
 	s.emit(e)
 	s.recordRunTime(c)
 	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: s.wall}

@@ -207,6 +207,7 @@ type Event struct {
 	MaxRestarts      *int      `json:"max_restarts,omitempty" doc:"Restart limit, for restart_intensity_exceeded." cbor:"16,keyasint,omitempty"`
 	Within           *Duration `json:"within,omitempty" doc:"Restart window, for restart_intensity_exceeded." cbor:"17,keyasint,omitempty"`
 	Exit             string    `json:"exit,omitempty" doc:"Exit status or signal, such as exit status 78, for child_stopped." cbor:"19,keyasint,omitempty" since:"2"`
+	Cause            string    `json:"cause,omitempty" doc:"Why the child exited, for child_stopped, such as a failed probe or a move. Never contains program output." cbor:"160,keyasint,omitempty" since:"3"`
 	By               string    `json:"by,omitempty" doc:"Name of the token that made the request described in reason." cbor:"18,keyasint,omitempty" since:"2"`
 }
 

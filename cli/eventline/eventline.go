@@ -2,6 +2,7 @@
 package eventline
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -104,13 +105,13 @@ func About(e sup.Event) string {
 	case sup.EventChildStarted:
 		return run
 	case sup.EventChildStopped:
-		if e.Node == "" {
-			return fmt.Sprintf("%s: %s", child, e.Reason)
+		if e.Node != "" {
+			child += " on " + string(e.Node)
 		}
-		if e.Exit != "" {
-			return fmt.Sprintf("%s on %s: %s (%s)", child, e.Node, e.Reason, e.Exit)
+		if cause := cmp.Or(e.Cause, e.Exit); cause != "" && e.Reason != string(sup.ExitNodeDown) {
+			return fmt.Sprintf("%s: %s (%s)", child, e.Reason, cause)
 		}
-		return fmt.Sprintf("%s on %s: %s", child, e.Node, e.Reason)
+		return fmt.Sprintf("%s: %s", child, e.Reason)
 	case sup.EventChildRestarted:
 		return fmt.Sprintf("%s, restart %d", run, e.Attempt)
 	case sup.EventChildMigrated:
@@ -127,6 +128,12 @@ func About(e sup.Event) string {
 			about += fmt.Sprintf(": more than %d restarts in %s", *e.MaxRestarts, *e.Within)
 		}
 		return about
+	}
+	switch {
+	case e.Child != "":
+		return run
+	case e.Supervisor != "":
+		return strings.TrimSuffix(fmt.Sprintf("%s: %s", e.Supervisor, e.Reason), ": ")
 	}
 	return string(e.Node)
 }

@@ -1,0 +1,66 @@
+package fsm
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const exitStatusPattern = `(exit status \d{1,3}|signal: [a-zA-Z/ ]{1,32}\d{0,2}( ?\(core dumped\))?)`
+
+// knownCause matches the part of an exit detail that supnode wrote, up to where the output of a
+// program or probe may begin. Events are replicated state, so a change needs a new format version.
+var knownCause = regexp.MustCompile(`^(` + strings.Join([]string{
+	exitStatusPattern + `$`,
+	`exit status \d{1,3}`,
+	`ended before it was ready(: ` + exitStatusPattern + `)?`,
+	`(was not ready|was not started|init did not return|did not stop) within [\d.hmsµn]+`,
+	`liveness probe failed( \d+ times in a row)?`,
+	`watchdog (timeout|triggered by the command)`,
+	`killed by the kernel: it used more memory than its limit of [\d.]+[KMGTiB]*`,
+	`possibly killed by the kernel because the host ran out of memory`,
+	`reached its limit of \d+ processes`,
+	`(node|the node's) lease expired`,
+	`guardian lost`,
+	`killed at once`,
+	`panic\b`,
+}, "|") + `)`)
+
+var stopCauses = map[Why]string{
+	WhyTerminate: "removal requested",
+	WhyRestart:   "restart requested",
+	WhyMove:      "moving to another node",
+	WhyShutdown:  "supervisor stopping",
+	WhyGroup:     "restarting with its siblings",
+	WhyChange:    "manifest change or rollout",
+	WhyHalt:      "stop requested",
+}
+
+// exitCause explains an exit without quoting any output, because viewers can read events.
+func exitCause(c *Child, reason sup.ExitReason, detail string) string {
+	switch {
+	case reason == sup.ExitNodeDown:
+		return "node lost"
+	case reason == sup.ExitShutdown:
+		return cmp.Or(stopCauses[c.Why], "shut down")
+	case strings.Contains(detail, sup.WentToBackground):
+		return "exit status 0 after forking into the background"
+	}
+	switch known := knownCause.FindString(detail); {
+	case known != "":
+		return known
+	case reason == sup.ExitNormal && c.Spec.Behavior == sup.ExecBehavior:
+		return "exit status 0"
+	case reason == sup.ExitNormal:
+		return "finished"
+	case reason == sup.ExitKilled:
+		return cmp.Or(stopCauses[c.Why], "killed by its node")
+	case c.Phase == Placed:
+		return "failed to start"
+	case c.IsSupervisor():
+		return "restart intensity exceeded"
+	}
+	return "failed with an error"
+}
