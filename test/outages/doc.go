@@ -1,0 +1,2 @@
+// Package outages tests on_disconnect: keep and cluster shutdown with real processes, through the CLI.
+package outages
