@@ -16,9 +16,13 @@ const maxBasePort = 65535 - 1000 - 5
 
 func (c *command) dev() *cobra.Command {
 	o := dev.Options{Out: c.Out}
+	contents := "a demo supervisor"
+	if p := c.program; p.Beside != nil || p.Behaviors != nil && len(p.Behaviors.Names()) > 0 {
+		o.Application, contents = true, "this program's code"
+	}
 	cmd := &cobra.Command{
 		Use: "dev", Short: "Run a local development cluster", Args: takes(),
-		Long: "Start a cluster of separate processes on loopback with a demo supervisor, and print its\n" +
+		Long: "Start a cluster of separate processes on loopback with " + contents + ", and print its\n" +
 			"events. Ctrl-C stops everything.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !slices.Contains([]int{1, 3, 5}, o.Nodes) {

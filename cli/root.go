@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 )
 
 // DefaultAddr is the address used when neither --addr nor SUPNODE_ADDR is set.
@@ -107,8 +108,17 @@ func (c *command) prints(cmd *cobra.Command) {
 	choose(cmd, &c.output, "output", "o", "output format: table or json", "table", "json")
 }
 
-// cluster is the client for the nodes that the flags or the environment name.
+// cluster returns the transport of connect, for commands that print the API's response verbatim.
 func (c *command) cluster() (*client.Client, error) {
+	cl, err := c.connect()
+	if err != nil {
+		return nil, err
+	}
+	return cl.HTTP(), nil
+}
+
+// connect returns a client for the nodes that the flags or the environment name.
+func (c *command) connect() (*api.Client, error) {
 	if c.timeout < 0 || c.timeout > admin.MaxTimeout {
 		return nil, usagef("--timeout %s: must be positive and at most %s", c.timeout, admin.MaxTimeout)
 	}
@@ -126,14 +136,13 @@ func (c *command) cluster() (*client.Client, error) {
 	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, usagef("invalid token: it contains whitespace or non-ASCII characters")
 	}
-	cl, err := client.New(addrs, token)
+	cl, err := api.New(api.Config{Addrs: addrs, Token: token, LeaderTimeout: c.timeout, RetryFor: -1})
 	if ca := cmp.Or(c.caCert, os.Getenv("SUPNODE_CA_CERT")); err == nil && ca != "" {
-		err = cl.TrustCA(ca)
+		err = cl.HTTP().TrustCA(ca)
 	}
 	if err != nil {
 		return nil, usageError{err}
 	}
-	cl.Timeout = c.timeout
 	return cl, nil
 }
 

@@ -187,7 +187,7 @@ var (
 )
 
 // childStates lists the values of the status label.
-var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusDisconnected, sup.StatusExited, sup.StatusStopped}
+var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusDisconnected, sup.StatusPassive, sup.StatusExited, sup.StatusStopped}
 
 // Describe implements prometheus.Collector. The collector is unchecked because its metrics depend
 // on the node's role.

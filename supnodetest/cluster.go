@@ -24,6 +24,7 @@ type Cluster struct {
 	net     *network
 	servers []supervisor.NodeName
 	configs []node.Config
+	admins  map[supervisor.NodeName]*adminServer
 	nodes   map[supervisor.NodeName]*running
 	logTail map[supervisor.NodeName]*logTail
 }
@@ -78,6 +79,7 @@ func New(t testing.TB, servers int, with ...Option) *Cluster {
 	}
 	dir := t.TempDir() // cleanups run in reverse order, and nodes must stop before their data is removed
 	c := &Cluster{t: t, net: newNetwork(), nodes: map[supervisor.NodeName]*running{}, logTail: map[supervisor.NodeName]*logTail{}}
+	c.admins = map[supervisor.NodeName]*adminServer{}
 	t.Cleanup(c.close)
 	var list []node.Server
 	for i := range servers {
@@ -168,6 +170,7 @@ func (c *Cluster) Join(names ...supervisor.NodeName) {
 			continue
 		}
 		c.nodes[s.name] = s.node
+		c.serveAdmin(s.name)
 	}
 	if c.t.Failed() {
 		c.t.FailNow()
@@ -247,6 +250,7 @@ func (c *Cluster) Follower() supervisor.NodeName {
 func (c *Cluster) Kill(name supervisor.NodeName) {
 	c.t.Helper()
 	n := c.Node(name)
+	c.admins[name].disconnect()
 	c.net.disconnect(name)
 	if err := c.nodes[name].end(); err != nil {
 		c.t.Errorf("kill %s: %v", n.Name(), err)

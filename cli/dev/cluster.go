@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -24,6 +25,9 @@ type Options struct {
 	Dir      string // empty: a fresh temporary directory, removed at the end
 	BasePort int    // node ports from BasePort+1, admin ports from BasePort+1001
 	Chaos    bool   // kill, pause and cut off a node every few seconds; not with one node
+
+	// Application means that the executable has code of its own, which replaces the demo.
+	Application bool
 
 	calm time.Duration // between the steps of chaos; 0 = calmFor
 
@@ -259,11 +263,12 @@ func (c *cluster) run(ctx context.Context) error {
 		}
 		nodes, urls = append(nodes, cl), append(urls, m.url())
 	}
-	all, err := client.New(urls, "")
+	typed, err := api.New(api.Config{Addrs: urls, RetryFor: -1})
 	if err != nil {
 		cancel()
 		return err
 	}
+	all := typed.HTTP()
 	following := make(chan struct{})
 	defer func() {
 		cancel()
@@ -274,13 +279,13 @@ func (c *cluster) run(ctx context.Context) error {
 	}()
 	since, err := before(ctx, all, c.began)
 	if err == nil {
-		err = c.startDemo(ctx, all)
+		err = c.startDemo(ctx, typed)
 	}
 	if err != nil {
 		close(following)
 		return err
 	}
-	if err := c.welcome(ctx, all); err != nil {
+	if err := c.welcome(ctx, typed); err != nil {
 		close(following)
 		return err
 	}

@@ -5,10 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -28,8 +27,8 @@ echo "$SUPNODE_INCARNATION on $SUPNODE_NODE" >&9
 `
 
 // startDemo starts the demo supervisor; one that is there already is left alone.
-func (c *cluster) startDemo(ctx context.Context, cl *client.Client) error {
-	if !runsCommands {
+func (c *cluster) startDemo(ctx context.Context, cl *api.Client) error {
+	if !c.runsDemo() {
 		return nil
 	}
 	spec := sup.Spec{Name: demoName, Strategy: sup.OneForOne, Selector: sup.RoundRobin, Intensity: &sup.Intensity{MaxRestarts: 3, Within: sup.Of(5 * time.Second), Exceeded: sup.ExceededWait}}
@@ -44,26 +43,13 @@ func (c *cluster) startDemo(ctx context.Context, cl *client.Client) error {
 		}
 		spec.Children = append(spec.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprintf("w%d", i)), Behavior: sup.ExecBehavior, Args: []json.RawMessage{arg}})
 	}
-	code, err := start(ctx, cl, spec)
-	if code == sup.CodeOlderNodes { // the directory is that of a cluster which was not upgraded
+	_, err := sup.Start(ctx, cl, spec)
+	if errors.As(err, new(*sup.OlderNodesError)) { // the directory holds a cluster that was not upgraded
 		spec.Intensity = nil
-		code, err = start(ctx, cl, spec)
+		_, err = sup.Start(ctx, cl, spec)
 	}
-	if err != nil && code != sup.CodeDuplicateSupervisor {
+	if err != nil && !errors.As(err, new(*sup.DuplicateSupervisorError)) {
 		return fmt.Errorf("start the demo supervisor: %w", err)
 	}
 	return nil
-}
-
-// start starts a supervisor; code is that of a refusal.
-func start(ctx context.Context, cl *client.Client, spec sup.Spec) (code sup.Code, err error) {
-	body, err := json.Marshal(spec)
-	if err != nil {
-		return "", err
-	}
-	_, err = cl.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: body})
-	if p := (*client.Problem)(nil); errors.As(err, &p) {
-		code = sup.Code(p.Code)
-	}
-	return code, err
 }

@@ -6,17 +6,22 @@ import (
 	"text/tabwriter"
 
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // welcome says what runs and what to try.
-func (c *cluster) welcome(ctx context.Context, cl *client.Client) error {
-	var list struct{ Nodes []sup.NodeInfo }
-	if err := cl.Get(ctx, &list, nil, "v1", "nodes"); err != nil {
+func (c *cluster) welcome(ctx context.Context, cl *api.Client) error {
+	var running []sup.Info
+	if c.Application {
+		running = awaitSupervisors(ctx, cl)
+	}
+	nodes, err := cl.Nodes(ctx)
+	if err != nil {
 		return fmt.Errorf("list the nodes: %w", err)
 	}
 	info := map[string]sup.NodeInfo{}
-	for _, n := range list.Nodes {
+	for _, n := range nodes {
 		info[string(n.Name)] = n
 	}
 	retention := "kept at exit"
@@ -44,6 +49,11 @@ func (c *cluster) welcome(ctx context.Context, cl *client.Client) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	if c.Application {
+		if c.describeApplication(info[leader].Behaviors, running); !c.runsDemo() {
+			return nil
+		}
+	}
 	if !runsCommands {
 		fmt.Fprintf(c.Out, "\nThe demo is skipped because commands require Linux; Go behaviors still work.\nNodes that exit "+
 			"are restarted after %s. Ctrl-C stops everything.\n\n", restartAfter)
@@ -61,12 +71,17 @@ func (c *cluster) welcome(ctx context.Context, cl *client.Client) error {
 		fmt.Fprintf(c.Out, "  kill -9 %-8d   kill %s: its commands move to the other nodes\n", c.processes[follower].pid(), follower)
 		fmt.Fprintf(c.Out, "  kill -9 %-8d   kill the leader, %s: a new one is elected and the commands move\n", c.processes[leader].pid(), leader)
 	}
-	addr := ""
-	if c.members[0].url() != client.DefaultAddr {
-		addr = " --addr " + c.members[0].url()
-	}
+	addr := c.addrFlag()
 	fmt.Fprintf(c.Out, "  %s children list %s%s\n", c.Command, demoName, addr)
 	fmt.Fprintf(c.Out, "  curl -s %s/v1/supervisors/%s\n", c.members[0].url(), demoName)
 	fmt.Fprintf(c.Out, "\nNodes that exit are restarted after %s. Ctrl-C stops everything.\n\n", restartAfter)
 	return nil
+}
+
+// addrFlag returns the flag that suggested commands need to reach the cluster.
+func (c *cluster) addrFlag() string {
+	if url := c.members[0].url(); url != client.DefaultAddr {
+		return " --addr " + url
+	}
+	return ""
 }

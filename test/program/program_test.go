@@ -104,8 +104,12 @@ func TestAProgramOfBehaviorsIsAFullSupnode(t *testing.T) {
 		if up != 3 {
 			return fmt.Errorf("%+v", list)
 		}
-		return ask(path, addr, nil, "sup", "show", "demo") // dev has come to its end of the start
+		return nil
 	})
+	p.Says(": greeter\n")
+	if ask(path, addr, nil, "sup", "show", "demo") == nil {
+		t.Error("dev started the demo in an application")
+	}
 	manifest := filepath.Join(t.TempDir(), "pool.json")
 	pool := sup.Spec{Name: "pool", Selector: sup.RoundRobin, Children: []sup.ChildSpec{
 		{ID: "g1", Behavior: "greeter", Args: sup.Args(map[string]string{"notes": notes, "greeting": "hello"})},
