@@ -58,6 +58,8 @@ type Goodbye struct {
 	Session sup.Session `cbor:"1,keyasint"`
 	Done    bool        `cbor:"2,keyasint,omitempty"`
 	Why     string      `cbor:"3,keyasint,omitempty"` // with Done: why some were stopped in place
+	// Within is the time left, in ns, until the node must begin to stop its children; 0 if unknown.
+	Within int64 `cbor:"100,keyasint,omitempty" since:"3,optional"`
 }
 
 // ToAgent is a frame from the leader to an agent.

@@ -44,3 +44,8 @@ func (s *server) preflightDryRun(ctx context.Context, q Query, a *Answer) {
 	}
 	a.Fails, a.Apart = f.Problem, append(a.Apart, f.Warnings...)
 }
+
+// unfitStarts lets the server, which is created before n.preflight, check the targets of moves.
+func (n *Node) unfitStarts(ctx context.Context, starts []fsm.Start) []bool {
+	return n.preflight.Unfit(ctx, starts)
+}

@@ -212,6 +212,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			return a, p
 		}
 		a.Changes, a.Apart = changes, state.Apart(q.Manifest.Name, changes)
+		a.Apart = append(a.Apart, state.PlacementWarnings(q.Manifest)...)
+		state.AddValues(q.Manifest, changes)
 		a.ETag = state.ETag(q.Manifest.Name)
 	case QueryRebalance:
 		a.Moves = state.PlanRebalance(min(limit, fsm.MaxMoves))

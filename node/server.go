@@ -46,7 +46,7 @@ func (n *Node) openServer() (*server, error) {
 	}
 	s := &server{node: n, replica: r}
 	s.election = election.New(n.peers, r, n.log, election.Config{
-		Clock: n.clock, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
+		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
 		WhileLeader: func(ctx context.Context, lead *election.Leadership) { s.members.Lead(ctx, lead) },
 	})
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)

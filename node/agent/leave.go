@@ -155,7 +155,7 @@ func (m *Machine) leaveNotice() *lease.Goodbye {
 		return nil
 	}
 	l.stream, l.sent, l.done = m.stream.id, m.now, false
-	return &lease.Goodbye{Session: m.session}
+	return &lease.Goodbye{Session: m.session, Within: max(l.hereAt-m.now, 1)}
 }
 
 // goodbye tells the leader, with everything stopped and reported, that we are done.

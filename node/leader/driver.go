@@ -56,6 +56,8 @@ type Options struct {
 	HandOver func(ctx context.Context, to sup.NodeName) error
 	// CatchUp returns when servers have applied an entry, or take too long.
 	CatchUp func(ctx context.Context, index uint64, servers []sup.NodeName)
+	// CheckStarts reports for each start whether all its nodes refuse the command. It may be nil.
+	CheckStarts func(context.Context, []fsm.Start) (unfit []bool)
 	// Selectors are the custom selectors of this program; nil = none. Those of Machine are made of them.
 	Selectors *sup.Selectors
 	Logger    hclog.Logger
@@ -116,6 +118,7 @@ type pending struct {
 // NewDriver returns the driver for a term whose Establish entry is applied.
 func NewDriver(o Options) *Driver {
 	life, cancel := context.WithCancel(context.Background())
+	o.Machine.ChecksStarts = o.CheckStarts != nil
 	o.Machine.Renewals = NewRenewals()
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{
@@ -276,6 +279,8 @@ func (d *Driver) execute(a Action) error {
 			d.o.CatchUp(d.life, a.Index, a.Servers)
 			d.put(input{ev: CaughtUp{Index: a.Index}})
 		})
+	case CheckStarts:
+		d.task(func() { d.put(input{ev: StartsChecked{Unfit: d.o.CheckStarts(d.life, a.Starts)}}) })
 	case HandOver:
 		d.log.Info("transferring leadership", "to", a.To, "reason", a.Why)
 		d.task(func() {

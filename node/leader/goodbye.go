@@ -14,6 +14,9 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 		v.saidGoodbye = true
 		m.holdMoves()
 	}
+	if !over && g.Within > 0 { // departures are rescanned every heartbeat, and the Moves must commit
+		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)
+	}
 	switch {
 	case over && g.Done:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})

@@ -11,7 +11,8 @@ type proposal struct {
 	at       Instant
 	items    []*item
 	placed   []fsm.Placement
-	untaken  []sup.Key // slots of its Unplaced
+	replicas map[sup.Key][]fsm.Placement // those of placed with selector spread, by set
+	untaken  []sup.Key                   // slots of its Unplaced
 	renewals []renewal
 	reads    []uint64
 	part     bool // it is one of parts
@@ -147,7 +148,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 			m.rescanMoves()
 		}
 	case c.Move != nil:
-		if res.Status == fsm.OK {
+		if res.Status == fsm.OK && !c.Move.Unfit {
 			m.moves.commit(c.Move.Key, m.now)
 		} else {
 			m.endMove(c.Move.Key)

@@ -45,6 +45,11 @@ type Config struct {
 	// OrderedShutdown makes the leader sequence the in-place stops of leaving nodes (P4). Without it,
 	// and before state version 3, each node stops its remaining children concurrently.
 	OrderedShutdown bool
+	// Servers lists the voters. If set, placement after a cold start waits for them and for all
+	// other known nodes (S59).
+	Servers []sup.NodeName
+	// ChecksStarts is set if the driver executes CheckStarts.
+	ChecksStarts bool
 	// Mutant disables one clause of the protocol in the simulation. It is empty in production.
 	Mutant Mutant
 }
@@ -83,6 +88,8 @@ type Machine struct {
 
 	disconnects disconnects
 	shutdown    shutdown
+	cold        coldStart
+	checks      moveChecks
 }
 
 // New returns the machine for a term whose Establish entry was just applied to st.
@@ -96,6 +103,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 		m.renewals = NewRenewals()
 	}
 	m.now, m.st = now, st
+	m.cold = newColdStart(cfg, st)
 	m.l3 = now + m.wait()
 	if m.mutant(NoL3) {
 		m.l3 = now
@@ -152,6 +160,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 	m.timers()
 	if !m.over {
 		m.moveChildren()
+		m.sendChecks()
 		m.repeatShutdown()
 		m.propose()
 		m.sendOrders()
@@ -184,6 +193,8 @@ func (m *Machine) handle(ev Event) {
 		m.probed(ev)
 	case Selected:
 		m.selected(ev)
+	case StartsChecked:
+		m.startsChecked(ev)
 	case CaughtUp:
 		m.parts.caught = max(m.parts.caught, ev.Index)
 	case Tick:

@@ -34,6 +34,7 @@ type member struct {
 	down      bool    // no more grants: its end is proposed or about to be (L4)
 	leaving   bool    // its Leave is proposed
 
+	forceAt     Instant                     // from then on its replicas move without a turn; 0 = never
 	saidGoodbye bool                        // its agent knows that it is leaving
 	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
 
@@ -108,6 +109,7 @@ func (m *Machine) candidate(v *member) bool {
 
 // hear notes that the agent of v named its live session.
 func (m *Machine) hear(v *member) {
+	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newest
 	was := m.candidate(v)
 	v.heard = m.now
 	if !was && m.candidate(v) {

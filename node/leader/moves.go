@@ -24,7 +24,8 @@ type moves struct {
 	open   map[sup.Key]*move
 	busy   map[sup.Name]int // how many of them a supervisor has
 	of     map[sup.NodeName]*departure
-	lookAt Instant // look at the nodes then
+	turns  map[sup.Key]int // uncommitted moves by replica set
+	lookAt Instant         // look at the nodes then
 }
 
 // move is one under way: from its Move until the next incarnation runs, or waits for a node, or there is none.
@@ -32,6 +33,7 @@ type move struct {
 	from sup.NodeName
 	inc  sup.Incarnation // the one that is stopped
 	lane int
+	set  sup.Key
 	at   Instant // of its Move's commit; never = not yet
 	late bool    // it has no place any more
 }
@@ -64,7 +66,7 @@ type departure struct {
 }
 
 func newMoves() moves {
-	return moves{open: map[sup.Key]*move{}, busy: map[sup.Name]int{}, of: map[sup.NodeName]*departure{}}
+	return moves{turns: map[sup.Key]int{}, open: map[sup.Key]*move{}, busy: map[sup.Name]int{}, of: map[sup.NodeName]*departure{}}
 }
 
 // look makes sure that the departures are looked at by at.
@@ -141,8 +143,20 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 				continue
 			}
 			switch m.mobility(w, c, all) {
+			case unfit:
+				if d.stays++; (!c.Unmovable || c.Toward != "") && m.st.Version() >= 3 {
+					m.begin(c).Unfit = true
+				}
 			case goes:
-				m.begin(c)
+				free, paced := m.st.MoveTurns(c)
+				force := paced && (v.forceAt != 0 && m.now >= v.forceAt || m.mutant(MoveWithoutTurn))
+				if paced && !force && free <= m.moves.turns[setOf(c)] {
+					d.waits++
+					continue
+				}
+				if m.begin(c).Force = force; paced && !m.mutant(StopBeforeTurn) {
+					continue // only the commit grants the turn; a new leader would otherwise spend it again
+				}
 				if c.Spec.Restart.OnNodeLoss() != sup.Remove { // a temporary one may run by the time of the commit: then it stays
 					stops = append(stops, lease.Stop{Session: v.session, Key: k, Inc: c.Inc, Timeout: int64(c.ShutdownTimeout()), Move: true})
 				}
@@ -209,6 +223,7 @@ const (
 	cancelsMove         // the node that a Rebalance chose can't take it any more: Apply notes that
 	stays               // nothing would move it: it runs where it is as long as its node does
 	waits
+	unfit // no target can start its command
 )
 
 // mobility says whether a child is to be moved now: when its supervisor lets it, and a node can take it that this leader
@@ -226,30 +241,41 @@ func (m *Machine) mobility(w *entryPlan, c *fsm.Child, all bool) verdict {
 		case to == nil || m.st.Ineligible(c, to) != "":
 			return cancelsMove
 		case m.candidate(m.know(to)):
-			return goes
+			return m.checkTargets(c, []sup.Candidate{{Name: to.Name}})
 		}
 		return waits
 	}
 	t := m.targetOf(c)
-	switch from := w.choiceFor(t); {
+	from := w.choiceFor(t)
+	switch {
 	case from.problem != nil, t.sel.Kind == sup.SelectCustom && !m.hasSelector(t.sel.Custom):
 		return stays
 	case len(from.eligible) == 0:
 		return waits
 	}
-	return goes
+	return m.checkTargets(c, from.eligible)
 }
 
-// begin proposes the move of a child.
-func (m *Machine) begin(c *fsm.Child) {
+// begin queues the Move of a child and returns it.
+func (m *Machine) begin(c *fsm.Child) *fsm.Move {
 	m.open(c)
-	m.queues.own = append(m.queues.own, newItem(fsm.Command{Move: &fsm.Move{Key: c.Key, Inc: c.Inc}}, 0))
+	move := &fsm.Move{Key: c.Key, Inc: c.Inc}
+	m.queues.own = append(m.queues.own, newItem(fsm.Command{Move: move}, 0))
+	return move
+}
+
+// settle stops counting a move as uncommitted.
+func (mv *moves) settle(o *move) {
+	if mv.turns[o.set]--; mv.turns[o.set] == 0 {
+		delete(mv.turns, o.set)
+	}
 }
 
 // open takes a place for the move of a child.
 func (m *Machine) open(c *fsm.Child) {
 	mv, lane := &m.moves, laneOf(c)
-	mv.open[c.Key] = &move{from: c.Node, inc: c.Inc, lane: lane, at: never}
+	mv.open[c.Key] = &move{from: c.Node, inc: c.Inc, lane: lane, at: never, set: setOf(c)}
+	mv.turns[setOf(c)]++
 	mv.busy[c.Key.Supervisor]++
 	if d := mv.of[c.Node]; d != nil {
 		d.open[lane]++
@@ -259,6 +285,7 @@ func (m *Machine) open(c *fsm.Child) {
 // commit notes that the Move of a child is committed.
 func (mv *moves) commit(k sup.Key, at Instant) {
 	if o := mv.open[k]; o != nil && o.at == never {
+		mv.settle(o)
 		o.at = at
 		mv.look(at + laneHoldTime)
 	}
@@ -271,7 +298,9 @@ func (m *Machine) endMove(k sup.Key) {
 	if o == nil {
 		return
 	}
-	delete(mv.open, k)
+	if delete(mv.open, k); o.at == never {
+		mv.settle(o)
+	}
 	if mv.busy[k.Supervisor]--; mv.busy[k.Supervisor] == 0 {
 		delete(mv.busy, k.Supervisor)
 	}

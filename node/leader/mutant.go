@@ -17,6 +17,8 @@ const (
 	AnswerBeforeCommit Mutant = "answer_before_commit" // S36: a client is answered before the commit
 	ReadWithoutIndex   Mutant = "read_without_index"   // R1: a read does not wait for what was proposed before it
 	SpawnsNotResent    Mutant = "spawns_not_resent"    // A5: a new leader does not order again what has not begun
+	StopBeforeTurn     Mutant = "stop_before_turn"     // S51: a replica is stopped before its Move commits
+	MoveWithoutTurn    Mutant = "move_without_turn"    // S51, S52: every move is forced
 	LeftoversForgotten Mutant = "leftovers_forgotten"  // F1: what entries have left over does not go on
 
 	OrphanWaitsForRunning Mutant = "orphan_waits_for_running" // K10: an orphan waits for an unplaced replacement

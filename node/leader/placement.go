@@ -15,13 +15,14 @@ const maxReasons = 64
 
 // entryPlan fills one entry with placements. Loads and cursors advance within it, as Apply will make them.
 type entryPlan struct {
-	m       *Machine
-	p       *proposal
-	e       *fsm.Entry
-	size    int
-	classes map[class]*choice
-	list    []*choice
-	sharing map[sup.Name]map[string]int // children by the values of the tag over which their supervisor spreads them
+	m        *Machine
+	p        *proposal
+	e        *fsm.Entry
+	size     int
+	classes  map[class]*choice
+	list     []*choice
+	replicas map[sup.Key]map[sup.NodeName]int // see withReplicas
+	sharing  map[sup.Name]map[string]int      // children by the values of the tag over which their supervisor spreads them
 }
 
 // class is all that eligibility depends on beside the nodes (S28): children of a class are eligible on the same ones.
@@ -31,8 +32,9 @@ type class struct {
 	require  string       // the tags that a node must have
 	of       sup.Name     // the supervisor of a child with max_per_node
 	max      int
-	suspect  bool   // S46
-	orphans  string // the nodes with orphans of the child, and whether it tolerates them
+	turn     fsm.Turn // may reserve a place under max_per_node
+	suspect  bool     // S46
+	orphans  string   // the nodes with orphans of the child, and whether it tolerates them
 }
 
 // choice is what there is to choose from for a class.
@@ -78,7 +80,7 @@ func (w *entryPlan) place(t target) {
 	if t.sel.Kind != sup.SelectCustom {
 		node, ok = w.choose(t, eligible)
 	} else if len(eligible) > 0 {
-		if node, problem = w.custom(t, without(eligible, t.child.Avoid)); problem != nil {
+		if node, problem = w.custom(t, without(eligible, m.avoided(t.child))); problem != nil {
 			words = problemLine(problem)
 		}
 		ok = node != ""
@@ -95,6 +97,7 @@ func (w *entryPlan) place(t target) {
 			pl.cursors[key.Supervisor] = node
 		}
 		w.count(node)
+		w.countReplica(t, p)
 		w.share(t, node)
 		return
 	}
@@ -119,8 +122,11 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 	if to := t.child.Toward; to != "" && slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == to }) {
 		return to, true
 	}
-	if eligible = without(eligible, t.child.Avoid); t.spread != "" && !prefers(t.sel, eligible) {
+	if eligible = without(w.withoutSelf(t, eligible), m.avoided(t.child)); t.spread != "" && !prefers(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
+	}
+	if set := setOf(t.child); set.Child != "" && t.sel.Spreads() {
+		eligible = w.withReplicas(set, eligible)
 	}
 	cursor, ok := m.placer.cursors[t.child.Key.Supervisor]
 	if !ok {
@@ -223,6 +229,9 @@ func (w *entryPlan) choiceFor(t target) *choice {
 	if k.max = t.child.Spec.MaxPerNode; k.max > 0 {
 		k.of = t.child.Key.Supervisor
 	}
+	if turn := t.child.Turn; turn != nil && (k.max > 0 || turn.InPlace) {
+		k.turn = *turn
+	}
 	for _, o := range w.m.st.OrphansOf(t.child.Key) {
 		k.orphans += fmt.Sprintln(o.Node, t.child.Spec.ReplaceAfter != nil)
 	}
@@ -239,6 +248,9 @@ func (w *entryPlan) choiceFor(t target) *choice {
 // merely disconnected, because that node will either return or be declared dead.
 func (m *Machine) findCandidates(t target, k class) *choice {
 	c := &choice{}
+	if k.pin == "" && m.awaitsNodes() {
+		return c
+	}
 	var reasons []sup.NodeReason
 	silent, live, able := false, 0, 0
 	for n := range m.st.Nodes() {

@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"slices"
+
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -69,7 +71,7 @@ func (m *Machine) predict(c *fsm.Command, most int) []target {
 		}
 		ts[i] = target{child: p.Child, sel: p.Selector, home: p.Home, spread: p.Spread, predicted: true}
 	}
-	return ts
+	return slices.DeleteFunc(ts, func(t target) bool { return !m.placesEarly(c, t) })
 }
 
 // starts is how many children a command may start at most, as far as that may be many.

@@ -26,10 +26,11 @@ import (
 
 // Config holds the settings and callbacks of a Manager.
 type Config struct {
-	Clock     clock.Clock
-	Selectors *sup.Selectors
-	Settings  fsm.Settings        // used only to bootstrap a cluster
-	Exit      func(reason string) // terminates the process
+	Clock       clock.Clock
+	Selectors   *sup.Selectors
+	CheckStarts func(context.Context, []fsm.Start) []bool // see leader.Options
+	Settings    fsm.Settings                              // used only to bootstrap a cluster
+	Exit        func(reason string)                       // terminates the process
 	// WhileLeader runs during each term as leader and must return when ctx is done.
 	WhileLeader func(ctx context.Context, lead *Leadership)
 }
@@ -221,13 +222,14 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	done := make(chan struct{})
 	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
-		Machine:  leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true},
+		Machine: leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true,
+			Servers: m.replica.Voters()},
 		Clock:    m.cfg.Clock,
 		Wall:     func() int64 { return time.Now().UnixNano() },
 		View:     m.replica.FSM.View,
 		Propose:  m.replica.Propose,
 		Probe:    m.peers.Port.Inquire,
-		HandOver: m.Transfer, CatchUp: m.awaitServers,
+		HandOver: m.Transfer, CatchUp: m.awaitServers, CheckStarts: m.cfg.CheckStarts,
 		Logger: m.log.Named("leader"), Selectors: m.cfg.Selectors,
 	})}
 	m.lead.Store(lead)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -78,6 +79,15 @@ func (c *Checker) Check(ctx context.Context, starts []fsm.Start) (f Result) {
 		f.Problem.Detail += fmt.Sprintf(" (and %d more children)", more)
 	}
 	return f
+}
+
+// Unfit reports for each start whether all of its nodes have refused the command.
+func (c *Checker) Unfit(ctx context.Context, starts []fsm.Start) []bool {
+	replies, unfit := c.queryNodes(ctx, starts), make([]bool, len(starts))
+	for i, st := range starts {
+		unfit[i] = !slices.ContainsFunc(st.Nodes, func(n *fsm.Node) bool { return replies[n.Name][i] == "" })
+	}
+	return unfit
 }
 
 // queryNodes returns each node's results, keyed by index in starts.

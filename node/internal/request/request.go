@@ -37,6 +37,8 @@ func IsClientCommand(c fsm.Command) bool {
 		take(&c.ResumeSupervisor) +
 		take(&c.PurgeSupervisor) +
 		take(&c.Rollback) +
+		take(&c.RollingRestart) +
+		take(&c.CancelRollout) +
 		take(&c.StartChild) +
 		take(&c.StopChild) +
 		take(&c.RestartChild) +
@@ -105,6 +107,10 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		if id := cmd.Activate.Key.Child; !id.Valid() {
 			errs = append(errs, sup.FieldError{Location: "id", Message: fmt.Sprintf(
 				"invalid child ID %.140q: use 1 to %d letters, digits, _, - and non-leading dots", id, sup.MaxChildID)})
+		}
+	case cmd.RollingRestart != nil:
+		if d := cmd.RollingRestart.Healthy; d < 0 || d > sup.MaxMinHealthyTime {
+			errs = []sup.FieldError{{Location: "min_healthy_time", Message: fmt.Sprintf("%s is not between 0s and %s", d, sup.MaxMinHealthyTime)}}
 		}
 	case cmd.SetName != nil:
 		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {

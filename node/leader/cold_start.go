@@ -1,0 +1,53 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// coldStart keeps the first node that registers after a full outage from getting every child (S59).
+type coldStart struct {
+	newest   uint64 // the newest session at the start of the term
+	survivor bool   // a session from before the term has reconnected
+	over     bool
+}
+
+func newColdStart(cfg Config, st *fsm.State) coldStart {
+	c := coldStart{survivor: cfg.Servers == nil}
+	for n := range st.Nodes() {
+		c.newest = max(c.newest, n.Session.Seq)
+	}
+	return c
+}
+
+// awaitsNodes reports whether unpinned placement must wait for more nodes to register.
+func (m *Machine) awaitsNodes() bool {
+	c, deadline := &m.cold, m.start+m.st.Lease().TTL
+	if c.survivor || c.over || m.now >= deadline {
+		return false
+	}
+	absent := func(n sup.NodeName) bool { return m.members[n] == nil || !m.members[n].connected() }
+	missing := slices.ContainsFunc(m.cfg.Servers, absent)
+	for n := range m.st.Nodes() {
+		missing = missing || !n.Drained && absent(n.Name)
+	}
+	if c.over = !missing; missing {
+		m.placer.againAt = min(m.placer.againAt, deadline)
+	}
+	return missing
+}
+
+// avoided returns the nodes that a child should avoid. If every node was lost, having lost the
+// child says nothing against its previous node.
+func (m *Machine) avoided(c *fsm.Child) []sup.NodeName {
+	lost := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown && c.Suspect == nil
+	if lost && m.recovering() {
+		return nil
+	}
+	return c.Avoid
+}
+
+// recovering reports whether the children lost in a full outage may still be unplaced.
+func (m *Machine) recovering() bool { return !m.cold.survivor && m.now <= m.l3+m.st.Lease().H }

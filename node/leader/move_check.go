@@ -1,0 +1,78 @@
+package leader
+
+import (
+	"fmt"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// MaxChecks bounds the commands in one CheckStarts.
+	MaxChecks = 200
+	// checkLifetime is how long results are reused, so a program installed later is noticed.
+	checkLifetime = 5e9
+)
+
+// CheckStarts asks the targets of moves whether they can start the commands (S58). StartsChecked
+// follows in bounded time. At most one is outstanding.
+type CheckStarts struct{ Starts []fsm.Start }
+
+// StartsChecked carries the result of CheckStarts: for each start, whether all its nodes refused.
+type StartsChecked struct{ Unfit []bool }
+
+func (CheckStarts) leaderAction()  {}
+func (StartsChecked) leaderEvent() {}
+
+// moveChecks caches verdicts by command and targets.
+type moveChecks struct {
+	verdicts map[string]verdict
+	expires  Instant
+	batch    []fsm.Start
+	keys     []string // of batch
+	sent     bool
+}
+
+// checkTargets returns goes unless all targets are known to be unable to start c's command.
+func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
+	if !m.cfg.ChecksStarts || c.Spec.Behavior != sup.ExecBehavior || c.Phase != fsm.Running {
+		return goes
+	}
+	ch := &m.checks
+	if len(ch.batch) == 0 && (ch.verdicts == nil || m.now >= ch.expires) {
+		*ch = moveChecks{verdicts: map[string]verdict{}, expires: never}
+	}
+	key := fmt.Appendf(nil, "%s", c.Spec.Args)
+	for _, t := range targets {
+		key = append(append(key, 0), t.Name...)
+	}
+	if v, ok := ch.verdicts[string(key)]; ok {
+		return v
+	}
+	if !ch.sent && len(ch.batch) < MaxChecks {
+		start := fsm.Start{Key: c.Key, Spec: &sup.ChildSpec{Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs()}}
+		for _, t := range targets {
+			start.Nodes = append(start.Nodes, m.st.Node(t.Name))
+		}
+		ch.batch, ch.keys, ch.verdicts[string(key)] = append(ch.batch, start), append(ch.keys, string(key)), waits
+	}
+	return waits
+}
+
+func (m *Machine) sendChecks() {
+	if ch := &m.checks; !ch.sent && len(ch.batch) > 0 {
+		ch.sent = true
+		m.do(CheckStarts{Starts: ch.batch})
+	}
+}
+
+func (m *Machine) startsChecked(ev StartsChecked) {
+	ch := &m.checks
+	for i, key := range ch.keys {
+		if ch.verdicts[key] = goes; ev.Unfit[i] {
+			ch.verdicts[key] = unfit
+		}
+	}
+	ch.batch, ch.keys, ch.sent, ch.expires = nil, nil, false, m.now+checkLifetime
+	m.rescanMoves()
+}

@@ -1,0 +1,78 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// setOf returns the key of a child's replica set. Child is empty if it belongs to none.
+func setOf(c *fsm.Child) sup.Key {
+	return sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ReplicaOf}
+}
+
+// withReplicas returns the candidates with the number of replicas of a set that each has or is
+// about to get.
+func (w *entryPlan) withReplicas(set sup.Key, eligible []sup.Candidate) []sup.Candidate {
+	if w.replicas[set] == nil {
+		counts := w.m.st.ReplicasByNode(set)
+		for _, p := range append(slices.Clip(w.m.log.open), w.p) {
+			for _, placed := range p.replicas[set] {
+				if c := w.m.st.Child(placed.Key); c == nil || c.Node != placed.Node { // not applied yet
+					counts[placed.Node]++
+				}
+			}
+		}
+		if w.replicas == nil {
+			w.replicas = map[sup.Key]map[sup.NodeName]int{}
+		}
+		w.replicas[set] = counts
+	}
+	eligible = slices.Clone(eligible)
+	for i := range eligible {
+		eligible[i].Replicas = w.replicas[set][eligible[i].Name]
+	}
+	return eligible
+}
+
+// countReplica records a placement for withReplicas.
+func (w *entryPlan) countReplica(t target, placed fsm.Placement) {
+	set := setOf(t.child)
+	if set.Child == "" || !t.sel.Spreads() {
+		return
+	}
+	if w.p.replicas == nil {
+		w.p.replicas = map[sup.Key][]fsm.Placement{}
+	}
+	if w.p.replicas[set] = append(w.p.replicas[set], placed); w.replicas[set] != nil {
+		w.replicas[set][placed.Node]++
+	}
+}
+
+// placesEarly reports whether a predicted start may be placed in the entry of its cause. Until that
+// is applied, the state still counts the incarnation being replaced, and has not evaluated after.
+func (m *Machine) placesEarly(cause *fsm.Command, t target) bool {
+	if len(t.child.Spec.After) > 0 {
+		return false
+	}
+	now := m.st.Child(t.child.Key)
+	if replaces := now != nil && now.Node != "" || cause.Report != nil && cause.Report.Kind.Final(); !replaces {
+		return true
+	}
+	if cause.Report == nil && m.recovering() {
+		return false
+	}
+	return t.spread == "" && !t.sel.Spreads() && t.child.Spec.MaxPerNode == 0
+}
+
+// withoutSelf removes the incarnation that a predicted start replaces from its node's load.
+func (w *entryPlan) withoutSelf(t target, eligible []sup.Candidate) []sup.Candidate {
+	if c := w.m.st.Child(t.child.Key); c != nil && c.Node != "" {
+		if i := slices.IndexFunc(eligible, func(e sup.Candidate) bool { return e.Name == c.Node }); i >= 0 {
+			eligible = slices.Clone(eligible)
+			eligible[i].Children--
+		}
+	}
+	return eligible
+}
