@@ -23,7 +23,8 @@
 // A child's slot moves through Unplaced → Placed → Running → Stopping → Unplaced. It is freed only
 // by a report from the incarnation that holds it or by the end of its node's session, so the state
 // never allows a second copy. An incarnation is the cluster generation and the index of the entry
-// that placed the child.
+// that placed the child. Commands with on_disconnect: keep hold their slots beyond the session
+// (disconnect.go).
 //
 // # Operations
 //

@@ -6,6 +6,8 @@
 // one started or stopped before. If a fenced child has not exited by the deadline plus the fence
 // budget F, the process exits.
 //
+// Commands with on_disconnect: keep are not fenced, and carry over into the next session (K3).
+//
 // [Machine] is a pure state machine from events to actions, which the simulation runs unchanged.
 // [Driver] gives it a goroutine, a clock, the stream to the leader and the runners. A gate between
 // the machine and the runners fences at the deadline even if the machine is stuck.

@@ -92,6 +92,10 @@ func (a *agentShell) do(act agent.Action) {
 		h.kill(w.between(100*millisecond, 500*millisecond))
 	case agent.Left:
 		w.tell("%s has left, kept %v", h.name, act.Kept)
+		if w.plan.Shutdown {
+			a.idleAfterShutdown()
+			return
+		}
 		h.away = true
 		h.kill(-1)
 		if w.calm {

@@ -41,6 +41,7 @@ type Plan struct {
 	Keep      keepPlan
 	Relay     bool // servers relay streams
 	CutLinks  bool // single links of the leader fail
+	Shutdown  bool // the cluster is shut down once, and restarted when the faults end
 	Deadly    bool // one Go child ends the processes that run it
 	Mixed     bool // the cluster begins with the former version, and is upgraded
 	Most      int  // how many children an entry concerns at most; 0 = as many as there are here

@@ -188,6 +188,7 @@ func (r *runner) stop(s agent.Stop) {
 		if l.dead || l.stopping {
 			return
 		}
+		w.checkShutdownOrder(l)
 		w.ledger.asksToStop(l)
 		l.stopping = true
 		switch {

@@ -41,6 +41,7 @@ type Stats struct {
 	Parts, Carried                                    int // parts of manifests, entries that went on with what others had left over (F1)
 	Groups, Resumed, Ordered                          int // counted restarts of groups, operations that a new leader found, births and stops whose order was checked
 	Resumes, Abandons, Releases                       int // of keep commands
+	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
 // closer notes how soon after the end of its last fenced life a session was declared dead by time-out.
@@ -69,6 +70,7 @@ func (s *Stats) add(t Stats) {
 	s.Refused += t.Refused
 	s.Relayed += t.Relayed
 	s.Panics += t.Panics
+	s.ShutdownStops += t.ShutdownStops
 	s.Resumes += t.Resumes
 	s.Abandons += t.Abandons
 	s.Releases += t.Releases
@@ -204,6 +206,7 @@ func (w *World) begin() {
 		w.people = append(w.people, newClient(w, i))
 	}
 	w.beginKeep()
+	w.planShutdown()
 	w.beginFaults()
 	if w.plan.CutLinks {
 		w.cutLeaderLinks()
