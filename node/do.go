@@ -81,8 +81,32 @@ func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
 	return &annotated
 }
 
-// handleDo runs a command on the leader.
+// handleDo runs a command on the leader. Commands that are checked against the set of servers
+// exclude membership changes and each other.
 func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, error) {
+	if c := req.Command; c.Upgrade == nil && c.Set == nil && c.ForgetNode == nil {
+		return s.execute(ctx, req)
+	}
+	done := make(chan struct{})
+	var result Outcome
+	failure := s.node.life.ClosingErr()
+	// Hold the lock until the command commits or leadership ends, even if the client leaves.
+	s.node.callbacks.Go(func() {
+		failure = s.members.Exclusive(ctx, func() (err error) {
+			result, err = s.execute(context.WithoutCancel(ctx), req)
+			return err
+		})
+	}, func() { close(done) })
+	select {
+	case <-done:
+		return result, failure
+	case <-ctx.Done():
+		return Outcome{}, ctx.Err()
+	}
+}
+
+// execute checks and proposes a command and waits for its outcome.
+func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, error) {
 	lead := s.election.Leadership()
 	if lead == nil {
 		return Outcome{}, s.node.router.NotLeader()
@@ -140,7 +164,7 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 	case err != nil:
 		return Outcome{}, err
 	case o == nil: // the previous claim was released without sending, so claim again
-		return s.handleDo(ctx, req)
+		return s.execute(ctx, req)
 	}
 	return s.withOrphans(req.Command, *o), nil
 }

@@ -3,10 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -23,7 +25,12 @@ func (n *Node) Upgrade(ctx context.Context) error {
 func (s *server) checkVersion(cmd fsm.Command) error {
 	if up := cmd.Upgrade; up != nil { // even a rejected entry would halt older servers
 		var p *sup.Problem
-		servers := s.replica.Voters()
+		var servers []sup.NodeName
+		for _, entry := range s.replica.Configuration() { // joining servers receive the entry too
+			if name := rpc.NodeOf(entry.ID); !slices.Contains(servers, name) {
+				servers = append(servers, name)
+			}
+		}
 		s.replica.FSM.View(func(state *fsm.State) { p = state.Upgradable(up, servers...) })
 		return orNil(p)
 	}

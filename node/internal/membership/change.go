@@ -50,7 +50,7 @@ func (m *Manager) Apply(ctx context.Context, c Change) (err error) {
 	case c.Replace != "":
 		err = m.replace(ctx, c.Replace)
 	default:
-		err = m.remove(ctx, c.Remove)
+		err = m.Exclusive(ctx, func() error { return m.remove(ctx, c.Remove) })
 	}
 	return err
 }
@@ -99,14 +99,18 @@ func (m *Manager) admit(ctx context.Context, name sup.NodeName) error {
 	if err != nil {
 		return err
 	}
-	if version := m.replica.Version(); joiner.Reads < version {
-		return fsm.ReadsLess(name, joiner.Reads, version)
-	}
-	if slices.ContainsFunc(m.entriesOf(name), func(s raft.Server) bool { return s.ID == joiner.ID }) {
-		return nil // a retry
-	}
-	m.log.Info("adding server", "server", joiner.ID)
-	return m.awaitChange(m.replica.Raft.AddNonvoter(joiner.ID, raft.ServerAddress(joiner.ID), 0, changeTimeout))
+	return m.Exclusive(ctx, func() error {
+		if version := m.replica.Version(); joiner.Reads < version {
+			return fsm.ReadsLess(name, joiner.Reads, version)
+		}
+		if slices.ContainsFunc(m.entriesOf(name), func(s raft.Server) bool { return s.ID == joiner.ID }) {
+			return nil // a retry
+		}
+		m.log.Info("adding server", "server", joiner.ID)
+		return m.reconfigure(ctx, func(r *raft.Raft) raft.IndexFuture {
+			return r.AddNonvoter(joiner.ID, raft.ServerAddress(joiner.ID), 0, changeTimeout)
+		})
+	})
 }
 
 // find identifies a node, waiting for it to start if necessary.
@@ -166,27 +170,11 @@ func (m *Manager) remove(ctx context.Context, name sup.NodeName) error {
 			}
 			return m.router.NotLeader() // the client retries on the new leader
 		}
-		m.log.Info("removing server", "server", s.ID)
-		if err := m.awaitChange(m.replica.Raft.RemoveServer(s.ID, 0, changeTimeout)); err != nil {
+		if err := m.removeServer(ctx, s.ID); err != nil {
 			return err
 		}
 	}
-	if lead := m.election.Leadership(); lead != nil { // make the removal visible to the next read
-		m.recordServers(ctx, lead)
-	}
 	return nil
-}
-
-// awaitChange waits for a configuration change and maps its error to one that the router retries.
-func (m *Manager) awaitChange(f raft.IndexFuture) error {
-	switch err := f.Error(); {
-	case err == nil:
-		return nil
-	case errors.Is(err, raft.ErrNotLeader):
-		return m.router.NotLeader()
-	default:
-		return fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, err)
-	}
 }
 
 func inUse(name sup.NodeName, why string) *sup.Problem {

@@ -37,17 +37,20 @@ func (m *Manager) AdvanceJoins(ctx context.Context) {
 			m.invite(ctx, s.ID)
 		}
 	}
-	step, waits := voters.Next(m.checkLogs(ctx))
-	m.joinWaits.Store(&waits)
-	var err error
-	switch {
-	case step.Vote != "":
-		m.log.Info("promoting server to voter", "server", step.Vote)
-		err = m.replica.Raft.AddVoter(step.Vote, raft.ServerAddress(step.Vote), 0, changeTimeout).Error()
-	case step.Remove != "":
-		m.log.Info("removing replaced server", "server", step.Remove)
-		err = m.replica.Raft.RemoveServer(step.Remove, 0, changeTimeout).Error()
-	}
+	err := m.Exclusive(ctx, func() error {
+		step, waits := voters.Next(m.checkLogs(ctx))
+		m.joinWaits.Store(&waits)
+		switch {
+		case step.Vote != "":
+			m.log.Info("promoting server to voter", "server", step.Vote)
+			return m.reconfigure(ctx, func(r *raft.Raft) raft.IndexFuture {
+				return r.AddVoter(step.Vote, raft.ServerAddress(step.Vote), 0, changeTimeout)
+			})
+		case step.Remove != "":
+			return m.removeServer(ctx, step.Remove)
+		}
+		return nil
+	})
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("membership change failed; will retry", "error", err)
 	}

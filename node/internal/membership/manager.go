@@ -46,6 +46,9 @@ type Manager struct {
 	version  string // release version of this binary
 	log      hclog.Logger
 
+	changing   chan struct{}        // lock; see Exclusive
+	changeLead *election.Leadership // under which the lock was taken
+
 	unknown    unknownPeers
 	unverified chan raft.ServerID // unknown peers that tried to open a Raft connection
 	recording  sync.Mutex         // orders Servers commands
@@ -57,7 +60,7 @@ type Manager struct {
 func New(p *peers.Client, r *replica.Replica, e *election.Manager, router Router, version string, log hclog.Logger) *Manager {
 	return &Manager{
 		peers: p, replica: r, election: e, router: router, version: version, log: log,
-		unverified: make(chan raft.ServerID, 1),
+		unverified: make(chan raft.ServerID, 1), changing: make(chan struct{}, 1),
 	}
 }
 
