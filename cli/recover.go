@@ -38,12 +38,22 @@ func (c *command) raftRecover() *cobra.Command {
 			if name != "" && !o.Node.Valid() {
 				return usagef("%s", o.Node.Wrong())
 			}
+			if o.From == "-" || o.From == "/dev/stdin" {
+				if !yes {
+					return usagef("reading the backup from standard input requires --yes")
+				}
+				o.From, o.Backup = "standard input", c.In
+			}
 			r, err := node.PrepareRecovery(cmd.Context(), o)
 			if err != nil {
 				return err
 			}
 			defer r.Close()
 			c.printRecoveryPlan(r, o.From)
+			if o.From != "" && !cmd.Flags().Changed("above-token") {
+				fmt.Fprint(c.Out, "Warning: if this cluster was already recovered since the backup, fencing tokens (SUPNODE_INCARNATION)\n"+
+					"may repeat. To prevent that, pass --above-token with the highest token your systems have seen.\n")
+			}
 			if !yes && !c.confirm() {
 				return fmt.Errorf("nothing was changed")
 			}
@@ -62,8 +72,9 @@ func (c *command) raftRecover() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&lost, "lost", nil, "all other `servers`, whose data is permanently lost")
-	cmd.Flags().StringVar(&o.From, "from", "", "restore this backup `file` (from supnode snapshot save), replacing the data on disk")
+	cmd.Flags().StringVar(&o.From, "from", "", "restore this backup `file` (- for standard input), replacing the data on disk")
 	cmd.Flags().StringVar(&name, "node", "", "node name, when restoring to an empty data_dir")
+	cmd.Flags().Uint64Var(&o.AboveToken, "above-token", 0, "make all future fencing tokens exceed this `token`")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
 	return cmd
 }

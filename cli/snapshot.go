@@ -1,16 +1,20 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -20,7 +24,9 @@ func (c *command) snapshot() *cobra.Command {
 		Use: "save FILE", Short: "Back up the cluster state to a file", Args: takes("FILE"),
 		Long: "Back up the cluster state, including every acknowledged write. The backup is verified before\n" +
 			"it replaces an existing file. It may contain secrets, so only its owner can read it.\n" +
+			"If FILE is -, the backup goes to standard output and the summary to standard error.\n" +
 			"Requires the admin role.",
+		Example: "  supnode snapshot save backup\n  supnode snapshot save - | gzip > backup.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cl, err := c.cluster()
 			if err != nil {
@@ -28,38 +34,41 @@ func (c *command) snapshot() *cobra.Command {
 			}
 			defer cl.Close()
 			var saved backup
-			if err := replaceFile(args[0], func(f *os.File) error {
-				return cl.Snapshot(cmd.Context(), func(from io.Reader) (err error) {
-					if _, err = f.Seek(0, io.SeekStart); err == nil {
-						err = f.Truncate(0)
-					}
-					if err == nil {
-						_, err = io.Copy(f, from)
-					}
-					if err == nil {
-						saved, err = readBackup(f)
-					}
-					return err
-				})
+			var data bytes.Buffer // a pipe cannot take back a download that fails halfway
+			if err := cl.Snapshot(cmd.Context(), func(from io.Reader) (err error) {
+				data.Reset()
+				if _, err = data.ReadFrom(from); err == nil {
+					saved, err = readBackup(bytes.NewReader(data.Bytes()))
+				}
+				return err
 			}); err != nil {
 				return err
 			}
-			return c.printBackup(saved)
+			summary, err := c.writeBackup(args[0], data.Bytes())
+			if err != nil {
+				return err
+			}
+			return c.printBackup(summary, saved)
 		},
 	}
 	inspect := &cobra.Command{
 		Use: "inspect FILE", Short: "Verify a backup and summarize its contents", Args: takes("FILE"),
+		Long: "Verify a backup and summarize its contents. If FILE is -, read standard input.",
 		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := os.Open(args[0])
-			if err != nil {
-				return err
+			from := c.In
+			if args[0] != "-" {
+				f, err := os.Open(args[0])
+				if err != nil {
+					return err
+				}
+				defer f.Close()
+				from = f
 			}
-			defer f.Close()
-			is, err := readBackup(f)
+			is, err := readBackup(from)
 			if err != nil {
 				return fmt.Errorf("invalid backup %s: %w", args[0], err)
 			}
-			return c.printBackup(is)
+			return c.printBackup(c.Out, is)
 		},
 	}
 	c.asks(save)
@@ -80,23 +89,17 @@ type backup struct {
 	Agents      int                   `json:"agents"`
 }
 
-// readBackup reads a backup whole.
-func readBackup(f *os.File) (b backup, err error) {
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return b, err
-	}
-	s, err := fsm.Restore(f)
+// readBackup verifies and summarizes a backup.
+func readBackup(r io.Reader) (b backup, err error) {
+	counted := &io.LimitedReader{R: r, N: math.MaxInt64}
+	s, err := fsm.Restore(counted)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return b, fmt.Errorf("file is truncated: %w", err)
 	}
 	if err != nil {
 		return b, err
 	}
-	is, err := f.Stat()
-	if err != nil {
-		return b, err
-	}
-	b = backup{Cluster: s.Cluster(), Time: s.Wall(), Version: s.Version(), Index: s.Index(), Size: supervisor.Size(is.Size()), Servers: []supervisor.NodeName{}}
+	b = backup{Cluster: s.Cluster(), Time: s.Wall(), Version: s.Version(), Index: s.Index(), Size: supervisor.Size(math.MaxInt64 - counted.N), Servers: []supervisor.NodeName{}}
 	for sv := range s.Supervisors() {
 		b.Supervisors++
 		b.Children += s.CountChildren(sv.Name)
@@ -111,19 +114,19 @@ func readBackup(f *os.File) (b backup, err error) {
 	return b, nil
 }
 
-func (c *command) printBackup(b backup) error {
+func (c *command) printBackup(out io.Writer, b backup) error {
 	if c.output == "json" {
 		body, err := json.Marshal(b)
 		if err != nil {
 			return err
 		}
-		return writeIndented(c.Out, body)
+		return writeIndented(out, body)
 	}
 	var servers []string
 	for _, s := range b.Servers {
 		servers = append(servers, string(s))
 	}
-	return pairs(c.Out, [][2]string{
+	return pairs(out, [][2]string{
 		{"cluster", b.Cluster}, {"time", b.Time.Format(time.RFC3339)}, {"version", fmt.Sprint(b.Version)}, {"index", fmt.Sprint(b.Index)}, {"size", b.Size.String()},
 		{"supervisors", fmt.Sprint(b.Supervisors)}, {"children", fmt.Sprint(b.Children)}, {"servers", strings.Join(servers, ", ")}, {"agents", fmt.Sprint(b.Agents)},
 	})
@@ -150,4 +153,21 @@ func replaceFile(path string, write func(*os.File) error) error {
 		return fmt.Errorf("cannot replace %s: %w", path, errors.Unwrap(err))
 	}
 	return nil
+}
+
+// writeBackup writes data to path and returns where to print the summary. Regular files are replaced
+// atomically; standard output, pipes and devices are written in place.
+func (c *command) writeBackup(path string, data []byte) (summary io.Writer, err error) {
+	if path == "-" || path == "/dev/stdout" || path == "/dev/fd/1" || path == "/proc/self/fd/1" {
+		_, err := eventline.ForLog(c.Out).Write(data) // escaped only on a terminal
+		return c.Err, err
+	}
+	info, err := os.Stat(path)
+	if err == nil && !info.IsDir() && (!info.Mode().IsRegular() || path == "/dev/stderr" || strings.HasPrefix(path, "/dev/fd/")) {
+		return c.Out, os.WriteFile(path, data, 0o600)
+	}
+	return c.Out, replaceFile(path, func(f *os.File) error {
+		_, err := f.Write(data)
+		return err
+	})
 }

@@ -68,6 +68,14 @@ func (s *State) Recover(r Recovery) error {
 	return s.Check()
 }
 
+// Ancestors returns the clusters from which this one descends by recovery, oldest first.
+func (s *State) Ancestors() (clusters []string) {
+	for _, f := range s.former {
+		clusters = append(clusters, f.Cluster)
+	}
+	return clusters
+}
+
 // CameFrom reports whether this cluster was recovered out of another one.
 func (s *State) CameFrom(cluster string) bool {
 	return slices.ContainsFunc(s.former, func(f Former) bool { return f.Cluster == cluster })

@@ -76,6 +76,7 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 		who, err := n.peers.Who(ctx, s)
 		// A different ID means a recovery since the handshake. The next handshake reports it.
 		if err == nil && who.Cluster != "" && (own == "" || own == who.Cluster) {
+			n.recovery.LearnAncestors(who)
 			return who.Cluster
 		}
 	}
@@ -116,6 +117,7 @@ func (n *Node) learnServers(ctx context.Context) {
 func (n *Node) fetchServers(ctx context.Context) []peers.Server {
 	for _, s := range n.peers.Book.All() {
 		if who, err := n.peers.Who(ctx, s); err == nil && who.Leader != "" && len(who.Servers) > 0 {
+			n.recovery.LearnAncestors(who)
 			return who.Servers
 		}
 	}

@@ -235,6 +235,7 @@ func (l collector) Collect(to chan<- prometheus.Metric) {
 		gauge(descCommit, float64(s.CommitIndex))
 		gauge(descApplied, float64(s.AppliedIndex))
 		server.measureReplica(gauge)
+		server.collectIntegrity(to)
 		for _, s := range membership.OnePerName(server.members.Servers()) {
 			gauge(descServerUp, boolValue(s.Up), string(s.Name))
 			gauge(descServerSince, float64(s.Since.Unix()), string(s.Name))

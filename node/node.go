@@ -276,4 +276,5 @@ func (n *Node) initNetworking() {
 	n.port.SetRelaying(rpc.Relaying{Addr: n.memberAddr, Serves: func() bool { return n.server() != nil }})
 	n.port.SetCluster(n.id.Cluster())
 	n.port.OnRecovery(n.recovery.CameFrom, n.recovery.Recovered)
+	n.port.SetLineage(n.recovery)
 }

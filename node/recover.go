@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,11 @@ type RecoveryOptions struct {
 	Lost []sup.NodeName // all other servers, whose data is permanently lost
 	From string         // path of a backup
 	Node sup.NodeName   // node name, only if Dir is new
+
+	// Backup, if set, is read instead of the file From, which then only names it in errors.
+	Backup io.Reader
+	// AboveToken makes all future fencing tokens exceed this value.
+	AboveToken uint64
 }
 
 // Recovery is a prepared recovery. Nothing changes until Commit is called.
@@ -50,7 +56,11 @@ type Recovery struct {
 	next  recovery.Record
 	lost  error // fatal error of the state machine or store
 	voted uint64
+	gen   uint64 // highest generation that may have been used
 }
+
+// maxGeneration keeps fencing tokens below 2^53, so that they are exact as JSON numbers.
+const maxGeneration = 1<<13 - 1
 
 // Suffixes of the siblings of the Raft directory.
 const (
@@ -70,7 +80,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	if err := finishSwap(filepath.Join(o.Dir, identity.RaftDir)); err != nil {
 		return nil, err
 	}
-	r := &Recovery{Cluster: uuid.NewString(), Settled: fsm.HeldFor, Node: o.Node, disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1}}
+	r := &Recovery{Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node, disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1}}
 	r.fsm = fsm.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
 	defer func() {
 		if err != nil {
@@ -81,16 +91,16 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 		if r.id, err = identity.Open(ctx, r.disk); err != nil {
 			return nil, err
 		}
-		r.Node = r.id.Name()
+		r.Node, r.gen = r.id.Name(), r.id.Gen()
 	}
 	read := r.readDisk
 	if o.From != "" {
-		read = func() ([]peers.Server, error) { return r.readBackup(o.From) }
+		read = func() ([]peers.Server, error) { return r.readBackup(o.From, o.Backup) }
 	} else if !r.id.HadRaft() {
 		return nil, fmt.Errorf("%s is the data_dir of %s, which is an agent and has no log: use a server's", o.Dir, r.Node)
 	}
 	others, err := read()
-	if err = errors.Join(err, r.lost); err != nil {
+	if err = cmp.Or(err, r.lost); err != nil {
 		return nil, err
 	}
 	for _, s := range others {
@@ -105,6 +115,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	}
 	r.next.Cluster, r.next.Lost = r.Cluster, others
 	r.fsm.View(func(s *fsm.State) {
+		r.gen = max(r.gen, s.Gen(), sup.IncarnationOf(o.AboveToken).Gen)
 		r.Time, r.next.Former = s.Wall(), s.Cluster()
 		for i, l := range others {
 			if m := s.Node(l.Name); m != nil {
@@ -112,6 +123,10 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 			}
 		}
 	})
+	if r.gen >= maxGeneration {
+		return nil, fmt.Errorf("cannot recover: fencing tokens would need generation %d, but the limit is %d; check --above-token",
+			r.gen+1, maxGeneration)
+	}
 	return r, nil
 }
 
@@ -201,34 +216,31 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 }
 
 // readBackup loads a backup and returns the other servers recorded in it.
-func (r *Recovery) readBackup(file string) (others []peers.Server, err error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	state, err := fsm.Restore(f) // looked at before the replica takes it
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err == nil {
-		err = r.fsm.Restore(f) // closes it
-	} else {
-		f.Close()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot restore %s: %w", file, err)
-	}
-	r.Term, r.Index = state.Term(), state.Index()
-	for m := range state.Nodes() {
-		if m.Voter && m.Name != r.Node {
-			others = append(others, peers.Server{Name: m.Name})
+func (r *Recovery) readBackup(file string, content io.Reader) (others []peers.Server, err error) {
+	from := io.NopCloser(content)
+	if content == nil {
+		if from, err = os.Open(file); err != nil {
+			return nil, err
 		}
 	}
+	if err := r.fsm.Restore(from); err != nil {
+		return nil, fmt.Errorf("cannot restore %s: %w", file, err)
+	}
+	r.fsm.View(func(state *fsm.State) {
+		r.Term, r.Index = state.Term(), state.Index()
+		for m := range state.Nodes() {
+			if m.Voter && m.Name != r.Node {
+				others = append(others, peers.Server{Name: m.Name})
+			}
+		}
+	})
 	return others, nil
 }
 
 func (r *Recovery) open(dir string) (*store.Store, error) {
-	return store.Open(store.Options{Dir: dir, Fatal: func(err error) { r.lost = err }, Verify: fsm.Verify})
+	return store.Open(store.Options{
+		Dir: dir, Fatal: func(err error) { r.lost = err }, Verify: fsm.Verify, VerifySnapshot: replica.VerifySnapshot,
+	})
 }
 
 // Commit atomically makes the directory that of the only server of a new cluster. It returns the
@@ -275,7 +287,7 @@ func (r *Recovery) write(dir string, now time.Time) error {
 	var term uint64
 	r.fsm.View(func(s *fsm.State) { term = max(r.Term, r.voted, s.Term()) + 1 })
 	index := max(r.Index, r.fsm.Index()) + 1
-	if err := r.fsm.Recover(fsm.Recovery{Cluster: r.Cluster, Node: r.Node, ID: r.id.ID(), Raft: disk, Index: index, Gen: r.id.Gen(), Wall: now.UnixNano(), Other: r.id.Cluster()}); err != nil {
+	if err := r.fsm.Recover(fsm.Recovery{Cluster: r.Cluster, Node: r.Node, ID: r.id.ID(), Raft: disk, Index: index, Gen: r.gen, Wall: now.UnixNano(), Other: r.id.Cluster()}); err != nil {
 		return err
 	}
 	st, err := r.open(dir)

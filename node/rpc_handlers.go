@@ -106,6 +106,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 		r.Servers = append(r.Servers, peers.Server{Name: peer.Name, Addr: n.peers.Book.Advertised(peer.Name)})
 	}
 	r.Log, r.Applied, r.Timeout = s.replica.Raft.LastIndex(), s.replica.FSM.Index(), s.replica.Timeout
+	r.Digests, r.Ancestors = s.replica.Digests(), n.recovery.Ancestors()
 	if !r.New {
 		r.LeaseTTL = time.Duration(n.peers.Lease().TTL)
 	}

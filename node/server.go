@@ -47,7 +47,8 @@ func (n *Node) openServer() (*server, error) {
 	s := &server{node: n, replica: r}
 	s.election = election.New(n.peers, r, n.log, election.Config{
 		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
-		WhileLeader: func(ctx context.Context, lead *election.Leadership) { s.members.Lead(ctx, lead) },
+		BeforeBootstrap: n.recovery.AwaitForeignLeases,
+		WhileLeader:     func(ctx context.Context, lead *election.Leadership) { s.members.Lead(ctx, lead) },
 	})
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.replica.FSM.OnApplied(s.applied)
@@ -142,18 +143,26 @@ func (n *Node) becomeServer() error {
 }
 
 // retire demotes a removed server to an agent. Its children keep running, and it keeps its log and
-// votes in case it is added again.
-func (s *server) retire() error {
+// votes in case it is added again. lastIndex is the end of its log before the removal was
+// confirmed.
+func (s *server) retire(lastIndex uint64) error {
 	s.node.roleMu.Lock()
 	defer s.node.roleMu.Unlock()
 	if s.node.server() != s || s.node.life.IsClosing() {
 		return nil
 	}
+	// If the log has grown, the server was added again and may already be a voter. Once serving is nil
+	// it fails the leader's probes and cannot be promoted.
+	s.node.serving.Store(nil)
+	if s.replica.Raft.LastIndex() != lastIndex {
+		s.node.serving.Store(s)
+		return nil
+	}
 	if err := replica.SaveMembership(s.replica.Store.Stable(), replica.Membership{ID: s.node.peers.ID(), Left: true}); err != nil {
+		s.node.serving.Store(s) // so that shutdown stops it
 		return err
 	}
 	s.node.log.Info("removed from the servers; continuing as an agent", "id", s.node.peers.ID())
-	s.node.serving.Store(nil)
 	for _, c := range s.node.metrics.serverCollectors() {
 		s.node.metrics.registry.Unregister(c)
 	}
@@ -182,6 +191,9 @@ func (s *server) shutdown() {
 
 func (s *server) applied(a fsm.Applied) {
 	s.applies.Add(1)
+	if s.node.id.Cluster() == "" { // reject other clusters' agents before the first leader serves any
+		s.replica.FSM.View(func(state *fsm.State) { s.node.port.SetCluster(state.Cluster()) })
+	}
 	s.node.waiters.Complete(a.Completed)
 	s.node.events.Advance(a.LastEvent)
 	s.applyRevoked()
@@ -203,6 +215,11 @@ func (s *server) startRaft(founders bootstrap.Founders) error {
 // maybeRetire asks the leader whether this server was removed while it was disconnected (B6). If
 // so, it turns the node into an agent and returns true.
 func (n *Node) maybeRetire(ctx context.Context) bool {
+	server := n.server()
+	if server == nil {
+		return false
+	}
+	lastIndex := server.replica.Raft.LastIndex()
 	for _, s := range n.peers.Book.All() {
 		if s.Name == n.cfg.Name {
 			continue
@@ -212,10 +229,8 @@ func (n *Node) maybeRetire(ctx context.Context) bool {
 		if err != nil || who.Reads < 2 || !who.Sure || who.Serves {
 			continue
 		}
-		if server := n.server(); server != nil {
-			if err := server.retire(); err != nil {
-				n.life.Fatal(err)
-			}
+		if err := server.retire(lastIndex); err != nil {
+			n.life.Fatal(err)
 		}
 		return true
 	}

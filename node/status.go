@@ -66,6 +66,10 @@ func (n *Node) Ready() Ready {
 				check("children", true, "%s", s.WhyHeld())
 			}
 		})
+		s.checkIntegrity(&r)
+		if n.recovery.AwaitingForeignLeases() {
+			check("bootstrap", false, "a node of a previous cluster may still be running children; waiting for its lease to expire")
+		}
 		writing, _ := s.replica.Store.Writing()
 		free, _, err := store.FreeSpace(n.cfg.DataDir)
 		log := store.Path(n.id.RaftDir())

@@ -69,6 +69,8 @@ type greeting struct {
 	Parcels int `cbor:"9,keyasint,omitempty"`
 	// Of a tunnel: what it is for, as a call before has agreed on.
 	Ticket string `cbor:"10,keyasint,omitempty"`
+	// LeaseTTL is the lease_ttl of the dialer's cluster.
+	LeaseTTL time.Duration `cbor:"70,keyasint,omitempty"`
 	// Target is the node that a relay should connect to. Via names the relay in the inner greeting.
 	Target sup.NodeName `cbor:"130,keyasint,omitempty"`
 	Via    sup.NodeName `cbor:"131,keyasint,omitempty"`
@@ -90,6 +92,7 @@ type reply struct {
 	Guarded   bool         `cbor:"10,keyasint,omitempty"`  // the node requires client tokens
 	Recovered bool         `cbor:"11,keyasint,omitempty"`  // with Cluster: it was recovered out of the one that the greeting names
 	Parcels   int          `cbor:"12,keyasint,omitempty"`  // as in the greeting
+	Ancestors []string     `cbor:"70,keyasint,omitempty"`  // with Cluster; see Lineage
 	Relays    bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
 }
 
@@ -203,6 +206,12 @@ func (p *Port) checkGreeting(c *conn, g greeting) reply {
 		r.Refused = revoked
 	case g.To != p.cfg.Node:
 		r.Refused = fmt.Sprintf("this is node %s, not %s: an address in cluster.servers points to the wrong node", p.cfg.Node, g.To)
+	}
+	if r.Refused != "" {
+		return r
+	}
+	p.exchangeLineage(cluster, g, &r)
+	switch {
 	case cluster != "" && g.Cluster != "" && cluster != g.Cluster:
 		r.Cluster = cluster
 		r.Refused = fmt.Sprintf("node %s belongs to cluster %s, yours is %s: an address in cluster.servers points to another cluster, or node.data_dir belongs to one",
@@ -353,6 +362,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	}
 	g.Version, g.Cluster, g.From, g.To, g.Reads, g.Parcels = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.parcels
 	p.mu.Unlock()
+	g.LeaseTTL = time.Duration(p.ttl.Load())
 	out, err := opening(g)
 	if err != nil {
 		return err
@@ -370,6 +380,8 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	case !r.OK:
 		if r.Recovered && r.From == to {
 			p.notifyRecovered(g.Cluster, r.Cluster)
+		} else if l := p.lineage.Load(); l != nil && r.From == to && len(r.Ancestors) > 0 {
+			(*l).OtherCluster(to, addr, r.Cluster, r.Ancestors)
 		}
 		return &RefusedError{Node: to, Addr: addr, Why: r.Refused, Cluster: r.Cluster, Recovered: r.Recovered}
 	case r.From != to:

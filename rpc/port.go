@@ -77,6 +77,7 @@ type Port struct {
 	listener  net.Listener
 	tls       *credentials // nil = plain text
 	advertise string
+	lineage   atomic.Pointer[Lineage]
 	relaying  atomic.Pointer[Relaying]
 	ttl, rtt  atomic.Int64 // see SetTiming
 

@@ -4,37 +4,65 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/supnode/supnode/node/store"
 	"go.etcd.io/bbolt"
+
+	"github.com/supnode/supnode/node/store"
 )
 
 // formerBucket holds the IDs of the clusters that the node left because of a recovery.
 var formerBucket = []byte("former")
 
+// ancestorsBucket holds the ancestors that servers have reported for the node's cluster.
+var ancestorsBucket = []byte("ancestors")
+
 // MoveTo moves the node to the recovered successor of its cluster.
 func (i *Identity) MoveTo(cluster string) error {
 	if was := i.Cluster(); was != "" && was != cluster {
-		err := i.db.Update(func(tx *bbolt.Tx) error {
-			b, err := tx.CreateBucketIfNotExists(formerBucket)
-			if err == nil {
-				err = b.Put([]byte(was), []byte("recovered"))
-			}
+		if err := i.addTo(formerBucket, was); err != nil {
 			return err
-		})
-		if err != nil {
-			return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
 		}
 	}
+	return i.SwitchTo(cluster)
+}
+
+// SwitchTo moves the node to a cluster that does not descend from its current one.
+func (i *Identity) SwitchTo(cluster string) error {
 	return i.update(func(r *record) error { r.Cluster = cluster; return nil })
 }
 
 // WasIn reports whether the node left cluster because of a recovery.
-func (i *Identity) WasIn(cluster string) (was bool) {
-	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
-		if b := tx.Bucket(formerBucket); b != nil {
-			was = b.Get([]byte(cluster)) != nil
+func (i *Identity) WasIn(cluster string) bool { return i.contains(formerBucket, cluster) }
+
+// AddAncestor records that the node's cluster descends from cluster by recovery.
+func (i *Identity) AddAncestor(cluster string) error { return i.addTo(ancestorsBucket, cluster) }
+
+// HasAncestor reports whether the node's cluster is known to descend from cluster.
+func (i *Identity) HasAncestor(cluster string) bool {
+	return i.WasIn(cluster) || i.contains(ancestorsBucket, cluster)
+}
+
+func (i *Identity) addTo(set []byte, cluster string) error {
+	if i.contains(set, cluster) {
+		return nil
+	}
+	err := i.db.Update(func(tx *bbolt.Tx) error {
+		b, err := tx.CreateBucketIfNotExists(set)
+		if err != nil {
+			return err
 		}
+		return b.Put([]byte(cluster), []byte("recovered"))
+	})
+	if err != nil {
+		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
+	}
+	return nil
+}
+
+func (i *Identity) contains(set []byte, cluster string) (ok bool) {
+	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
+		b := tx.Bucket(set)
+		ok = b != nil && b.Get([]byte(cluster)) != nil
 		return nil
 	})
-	return was
+	return ok
 }

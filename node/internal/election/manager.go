@@ -31,6 +31,8 @@ type Config struct {
 	CheckStarts func(context.Context, []fsm.Start) []bool // see leader.Options
 	Settings    fsm.Settings                              // used only to bootstrap a cluster
 	Exit        func(reason string)                       // terminates the process
+	// BeforeBootstrap may delay the first leader of a new cluster until ctx is done.
+	BeforeBootstrap func(ctx context.Context)
 	// WhileLeader runs during each term as leader and must return when ctx is done.
 	WhileLeader func(ctx context.Context, lead *Leadership)
 }
@@ -133,6 +135,9 @@ func closedChan() <-chan struct{} {
 // runLeader leads until Raft leadership is lost. If the leader stops earlier, it restarts with a
 // new barrier and waits as a new leader would (L3).
 func (m *Manager) runLeader(ctx context.Context) {
+	if !m.replica.HasCommands() {
+		m.cfg.BeforeBootstrap(ctx)
+	}
 	for ctx.Err() == nil && m.replica.Raft.State() == raft.Leader {
 		err := m.leadWatched(ctx)
 		if ctx.Err() != nil {

@@ -23,8 +23,9 @@ const HealthInterval = time.Second
 // healthTable holds the latest probe results. Every server probes for itself, so they are available
 // without a leader.
 type healthTable struct {
-	mu  sync.Mutex // guards all
-	all []sup.ServerInfo
+	mu       sync.Mutex // guards the fields below
+	all      []sup.ServerInfo
+	diverged map[raft.ServerID]bool
 }
 
 func (p *healthTable) get(id raft.ServerID) sup.ServerInfo {
@@ -86,6 +87,7 @@ func (m *Manager) probeAll(ctx context.Context, had uint64) uint64 {
 	for _, s := range results { // the local server may be the one that lags
 		has = max(has, s.Log)
 	}
+	m.compareDigests(now, results)
 	at := time.Now().UTC()
 	for i := range now {
 		now[i] = updateHealth(now[i], results[i], had, has, at)

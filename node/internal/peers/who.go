@@ -52,6 +52,10 @@ type WhoReply struct {
 	// timeout.
 	LeaseTTL time.Duration `cbor:"14,keyasint,omitempty" since:"2"`
 	Timeout  time.Duration `cbor:"15,keyasint,omitempty" since:"2"`
+	// Digests are the server's recent state digests, newest first.
+	Digests []Digest `cbor:"70,keyasint,omitempty" since:"3"`
+	// Ancestors are the clusters from which Cluster descends by recovery.
+	Ancestors []string `cbor:"71,keyasint,omitempty" since:"3"`
 }
 
 // Who asks s for its view of the cluster.

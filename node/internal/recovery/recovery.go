@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -106,7 +107,7 @@ func (t *Tracker) CameFrom(cluster string) (ok bool) {
 // ForeignCluster returns the ID of the refusing peer's cluster, unless a recovery relates it to
 // ours.
 func (t *Tracker) ForeignCluster(refused *rpc.RefusedError) string {
-	if refused.Recovered || refused.Cluster == "" || t.CameFrom(refused.Cluster) {
+	if refused.Recovered || refused.Cluster == "" || t.CameFrom(refused.Cluster) || t.lastSibling.Load() == refused.Cluster {
 		return ""
 	}
 	return refused.Cluster
@@ -128,6 +129,9 @@ func (t *Tracker) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case sibling := <-t.siblings:
+			t.followSibling(sibling)
+			continue
 		case successor = <-t.successor:
 		}
 		if t.id.HadRaft() {
@@ -177,13 +181,18 @@ type Tracker struct {
 	life      *lifetime.Lifetime
 	log       hclog.Logger
 	successor chan string
+
+	siblings    chan string
+	lastSibling atomic.Value // string
+	foreign     foreignLease
+	waiting     atomic.Bool
 }
 
 // New returns a Tracker.
 func New(n Node, id *identity.Identity, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Tracker {
 	return &Tracker{
 		node: n, id: id, dataDir: filepath.Dir(id.RaftDir()), peers: p, life: life, log: log,
-		successor: make(chan string, 1),
+		successor: make(chan string, 1), siblings: make(chan string, 1),
 	}
 }
 

@@ -186,6 +186,18 @@ func (r *Replica) Stop() bool {
 // configuration.
 func (r *Replica) IsNew() bool { return r.Raft.LastIndex() <= 1 }
 
+// HasCommands reports whether any leader has written a command. It reads the log, because a restarted
+// server has applied nothing yet.
+func (r *Replica) HasCommands() bool {
+	for index := range r.Raft.LastIndex() {
+		var e raft.Log
+		if r.Store.Log().GetLog(index+1, &e) != nil || e.Type == raft.LogCommand { // missing means compacted
+			return true
+		}
+	}
+	return false
+}
+
 // Version returns the format version of the replicated state.
 func (r *Replica) Version() (v int) {
 	r.FSM.View(func(s *fsm.State) { v = s.Version() })
