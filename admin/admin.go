@@ -81,6 +81,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.supervisorRoutes()
 	a.applyRoutes()
 	a.historyRoutes()
+	a.rolloutRoutes()
 	a.yamlRoutes()
 	a.childRoutes()
 	a.checkpointRoutes()

@@ -29,7 +29,7 @@ type changeList struct {
 
 func (a *api) applyRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeDuplicateSupervisor, sup.CodeETagMismatch),
+		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeStopPending, sup.CodeDuplicateSupervisor, sup.CodeETagMismatch),
 		Summary: "Apply a manifest", Tags: []string{"supervisors"},
 		Description: "Creates the supervisor or updates it to match the manifest: starts new children, restarts " +
 			"changed ones and deletes those that the manifest omits. The manifest's order becomes the start " +

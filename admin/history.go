@@ -96,7 +96,7 @@ func (a *api) historyRoutes() {
 		Method: http.MethodPost, Path: path + "/rollback", OperationID: "rollback-supervisor", Tags: tags,
 		Summary:     "Apply an earlier revision",
 		Description: "Behaves like an apply of that revision's manifest, and records a new revision.",
-		Responses:   refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy, sup.CodeETagMismatch),
+		Responses:   refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeETagMismatch),
 	}, a.rollback)
 }
 

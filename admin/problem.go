@@ -63,6 +63,7 @@ var refusals = map[sup.Code]refusal{
 	sup.CodeNotRunning:            {http.StatusConflict, "The child is not running", []string{"child"}, false},
 	sup.CodeNotListening:          {http.StatusConflict, "The child is not listening on this port", []string{"child"}, false},
 	sup.CodeNotAServer:            {http.StatusConflict, "The node is not a server", []string{"node"}, false},
+	sup.CodeRolloutCancelled:      {http.StatusConflict, "Rollout cancelled", []string{"supervisor"}, false},
 	sup.CodeConflict:              {http.StatusConflict, "Not possible in the current state", []string{"supervisor"}, false},
 	sup.CodeNotRetained:           {http.StatusNotFound, "Not retained", []string{"supervisor"}, false},
 	sup.CodeETagMismatch:          {http.StatusPreconditionFailed, "The supervisor has changed", []string{"supervisor"}, false},

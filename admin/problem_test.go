@@ -50,6 +50,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 		sup.CodeEventsCompacted:       {410, "bound"},
 		sup.CodeNoLeader:              {503, "may_commit"},
 		sup.CodeOlderNodes:            {409, "reasons"},
+		sup.CodeRolloutCancelled:      {409, "supervisor"},
 		sup.CodeConflict:              {409, "supervisor"},
 		sup.CodeNotRetained:           {404, "supervisor"},
 		sup.CodeETagMismatch:          {412, "supervisor"},

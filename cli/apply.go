@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -40,8 +41,9 @@ func (c *command) apply() *cobra.Command {
 		Long: "Create or update supervisors from YAML or JSON manifests (- reads stdin). New children are\n" +
 			"started, changed children are restarted, and children missing from the manifest are stopped\n" +
 			"and deleted with their names and checkpoints. The manifest's order becomes the start order.\n\n" +
-			"Independent children are replaced a quarter at a time. If a child fails to start, it reverts\n" +
-			"to its previous spec and the rollout stops.\n\n" +
+			"Independent children are replaced a quarter at a time, or as their update block says. If a\n" +
+			"replacement fails, it reverts to its previous spec and the rollout stops. Interrupting the\n" +
+			"command does not stop the rollout; sup cancel does.\n\n" +
 			"A file may hold several manifests separated by ---. All differences are shown before\n" +
 			"anything changes; the manifests are then applied in order.",
 		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml",
@@ -74,7 +76,7 @@ func (c *command) apply() *cobra.Command {
 				c.warn(&files[i], nil)
 			}
 			if c.output == "table" {
-				if err := c.printChanges(files); err != nil {
+				if err := c.printChanges(files, dryRun); err != nil {
 					return err
 				}
 			}
@@ -88,7 +90,9 @@ func (c *command) apply() *cobra.Command {
 			}
 			for i := range files {
 				told := files[i].Warnings
-				if err := files[i].ask(cmd.Context(), cl, false); err != nil {
+				stopProgress := c.showProgress(cmd.Context(), cl, files[i].Supervisor)
+				err := files[i].ask(cmd.Context(), cl, false)
+				if stopProgress(); err != nil {
 					return c.stoppedAt(files, i, err)
 				}
 				c.warn(&files[i], told)
@@ -135,14 +139,15 @@ func (c *command) watchApplied(ctx context.Context, files []applied, d time.Dura
 		if err := json.Unmarshal(f.Changes, &changes); err != nil {
 			return fmt.Errorf("decode response: %w", err)
 		}
-		var started []supervisor.ChildID
+		started := map[supervisor.Name][]supervisor.ChildID{}
 		for _, ch := range changes {
 			if ch.Action == supervisor.ChangeStart || ch.Action == supervisor.ChangeRestart {
-				started = append(started, ch.Child)
+				k, _ := supervisor.Name(f.Supervisor).Sub(ch.Child).Parent()
+				started[k.Supervisor] = append(started[k.Supervisor], k.Child)
 			}
 		}
-		if len(started) > 0 && d > 0 {
-			all = append(all, c.watch(ctx, f.Supervisor, started, max(time.Until(end), 1)))
+		for _, sup := range slices.Sorted(maps.Keys(started)) {
+			all = append(all, c.watch(ctx, string(sup), started[sup], min(d, max(time.Until(end), 1))))
 		}
 	}
 	return errors.Join(all...)
@@ -257,7 +262,7 @@ func (c *command) reportApplied(files []applied) error {
 	return writeIndented(c.Out, body)
 }
 
-func (c *command) printChanges(files []applied) error {
+func (c *command) printChanges(files []applied, values bool) error {
 	rows := [][]string{{"SUPERVISOR", "ACTION", "CHILD", "WHAT"}}
 	for _, f := range files {
 		var changes []supervisor.Change
@@ -271,6 +276,9 @@ func (c *command) printChanges(files []applied) error {
 			what := strings.Join(ch.Fields, ", ")
 			if len(ch.From) > 0 {
 				what = fmt.Sprintf("%s: %s -> %s", what, ch.From, ch.To)
+			}
+			if values && len(ch.Values) > 0 { // only on request, since deploy logs are often public
+				what = describeValues(ch.Values)
 			}
 			rows = append(rows, []string{f.Supervisor, string(ch.Action), string(ch.Child), what})
 		}

@@ -39,7 +39,7 @@ func (c *command) knowsChild(cmds ...*cobra.Command) {
 		}
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && !strings.Contains(args[0], "/") {
-				child, err := c.onlyChild(cmd.Context(), args[0])
+				child, err := c.onlyChild(cmd.Context(), args[0], cmd.Name() == "logs")
 				if err != nil {
 					return err
 				}
@@ -50,8 +50,9 @@ func (c *command) knowsChild(cmds ...*cobra.Command) {
 	}
 }
 
-// onlyChild returns the supervisor's single current or ended child.
-func (c *command) onlyChild(ctx context.Context, sup string) (string, error) {
+// onlyChild returns the supervisor's single current or ended child. If sets is true, a replica
+// set counts as one child.
+func (c *command) onlyChild(ctx context.Context, sup string, sets bool) (string, error) {
 	cl, err := c.cluster()
 	if err != nil {
 		return "", err
@@ -66,6 +67,9 @@ func (c *command) onlyChild(ctx context.Context, sup string) (string, error) {
 	}
 	var ids []string
 	for _, ch := range page.Children {
+		if sets && ch.ReplicaOf != "" {
+			ch.ID = ch.ReplicaOf
+		}
 		if !slices.Contains(ids, string(ch.ID)) {
 			ids = append(ids, string(ch.ID))
 		}

@@ -72,6 +72,10 @@ func (c *command) children() *cobra.Command {
 		killsNow(cmd, &now)
 	}
 	list, start, signal, logs := c.listChildren(), c.startChild(), c.signalChild(), c.logs()
+	stop.Long = stop.Short + ".\nFor a replica set, stop all replicas."
+	restart.Long = restart.Short + ".\nA replica set is restarted a few replicas at a time, unless it is stopped or --now is given."
+	c.acceptsSet(stop, &now)
+	c.acceptsSet(restart, &now)
 	namesChild(show, terminate, restart, stop, signal, logs)
 	c.knowsChild(show, logs)
 	call, cast := c.call(aChild), c.cast(aChild)

@@ -33,7 +33,10 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func exitStatus(err error) int {
 	var usage usageError
 	var file yamlfile.Errors
+	var job jobError
 	switch {
+	case errors.As(err, &job):
+		return job.status
 	case err == nil:
 		return exitDone
 	case errors.As(err, &usage) || errors.As(err, &file):

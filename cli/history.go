@@ -110,7 +110,7 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			defer cl.Close()
-			ans, err := cl.Do(cmd.Context(), r)
+			ans, err := c.doWithProgress(cmd.Context(), cl, args[0], r)
 			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}
 			if err == nil {
 				err = ans.Into(&result[0])
@@ -119,7 +119,7 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			c.warn(&result[0], nil)
-			err = c.printAnswer(ans, func(client.Answer) error { return c.printChanges(result) })
+			err = c.printAnswer(ans, func(client.Answer) error { return c.printChanges(result, dryRun) })
 			if !dryRun && c.output == "table" {
 				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
 			}

@@ -25,6 +25,7 @@ func (c *command) logs() *cobra.Command {
 		Long: "Print the last lines of a command's stdout and stderr, from whichever node holds them. With\n" +
 			"-f, follow the log across restarts and moves until the child is removed; restarts, moves and\n" +
 			"gaps are reported on stderr. Requires the operator role, because logs may contain secrets.\n\n" +
+			"For a replica set, the logs of all replicas are printed, each line prefixed with its replica.\n\n" +
 			"On a terminal, control characters are escaped unless --raw is given. Pipes and files receive\n" +
 			"the original bytes. With -o json, each record is one line.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,11 +48,11 @@ func (c *command) logs() *cobra.Command {
 			}
 			defer cl.Close()
 			if raw || c.output == "json" {
-				return c.printLog(cmd.Context(), cl, q)
+				return c.printLogs(cmd.Context(), cl, q)
 			}
 			screen := eventline.ForLog(c.Out)
 			c.Out = screen
-			return errors.Join(c.printLog(cmd.Context(), cl, q), screen.Finish())
+			return errors.Join(c.printLogs(cmd.Context(), cl, q), screen.Finish())
 		},
 	}
 	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "follow the log across restarts and moves")
@@ -65,7 +66,7 @@ func (c *command) logs() *cobra.Command {
 }
 
 // printLog prints a log. When following, it reconnects if the stream breaks.
-func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQuery) error {
+func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQuery, emit func(client.LogRecord) error) error {
 	troubled, begun := false, false
 	filter := sinceFilter{from: c.logsSince, keepStamps: q.Timestamps}
 	q.Timestamps = q.Timestamps || !c.logsSince.IsZero()
@@ -77,7 +78,7 @@ func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQ
 					return nil
 				}
 			}
-			return c.printRecord(rec)
+			return emit(rec)
 		})
 		switch {
 		case err == nil:

@@ -63,6 +63,7 @@ func (c *command) nodes() *cobra.Command {
 		fmt.Fprintf(c.Out, "%s is draining; to see progress: supnode nodes show %s\n", n.Name, n.Name)
 		return nil
 	})
+	c.waitsForDrain(drain)
 	undrain := c.changeNode(http.MethodPost, "undrain", "Allow children on a drained node again", func(ans client.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {

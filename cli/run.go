@@ -1,10 +1,10 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
@@ -17,6 +17,8 @@ const soleChild = "main"
 // run keeps one command running, without a manifest.
 func (c *command) run() *cobra.Command {
 	var f *childFlags
+	var count int
+	var waits bool
 	cmd := &cobra.Command{
 		Use:   "run NAME [flags] -- COMMAND [ARG…]",
 		Short: "Run a command and keep it running",
@@ -34,23 +36,41 @@ func (c *command) run() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.warnOfPlace(f, args[2:])
-			body, err := f.manifest(args[0], args[1:])
+			replicated := cmd.Flags().Changed("count")
+			if waits && (replicated || f.spec["restart"] == string(supervisor.Permanent) || f.exec["ready"] != nil) {
+				return usagef("--wait cannot be combined with --count, --restart permanent or readiness checks")
+			}
+			if replicated {
+				f.spec["count"] = count
+			}
+			body, err := f.manifest(args[0], args[1:], waits)
 			if err != nil {
 				return err
 			}
-			return c.startSupervisor(cmd.Context(), args[0], body)
+			if waits {
+				return c.runJob(cmd.Context(), args[0], body)
+			}
+			return c.startSupervisor(cmd, args[0], body, replicated)
 		},
 	}
-	f = describeChild(cmd, "id", "behavior", "count", "significant")
+	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")
+	cmd.Flags().IntVar(&count, "count", 0, "run this many replicas, main.1 to main.N, spread over the nodes")
+	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once, wait for it and exit with its status")
 	c.asks(cmd)
 	return cmd
 }
 
 // manifest is the manifest of a supervisor with the one child that the flags describe.
-func (f *childFlags) manifest(name string, command []string) ([]byte, error) {
+func (f *childFlags) manifest(name string, command []string, job bool) ([]byte, error) {
 	all := fields{"name": name, "restart_intensity": fields{"exceeded": supervisor.ExceededWait}}
 	f.spec["id"] = soleChild
-	if f.exec["ready"] == nil {
+	if f.spec["count"] != nil && f.selector == "" {
+		all["selector"] = supervisor.SelectSpread
+	}
+	if job && f.spec["restart"] == nil {
+		f.spec["restart"] = string(supervisor.Temporary)
+	}
+	if !job && f.exec["ready"] == nil {
 		f.exec["ready"] = fields{"after": "1s"}
 	}
 	restart := f.spec["restart"]
@@ -59,6 +79,9 @@ func (f *childFlags) manifest(name string, command []string) ([]byte, error) {
 	}
 	if restart == string(supervisor.Temporary) || restart == string(supervisor.Transient) { // its name is free again when it has come to its end
 		f.spec["significant"], all["auto_shutdown"] = true, supervisor.AnySignificant
+		if f.spec["count"] != nil {
+			all["auto_shutdown"] = supervisor.AllSignificant
+		}
 	}
 	child, err := f.body(command)
 	if err != nil {
@@ -69,7 +92,8 @@ func (f *childFlags) manifest(name string, command []string) ([]byte, error) {
 }
 
 // startSupervisor starts a supervisor and prints where its child runs.
-func (c *command) startSupervisor(ctx context.Context, name string, manifest []byte) error {
+func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []byte, replicated bool) error {
+	ctx := cmd.Context()
 	cl, err := c.cluster()
 	if err != nil {
 		return err
@@ -81,6 +105,9 @@ func (c *command) startSupervisor(ctx context.Context, name string, manifest []b
 	}
 	if err := c.printWarnings(ans); err != nil {
 		return err
+	}
+	if replicated {
+		return c.printChildren(cmd, name, url.Values{})
 	}
 	ans, err = cl.Do(ctx, client.Request{Method: http.MethodGet, Path: childPath(name, soleChild)})
 	if isNotThere(err) {

@@ -75,9 +75,9 @@ func (c *command) sup() *cobra.Command {
 	}
 	killsNow(stop, &now)
 	stop.Flags().StringVar(&reason, "reason", "", "reason to record in the event and the supervisor's status (default shutdown)")
-	restart := c.restartAll()
-	c.asks(list, show, start, restart, stop)
-	g := group("sup", "Manage supervisors", list, show, start, restart, stop)
+	restart, cancel := c.restartAll(), c.cancelRollout()
+	c.asks(list, show, start, restart, cancel, stop)
+	g := group("sup", "Manage supervisors", list, show, start, restart, cancel, stop)
 	g.AddCommand(c.historyCommands()...)
 	return g
 }
@@ -166,6 +166,7 @@ func (c *command) describeSupervisor(ans client.Answer, failed string) error {
 		{"status", state(s)},
 		{"health", describeHealth(s.Health)},
 		{"ready", readyCount(s.Health)},
+		{"rollout", describeRollout(s.Rollout)},
 		{"strategy", string(s.Strategy)},
 		{"selector", selector(s.Selector)},
 		{"spread over", s.Spread},

@@ -334,6 +334,8 @@ type ApplyManifest struct {
 	Staged int `cbor:"3,keyasint,omitempty" since:"2"`
 	// IfMatch, if set, must equal State.ETag when the operation begins.
 	IfMatch string `json:"If-Match" cbor:"80,keyasint,omitempty" since:"3"`
+	// Scale is set in a request whose Spec the leader has yet to derive from the current state.
+	Scale *Scale `json:"scale" cbor:"100,keyasint,omitempty" since:"3"`
 }
 
 // Placement proposes a node for a slot. Apply takes it when the slot wants a node, the node's live session is Session

@@ -231,17 +231,24 @@ func (s *State) finishRollout(sv *supervisor, p *sup.Problem) {
 // maxCurrent bounds RolloutInfo.Current.
 const maxCurrent = 16
 
-func (sv *supervisor) rolloutInfo() *sup.RolloutInfo {
-	r := sv.record.Rollout
-	if r == nil {
-		return nil
-	}
-	i := &sup.RolloutInfo{
+// Info returns the rollout as users see it, without Current.
+func (r *Rollout) Info() sup.RolloutInfo {
+	i := sup.RolloutInfo{
 		ID: r.ID, Kind: r.Kind, Status: r.Status, Set: r.Set, Total: r.Total, Done: r.Done, Skipped: r.Skipped,
 		Failed: r.Failed, Code: r.Code, StartedAt: time.Unix(0, r.StartedAt).UTC(),
 	}
-	if !sv.record.rolling() {
+	if r.Status != sup.RolloutRunning {
 		i.EndedAt = new(time.Unix(0, r.EndedAt).UTC())
+	}
+	return i
+}
+
+func (sv *supervisor) rolloutInfo() *sup.RolloutInfo {
+	if sv.record.Rollout == nil {
+		return nil
+	}
+	i := new(sv.record.Rollout.Info())
+	if !sv.record.rolling() {
 		return i
 	}
 	for c := range sv.children.all() {

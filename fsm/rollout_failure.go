@@ -140,7 +140,7 @@ func (s *State) cancelRollout(c *CancelRollout) Result {
 		if rec.starting() {
 			detail += "; it is starting, and `supnode sup stop` aborts that"
 		}
-		return refused(&sup.Problem{Code: sup.CodeNotRunning, Supervisor: rec.Name, Detail: detail})
+		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: detail})
 	case s.held:
 		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
 	default:

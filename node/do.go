@@ -117,6 +117,9 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if err := s.checkVersion(req.Command); err != nil {
 		return Outcome{}, err
 	}
+	if p := s.resolveScale(&req.Command); p != nil {
+		return Outcome{}, p
+	}
 	if p := s.preflightApply(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}

@@ -76,6 +76,8 @@ func (p *Problem) Unwrap() error {
 		return &StaleError{Supervisor: p.Supervisor, Child: p.Child}
 	case CodeNotAServer:
 		return &NotAServerError{Node: p.Node}
+	case CodeRolloutCancelled:
+		return &RolloutCancelledError{Supervisor: p.Supervisor}
 	case CodeConflict:
 		return &ConflictError{Supervisor: p.Supervisor}
 	case CodeNotRetained:

@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+type rollingRestart struct {
+	Writing
+	Supervisor sup.Name `path:"sup"`
+	Body       *sup.RestartOptions
+}
+
+type cancelRollout struct {
+	Writing
+	Supervisor sup.Name `path:"sup"`
+	Request    string   `query:"request" maxLength:"255" doc:"Cancel only the running or queued restart that was sent with this Idempotency-Key."`
+}
+
+type scaleSet struct {
+	Writing
+	Supervisor sup.Name    `path:"sup"`
+	Set        sup.ChildID `path:"set" doc:"ID of the child with a count in the manifest."`
+	Body       scaleTarget
+}
+
+type scaleTarget struct {
+	Count int `json:"count" minimum:"0" maximum:"10000" doc:"New number of replicas."`
+}
+
+func (a *api) rolloutRoutes() {
+	const path = "/v1/supervisors/{sup}"
+	tags := []string{"supervisors"}
+	missing := []sup.Code{sup.CodeSupervisorNotFound, sup.CodeOlderNodes}
+	rolling := []sup.Code{sup.CodeChildNotFound, sup.CodeStopPending, sup.CodeRolloutCancelled}
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/restart", OperationID: "restart-supervisor", Tags: tags,
+		Summary: "Restart children a few at a time",
+		Description: "Responds when all restarted children are available, or at the first failure. The restart " +
+			"continues if the client disconnects. Stopped, exited and unplaceable children are skipped.",
+		Responses: refuses(changing, missing, rolling, stopped, placing),
+	}, a.rollingRestart)
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/cancel", OperationID: "cancel-rollout", Tags: tags,
+		Summary:     "Cancel the running rollout",
+		Description: "Completed replacements stay. Unfinished ones are reverted in the background, and jobs may finish.",
+		Responses:   refuses(changing, missing, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
+	}, a.cancelRollout)
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/sets/{set}/scale", OperationID: "scale-set", Tags: tags,
+		Summary:     "Change the count of a replica set",
+		Description: "Applies the current manifest with the new count. Fails with conflict during a rollout.",
+		Responses:   refuses(changing, missing, rolling, stopped, placing, sup.CodeConflict, sup.CodeETagMismatch),
+	}, a.scaleSet)
+}
+
+func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ Body sup.RolloutInfo }, error) {
+	ctx, err := in.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	restart := &fsm.RollingRestart{Supervisor: in.Supervisor}
+	if in.Body != nil {
+		restart.Set, restart.Healthy = in.Body.Set, in.Body.MinHealthyTime
+	}
+	done, err := a.node.Do(ctx, fsm.Command{RollingRestart: restart}, in.IdempotencyKey)
+	if err != nil {
+		return nil, err
+	}
+	return &struct{ Body sup.RolloutInfo }{done.Rollout.Info()}, nil
+}
+
+func (a *api) cancelRollout(ctx context.Context, in *cancelRollout) (*struct{}, error) {
+	ctx, err := in.apply(ctx)
+	if err == nil {
+		cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request}
+		_, err = a.node.Do(ctx, fsm.Command{CancelRollout: cancel}, in.IdempotencyKey)
+	}
+	return nil, err
+}
+
+func (a *api) scaleSet(ctx context.Context, in *scaleSet) (*struct{ Body changeList }, error) {
+	ctx, err := in.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	scale := fsm.Scale{Set: sup.Key{Supervisor: in.Supervisor, Child: in.Set}, Count: in.Body.Count}
+	done, err := a.node.Do(ctx, scale.Command(), in.IdempotencyKey)
+	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...)}}, err
+}

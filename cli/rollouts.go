@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/signal"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func (c *command) restartAll() *cobra.Command {
+	var watch time.Duration
+	cmd := &cobra.Command{
+		Use: "restart SUP", Short: "Restart a supervisor's children, a few at a time", Args: takes("SUP"),
+		Long: "Restart children in start order, for example after their program or env_file changed. SUP may\n" +
+			"also be a replica set, as SUP/ID. The pace is that of an apply. Each child must stay up for\n" +
+			"--watch; otherwise the rest are not restarted. Interrupting the command cancels the restart.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o := supervisor.RestartOptions{MinHealthyTime: supervisor.Of(max(watch, 0))}
+			err := c.rollingRestart(cmd.Context(), args[0], o)
+			switch k, nested := supervisor.Name(args[0]).Parent(); {
+			case failedWith(err, supervisor.CodeOlderNodes, "not_found"):
+				return c.restartFromClient(cmd.Context(), args[0], watch)
+			case nested && failedWith(err, supervisor.CodeSupervisorNotFound):
+				o.Set = k.Child
+				return c.rollingRestart(cmd.Context(), string(k.Supervisor), o)
+			}
+			return err
+		},
+	}
+	watches(cmd, &watch)
+	return cmd
+}
+
+func failedWith(err error, codes ...supervisor.Code) bool {
+	var p *client.Problem
+	return errors.As(err, &p) && slices.Contains(codes, supervisor.Code(p.Code))
+}
+
+// rollingRestart runs a server-side restart and cancels it if the command is interrupted.
+func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.RestartOptions) error {
+	cl, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	r := supRequest(http.MethodPost, sup, "restart")
+	r.Key = rand.Text()
+	if r.Body, err = json.Marshal(o); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ans, err := c.doWithProgress(ctx, cl, sup, r)
+	if err != nil && ctx.Err() != nil {
+		stop() // a second signal ends the command
+		cancel := supRequest(http.MethodPost, sup, "cancel")
+		cancel.Query = url.Values{"request": {r.Key}}
+		if _, err := cl.Do(context.WithoutCancel(ctx), cancel); err != nil {
+			return fmt.Errorf("interrupted, but the restart was not cancelled: %w", err)
+		}
+		return fmt.Errorf("interrupted; the restart of %s was cancelled", sup)
+	}
+	var info supervisor.RolloutInfo
+	if err == nil {
+		err = ans.Into(&info)
+	}
+	switch {
+	case err != nil:
+		return err
+	case info.Total == 0:
+		return fmt.Errorf("%s has no running children", sup)
+	case info.Done == 0:
+		return fmt.Errorf("no child of %s was restarted: no node is eligible to run them again", sup)
+	}
+	skipped := when(info.Skipped > 0, fmt.Sprintf(", %d skipped (stopped, or no eligible node)", info.Skipped))
+	return c.printAnswer(ans, c.says("%s%s: %d restarted%s", sup, when(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
+}
+
+func (c *command) cancelRollout() *cobra.Command {
+	return &cobra.Command{
+		Use: "cancel SUP", Short: "Cancel the running apply or restart", Args: takes("SUP"),
+		Long: "Stop a rollout. Children that are being replaced return to their previous spec, and running jobs\n" +
+			"may finish. Children that were already replaced keep the new spec; to revert those too, use\n" +
+			"sup rollback or apply the previous manifest.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "cancel"), c.says("%s: rollout cancelled", args[0]))
+		},
+	}
+}
+
+func (c *command) scale() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "scale SUP SET COUNT", Short: "Change the number of replicas",
+		Long: "Add or remove the highest-numbered replicas of a set, written as SUP SET or SUP/SET. SUP alone\n" +
+			"means its only set. The next apply sets the count from its manifest again.",
+		Example: "  supnode scale shop/web 6",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				return takes("SUP/SET", "COUNT")(cmd, args)
+			}
+			return takes("SUP", "SET", "COUNT")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			last := args[len(args)-1]
+			count, err := strconv.Atoi(last)
+			if err != nil || count < 0 || count > supervisor.MaxCount {
+				return usagef("invalid count %q: expected a number from 0 to %d", last, supervisor.MaxCount)
+			}
+			sup, set := args[0], args[1]
+			if k, ok := supervisor.Name(sup).Parent(); len(args) == 2 && ok {
+				sup, set = string(k.Supervisor), string(k.Child)
+			} else if len(args) == 2 {
+				if set, err = c.onlyChild(cmd.Context(), sup, true); err != nil {
+					return err
+				}
+			}
+			return c.show(cmd.Context(), client.Request{
+				Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "sets", set, "scale"},
+				Body: fmt.Appendf(nil, `{"count":%d}`, count),
+			}, c.says("%s/%s: scaled to %d", sup, set, count))
+		},
+	}
+	c.asks(cmd)
+	return cmd
+}
