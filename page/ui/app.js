@@ -1,21 +1,21 @@
 // The page itself: what stands around every view, which view is shown, and when it is drawn anew.
 
 import { token } from "./api.js";
-import { apply } from "./apply.js";
+import { apply } from "./editor.js";
 import { child } from "./child.js";
-import { cluster, watch } from "./cluster.js";
+import { cluster, watch } from "./store.js";
 import { draw, h } from "./dom.js";
-import { find } from "./find.js";
-import { events } from "./happened.js";
+import { find } from "./search.js";
+import { events } from "./events.js";
 import { silentFor, troubles, verdict } from "./health.js";
-import { link, parse } from "./links.js";
-import { all, node, supervisor } from "./listed.js";
+import { link, parse } from "./routes.js";
+import { all, node, supervisor } from "./children.js";
 import { login } from "./login.js";
 import { overview } from "./overview.js";
-import { button, glyph } from "./parts.js";
+import { button, glyph } from "./components.js";
 import { servers } from "./servers.js";
 import { begin, look } from "./sync.js";
-import { clock, now, span } from "./words.js";
+import { clock, now, span } from "./format.js";
 
 const views = { overview, children: all, supervisor, child, node, events, servers, apply };
 const tabs = [["Overview", link.overview(), ["overview", "node"]], ["Children", link.children(), ["children", "supervisor", "child", "apply"]],

@@ -1,17 +1,17 @@
 // One child: how it is, what it writes, where it has run and how it ended, and what it was told to be.
 
-import { actsOn, again } from "./acts.js";
+import { actsOn, again } from "./actions.js";
 import { offer } from "./offer.js";
 import { read, request } from "./api.js";
-import { changed, cluster } from "./cluster.js";
+import { changed, cluster } from "./store.js";
 import { h } from "./dom.js";
-import { happenings } from "./happened.js";
+import { happenings } from "./events.js";
 import { sinceWords, troubleOf } from "./health.js";
 import { layout } from "./manifest.js";
-import { missing } from "./listed.js";
+import { missing } from "./children.js";
 import { Log } from "./log.js";
-import { button, empty, facts, glyph, state, toNode, toSupervisor } from "./parts.js";
-import { brief, clock, count, exitWords, now, plain, span } from "./words.js";
+import { button, empty, facts, glyph, state, toNode, toSupervisor } from "./components.js";
+import { brief, clock, count, exitWords, now, plain, span } from "./format.js";
 
 const runsShown = 12;
 const keptAgain = 2000; // ms between two looks at what a child keeps

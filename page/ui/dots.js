@@ -1,7 +1,7 @@
 // Many children of one node in a small picture: a dot each, in the order in which they were started.
 
-import { link } from "./links.js";
-import { statusOf } from "./words.js";
+import { link } from "./routes.js";
+import { statusOf } from "./format.js";
 
 const tallest = 168; // px
 const sizes = [14, 12, 10, 8, 7, 6, 5, 4, 3, 2]; // of a dot with its gap

@@ -1,10 +1,10 @@
 // What is wrong in the cluster, the worst first: where, why, and since when.
 
-import { childOf, childrenOf, cluster, keyOf, once } from "./cluster.js";
+import { childOf, childrenOf, cluster, keyOf, once } from "./store.js";
 import { h } from "./dom.js";
-import { link } from "./links.js";
+import { link } from "./routes.js";
 import { lastWords } from "./log.js";
-import { children, clock, count, exitWords, millis, now, plain, span, statusOf } from "./words.js";
+import { children, clock, count, exitWords, millis, now, plain, span, statusOf } from "./format.js";
 
 const steady = 30_000; // a child that has run for so long after a crash is well again
 const patience = 5000; // for what is on its way: a start, a stop

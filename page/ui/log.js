@@ -1,11 +1,11 @@
 // What a command writes, as it writes it, wherever it runs.
 
 import { request, Refused } from "./api.js";
-import { changed } from "./cluster.js";
+import { changed } from "./store.js";
 import { offer } from "./offer.js";
 import { seen, whileSeen } from "./seen.js";
 import { texts } from "./stream.js";
-import { plain } from "./words.js";
+import { plain } from "./format.js";
 
 const first = 200; // lines from before
 const most = 2000; // lines that stay on the page

@@ -1,6 +1,6 @@
 // What this node can do, and whoever looks may ask of it: the API's own description says it.
 
-import { cluster } from "./cluster.js";
+import { cluster } from "./store.js";
 
 const routes = {
   restart: "POST /v1/supervisors/{sup}/children/{child}/restart",

@@ -1,15 +1,15 @@
 // The first view: is all well? If not, what, where, why and since when. Then where everything runs, and what has happened.
 
-import { childrenOf, cluster, workers } from "./cluster.js";
+import { childrenOf, cluster, workers } from "./store.js";
 import { h } from "./dom.js";
 import { sinceWords, troubles, verdict } from "./health.js";
-import { link } from "./links.js";
-import { losses, took } from "./losses.js";
-import { button, empty, glyph, intensity, strategy, toNode } from "./parts.js";
-import { Places } from "./places.js";
-import { alike, kinds, moodOf, tell } from "./told.js";
-import { brief, clock, count, now, number, span, tally } from "./words.js";
-import { actsOn } from "./acts.js";
+import { link } from "./routes.js";
+import { losses, took } from "./failovers.js";
+import { button, empty, glyph, intensity, strategy, toNode } from "./components.js";
+import { Places } from "./node-cards.js";
+import { alike, kinds, moodOf, tell } from "./event-text.js";
+import { brief, clock, count, now, number, span, tally } from "./format.js";
+import { actsOn } from "./actions.js";
 import { offer } from "./offer.js";
 
 const shown = 12; // of troubles, supervisors and events

@@ -1,13 +1,13 @@
 // Those who decide together: who leads, how far each has the log, and what holds for the whole cluster.
 
-import { actsOn } from "./acts.js";
+import { actsOn } from "./actions.js";
 import { offer } from "./offer.js";
 import { read } from "./api.js";
-import { changed, cluster } from "./cluster.js";
+import { changed, cluster } from "./store.js";
 import { h } from "./dom.js";
-import { happenings } from "./happened.js";
-import { button, facts, glyph, toNode } from "./parts.js";
-import { clock, count, millis } from "./words.js";
+import { happenings } from "./events.js";
+import { button, facts, glyph, toNode } from "./components.js";
+import { clock, count, millis } from "./format.js";
 
 export function servers() {
   let own;

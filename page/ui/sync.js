@@ -2,9 +2,9 @@
 // event does not tell everything. Reads are of the node that serves this page (stale), as its events are: they fit together.
 
 import { read, Refused } from "./api.js";
-import { changed, child, childOf, cluster, keyOf, record, recordEarlier, replaceChildren } from "./cluster.js";
+import { changed, child, childOf, cluster, keyOf, record, recordEarlier, replaceChildren } from "./store.js";
 import { follow } from "./stream.js";
-import { now } from "./words.js";
+import { now } from "./format.js";
 
 const stale = { consistency: "stale" };
 const page = 1000; // events that are read at once

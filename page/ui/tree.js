@@ -1,12 +1,12 @@
 // Supervisors with their children, as one long list: what a supervisor has comes below it, one step to the right.
 
-import { childrenOf, cluster, keyOf } from "./cluster.js";
+import { childrenOf, cluster, keyOf } from "./store.js";
 import { h } from "./dom.js";
 import { troubleOf } from "./health.js";
-import { link } from "./links.js";
-import { glyph, intensity, state, strategy, toNode } from "./parts.js";
-import { rowsIn } from "./rows.js";
-import { exitWords, now, span, tally } from "./words.js";
+import { link } from "./routes.js";
+import { glyph, intensity, state, strategy, toNode } from "./components.js";
+import { rowsIn } from "./virtual-list.js";
+import { exitWords, now, span, tally } from "./format.js";
 
 /** Tree shows the children that keep wants, below root, or below every supervisor. */
 export class Tree {

@@ -1,16 +1,16 @@
 // The views that list children: all of them, a supervisor's, a node's.
 
-import { actsOn } from "./acts.js";
+import { actsOn } from "./actions.js";
 import { offer } from "./offer.js";
-import { childrenOf, cluster, place } from "./cluster.js";
+import { childrenOf, cluster, place } from "./store.js";
 import { h } from "./dom.js";
 import { sinceWords, troubleOf, troubles, windowOf } from "./health.js";
-import { happenings } from "./happened.js";
-import { link } from "./links.js";
-import { button, empty, facts, intensity, strategy, toSupervisor } from "./parts.js";
+import { happenings } from "./events.js";
+import { link } from "./routes.js";
+import { button, empty, facts, intensity, strategy, toSupervisor } from "./components.js";
 import { Tree } from "./tree.js";
-import { changed } from "./cluster.js";
-import { children, clock, count, millis, span, strategies, tally } from "./words.js";
+import { changed } from "./store.js";
+import { children, clock, count, millis, span, strategies, tally } from "./format.js";
 
 /** filtered is a Tree with what chooses from it: by text, and only those in trouble. */
 function filtered(tree, show) {

@@ -1,11 +1,11 @@
 // Search by keyboard: / opens it, arrows choose, Enter goes there.
 
-import { cluster, keyOf } from "./cluster.js";
+import { cluster, keyOf } from "./store.js";
 import { draw, h } from "./dom.js";
 import { troubleOf } from "./health.js";
-import { link } from "./links.js";
-import { glyph } from "./parts.js";
-import { statusOf } from "./words.js";
+import { link } from "./routes.js";
+import { glyph } from "./components.js";
+import { statusOf } from "./format.js";
 
 const dialog = document.getElementById("find");
 const most = 12;

@@ -2,13 +2,13 @@
 
 import { offer } from "./offer.js";
 import { change } from "./api.js";
-import { changed } from "./cluster.js";
+import { changed } from "./store.js";
 import { h } from "./dom.js";
-import { tell } from "./ask.js";
+import { tell } from "./dialog.js";
 import { layout, manifestOf } from "./manifest.js";
-import { link } from "./links.js";
-import { button, glyph } from "./parts.js";
-import { count } from "./words.js";
+import { link } from "./routes.js";
+import { button, glyph } from "./components.js";
+import { count } from "./format.js";
 
 const example = layout({ name: "pool", children: [{ id: "w1", behavior: "exec", args: [{ command: "/bin/sleep", args: ["1000"] }] }] });
 

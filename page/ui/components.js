@@ -2,8 +2,8 @@
 
 import { windowOf } from "./health.js";
 import { h } from "./dom.js";
-import { link } from "./links.js";
-import { count, span, statusOf, strategies } from "./words.js";
+import { link } from "./routes.js";
+import { count, span, statusOf, strategies } from "./format.js";
 
 // A shape for each mood, so that colour is never all that tells it.
 const shapes = {

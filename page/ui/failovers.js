@@ -1,6 +1,6 @@
 // What became of the children of nodes that were lost, and whether any child ever ran twice at a time, as the events tell it.
 
-import { childOf, cluster, once } from "./cluster.js";
+import { childOf, cluster, once } from "./store.js";
 
 /** losses are, by the event that told it: until when the children of a lost node were missing, and how many still are. */
 export const losses = once(() => {

@@ -1,12 +1,12 @@
 // The nodes as places, with the children in them. A child that moves is seen to go from one to the other.
 
-import { cluster, keyOf, place, workers } from "./cluster.js";
+import { cluster, keyOf, place, workers } from "./store.js";
 import { h } from "./dom.js";
 import { Dots } from "./dots.js";
 import { troubleOf } from "./health.js";
-import { link } from "./links.js";
-import { glyph } from "./parts.js";
-import { children, clock, count, span, now, statusOf } from "./words.js";
+import { link } from "./routes.js";
+import { glyph } from "./components.js";
+import { children, clock, count, span, now, statusOf } from "./format.js";
 
 const named = 60; // so many children in the whole cluster are shown by name; more as dots
 const worst = 6; // of a place with dots, so many in trouble are named

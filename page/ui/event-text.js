@@ -1,8 +1,8 @@
 // Events in words, with what they concern as links.
 
-import { losses, took } from "./losses.js";
-import { toChild, toNode, toSupervisor } from "./parts.js";
-import { brief, children, count, millis, number, plain, span } from "./words.js";
+import { losses, took } from "./failovers.js";
+import { toChild, toNode, toSupervisor } from "./components.js";
+import { brief, children, count, millis, number, plain, span } from "./format.js";
 
 const who = (e) => toChild(e.supervisor, e.child);
 const where = (e, word = " on ") => (e.node ? [word, toNode(e.node)] : "");

@@ -1,10 +1,10 @@
 // What one can do, in the words of what will happen.
 
 import { change } from "./api.js";
-import { ask } from "./ask.js";
-import { childrenOf, cluster } from "./cluster.js";
+import { ask } from "./dialog.js";
+import { childrenOf, cluster } from "./store.js";
 import { h } from "./dom.js";
-import { children, count } from "./words.js";
+import { children, count } from "./format.js";
 
 /** haste lets one choose not to wait for a child to stop by itself. */
 function haste() {

@@ -1,7 +1,7 @@
 // Before anything is changed the page says what will happen, and asks. What came of it is said too.
 
 import { draw, h } from "./dom.js";
-import { button } from "./parts.js";
+import { button } from "./components.js";
 
 const dialog = document.getElementById("ask");
 const news = document.getElementById("news");

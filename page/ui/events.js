@@ -1,12 +1,12 @@
 // Events: all of them with filters, or those of one thing.
 
-import { changed, cluster } from "./cluster.js";
+import { changed, cluster } from "./store.js";
 import { h } from "./dom.js";
-import { button, empty, glyph } from "./parts.js";
-import { rowsIn } from "./rows.js";
+import { button, empty, glyph } from "./components.js";
+import { rowsIn } from "./virtual-list.js";
 import { earlier } from "./sync.js";
-import { kinds, moodOf, tell } from "./told.js";
-import { clock } from "./words.js";
+import { kinds, moodOf, tell } from "./event-text.js";
+import { clock } from "./format.js";
 
 const line = (e, props = {}) => h("li", { ...props, key: e.id, class: "event" },
   h("time", { datetime: e.time }, clock(e.time)), glyph(moodOf(e)), h("span", { class: "tells" }, tell(e)));
