@@ -32,7 +32,7 @@ func TestExitEventsCarryCauseButNoOutput(t *testing.T) {
 	f, _ := startReal(t, 1)
 	f.untilReady()
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "s"}`)
-	const probe = `{"command": ["/bin/sh", "-c", "echo secret; exit 1"], "every": "100ms", "failures": 1}`
+	const probe = `{"command": ["/bin/sh", "-c", "echo secret; exit 1"], "interval": "100ms", "failures": 1}`
 	cases := map[sup.ChildID]struct{ script, fields, cause string }{
 		"clean":   {"exit 0", "", "exit status 0"},
 		"status":  {"exit 7", "", "exit status 7"},

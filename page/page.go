@@ -18,7 +18,7 @@ var embedded embed.FS
 type file struct {
 	body []byte
 	kind string
-	tag  string // of its content: a browser asks whether it has changed
+	tag  string // ETag
 }
 
 var files = load()
@@ -40,20 +40,21 @@ func load() map[string]file {
 	return all
 }
 
-// kinds are the types of the files; what a host's own table says makes no difference.
+// kinds maps extensions to content types, independently of the host's MIME table.
 var kinds = map[string]string{
 	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
 }
 
-// policy lets the page load its own files and ask its own node, and nothing else; no other page may show it within itself. What it
-// is told can't become markup or a script, however it was written: a browser that knows trusted types refuses.
+// policy restricts the page to its own origin, forbids framing, and uses Trusted Types to keep
+// data from becoming markup.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// Index is the name of the page itself.
+// Index is the file name of the dashboard's entry page.
 const Index = "index.html"
 
-// Serve answers with a file of the page, and reports whether there is one of that name.
+// Serve responds with the named dashboard file. If there is none, it writes nothing and returns
+// false.
 func Serve(w http.ResponseWriter, r *http.Request, name string) bool {
 	f, ok := files[name]
 	if !ok {
@@ -62,7 +63,7 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) bool {
 	h := w.Header()
 	h.Set("Content-Type", f.kind)
 	h.Set("ETag", f.tag)
-	h.Set("Cache-Control", "no-cache") // kept, and asked about: after an upgrade no old part meets a new one
+	h.Set("Cache-Control", "no-cache") // revalidate, so that an upgrade never mixes old and new modules
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")

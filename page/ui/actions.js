@@ -1,157 +1,153 @@
-// What one can do, in the words of what will happen.
+// Buttons that change the cluster. Each appears only if the user's role allows its operation, and
+// states its effect before it runs.
 
-import { change } from "./api.js";
-import { ask } from "./dialog.js";
-import { childrenOf, cluster } from "./store.js";
+import { call, can } from "./api.js";
+import { button, checkbox, errorMessage, muted, select } from "./components.js";
+import { confirmAction } from "./dialog.js";
 import { h } from "./dom.js";
-import { children, count } from "./format.js";
+import { childCount, count } from "./format.js";
+import { isStale } from "./health.js";
+import { inTree, keyOf, notify, store, workers } from "./store.js";
 
-/** haste lets one choose not to wait for a child to stop by itself. */
-function haste() {
-  let now = false;
+/**
+ * Returns a button for the operation op with the path parameters args. done is the success message,
+ * or a function of the response. input creates the dialog's form: {fields, ready, options}.
+ */
+export function action({ op, args, label, target, text, danger, dismiss, done, input = () => ({}) }) {
+  const open = () => {
+    const { fields, ready, options } = input();
+    confirmAction({
+      title: `${label} ${target}`, text, label, danger, dismiss, fields, ready,
+      run: (write) => write(op, args, options?.()).then((result) => (typeof done === "function" ? done(result) : done)),
+    });
+  };
+  return can(op) && button(label, open, { class: danger && "danger", disabled: isStale() });
+}
+
+/** A form that starts with a dry run and passes its result to fields, ready and options. */
+export function dryRunInput(op, args, body, { fields, ready, options }) {
+  let plan;
+  let failure;
+  call(op, args, { body, query: { dry_run: true } }).then((result) => (plan = result), (error) => (failure = error)).then(notify);
   return {
-    more: () => h("label", { class: "haste" }, h("input", { type: "checkbox", onchange: (e) => (now = e.target.checked) }), "Kill it at once, without waiting for it to stop"),
-    query: () => (now ? { now: "true" } : {}),
+    fields: () => errorMessage(failure) || (plan ? fields(plan) : h("p", {}, "Planning…")),
+    ready: () => plan !== undefined && ready(plan),
+    options: () => options(plan),
   };
 }
 
-/** again is what a restart is for a child: one that rests is started. */
-export const again = (c) => (c.status === "stopped" || c.status === "exited" ? "Start" : "Restart");
+const fixed = (options) => () => ({ options: () => options });
 
-const at = (c) => ["v1", "supervisors", c.supervisor, "children", c.id];
-const name = (c) => `${c.supervisor}/${c.id}`;
+function killOption() {
+  let now = false;
+  return {
+    fields: () => checkbox("Kill immediately instead of stopping gracefully", now, (checked) => (now = checked)),
+    options: () => ({ query: { now } }),
+  };
+}
 
-/** actsOn asks, and does. */
-export const actsOn = {
-  child: {
-    restart: (c, how = haste()) => ask({
-      title: `${again(c)} ${name(c)}`,
-      says: [c.node ? `It is stopped on ${c.node}, and started again on the node that its selector chooses.` : "It is started now, on the node that its selector chooses.",
-        "No other child is touched, and the restart window does not count it."],
-      more: c.node && how.more,
-      does: `${again(c)} it`,
-      act: async () => {
-        const now = await change("POST", [...at(c), "restart"], { query: how.query() });
-        return `${name(c)} runs again${now.node ? ` on ${now.node}` : ""}`;
-      },
-    }),
-    stop: (c, how = haste()) => ask({
-      title: `Stop ${name(c)}`,
-      says: "It is stopped and stays so until somebody starts it again. Its siblings run on, and the restart window does not count it.",
-      more: c.node && how.more,
-      does: "Stop it",
-      act: () => change("POST", [...at(c), "stop"], { query: how.query() }).then(() => `${name(c)} is stopped`),
-    }),
-    signal: (c) => {
-      let signal = "SIGHUP";
-      ask({
-        title: `Signal ${name(c)}`,
-        says: "The signal goes to the command's own process. If the command ends on it, it has ended by itself and its supervisor decides.",
-        more: () => h("label", {}, "Signal ", h("select", { onchange: (e) => (signal = e.target.value) },
-          ["SIGHUP", "SIGUSR1", "SIGUSR2", "SIGINT", "SIGQUIT", "SIGTERM", "SIGKILL"].map((s) => h("option", { key: s }, s)))),
-        does: "Send it",
-        act: () => change("POST", [...at(c), "signal"], { body: JSON.stringify({ signal }) }).then(() => `${signal} was sent to ${name(c)}`),
-      });
-    },
-    terminate: (c, how = haste()) => ask({
-      title: `Remove ${name(c)}`, danger: true,
-      says: [`It is stopped${c.node ? ` on ${c.node}` : ""} and taken out of ${c.supervisor}, with its spec.`, "To have it again, start it anew or apply the manifest."],
-      more: c.node && how.more,
-      does: "Stop and remove it",
-      act: () => change("DELETE", at(c), { query: how.query() }).then(() => `${name(c)} is gone`),
-    }),
-  },
-  supervisor: {
-    stop: (s) => ask({
-      title: `Stop supervisor ${s.name}`, danger: true,
-      says: [`Its ${children(childrenOf(s.name, true).filter((c) => c.type !== "supervisor").length)} are stopped in reverse start order, on all nodes; then the supervisor itself.`,
-        "To have them again, start the supervisor with its manifest."],
-      does: "Stop them all",
-      act: () => change("DELETE", ["v1", "supervisors", s.name], { query: { reason: "stopped in the dashboard" } }).then(() => `${s.name} has stopped`),
-    }),
-  },
-  node: {
-    drain: (n) => ask({
-      title: `Drain ${n.name}`,
-      says: [`Its ${children(n.child_count)} move to other nodes, a few at a time. What no other node can take stays and runs on.`,
-        `${n.name} takes no children until you end this, also when it starts again. It goes on voting and answering.`],
-      does: "Drain it",
-      act: () => change("POST", ["v1", "nodes", n.name, "drain"]).then(() => `${n.name} is being drained`),
-    }),
-    undrain: (n) => ask({
-      title: `Let ${n.name} take children again`,
-      says: "New and moving children may be placed there. What has moved away stays where it is; even out the nodes to bring some back.",
-      does: "Let it",
-      act: () => change("POST", ["v1", "nodes", n.name, "undrain"]).then(() => `${n.name} takes children again`),
-    }),
-    remove: (n) => ask({
-      title: `Forget ${n.name}`, danger: true,
-      says: "The cluster forgets this node, and another one may have its name. Should its process come back, it stops what it still runs and joins anew.",
-      does: "Forget it",
-      act: () => change("DELETE", ["v1", "nodes", n.name]).then(() => `${n.name} is forgotten`),
-    }),
-    lead: (n) => ask({
-      title: `Let ${n.name} lead`,
-      says: `${cluster.status.leader} hands the leadership over. No child is touched.`,
-      does: "Hand it over",
-      act: () => change("POST", ["v1", "raft", "transfer-leadership"], { query: { to: n.name } }).then((now) => `${now.leader} leads`),
-    }),
-  },
-  server: {
-    add: (n) => ask({
-      title: `Make ${n.name} a server`,
-      says: ["It gets the log first, and its vote when all other servers are up. Its children run on.", "An even number of servers stands no more losses than one less: add two."],
-      does: "Make it a server",
-      act: () => change("POST", ["v1", "servers"], { body: JSON.stringify({ name: n.name }) }).then(joined),
-    }),
-    remove: (s) => ask({
-      title: s.role === "joining" ? `End the join of ${s.name}` : `Make ${s.name} an agent`, danger: true,
-      says: "It votes no more and runs on with its children. This is refused when the servers that stay could not go on.",
-      does: s.role === "joining" ? "End it" : "Make it an agent",
-      act: () => change("DELETE", ["v1", "servers", s.name]).then(() => `${s.name} is no server any more`),
-    }),
-    replace: (s) => ask({
-      title: `Replace the disk of ${s.name}`, danger: true,
-      says: ["For a server that was reinstalled or has lost its data: start it with an empty data_dir under its old name first.", "It joins as a new server, and the former one is removed. What its former disk had counts no more."],
-      does: "Replace it",
-      act: () => change("POST", ["v1", "servers", s.name, "replace"]).then(joined),
-    }),
-  },
-  cluster: {
-    async rebalance() {
-      let moves;
-      let failed = "";
-      const again = ask({
-        title: "Even out the nodes",
-        says: "Children move one by one: each is stopped, then started on its new node. Nothing is counted as a restart.",
-        more: () => (failed ? h("p", { class: "failed", role: "alert" }, failed)
-          : !moves ? h("p", { class: "quiet" }, "Looking at what would move")
-            : moves.length === 0 ? h("p", {}, "Nothing is to move: the nodes are as even as the selectors permit.")
-              : [h("p", {}, `${children(moves.length)} would move:`), moveList(moves)]),
-        ready: () => moves?.length > 0,
-        does: "Move them",
-        act: () => change("POST", ["v1", "rebalance"]).then((done) => `${count(done.moves.length, "child moves", "children move")}`),
-      });
-      try {
-        ({ moves } = await change("POST", ["v1", "rebalance"], { query: { dry_run: "true" } }));
-      } catch (error) {
-        failed = error.message;
-      }
-      again();
-    },
-    upgrade: () => ask({
-      title: "Use what the new version brought", danger: true,
-      says: ["All nodes run it already. From now on the former version is refused, for good: this is the last step of an upgrade."],
-      does: "Upgrade the cluster",
-      act: () => change("POST", ["v1", "cluster", "upgrade"]).then((now) => `The cluster has version ${now.version}`),
-    }),
-  },
-};
+function signalChoice() {
+  const signals = ["SIGHUP", "SIGUSR1", "SIGUSR2", "SIGINT", "SIGQUIT", "SIGTERM", "SIGKILL"];
+  let [signal] = signals;
+  return {
+    fields: () => select("Signal to send", signals.map((s) => [s, s]), signal, (choice) => (signal = choice)),
+    options: () => ({ body: JSON.stringify({ signal }) }),
+  };
+}
 
-const joined = (s) => (s.role === "joining" ? `${s.name} joins: ${s.why}` : `${s.name} is a server`);
+export function childActions(c) {
+  const target = keyOf(c);
+  const common = { target, args: [c.supervisor, c.id], input: c.node ? killOption : undefined };
+  return [
+    !c.schedule && action({ ...common, op: "restart-child", label: ["stopped", "exited"].includes(c.status) ? "Start" : "Restart",
+      text: "The child starts on the node that its selector chooses. Siblings are not affected, and this does not count toward the restart intensity.",
+      done: (result) => `${target} is running${result.node ? ` on ${result.node}` : ""}` }),
+    c.status !== "stopped" && action({ ...common, op: "stop-child", label: "Stop", done: `${target} stopped`,
+      text: "The child stays stopped until it is started again. Nothing is deleted, and its siblings keep running." }),
+    c.status === "running" && c.behavior === "exec" && action({ ...common, op: "signal-child", label: "Signal", input: signalChoice,
+      text: "The signal goes to the command's main process. If the command exits, its restart policy applies.", done: `Signal sent to ${target}` }),
+    action({ ...common, op: "terminate-child", label: "Remove", danger: true, done: `${target} removed`,
+      text: "The child is stopped, and its spec, names and checkpoint are deleted. This cannot be undone." }),
+  ];
+}
 
-const listed = 100;
+/** Reports whether the cluster keeps manifests, stopped supervisors and rollouts. */
+export const hasVersion3 = () => store.cluster.version >= 3;
 
-const moveList = (moves) => h("ul", { class: "move-list" },
-  moves.slice(0, listed).map((m) => h("li", {}, `${m.supervisor}/${m.child}`, h("span", { class: "quiet" }, ` ${m.from_node} → ${m.to_node}`))),
-  moves.length > listed && h("li", {}, `and ${moves.length - listed} more`));
+export function supervisorActions(s) {
+  const common = { target: s.name, args: [s.name] };
+  if (s.status === "stopped") {
+    return hasVersion3() && [
+      action({ ...common, op: "resume-supervisor", label: "Resume", done: `${s.name} resumed`,
+        text: "The supervisor starts again with its retained children and checkpoints." }),
+      action({ ...common, op: "purge-supervisor", label: "Purge", danger: true, done: `${s.name} purged`,
+        text: "The supervisor's specs, checkpoints and manifest history are deleted. This cannot be undone." }),
+    ];
+  }
+  const retention = hasVersion3() ? "Temporary children are deleted; Resume restores the others with their checkpoints."
+    : "Their specs and checkpoints are deleted.";
+  return [
+    hasVersion3() && action({ ...common, op: "restart-supervisor", label: "Restart", done: `${s.name} restarted`, input: fixed({ body: "{}" }),
+      text: "The children restart in batches. The rollout stops if a restarted child fails." }),
+    action({ ...common, op: "stop-supervisor", label: "Stop", danger: true, done: `${s.name} stopped`,
+      input: fixed({ query: { reason: "stopped in the dashboard" } }),
+      text: `This stops ${childCount(workers().filter((c) => inTree(c.supervisor, s.name)).length)} and releases their names. ${retention}` }),
+  ];
+}
+
+export function nodeActions(n) {
+  const common = { target: n.name, args: [n.name] };
+  const [up, agent] = [n.status === "up", n.role === "agent"];
+  return [
+    up && n.role === "follower" && action({ op: "transfer-leadership", label: "Transfer leadership", target: `to ${n.name}`,
+      input: fixed({ query: { to: n.name } }), text: "Children are not affected.", done: (result) => `${result.leader} is the leader` }),
+    up && agent && action({ op: "add-server", label: "Promote", target: `${n.name} to a server`, done: describeJoin,
+      input: fixed({ body: JSON.stringify({ name: n.name }) }),
+      text: "The node replicates the log and then becomes a voter. Keep an odd number of servers: an even number adds no fault tolerance." }),
+    !agent && demoteAction(n),
+    n.drained && action({ ...common, op: "undrain-node", label: "Undrain", done: `${n.name} accepts children again`,
+      text: "The node accepts children again. Use Rebalance to move children back." }),
+    up && action({ ...common, op: "drain-node", label: "Drain", done: `${n.name} is draining`,
+      text: `This moves ${childCount(n.child_count)} to other nodes in batches; any that cannot move keep running. `
+        + `${n.name} accepts no children until it is undrained, even after a restart.` }),
+    n.status === "down" && (n.child_count > 0 || n.orphans?.length > 0) && action({ ...common, op: "release-node", label: "Release",
+      danger: true, done: `${n.name} released`,
+      text: "Disconnected children will restart on other nodes. Confirm only if the host is powered off or its commands are dead; otherwise two copies will run." }),
+    agent && ["down", "left"].includes(n.status) && action({ ...common, op: "remove-node", label: "Remove", danger: true, done: `${n.name} removed`,
+      text: "The node's record is deleted and its name can be reused. If it returns, it stops its children and joins as a new node." }),
+  ];
+}
+
+const describeJoin = (s) => (s.role === "joining" ? `${s.name} is joining: ${s.why ?? "replicating the log"}` : `${s.name} is a server`);
+
+export const demoteAction = (s) => action({
+  op: "remove-server", args: [s.name], label: "Demote", target: `${s.name} to an agent`, danger: true, done: `${s.name} is an agent`,
+  text: "The node stops voting and keeps its children. This is rejected if the remaining servers would not have quorum.",
+});
+
+export const replaceAction = (s) => action({
+  op: "replace-server", args: [s.name], label: "Replace", target: `server ${s.name}`, danger: true, done: describeJoin,
+  text: "For a server that lost its data. Start it under the same name with an empty data_dir first. Its previous data can never be used again.",
+});
+
+export const upgradeAction = () => action({
+  op: "upgrade-cluster", label: "Finalize upgrade", target: `to version ${store.cluster.latest_version}`, danger: true,
+  text: "This enables the new version's features. Nodes can no longer be downgraded.", done: (result) => `The cluster is at version ${result.version}`,
+});
+
+export const rebalanceAction = () => action({
+  op: "rebalance", label: "Rebalance", target: "the cluster", input: rebalancePreview,
+  text: "Each child that moves is stopped, then started on its new node. Moves do not count toward the restart intensity.",
+  done: (result) => `${count(result.moves.length, "move")} started`,
+});
+
+const rebalancePreview = () => dryRunInput("rebalance", [], undefined, {
+  ready: ({ moves }) => moves.length > 0,
+  fields: ({ moves }) => moveList(moves),
+  options: ({ moves }) => ({ query: { max: moves.length } }),
+});
+
+const moveList = (moves) => (moves.length === 0 ? h("p", {}, "The cluster is already balanced.") : [
+  h("p", {}, `${childCount(moves.length)} would move:`),
+  h("ul", { class: "move-list" }, moves.map((m) => h("li", {}, `${m.supervisor}/${m.child} `, muted(`${m.from_node} → ${m.to_node}`)))),
+]);

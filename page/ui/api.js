@@ -1,73 +1,104 @@
-// The node's HTTP API, which is there for everybody. The token stays in this tab: it is sent as a header, never in an address.
+// The HTTP client. URLs are relative to the page, so the dashboard works under a proxy's sub-path.
 
-const kept = "supnode.token";
-const patience = 10_000; // for a read, in ms
-const writePatience = 600_000; // a change answers when it is done
+import { store } from "./store.js";
 
-/** Refused is a no of the API; its problem says why. */
-export class Refused extends Error {
+const tokenKey = "supnode.token";
+const readTimeout = 10_000;
+const roles = ["viewer", "operator", "admin"];
+
+/** Query parameters that read the serving node's own state, which works without a leader. */
+export const stale = { consistency: "stale" };
+
+export class APIError extends Error {
   constructor(status, problem) {
-    super(problem.detail || problem.title || `status ${status}`);
-    this.status = status;
-    this.code = problem.code ?? "";
-    this.problem = problem;
+    super(problem.detail || problem.title || `HTTP status ${status}`);
+    Object.assign(this, { status, problem, code: problem.code ?? "" });
   }
 }
 
+/** The token lives only as long as the tab, and is only ever sent in a header. */
 export const token = {
-  get: () => sessionStorage.getItem(kept) ?? "",
-  set: (text) => (text ? sessionStorage.setItem(kept, text) : sessionStorage.removeItem(kept)),
+  get: () => sessionStorage.getItem(tokenKey) ?? "",
+  set: (text) => (text ? sessionStorage.setItem(tokenKey, text) : sessionStorage.removeItem(tokenKey)),
 };
 
-/** skew is what the node's clock is ahead of this one, where that is more than a header tells. */
-export const skew = { ms: 0 };
-
-/** request sends one; path is a list of names, which are escaped. */
+/** Sends a request and returns the Response, or throws. path is a list of unescaped segments. */
 export async function request(path, { method = "GET", query = {}, body, headers = {}, signal } = {}) {
   const url = new URL(path.map(encodeURIComponent).join("/"), document.baseURI);
-  for (const [name, value] of Object.entries(query)) if (value !== undefined && value !== "") url.searchParams.set(name, value);
-  const all = { ...headers };
-  if (token.get()) all.Authorization = `Bearer ${token.get()}`;
-  if (body !== undefined) all["Content-Type"] = "application/json";
-  const answer = await fetch(url, { method, headers: all, body, signal, cache: "no-store", credentials: "same-origin", redirect: "error" });
-  const ahead = Date.parse(answer.headers.get("Date")) - Date.now();
-  skew.ms = Math.abs(ahead) > 2500 ? ahead : 0;
-  if (answer.ok) return answer;
-  const text = await answer.text();
-  let problem;
-  try {
-    problem = JSON.parse(text);
-  } catch {
-    problem = { detail: text.slice(0, 500) };
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined && value !== "") url.searchParams.set(name, value);
   }
-  throw new Refused(answer.status, problem);
+  const sent = Date.now();
+  const response = await fetch(url, {
+    method, body, cache: "no-store", redirect: "error",
+    signal: AbortSignal.any([store.session.signal, signal].filter(Boolean)),
+    headers: {
+      ...headers,
+      ...(token.get() && { Authorization: `Bearer ${token.get()}` }),
+      ...(body !== undefined && { "Content-Type": "application/json" }),
+    },
+  });
+  if (Date.now() - sent < 1000) {
+    const skew = Date.parse(response.headers.get("Date")) - Date.now();
+    store.clockSkew = Math.abs(skew) > 2500 ? skew : 0; // the header has a resolution of 1 s
+  }
+  if (response.ok) return response;
+  throw new APIError(response.status, await response.json().catch(() => ({})));
 }
 
-/** read answers a body, and in .index the state that it is from. */
-export async function read(path, query, signal) {
-  const answer = await request(path, { query, signal: within(patience, signal) });
-  return { ...(await answer.json()), index: Number(answer.headers.get("X-Supnode-Applied-Index") ?? 0) };
+export async function get(path, query, timeout = readTimeout) {
+  return (await request(path, { query, signal: AbortSignal.timeout(timeout) })).json();
 }
 
-/** change carries something out, once, however often it has to be sent. */
-export async function change(method, path, { query, body } = {}) {
-  const headers = { "Idempotency-Key": key() };
-  for (let attempt = 0; ; attempt++) {
+/** Fetches every page of a list such as "children". */
+export async function getAll(list) {
+  const items = [];
+  let page = {};
+  do {
+    page = await get(["v1", list], { ...stale, after: page.next });
+    items.push(...page[list]);
+  } while (page.next);
+  return items;
+}
+
+/** Reports whether the node has an OpenAPI operation and the user's role allows it. */
+export function can(id) {
+  const operation = store.operations.get(id);
+  return operation !== undefined && roles.indexOf(store.access.role) >= roles.indexOf(operation.role);
+}
+
+/** Sends an OpenAPI operation. args are its path parameters, in order. */
+export function send(id, args = [], options = {}) {
+  const { method, path } = store.operations.get(id);
+  const values = [...args];
+  return request(path.split("/").slice(1).map((part) => (part.startsWith("{") ? values.shift() : part)), { ...options, method });
+}
+
+/** Like send, but returns the decoded body. */
+export async function call(id, args, options) {
+  return JSON.parse(await (await send(id, args, options)).text() || "{}");
+}
+
+/** Reports whether a write that failed with this error may still take effect. */
+export const isUncertain = (error) => !(error instanceof APIError) || error.code === ""
+  || error.code === "outcome_unknown" || error.problem.may_commit === true;
+
+/**
+ * Returns a function like call for one user action. It never retries by itself, because the user
+ * may have changed their mind. After an uncertain failure, a manual retry reuses the idempotency key.
+ */
+export function writer() {
+  let key;
+  return async (id, args, options = {}) => {
+    key ??= crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID requires HTTPS
     try {
-      const answer = await request(path, { method, query, body, headers, signal: AbortSignal.timeout(writePatience) });
-      return answer.status === 204 ? {} : await answer.json();
+      return await call(id, args, {
+        ...options, query: { timeout: "3s", ...options.query }, headers: { ...options.headers, "Idempotency-Key": key },
+      });
     } catch (error) {
-      const passes = !(error instanceof Refused) || error.code === "no_leader";
-      if (!passes || attempt === 4 || error.name === "TimeoutError") throw error;
-      await new Promise((later) => setTimeout(later, 500 * 2 ** attempt));
+      if (isUncertain(error)) throw new Error(`${error.message}. The change may still take effect; retrying is safe.`);
+      if (error.code !== "no_leader" && error.code !== "busy") key = undefined;
+      throw error;
     }
-  }
+  };
 }
-
-function within(ms, signal) {
-  const late = AbortSignal.timeout(ms);
-  return signal ? AbortSignal.any([signal, late]) : late;
-}
-
-// crypto.randomUUID is not there on plain http.
-const key = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, "0")).join("");

@@ -1,122 +1,140 @@
-// The page itself: what stands around every view, which view is shown, and when it is drawn anew.
+// The entry point: page frame, routing and rendering.
+//
+// A view is a function (names, signal) that returns {title, render, afterRender}. names come from the
+// route, and signal aborts when the user leaves the view.
 
-import { token } from "./api.js";
-import { apply } from "./editor.js";
-import { child } from "./child.js";
-import { cluster, watch } from "./store.js";
-import { draw, h } from "./dom.js";
-import { find } from "./search.js";
-import { events } from "./events.js";
-import { silentFor, troubles, verdict } from "./health.js";
-import { link, parse } from "./routes.js";
-import { all, node, supervisor } from "./children.js";
-import { login } from "./login.js";
-import { overview } from "./overview.js";
-import { button, glyph } from "./components.js";
-import { servers } from "./servers.js";
-import { begin, look } from "./sync.js";
-import { clock, now, span } from "./format.js";
+import { can, token } from "./api.js";
+import { childView } from "./child.js";
+import { childrenView } from "./children.js";
+import { button, icon, notFound, pageHeader } from "./components.js";
+import { clearToast } from "./dialog.js";
+import { h, render } from "./dom.js";
+import { editorView } from "./editor.js";
+import { eventsView } from "./events.js";
+import { clock } from "./format.js";
+import { headline, isStale, isUnreachable } from "./health.js";
+import { historyView } from "./history.js";
+import { loginView } from "./login.js";
+import { nodeView } from "./node.js";
+import { overviewView } from "./overview.js";
+import { currentRoute, link } from "./routes.js";
+import { openSearch } from "./search.js";
+import { serversView } from "./servers.js";
+import { store, subscribe } from "./store.js";
+import { supervisorView } from "./supervisor.js";
+import { connect } from "./sync.js";
+import { usageView } from "./usage.js";
 
-const views = { overview, children: all, supervisor, child, node, events, servers, apply };
-const tabs = [["Overview", link.overview(), ["overview", "node"]], ["Children", link.children(), ["children", "supervisor", "child", "apply"]],
-  ["Events", link.events(), ["events"]], ["Servers", link.servers(), ["servers"]]];
+const tabs = [
+  { label: "Overview", href: link.overview(), views: { overview: overviewView, node: nodeView } },
+  { label: "Children", href: link.children(),
+    views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView } },
+  { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
+  { label: "Events", href: link.events(), views: { events: eventsView } },
+  { label: "Servers", href: link.servers(), views: { servers: serversView } },
+];
 
-const part = (id) => document.getElementById(id);
-let at = { view: "" };
-let view;
+const element = (id) => document.getElementById(id);
+const loadingView = () => ({ title: "Loading", render: () => pageHeader("", "Loading…") });
+const notFoundView = () => ({ title: "Not found", render: () => notFound("Page") });
+const currentTab = () => tabs.find((tab) => Object.hasOwn(tab.views, currentRoute().view));
 
-function nowhere() {
-  return { title: () => "Not found", see: () => [h("h1", { tabindex: -1 }, "There is no such page"), h("p", {}, h("a", { href: link.overview() }, "To the overview"))] };
+let mounted; // {create, session, lifetime, view}
+
+function viewToShow() {
+  if (store.connection === "unauthorized") return loginView;
+  if (!store.loaded) return loadingView;
+  return currentTab()?.views[currentRoute().view] ?? notFoundView;
 }
 
-/** turn shows the view that the address names. */
-function turn() {
-  const refused = cluster.connection.state === "refused";
-  view?.end?.();
-  document.querySelector("dialog[open]")?.close(); // it was about what was to be seen
-  at = parse(location.hash);
-  view = refused ? login(begin) : (Object.hasOwn(views, at.view) ? views[at.view] : nowhere)(at.names);
-  view.login = refused;
-  draw(part("main"));
-  see();
+function mount() {
+  mounted?.lifetime.abort();
+  if (mounted?.session !== store.session) clearToast();
+  for (const dialog of document.querySelectorAll("dialog")) {
+    dialog.close();
+    render(dialog);
+  }
+  const [create, lifetime] = [viewToShow(), new AbortController()];
+  mounted = { create, lifetime, session: store.session, view: create(currentRoute().names, lifetime.signal) };
+  render(element("main"));
   scrollTo(0, 0);
 }
 
-function see() {
-  if (view.login !== (cluster.connection.state === "refused")) return turn();
-  const health = verdict(troubles());
-  draw(part("top"), top(health));
-  draw(part("note"), note());
-  draw(part("main"), view.see());
-  view.after?.(part("main"));
-  document.title = `${view.title()} · supnode`;
-  icon(health.mood);
-  if (part("aloud").textContent !== health.says) part("aloud").textContent = health.says;
+function update() {
+  if (mounted?.session !== store.session || mounted.create !== viewToShow()) mount();
+  const { view } = mounted;
+  const status = headline();
+  render(element("top"), navigation(status));
+  render(element("note"), isStale() && staleBanner(status));
+  render(element("main"), view.render());
+  view.afterRender?.(element("main"));
+  render(element("announcement"), status.title);
+  document.title = `${view.title ?? status.title} · supnode`;
+  setFavicon(status.level);
 }
 
-// The tab's icon, by mood. It is drawn here: when the node is gone nothing more can be loaded from it.
-const icons = { well: ["2f9e6e", '<circle cx="16" cy="16" r="9"/>'], bad: ["e0483e", '<path d="M16 5 28 26H4z"/>'], odd: ["d08a1d", '<path d="M16 4 28 16 16 28 4 16z"/>'] };
+// Inline, because nothing can be fetched while the node is down.
+const favicons = {
+  ok: '<circle fill="#2f9e6e" cx="16" cy="16" r="9"/>',
+  error: '<path fill="#e0483e" d="M16 5 28 26H4z"/>',
+  warn: '<path fill="#d08a1d" d="M16 4 28 16 16 28 4 16z"/>',
+  idle: '<path fill="#8a98a7" d="M8 8h16v16H8z"/>',
+};
 
-function icon(mood) {
-  const [colour, shape] = icons[mood] ?? icons.well;
-  const url = `data:image/svg+xml,${encodeURIComponent(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32" fill="#${colour}">${shape}</svg>`)}`;
-  if (part("icon").href !== url) Object.assign(part("icon"), { href: url }).dataset.mood = mood;
+function setFavicon(level) {
+  if (element("icon").dataset.level === level) return;
+  const svg = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32">${favicons[level] ?? favicons.idle}</svg>`;
+  element("icon").href = `data:image/svg+xml,${encodeURIComponent(svg)}`;
+  element("icon").dataset.level = level;
 }
 
-const top = (health) => [
-  h("a", { href: link.overview(), class: `brand ${health.mood}`, "aria-label": `supnode: ${health.says}` }, glyph(health.mood), "supnode"),
-  h("nav", { "aria-label": "Views" }, tabs.map(([says, href, those]) => h("a", { key: says, href, "aria-current": those.includes(at.view) && !view.login ? "page" : undefined }, says))),
-  h("button", { type: "button", class: "find", onclick: find, "aria-keyshortcuts": "/" }, "Find", h("kbd", {}, "/")),
-  token.get() && !view.login && h("button", { type: "button", class: "plain", title: `The token ${cluster.access.token ?? ""} has the role ${cluster.access.role}`, onclick: () => {
-    token.set("");
-    begin();
-  } }, "Log out"),
+const navigation = (status) => [
+  h("a", { href: link.overview(), class: "brand", "aria-label": `supnode: ${status.title}` }, icon(status.level), "supnode"),
+  h("nav", { "aria-label": "Views" }, tabs.filter((tab) => tab.visible?.() ?? true)
+    .map((tab) => h("a", { key: tab.label, href: tab.href, "aria-current": tab === currentTab() && "page" }, tab.label))),
+  h("button", { type: "button", class: "find", onclick: openSearch, "aria-keyshortcuts": "/" }, "Search", h("kbd", {}, "/")),
+  token.get() && button("Log out", logOut, { class: "plain", title: `${store.access.token ?? "Token"} (${store.access.role})` }),
 ];
 
-/** note says when what is to be seen is not how it is now. */
-function note() {
-  const { since } = cluster.connection;
-  const { node, leaderless } = cluster.status;
-  const others = elsewhere();
-  const lost = silentFor() > 0;
-  if (lost && !cluster.loaded) return h("p", { class: "lost" }, "This node does not answer yet. The page goes on by itself.");
-  if (!lost && (!leaderless || now() - Date.parse(leaderless) < 1500)) return "";
-  return h("p", { class: "lost" },
-    lost ? `${node} does not answer since ${clock(since)}, for ${span(silentFor())}. This is how it was then; the page goes on by itself when the node is back.`
-      : `${node} knows no leader since ${clock(leaderless)}: this is how the cluster was then. The page goes on by itself.`,
-    others.length > 0 && [" Look from ", others.map(([name, url], i) => [i > 0 && ", ", h("a", { key: name, href: url }, name)])]);
+function logOut() {
+  token.set("");
+  connect();
 }
 
-/** elsewhere are the dashboards of other nodes that can be reached from here: one on loopback only from its own host. */
-function elsewhere() {
-  const near = (host) => /^(127\.|localhost$|\[::1\]$)/.test(host);
-  return [...cluster.nodes.values()].filter((n) => n.admin && n.status === "up" && n.name !== cluster.status.node).flatMap((n) => {
-    const url = URL.parse(`${location.protocol}//${n.admin}/${location.hash}`);
-    return url && near(url.hostname) === near(location.hostname) ? [[n.name, url.href]] : [];
-  });
+function staleBanner(status) {
+  const lastUpdate = isUnreachable() ? store.lastContact : store.leaderSeenAt;
+  const others = otherDashboards();
+  return h("p", { class: "banner" }, status.title, isUnreachable() && store.error.code && `: ${store.error.message}`, ". ",
+    store.loaded && `The data below may be stale${lastUpdate ? ` (last updated ${clock(lastUpdate + store.clockSkew)})` : ""}. `,
+    "Retrying automatically.", others.length > 0 && [" Other nodes:", others]);
+}
+
+/** Links to other nodes' dashboards, unless a proxy or a loopback address makes them unreachable. */
+function otherDashboards() {
+  const isLoopback = (host) => /^(127\.|localhost$|\[::1\]$)/.test(host);
+  const urlOf = (n) => n?.admin && URL.parse(`${location.protocol}//${n.admin}/${location.hash}`);
+  if (location.pathname !== "/" || urlOf(store.nodes.get(store.status.node))?.port !== location.port) return [];
+  return [...store.nodes.values()]
+    .filter((n) => n.status === "up" && n.name !== store.status.node && urlOf(n) && isLoopback(urlOf(n).hostname) === isLoopback(location.hostname))
+    .slice(0, 5).map((n) => [" ", h("a", { key: n.name, href: urlOf(n).href, class: "name" }, n.name)]);
 }
 
 document.querySelector(".skip").onclick = (e) => {
-  e.preventDefault(); // the address names the view
-  part("main").focus();
+  e.preventDefault(); // the fragment holds the route
+  element("main").focus();
 };
 
 addEventListener("hashchange", () => {
-  turn();
-  part("main").querySelector("h1")?.focus({ preventScroll: true });
+  mount();
+  update();
+  element("main").querySelector("h1")?.focus({ preventScroll: true });
 });
 
 addEventListener("keydown", (e) => {
-  if (e.key !== "/" || e.ctrlKey || e.metaKey || e.altKey || document.querySelector("dialog[open]") || e.target.closest("input, textarea, select")) return;
+  if (e.key !== "/" || e.ctrlKey || e.metaKey || e.altKey || e.target.closest("input, textarea, select, dialog")) return;
   e.preventDefault();
-  find();
+  openSearch();
 });
 
-watch(see);
-turn();
-begin();
-let turns = 0;
-setInterval(() => {
-  look(++turns);
-  if (!document.hidden) see();
-}, 1000);
+subscribe(update);
+connect();

@@ -1,156 +1,93 @@
-// One child: how it is, what it writes, where it has run and how it ended, and what it was told to be.
+// A child's status, log, resource usage, runs, checkpoint and spec.
 
-import { actsOn, again } from "./actions.js";
-import { offer } from "./offer.js";
-import { read, request } from "./api.js";
-import { changed, cluster } from "./store.js";
+import { childActions } from "./actions.js";
+import { can, send, stale } from "./api.js";
+import { badge, empty, facts, muted, nodeLink, notFound, pageHeader, section, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
-import { happenings } from "./events.js";
-import { sinceWords, troubleOf } from "./health.js";
-import { layout } from "./manifest.js";
-import { missing } from "./children.js";
-import { Log } from "./log.js";
-import { button, empty, facts, glyph, state, toNode, toSupervisor } from "./components.js";
-import { brief, clock, count, exitWords, now, plain, span } from "./format.js";
+import { eventSection } from "./events.js";
+import { age, clock, count, describeExit, duration, now, number, preciseDuration, prettyJSON, sanitize, since } from "./format.js";
+import { isStale, statusOf } from "./health.js";
+import { LogPane } from "./log.js";
+import { resource } from "./poll.js";
+import { eventsOf, store } from "./store.js";
+import { usageCharts } from "./usage.js";
 
-const runsShown = 12;
-const keptAgain = 2000; // ms between two looks at what a child keeps
-const following = "*"; // the log of no single node
+const maxRuns = 12;
 
-export function child([supervisor, id]) {
+export function childView([supervisor, id], signal) {
   const key = `${supervisor}/${id}`;
-  const history = happenings((e) => e.supervisor === supervisor && e.child === id);
-  let whole; // the record with its spec
-  let seen = 0; // the state that it is from
-  let kept = ""; // its checkpoint
-  let log;
-  let says = "";
-  const logged = { node: "", timestamps: false }; // which log
-  const look = async () => {
-    const c = cluster.children.get(key);
-    if (!c || c.index === seen) return;
-    seen = c.index;
-    try {
-      whole = await read(["v1", "supervisors", supervisor, "children", id], { consistency: "stale" });
-      changed();
-    } catch {
-      seen = 0; // it is gone, which the list will tell, or the node is; then there is another look
-    }
-  };
-  const recall = async () => {
-    if (document.hidden || !offer("checkpoint") || !cluster.children.has(key)) return;
-    try {
-      const answer = await request(["v1", "supervisors", supervisor, "children", id, "checkpoint"], { query: { consistency: "stale" }, signal: AbortSignal.timeout(keptAgain) });
-      kept = await answer.text();
-      changed();
-    } catch {
-      // the child is gone or the node is, which is told elsewhere
-    }
-  };
-  recall();
-  const timer = setInterval(recall, keptAgain); // no event tells that it is another
-  const which = () => {
-    const nodes = [...new Set(runsOf(key).map((r) => r.node))].sort();
-    return h("div", { class: "which" },
-      h("label", {}, h("input", { type: "checkbox", checked: logged.timestamps, onchange: (e) => {
-        logged.timestamps = e.target.checked;
-        changed();
-      } }), "Times"),
-      nodes.length > 1 && h("select", { "aria-label": "Which log", onchange: (e) => {
-        logged.node = e.target.value === following ? "" : e.target.value;
-        changed();
-      } }, h("option", { value: following }, "As it is written"), nodes.map((n) => h("option", { key: n, value: n }, `What it wrote on ${n}`))));
-  };
-  const output = () => offer("logs") && h("section", { "aria-labelledby": "log" },
-    h("div", { class: "head" }, h("h2", { id: "log" }, "Log"), which()),
-    h("div", { key: JSON.stringify(logged), class: "log", role: "log", "aria-live": "off", tabindex: 0, "aria-label": `Output of ${key}`, own: true, made: (e) => {
-      log?.end();
-      log = new Log(e, supervisor, id, { ...logged }, (text) => {
-        says = text;
-        changed();
-      });
-    } }),
-    says && h("p", { class: "quiet" }, says));
+  const events = eventSection((e) => e.supervisor === supervisor && e.child === id);
+  const log = new LogPane(supervisor, id, signal);
+  const charts = usageCharts(supervisor, id, signal);
+  const checkpoint = resource(2000, signal, async () => can("get-checkpoint") && store.children.has(key)
+    && (await send("get-checkpoint", [supervisor, id], { query: stale, signal })).text());
   return {
-    title: () => key,
-    see() {
-      const c = cluster.children.get(key);
-      if (!c) return [missing(`Child ${key}`), cluster.loaded && runsOf(key).length > 0 && [output(), h("h2", {}, "Runs"), runs(key), h("h2", {}, "What has happened"), history.see()]];
-      look();
-      const trouble = troubleOf(c);
+    title: key,
+    render() {
+      const c = store.children.get(key);
+      const runs = runsOf(key);
+      const logSection = () => can("read-logs") && log.render([...new Set(runs.flatMap((r) => r.node ?? []))].sort());
+      if (!c) return [notFound(`Child ${key}`), runs.length > 0 && [logSection(), runList(runs), events()]];
       return [
-        h("header", { class: "title" },
-          h("div", {}, h("p", { class: "kind" }, "Child of ", toSupervisor(supervisor)), h("h1", { tabindex: -1 }, id)),
-          h("div", { class: "acts" },
-            offer("restart") && button(again(c), () => actsOn.child.restart(c)),
-            offer("stop") && c.status !== "stopped" && button("Stop", () => actsOn.child.stop(c)),
-            offer("signal") && c.status === "running" && c.behavior === "exec" && button("Signal", () => actsOn.child.signal(c)),
-            offer("terminate") && button("Remove", () => actsOn.child.terminate(c), { class: "danger" }))),
-        h("p", { class: `says ${trouble ? trouble.level : ""}` }, trouble
-          ? [glyph(trouble.level), `It ${trouble.what}`, trouble.times > 1 && `, ${count(trouble.times, "time")} so far`, `. ${sinceWords(trouble)}`]
-          : [state(c), c.node && [" on ", toNode(c.node)], c.started_at && c.status === "running" && ` since ${clock(c.started_at)}, for ${span(now() - Date.parse(c.started_at))}`]),
-        c.retry_at && c.status === "backoff" && h("p", { class: "quiet" }, `The next start is in ${span(Date.parse(c.retry_at) - now())}.`),
-        c.status === "pending" && h("p", {}, c.pending_reason),
-        whole?.last_exit && h("section", { class: "exit", "aria-label": "Last end" },
-          h("p", {}, `The last one ${exitWords(whole.last_exit)}, ${clock(whole.last_exit.at)}`),
-          whole.last_exit.detail?.includes("\n") && h("pre", {}, plain(whole.last_exit.detail)),
-          whole.last_exit.output && h("pre", {}, plain(whole.last_exit.output))),
-        c.behavior === "exec" && output(),
-        h("div", { class: "columns" },
-          h("section", {}, h("h2", {}, "Runs"), runs(key)),
-          h("section", {}, kept && [h("h2", {}, "State that it keeps"), h("pre", { class: "kept" }, stateOf(kept))], h("h2", {}, "Spec"), whole ? spec(whole) : "")),
-        h("h2", {}, "What has happened"), history.see(),
+        pageHeader(["Child of ", supervisorLink(supervisor)], id, childActions(c)),
+        statusLine(c),
+        c.last_exit && lastExit(c.last_exit),
+        c.behavior === "exec" && [logSection(), charts()],
+        h("div", { class: "columns" }, runList(runs, c),
+          h("div", {}, checkpoint.value && section("Checkpoint", "", h("pre", { class: "checkpoint", tabindex: 0 }, sanitize(checkpoint.value))), spec(c))),
+        events(),
       ];
     },
-    end() {
-      clearInterval(timer);
-      log?.end();
-    },
   };
 }
 
-/** stateOf is a checkpoint for people: JSON is laid out. */
-function stateOf(kept) {
-  try {
-    return layout(JSON.parse(kept));
-  } catch {
-    return plain(kept);
-  }
-}
-
-/** runsOf are where and when a child has run, as the events that are still known tell it. */
-function runsOf(key) {
-  const all = [];
-  for (const e of cluster.events) {
-    if (`${e.supervisor}/${e.child}` !== key) continue;
-    if (e.type === "child_started" || e.type === "child_restarted") all.push({ node: e.node, from: e.time, incarnation: e.incarnation });
-    if (e.type !== "child_stopped") continue;
-    const run = all.at(-1);
-    if (run?.incarnation === e.incarnation) Object.assign(run, { to: e.time, end: e });
-    else all.push({ node: e.node, to: e.time, end: e, incarnation: e.incarnation }); // its start failed, or is no longer known
-  }
-  return all;
-}
-
-function runs(key) {
-  const last = runsOf(key).slice(-runsShown).reverse();
-  if (last.length === 0) return empty("None that is still known.");
-  const longest = Math.max(...last.map(length));
-  return h("ol", { class: "runs" }, last.map((r) => h("li", { key: r.incarnation },
-    toNode(r.node),
-    h("span", { class: `length ${r.end ? "" : "on"}`, style: { "--part": String(length(r) / longest) } }),
-    h("span", {}, r.from ? `${clock(r.from)}, ${brief(length(r))}` : clock(r.to)),
-    h("span", { class: r.end?.reason === "error" ? "bad" : "quiet" }, r.end ? exitWords(r.end) : "runs"))));
-}
-
-const length = (r) => (r.from ? (r.to ? Date.parse(r.to) : now()) - Date.parse(r.from) : 0) + 1;
-
-/** spec is what the child was told to be. */
-function spec(c) {
-  const how = typeof c.selector === "string" ? c.selector : JSON.stringify(c.selector);
+function statusLine(c) {
+  const status = statusOf(c);
+  if (isStale()) return h("p", { class: "status-line" }, badge(status), muted(` (last known status: ${c.status})`));
   return [
-    facts(["Behavior", h("code", {}, c.behavior)], ["Restart", c.restart], ["Placed by", how], ["Stops within", c.shutdown_timeout], ["Incarnation", c.incarnation && h("code", {}, String(c.incarnation))],
-      ["Restarts", String(c.restart_count)], ["Names", c.names?.join(", ")]),
-    c.args.length > 0 && h("pre", {}, c.args.map((a) => layout(a)).join("\n")),
+    h("p", { class: "status-line" }, badge(status), c.node && [" on ", nodeLink(c.node)],
+      status.times > 1 && `, ${count(status.times, "crash", "crashes")}`, ` ${since(status.since ?? (c.status === "running" && c.started_at))}`),
+    c.retry_at && h("p", { class: "muted" }, `Next start in ${duration(-age(c.retry_at))}.`),
+    ["pending", "disconnected", "hanging"].includes(status.label) && h("p", {}, status.detail),
   ];
 }
+
+const lastExit = (exit) => h("section", { key: "exit", class: "exit", "aria-label": "Last exit" },
+  h("p", {}, muted(`Last exit at ${clock(exit.at)}: `), describeExit(exit)),
+  exit.detail?.includes("\n") && h("pre", { tabindex: 0 }, sanitize(exit.detail)),
+  exit.output && h("pre", {}, sanitize(exit.output)));
+
+/** Reconstructs a child's runs from the loaded events. A run that never became ready has no start. */
+function runsOf(key) {
+  const runs = [];
+  for (const e of eventsOf(key)) {
+    const { id, node, incarnation } = e;
+    if (e.type === "child_started" || e.type === "child_restarted") runs.push({ id, node, incarnation, start: e.time });
+    if (e.type !== "child_stopped") continue;
+    if (runs.length > 0 && runs.at(-1).incarnation === incarnation) runs.at(-1).exit = e;
+    else runs.push({ id, node, incarnation, exit: e });
+  }
+  return runs;
+}
+
+function runList(all, c) {
+  const runs = all.slice(-maxRuns).reverse();
+  const current = c && !isStale() ? c.status : "unknown";
+  const length = (r) => (r.start ? (r.exit ? Date.parse(r.exit.time) : now()) - Date.parse(r.start) : 0);
+  const longest = Math.max(1, ...runs.map(length));
+  // A run on an unreachable node may have ended long before the cluster noticed.
+  const isUpperBound = (r) => (r.exit ? r.exit.reason === "node_down" : ["unknown", "disconnected"].includes(current));
+  return section("Runs", "", runs.length === 0 ? empty("No recent runs.") : h("ol", { class: "runs" }, runs.map((r) => h("li", { key: r.id },
+    h("span", {}, nodeLink(r.node)),
+    h("span", { class: `length ${!r.exit && current === "running" ? "on" : ""}`, style: { "--part": String(length(r) / longest) } }),
+    h("span", {}, r.start ? `${clock(r.start)}, ${isUpperBound(r) ? "up to " : ""}${preciseDuration(length(r))}` : clock(r.exit.time)),
+    h("span", { class: r.exit?.reason === "error" ? "error" : "muted" }, describeExit(r.exit) || current)))));
+}
+
+const spec = (c) => section("Spec", "",
+  facts(
+    ["Behavior", c.behavior], ["Restart", c.restart], ["Selector", typeof c.selector === "string" ? c.selector : prettyJSON(c.selector)],
+    ["Replica of", c.replica_of], ["Port", c.port], ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
+    ["On disconnect", c.on_disconnect], ["Replace after", c.replace_after], ["Shutdown timeout", c.shutdown_timeout],
+    ["PID", c.pid], ["Incarnation", c.incarnation], ["Restarts", number(c.restart_count)]),
+  c.args.length > 0 && h("pre", { tabindex: 0 }, sanitize(c.args.map((arg) => prettyJSON(arg)).join("\n"))));

@@ -1,59 +1,93 @@
-// Small things that several views show.
+// Small elements shared by the views.
 
-import { windowOf } from "./health.js";
 import { h } from "./dom.js";
-import { link } from "./routes.js";
-import { count, span, statusOf, strategies } from "./format.js";
+import { age, count, duration, parseDuration } from "./format.js";
+import { link, param, setParam } from "./routes.js";
+import { childrenOf } from "./store.js";
 
-// A shape for each mood, so that colour is never all that tells it.
+// Each level has its own shape, so that color is never the only signal.
 const shapes = {
-  well: h("circle", { cx: 8, cy: 8, r: 5 }),
-  moves: [h("circle", { cx: 8, cy: 8, r: 4.4, class: "open" }), h("path", { d: "M8 3.6a4.4 4.4 0 0 1 0 8.8z" })],
-  bad: h("path", { d: "M8 2.2 14.2 13H1.8z" }),
-  odd: h("path", { d: "M8 2.5 13.5 8 8 13.5 2.5 8z" }),
-  rests: h("rect", { x: 4, y: 4, width: 8, height: 8, rx: 1 }),
+  ok: h("circle", { cx: 8, cy: 8, r: 5 }),
+  busy: [h("circle", { cx: 8, cy: 8, r: 4.4, class: "open" }), h("path", { d: "M8 3.6a4.4 4.4 0 0 1 0 8.8z" })],
+  error: h("path", { d: "M8 2.2 14.2 13H1.8z" }),
+  warn: h("path", { d: "M8 2.5 13.5 8 8 13.5 2.5 8z" }),
+  idle: h("rect", { x: 4, y: 4, width: 8, height: 8, rx: 1 }),
 };
 
-export const glyph = (mood) => h("svg", { viewBox: "0 0 16 16", class: `glyph ${mood}`, "aria-hidden": "true" }, shapes[mood]);
+export const icon = (level) => h("svg", { viewBox: "0 0 16 16", class: `icon ${level}`, "aria-hidden": "true" }, shapes[level]);
+export const badge = ({ level, label }) => h("span", { class: `state ${level}` }, icon(level), label);
 
-export function state(c) {
-  const s = statusOf(c);
-  return h("span", { class: `state ${s.mood}` }, glyph(s.mood), s.says);
+export const childLink = (supervisor, id) => h("a", { href: link.child(supervisor, id), class: "name" }, `${supervisor}/${id}`);
+export const nodeLink = (name) => name && h("a", { href: link.node(name), class: "name" }, name);
+export const supervisorLink = (name) => h("a", { href: link.supervisor(name), class: "name" }, name);
+
+// Buttons are keyed by label so that a re-render never turns the one being pressed into another.
+export const button = (label, onclick, props) => h("button", { key: label, type: "button", onclick, ...props }, label);
+export const linkButton = (label, href) => h("a", { key: label, class: "button", href }, label);
+export const muted = (...text) => h("span", { class: "muted" }, text);
+export const empty = (...text) => h("p", { class: "empty" }, text);
+
+export const checkbox = (label, checked, onchange) => h("label", { class: "option" },
+  h("input", { type: "checkbox", checked, onchange: (e) => onchange(e.target.checked) }), label);
+
+/** options is a list of [value, text]. */
+export const select = (label, options, value, onchange) => h("select",
+  { key: label, "aria-label": label, onchange: (e) => onchange(options[e.target.selectedIndex][0]) },
+  options.map(([v, text]) => h("option", { key: v, selected: v === value }, text)));
+
+/** A search field bound to the URL parameter q. */
+export const searchField = (label) => h("input", {
+  type: "search", "aria-label": label, placeholder: label, value: param("q"), oninput: (e) => setParam("q", e.target.value),
+});
+
+export const pageHeader = (kind, title, ...actions) => h("header", { class: "title" },
+  h("div", {}, kind && h("p", { class: "kind" }, kind), h("h1", { tabindex: -1 }, title)), h("div", { class: "actions" }, actions));
+
+export const section = (title, tools, ...content) => h("section", { key: title, "aria-label": title },
+  h("div", { class: "head" }, h("h2", {}, title), tools), content);
+
+export const notFound = (what) => [pageHeader("", `${what} not found`), h("p", {}, h("a", { href: link.overview() }, "Back to the overview"))];
+
+export function errorMessage(error) {
+  if (!error) return "";
+  const fields = error.problem?.errors ?? [];
+  return h("div", { key: "error", class: "failed", role: "alert" }, fields.length === 0 ? h("p", {}, error.message)
+    : h("ul", {}, fields.map((e) => h("li", {}, e.location !== "source" && `${e.location}: `, e.message))));
 }
 
-export const toChild = (supervisor, id) => h("a", { href: link.child(supervisor, id), class: "name" }, `${supervisor}/${id}`);
-export const toNode = (name) => (name ? h("a", { href: link.node(name), class: "name" }, name) : "");
-export const toSupervisor = (name) => h("a", { href: link.supervisor(name), class: "name" }, name);
+/** A list of [name, value] pairs. Empty values are omitted. */
+export const facts = (...pairs) => h("dl", { class: "facts" }, pairs.filter(([, value]) => value && value.length !== 0)
+  .map(([name, value]) => h("div", { key: name }, h("dt", {}, name), h("dd", {}, value))));
 
-const reaches = { one_for_one: [1], one_for_all: [0, 1, 2], rest_for_one: [1, 2], simple_one_for_one: [1] };
+export const strategies = {
+  one_for_one: { restarts: [1], text: "Only the failed child is restarted." },
+  one_for_all: { restarts: [0, 1, 2], text: "When one child fails, all are restarted." },
+  rest_for_one: { restarts: [1, 2], text: "The failed child and those after it are restarted." },
+  simple_one_for_one: { restarts: [1], text: "Children share a template and restart independently." },
+};
 
-/** strategy is a picture of which children are started again when the middle one fails. */
-export function strategy(name) {
-  return h("svg", { viewBox: "0 0 34 12", class: "strategy", role: "img", "aria-label": `${name}: ${strategies[name]}` },
-    h("title", {}, `${name}: ${strategies[name]}`),
-    [0, 1, 2].map((i) => h("circle", { cx: 6 + 11 * i, cy: 6, r: 3.6, class: reaches[name]?.includes(i) ? "reached" : "" })));
+/** Shows which of three children restart when the middle one fails. */
+export function strategyIcon(name) {
+  const { restarts, text } = strategies[name];
+  return h("svg", { viewBox: "0 0 34 12", class: "strategy", role: "img", "aria-label": name }, h("title", {}, `${name}: ${text}`),
+    [0, 1, 2].map((i) => h("circle", { cx: 6 + 11 * i, cy: 6, r: 3.6, class: restarts.includes(i) ? "reached" : "" })));
 }
 
-const pips = 10; // a larger window is told in numbers
+const maxPips = 10;
 
-/** intensity shows how full the restart window is: a pip for each restart that it allows, each emptying as its time runs out. */
-export function intensity(s) {
-  const { max, within, left } = windowOf(s);
-  const says = `${left.length} of ${count(max, "restart")} in ${span(within)}`;
-  return h("span", { class: `intensity ${left.length > 0 && left.length >= max ? "full" : ""}`, role: "img", "aria-label": says, title: `Restart window: ${says}` },
-    max <= pips
-      ? Array.from({ length: max }, (_, i) => h("i", { class: left[i] ? "pip on" : "pip", style: { "--left": left[i] ? left[i].toFixed(3) : "0" } }))
-      : h("i", { class: "bar", style: { "--left": String(Math.min(1, left.length / max)) } }),
-    h("span", {}, `${left.length}/${max}`));
+/** Shows one bar per restart in the window, emptying as the restart ages out. */
+export function intensityMeter(s) {
+  const { max_restarts: max, within, exceeded } = s.restart_intensity;
+  const period = parseDuration(within);
+  // With "exceeded: wait" every child has its own window; show the fullest.
+  const remaining = [s, ...(exceeded === "wait" ? childrenOf(s.name) : [])]
+    .map((owner) => (owner.restarts_at ?? []).map((t) => Math.min(1, 1 - age(t) / period)).filter((part) => part > 0))
+    .reduce((a, b) => (b.length > a.length ? b : a));
+  const used = remaining.length;
+  const label = `Restart intensity: ${used} of ${count(max, "restart")} in ${duration(period)}`;
+  return h("span", { class: `intensity ${used > 0 && used >= max ? "full" : ""}`, role: "img", "aria-label": label, title: label },
+    max <= maxPips
+      ? Array.from({ length: max }, (_, i) => h("i", { class: "pip", style: { "--left": (remaining[i] ?? 0).toFixed(3) } }))
+      : h("i", { class: "bar", style: { "--left": String(Math.min(1, used / max)) } }),
+    h("span", {}, `${used}/${max}`));
 }
-
-/** facts is a list of what is known of something; what is empty is left out. */
-export function facts(...pairs) {
-  return h("dl", { class: "facts" }, pairs.filter(([, value]) => value !== undefined && value !== null && value !== false && value !== "" && value.length !== 0)
-    .map(([name, value]) => h("div", { key: name }, h("dt", {}, name), h("dd", {}, value))));
-}
-
-export const button = (says, onclick, more = {}) => h("button", { type: "button", onclick, ...more }, says);
-
-/** empty is said where there is nothing, and what one could do. */
-export const empty = (...says) => h("p", { class: "empty" }, says);

@@ -1,52 +1,68 @@
-// Before anything is changed the page says what will happen, and asks. What came of it is said too.
+// The confirmation dialog and the toast that reports an action's result.
 
-import { draw, h } from "./dom.js";
-import { button } from "./components.js";
+import { writer } from "./api.js";
+import { button, errorMessage } from "./components.js";
+import { h, render } from "./dom.js";
+import { isStale } from "./health.js";
+import { refreshNow } from "./poll.js";
+import { notify, store, subscribe } from "./store.js";
 
-const dialog = document.getElementById("ask");
-const news = document.getElementById("news");
+const dialog = document.getElementById("confirm");
+const toast = document.getElementById("toast");
+let current; // the action that the dialog shows
+let toastTimer;
 
 /**
- * ask shows a question: title, says (what will happen), does (the button's words), act (what carries it out and may answer words for a
- * person). more() is asked for what belongs to the question anew whenever again() is called: a field, a list.
+ * Asks before an action. run(write) performs it and returns a message. fields renders extra content,
+ * and ready reports whether the action can be confirmed yet.
  */
-export function ask({ title, says, does, danger, act, more, ready = () => true }) {
-  let state = { busy: false, failed: "" };
-  const close = () => dialog.close();
-  const again = () => see();
-  const carryOut = async (event) => {
-    event.preventDefault();
-    if (state.busy || !ready()) return;
-    state = { busy: true, failed: "" };
-    see();
-    try {
-      const done = await act();
-      close();
-      tell(done ?? `${title}: done`);
-    } catch (error) {
-      state = { busy: false, failed: error.message };
-      see();
-    }
-  };
-  const see = () => draw(dialog, h("form", { key: title, method: "dialog", onsubmit: carryOut },
-    h("h2", { id: "asked" }, title),
-    [says].flat().map((s) => h("p", {}, s)),
-    more && more(again),
-    state.failed && h("p", { class: "failed", role: "alert" }, state.failed),
-    h("div", { class: "answers" },
-      button(does ? "Cancel" : "Close", close),
-      does && h("button", { type: "submit", class: danger ? "danger" : "main", disabled: state.busy || !ready() }, state.busy ? "Under way" : does))));
-  draw(dialog);
-  see();
-  if (!dialog.open) dialog.showModal();
-  return again;
+export function confirmAction({ title, text, label, danger, dismiss = "Cancel", run, fields = () => "", ready = () => true }) {
+  current = { title, text, label, danger, dismiss, run, fields, ready, write: writer(), sent: false, busy: false };
+  render(dialog);
+  render(dialog, form(current));
+  dialog.showModal();
 }
 
-let forget;
+subscribe(() => dialog.open && render(dialog, form(current)));
 
-/** tell says something for a while. */
-export function tell(says) {
-  draw(news, h("p", {}, says));
-  clearTimeout(forget);
-  forget = setTimeout(() => draw(news), 6000);
+const canSubmit = (action) => !action.busy && !isStale() && action.ready();
+
+const form = (action) => h("form", { onsubmit: (event) => submit(event, action) },
+  h("h2", { id: "confirm-title" }, action.title),
+  h("p", {}, action.text),
+  action.fields(),
+  action.busy && h("p", { class: "muted", role: "status" }, "The request has been sent. Closing this dialog does not cancel it."),
+  !action.busy && isStale() && h("p", { class: "failed" }, "Changes are unavailable until the leader can be reached."),
+  errorMessage(action.error),
+  h("div", { class: "buttons" },
+    button(action.sent ? "Close" : action.dismiss, () => dialog.close()),
+    h("button", { type: "submit", class: action.danger ? "danger" : "primary", disabled: !canSubmit(action) },
+      action.busy ? "Working…" : action.label)));
+
+async function submit(event, action) {
+  event.preventDefault();
+  if (!canSubmit(action)) return;
+  Object.assign(action, { sent: true, busy: true, error: undefined });
+  render(dialog, form(action));
+  const { signal } = store.session;
+  const visible = () => dialog.open && current === action;
+  try {
+    showToast(await action.run(action.write));
+    if (visible()) dialog.close();
+  } catch (error) {
+    action.error = error;
+    if (!visible() && !signal.aborted) showToast(`${action.title}: ${error.message}`, true);
+  }
+  action.busy = false;
+  refreshNow();
+  notify();
 }
+
+/** Shows a message for a few seconds, or until it is dismissed if sticky. */
+export function showToast(text, sticky) {
+  render(toast, h("p", {}, text, sticky && button("Dismiss", clearToast)));
+  clearTimeout(toastTimer);
+  if (!sticky) toastTimer = setTimeout(clearToast, 6000);
+}
+
+export const clearToast = () => render(toast);

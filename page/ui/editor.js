@@ -1,104 +1,125 @@
-// Make a supervisor as a manifest says: first what that would change, then the change.
+// The manifest editor: edit YAML, preview the changes, and apply exactly what was previewed.
+// The server does all conversions, and manifests stay text here, so no field or digit is lost.
 
-import { offer } from "./offer.js";
-import { change } from "./api.js";
-import { changed } from "./store.js";
+import { APIError, call, can, send, writer } from "./api.js";
+import { button, errorMessage, pageHeader, section, supervisorLink } from "./components.js";
+import { showToast } from "./dialog.js";
+import { isApplicable, planDetails, precondition } from "./diff.js";
 import { h } from "./dom.js";
-import { tell } from "./dialog.js";
-import { layout, manifestOf } from "./manifest.js";
-import { link } from "./routes.js";
-import { button, glyph } from "./components.js";
 import { count } from "./format.js";
+import { isStale } from "./health.js";
+import { refreshNow } from "./poll.js";
+import { rolloutPanel } from "./rollout.js";
+import { link } from "./routes.js";
+import { notify, store } from "./store.js";
 
-const example = layout({ name: "pool", children: [{ id: "w1", behavior: "exec", args: [{ command: "/bin/sleep", args: ["1000"] }] }] });
+const example = `name: pool
+selector: round_robin
+children:
+  - id: worker
+    count: 3
+    command: /bin/sleep
+    args: ["1000"]
+`;
 
-export function apply([name]) {
-  const head = name ? `Change ${name}` : "Apply a manifest";
-  let reading = name !== undefined;
-  let stopped = false;
-  let text = "";
-  let plan; // the differences, of the text as it is
-  let failed;
-  let busy = "";
-  const send = async (dry) => {
-    failed = undefined;
-    busy = dry ? "Looking" : "Under way";
-    changed();
+const parse = (source) => call("parse-manifest", [], { body: JSON.stringify({ source }) });
+const dryRun = ({ name, json }) => call("apply-manifest", [name], { body: json, query: { dry_run: true, timeout: "3s" } });
+
+class Editor {
+  text = "";
+  busy = "";
+
+  constructor([name, revision], signal) {
+    Object.assign(this, { name, revision, signal, session: store.session.signal });
+    this.title = name ? `Edit ${name}${revision ? ` from revision ${revision}` : ""}` : "Apply a manifest";
+    if (name && can("export-manifest")) this.run("load");
+  }
+
+  /** Runs one step. The text is read-only meanwhile, so a plan always belongs to the visible text. */
+  async run(step) {
+    if (this.busy) return;
+    Object.assign(this, { busy: step, error: undefined });
+    notify();
     try {
-      const manifest = parse(text);
-      const done = await change("PUT", ["v1", "supervisors", manifest.name], { body: text, query: dry ? { dry_run: "true" } : {} });
-      if (dry) {
-        plan = { ...done, name: manifest.name };
-      } else {
-        tell(`${manifest.name} is as the manifest says`);
-        location.hash = link.supervisor(manifest.name);
-      }
+      await this[step]();
     } catch (error) {
-      failed = error;
+      this.error = error;
+      if (step === "apply" && this.signal.aborted && !this.session.aborted) showToast(`Apply failed: ${error.message}`, true);
     }
-    busy = "";
-    changed();
-  };
-  const edit = (to) => {
-    text = to;
-    plan = failed = undefined;
-    changed();
-  };
-  if (name) {
-    manifestOf(name).then((now) => (now ? text === "" && edit(layout(now)) : (stopped = true)), (error) => (failed = error)).finally(() => {
-      reading = false;
-      changed();
-    });
+    this.busy = "";
+    notify();
   }
-  return {
-    title: () => head,
-    see: () => (!offer("apply") ? [h("h1", { tabindex: -1 }, head), h("p", {}, "Your token may look, not change.")] : [
-      h("header", { class: "title" }, h("h1", { tabindex: -1 }, head)),
-      h("p", {}, "The supervisor becomes as the manifest says: what it does not name stops, what is new starts, what differs restarts, all else runs on. You see the differences first."),
-      name && !reading && h("p", { class: "quiet" }, stopped ? `${name} has stopped, and what it ran is not kept: open its manifest to start it again.` : `This is how ${name} is now: change it here.`),
-      h("label", { for: "manifest", class: "field" }, "Manifest, as JSON"),
-      h("textarea", { id: "manifest", rows: 20, spellcheck: "false", value: text, placeholder: example, oninput: (e) => edit(e.target.value) }),
-      h("div", { class: "acts" },
-        h("label", { class: "button" }, "Open a file", h("input", { type: "file", accept: ".json,application/json", onchange: async (e) => edit(await e.target.files[0].text()) })),
-        text === "" && !reading && button("Begin with an example", () => edit(example)),
-        button(busy || "Show what would change", () => send(true), { class: plan ? "" : "main", disabled: busy !== "" || text.trim() === "" })),
-      failed && problem(failed),
-      plan && differences(plan, busy, () => send(false)),
-    ]),
-  };
-}
 
-function parse(text) {
-  let manifest;
-  try {
-    manifest = JSON.parse(text);
-  } catch (error) {
-    throw new Error(`This is not JSON: ${error.message}`);
+  async load() {
+    const response = await send("export-manifest", [this.name], { query: { revision: this.revision, timeout: "3s" } });
+    this.text = await response.text();
+    this.text = (await parse(this.text)).yaml;
   }
-  if (typeof manifest?.name !== "string" || manifest.name === "") throw new Error('The manifest needs a name: "name": "pool"');
-  return manifest;
+
+  async preview() {
+    this.plan = undefined;
+    const manifest = await parse(this.text);
+    this.plan = { ...await dryRun(manifest), manifest, write: writer() };
+  }
+
+  async apply() {
+    const { plan } = this;
+    const { name, json } = plan.manifest;
+    // Before "cluster upgrade" there are no etags, and a second dry run is the best available check.
+    if (!plan.etag && JSON.stringify((await dryRun(plan.manifest)).changes) !== JSON.stringify(plan.changes)) return this.outdated();
+    try {
+      const { warnings = [] } = await plan.write("apply-manifest", [name], { body: json, headers: precondition(plan) });
+      showToast([`Applied ${name}`, ...warnings].join(". Warning: "), warnings.length > 0);
+    } catch (error) {
+      if (error.code === "etag_mismatch") return this.outdated();
+      if (error instanceof APIError) this.plan = undefined; // it may have been applied in part
+      throw error;
+    }
+    refreshNow();
+    if (!this.signal.aborted) location.hash = link.supervisor(name);
+  }
+
+  async outdated() {
+    await this.preview();
+    throw new Error("Nothing was applied, because the supervisor changed after the preview. Review the updated changes.");
+  }
+
+  edit(text) {
+    if (!this.busy) Object.assign(this, { text, plan: undefined, error: undefined });
+    notify();
+  }
+
+  async openFile(input) {
+    if (input.files.length > 0) this.edit(await input.files[0].text());
+    input.value = "";
+  }
+
+  render() {
+    const header = pageHeader(this.name && ["Manifest of ", supervisorLink(this.name)], this.title);
+    if (!can("apply-manifest")) return [header, h("p", {}, "Editing manifests requires the operator role.")];
+    const { text, plan } = this;
+    const disabled = this.busy !== "" || isStale();
+    const target = store.supervisors.get(plan?.manifest.name ?? this.name);
+    return [
+      header,
+      target?.rollout?.status === "running" && rolloutPanel(target),
+      target?.status === "stopped" && h("p", { class: "warning" },
+        `${target.name} is stopped. Applying may discard its checkpoints; to keep them, resume it first.`),
+      h("div", { class: "editor" },
+        h("div", {},
+          h("label", { for: "manifest", class: "field" }, "Manifest (YAML or JSON)"),
+          h("textarea", { id: "manifest", rows: 22, wrap: "off", spellcheck: "false", autocapitalize: "off", readonly: this.busy !== "",
+            value: text, placeholder: !this.name && example, oninput: (e) => this.edit(e.target.value) }),
+          h("div", { class: "actions" },
+            button("Preview changes", () => this.run("preview"), { class: !plan && "primary", disabled: disabled || text.trim() === "" }),
+            h("label", { class: "button" }, "Open file", h("input", { type: "file", accept: ".yaml,.yml,.json", onchange: (e) => this.openFile(e.target) })),
+            text === "" && !this.name && button("Insert example", () => this.edit(example)))),
+        section(plan ? `${plan.changes.length ? count(plan.changes.length, "change") : "No changes"} to ${plan.manifest.name}` : "Changes", "",
+          errorMessage(this.error),
+          plan ? planDetails(plan) : !this.error && h("p", { class: "muted" }, "Preview the changes before applying them. Children that the manifest omits are removed."),
+          isApplicable(plan) && button(this.busy === "apply" ? "Applying…" : "Apply", () => this.run("apply"), { class: "primary", disabled }))),
+    ];
+  }
 }
 
-const problem = (error) => h("div", { class: "failed", role: "alert" }, h("p", {}, error.message),
-  h("ul", {}, (error.problem?.errors ?? []).map((e) => h("li", {}, h("code", {}, e.location), ` ${e.message}`))));
-
-const acts = {
-  create: () => ["well", "The supervisor is started"],
-  stop: (c) => ["bad", `${c.child} is stopped and removed`],
-  set: (c) => ["moves", `${c.fields.join(", ")}${c.to === undefined ? " changes" : `: ${JSON.stringify(c.from ?? null)} becomes ${JSON.stringify(c.to)}`}`],
-  reorder: () => ["moves", "The start order changes; nothing restarts for it"],
-  start: (c) => ["well", `${c.child} is started`],
-  restart: (c) => ["odd", `${c.child} is restarted: its ${c.fields.join(", ")} differ`],
-};
-
-function differences(plan, busy, act) {
-  const n = plan.changes.length;
-  return h("section", { "aria-labelledby": "plan" },
-    h("h2", { id: "plan" }, n === 0 ? `${plan.name} is already as the manifest says` : `${count(n, "change")} of ${plan.name}`),
-    h("ul", { class: "changes" }, plan.changes.map((c) => {
-      const [mood, says] = acts[c.action](c);
-      return h("li", {}, glyph(mood), says);
-    })),
-    (plan.warnings ?? []).map((w) => h("p", { class: "says odd" }, w)),
-    n > 0 && h("button", { type: "button", class: "main", onclick: act, disabled: busy !== "" }, busy || (n === 1 ? "Make this change" : "Make these changes")));
-}
+export const editorView = (names, signal) => new Editor(names, signal);

@@ -1,89 +1,73 @@
-// Events in words, with what they concern as links.
+// Describes events as sentences with links.
 
-import { losses, took } from "./failovers.js";
-import { toChild, toNode, toSupervisor } from "./components.js";
-import { brief, children, count, millis, number, plain, span } from "./format.js";
+import { childLink, nodeLink, supervisorLink } from "./components.js";
+import { failovers } from "./failovers.js";
+import { childCount, count, duration, exitCause, exitVerbs, humanize, number, parseDuration, preciseDuration, sanitize } from "./format.js";
+import { failureReason } from "./health.js";
 
-const who = (e) => toChild(e.supervisor, e.child);
-const where = (e, word = " on ") => (e.node ? [word, toNode(e.node)] : "");
+const subject = (e) => (e.child ? childLink(e.supervisor, e.child) : e.supervisor ? supervisorLink(e.supervisor) : nodeLink(e.node));
+const onNode = (e) => e.node && [" on ", nodeLink(e.node)];
+const suffix = (text) => text && `: ${sanitize(text)}`;
+const nodeEvent = (text) => (e) => ["Node ", nodeLink(e.node), ` ${text}`];
+const childEvent = (text) => (e) => [subject(e), ` ${text}`, onNode(e)];
 
-const stops = {
-  normal: (e) => [who(e), " has ended by itself", where(e)],
-  shutdown: (e) => [who(e), " was stopped", where(e)],
-  killed: (e) => [who(e), " was killed, it did not stop in time", where(e)],
-  error: (e) => [who(e), " crashed", where(e), e.exit ? `: ${plain(e.exit)}` : ""],
-  node_down: (e) => [who(e), " was lost with ", toNode(e.node)],
+const types = {
+  supervisor_started: ["ok", (e) => ["Supervisor ", subject(e), " started"]],
+  supervisor_stopped: ["warn", (e) => ["Supervisor ", subject(e), " stopped", suffix(humanize(e.reason))]],
+  child_started: ["ok", childEvent("started")],
+  child_stopped: ["idle", (e) => (e.reason === "node_down" ? [subject(e), " was lost with node ", nodeLink(e.node)]
+    : [childEvent(exitVerbs[e.reason] ?? e.reason)(e), suffix(exitCause(e))])],
+  child_restarted: ["ok", (e) => [childEvent("restarted")(e), e.attempt > 0 && ` (restart ${number(e.attempt)})`]],
+  child_migrated: ["busy", (e) => [subject(e), " moved from ", nodeLink(e.from_node), " to ", nodeLink(e.to_node)]],
+  child_hanging: ["error", childEvent("is hanging")],
+  child_disconnected: ["warn", childEvent("is disconnected and may still be running")],
+  child_reconnected: ["ok", childEvent("reconnected")],
+  node_failure_detected: ["error", (e) => [nodeEvent("failed")(e), recovery(e), suffix(failureReason(e))]],
+  node_joined: ["ok", nodeEvent("joined")],
+  node_left: ["warn", nodeEvent("left")],
+  node_draining: ["warn", (e) => nodeEvent(e.reason ? "is draining" : "is leaving")(e)],
+  node_undrained: ["ok", nodeEvent("was undrained")],
+  node_released: ["warn", nodeEvent("was released")],
+  leader_changed: ["busy", (e) => [nodeLink(e.leader), ` became the leader in term ${e.term}`]],
+  restart_intensity_exceeded: ["error", (e) => [subject(e),
+    ` exceeded ${count(e.max_restarts ?? 0, "restart")} in ${duration(parseDuration(e.within))}`, suffix(e.reason)]],
+  change_requested: ["busy", (e) => [`${sanitize(e.by)} requested ${humanize(e.reason)} `, subject(e)]],
 };
 
-const tells = {
-  supervisor_started: ["well", (e) => ["Supervisor ", toSupervisor(e.supervisor), " runs"]],
-  supervisor_stopped: ["odd", (e) => ["Supervisor ", toSupervisor(e.supervisor), ` has stopped: ${e.reason.replaceAll("_", " ")}`]],
-  child_started: ["well", (e) => [who(e), " runs", where(e)]],
-  child_stopped: ["rests", (e) => (stops[e.reason] ?? ((o) => [who(o), ` ended: ${o.reason}`, where(o)]))(e)],
-  child_restarted: ["well", (e) => [who(e), " runs again", where(e), e.from_node ? [", before on ", toNode(e.from_node)] : "", e.attempt ? `, ${count(e.attempt, "restart")} so far` : ""]],
-  child_migrated: ["moves", (e) => [who(e), " moved from ", toNode(e.from_node), " to ", toNode(e.to_node)]],
-  child_hanging: ["bad", (e) => [who(e), " should have ended, and its code still runs", where(e)]],
-  node_failure_detected: ["bad", (e) => ["Node ", toNode(e.node), ` was lost with ${children(e.affected_children?.length ?? 0)}`, after(e), lossWords(e.node, e.reason)]],
-  node_joined: ["well", (e) => ["Node ", toNode(e.node), " joined"]],
-  node_left: ["odd", (e) => ["Node ", toNode(e.node), " left"]],
-  node_draining: ["odd", (e) => ["Node ", toNode(e.node), e.reason ? " is drained" : " leaves", ": its children move"]],
-  node_undrained: ["well", (e) => ["Node ", toNode(e.node), " takes children again"]],
-  leader_changed: ["moves", (e) => [toNode(e.leader), ` leads, term ${e.term}`]],
-  restart_intensity_exceeded: ["bad", (e) => [e.child ? who(e) : toSupervisor(e.supervisor),
-    `: more than ${count(e.max_restarts ?? 0, "restart")} in ${span(millis(e.within))}`, e.reason ? `; ${e.reason}` : ""]],
-  change_requested: ["odd", (e) => [`${e.by} asked for ${e.reason.replaceAll("_", " ")}`, e.child ? [" of ", who(e)] : e.supervisor ? [" of ", toSupervisor(e.supervisor)] : where(e)]],
-};
-
-/** after says what became of the children of a lost node. */
-function after(e) {
-  const loss = losses().all.get(e.id);
-  if (!loss || loss.lost === 0) return "";
-  if (loss.missing > 0) return `, ${number(loss.missing)} not back yet`;
-  return `, ${loss.lost === 1 ? "which ran" : "all running"} again ${brief(took(loss))} later`;
+function recovery(e) {
+  const failure = failovers().byEvent.get(e.id);
+  if (!failure?.affected) return "";
+  const outcome = failure.missing > 0 ? `${number(failure.missing)} not restarted` : `recovered ${preciseDuration(failure.recovery)} after detection`;
+  return ` with ${childCount(failure.affected)} (${outcome})`;
 }
 
-/** lossWords is why a node counts as lost. */
-const lossWords = (node, reason) => (reason ? `: ${reason.replace(`node ${node} was lost: `, "")}` : "");
+export const levelOf = (e) => (e.type === "child_stopped" && e.reason === "error" ? "error" : types[e.type]?.[0] ?? "busy");
 
-const farthest = 10_000; // events that are looked at for a few lines
-const together = 2000; // ms between events that are one line
+export const describeEvent = (e) => types[e.type]?.[1](e) ?? [subject(e), ` ${humanize(e.type)}`, suffix(e.reason)];
 
-/** alike are the last events as they are told where there is little room, {e, more, times, since}: what happens to many children at
-once is one line, and so is what happens to one again and again. */
-export function alike(events, most) {
+const burstGap = 2000; // ms
+
+/** Returns the newest events as {event, children, times, since}, merging bursts and repetitions. */
+export function summarize(events, limit) {
   const lines = [];
-  const last = new Map(); // the line of each kind
-  const told = new Map(); // the line of each child and kind
-  for (let i = events.length - 1; i >= Math.max(0, events.length - farthest); i--) {
-    const e = events[i];
-    const kind = e.child ? `${e.type} ${e.reason} ${e.supervisor}` : e.id;
-    const own = `${kind} ${e.child}`;
-    let line = told.get(own);
-    if (line) line.times++;
-    else line = last.get(kind);
-    if (!line || (!told.has(own) && Date.parse(line.since) - Date.parse(e.time) > together)) {
-      if (lines.length === most) break;
-      line = { e, more: new Set(), times: 1 };
+  const byKind = new Map();
+  const byChild = new Map();
+  for (const event of events.toReversed()) {
+    if (event.type === "child_migrated") continue; // its restart is listed
+    const kind = event.child ? `${event.type} ${event.reason} ${exitCause(event)} ${event.supervisor}` : event.id;
+    const repeated = byChild.get(`${kind} ${event.child}`);
+    let line = repeated ?? byKind.get(kind);
+    if (repeated) {
+      line.times++;
+    } else if (!line || Date.parse(line.since) - Date.parse(event.time) > burstGap) {
+      if (lines.length === limit) break;
+      line = { event, children: new Set(), times: 1 };
       lines.push(line);
-      last.set(kind, line);
+      byKind.set(kind, line);
     }
-    line.more.add(e.child);
-    line.since = e.time;
-    told.set(own, line);
+    line.children.add(event.child);
+    line.since = event.time;
+    byChild.set(`${kind} ${event.child}`, line);
   }
   return lines;
 }
-
-/** moodOf is how an event bodes. */
-export const moodOf = (e) => (e.type === "child_stopped" && e.reason === "error" ? "bad" : tells[e.type]?.[0] ?? "moves");
-
-/** tell says an event in words. */
-export const tell = (e) => tells[e.type]?.[1](e) ?? [e.type.replaceAll("_", " "), where(e)];
-
-// What one filters events by.
-export const kinds = {
-  trouble: { says: "Trouble", has: (e) => moodOf(e) === "bad" },
-  children: { says: "Children", has: (e) => e.type.startsWith("child_") },
-  nodes: { says: "Nodes", has: (e) => e.type.startsWith("node_") || e.type === "leader_changed" },
-  changes: { says: "Changes by people", has: (e) => e.type === "change_requested" || e.type.startsWith("supervisor_") || e.type === "node_draining" || e.type === "node_undrained" },
-};

@@ -1,77 +1,81 @@
-// Events: all of them with filters, or those of one thing.
+// The event list, and the event section of detail pages.
 
-import { changed, cluster } from "./store.js";
+import { button, empty, errorMessage, icon, pageHeader, searchField, section } from "./components.js";
 import { h } from "./dom.js";
-import { button, empty, glyph } from "./components.js";
-import { rowsIn } from "./virtual-list.js";
-import { earlier } from "./sync.js";
-import { kinds, moodOf, tell } from "./event-text.js";
+import { describeEvent, levelOf } from "./event-text.js";
 import { clock } from "./format.js";
+import { param, setParam } from "./routes.js";
+import { eventKey, notify, store } from "./store.js";
+import { loadOlderEvents } from "./sync.js";
+import { virtualList } from "./virtual-list.js";
 
-const line = (e, props = {}) => h("li", { ...props, key: e.id, class: "event" },
-  h("time", { datetime: e.time }, clock(e.time)), glyph(moodOf(e)), h("span", { class: "tells" }, tell(e)));
+export const eventRow = (e, props, extra) => h("li", { ...props, key: e.id, class: "event" },
+  h("time", { datetime: e.time }, clock(e.time)), icon(levelOf(e)), h("span", { class: "text" }, describeEvent(e), extra));
 
-const shown = 20;
-
-/** happenings are the last events that keep wants, and more on demand. */
-export function happenings(keep) {
-  let most = shown;
-  return {
-    see() {
-      const list = [];
-      for (let i = cluster.events.length - 1; i >= 0 && list.length <= most; i--) if (keep(cluster.events[i])) list.push(cluster.events[i]);
-      return [
-        list.length === 0 ? empty("Nothing that is still known.") : h("ol", { class: "events" }, list.slice(0, most).map((e) => line(e))),
-        list.length > most && button("Show more", () => {
-          most *= 5;
-          changed();
-        }),
-      ];
-    },
+/** Returns a function that renders the newest events for which matches is true. */
+export function eventSection(matches) {
+  let limit = 20;
+  const showMore = () => {
+    limit += 100;
+    notify();
+  };
+  return () => {
+    const events = store.events.filter(matches);
+    return section("Events", "",
+      events.length === 0 ? empty("No recent events.") : h("ol", { class: "events" }, events.slice(-limit).reverse().map((e) => eventRow(e))),
+      events.length > limit && button("Show more", showMore));
   };
 }
 
-/** words are what an event can be found by. */
-const words = (e) => [e.type, e.supervisor, e.child, e.supervisor && `${e.supervisor}/${e.child}`, e.node, e.from_node, e.to_node, e.leader, e.by, e.reason].filter(Boolean).join(" ").toLowerCase();
+export const categories = {
+  errors: { label: "Errors", matches: (e) => levelOf(e) === "error" },
+  children: { label: "Children", matches: (e) => e.type.startsWith("child_") },
+  nodes: { label: "Nodes", matches: (e) => /^(node|leader)_/.test(e.type) },
+  changes: { label: "Changes", matches: (e) => /^(change|supervisor|rollout)_|drain|released/.test(e.type) },
+};
 
-export function events([about]) {
-  let text = about ?? "";
-  const chosen = new Set();
-  let rows;
-  let older = "";
-  const list = () => {
-    const parts = text.toLowerCase().split(/\s+/).filter(Boolean);
-    return cluster.events.filter((e) => (chosen.size === 0 || [...chosen].some((k) => kinds[k].has(e))) && (parts.length === 0 || parts.every((p) => words(e).includes(p)))).reverse();
-  };
-  const more = async () => {
-    older = "reading";
-    changed();
-    try {
-      older = (await earlier()) ? "" : "none";
-    } catch (error) {
-      older = error.message;
-    }
-    changed();
+const selectedCategories = () => Object.keys(categories).filter((name) => param("type").split(",").includes(name));
+
+function filteredEvents() {
+  const selected = selectedCategories();
+  const words = param("q").toLowerCase().split(/\s+/).filter(Boolean);
+  const text = (e) => [e.type, e.child ? eventKey(e) : e.supervisor, e.node, e.from_node, e.to_node, e.leader, e.by, e.reason, e.cause, e.exit]
+    .join(" ").toLowerCase();
+  return store.events.filter((e) => (selected.length === 0 || selected.some((name) => categories[name].matches(e)))
+    && words.every((word) => text(e).includes(word))).reverse();
+}
+
+function categoryButton([name, { label }]) {
+  const selected = selectedCategories();
+  const pressed = selected.includes(name);
+  const toggle = () => setParam("type", (pressed ? selected.filter((other) => other !== name) : [...selected, name]).join());
+  return button(label, toggle, { class: "choice", "aria-pressed": String(pressed) });
+}
+
+export function eventsView([text], signal) {
+  if (text && !param("q")) setParam("q", text); // links from earlier versions
+  let list;
+  let events;
+  let older = {};
+  signal.addEventListener("abort", () => list?.destroy());
+  const loadOlder = async () => {
+    older = await loadOlderEvents().then((n) => ({ exhausted: n === 0 }), (error) => ({ error }));
+    notify();
   };
   return {
-    title: () => "Events",
-    see: () => [
-      h("header", { class: "title" }, h("h1", { tabindex: -1 }, "Events")),
-      h("div", { class: "filters" },
-        h("input", { type: "search", "aria-label": "Only events with these words", placeholder: "Filter by child, node, supervisor", value: text, oninput: (e) => {
-          text = e.target.value;
-          changed();
-        } }),
-        Object.entries(kinds).map(([name, kind]) => h("button", { key: name, type: "button", class: "choice", "aria-pressed": String(chosen.has(name)), onclick: () => {
-          chosen.has(name) ? chosen.delete(name) : chosen.add(name);
-          changed();
-        } }, kind.says))),
-      list().length === 0 && empty("No event is like that."),
-      rowsIn({ role: "list", class: "rows events", "aria-label": "Events, the newest first" }, (e, i) => line(e, { role: "listitem", "aria-posinset": i + 1, "aria-setsize": rows.items.length }), (made) => (rows = made)),
-      older === "none" ? empty("These are all that are kept.") : button(older === "reading" ? "Reading" : "Read older ones", more, { disabled: older === "reading" }),
-      older && older !== "none" && older !== "reading" && h("p", { class: "failed", role: "alert" }, older),
-    ],
-    after: () => rows.show(list()),
-    end: () => rows?.end(),
+    title: "Events",
+    render() {
+      events = filteredEvents();
+      return [
+        pageHeader("", "Events"),
+        h("div", { class: "filters" }, searchField("Filter events"), Object.entries(categories).map(categoryButton)),
+        events.length === 0 && empty("No matching events."),
+        virtualList({ key: "list", role: "list", class: "rows events", "aria-label": "Events, newest first" },
+          (e, i) => eventRow(e, { role: "listitem", "aria-posinset": i + 1, "aria-setsize": events.length }), (created) => (list = created)),
+        older.exhausted || store.events[0]?.id === 1 ? empty("No older events.") : button("Load older events", loadOlder),
+        errorMessage(older.error),
+      ];
+    },
+    afterRender: () => list.show(events),
   };
 }

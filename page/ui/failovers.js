@@ -1,35 +1,33 @@
-// What became of the children of nodes that were lost, and whether any child ever ran twice at a time, as the events tell it.
+// Statistics about node failures, derived from the loaded events.
 
-import { childOf, cluster, once } from "./store.js";
+import { eventKey, memo, store } from "./store.js";
 
-/** losses are, by the event that told it: until when the children of a lost node were missing, and how many still are. */
-export const losses = once(() => {
-  const all = new Map();
-  const missing = new Map(); // children that were lost, and with which event
-  const runs = new Map(); // the incarnation of each child that runs
-  const twice = [];
-  let starts = 0;
-  for (const e of cluster.events) {
-    const key = childOf(e);
+/**
+ * byEvent maps the ID of each node failure to {affected, missing, recovery}. recovery is the time in
+ * ms from detection to the last restart. The outage is longer: it began before the detection.
+ */
+export const failovers = memo(() => {
+  const result = { byEvent: new Map(), starts: 0, duplicates: 0 };
+  const awaited = new Map(); // child → the failure that stopped it
+  const running = new Map(); // child → incarnation
+  for (const e of store.events) {
+    const key = eventKey(e);
     if (e.type === "node_failure_detected") {
       const affected = e.affected_children ?? [];
-      all.set(e.id, { event: e, lost: affected.length, missing: affected.length, until: undefined });
-      for (const c of affected) missing.set(childOf(c), e.id);
-    } else if (e.type === "child_started" || e.type === "child_restarted") {
-      starts++;
-      if (runs.has(key)) twice.push(e);
-      runs.set(key, e.incarnation);
-      const of = all.get(missing.get(key));
-      if (missing.delete(key)) {
-        of.missing--;
-        of.until = e.time;
+      const failure = { time: Date.parse(e.time), affected: affected.length, missing: affected.length, recovery: 0 };
+      result.byEvent.set(e.id, failure);
+      for (const c of affected) awaited.set(eventKey(c), failure);
+    } else if (e.type === "child_stopped" && running.get(key) === e.incarnation) {
+      running.delete(key);
+    } else if (e.node && ["child_started", "child_restarted", "child_reconnected"].includes(e.type)) {
+      if (e.type !== "child_reconnected") {
+        result.starts++;
+        if (running.has(key)) result.duplicates++;
+        running.set(key, e.incarnation);
       }
-    } else if (e.type === "child_stopped" && runs.get(key) === e.incarnation) {
-      runs.delete(key);
+      const failure = awaited.get(key);
+      if (awaited.delete(key)) Object.assign(failure, { missing: failure.missing - 1, recovery: Date.parse(e.time) - failure.time });
     }
   }
-  return { all, starts, twice };
-}, 1000);
-
-/** took is how long the children of a lost node were missing at most, in ms. */
-export const took = (loss) => Date.parse(loss.until) - Date.parse(loss.event.time);
+  return result;
+}, () => store.events);

@@ -1,150 +1,179 @@
-// What is wrong in the cluster, the worst first: where, why, and since when.
+// Derives statuses and the list of problems. A level is ok, busy, warn, error or idle.
 
-import { childOf, childrenOf, cluster, keyOf, once } from "./store.js";
 import { h } from "./dom.js";
-import { link } from "./routes.js";
-import { lastWords } from "./log.js";
-import { children, clock, count, exitWords, millis, now, plain, span, statusOf } from "./format.js";
+import { age, capitalize, childCount, count, describeExit, duration, number, parseDuration, sanitize } from "./format.js";
+import { link, onlyProblems } from "./routes.js";
+import { eventsOf, inTree, isTopLevel, keyOf, lastNodeOf, memo, store, workers } from "./store.js";
 
-const steady = 30_000; // a child that has run for so long after a crash is well again
-const patience = 5000; // for what is on its way: a start, a stop
-const alike = 4; // children with the same trouble are told as one from here on
+const recentCrash = 60_000; // the server's definition of "crashing"
+const crashLoopGap = 10 * 60_000; // a longer pause between crashes starts a new count
+const electionGrace = 1500;
+const lagGrace = 5000;
+const groupFrom = 4; // this many children with the same problem are listed together
 
-/** troubles are {level, what, why, since, href}; level is bad or odd. */
-export const troubles = once(() => {
-  const all = [...ofLeader(), ...ofNodes(), ...ofServers(), ...ofSupervisors(), ...ofChildren()];
-  return all.sort((a, b) => (a.level === b.level ? 0 : a.level === "bad" ? -1 : 1));
-}, 500);
+export const isUnreachable = () => store.connection === "lost";
+export const isLeaderless = () => store.loaded && !store.status.leader && Date.now() - (store.leaderSeenAt ?? 0) > electionGrace;
 
-function* ofLeader() {
-  if (cluster.connection.state === "live" && !cluster.status.leader) {
-    yield { key: "leader", level: "bad", what: `${cluster.status.node} knows no leader`, why: "It is cut off, or a majority of the servers is not up. What else is to be seen here is how it was before; without a majority nothing is started, moved or changed.",
-      since: cluster.status.leaderless, href: link.servers() };
-  }
+/** Reports whether the store may be out of date, in which case nothing is shown as healthy. */
+export const isStale = () => isUnreachable() || isLeaderless();
+
+export const hasFailed = (s) => s.status === "stopped" && s.reason === "max_restarts_exceeded";
+
+const unknown = { label: "unknown", level: "idle" };
+const levels = { running: "ok", exited: "idle", stopped: "idle", idle: "idle", passive: "idle" };
+
+/** Returns a child's status as {label, level}. */
+export const statusOf = (c) => (isStale() ? unknown : problemOf(c) ?? { label: c.status, level: levels[c.status] ?? "busy" });
+
+export const nodeStatusOf = (n) => (isStale() ? unknown : { label: n.status, level: { up: "ok", down: "error" }[n.status] ?? "warn" });
+
+export function supervisorStatusOf(s) {
+  if (isStale()) return unknown;
+  if (hasFailed(s)) return { label: "failed", level: "error" };
+  if (s.status === "stopped") return { label: "stopped", level: "idle" };
+  const counts = countsOf(s);
+  const level = counts.ready < counts.desired || counts.crashing > 0 ? "warn" : "ok";
+  return { label: describeCounts(counts, "ready"), level: counts.desired === 0 ? "idle" : level };
 }
 
-function* ofNodes() {
-  for (const n of cluster.nodes.values()) {
+export const describeCounts = ({ ready, desired, stopped }, noun) => `${number(ready)}/${number(desired)} ${noun}${stopped ? `, ${number(stopped)} stopped` : ""}`;
+
+function countsOf(s) {
+  if (s.health) return s.health;
+  const desired = workers().filter((c) => inTree(c.supervisor, s.name) && levels[c.status] !== "idle"); // an older server
+  return { ready: desired.filter((c) => c.status === "running").length, desired: desired.length, stopped: 0 };
+}
+
+export const clusterCounts = memo(() => {
+  const all = [...store.supervisors.values()].filter(isTopLevel).map(countsOf);
+  return Object.fromEntries(["ready", "desired", "stopped"].map((name) => [name, all.reduce((sum, c) => sum + c[name], 0)]));
+});
+
+const isCrash = (c, exit) => exit.reason === "error" || (exit.reason === "normal" && c.restart === "permanent");
+
+/** Counts a child's consecutive crashes in the loaded events. */
+function crashStreak(c) {
+  const streak = { times: 0, since: c.last_exit?.at };
+  for (const e of eventsOf(keyOf(c)).toReversed()) {
+    if (e.type === "child_started") break; // earlier events belong to a previous child with this ID
+    if (e.type !== "child_stopped") continue;
+    if (!isCrash(c, e) || Date.parse(streak.since) - Date.parse(e.time) > crashLoopGap) break;
+    Object.assign(streak, { times: streak.times + 1, since: e.time });
+  }
+  return streak;
+}
+
+/** Returns a child's problem as {label, level, detail, since, times}, or undefined. */
+export function problemOf(c) {
+  const exit = c.last_exit;
+  if (c.hanging) return { label: "hanging", level: "error", detail: "It was stopped, but its code has not returned. It cannot be replaced until then." };
+  if (c.status === "pending") return { label: "pending", level: "error", detail: c.pending_reason, since: exit?.at };
+  if (c.status === "disconnected") {
+    const next = c.replace_after ? `It is replaced after ${c.replace_after}.` : "It is not replaced until the node returns or is released.";
+    return { label: "disconnected", level: "warn", detail: `It may still be running on ${c.node}. ${next}`, since: store.nodes.get(c.node)?.since };
+  }
+  const crashed = exit && !exit.before_change && c.status !== "stopped" && isCrash(c, exit);
+  if (!crashed && c.status !== "backoff") return undefined;
+  const cause = { detail: capitalize(describeExit(exit)), output: exit?.output };
+  if (levels[c.status] === "idle") return { label: "failed", level: "error", since: exit.at, ...cause };
+  if (c.status === "running" && age(exit.at) > recentCrash) return undefined;
+  const streak = crashStreak(c);
+  const isolated = c.status === "running" && streak.times < 2;
+  return { ...(isolated ? { label: "running after a crash", level: "warn" } : { label: "crashing", level: "error" }), ...cause, ...streak };
+}
+
+/** Returns all problems, errors first, as {key, level, title, detail, href, node, since, times}. */
+export const problems = memo(() => {
+  if (isUnreachable()) return [];
+  if (isLeaderless()) return [noLeader()];
+  return [...nodeProblems(), ...serverProblems(), ...supervisorProblems(), ...childProblems()]
+    .sort((a, b) => (b.level === "error") - (a.level === "error"));
+});
+
+const noLeader = () => ({
+  key: "leader", level: "error", title: `${store.status.node} cannot reach a leader`, href: link.servers(),
+  detail: "The cluster has lost quorum, or this node is partitioned. On nodes without a leader, children stop within "
+    + `${store.cluster.lease_ttl} unless they use on_disconnect: keep.`,
+});
+
+function* nodeProblems() {
+  for (const n of store.nodes.values()) {
+    const common = { key: `node ${n.name}`, since: n.since, href: link.node(n.name) };
     if (n.status === "down") {
-      const why = n.why?.replace(`node ${n.name} was lost: `, "").replace(/^./, (first) => first.toUpperCase());
-      yield { key: `n ${n.name}`, level: "bad", what: `Node ${n.name} is lost`, why: `${why ? `${why}. ` : ""}Its children run elsewhere where they can.`, since: n.since, href: link.node(n.name) };
-    } else if (n.status === "draining" || n.drained) {
-      yield { key: `n ${n.name}`, level: "odd", what: `Node ${n.name} is drained`, why: n.child_count ? `${children(n.child_count)} still there.` : "It takes no children.", since: n.since, href: link.node(n.name) };
+      const failure = store.events.findLast((e) => e.type === "node_failure_detected" && e.node === n.name);
+      const orphans = n.orphans?.length && `${count(n.orphans.length, "replaced command")} may still be running there.`;
+      yield { ...common, level: "error", title: `Node ${n.name} is down`, detail: [capitalize(failureReason(failure)), orphans].filter(Boolean).join(". ") };
+    } else if (n.status === "left" && n.role !== "agent") {
+      yield { ...common, level: "warn", title: `Server ${n.name} has left`, detail: "The cluster tolerates fewer failures until it is restarted." };
+    } else if (n.status === "draining") {
+      yield { ...common, level: "warn", title: `Node ${n.name} is ${n.child_count ? "draining" : "drained"}`,
+        detail: n.child_count ? `${childCount(n.child_count)} remaining.` : "It accepts no children." };
     }
   }
 }
 
-/** ofServers are servers that don't keep up though their nodes are there. */
-function* ofServers() {
-  for (const s of cluster.status.peers ?? []) {
-    const n = cluster.nodes.get(s.name);
-    const still = now() - Math.max(Date.parse(s.since), Date.parse(n?.since ?? 0)); // its node may have come back just now
-    if (s.role === "joining") yield { key: `j ${s.id}`, level: "odd", what: `Server ${s.name} joins`, why: s.why, since: s.since, href: link.servers() };
-    else if (!s.up && cluster.status.leader && n?.status !== "down" && n?.status !== "left" && still > patience) {
-      yield { key: `v ${s.id}`, level: "bad", what: `Server ${s.name} does not keep up`, why: s.why, since: s.since, href: link.servers() };
+export const failureReason = (event) => event?.reason?.replace(`node ${event.node} was lost: `, "") ?? "";
+
+function* serverProblems() {
+  for (const s of store.status.peers ?? []) {
+    const n = store.nodes.get(s.name);
+    const common = { key: `server ${s.id}`, detail: s.why, since: s.since, href: link.servers() };
+    if (s.role === "joining") {
+      yield { ...common, level: "warn", title: `Server ${s.name} is joining` };
+    } else if (!s.up && !["down", "left"].includes(n?.status) && Math.min(age(s.since), age(n?.since ?? s.since)) > lagGrace) {
+      yield { ...common, level: "error", title: `Server ${s.name} is unhealthy` };
     }
   }
 }
 
-function* ofSupervisors() {
-  for (const s of cluster.supervisors.values()) {
-    if (s.status === "stopped" && s.reason === "max_restarts_exceeded") {
-      yield { key: `s ${s.name}`, level: "bad", what: `Supervisor ${s.name} has stopped`, why: whyStopped(s),
-        since: s.since, href: link.supervisor(s.name) };
+function* supervisorProblems() {
+  for (const s of store.supervisors.values()) {
+    const common = { key: `supervisor ${s.name}`, href: link.supervisor(s.name) };
+    if (hasFailed(s)) {
+      yield { ...common, level: "error", title: `Supervisor ${s.name} failed`, detail: describeFailure(s), since: store.lastFailures.get(s.name)?.child?.last_exit.at };
+    } else if (s.status !== "stopped" && s.rollout?.status === "failed" && isTopLevel(s)) {
+      yield { ...common, level: "warn", title: `The last rollout of ${s.name} failed`, detail: `${s.rollout.done} of ${childCount(s.rollout.total)} updated.`, since: s.rollout.ended_at };
     }
   }
 }
 
-/** whyStopped tells whose crash was one too many. The child went with its supervisor, its log is still there. */
-function whyStopped(s) {
+/** Explains why a supervisor exceeded its restart intensity. */
+export function describeFailure(s) {
   const { max_restarts: max, within } = s.restart_intensity;
-  const last = cluster.events.findLast((e) => e.type === "child_stopped" && (e.reason === "error" || e.reason === "normal") && `${childOf(e)}/`.startsWith(`${s.name}/`) && !cluster.supervisors.has(childOf(e)));
-  const said = last && lastWords(last);
-  return [`Its children ended more than ${count(max, "time")} in ${span(millis(within))}. `,
-    last && ["The last one was ", h("a", { href: link.child(last.supervisor, last.child), class: "name" }, childOf(last)), ` on ${last.node}: it ${exitWords(last)}. `], said && `Its last words: ${said}`];
+  const c = store.lastFailures.get(s.name)?.child;
+  return [`More than ${count(max, "restart")} in ${duration(parseDuration(within))}. `,
+    c && [h("a", { href: link.child(c.supervisor, c.id), class: "name" }, keyOf(c)), ` ${describeExit(c.last_exit)}`, lastOutput(c.last_exit)]];
 }
 
-function* ofChildren() {
-  const groups = new Map();
-  for (const c of cluster.children.values()) {
-    const t = troubleOf(c);
-    if (!t) continue;
-    const group = `${c.supervisor} ${c.status} ${t.why}`;
-    groups.has(group) ? groups.get(group).push([c, t]) : groups.set(group, [[c, t]]);
-  }
-  for (const [key, members] of groups) {
-    if (members.length < alike) {
-      for (const [c, t] of members) yield { ...t, key: keyOf(c), what: `${keyOf(c)} ${t.what}`, where: c.node || c.last, href: link.child(c.supervisor, c.id), why: whyOf(c, t) };
+function lastOutput({ output = "" }) {
+  const line = sanitize(output).trimEnd().split("\n").at(-1).trim();
+  return line && `. Last output: ${line}`;
+}
+
+function* childProblems() {
+  const affected = [...store.children.values()].map((c) => [c, problemOf(c)]).filter(([, p]) => p);
+  for (const [key, group] of Map.groupBy(affected, ([c, p]) => `${c.supervisor} ${p.label} ${p.detail}`)) {
+    if (group.length >= groupFrom) {
+      const [[c, { level, label, detail }]] = group;
+      yield { key, level, detail, title: `${childCount(group.length)} of ${c.supervisor} ${predicate(label, "are")}`,
+        since: group.map(([, p]) => p.since).sort()[0], href: onlyProblems(link.supervisor(c.supervisor)) };
       continue;
     }
-    const [c, t] = members[0];
-    const since = members.map(([, m]) => m.since).filter(Boolean).sort()[0];
-    yield { ...t, key, since, what: `${children(members.length)} of ${c.supervisor}: each ${t.what}`, href: link.supervisor(c.supervisor, "trouble") };
+    for (const [c, p] of group) {
+      yield { ...p, key: keyOf(c), title: `${keyOf(c)} ${predicate(p.label, "is")}`, detail: [p.detail, lastOutput(p)],
+        node: c.status !== "pending" && lastNodeOf(c), href: link.child(c.supervisor, c.id) };
+    }
   }
 }
 
-/** troubleOf says what is wrong with a child; undefined = nothing. */
-export function troubleOf(c) {
-  if (c.status === "running" && !c.hanging && c.crashes.length < 2) return;
-  const at = now();
-  const last = c.last_exit;
-  const fresh = last ? at - Date.parse(last.at) : Infinity;
-  const said = last && `It ${exitWords(last)}`;
-  const streak = streakOf(c);
-  const since = streak.since ?? last?.at;
-  if (c.hanging) return { level: "bad", what: "does not stop", why: "It should have ended, and its code still runs. Nothing replaces it until it returns.", since };
-  if (c.status === "pending") return { level: "bad", what: "waits for a node", why: c.pending_reason, since };
-  if (c.status === "backoff") return { level: "bad", what: "crashes", why: said, since, times: streak.times };
-  const comesBack = ["restarting", "starting"].includes(c.status) && ["error", "normal"].includes(last?.reason);
-  if (streak.times > 1 && (comesBack || (c.status === "running" && at - Date.parse(c.started_at) < steady))) return { level: "bad", what: "crashes", why: said, since, times: streak.times };
-  if (["starting", "restarting", "stopping"].includes(c.status) && fresh > patience && fresh < Infinity) {
-    return { level: "bad", what: statusOf(c).says, why: said, since, times: streak.times };
-  }
-}
+const predicate = (label, verb) => (label === "failed" ? label : `${verb} ${label}`);
 
-/** whyOf adds to why a child is in trouble what its command said last. */
-function whyOf(c, t) {
-  const said = t.why && c.status !== "pending" ? plain(c.last_exit?.output ?? "").trimEnd().split("\n").at(-1).trim() : "";
-  return said ? [t.why, ". Its last words: ", said] : t.why;
+/** Returns the overall status as {title, level}. */
+export function headline() {
+  if (isUnreachable()) return { level: "warn", title: `${store.status.node ?? "The node"} is ${store.error.code ? "unavailable" : "unreachable"}` };
+  if (!store.loaded) return { level: "idle", title: "Not connected" };
+  const all = problems();
+  if (all.length > 0) return { level: all[0].level, title: all.length === 1 ? all[0].title : count(all.length, "problem") };
+  const { ready, desired } = clusterCounts();
+  return ready < desired ? { level: "busy", title: `${childCount(desired - ready)} not ready` } : { level: "ok", title: "Cluster is healthy" };
 }
-
-/** streakOf is how often a child has crashed of late, without a steady run between, and since when. */
-function streakOf(c) {
-  let since;
-  let times = 0;
-  for (const t of [...c.crashes].reverse()) {
-    if (since !== undefined && since - t > 4 * steady) break;
-    since = t;
-    times++;
-  }
-  return { since: since && new Date(since).toISOString(), times };
-}
-
-/** windowOf is how full a restart window is: for each restart in it, the part of its time that is left. Where a crash too many waits,
-each child has a window of its own: the fullest counts for the supervisor. */
-export function windowOf(s, c) {
-  const within = millis(s.restart_intensity.within);
-  const left = (of) => (of.restarts_at ?? []).map((t) => Math.min(1, 1 - (now() - Date.parse(t)) / within)).filter((part) => part > 0); // one may be still to come
-  const all = c ? [left(c)] : [left(s), ...(s.restart_intensity.exceeded === "wait" ? childrenOf(s.name).map(left) : [])];
-  return { max: s.restart_intensity.max_restarts, within, left: all.reduce((most, one) => (one.length > most.length ? one : most)) };
-}
-
-/** silentFor is how long the node that serves the page has not answered, in ms, when that is more than a moment. */
-export function silentFor() {
-  const { state, since } = cluster.connection;
-  const ms = state === "lost" ? Date.now() - since : 0;
-  return ms > 1500 ? ms : 0;
-}
-
-/** verdict is the whole in a sentence. */
-export function verdict(all) {
-  if (cluster.loaded && silentFor() > 0) return { mood: "odd", says: `${cluster.status.node} does not answer` };
-  const bad = all.filter((t) => t.level === "bad");
-  if (!cluster.loaded) return { mood: "moves", says: "Looking at the cluster" };
-  if (bad.length === 0) return { mood: "well", says: "All is well" };
-  if (bad.length === 1) return { mood: "bad", says: bad[0].what };
-  return { mood: "bad", says: `${bad.length} things are wrong` };
-}
-
-/** sinceWords says since when something is so. */
-export const sinceWords = (t) => (t.since ? `Since ${clock(t.since)}, for ${span(now() - Date.parse(t.since))}` : "");

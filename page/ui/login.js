@@ -1,25 +1,24 @@
-// Where a node asks for a token: it is kept in this tab alone.
-
 import { token } from "./api.js";
 import { h } from "./dom.js";
+import { connect } from "./sync.js";
 
-export function login(begin) {
-  const had = token.get() !== "";
+export function loginView() {
+  const rejected = token.get() !== "";
   token.set("");
+  const submit = (e) => {
+    e.preventDefault();
+    token.set(e.target.elements.token.value.trim());
+    connect();
+  };
   return {
-    title: () => "Log in",
-    see: () => h("form", {
-      class: "login",
-      onsubmit: (e) => {
-        e.preventDefault();
-        token.set(e.target.elements.token.value.trim());
-        begin();
-      },
-    },
-    h("h1", { tabindex: -1 }, had ? "The token is not valid, or no longer" : "This node asks for a token"),
-    h("label", { for: "token" }, "Token"),
-    h("input", { id: "token", name: "token", type: "password", autocomplete: "off", required: true, made: (e) => queueMicrotask(() => e.focus()) }),
-    h("button", { type: "submit", class: "main" }, "Log in"),
-    h("p", { class: "quiet" }, "It stays in this tab and is forgotten when you close it. It is one of the node's tokens_file; what it may do, this page offers.")),
+    title: "Log in",
+    render: () => h("form", { class: "login", onsubmit: submit },
+      h("h1", { tabindex: -1 }, "Log in"),
+      rejected && h("p", { class: "failed", role: "alert" }, "The token is invalid or has been revoked."),
+      h("label", { for: "token" }, "Token"),
+      h("input", { id: "token", name: "token", type: "password", autocomplete: "off", required: true, pattern: "[ -~]+",
+        ref: (e) => queueMicrotask(() => e.focus()) }),
+      h("button", { type: "submit", class: "primary" }, "Log in"),
+      h("p", { class: "muted" }, "Use a token created with supnode token new. It is stored only until you close this tab.")),
   };
 }

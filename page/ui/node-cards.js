@@ -1,91 +1,84 @@
-// The nodes as places, with the children in them. A child that moves is seen to go from one to the other.
+// One card per node with its children, which are animated when they move.
 
-import { cluster, keyOf, place, workers } from "./store.js";
+import { icon } from "./components.js";
 import { h } from "./dom.js";
 import { Dots } from "./dots.js";
-import { troubleOf } from "./health.js";
-import { link } from "./routes.js";
-import { glyph } from "./components.js";
-import { children, clock, count, span, now, statusOf } from "./format.js";
+import { childCount, since } from "./format.js";
+import { isStale, problemOf, statusOf } from "./health.js";
+import { link, onlyProblems } from "./routes.js";
+import { displayNodeOf, keyOf, store, workers } from "./store.js";
 
-const named = 60; // so many children in the whole cluster are shown by name; more as dots
-const worst = 6; // of a place with dots, so many in trouble are named
+const maxNamed = 60; // with more children in the cluster, they are drawn as dots
+const maxProblems = 6; // named below the dots
 
-export class Places {
-  constructor() {
-    this.dots = new Map(); // by place
-    this.seen = new Map(); // where each child's chip was
+export class NodeCards {
+  grids = new Map();
+  positions = new Map(); // of each chip at the last render
+
+  render() {
+    const active = workers().filter((c) => !["exited", "stopped", "idle", "passive"].includes(c.status));
+    const nodes = [...store.nodes.values()].filter((n) => n.status !== "left");
+    this.byNode = new Map([...nodes.map((n) => [n.name, []]), ...Map.groupBy(active, displayNodeOf)]);
+    this.dense = active.length > maxNamed;
+    return h("ul", { class: "node-cards" }, [...this.byNode].map(([name, children]) => {
+      const n = store.nodes.get(name);
+      return h("li", { key: name, class: `node-card ${n?.status ?? "unplaced"}` },
+        n ? cardHeader(n) : [h("h3", {}, "Not placed"), h("p", { class: "muted" }, "Waiting to start")],
+        this.dense ? this.grid(name, children) : chips(children));
+    }));
   }
 
-  see() {
-    this.at = new Map([...cluster.nodes.values()].filter((n) => n.status !== "left").map((n) => [n.name, []]));
-    for (const c of workers()) {
-      const where = c.status === "exited" || c.status === "stopped" ? undefined : place(c);
-      if (where === undefined) continue;
-      this.at.has(where) ? this.at.get(where).push(c) : this.at.set(where, [c]);
-    }
-    this.many = workers().length > named;
-    return h("ul", { class: "places", "aria-label": "Nodes" }, [...this.at].map(([name, within]) => this.one(name, within)));
-  }
-
-  one(name, within) {
-    const n = cluster.nodes.get(name) ?? { name, status: "nowhere" };
-    const head = n.status === "nowhere"
-      ? [h("h3", {}, "On no node"), h("p", { class: "quiet" }, "They start as soon as one can take them.")]
-      : [h("h3", {}, h("a", { href: link.node(name) }, name), n.role === "leader" && h("span", { class: "role" }, "leads"), n.role === "agent" && h("span", { class: "role faint" }, "agent")),
-        h("p", { class: "quiet" }, condition(n, within.length))];
-    return h("li", { key: name, class: `place ${n.status}` }, head, this.many ? this.dotted(name, within) : chips(within));
-  }
-
-  dotted(name, within) {
-    const bad = within.filter(troubleOf);
+  grid(name, children) {
+    const affected = children.filter(problemOf);
     return [
-      h("div", { class: "dots" }, h("canvas", {
-        role: "img", own: true, "aria-label": `${children(within.length)}, ${count(bad.length, "one in trouble", "in trouble")}`,
-        made: (canvas) => this.dots.set(name, new Dots(canvas)),
+      h("div", { key: "dots", class: "dots" }, h("canvas", {
+        role: "img", "aria-label": `${childCount(children.length)}, ${affected.length} with problems`,
+        ref: (canvas) => this.grids.set(name, new Dots(canvas)),
       })),
-      bad.length > 0 && chips(bad.slice(0, worst)),
-      bad.length > worst && h("a", { class: "more", href: link.node(name) }, `and ${bad.length - worst} more in trouble`),
+      chips(affected.slice(0, maxProblems)),
+      affected.length > maxProblems && h("a", { class: "more", href: onlyProblems(name ? link.node(name) : link.children()) },
+        `and ${affected.length - maxProblems} more with problems`),
     ];
   }
 
-  /** after draws the dots, and moves the chips from where they were. */
-  after(root) {
-    if (this.many) {
-      const most = Math.max(...[...this.at.values()].map((within) => within.length));
-      for (const [name, dots] of this.dots) if (dots.canvas.isConnected && this.at.has(name)) dots.show(this.at.get(name), most);
-      return;
+  afterRender(root) {
+    if (!this.dense) return this.animateMoves(root);
+    const largest = Math.max(...[...this.byNode.values()].map((children) => children.length));
+    for (const [name, children] of this.byNode) this.grids.get(name).show(children, largest);
+  }
+
+  animateMoves(root) {
+    if (matchMedia("(prefers-reduced-motion: reduce)").matches) return;
+    const previous = this.positions;
+    this.positions = new Map();
+    for (const chip of root.querySelectorAll(".chip")) {
+      const to = { x: chip.offsetLeft, y: chip.offsetTop, card: chip.closest(".node-card") };
+      const from = previous.get(chip.dataset.key);
+      this.positions.set(chip.dataset.key, to);
+      if (!from || from.card === to.card) continue;
+      chip.animate({ transform: [`translate(${from.x - to.x}px, ${from.y - to.y}px)`, "none"], zIndex: [2, 2] },
+        { duration: 600, easing: "cubic-bezier(.3,.7,.2,1)" });
     }
-    const still = matchMedia("(prefers-reduced-motion: reduce)").matches;
-    const next = new Map();
-    for (const chip of root.querySelectorAll(".places .chip")) {
-      const box = chip.getBoundingClientRect();
-      const now = { x: box.x + scrollX, y: box.y + scrollY, place: chip.closest(".place").dataset.place ?? chip.closest(".place") };
-      const was = this.seen.get(chip.dataset.key);
-      next.set(chip.dataset.key, now);
-      if (!was || was.place === now.place || still) continue;
-      chip.animate([{ transform: `translate(${was.x - now.x}px, ${was.y - now.y}px)`, zIndex: 2 }, { transform: "none", zIndex: 2 }], { duration: 600, easing: "cubic-bezier(.3,.7,.2,1)" });
-    }
-    this.seen = next;
   }
 }
 
-function condition(n, here) {
-  if (n.status === "down") return ["lost ", n.since ? `${clock(n.since)}, ${span(now() - Date.parse(n.since))} ago` : ""];
-  if (n.status === "draining" || n.drained) return `drained; ${here ? `${children(here)} still here` : "empty"}`;
-  return children(here);
+function cardHeader(n) {
+  const detail = { down: `down ${since(n.since)}`, draining: n.child_count ? `draining, ${childCount(n.child_count)} remaining` : "drained" };
+  return [
+    h("h3", {}, h("a", { href: link.node(n.name) }, n.name),
+      n.name === store.status.leader && !isStale() && h("span", { class: "role" }, "leader"),
+      n.role === "agent" && h("span", { class: "role faint" }, "agent")),
+    h("p", { class: "muted" }, isStale() ? "status unknown" : detail[n.status] ?? childCount(n.child_count)),
+  ];
 }
 
-function chips(within) {
-  const groups = Map.groupBy(within, (c) => c.supervisor);
-  return [...groups].map(([supervisor, members]) => h("div", { key: supervisor, class: "group" },
-    h("a", { class: "of", href: link.supervisor(supervisor) }, supervisor),
-    h("ul", { class: "chips", "aria-label": `Children of ${supervisor}` }, members.map((c) => h("li", { key: c.id }, chip(c))))));
-}
+const chips = (children) => [...Map.groupBy(children, (c) => c.supervisor)].map(([supervisor, members]) => h("div",
+  { key: `group ${supervisor}`, class: "group" },
+  h("a", { class: "of", href: link.supervisor(supervisor) }, supervisor),
+  h("ul", { class: "chips", "aria-label": `Children of ${supervisor}` }, members.map((c) => h("li", { key: c.id }, chip(c))))));
 
 function chip(c) {
-  const trouble = troubleOf(c);
-  const { says, mood } = trouble ? { says: trouble.what, mood: "bad" } : statusOf(c);
-  return h("a", { class: `chip ${mood}`, href: link.child(c.supervisor, c.id), "data-key": keyOf(c), "aria-label": `${c.id} ${says}`, title: `${keyOf(c)} ${says}` },
-    glyph(mood), c.id);
+  const { label, level } = statusOf(c);
+  return h("a", { class: `chip ${level}`, href: link.child(c.supervisor, c.id), "data-key": keyOf(c), "aria-label": `${c.id}: ${label}`, title: label },
+    icon(level), c.id);
 }

@@ -1,86 +1,79 @@
-// The first view: is all well? If not, what, where, why and since when. Then where everything runs, and what has happened.
+// The overview: overall status, problems, nodes, supervisors and recent events.
 
-import { childrenOf, cluster, workers } from "./store.js";
+import { rebalanceAction } from "./actions.js";
+import { can } from "./api.js";
+import { badge, empty, icon, intensityMeter, muted, nodeLink, section, strategyIcon, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
-import { sinceWords, troubles, verdict } from "./health.js";
-import { link } from "./routes.js";
-import { losses, took } from "./failovers.js";
-import { button, empty, glyph, intensity, strategy, toNode } from "./components.js";
-import { Places } from "./node-cards.js";
-import { alike, kinds, moodOf, tell } from "./event-text.js";
-import { brief, clock, count, now, number, span, tally } from "./format.js";
-import { actsOn } from "./actions.js";
-import { offer } from "./offer.js";
+import { summarize } from "./event-text.js";
+import { eventRow } from "./events.js";
+import { failovers } from "./failovers.js";
+import { childCount, clock, count, number, preciseDuration, since } from "./format.js";
+import { clusterCounts, describeCounts, hasFailed, headline, isStale, problems, supervisorStatusOf } from "./health.js";
+import { NodeCards } from "./node-cards.js";
+import { link, onlyProblems } from "./routes.js";
+import { memo, store } from "./store.js";
 
-const shown = 12; // of troubles, supervisors and events
+const limit = 12; // rows in each list
 
-export function overview() {
-  const places = new Places();
+const moreLink = (list, href) => list.length > limit && h("p", { class: "more" }, h("a", { href }, `and ${list.length - limit} more`));
+
+export function overviewView() {
+  const cards = new NodeCards();
   return {
-    title: () => verdict(troubles()).says,
-    see() {
-      const all = troubles();
-      const { says, mood } = verdict(all);
+    render() {
+      const { title, level } = headline();
       return [
-        h("header", { class: `verdict ${mood}` }, h("h1", { tabindex: -1 }, glyph(mood), says), h("p", { class: "quiet" }, summary(mood))),
-        all.length > 0 && h("ul", { class: "troubles", "aria-label": "What is wrong" }, all.slice(0, shown).map(trouble)),
-        all.length > shown && h("p", { class: "more" }, h("a", { href: link.children("trouble") }, `and ${all.length - shown} more`)),
-        h("section", { "aria-labelledby": "where" },
-          h("div", { class: "head" }, h("h2", { id: "where" }, "Nodes"), offer("rebalance") && button("Even out", () => actsOn.cluster.rebalance())), lost(), places.see()),
-        h("div", { class: "columns" }, supervisors(), lately()),
+        h("header", { class: `summary ${level}` }, h("h1", { tabindex: -1 }, icon(level), title), h("p", { class: "muted" }, totals())),
+        problems().length > 0 && h("ul", { class: "problems", "aria-label": "Problems" }, problems().slice(0, limit).map(problemRow)),
+        moreLink(problems(), onlyProblems(link.children())),
+        section("Nodes", rebalanceAction(), !isStale() && failoverSummary(), cards.render()),
+        h("div", { class: "columns" }, supervisorList(), recentEvents()),
       ];
     },
-    after: (root) => places.after(root),
+    afterRender: (root) => cards.afterRender(root),
   };
 }
 
-function summary(mood) {
-  if (!cluster.loaded) return "";
-  const up = [...cluster.nodes.values()].filter((n) => n.status === "up" || n.status === "draining").length;
-  const last = cluster.events.findLast(kinds.trouble.has);
-  const quiet = last && mood === "well" ? `; the last trouble was ${span(now() - Date.parse(last.time))} ago` : "";
-  return `${count(up, "node")} up, ${tally(workers()).says}${quiet}`;
+function totals() {
+  if (isStale()) return "The current state of nodes and children is unknown.";
+  const up = [...store.nodes.values()].filter((n) => n.status === "up" || n.status === "draining").length;
+  return `${up}/${store.nodes.size} nodes up, ${describeCounts(clusterCounts(), "children ready")}`;
 }
 
-/** lost says how the cluster has stood the losses of nodes that are known. */
-function lost() {
-  const { all, twice, starts } = losses();
-  const over = [...all.values()].filter((l) => l.lost > 0 && l.missing === 0);
-  if (over.length === 0) return "";
-  const longest = Math.max(...over.map(took));
-  return h("p", { class: "quiet lost-nodes" }, `${count(all.size, "loss of a node", "losses of nodes")} since ${clock(cluster.events[0].time)}; all children ran again ${brief(longest)} later at most. `,
-    twice.length === 0 ? `Of ${count(starts, "start")} none was of a child that still ran.` : h("b", { class: "some" }, `${count(twice.length, "child", "children")} ran twice at a time!`));
+function failoverSummary() {
+  const { byEvent, duplicates, starts } = failovers();
+  const failures = [...byEvent.values()];
+  if (!failures.some((f) => f.affected > 0)) return "";
+  const missing = failures.reduce((sum, f) => sum + f.missing, 0);
+  const allowsDuplicates = store.events.some((e) => e.type === "child_disconnected"); // which events cannot reveal
+  return h("p", { class: "muted lost-nodes" }, `${count(failures.length, "node failure")} since ${clock(store.events[0].time)}. `,
+    missing > 0 ? `${childCount(missing)} not restarted. `
+      : `Slowest recovery: ${preciseDuration(Math.max(...failures.map((f) => f.recovery)))} after detection. `,
+    duplicates > 0 ? h("b", { class: "shortfall" }, `${count(duplicates, "duplicate")} recorded!`)
+      : !allowsDuplicates && `No duplicates recorded in ${count(starts, "start")}.`);
 }
 
-function trouble(t) {
-  return h("li", { key: t.key, class: `trouble ${t.level}` },
-    glyph(t.level),
-    h("div", {},
-      h("a", { href: t.href, class: "what" }, t.what),
-      t.where && [" on ", toNode(t.where)],
-      t.times > 1 && h("span", { class: "times" }, `${t.times} times`),
-      t.why && h("p", { class: "why" }, t.why)),
-    h("p", { class: "since" }, sinceWords(t)));
+const problemRow = (p) => h("li", { key: p.key, class: `problem ${p.level}` }, icon(p.level),
+  h("div", {},
+    h("a", { href: p.href, class: "what" }, p.title), p.node && [" on ", nodeLink(p.node)],
+    p.times > 1 && h("span", { class: "times" }, count(p.times, "crash", "crashes")),
+    p.detail && h("p", { class: "why" }, p.detail)),
+  h("p", { class: "since" }, since(p.since)));
+
+function supervisorList() {
+  const all = [...store.supervisors.values()].filter((s) => s.status !== "stopped" || hasFailed(s))
+    .sort((a, b) => (`${a.name}/` < `${b.name}/` ? -1 : 1)); // each subtree follows its parent
+  return section("Supervisors", h("a", { href: link.children() }, "All children"),
+    all.length === 0 && empty("No supervisors are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
+    h("ul", { class: "sups" }, all.slice(0, limit).map((s) => h("li", { key: s.name, style: { "--depth": String(s.name.split("/").length - 1) } },
+      strategyIcon(s.strategy), supervisorLink(s.name), s.rollout?.status === "running" && muted("rolling out"),
+      badge(supervisorStatusOf(s)), intensityMeter(s)))),
+    moreLink(all, link.children()));
 }
 
-function supervisors() {
-  const all = [...cluster.supervisors.values()].filter((s) => s.status !== "stopped" || s.reason === "max_restarts_exceeded");
-  return h("section", { "aria-labelledby": "sups" },
-    h("div", { class: "head" }, h("h2", { id: "sups" }, "Supervisors"), h("a", { href: link.children() }, "All children")),
-    cluster.loaded && all.length === 0 && empty("Nothing is supervised yet. ", offer("apply") && h("a", { href: link.apply() }, "Apply a manifest"), offer("apply") && "."),
-    h("ul", { class: "sups" }, all.slice(0, shown).map((s) => {
-      const { all: well, short } = tally(childrenOf(s.name));
-      return h("li", { key: s.name, style: { "--depth": String(s.name.split("/").length - 1) } },
-        strategy(s.strategy), h("a", { href: link.supervisor(s.name), class: "name" }, s.name),
-        h("span", { class: well ? "quiet" : "some" }, s.status === "running" ? short : s.status), intensity(s));
-    })),
-    all.length > shown && h("p", { class: "more" }, h("a", { href: link.children() }, `and ${all.length - shown} more`)));
-}
+const recent = memo(() => summarize(store.events, limit), () => store.events);
 
-function lately() {
-  return h("section", { "aria-labelledby": "lately" },
-    h("div", { class: "head" }, h("h2", { id: "lately" }, "Lately"), h("a", { href: link.events() }, "All events")),
-    h("ol", { class: "lately" }, alike(cluster.events, shown).map(({ e, more, times, since }) => h("li", { key: e.id },
-      h("time", { datetime: e.time }, clock(e.time)), glyph(moodOf(e)), h("span", {}, tell(e),
-        more.size > 1 ? `, and ${count(more.size - 1, "other")} of ${e.supervisor}` : times > 1 && !e.attempt && h("span", { class: "quiet" }, `, ${number(times)} times since ${clock(since)}`))))));
-}
+const recentEvents = () => section("Recent events", h("a", { href: link.events() }, "All events"),
+  h("ol", { class: "recent" }, recent().map(({ event, children, times, since: first }) => eventRow(event, {}, muted(children.size > 1
+    ? `, and ${number(children.size - 1)} more in ${event.supervisor}`
+    : times > 1 && !event.attempt && `, ${number(times)} times since ${clock(first)}`)))));

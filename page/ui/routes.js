@@ -1,24 +1,42 @@
-// The addresses within the page. Names are escaped; nothing secret is ever in one.
+// Routes live in the URL fragment: #/VIEW/NAME…?filter=value.
 
-const to = (...parts) => `#/${parts.map(encodeURIComponent).join("/")}`;
+import { notify } from "./store.js";
+
+const to = (...parts) => `#/${parts.filter(Boolean).map(encodeURIComponent).join("/")}`;
 
 export const link = {
   overview: () => "#/",
-  children: (show) => (show ? to("children", show) : to("children")),
-  supervisor: (name, show) => (show ? to("supervisor", name, show) : to("supervisor", name)),
+  children: () => to("children"),
+  supervisor: (name) => to("supervisor", name),
+  history: (name) => to("history", name),
   child: (supervisor, id) => to("child", supervisor, id),
   node: (name) => to("node", name),
-  events: (about) => (about ? to("events", about) : to("events")),
+  usage: () => to("usage"),
+  events: () => to("events"),
   servers: () => to("servers"),
-  apply: (name) => (name ? to("apply", name) : to("apply")),
+  editor: (name, revision) => to("apply", name, revision),
 };
 
-/** parse is the view that an address names, and its names. */
-export function parse(hash) {
+export const onlyProblems = (href) => `${href}?status=problems`;
+
+const path = () => location.hash.split("?")[0] || "#/";
+const query = () => new URLSearchParams(location.hash.slice(path().length));
+
+export function currentRoute() {
   try {
-    const [view, ...names] = hash.replace(/^#\/?/, "").split("/").map(decodeURIComponent);
+    const [view, ...names] = path().replace(/^#\/?/, "").split("/").map(decodeURIComponent);
     return { view: view || "overview", names };
   } catch {
-    return { view: "nowhere", names: [] }; // a broken escape
+    return { view: "invalid", names: [] };
   }
+}
+
+export const param = (name) => query().get(name) ?? "";
+
+/** Stores a filter in the URL without adding a history entry. */
+export function setParam(name, value) {
+  const params = query();
+  value ? params.set(name, value) : params.delete(name);
+  history.replaceState(null, "", params.size ? `${path()}?${params}` : path());
+  notify();
 }

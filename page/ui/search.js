@@ -1,85 +1,64 @@
-// Search by keyboard: / opens it, arrows choose, Enter goes there.
+// The search dialog: / opens it, the arrow keys select and Enter navigates.
 
-import { cluster, keyOf } from "./store.js";
-import { draw, h } from "./dom.js";
-import { troubleOf } from "./health.js";
+import { empty, icon, muted } from "./components.js";
+import { h, render } from "./dom.js";
+import { nodeStatusOf, statusOf, supervisorStatusOf } from "./health.js";
 import { link } from "./routes.js";
-import { glyph } from "./components.js";
-import { statusOf } from "./format.js";
+import { keyOf, store, workers } from "./store.js";
 
 const dialog = document.getElementById("find");
-const most = 12;
-let text = "";
-let chosen = 0;
+const maxResults = 12;
+const pages = { Overview: link.overview(), Children: link.children(), Usage: link.usage(), Events: link.events(), Servers: link.servers(), "Apply a manifest": link.editor() };
 
-const pages = [["Overview", link.overview()], ["Children", link.children()], ["Events", link.events()], ["Servers", link.servers()], ["Apply a manifest", link.apply()]];
+function* candidates() {
+  const entry = (name, kind, { label, level }, href) => ({ name, detail: `${kind}, ${label}`, level, href });
+  for (const n of store.nodes.values()) yield entry(n.name, "node", nodeStatusOf(n), link.node(n.name));
+  for (const s of store.supervisors.values()) yield entry(s.name, "supervisor", supervisorStatusOf(s), link.supervisor(s.name));
+  for (const c of workers()) yield entry(keyOf(c), c.node ?? "child", statusOf(c), link.child(c.supervisor, c.id));
+  for (const [name, href] of Object.entries(pages)) yield { name, detail: "page", level: "idle", href };
+}
 
-function* everything() {
-  for (const n of cluster.nodes.values()) yield { says: n.name, is: `node, ${n.status}`, mood: n.status === "up" ? "well" : "odd", href: link.node(n.name) };
-  for (const s of cluster.supervisors.values()) yield { says: s.name, is: `supervisor, ${s.status}`, mood: s.status === "running" ? "well" : "rests", href: link.supervisor(s.name) };
-  for (const c of cluster.children.values()) {
-    if (c.type === "supervisor") continue;
-    const trouble = troubleOf(c);
-    yield { says: keyOf(c), is: `${trouble?.what ?? statusOf(c).says}${c.node ? ` on ${c.node}` : ""}`, mood: trouble?.level ?? statusOf(c).mood, href: link.child(c.supervisor, c.id) };
+/** Returns the entries that contain every word. Prefix matches come first, or errors if text is empty. */
+function search(text) {
+  const words = text.toLowerCase().replace(/^\/+/, "").split(/\s+/).filter(Boolean);
+  const [best, rest] = [[], []];
+  for (const entry of candidates()) {
+    const name = entry.name.toLowerCase();
+    if (!words.every((word) => `${name} ${entry.detail}`.includes(word))) continue;
+    const preferred = words.length === 0 ? entry.level === "error" : `/${name}`.includes(`/${words[0]}`);
+    (preferred ? best : rest).push(entry);
+    if (best.length >= maxResults) break;
   }
-  for (const [says, href] of pages) yield { says, is: "page", mood: "rests", href };
+  return [...best, ...rest].slice(0, maxResults);
 }
 
-/** found is what has all words of the text, what begins with it first; without any, what is in trouble first. */
-export function found(words = text) {
-  const parts = words.toLowerCase().replace(/^\/+/, "").split(/\s+/).filter(Boolean);
-  const begins = [];
-  const has = [];
-  for (const thing of everything()) {
-    const all = `${thing.says} ${thing.is}`.toLowerCase();
-    if (!parts.every((p) => all.includes(p))) continue;
-    const own = thing.says.toLowerCase();
-    const first = parts.length === 0 ? thing.mood === "bad" : own.startsWith(parts[0]) || own.split("/").at(-1).startsWith(parts[0]);
-    (first ? begins : has).push(thing);
-    if (begins.length >= most) break;
-  }
-  return [...begins, ...has].slice(0, most);
+export function openSearch() {
+  render(dialog);
+  show(search(""), 0);
+  dialog.showModal();
 }
 
-export function find() {
-  text = "";
-  chosen = 0;
-  draw(dialog);
-  see();
-  if (!dialog.open) dialog.showModal();
-  dialog.querySelector("input").focus();
+function go(entry) {
+  dialog.close();
+  location.hash = entry.href;
 }
 
-function see() {
-  const things = found();
-  chosen = Math.min(chosen, Math.max(0, things.length - 1));
-  const go = (thing) => {
-    dialog.close();
-    if (thing) location.hash = thing.href;
+function show(results, selected) {
+  const label = "Search children, supervisors and nodes";
+  const onkeydown = (e) => {
+    const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[e.key];
+    if (step === undefined || results.length === 0) return;
+    e.preventDefault();
+    step === 0 ? go(results[selected]) : show(results, (selected + step + results.length) % results.length);
   };
-  const keys = {
-    ArrowDown: () => (chosen = (chosen + 1) % Math.max(1, things.length)),
-    ArrowUp: () => (chosen = (chosen - 1 + things.length) % Math.max(1, things.length)),
-    Enter: () => go(things[chosen]),
-  };
-  draw(dialog,
+  render(dialog,
     h("input", {
-      type: "search", role: "combobox", "aria-label": "Find a child, a supervisor, a node", "aria-expanded": "true", "aria-controls": "found", "aria-autocomplete": "list",
-      "aria-activedescendant": things.length ? `found-${chosen}` : undefined, placeholder: "Find a child, a supervisor, a node", autocomplete: "off", spellcheck: "false",
-      oninput: (e) => {
-        text = e.target.value;
-        chosen = 0;
-        see();
-      },
-      onkeydown: (e) => {
-        if (!keys[e.key]) return;
-        e.preventDefault();
-        keys[e.key]();
-        if (dialog.open) see();
-      },
+      type: "search", role: "combobox", placeholder: label, autocomplete: "off", spellcheck: "false",
+      "aria-label": label, "aria-expanded": "true", "aria-controls": "found", "aria-autocomplete": "list",
+      "aria-activedescendant": results.length > 0 && `found-${selected}`, oninput: (e) => show(search(e.target.value), 0), onkeydown,
     }),
-    h("ul", { id: "found", role: "listbox", "aria-label": "Found" }, things.map((t, i) => h("li", {
-      id: `found-${i}`, role: "option", "aria-selected": String(i === chosen), onclick: () => go(t),
-    }, glyph(t.mood), h("span", { class: "name" }, t.says), h("span", { class: "quiet" }, t.is)))),
-    things.length === 0 && h("p", { class: "empty" }, "Nothing has such a name."));
+    h("ul", { id: "found", role: "listbox", "aria-label": "Results" }, results.map((entry, i) => h("li",
+      { id: `found-${i}`, role: "option", "aria-selected": String(i === selected), onclick: () => go(entry) },
+      icon(entry.level), h("span", { class: "name" }, entry.name), muted(entry.detail)))),
+    results.length === 0 && empty("No results."));
 }

@@ -1,64 +1,66 @@
-// Those who decide together: who leads, how far each has the log, and what holds for the whole cluster.
+// Raft servers, this node's readiness checks and the cluster's settings.
 
-import { actsOn } from "./actions.js";
-import { offer } from "./offer.js";
-import { read } from "./api.js";
-import { changed, cluster } from "./store.js";
+import { demoteAction, replaceAction, upgradeAction } from "./actions.js";
+import { get } from "./api.js";
+import { badge, empty, facts, icon, muted, nodeLink, pageHeader, section } from "./components.js";
 import { h } from "./dom.js";
-import { happenings } from "./events.js";
-import { button, facts, glyph, toNode } from "./components.js";
-import { clock, count, millis } from "./format.js";
+import { categories, eventSection } from "./events.js";
+import { clock, count, humanize } from "./format.js";
+import { isStale, isUnreachable } from "./health.js";
+import { resource } from "./poll.js";
+import { store } from "./store.js";
+import { table } from "./table.js";
 
-export function servers() {
-  let own;
-  let list; // as the leader finds them
-  let ready;
-  const look = async () => {
-    [own, ready, list] = await Promise.all([
-      read(["v1", "cluster"], { consistency: "stale" }).catch(() => own),
-      read(["readyz"]).catch((error) => error.problem ?? ready), // its no has the checks too
-      read(["v1", "servers"], { timeout: "1s" }).then((a) => a.servers, () => undefined),
-    ]);
-    changed();
-  };
-  look();
-  const timer = setInterval(look, 3000);
-  const history = happenings((e) => e.type === "leader_changed" || e.type.startsWith("node_"));
+function serverStatus(s) {
+  if (isUnreachable()) return { level: "idle", label: "unknown" };
+  return s.up || s.role === "joining" ? { level: s.up ? "ok" : "busy", label: s.role } : { level: "error", label: "unhealthy" };
+}
+
+function replication(s) {
+  if (s.why) return `${s.why} (since ${clock(s.since)})`;
+  return s.behind === 0 ? "up to date" : `${count(s.behind, "entry", "entries")} behind`;
+}
+
+const columns = [
+  { id: "name", title: "Server", value: (s) => s.name, cell: (s) => [nodeLink(s.name), h("p", { class: "muted" }, s.addr, s.version && `, ${s.version}`)] },
+  { id: "status", title: "Status", value: (s) => serverStatus(s).label, cell: (s) => badge(serverStatus(s)) },
+  { title: "Replication", cell: (s) => h("div", { class: "head" }, replication(s), s.role === "joining" ? demoteAction(s) : !s.up && replaceAction(s)) },
+];
+
+export function serversView(_, signal) {
+  const fromLeader = resource(2000, signal, () => !isStale() && get(["v1", "servers"], { timeout: "1s" }));
+  const readiness = resource(2000, signal, () => get(["readyz"]).catch((error) => error.problem)); // a 503 lists the checks too
+  const events = eventSection(categories.nodes.matches);
   return {
-    title: () => "Servers",
-    see: () => [
-      h("header", { class: "title" }, h("h1", { tabindex: -1 }, "Servers"),
-        own && own.version < own.latest_version && own.older_nodes.length === 0 && offer("upgrade") && button("Use the new version", () => actsOn.cluster.upgrade())),
-      h("p", {}, majority((list ?? cluster.status.peers ?? []).filter((s) => s.role !== "joining").length)),
-      h("ul", { class: "servers", "aria-label": "Servers" }, (list ?? cluster.status.peers ?? []).map(server)),
-      !list && cluster.loaded && h("p", { class: "quiet" }, `As ${cluster.status.node} finds them: no leader has answered.`),
-      h("div", { class: "columns" },
-        h("section", {}, h("h2", {}, "This node"), h("p", { class: "quiet" }, `${cluster.status.node} serves this page.`),
-          h("ul", { class: "checks" }, (ready?.checks ?? []).map((c) => h("li", { key: c.name }, glyph(c.ok ? "well" : "bad"), h("span", {}, c.name.replaceAll("_", " ")), h("span", { class: "quiet" }, c.detail))))),
-        h("section", {}, h("h2", {}, "Cluster"), own && facts(["Version", `${own.version}${own.version < own.latest_version ? `; the program reads ${own.latest_version}` : ""}`],
-          ["Lease", `${own.lease_ttl}, renewed every ${own.heartbeat_interval}`], ["Fast failover", own.fast_failover],
-          ["Still older", own.older_nodes.map((n) => `${n.node}: ${n.reason}`).join("; ")], ["Id", h("code", {}, own.id)]))),
-      h("h2", {}, "What has happened"), history.see(),
-    ],
-    end: () => clearInterval(timer),
+    title: "Servers",
+    render() {
+      const { cluster, status } = store;
+      const servers = fromLeader.value?.servers ?? status.peers;
+      const upgradable = cluster.version < cluster.latest_version;
+      return [
+        pageHeader("", "Servers", upgradable && cluster.older_nodes.length === 0 && upgradeAction()),
+        h("p", {}, !isUnreachable() && describeQuorum(servers.filter((s) => s.role !== "joining"))),
+        table("Servers", columns, servers, (s) => s.id),
+        !fromLeader.value && empty(`This is the view from ${status.node}, not from the leader.`),
+        h("div", { class: "columns" },
+          section(`Readiness of ${status.node}`, "", h("ul", { class: "checks" }, readiness.value?.checks?.map((c) => h("li", { key: c.name },
+            icon(c.ok ? "ok" : "error"), h("span", {}, humanize(c.name)), muted(c.detail))))),
+          section("Cluster", "", facts(
+            ["Version", `${cluster.version}${upgradable ? ` (this node supports ${cluster.latest_version})` : ""}`],
+            ["Not upgraded", cluster.older_nodes.map((n) => `${n.node}: ${n.reason}`).join("; ")],
+            ["Lease", `${cluster.lease_ttl}, renewed every ${cluster.heartbeat_interval}`],
+            ["Fast failover", cluster.fast_failover],
+            ["ID", h("code", {}, cluster.id)]))),
+        events(),
+      ];
+    },
   };
 }
 
-function majority(n) {
-  const spare = Math.ceil(n / 2) - 1;
-  return n === 0 ? "" : `${count(n, "server")} decide together. ${n - spare} must be up; the loss of ${spare === 0 ? "one stops all decisions" : `${spare} stops nothing`}.`;
-}
-
-const roles = { leader: "leads", follower: "follows", joining: "joins" };
-
-function server(s) {
-  const lease = cluster.nodes.get(s.name)?.lease_expires_in;
-  return h("li", { key: s.id },
-    glyph(s.up ? "well" : "bad"), toNode(s.name), h("span", { class: "role" }, s.up || s.role === "joining" ? roles[s.role] : "is not up"),
-    h("span", { class: "quiet" }, s.why || (s.behind === 0 ? "has the whole log" : `is ${count(s.behind, "entry", "entries")} behind`)),
-    h("span", { class: "quiet" }, s.up ? lease && `lease for ${(millis(lease) / 1000).toFixed(1)} s` : `since ${clock(s.since)}`),
-    h("span", { class: "acts" },
-      !s.up && offer("replaceServer") && button("Replace its disk", () => actsOn.server.replace(s)),
-      s.role === "joining" && offer("removeServer") && button("End its join", () => actsOn.server.remove(s))),
-    h("code", { class: "quiet where" }, `${s.addr}, ${s.version}`));
+function describeQuorum(voters) {
+  if (voters.length === 0) return "";
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const spare = voters.filter((s) => s.up).length - quorum;
+  const outlook = spare < 0 ? "Too few are healthy." : spare === 0 ? "The next server failure loses quorum." : `The cluster can tolerate ${count(spare, "server failure")}.`;
+  return `Quorum requires ${quorum} of ${count(voters.length, "server")}. ${outlook}`;
 }

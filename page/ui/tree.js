@@ -1,96 +1,107 @@
-// Supervisors with their children, as one long list: what a supervisor has comes below it, one step to the right.
+// A filterable table of children: a supervision tree by default, and a flat list when sorted.
 
-import { childrenOf, cluster, keyOf } from "./store.js";
+import { badge, empty, intensityMeter, muted, nodeLink, searchField, select, strategyIcon, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
-import { troubleOf } from "./health.js";
-import { link } from "./routes.js";
-import { glyph, intensity, state, strategy, toNode } from "./components.js";
-import { rowsIn } from "./virtual-list.js";
-import { exitWords, now, span, tally } from "./format.js";
+import { age, describeExit, duration, number } from "./format.js";
+import { isStale, problemOf, statusOf, supervisorStatusOf } from "./health.js";
+import { link, param, setParam } from "./routes.js";
+import { childrenOf, displayNodeOf, isTopLevel, keyOf, notify, store } from "./store.js";
+import { columnHeader, sorted } from "./table.js";
+import { virtualList } from "./virtual-list.js";
 
-/** Tree shows the children that keep wants, below root, or below every supervisor. */
-export class Tree {
-  constructor({ root, keep }) {
-    Object.assign(this, { root, keep, closed: new Set(), text: "" });
+const uptime = (c) => (c.status === "running" && c.started_at && !isStale() ? Math.max(0, age(c.started_at)) : -1);
+
+const columns = [
+  { id: "name", title: "Child", value: keyOf },
+  { id: "status", title: "Status", value: (c) => statusOf(c).label, cell: (c) => badge(statusOf(c)) },
+  { id: "node", title: "Node", value: (c) => c.node ?? "", cell: (c) => nodeLink(c.node) },
+  { id: "uptime", title: "Uptime", numeric: true, value: uptime, cell: (c) => uptime(c) >= 0 && duration(uptime(c)) },
+  { id: "restarts", title: "Restarts", numeric: true, value: (c) => c.restart_count, cell: (c) => number(c.restart_count) },
+  { id: "exit", title: "Last exit", value: (c) => c.last_exit?.at ?? "", cell: (c) => muted(describeExit(c.last_exit)) },
+];
+
+const statuses = ["running", "starting", "restarting", "stopping", "backoff", "pending", "disconnected", "idle", "passive", "stopped", "exited"];
+
+export class ChildTable {
+  collapsed = new Set();
+
+  /** scope limits the table to {root: supervisor} or {node: name}. */
+  constructor(scope, signal) {
+    this.scope = scope;
+    signal.addEventListener("abort", () => this.list?.destroy());
   }
 
-  see() {
-    return h("div", { role: "table", class: "table children", "aria-label": "Children", "aria-rowcount": this.rowCount ?? -1, onkeydown: (e) => this.key(e) },
-      h("div", { role: "rowgroup" }, h("div", { role: "row", class: "row heads" },
-        ["Child", "State", "Node", "For", "Restarts", "Last end"].map((name) => h("span", { role: "columnheader", key: name }, name)))),
-      rowsIn({ role: "rowgroup", class: "rows" }, (item, i) => this.row(item, i), (rows) => (this.rows = rows)));
+  render() {
+    this.items = this.collect();
+    const filter = (label, name, options, values) => select(label, [...options, ...values.map((v) => [v, v])], param(name), (v) => setParam(name, v));
+    return [
+      h("div", { key: "filters", class: "filters" }, searchField("Filter by name"),
+        filter("Filter by status", "status", [["", "All statuses"], ["problems", "With problems"]], statuses),
+        !this.scope.node && filter("Filter by node", "node", [["", "All nodes"]], [...store.nodes.keys()])),
+      h("div", { key: "table", role: "table", class: "table", "aria-label": "Children", "aria-rowcount": this.items.length + 1, onkeydown: (e) => this.onKey(e) },
+        h("div", { role: "rowgroup" }, h("div", { role: "row", class: "row heads" }, columns.map((c) => columnHeader("span", c)))),
+        virtualList({ role: "rowgroup", class: "rows" }, (item, i) => this.row(item, i), (list) => {
+          this.list?.destroy();
+          this.list = list;
+        })),
+      this.items.length === 0 && empty("No matching children."),
+    ];
   }
 
-  after() {
-    const items = this.items();
-    this.rowCount = items.length + 1;
-    this.rows.show(items);
+  afterRender() {
+    if (this.list?.element.isConnected) this.list.show(this.items);
   }
 
-  end() {
-    this.rows?.end();
-  }
-
-  /** items are the rows there are: supervisors that have something to show, and children. */
-  items() {
-    const all = [];
-    const words = this.text.toLowerCase();
-    const whole = !words && !this.keep;
-    const add = (name, level) => {
-      const s = cluster.supervisors.get(name);
-      const at = all.length;
-      all.push({ s, name, level, own: childrenOf(name) });
-      const open = !this.closed.has(name);
-      for (const c of open || !whole ? childrenOf(name) : []) {
-        if (c.type === "supervisor") add(keyOf(c), level + 1);
-        else if ((!words || keyOf(c).toLowerCase().includes(words)) && (!this.keep || this.keep(c))) all.push({ c, level: level + 1 });
-      }
-      if (all.length === at + 1 && !whole) all.pop(); // nothing of it is wanted
+  /** Returns the rows, each {supervisor, depth} or {child, depth, label}. */
+  collect() {
+    const [text, status, node] = [param("q").trim().toLowerCase(), param("status"), this.scope.node ?? param("node")];
+    const matches = (c) => (!text || keyOf(c).toLowerCase().includes(text)) && (!node || displayNodeOf(c) === node)
+      && (!status || (status === "problems" ? problemOf(c) : c.status === status));
+    const below = (name, depth) => childrenOf(name).flatMap((c) => {
+      const nested = c.type === "supervisor" && store.supervisors.get(keyOf(c));
+      if (nested && nested.status !== "stopped") return tree(nested, depth);
+      return matches(c) ? [{ child: c, depth, label: c.id }] : [];
+    });
+    const tree = (s, depth) => {
+      const rows = below(s.name, depth + 1);
+      const ownMatch = !node && s.name.toLowerCase().includes(text)
+        && (!status || (status === "problems" ? supervisorStatusOf(s).level === "error" : status === "stopped" && s.status === status));
+      if (rows.length === 0 && !ownMatch) return [];
+      return [{ supervisor: s, depth }, ...(this.collapsed.has(s.name) && !param("sort") ? [] : rows)];
     };
-    if (this.root) {
-      add(this.root, -1);
-      all.shift(); // it has a page of its own around this
-    } else for (const s of cluster.supervisors.values()) if (!s.name.includes("/") && (s.status !== "stopped" || s.reason !== "shutdown")) add(s.name, 0);
-    return all;
+    const rows = this.scope.root ? below(this.scope.root, 0) : [...store.supervisors.values()].filter(isTopLevel)
+      .sort((a, b) => (a.status === "stopped") - (b.status === "stopped")).flatMap((s) => tree(s, 0));
+    if (!param("sort")) return rows;
+    return sorted(rows.flatMap((row) => row.child ?? []), columns).map((child) => ({ child, depth: 0, label: keyOf(child) }));
   }
 
-  row(item, i) {
-    const props = { role: "row", "aria-rowindex": i + 2, style: { "--depth": String(item.level) } };
-    return item.c ? childRow(item.c, props) : this.supervisorRow(item, props);
+  row({ supervisor, child, depth, label }, index) {
+    const props = { role: "row", "aria-rowindex": index + 2, style: { "--depth": String(depth) } };
+    if (supervisor) return this.supervisorRow(supervisor, props);
+    return h("div", { ...props, key: keyOf(child), class: `row ${statusOf(child).level}` },
+      h("span", { role: "cell", class: "first" }, h("a", { href: link.child(child.supervisor, child.id), class: "name", title: keyOf(child) }, label)),
+      columns.slice(1).map((c) => h("span", { role: "cell", class: c.numeric && "number" }, c.cell(child))));
   }
 
-  supervisorRow({ s, name, own }, props) {
-    const closed = this.closed.has(name);
-    const turn = () => {
-      closed ? this.closed.delete(name) : this.closed.add(name);
-      this.after();
+  supervisorRow(s, props) {
+    const open = !this.collapsed.has(s.name);
+    const toggle = () => {
+      open ? this.collapsed.add(s.name) : this.collapsed.delete(s.name);
+      notify();
     };
-    return h("div", { ...props, key: name, class: "row supervisor" },
+    return h("div", { ...props, key: s.name, class: "row supervisor" },
       h("span", { role: "cell", class: "first" },
-        h("button", { type: "button", class: "turn", "aria-expanded": String(!closed), "aria-label": `Children of ${name}`, onclick: turn }, closed ? "▸" : "▾"),
-        h("a", { href: link.supervisor(name), class: "name" }, name)),
-      h("span", { role: "cell", class: "wide" }, s && strategy(s.strategy), s?.status === "running" ? tally(own).says : s?.status),
-      h("span", { role: "cell", class: "last" }, s && intensity(s)));
+        h("button", { type: "button", class: "toggle", "aria-expanded": String(open), "aria-label": `Children of ${s.name}`, onclick: toggle }, open ? "▾" : "▸"),
+        supervisorLink(s.name)),
+      h("span", { role: "cell", class: "wide" }, badge(supervisorStatusOf(s)), strategyIcon(s.strategy)),
+      h("span", { role: "cell" }, intensityMeter(s)));
   }
 
-  /** key moves between the rows. */
-  key(e) {
+  onKey(e) {
     const step = { ArrowDown: 1, ArrowUp: -1 }[e.key];
     const row = e.target.closest(".rows .row");
     if (!step || !row) return;
     e.preventDefault();
-    const next = Number(row.getAttribute("aria-rowindex")) - 2 + step;
-    this.rows.reveal(next);
+    this.list.reveal(Number(row.getAttribute("aria-rowindex")) - 2 + step);
   }
-}
-
-function childRow(c, props) {
-  const trouble = troubleOf(c);
-  return h("div", { ...props, key: keyOf(c), class: `row ${trouble ? "bad" : ""}` },
-    h("span", { role: "cell", class: "first" }, h("a", { href: link.child(c.supervisor, c.id), class: "name" }, c.id)),
-    h("span", { role: "cell" }, trouble ? h("span", { class: `state ${trouble.level}` }, glyph(trouble.level), trouble.what) : state(c)),
-    h("span", { role: "cell" }, c.node ? toNode(c.node) : trouble && c.last && h("span", { class: "quiet", title: "It ran there last" }, toNode(c.last))),
-    h("span", { role: "cell", class: "number" }, c.started_at && c.status === "running" ? span(now() - Date.parse(c.started_at)) : ""),
-    h("span", { role: "cell", class: "number" }, String(c.restart_count ?? 0)),
-    h("span", { role: "cell", class: "quiet end" }, exitWords(c.last_exit)));
 }

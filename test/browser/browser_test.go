@@ -27,20 +27,22 @@ func TestMain(m *testing.M) {
 	os.Exit(machine.Run(m))
 }
 
-// town is a cluster of three nodes, each a process.
-type town struct {
+// testCluster is a cluster of three nodes, each a process.
+type testCluster struct {
 	*cluster.Cluster
 	t      *testing.T
 	client *cluster.Client
 }
 
-func start(t *testing.T) *town {
+func start(t *testing.T) *testCluster { return startNodes(t, 3) }
+
+func startNodes(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := cluster.New(cluster.Config{Binary: self, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
+	c, err := cluster.New(cluster.Config{Binary: self, Dir: t.TempDir(), Nodes: nodes, FastFailover: "loopback", Allow: []string{"/**"},
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
 	if err != nil {
 		t.Fatal(err)
@@ -65,14 +67,14 @@ func start(t *testing.T) *town {
 	}
 	client := c.Client()
 	t.Cleanup(client.Close)
-	return &town{c, t, client}
+	return &testCluster{c, t, client}
 }
 
 // page is the address of a node's dashboard.
-func (c *town) page(node string) string { return "http://" + c.Node(node).Admin + "/" }
+func (c *testCluster) page(node string) string { return "http://" + c.Node(node).Admin + "/" }
 
 // ask makes a request that must succeed; body is JSON.
-func (c *town) ask(method, path, body string) {
+func (c *testCluster) ask(method, path, body string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), await.Patience)
 	defer cancel()
@@ -96,97 +98,94 @@ const (
 	fails = `echo "cannot reach smtp.example.com:25: <b>refused</b>" >&2; exit 1`
 )
 
-// A first look answers it: is all well? If not, which child, where, why, and since when.
-func TestWhatIsWrongIsSeenFirst(t *testing.T) {
+func TestOverviewShowsCrashLoop(t *testing.T) {
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1m", "exceeded": "wait"},
 		"children": [`+command("web-1", works)+`, `+command("web-2", works)+`]}`)
 	b := open(t, c.page("n1"))
-	b.sees("h1", "All is well")
-	b.sees(".verdict", "3 nodes up, 2 children running")
+	b.sees("h1", "Cluster is healthy")
+	b.sees(".summary", "3/3 nodes up, 2/2 children ready")
 
 	c.ask("POST", "/v1/supervisors/shop/children", command("mail", fails))
-	b.sees("h1", "shop/mail crashes")
-	b.sees(".trouble", "on n")
-	b.sees(".trouble .why", "exit status 1. Its last words: cannot reach smtp.example.com:25: <b>refused</b>")
-	b.sees(".trouble .since", "Since ")
-	b.sees(".sups li", "2 of 3")
+	b.sees("h1", "shop/mail is crashing")
+	b.sees(".problem", "on n")
+	b.sees(".problem .why", "exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
+	b.sees(".problem .since", "since ")
+	b.sees(".sups li", "2/3 ready")
 	b.sees(".intensity.full", "3/3")
-	b.sees(".lately li", "crashed on n") // one line for all that are alike
-	b.sees(".lately li", "exit status 1, 4 times since ")
-	b.until("the tab to say it too", `document.title.includes("shop/mail crashes") && document.getElementById("icon").dataset.mood === "bad"`)
+	b.sees(".recent li", "crashed on n") // one line for all that are alike
+	b.sees(".recent li", "exit status 1, 4 times since ")
+	b.until("the tab to say it too", `document.title.includes("shop/mail is crashing") && document.getElementById("icon").dataset.level === "error"`)
 
 	// The way to it is one click, and so is the way out.
-	b.press("shop/mail crashes")
+	b.press("shop/mail is crashing")
 	b.sees(".log", "cannot reach smtp.example.com:25: <b>refused</b>")
 	b.press("Remove")
-	b.sees("dialog", "taken out of shop")
-	b.press("Stop and remove it")
-	b.sees("h1", "Child shop/mail is not there")
+	b.sees("dialog", "its spec, names and checkpoint are deleted")
+	b.press("Remove")
+	b.sees("h1", "Child shop/mail not found")
 	b.press("Overview")
-	b.sees("h1", "All is well")
+	b.sees("h1", "Cluster is healthy")
 }
 
-// A supervisor that gave up says whose fault it was, though its children went with it, and that it needs its manifest.
-func TestAStoppedSupervisorSaysWhy(t *testing.T) {
+func TestFailedSupervisorShowsCause(t *testing.T) {
 	c := start(t)
 	b := open(t, c.page("n1"))
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "restart_intensity": {"max_restarts": 1, "within": "1m"}, "children": [`+command("web", works)+`, `+command("mail", "sleep 0.5; "+fails)+`]}`)
-	b.sees("h1", "Supervisor shop has stopped")
-	b.sees(".trouble .why", "The last one was shop/mail on n")
-	b.sees(".trouble .why", "it crashed: exit status 1. Its last words: cannot reach smtp.example.com:25: <b>refused</b>")
-	b.press("Supervisor shop has stopped")
-	b.press("Start again")
-	b.sees("main", "shop has stopped, and what it ran is not kept: open its manifest")
+	b.sees("h1", "Supervisor shop failed")
+	b.sees(".problem .why", "More than 1 restart in 1 min")
+	b.sees(".problem .why", "shop/mail crashed: exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
+	b.press("Supervisor shop failed")
+	b.press("Edit")
+	b.sees("main", "shop is stopped. Applying may discard its checkpoints")
 	b.press("Overview")
 	b.press("shop/mail")
-	b.sees("h1", "Child shop/mail is not there")
+	b.sees("h1", "Child shop/mail not found")
 	b.sees(".log", "cannot reach smtp.example.com:25")
 	b.sees(".runs", "crashed: exit status 1")
 }
 
-// What happens to a node is seen as it happens, at another node and at its own.
-func TestNodesComeAndGoBeforeOnesEyes(t *testing.T) {
+func TestNodeFailureAndRecovery(t *testing.T) {
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "pool", "selector": "round_robin", "children": [`+command("a", works)+`, `+command("b", works)+`, `+command("c", works)+`]}`)
 	b, own := open(t, c.page("n1")), open(t, c.page("n3"))
 	for _, tab := range []*tab{b, own} {
-		tab.sees("h1", "All is well")
-		tab.until("a child on n3", `document.querySelector('.place:nth-child(3) .chip') !== null`)
+		tab.sees("h1", "Cluster is healthy")
+		tab.until("a child on n3", `document.querySelector('.node-card:nth-child(3) .chip') !== null`)
 	}
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
 	}
-	b.sees("h1", "Node n3 is lost")
-	b.sees(".place.down", "n3 lost ")
-	b.until("all children on the others", `document.querySelectorAll('.place:not(.down) .chip.well').length === 3 && !document.querySelector('.place.down .chip')`)
-	b.sees(".lately", "Node n3 was lost with 1 child")
+	b.sees("h1", "Node n3 is down")
+	b.sees(".node-card.down", "n3 down since ")
+	b.until("all children on the others", `document.querySelectorAll('.node-card:not(.down) .chip.ok').length === 3 && !document.querySelector('.node-card.down .chip')`)
+	b.sees(".recent", "Node n3 failed with 1 child")
 	b.press("Servers")
-	b.sees(".servers li", "n3 is not up")
-	b.sees(".servers li", "has the whole log")
-	b.press("Replace its disk")
-	b.sees("dialog", "start it with an empty data_dir under its old name first")
+	b.sees(".grid td", "unhealthy")
+	b.sees("main", "The next server failure loses quorum")
+	b.press("Replace")
+	b.sees("dialog", "with an empty data_dir first")
 	b.press("Cancel")
 	b.press("Overview")
-	own.sees("#note", "n3 does not answer since ")
+	own.sees("#note", "The data below may be stale (last updated ")
 	own.sees("#note a", "n1") // where one can look meanwhile
-	own.sees("h1", "n3 does not answer")
+	own.sees("h1", "n3 is unreachable")
 
 	if err := c.Node("n3").Start(); err != nil {
 		t.Fatal(err)
 	}
-	b.sees("h1", "All is well")
-	b.sees(".lately", "Node n3 joined")
-	own.until("the page to go on by itself", `document.getElementById("note").innerText === "" && document.querySelector("h1").innerText === "All is well"`)
-	own.sees(".lately", "Node n3 was lost with 1 child") // what it missed
+	b.sees("h1", "Cluster is healthy")
+	b.sees(".recent", "Node n3 joined")
+	own.until("the page to go on by itself", `document.getElementById("note").innerText === "" && document.querySelector("h1").innerText === "Cluster is healthy"`)
+	own.sees(".recent", "Node n3 failed with 1 child") // what it missed
 
 	// A machine that hangs keeps its connections.
 	if err := c.Node("n3").Pause(); err != nil {
 		t.Fatal(err)
 	}
-	own.sees("h1", "n3 does not answer")
+	own.sees("h1", "n3 is unreachable")
 	if err := c.Node("n3").Resume(); err != nil {
 		t.Fatal(err)
 	}
-	own.sees("h1", "All is well")
+	own.sees("h1", "Cluster is healthy")
 }

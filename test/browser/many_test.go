@@ -51,7 +51,6 @@ func (b *tab) frame() float64 {
 	return least
 }
 
-// Ten thousand children scroll smoothly, also while a third of them move.
 func TestTenThousandChildrenScroll(t *testing.T) {
 	c := start(t)
 	const each, supervisors = 2500, 4
@@ -82,6 +81,20 @@ func TestTenThousandChildrenScroll(t *testing.T) {
 	b.do(chromedp.Evaluate[chromedp.Void](`scrollTo(0, document.body.scrollHeight)`))
 	b.sees(".rows", fmt.Sprintf("job-%04d", each-1))
 	b.press("Overview")
-	b.sees(".lately", "Node n3 was lost with 3,33")
-	b.sees(".verdict", "10,000 children running")
+	b.sees(".recent", "Node n3 failed with 3,33")
+	b.sees(".summary", "10,000/10,000 children ready")
+}
+
+func TestSortAndFilterSurviveReload(t *testing.T) {
+	c := startNodes(t, 1)
+	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [`+command("w10", works)+`, `+command("db", works)+`, `+command("w9", works)+`]}`)
+	const order = `[...document.querySelectorAll(".rows .first a")].map((e) => e.innerText).join() === `
+	b := open(t, c.page("n1")+"#/children")
+	b.until("start order", order+`"app,w10,db,w9"`)
+	b.press("Child")
+	b.fill(".filters input", "/w")
+	b = open(t, say[string](b, `location.href`))
+	b.until("the same filter and order", order+`"app/w9,app/w10"`)
+	b.press("Child")
+	b.until("descending order", order+`"app/w10,app/w9"`)
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -24,32 +25,48 @@ const (
 	mostBytes                   = 100 << 10
 )
 
-// What the documentation shows is the dashboard as it is: with -pictures they are made anew, and always the page must come to
-// look like them: a child that fails, and a node that was lost.
-func TestThePicturesOfTheDocumentation(t *testing.T) {
+func TestScreenshots(t *testing.T) {
 	c := start(t)
-	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 5, "within": "1m", "exceeded": "wait"}, "children": [`+
-		command("web-1", works)+`, `+command("web-2", works)+`, `+command("web-3", works)+`, `+command("search", works)+`,
+	const serves = `for i in $(seq 999); do echo "GET /items/$i 200"; seq $((i % 7 * 90000)) | cksum >/dev/null; sleep 2; done`
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 5, "within": "10m", "exceeded": "wait"}, "children": [
+		{"id": "web", "count": 3, "command": "/bin/sleep", "args": ["1000"], "env": {"RELEASE": "v1"}}, `+command("search", serves)+`,
 		{"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`, `+command("worker-1", works)+`, `+command("worker-2", works)+`]}}]}`)
 	c.ask("POST", "/v1/supervisors", `{"name": "reports", "strategy": "one_for_all", "selector": "round_robin", "children": [`+command("collect", works)+`, `+command("render", works)+`]}`)
 	b := open(t, c.page("n1"))
 	b.size(pictureWidth, pictureHeight)
-	b.sees("h1", "All is well")
+	b.sees("h1", "Cluster is healthy")
 	c.ask("POST", "/v1/supervisors/shop/children", command("mail", `sleep 0.3; echo "cannot reach smtp.example.com:25: connection refused" >&2; exit 1`))
-	b.sees(".trouble .why", "cannot reach smtp.example.com:25")
+	b.sees(".problem .why", "cannot reach smtp.example.com:25")
 	b.sees(".intensity.full", "5/5")
 	b.picture("overview")
-	b.press("shop/mail crashes")
+	b.press("shop/mail is crashing")
 	b.sees(".log", "cannot reach")
 	b.sees(".runs", "crashed: exit status 1")
-	b.picture("child")
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
 	}
 	b.press("Overview")
-	b.sees("main", "Node n3 is lost")
-	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.well').length === 9`)
+	b.sees("main", "Node n3 is down")
+	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 9`)
 	b.picture("lost")
+
+	b.visit("apply/shop")
+	b.fill("#manifest", strings.Replace(b.manifest(), "RELEASE: v1", "RELEASE: v2\n    update: {min_healthy_time: 4s}", 1))
+	b.press("Preview changes")
+	b.sees(".changes ins", "v2")
+	b.picture("editor")
+	b.press("Apply")
+	b.visit("supervisor/shop")
+	b.sees(".rollout", "1 of 3")
+	b.picture("rollout")
+
+	b.visit("child/shop/search")
+	b.sees(".log", "GET /items/")
+	b.sees(".chart", "MiB")
+	if *pictures {
+		b.until("the charts to fill", `document.querySelector("polyline")?.points.length > 9`)
+	}
+	b.picture("child")
 }
 
 // picture compares what is to be seen in both themes with a picture of the documentation, by its size; with -pictures it makes it.

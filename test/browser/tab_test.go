@@ -136,6 +136,26 @@ func (b *tab) press(text string) {
 	b.until("to press "+text, `((e) => e !== undefined && (e.click(), true))(`+find+`)`) // at once: it may go again
 }
 
+// fill replaces the value of a field.
+func (b *tab) fill(selector, value string) {
+	b.t.Helper()
+	b.until("to fill "+selector, fmt.Sprintf(`((e) => e && !e.readOnly && (e.value = %s, e.dispatchEvent(new Event("input"))))(document.querySelector(%s))`, quote(value), quote(selector)))
+}
+
+// confirm presses an action's button, confirms its dialog and waits for the result.
+func (b *tab) confirm(label, result string) {
+	b.t.Helper()
+	b.press(label)
+	b.press(label)
+	b.sees("#toast", result)
+}
+
+// visit goes to a route.
+func (b *tab) visit(route string) {
+	b.t.Helper()
+	say[bool](b, `new Promise((done) => { addEventListener("hashchange", () => done(true), { once: true }); location.hash = `+quote("#/"+route)+` })`)
+}
+
 // keys types.
 func (b *tab) keys(text string) {
 	b.t.Helper()

@@ -28,26 +28,28 @@ var axe = sync.OnceValue(func() string {
 const axeFaults = `axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] })
 	.then(({ violations }) => violations.flatMap((v) => v.nodes.map((n) => "axe: " + v.help + ": " + n.html.slice(0, 200))))`
 
-// Every view can be read in both themes and on a phone, and whoever hears it is told what each thing is.
-func TestEverybodyCanUseIt(t *testing.T) {
+func TestAccessibility(t *testing.T) {
 	c := start(t)
+	long := strings.Repeat("W", 60) // must fit a phone
+	c.ask("POST", "/v1/supervisors", `{"name": "`+strings.ToLower(long)+`"}`)
 	// The crashes end soon: however long this takes, they don't fill the page of events.
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1h", "exceeded": "wait"},
-		"children": [`+command("web-1", works)+`, `+command("mail", fails)+`, {"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`]}}]}`)
+		"children": [{"id": "`+long+`", "count": 1, "command": "/bin/sleep", "args": ["1000"]}, `+command("web-1", works)+`, `+command("mail", fails)+`, {"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`]}}]}`)
 	c.ask("POST", "/v1/nodes/n2/drain", "")
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
 	}
 	b := open(t, c.page("n1"))
-	b.sees("main", "Node n3 is lost")
+	b.sees("main", "Node n3 is down")
 	if axe() == "" {
 		t.Log("axe-core is not installed, only the project's own checks look")
 	} else {
 		b.do(chromedp.Evaluate[chromedp.Void](axe() + "; undefined"))
 	}
 	views := map[string]string{
-		"": "Node n2 is drained", "children": "web-1", "child/shop/mail": "exit status 1", "supervisor/shop": "What has happened", "node/n3": "It is lost",
-		"events": "Node n3 was lost", "servers": "decide together", "apply": "Manifest, as JSON", "nothing": "There is no such page",
+		"": "Node n2 is drained", "children": "web-1", "child/shop/mail": "exit status 1", "supervisor/shop": "Replica sets", "node/n3": "down since",
+		"events": "Node n3 failed", "servers": "Quorum requires", "apply": "YAML or JSON", "nothing": "Page not found",
+		"history/shop": "Roll back", "usage": "MiB", "child/shop/" + long + ".1": "peak",
 	}
 	for view, shows := range views {
 		b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`location.hash = "#/%s"`, view)))

@@ -1,0 +1,46 @@
+import { nodeActions } from "./actions.js";
+import { get } from "./api.js";
+import { badge, childLink, facts, notFound, pageHeader, section } from "./components.js";
+import { h } from "./dom.js";
+import { eventSection } from "./events.js";
+import { childCount, parseDuration, preciseDuration, since } from "./format.js";
+import { isStale, nodeStatusOf } from "./health.js";
+import { resource } from "./poll.js";
+import { store } from "./store.js";
+import { ChildTable } from "./tree.js";
+import { usageTotal } from "./usage.js";
+
+export function nodeView([name], signal) {
+  const table = new ChildTable({ node: name }, signal);
+  const events = eventSection((e) => [e.node, e.from_node, e.to_node].includes(name));
+  const usage = usageTotal({ node: name }, signal);
+  const fromLeader = resource(2000, signal, () => !isStale() && get(["v1", "nodes", name], { timeout: "1s" }));
+  return {
+    title: name,
+    render() {
+      const n = store.nodes.get(name);
+      if (!n) return notFound(`Node ${name}`);
+      const { lease_expires_in: lease, staying } = fromLeader.value ?? {};
+      return [
+        pageHeader("Node", name, nodeActions(n)),
+        h("p", { class: "status-line" }, badge(nodeStatusOf(n)), !isStale() && ` ${since(n.since)}`),
+        facts(
+          ["Role", n.role === "agent" ? "agent" : `server${isStale() || n.status === "down" ? "" : ` (${n.role})`}`],
+          ["Children", childCount(n.child_count)],
+          ["Usage", usage()],
+          ["Address", n.addr],
+          ["Lease", lease && `${preciseDuration(parseDuration(lease))} remaining`],
+          ["Tags", Object.entries(n.tags).map(([k, v]) => h("code", { key: k }, `${k}=${v}`))],
+          ["Behaviors", n.behaviors.join(", ")]),
+        childNotes("Children that cannot move", staying, (s) => s.reason),
+        childNotes("Orphans", n.orphans, (o) => `incarnation ${o.incarnation} was replaced but may still be running here`),
+        section("Children", "", table.render()),
+        events(),
+      ];
+    },
+    afterRender: () => table.afterRender(),
+  };
+}
+
+const childNotes = (title, items, describe) => items?.length > 0
+  && section(title, "", h("ul", {}, items.map((item) => h("li", {}, childLink(item.supervisor, item.child), `: ${describe(item)}`))));

@@ -1,0 +1,48 @@
+// Periodic requests that never overlap and that back off for hidden tabs and slow responses.
+
+import { notify } from "./store.js";
+
+const hiddenInterval = 10_000;
+const maxBackoff = 3000;
+const sleepers = new Set();
+
+/** Runs every poll now, for example after a write. */
+export const refreshNow = () => [...sleepers].forEach((wake) => wake());
+
+document.addEventListener("visibilitychange", () => document.hidden || refreshNow());
+
+function sleep(ms) {
+  return new Promise((resolve) => {
+    const wake = () => {
+      clearTimeout(timer);
+      sleepers.delete(wake);
+      resolve();
+    };
+    const timer = setTimeout(wake, ms);
+    sleepers.add(wake);
+  });
+}
+
+/** Calls task repeatedly until signal aborts. */
+export async function poll(interval, signal, task) {
+  while (!signal.aborted) {
+    const start = performance.now();
+    await task();
+    const backoff = Math.min(maxBackoff, 2 * (performance.now() - start));
+    await sleep(Math.max(interval, document.hidden ? hiddenInterval : backoff));
+  }
+}
+
+/** Returns an object that holds the latest result of load as either value or error. */
+export function resource(interval, signal, load) {
+  const latest = {};
+  poll(interval, signal, async () => {
+    try {
+      Object.assign(latest, { value: await load(), error: undefined });
+    } catch (error) {
+      Object.assign(latest, { value: undefined, error });
+    }
+    notify();
+  });
+  return latest;
+}

@@ -1,0 +1,55 @@
+import { childActions, hasVersion3, supervisorActions } from "./actions.js";
+import { can } from "./api.js";
+import { badge, facts, intensityMeter, linkButton, muted, notFound, pageHeader, section, strategies, strategyIcon, supervisorLink } from "./components.js";
+import { h } from "./dom.js";
+import { eventSection } from "./events.js";
+import { clock, count, duration, humanize, number, parseDuration, sanitize } from "./format.js";
+import { describeFailure, hasFailed, supervisorStatusOf } from "./health.js";
+import { replicaSets, rolloutPanel } from "./rollout.js";
+import { link } from "./routes.js";
+import { inTree, isTopLevel, store } from "./store.js";
+import { ChildTable } from "./tree.js";
+import { usageTotal } from "./usage.js";
+
+export function supervisorView([name], signal) {
+  const table = new ChildTable({ root: name }, signal);
+  const events = eventSection((e) => e.supervisor && inTree(e.supervisor, name));
+  const usage = usageTotal({ supervisor: name }, signal);
+  return {
+    title: name,
+    render() {
+      const s = store.supervisors.get(name);
+      if (!s) return notFound(`Supervisor ${name}`);
+      return [
+        header(s),
+        h("p", { class: "status-line" }, badge(supervisorStatusOf(s)), s.reason && muted(` (${sanitize(humanize(s.reason))})`)),
+        hasFailed(s) && h("p", {}, describeFailure(s)),
+        rolloutPanel(s),
+        facts(
+          ["Strategy", [strategyIcon(s.strategy), h("code", {}, s.strategy), muted(strategies[s.strategy].text)]],
+          ["Restart intensity", [intensityMeter(s), muted(describeIntensity(s.restart_intensity))]],
+          ["Restarts", `${number(s.total_restarts)} (${number(s.node_failure_restarts)} after node failures)`],
+          ["Usage", usage()],
+          ["Started", Date.parse(s.started_at) > 0 && clock(s.started_at)]),
+        s.status !== "stopped" && [replicaSets(s), section("Children", "", table.render())],
+        events(),
+      ];
+    },
+    afterRender: () => table.afterRender(),
+  };
+}
+
+function header(s) {
+  if (!isTopLevel(s)) {
+    const asChild = store.children.get(s.name);
+    return pageHeader(["Supervisor in ", supervisorLink(s.name.slice(0, s.name.lastIndexOf("/")))], s.name, asChild && childActions(asChild));
+  }
+  return pageHeader("Supervisor", s.name,
+    can("apply-manifest") && [linkButton("Edit", link.editor(s.name)), hasVersion3() && linkButton("History", link.history(s.name))],
+    supervisorActions(s));
+}
+
+function describeIntensity({ max_restarts: max, within, exceeded }) {
+  const effect = exceeded === "wait" ? "further restarts are delayed" : "the supervisor stops";
+  return `Beyond ${count(max, "restart")} in ${duration(parseDuration(within))}, ${effect}.`;
+}

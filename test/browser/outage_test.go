@@ -1,0 +1,34 @@
+package browser
+
+import "testing"
+
+func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
+	c := start(t)
+	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [{"id": "db", "on_disconnect": "keep",
+		"selector": {"node": "n3", "fallback": "least_loaded"}, "command": "/bin/sleep", "args": ["1000"]}]}`)
+	b := open(t, c.page("n1"))
+	b.sees("h1", "Cluster is healthy")
+	if err := c.Node("n3").Pause(); err != nil {
+		t.Fatal(err)
+	}
+	b.sees(".problem", "app/db is disconnected on n3 It may still be running")
+	b.sees(".summary", "0/1 children ready")
+	b.visit("node/n3")
+	b.confirm("Release", "n3 released")
+	b.visit("")
+	b.sees(".summary", "1/1 children ready")
+
+	for _, name := range []string{"n2", "n3"} {
+		if err := c.Node(name).Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.sees(".problem", "children stop within")
+	for _, route := range []string{"children", "supervisor/app", "child/app/db", "node/n2", ""} {
+		b.visit(route)
+		b.sees("main", "unknown")
+		if say[bool](b, `document.querySelector(".state.ok, .chip.ok, .length.on, .actions button:enabled") !== null`) {
+			t.Errorf("%q shows something as healthy or offers an action without quorum", route)
+		}
+	}
+}
