@@ -71,7 +71,8 @@ func TestEveryRouteIsAsOpenAtEveryNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	forAdmins := []string{"DELETE /v1/nodes/{node}", "PATCH /v1/cluster", "POST /v1/cluster/upgrade", "GET /v1/snapshot", "POST /v1/raft/transfer-leadership",
-		"POST /v1/servers", "DELETE /v1/servers/{server}", "POST /v1/servers/{server}/replace"}
+		"POST /v1/servers", "DELETE /v1/servers/{server}", "POST /v1/servers/{server}/replace",
+		"POST /v1/cluster/shutdown", "POST /v1/nodes/{node}/release"}
 	ofItself := []string{"/v1/status", "/metrics", "/openapi.json"} // what a node without tokens tells everybody
 	walked := 0
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths)) {
@@ -81,8 +82,11 @@ func TestEveryRouteIsAsOpenAtEveryNode(t *testing.T) {
 			switch {
 			case slices.Contains(forAdmins, method+" "+path):
 				needs = Admin
-			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"):
+			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"),
+				path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
 				needs = Operator
+			case path == "/v1/manifests/parse":
+				needs = Viewer
 			case path == "/healthz" || path == "/readyz":
 				needs = ""
 			}
@@ -93,6 +97,9 @@ func TestEveryRouteIsAsOpenAtEveryNode(t *testing.T) {
 			asked := strings.NewReplacer("{sup}", "none", "{child}", "none", "{node}", "none", "{server}", "none", "{name}", "none").Replace(path)
 			if strings.HasSuffix(path, "transfer-leadership") {
 				asked += "?to=none"
+			}
+			if path == "/v1/cluster/shutdown" {
+				asked += "?timeout=invalid"
 			}
 			for door := range doors {
 				for role := range tokens {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"slices"
@@ -10,19 +11,21 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-// sampleBodies holds a valid body for each write that needs one, by operation ID.
+// sampleBodies holds a valid body for each write that rejects {}, by operation ID.
 var sampleBodies = map[string]string{
-	"start-supervisor": `{"name": "other"}`,
-	"apply-manifest":   `{"name": "x"}`,
-	"start-child":      `{"id": "y", "command": "/bin/true"}`,
-	"signal-child":     `{"signal": "SIGHUP"}`,
-	"call-child":       `{"type": "t"}`,
-	"cast-to-child":    `{"type": "t"}`,
-	"call-name":        `{"type": "t"}`,
-	"cast-to-name":     `{"type": "t"}`,
-	"put-name":         `{"supervisor": "x", "child": "x"}`,
-	"set-cluster":      `{"fast_failover": "off"}`,
-	"add-server":       `{"name": "x"}`,
+	"start-supervisor":    `{"name": "other"}`,
+	"apply-manifest":      `{"name": "x"}`,
+	"start-child":         `{"id": "y", "command": "/bin/true"}`,
+	"signal-child":        `{"signal": "SIGHUP"}`,
+	"call-child":          `{"type": "t"}`,
+	"cast-to-child":       `{"type": "t"}`,
+	"call-name":           `{"type": "t"}`,
+	"cast-to-name":        `{"type": "t"}`,
+	"put-name":            `{"supervisor": "x", "child": "x"}`,
+	"set-cluster":         `{"fast_failover": "off"}`,
+	"rollback-supervisor": `{"revision": 1}`,
+	"scale-set":           `{"count": 1}`,
+	"add-server":          `{"name": "x"}`,
 }
 
 // Every write in the OpenAPI document is sent with a key that another request has used. Only a
@@ -44,7 +47,7 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 				t.Errorf("%s does not declare %s; embed Writing in its input", op.OperationID, keyHeader)
 				continue
 			}
-			w := f.ask(op.Method, parameter.ReplaceAllString(path, "x"), sampleBodies[op.OperationID], key)
+			w := f.ask(op.Method, parameter.ReplaceAllString(path, "x"), cmp.Or(sampleBodies[op.OperationID], "{}"), key)
 			if !regexp.MustCompile(`"code": ?"idempotency_key_reused"`).Match(w.Body.Bytes()) {
 				t.Errorf("%s ignored the key, or needs an entry in sampleBodies: %d %s", op.OperationID, w.Code, w.Body)
 			}

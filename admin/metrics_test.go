@@ -111,9 +111,10 @@ func documented(t *testing.T, metrics string) {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("# Metrics\n\nWhat `GET /metrics` tells, in Prometheus' format, beside the Go runtime's own figures. Made from a node's answer by\n" +
-		"`go test ./admin -run TestARealNodeHasFigures -update`. [Operations](operations.md#what-to-watch) says which to watch.\n\n" +
-		"| metric | type | labels | |\n|---|---|---|---|\n")
+	b.WriteString("# Metrics\n\n`GET /metrics` serves these metrics in the Prometheus format, along with the " +
+		"standard Go and process metrics.\nThe [alert rules](prometheus/alerts.yml) and the [Grafana " +
+		"dashboard](prometheus/grafana.json) use the most important ones.\n\n| Metric | Type | Labels | " +
+		"Description |\n|---|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(helps)) {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", name, kinds[name], strings.Join(labels[name], ", "), strings.ReplaceAll(helps[name], "|", `\|`))
 	}

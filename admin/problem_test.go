@@ -34,7 +34,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 		sup.CodeBehaviorNotFound:      {422, "behavior node"},
 		sup.CodeSelectorNotRegistered: {422, "selector"},
 		sup.CodeNoAvailableNode:       {503, "child reasons"},
-		sup.CodeInitFailed:            {502, "child node reason"},
+		sup.CodeInitFailed:            {502, "child node reason supervisor"},
 		sup.CodeMaxRestartsExceeded:   {409, "max_restarts within"},
 		sup.CodeCallTimeout:           {504, "child"},
 		sup.CodeCallFailed:            {502, "child"},

@@ -142,9 +142,7 @@ func sentence(parts ...string) string {
 
 func (d *described) markdown() string {
 	var b strings.Builder
-	b.WriteString("# HTTP API reference\n\nGenerated from the OpenAPI 3.1 document that every node serves at " +
-		"`/openapi.json`.\nErrors use RFC 9457 (`application/problem+json`); each status lists its error " +
-		"codes.\n")
+	b.WriteString(strings.ReplaceAll(referenceIntro, "´", "`"))
 	everywhere := d.everywhere()
 	b.WriteString("\nAny request can fail with:\n\n")
 	for _, answer := range slices.Sorted(maps.Keys(everywhere)) {
@@ -245,3 +243,29 @@ func (d *described) everywhere() map[string]bool {
 	}
 	return all
 }
+
+// referenceIntro starts docs/http.md, with ´ in place of backticks.
+const referenceIntro = `# HTTP API reference
+
+This page is generated from the OpenAPI 3.1 document that every node serves at ´/openapi.json´.
+Any node accepts any request and forwards it to the leader if necessary.
+
+## Retrying writes
+
+Every request that changes state accepts an ´Idempotency-Key´ header. Repeating the request with the
+same key within 24 hours, on any node, does not run it again.
+
+| Result | Did the write take effect? |
+|---|---|
+| ´no_leader´ with ´"may_commit": false´, or ´busy´ | No. |
+| ´no_leader´ with ´"may_commit": true´ | It reached a leader and may still commit. Retry with the same key. |
+| ´outcome_unknown´, or no response | Unknown. Retry with the same key. |
+
+Messages, signals, checkpoint writes, server changes and leadership transfers record their outcome in
+a second step. If that outcome is lost, retries keep returning ´outcome_unknown´; check the cluster's
+state before you use a new key.
+
+## Errors
+
+Errors use RFC 9457 (´application/problem+json´). Programs should branch on the ´code´ field.
+`

@@ -12,7 +12,7 @@ import (
 func TestTheLogLevelIsReadAgain(t *testing.T) {
 	t.Parallel()
 	looked := 0
-	u := &reloader{file: filepath.Join(t.TempDir(), "n1.yaml"), log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: io.Discard})}
+	u := &reloader{manager: &service{log: hclog.NewNullLogger()}, file: filepath.Join(t.TempDir(), "n1.yaml"), log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: io.Discard})}
 	u.onReload(func() { looked++ })
 	for _, c := range []struct {
 		level string

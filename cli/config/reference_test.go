@@ -24,7 +24,7 @@ func TestTheReferenceIsTheCode(t *testing.T) {
 ` + "`supnode config check FILE`" + ` validates a file and reports each error with its line and column. Unknown keys are errors.
 Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`" + `. Paths are relative to the file. Cluster-wide settings are read from the file only when the cluster is first created; afterwards, a differing value only logs a warning.
 
-| field | type | default | |
+| Field | Type | Default | Description |
 |---|---|---|---|
 `)
 	for _, f := range reference() {

@@ -91,6 +91,14 @@ groups:
           summary: "{{ or $labels.supervisor $labels.job }} exceeded its restart intensity"
           description: "The supervisor and all its children have stopped. See `supnode sup show {{ $labels.supervisor }}`, fix the cause and run `supnode sup resume`."
 
+      - alert: SupnodeChildrenDisconnected
+        expr: max by (job, supervisor) (supnode_supervisor_children{state="disconnected"} and on (job, instance) supnode_leader == 1) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} child(ren) of {{ $labels.supervisor }} are on an unreachable node"
+          description: "They may or may not be running, and are not being replaced. Restore the node, or run `supnode nodes release` once you know that its commands are dead."
+
       - alert: SupnodeLeaseLapsed
         expr: increase(supnode_lease_lapses_total[10m]) > 0
         labels: {severity: warning}

@@ -84,9 +84,12 @@ func TestWorkloadAlerts(t *testing.T) {
 
 func TestClusterAlerts(t *testing.T) {
 	needPromtool(t)
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(idle))
+	c := supnodetest.Start(t, 3, supnodetest.Behaviors(idle), supnodetest.Config(func(cfg *node.Config) {
+		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/**"}}
+	}))
 	victim := c.Follower()
 	start(t, c.Node(victim), fmt.Sprintf(`{"name": "db", "children": [{"id": "w", "behavior": "idle", "selector": {"node": %q}}]}`, victim))
+	start(t, c.Node(victim), `{"name": "kept", "children": [{"id": "w", "on_disconnect": "keep", "command": "/bin/sleep", "args": ["999"]}]}`)
 	var healthy sample
 	c.Wait("all servers to be up", func() bool {
 		healthy = scrape(t, c)
@@ -103,6 +106,7 @@ func TestClusterAlerts(t *testing.T) {
 	})
 	expectAlerts(t, healthy, partitioned, map[string]int{
 		`alertname="SupnodeNodeCutOff"`:                                    1,
+		`alertname="SupnodeChildrenDisconnected", supervisor="kept"`:       1,
 		`alertname="SupnodeNodeLost"`:                                      1,
 		fmt.Sprintf(`alertname="SupnodeServerBehind", server=%q`, victim):  1,
 		fmt.Sprintf(`alertname="SupnodeLeaseLapsed", instance=%q`, victim): 1,
