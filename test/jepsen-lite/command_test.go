@@ -17,15 +17,15 @@ import (
 func TestTheCommandLine(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ line, says string }{
-		{"--faults earthquake", `there is no fault "earthquake"; --help lists them`},
+		{"--faults earthquake", `unknown fault "earthquake"; --help lists them`},
 		{"--faults [", "syntax error"},
-		{"--time 1s", "--time 1s: it is 10s at least"},
+		{"--time 1s", "--time 1s: must be from 10s"},
 		{"--time 60s --rounds 2", "either --time or --rounds"},
 		{"--time 30s --faults recover", "recover takes 1m"},
-		{"--rounds 0", "--rounds 0: from 1 to 1000"},
-		{"--nodes 4", "a cluster begins with 3 or 5"},
-		{"--ttl 1ms", "--ttl 1ms: from"},
-		{"--failover maybe", "there are loopback, refused and off"},
+		{"--rounds 0", "--rounds 0: must be from 1 to 1000"},
+		{"--nodes 4", "must be 3 or 5"},
+		{"--ttl 1ms", "--ttl 1ms: must be from"},
+		{"--failover maybe", "must be loopback, refused or off"},
 		{"--speed 3", "not defined: -speed"},
 	} {
 		if _, err := parse(strings.Fields(c.line), io.Discard); err == nil || !strings.Contains(err.Error(), c.says) {
@@ -73,10 +73,10 @@ func TestEveryFamilyIsDealtBeforeAnyComesAgain(t *testing.T) {
 	t.Parallel()
 	any := func(nemesis.Fault) bool { return true }
 	for seed := range uint64(20) {
-		d := newDeck(nemesis.All(), seed)
+		d := newFaultQueue(nemesis.All(), seed)
 		families, names := map[string]bool{}, map[string]bool{}
 		for i := range d.all {
-			f, ok := d.deal(any)
+			f, ok := d.next(any)
 			if !ok || i < d.families() && families[f.Family()] || names[f.Name] {
 				t.Fatalf("seed %d: %s comes again as number %d", seed, f, i+1)
 			}
@@ -86,9 +86,9 @@ func TestEveryFamilyIsDealtBeforeAnyComesAgain(t *testing.T) {
 			t.Errorf("%v are left", left)
 		}
 	}
-	d := newDeck(nemesis.All(), 1)
-	if f, ok := d.deal(func(nemesis.Fault) bool { return false }); ok {
-		t.Errorf("%s is dealt, though nothing fits", f)
+	d := newFaultQueue(nemesis.All(), 1)
+	if f, ok := d.next(func(nemesis.Fault) bool { return false }); ok {
+		t.Errorf("%s is used, though nothing fits", f)
 	}
 }
 
@@ -98,15 +98,15 @@ func TestProgressInAFile(t *testing.T) {
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	must(t, err)
 	s := newScreen(out)
-	s.now(rounds.Glance{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 4})
-	s.told = s.told.Add(-plainly)
-	s.now(rounds.Glance{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 5})
+	s.now(rounds.Progress{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 4})
+	s.told = s.told.Add(-progressInterval)
+	s.now(rounds.Progress{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 5})
 	s.done(history.Round{Fault: "kill-leader", Victims: []string{"n2"}, Taken: 1, TakeoverTime: time.Second, Converged: 2, RecoveryTime: time.Minute})
 	s.close()
 	b, err := os.ReadFile(out.Name())
 	must(t, err)
-	want := `0:00  kill-leader: 3 nodes, 9 children run, 5 restarts so far
-0:00  kill-leader            n2; elsewhere after 1s; all well 1m0s after the repair; 3 nodes, 9 children run, 5 restarts so far
+	want := `0:00  kill-leader: 3 nodes, 9 children, 5 restarts
+0:00  kill-leader            n2; failover 1s; recovery 1m0s; 3 nodes, 9 children, 5 restarts
 `
 	if string(b) != want {
 		t.Errorf("%q", b)

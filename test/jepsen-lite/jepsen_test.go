@@ -21,10 +21,10 @@ import (
 )
 
 var (
-	seed     = flag.Uint64("seed", 0, "who is hit, and when; 0 = another one each time")
-	keep     = flag.String("keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "where the evidence of red runs goes")
+	seed     = flag.Uint64("seed", 0, "seed for the timing and targets of faults; 0 means random")
+	keep     = flag.String("keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "directory for the evidence of failed runs")
 	ttl      = flag.Duration("ttl", 0, "lease_ttl; the heartbeat is a tenth of it; 0 = 1s, and more on a busy machine")
-	binary   = flag.String("binary", "", "a supnode that is built already")
+	binary   = flag.String("binary", "", "supnode binary to test (built from source)")
 	race     = flag.Bool("race-binary", false, "build supnode with the race detector")
 	programs rounds.Programs
 )
@@ -70,7 +70,7 @@ func setting(t *testing.T, failover string, proxied bool) rounds.Options {
 	}
 }
 
-func hurt(t *testing.T, failover string, proxied bool, names ...string) {
+func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 	var faults []nemesis.Fault
 	for _, n := range names {
 		faults = append(faults, nemesis.Named(n))
@@ -93,35 +93,35 @@ var kills = []string{"kill-follower", "kill-leader", "kill-leader-and-successor"
 
 func TestKillsWithFastFailover(t *testing.T) {
 	t.Parallel()
-	hurt(t, "loopback", false, append(kills, "kill-both-follower")...)
+	runFaults(t, "loopback", false, append(kills, "kill-both-follower")...)
 }
-func TestKillsWithoutFastFailover(t *testing.T) { hurt(t, "off", false, kills...) }
+func TestKillsWithoutFastFailover(t *testing.T) { runFaults(t, "off", false, kills...) }
 
 // Pauses and partitions, of whom the full run plays each with both settings.
 func TestPausesWithFastFailover(t *testing.T) {
 	t.Parallel()
-	hurt(t, "loopback", false, "pause-follower", "pause-both-leader", "freeze-follower")
+	runFaults(t, "loopback", false, "pause-follower", "pause-both-leader", "freeze-follower")
 }
 
 func TestPausesWithoutFastFailover(t *testing.T) {
 	t.Parallel()
-	hurt(t, "off", false, "pause-leader", "pause-both-follower", "freeze-leader")
+	runFaults(t, "off", false, "pause-leader", "pause-both-follower", "freeze-leader")
 }
 
 func TestPartitionsWithFastFailover(t *testing.T) {
 	t.Parallel()
-	hurt(t, "loopback", true, "isolate-leader", "mute-follower", "deafen-leader")
+	runFaults(t, "loopback", true, "isolate-leader", "mute-follower", "deafen-leader")
 }
 
 func TestPartitionsWithoutFastFailover(t *testing.T) {
 	t.Parallel()
-	hurt(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
+	runFaults(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
 }
 
 // Servers are replaced, added and removed, and what is left after that still bears the loss of its leader.
 func TestChangesOfTheServers(t *testing.T) {
 	t.Parallel()
-	hurt(t, "off", false, "replace", "grow", "shrink", "kill-leader")
+	runFaults(t, "off", false, "replace", "grow", "shrink", "kill-leader")
 }
 
 func TestAnUpgrade(t *testing.T) {
@@ -131,13 +131,13 @@ func TestAnUpgrade(t *testing.T) {
 		t.Skip(err)
 	}
 	must(t, err)
-	hurt(t, "loopback", false, "upgrade")
+	runFaults(t, "loopback", false, "upgrade")
 }
 
 // What the lost servers had acknowledged may be missing, and nothing else; no child starts before every former lease is over.
 func TestARecovery(t *testing.T) {
 	t.Parallel()
-	hurt(t, "off", false, "recover")
+	runFaults(t, "off", false, "recover")
 }
 
 // stage opens a cluster for a story of its own.
@@ -155,7 +155,7 @@ func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.
 		if !t.Failed() {
 			return
 		}
-		if h := s.Abandon(); len(h.Streams) > 0 { // else judge kept it
+		if h := s.Abandon(); len(h.Streams) > 0 { // else verify kept it
 			dir := filepath.Join(*keep, fmt.Sprintf("%d-%s", s.Seed, filepath.Base(t.Name())))
 			t.Logf("evidence kept in %s (%v)", dir, s.Keep(dir, h, "the story was given up\n"))
 		}
@@ -163,10 +163,10 @@ func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.
 	return s, ctx
 }
 
-// judge ends a story and checks these invariants.
-func judge(t *testing.T, ctx context.Context, s *rounds.Stage, invariants ...string) rounds.Result {
+// verify stops the cluster and checks these invariants.
+func verify(t *testing.T, ctx context.Context, s *rounds.Stage, invariants ...string) rounds.Result {
 	t.Helper()
-	res := s.Judge(ctx, *keep, invariants...)
+	res := s.Check(ctx, *keep, invariants...)
 	if !res.OK() {
 		t.Errorf("\n%s", res)
 	} else {

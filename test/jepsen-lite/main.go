@@ -27,7 +27,7 @@ func run(args []string) (status int) {
 	case errors.Is(err, errHelp):
 		return held
 	case err != nil:
-		fmt.Fprintf(os.Stderr, "%v\nUsage: go run ./test/jepsen-lite [--time 60s] [--faults all]; --help has the rest.\n", err)
+		fmt.Fprintf(os.Stderr, "%v\nUsage: go run ./test/jepsen-lite [--time 60s] [--faults all]; see --help for all options.\n", err)
 		return misuse
 	}
 	// The first Ctrl-C lets the fault that is being played come to its end, the second one ends everything.
@@ -58,7 +58,7 @@ func recheck(_ context.Context, o options) (ok bool, err error) {
 			return false, err
 		}
 		report := check.All(h)
-		fmt.Printf("%s: seed %d, %d rounds\n%s%s", path, h.Seed, len(h.Rounds), report, report.Doubts())
+		fmt.Printf("%s: seed %d, %d rounds\n%s%s", path, h.Seed, len(h.Rounds), report, report.Undecided())
 		w.page.Again = h.Rerun
 		w.page.Add(path, h, report, nil, path)
 	}

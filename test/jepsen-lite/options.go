@@ -45,7 +45,7 @@ type options struct {
 	kept     []string // folders of histories that are to be judged again
 }
 
-// errHelp says that the words were asked for, and have been said.
+// errHelp means that help was requested and printed.
 var errHelp = errors.New("help")
 
 // parse reads the command line. Its errors say what is wrong with it.
@@ -53,20 +53,20 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	var faults, failover string
 	fs := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
-	fs.DurationVar(&o.time, "time", defaultTime, "for how long faults are played")
-	fs.StringVar(&faults, "faults", "all", "which: names, beginnings (pause) or patterns (*-leader), with commas between them")
-	fs.Uint64Var(&o.seed, "seed", rand.Uint64()>>32, "who is hit, when, and in which order; another one each time")
-	fs.IntVar(&o.nodes, "nodes", 3, "how many the clusters begin with: 3 or 5")
-	fs.IntVar(&o.rounds, "rounds", 0, "instead of --time: so many rounds of each fault, each fault on a cluster of its own")
-	fs.StringVar(&failover, "failover", "loopback,off", "settings of fast_failover that clusters have in turn")
+	fs.DurationVar(&o.time, "time", defaultTime, "duration of the run")
+	fs.StringVar(&faults, "faults", "all", "comma-separated names, prefixes (pause) or patterns (*-leader)")
+	fs.Uint64Var(&o.seed, "seed", rand.Uint64()>>32, "seed for the order, timing and targets of faults (random)")
+	fs.IntVar(&o.nodes, "nodes", 3, "initial cluster size: 3 or 5")
+	fs.IntVar(&o.rounds, "rounds", 0, "run each fault this many times on its own cluster, instead of --time")
+	fs.StringVar(&failover, "failover", "loopback,off", "fast_failover settings to alternate between")
 	fs.DurationVar(&o.ttl, "ttl", time.Second, "lease_ttl; the heartbeat is a tenth of it")
-	fs.StringVar(&o.binary, "binary", "", "a supnode that is built already")
-	fs.StringVar(&o.released, "released", "", "a supnode of the released version, for upgrade; else it is built from the git history")
+	fs.StringVar(&o.binary, "binary", "", "supnode binary to test (built from source)")
+	fs.StringVar(&o.released, "released", "", "released binary to upgrade from (built from git history)")
 	fs.BoolVar(&o.race, "race", false, "build supnode with the race detector")
-	fs.StringVar(&o.page, "page", filepath.Join(os.TempDir(), "jepsen-lite.html"), "the page that is written")
-	fs.StringVar(&o.keep, "keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "where the evidence of violations goes")
+	fs.StringVar(&o.page, "page", filepath.Join(os.TempDir(), "jepsen-lite.html"), "path of the HTML report")
+	fs.StringVar(&o.keep, "keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "directory for the evidence of failed runs")
 	fs.StringVar(&o.log, "log", "info", "log level of the nodes")
-	fs.BoolVar(&o.verbose, "v", false, "tell all that is done to processes")
+	fs.BoolVar(&o.verbose, "v", false, "log every action")
 	for len(args) > 0 { // flags may stand behind folders too
 		if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
 			help(out, fs)
@@ -89,7 +89,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	o.failover = strings.Split(failover, ",")
 	for _, f := range o.failover {
 		if !slices.Contains([]string{"loopback", "refused", "off"}, f) {
-			return o, fmt.Errorf("--failover %s: there are loopback, refused and off", f)
+			return o, fmt.Errorf("--failover %s: must be loopback, refused or off", f)
 		}
 	}
 	if o.faults, o.named, err = choose(faults); err != nil {
@@ -102,15 +102,15 @@ func parse(args []string, out io.Writer) (o options, err error) {
 func (o *options) check(set map[string]bool) error {
 	switch {
 	case set["time"] && set["rounds"]:
-		return errors.New("say either --time or --rounds")
+		return errors.New("use either --time or --rounds")
 	case o.time < minTime || o.time > maxTime:
-		return fmt.Errorf("--time %v: it is %v at least, and %v at most", o.time, minTime, maxTime)
+		return fmt.Errorf("--time %v: must be from %v to %v", o.time, minTime, maxTime)
 	case set["rounds"] && (o.rounds < 1 || o.rounds > maxRounds):
-		return fmt.Errorf("--rounds %d: from 1 to %d", o.rounds, maxRounds)
+		return fmt.Errorf("--rounds %d: must be from 1 to %d", o.rounds, maxRounds)
 	case o.nodes != 3 && o.nodes != 5:
-		return fmt.Errorf("--nodes %d: a cluster begins with 3 or 5", o.nodes)
+		return fmt.Errorf("--nodes %d: must be 3 or 5", o.nodes)
 	case o.ttl < minTTL || o.ttl > maxTTL:
-		return fmt.Errorf("--ttl %v: from %v to %v", o.ttl, minTTL, maxTTL)
+		return fmt.Errorf("--ttl %v: must be from %v to %v", o.ttl, minTTL, maxTTL)
 	}
 	for _, f := range o.faults {
 		if need := lasts(f); o.named && o.rounds == 0 && need > o.time {
@@ -146,7 +146,7 @@ func choose(list string) (faults []nemesis.Fault, named bool, err error) {
 			}
 		}
 		if !found {
-			return nil, false, fmt.Errorf("there is no fault %q; --help lists them", want)
+			return nil, false, fmt.Errorf("unknown fault %q; --help lists them", want)
 		}
 	}
 	return faults, named, nil
@@ -161,14 +161,14 @@ func quoted(word string) string {
 }
 
 func help(out io.Writer, fs *flag.FlagSet) {
-	fmt.Fprint(out, `Hurts a cluster of real processes on this machine, judges from outside whether the promises of supnode held, and writes a page about it.
+	fmt.Fprint(out, `Injects faults into local supnode clusters, checks their invariants and writes an HTML report.
 
   go run ./test/jepsen-lite --time 60s --faults all
   go run ./test/jepsen-lite --faults kill-leader,replace
-  go run ./test/jepsen-lite --rounds 20                   every fault 20 times: some hours
-  go run ./test/jepsen-lite DIR…                          judge kept evidence again
+  go run ./test/jepsen-lite --rounds 20                   run every fault 20 times (several hours)
+  go run ./test/jepsen-lite DIR…                          check saved evidence again
 
-It ends with status 1 when a promise was broken, or nothing could be shown; with 2 when it was called wrongly.
+The exit status is 1 for a violation or an inconclusive run, and 2 for a usage error.
 
 `)
 	fs.VisitAll(func(f *flag.Flag) {

@@ -21,8 +21,8 @@ import (
 // longest is how long a cluster is played with while there is time for others.
 const longest = 2 * time.Minute
 
-// playing is a run under way.
-type playing struct {
+// runner is a run under way.
+type runner struct {
 	options
 	programs rounds.Programs
 	screen   *screen
@@ -30,11 +30,11 @@ type playing struct {
 	clusters int
 }
 
-func newRun(o options) *playing {
-	return &playing{options: o, screen: newScreen(os.Stdout), page: page.Run{Again: o.again, Began: time.Now()}}
+func newRun(o options) *runner {
+	return &runner{options: o, screen: newScreen(os.Stdout), page: page.Run{Again: o.again, Began: time.Now()}}
 }
 
-// play hurts clusters as the options say, and reports whether all promises held.
+// play runs the selected faults and reports whether all checks passed.
 func play(ctx context.Context, o options) (ok bool, err error) {
 	r := newRun(o)
 	r.screen.say("seed %d; building supnode", o.seed)
@@ -51,14 +51,15 @@ func play(ctx context.Context, o options) (ok bool, err error) {
 	if o.rounds > 0 {
 		r.each(ctx)
 	} else {
-		r.last(ctx)
+		r.runTimed(ctx)
 	}
 	r.screen.close()
 	return r.end()
 }
 
-// findReleased sees to the program that upgrade begins with. Where there is none it is left out, unless it was asked for.
-func (r *playing) findReleased() (err error) {
+// findReleased locates or builds the binary to upgrade from. Without one, the upgrade fault is
+// skipped unless it was requested by name.
+func (r *runner) findReleased() (err error) {
 	needs := func(f nemesis.Fault) bool { return f.Released }
 	switch {
 	case !slices.ContainsFunc(r.faults, needs):
@@ -68,7 +69,7 @@ func (r *playing) findReleased() (err error) {
 		r.screen.say("building the released version")
 		r.programs.Released, err = cluster.BuildReleased(r.programs.Dir)
 		if errors.Is(err, cluster.ErrNoHistory) && !r.named {
-			r.screen.say("upgrade is left out: %v; --released names a program", err)
+			r.screen.say("skipping upgrade: %v; pass a binary with --released", err)
 			r.page.Unplayed = append(r.page.Unplayed, "upgrade")
 			r.faults, err = slices.DeleteFunc(r.faults, needs), nil
 		}
@@ -76,64 +77,64 @@ func (r *playing) findReleased() (err error) {
 	return err
 }
 
-// last plays for as long as was asked: on a cluster whose nodes see each other directly, then on one whose links can be cut, and so on.
-func (r *playing) last(ctx context.Context) {
-	var decks []*deck
+// runTimed plays for as long as was asked: on a cluster whose nodes see each other directly, then on one whose links can be cut, and so on.
+func (r *runner) runTimed(ctx context.Context) {
+	var queues []*faultQueue
 	families := 0
 	for _, links := range []bool{false, true} {
 		of := slices.DeleteFunc(slices.Clone(r.faults), func(f nemesis.Fault) bool { return f.Links != links })
 		if len(of) > 0 {
-			decks = append(decks, newDeck(of, r.seed))
-			families += decks[len(decks)-1].families()
+			queues = append(queues, newFaultQueue(of, r.seed))
+			families += queues[len(queues)-1].families()
 		}
 	}
 	end := time.Now().Add(r.time)
-	for lap, some := 0, true; some && ctx.Err() == nil && time.Until(end) > aCluster+aRound; lap++ {
+	for lap, some := 0, true; some && ctx.Err() == nil && time.Until(end) > clusterTime+roundTime; lap++ {
 		some = false
 		lapEnds, still := time.Now().Add(min(time.Until(end), longest)), families
-		for i, d := range decks {
+		for i, d := range queues {
 			turn := time.Until(lapEnds) * time.Duration(d.families()) / time.Duration(still)
 			still -= d.families()
-			others := time.Duration(len(decks)-1-i) * (aCluster + aRound)
-			some = r.share(ctx, d, time.Now().Add(turn), end.Add(-others), r.failover[(lap+i)%len(r.failover)]) || some
+			others := time.Duration(len(queues)-1-i) * (clusterTime + roundTime)
+			some = r.runQueue(ctx, d, time.Now().Add(turn), end.Add(-others), r.failover[(lap+i)%len(r.failover)]) || some
 		}
 	}
-	for _, d := range decks {
+	for _, d := range queues {
 		r.page.Unplayed = append(r.page.Unplayed, d.unplayed()...)
 	}
 }
 
-// share plays faults of a deck on one cluster until its turn is over, and reports whether any fitted. One that takes very long may
+// runQueue plays faults of a faultQueue on one cluster until its turn is over, and reports whether any fitted. One that takes very long may
 // have all the time that there is.
-func (r *playing) share(ctx context.Context, d *deck, turn, end time.Time, failover string) bool {
+func (r *runner) runQueue(ctx context.Context, d *faultQueue, turn, end time.Time, failover string) bool {
 	fits := func(f nemesis.Fault) bool {
 		if f.Held > 0 {
-			return time.Until(end) > aRound+f.Work
+			return time.Until(end) > roundTime+f.Work
 		}
-		return time.Until(turn) > aRound+f.Work
+		return time.Until(turn) > roundTime+f.Work
 	}
 	first := func(f nemesis.Fault) bool { return f.Released && fits(f) }
 	later := func(f nemesis.Fault) bool { return !f.Released && fits(f) }
 	f, ok := d.take(first)
 	if !ok {
-		f, ok = d.deal(later)
+		f, ok = d.next(later)
 	}
 	if !ok {
-		f, ok = d.deal(first)
+		f, ok = d.next(first)
 	}
 	if !ok {
 		return false
 	}
 	r.cluster(ctx, failover, f.Links, f.Released, func(yield func(nemesis.Fault) bool) {
 		for ok && yield(f) && ctx.Err() == nil {
-			f, ok = d.deal(later)
+			f, ok = d.next(later)
 		}
 	})
 	return true
 }
 
 // each plays so many rounds of each fault, with each setting of fast_failover.
-func (r *playing) each(ctx context.Context) {
+func (r *runner) each(ctx context.Context) {
 	for _, failover := range r.failover {
 		for _, f := range r.faults {
 			clusters, each := 1, r.rounds
@@ -157,14 +158,14 @@ func (r *playing) each(ctx context.Context) {
 }
 
 // cluster plays faults on a cluster of its own.
-func (r *playing) cluster(ctx context.Context, failover string, links, released bool, faults iter.Seq[nemesis.Fault]) {
+func (r *runner) cluster(ctx context.Context, failover string, links, released bool, faults iter.Seq[nemesis.Fault]) {
 	r.clusters++
 	title := fmt.Sprintf("Cluster %d: %d nodes, fast_failover %s", r.clusters, r.nodes, failover)
 	if links {
-		title += ", links that can be cut"
+		title += ", proxied links"
 	}
 	if released {
-		title += ", begun with the released version"
+		title += ", starting from the last release"
 	}
 	o := rounds.Options{
 		Binary: r.programs.Binary, Child: r.programs.Child, Nodes: r.nodes, Seed: r.seed, Turn: r.clusters, Timing: history.Timing{H: r.ttl / 10, TTL: r.ttl},
@@ -187,7 +188,7 @@ func (r *playing) cluster(ctx context.Context, failover string, links, released 
 }
 
 // end writes the page and says the verdict.
-func (r *playing) end() (ok bool, err error) {
+func (r *runner) end() (ok bool, err error) {
 	if len(r.kept) == 0 {
 		r.page.Took = time.Since(r.page.Began)
 	}
@@ -216,7 +217,7 @@ func times(h *history.History) string {
 			refused++
 		}
 	}
-	return fmt.Sprintf("%d rounds: elsewhere after %s, well again after %s (median, longest); the register refused %d writes",
+	return fmt.Sprintf("%d rounds: failover %s, recovery %s (median, maximum); the register refused %d writes",
 		len(h.Rounds), spread(taken), spread(recovered), refused)
 }
 

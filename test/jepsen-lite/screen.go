@@ -12,17 +12,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// plainly is how often what goes on is said where a line cannot be written over.
-const plainly = 10 * time.Second
+// progressInterval is how often progress is printed when the output is not a terminal.
+const progressInterval = 10 * time.Second
 
-// screen tells people how the run goes: a line for all that is over, and below them, on a terminal, one that changes.
+// screen prints one line per finished round and, on a terminal, a live status line.
 type screen struct {
 	out   *os.File
 	width int // of a terminal; 0 = it is none
 
 	mu    sync.Mutex // guards all below
 	began time.Time
-	last  rounds.Glance
+	last  rounds.Progress
 	told  time.Time // when the present was told last
 }
 
@@ -34,7 +34,7 @@ func newScreen(out *os.File) *screen {
 	return s
 }
 
-// begin sets the clock to nothing.
+// begin resets the elapsed time.
 func (s *screen) begin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,33 +54,33 @@ func (s *screen) line(format string, args ...any) {
 	fmt.Fprintf(s.out, "%s  %s\n", s.clock(), strings.TrimRight(fmt.Sprintf(format, args...), "\n"))
 }
 
-// now is told of the present.
-func (s *screen) now(g rounds.Glance) {
+// now updates the status line.
+func (s *screen) now(g rounds.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last = g
 	if s.width > 0 {
 		s.present()
-	} else if time.Since(s.told) >= plainly {
+	} else if time.Since(s.told) >= progressInterval {
 		s.line("%s", s.says())
 	}
 }
 
-// done is told of a fault that is over.
+// done prints a finished round.
 func (s *screen) done(r history.Round) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text := fmt.Sprintf("%-22s %s", r.Fault, strings.Join(r.Victims, ", "))
 	if r.Taken != 0 {
-		text += fmt.Sprintf("; elsewhere after %v", r.TakeoverTime.Round(time.Millisecond))
+		text += fmt.Sprintf("; failover %v", r.TakeoverTime.Round(time.Millisecond))
 	}
 	switch {
 	case r.Trouble != "":
-		text += "; broke off: " + r.Trouble
+		text += "; aborted: " + r.Trouble
 	case r.Converged == 0:
-		text += "; NOT WELL AGAIN"
+		text += "; DID NOT RECOVER"
 	default:
-		text += fmt.Sprintf("; all well %v after the repair", r.RecoveryTime.Round(time.Millisecond))
+		text += fmt.Sprintf("; recovery %v", r.RecoveryTime.Round(time.Millisecond))
 	}
 	s.line("%s; %s", text, s.counts())
 	s.last.Fault = ""
@@ -112,7 +112,7 @@ func (s *screen) says() string {
 }
 
 func (s *screen) counts() string {
-	return fmt.Sprintf("%d nodes, %d children run, %d restarts so far", s.last.Nodes, s.last.Running, s.last.Restarts)
+	return fmt.Sprintf("%d nodes, %d children, %d restarts", s.last.Nodes, s.last.Running, s.last.Restarts)
 }
 
 func (s *screen) clock() string {
@@ -125,5 +125,5 @@ func (s *screen) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wipe()
-	s.last = rounds.Glance{}
+	s.last = rounds.Progress{}
 }

@@ -61,7 +61,7 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 				must(t, s.Settle(ctx, nil))
 			}
 			stopped(t, ctx, s)
-			judgeCrashes(t, ctx, s)
+			verifyCrashes(t, ctx, s)
 		})
 	}
 }
@@ -85,7 +85,7 @@ func TestCrashLoopWhileTheLeaderIsKilled(t *testing.T) {
 	must(t, err)
 	must(t, s.Cluster.Node(leader).Start())
 	stopped(t, ctx, s)
-	judgeCrashes(t, ctx, s)
+	verifyCrashes(t, ctx, s)
 }
 
 // stopped waits until the supervisor has stopped for its intensity, and sees that what asks something of it is told so.
@@ -107,9 +107,9 @@ func stopped(t *testing.T, ctx context.Context, s *rounds.Stage) {
 	}
 }
 
-func judgeCrashes(t *testing.T, ctx context.Context, s *rounds.Stage) {
+func verifyCrashes(t *testing.T, ctx context.Context, s *rounds.Stage) {
 	t.Helper()
-	res := judge(t, ctx, s, "I3a", "I5", "I8", "I8t")
+	res := verify(t, ctx, s, "I3a", "I5", "I8", "I8t")
 	crashes := 0
 	for _, e := range res.History.Streams[0].Events {
 		if e.Type == history.ChildStopped && e.Reason == "error" {
@@ -120,7 +120,7 @@ func judgeCrashes(t *testing.T, ctx context.Context, s *rounds.Stage) {
 		t.Errorf("the events report %d crashes, want %d: exactly %d restarts and the one that was too many", crashes, limit.Max+1, limit.Max)
 	}
 	if n := count(res.History.Streams[0].Events, history.IntensityExceeded); n != 1 {
-		t.Errorf("restart_intensity_exceeded was told %d times", n)
+		t.Errorf("restart_intensity_exceeded was reported %d times", n)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestNoQuorum(t *testing.T) {
 				}
 			}
 			must(t, s.Settle(ctx, nil))
-			judge(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
+			verify(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
 		})
 	}
 }
@@ -313,7 +313,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	}
 	must(t, node.Start())
 	must(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
-	judge(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
+	verify(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
 }
 
 // Many clients start, restart, terminate and read the same few children through all nodes, while leaders are cut off, stopped
@@ -325,7 +325,7 @@ func TestTheAPIIsLinearizable(t *testing.T) {
 	stop, called := make(chan struct{}), make(chan struct{})
 	go func() { defer close(called); s.CallRegisters(ctx, stop) }()
 	for _, f := range []string{"isolate-leader", "pause-leader", "kill-leader"} {
-		w, err := nemesis.Named(f).Hit(ctx, &nemesis.Scene{Cluster: s.Cluster, Rand: s.Rand})
+		w, err := nemesis.Named(f).Hit(ctx, &nemesis.Target{Cluster: s.Cluster, Rand: s.Rand})
 		if err == nil {
 			err = cluster.Pause(ctx, s.Timing.Takeover())
 		}
@@ -337,5 +337,5 @@ func TestTheAPIIsLinearizable(t *testing.T) {
 	}
 	close(stop)
 	<-called
-	judge(t, ctx, s, "I3a", "I7", "I8", "I8t")
+	verify(t, ctx, s, "I3a", "I7", "I8", "I8t")
 }

@@ -126,7 +126,7 @@ func TestAGoodHistoryPasses(t *testing.T) {
 	intensity(h, 3, []float64{10, 20, 30, 40}, true)
 	if r := All(h); !r.OK() {
 		t.Error("\n" + r.String())
-	} else if d := r.Doubts(); d != "" {
+	} else if d := r.Undecided(); d != "" {
 		t.Error(d)
 	}
 }
@@ -176,7 +176,7 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 			k := history.Key{Supervisor: "pool", Child: "kept"}
 			h.Ops = append(h.Ops, history.Op{Key: k, Kind: history.OpStart, Outcome: history.Refused, Returned: 200 * ms})
 			h.Lives = append(h.Lives, life(k, "n3", 30, 100*ms, 9000*ms))
-		}, "I1 I4 I8t", "nobody wants it"},
+		}, "I1 I4 I8t", "running unexpectedly"},
 		"a child lives after its termination": {func(h *history.History) {
 			h.Lives[2] = life(c, "n2", 12, 100*ms, 4030*ms)
 		}, "I2 I8t", "after its termination"},
@@ -205,7 +205,7 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 		}, "I3b", "refused nothing"},
 		"the register refuses the rightful": {func(h *history.History) {
 			h.Writes[0].Accepted = false
-		}, "I3b", "none higher was there"},
+		}, "I3b", "it was the highest"},
 		"the set settles too late": {func(h *history.History) {
 			h.Rounds[0].Converged = h.Rounds[0].Heal.Add(h.Timing.Recovery()) + 1
 		}, "I4", "after the repair"},
@@ -219,16 +219,16 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 		"a proof of death is not heeded": {func(h *history.History) {
 			h.Rounds[0].FastFailover = "loopback"
 			h.Actions[1].What = history.Killed
-		}, "I4", "all the same"},
+		}, "I4", "despite fast_failover"},
 		"a proof of death is heeded where it is none": {func(h *history.History) {
 			h.Rounds[0].FastFailover = "off"
 			h.Rounds[0].Taken = 1700 * ms
 			h.Actions[1].What = history.Killed
-		}, "I4", "before a lease could end"},
-		"something starts in the quiet time": {func(h *history.History) {
+		}, "I4", "before a lease could expire"},
+		"something starts in the stability check": {func(h *history.History) {
 			h.Lives[3] = life(a, "n2", 20, 2600*ms, 5000*ms)
 			h.Lives = append(h.Lives, life(a, "n2", 21, 5100*ms, 9000*ms))
-		}, "I1 I4 I8t", "started in the quiet time"},
+		}, "I1 I4 I8t", "started in the stability check"},
 		"two of a and none of b": {func(h *history.History) {
 			h.Lives[4].Key = a
 			h.Lives[4].Incarnation = 19
@@ -241,7 +241,7 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 		}, "I4", "does not list pool/a"},
 		"a node does not come back": {func(h *history.History) {
 			h.Rounds[0].Down = []string{"n1"}
-		}, "I4", "n1 does not serve"},
+		}, "I4", "n1 is not ready"},
 		"a consumer misses an event": {func(h *history.History) {
 			h.Streams[1].Events = without(6)(h.Streams[1].Events)
 		}, "I8", "event 8 came after 6"},
@@ -270,10 +270,10 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 		}, "I8t", "its records are from n3"},
 		"a stop is told too early": {func(h *history.History) {
 			events(h, func(e []history.Event) []history.Event { e[12].Time = wall(3900 * ms); return e })
-		}, "I8t", "after it was told to have stopped"},
+		}, "I8t", "after its stop event"},
 		"a life is untold": {func(h *history.History) {
 			h.Lives = append(h.Lives, life(a, "n3", 15, 0, 90*ms), life(history.Key{Supervisor: "pool", Child: "z"}, "n3", 15, 100*ms, 4000*ms))
-		}, "I3a I8t", "no event tells of it"},
+		}, "I3a I8t", "no event reports it"},
 		"a move is untold": {func(h *history.History) {
 			events(h, without(8))
 			h.Rounds[0].LastEvent--
@@ -292,17 +292,17 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 		"the loss of a node is untold": {func(h *history.History) {
 			events(h, without(4))
 			h.Rounds[0].LastEvent--
-		}, "F", "the loss of n1 was not told"},
+		}, "F", "the loss of n1 was not reported"},
 		"the fault hit nothing": {func(h *history.History) {
 			h.Rounds[0].Affected = nil
 		}, "F", "hit nothing"},
-		"a round broke off": {func(h *history.History) {
+		"a round aborted": {func(h *history.History) {
 			h.Rounds[0].Trouble = "no leader"
-		}, "F I4", "broke off"},
+		}, "F I4", "aborted"},
 		"a change that is to disturb nobody does": {func(h *history.History) {
 			h.Rounds[0] = history.Round{Fault: "grow", Calm: true, Inject: 1000 * ms, Heal: 3000 * ms, Converged: 4500 * ms, Quiet: h.Rounds[0].Quiet,
 				Wanted: h.Rounds[0].Wanted, Dump: h.Rounds[0].Dump, LastEvent: 13}
-		}, "I4", "which was to disturb nobody"},
+		}, "I4", "should be harmless"},
 		"a recovered cluster lacks a start that its disk had": {func(h *history.History) {
 			h.Recoveries = []history.Recovery{{At: 200 * ms, Node: "n1", Index: 50}}
 			h.Ops = append(h.Ops, history.Op{Key: history.Key{Supervisor: "pool", Child: "lost"}, Kind: history.OpStart, Outcome: history.OK, Returned: 150 * ms, Index: 50, Lost: true})
@@ -318,17 +318,17 @@ func TestABadHistoryIsToldSo(t *testing.T) {
 		}, "I1", "there was no recovery"},
 		"a way around the proxies": {func(h *history.History) {
 			h.Around = []string{"from port 1"}
-		}, "F", "a way around"},
+		}, "F", "bypassed the proxies"},
 		"a panic": {func(h *history.History) {
 			h.Trouble = []string{"n1: panic: oh"}
 		}, "F", "panic: oh"},
 		"a process falls over": {func(h *history.History) {
 			h.Actions = append(h.Actions, history.Action{At: 500 * ms, Node: "n2", What: history.Exited, Detail: "exit status 2"})
-		}, "F", "n2 ended by itself"},
+		}, "F", "n2 exited unexpectedly"},
 		"a process falls over in a round on a machine with time": {func(h *history.History) {
 			h.Actions = append(h.Actions, history.Action{At: 1500 * ms, Node: "n2", What: history.Exited, Detail: "exit status 70"})
 			h.Rounds[0].Stalled = 49 * time.Millisecond
-		}, "F", "n2 ended by itself"},
+		}, "F", "n2 exited unexpectedly"},
 		"one restart too many": {func(h *history.History) {
 			intensity(h, 3, []float64{10, 20, 30, 40, 50}, true)
 		}, "I5", "4 are allowed|3 are allowed"},
@@ -386,7 +386,7 @@ func TestWhatNobodyCouldStopIsAmbiguous(t *testing.T) {
 	if !r.OK() {
 		t.Error("\n" + r.String())
 	}
-	if d := r.Doubts(); !strings.Contains(d, "I3a ambiguous") {
+	if d := r.Undecided(); !strings.Contains(d, "I3a undecided") {
 		t.Errorf("the overlap is not even told: %s", d)
 	}
 	// Beyond F + δ after that there is no excuse.
@@ -416,8 +416,8 @@ func TestWhatARecoveryMayLose(t *testing.T) {
 	lost := history.Key{Supervisor: "pool", Child: "lost"}
 	h.Ops = append(h.Ops, history.Op{Key: lost, Kind: history.OpStart, Outcome: history.OK, Returned: 8000 * ms, Index: 51, Lost: true})
 	h.Lives = append(h.Lives, life(lost, "n2", 1<<40+51, 6100*ms, 8900*ms))
-	if r := All(h); !r.OK() || r[0].Ambiguous != 1 || !strings.Contains(r.Doubts(), "I8t ambiguous") {
-		t.Errorf("\n%s%s", r, r.Doubts())
+	if r := All(h); !r.OK() || r[0].Ambiguous != 1 || !strings.Contains(r.Undecided(), "I8t undecided") {
+		t.Errorf("\n%s%s", r, r.Undecided())
 	}
 	h.Lives[len(h.Lives)-1].Incarnation = 1<<40 + 50
 	if Truth(h).OK() {
@@ -442,8 +442,8 @@ func TestOneLateEffectOfAStoppedCommandIsAmbiguous(t *testing.T) {
 		history.Action{At: 3001 * ms, Node: "n1", What: history.Thawed})
 	h.Lives[0] = life(a, "n1", 10, 100*ms, 1000*ms)
 	h.Lives[0].Ticks = append(h.Lives[0].Ticks, 3002*ms)
-	if r := All(h); !r.OK() || !strings.Contains(r.Doubts(), "I3a ambiguous") {
-		t.Errorf("\n%s%s", r, r.Doubts())
+	if r := All(h); !r.OK() || !strings.Contains(r.Undecided(), "I3a undecided") {
+		t.Errorf("\n%s%s", r, r.Undecided())
 	}
 	h.Lives[0].Ticks = append(h.Lives[0].Ticks, 3012*ms)
 	if All(h).OK() {
@@ -491,11 +491,11 @@ func TestABoundMissedOnABusyMachineIsAmbiguous(t *testing.T) {
 	h := good()
 	h.Rounds[0].Taken, h.Rounds[0].Stalled = 0, 50*time.Millisecond
 	if r := All(h); !r.OK() || r[4].Ambiguous != 1 {
-		t.Errorf("\n%s%s", r, r.Doubts())
+		t.Errorf("\n%s%s", r, r.Undecided())
 	}
 	h.Rounds[0].Stalled, h.Rounds[0].Waited = 0, 0.5
 	if r := All(h); !r.OK() || r[4].Ambiguous != 1 {
-		t.Errorf("\n%s%s", r, r.Doubts())
+		t.Errorf("\n%s%s", r, r.Undecided())
 	}
 	h.Rounds[0].Stalled, h.Rounds[0].Waited = 49*time.Millisecond, 0.49
 	if All(h).OK() {

@@ -4,14 +4,14 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// excuses knows which late records are nobody's fault.
-type excuses struct {
+// exemptions holds the intervals in which fencing is not guaranteed.
+type exemptions struct {
 	unfenced map[string][]history.Interval
 	freezes  map[string][]history.Interval
 }
 
-func excusesOf(h *history.History) excuses {
-	x := excuses{make(map[string][]history.Interval), make(map[string][]history.Interval)}
+func exemptionsOf(h *history.History) exemptions {
+	x := exemptions{make(map[string][]history.Interval), make(map[string][]history.Interval)}
 	slack := h.Timing.Fence() + h.Timing.TimerDelay()
 	for _, n := range h.Nodes {
 		for _, v := range history.Unfenced(h.Actions, n) {
@@ -26,7 +26,7 @@ func excusesOf(h *history.History) excuses {
 }
 
 // late are the records of l after at, without those that are excused; excused counts these.
-func (x excuses) late(l history.Life, at history.Instant) (late []history.Instant, excused int) {
+func (x exemptions) late(l history.Life, at history.Instant) (late []history.Instant, excused int) {
 	for _, t := range l.Ticks {
 		if t <= at {
 			continue

@@ -7,20 +7,20 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Faults checks every round, and everything that was done to a process: that the rounds were what they claim: each hit something, none broke off, the loss of a node was told
-// once, no connection went around the proxies, no process fell over by itself.
+// Faults validates the test itself: every fault had an effect, no round was aborted, each lost node
+// was reported once, no connection bypassed the proxies and no node exited unexpectedly.
 func Faults(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "F", About: "faults hit, losses told, no way around, no process fell over"}
+	v := &Verdict{Invariant: "F", About: "faults take effect and no node exits unexpectedly"}
 	for _, r := range h.Rounds {
 		v.Checked++
 		v.look(r.Inject, history.Key{})
 		name := fmt.Sprintf("%s, seed %d", r.Fault, r.Seed)
 		if r.Trouble != "" {
-			v.violated("%s: broke off: %s", name, r.Trouble)
+			v.violated("%s: aborted: %s", name, r.Trouble)
 			continue
 		}
 		if len(r.Affected) == 0 && !r.Calm {
-			v.violated("%s: no child ran on %v, the fault hit nothing", name, r.Victims)
+			v.violated("%s: no child ran on %v, so the fault hit nothing", name, r.Victims)
 		}
 		if len(h.Streams) == 0 {
 			continue
@@ -34,15 +34,15 @@ func Faults(h *history.History) *Verdict {
 			}
 			switch {
 			case told == 0:
-				v.violated("%s: the loss of %s was not told", name, n)
+				v.violated("%s: the loss of %s was not reported", name, n)
 			case told > 1:
-				v.ambiguous("%s: the loss of %s was told %d times", name, n, told)
+				v.ambiguous("%s: the loss of %s was reported %d times", name, n, told)
 			}
 		}
 	}
 	v.look(0, history.Key{})
 	for _, a := range h.Around {
-		v.violated("a way around the links: %s", a)
+		v.violated("a connection bypassed the proxies: %s", a)
 	}
 	for _, t := range h.Trouble {
 		v.violated("in a node's log: %s", t)
@@ -51,11 +51,11 @@ func Faults(h *history.History) *Verdict {
 		v.Checked++
 		if v.look(a.At, history.Key{}); a.What == history.Exited {
 			if paused(h, a) {
-				v.ambiguous("%s ended by itself after a pause (%s); its service manager starts it again", a.Node, a.Detail)
+				v.ambiguous("%s exited unexpectedly after a pause (%s); a service manager would restart it", a.Node, a.Detail)
 			} else if r, ok := roundOf(h, a.At); ok && busy(h, r) {
-				v.ambiguous("%s ended by itself (%s) on a busy machine %s", a.Node, a.Detail, load(r))
+				v.ambiguous("%s exited unexpectedly (%s) on a busy machine %s", a.Node, a.Detail, load(r))
 			} else {
-				v.violated("%s ended by itself: %s", a.Node, a.Detail)
+				v.violated("%s exited unexpectedly: %s", a.Node, a.Detail)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func Calm(h *history.History) *Verdict {
 					continue
 				}
 				v.Checked++
-				if l.Last() < r.Quiet.To.Add(-pulse) {
+				if l.Last() < r.Quiet.To.Add(-maxTickGap) {
 					v.ambiguous("%s, seed %d: %s ended %v after the fault", r.Fault, r.Seed, l, l.Last().Sub(r.Inject))
 				}
 			}

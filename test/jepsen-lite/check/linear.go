@@ -21,10 +21,10 @@ const (
 	linearBound = 30 * time.Second
 )
 
-// Linear checks I7: there is one order of all calls on a child, each at some instant between its question and its answer,
-// in which every answer is right; and no client sees the log go back. An unknown outcome may take effect at any later time.
+// Linear checks I7: the calls on each child are linearizable, and no client sees the log index
+// decrease. A call with an unknown outcome may take effect at any later time.
 func Linear(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I7", About: "the API is linearizable, and indexes never fall for a client", Optional: len(h.Calls) == 0}
+	v := &Verdict{Invariant: "I7", About: "the API is linearizable and reads are monotonic", Optional: len(h.Calls) == 0}
 	if v.Optional {
 		return v
 	}
@@ -44,13 +44,13 @@ func Linear(h *history.History) *Verdict {
 		newest[c.Client] = max(newest[c.Client], c.Index)
 	}
 	if len(newest) < minClients || len(byKey) > maxKeys || 100*good < minOK*len(h.Calls) {
-		v.violated("%d clients on %d children, %d of %d calls were acknowledged: it shows too little", len(newest), len(byKey), good, len(h.Calls))
+		v.violated("%d clients on %d children, %d of %d calls were acknowledged: too little evidence", len(newest), len(byKey), good, len(h.Calls))
 	}
 	for key, calls := range byKey {
 		v.Checked += len(calls)
 		switch porcupine.CheckOperationsTimeout(register, parts(calls), linearBound) {
 		case porcupine.Illegal:
-			v.violated("no order explains the calls on %s, up to:\n%s", key, firstWrong(calls))
+			v.violated("the calls on %s are not linearizable, up to:\n%s", key, firstWrong(calls))
 		case porcupine.Unknown:
 			v.violated("the calls on %s were not checked within %v", key, linearBound)
 		}

@@ -11,8 +11,8 @@ import (
 // Lives checks I3a: lives of different incarnations of a child do not overlap, an incarnation starts once, and later
 // incarnations are larger. A detached grandchild is part of the life of its command.
 func Lives(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I3a", About: "lives of a child do not overlap, incarnations grow"}
-	excuse := excusesOf(h)
+	v := &Verdict{Invariant: "I3a", About: "no child runs twice; incarnations increase"}
+	excuse := exemptionsOf(h)
 	type incarnation struct {
 		number uint64
 		start  history.Instant
@@ -46,7 +46,7 @@ func Lives(h *history.History) *Verdict {
 				for _, l := range old.lives {
 					late, excused := excuse.late(l, young.start)
 					if excused > 0 {
-						v.ambiguous("%s has %d records after the start of incarnation %d, from a time when nobody could stop it", l, excused, young.number)
+						v.ambiguous("%s has %d records after the start of incarnation %d, while its guardian or the process itself was paused", l, excused, young.number)
 					}
 					if len(late) > 0 {
 						v.violated("%s has %d records after the start of incarnation %d on %s, the last %v later", l, len(late), young.number,
@@ -66,7 +66,7 @@ func hold(v *Verdict, h *history.History) {
 		over := r.At.Add(history.Timing{TTL: time.Minute}.Wait())
 		for _, l := range h.Lives {
 			if v.look(l.Start, l.Key); l.Start > r.At && l.Start < over {
-				v.violated("%s started %v after the recovery, while a lease of the former cluster might have lasted", l, l.Start.Sub(r.At))
+				v.violated("%s started %v after the recovery, while a lease of the previous cluster could still be valid", l, l.Start.Sub(r.At))
 			}
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// MaxExamples bounds how many violations of one invariant are told.
+// MaxExamples limits the violations listed for one invariant.
 const MaxExamples = 10
 
-// Verdict is what one checker says.
+// Verdict is the result of one checker.
 type Verdict struct {
 	Invariant string    `json:"invariant"`
 	About     string    `json:"about"`
 	Checked   int       `json:"checked"`
-	Ambiguous int       `json:"ambiguous"`
+	Ambiguous int       `json:"undecided"`
 	Violated  int       `json:"violated"`
 	Optional  bool      `json:"optional,omitempty"` // nothing to check is no failure: the history has none of it
 	Examples  []Finding `json:"examples,omitempty"`
@@ -26,7 +26,7 @@ type Verdict struct {
 	here Finding // where the checker looks now
 }
 
-// Finding is something that was wrong.
+// Finding is one violation.
 type Finding struct {
 	Text string          `json:"text"`
 	At   history.Instant `json:"at,omitempty"` // 0: of no moment
@@ -58,7 +58,7 @@ func (v *Verdict) ambiguous(format string, args ...any) {
 	}
 }
 
-// Report is what all checkers say of one history.
+// Report holds the verdicts for one history.
 type Report []*Verdict
 
 // All runs every checker.
@@ -71,7 +71,7 @@ func All(h *history.History) Report {
 // OK reports whether every invariant held and was tested.
 func (r Report) OK() bool { return !slices.ContainsFunc(r, func(v *Verdict) bool { return !v.OK() }) }
 
-// Only is the verdicts on some invariants; without names, on all.
+// Only returns the verdicts of the named invariants, or all verdicts if none is named.
 func (r Report) Only(invariants ...string) Report {
 	if len(invariants) == 0 {
 		return r
@@ -96,10 +96,10 @@ func (r Report) Add(other Report) Report {
 	return r
 }
 
-// String is a table, and below it what was wrong.
+// String formats a table of counts, followed by the violations.
 func (r Report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-5s %-62s %8s %9s %8s\n", "", "", "checked", "ambiguous", "violated")
+	fmt.Fprintf(&b, "%-5s %-62s %8s %9s %8s\n", "", "", "checked", "undecided", "violated")
 	for _, v := range r {
 		verdict := ""
 		switch {
@@ -125,15 +125,15 @@ func (r Report) String() string {
 	return b.String()
 }
 
-// Doubts lists what was ambiguous.
-func (r Report) Doubts() string {
+// Undecided lists what was ambiguous.
+func (r Report) Undecided() string {
 	var b strings.Builder
 	for _, v := range r {
 		for i, n := range v.Notes {
 			if i == MaxExamples {
 				break
 			}
-			fmt.Fprintf(&b, "%s ambiguous: %s\n", v.Invariant, n)
+			fmt.Fprintf(&b, "%s undecided: %s\n", v.Invariant, n)
 		}
 	}
 	return b.String()

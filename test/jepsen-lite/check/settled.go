@@ -8,11 +8,11 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Settled checks I4: from T after the last repair on the set that runs is the set that is wanted, nothing starts any more,
-// the cluster's own list says the same, and every node serves. Where a quorum was left it also ran without the victims in
-// time.
+// Settled checks I4: within the recovery bound, exactly the expected children run, the API agrees,
+// every node is ready and nothing else starts. If a quorum remained, failover must also have
+// finished in time.
 func Settled(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I4", About: "what runs is what is wanted, in time, and nothing starts any more"}
+	v := &Verdict{Invariant: "I4", About: "the cluster converges in time and stays stable"}
 	lives := byChild(h.Lives)
 	for _, r := range h.Rounds {
 		if r.Trouble != "" {
@@ -21,25 +21,25 @@ func Settled(h *history.History) *Verdict {
 		name := fmt.Sprintf("%s, seed %d", r.Fault, r.Seed)
 		v.look(r.Inject, history.Key{})
 		if bound := h.Timing.Takeover() + r.Worked; r.Takeover && (r.Taken == 0 || r.Taken.Sub(r.Inject) > bound) {
-			late(v, h, r, "%s: the wanted set did not run without %v in %v", name, r.Victims, bound)
+			late(v, h, r, "%s: the expected children did not run without %v in %v", name, r.Victims, bound)
 		}
-		hurry(v, h, r, name)
+		checkFailoverTime(v, h, r, name)
 		v.look(r.Heal, history.Key{})
 		if r.Converged == 0 {
-			v.violated("%s: the wanted set never ran after the repair", name)
+			v.violated("%s: the expected children never ran after the repair", name)
 			continue
 		}
 		if bound := h.Timing.Recovery() + r.Held; r.Converged.Sub(r.Heal) > bound {
-			late(v, h, r, "%s: the wanted set did not run in %v after the repair, but after %v", name, bound, r.Converged.Sub(r.Heal))
+			late(v, h, r, "%s: the expected children did not run in %v after the repair, but after %v", name, bound, r.Converged.Sub(r.Heal))
 		}
 		for _, n := range r.Down {
-			upset(v, h, r, "%s: %s does not serve", name, n)
+			unstable(v, h, r, "%s: %s is not ready", name, n)
 		}
 		for _, key := range r.Wanted {
 			v.Checked++
 			v.look(r.Quiet.From, key)
 			if why := ended(lives[key], r.Quiet); why != "" {
-				upset(v, h, r, "%s: %s does not run: %s", name, key, why)
+				unstable(v, h, r, "%s: %s does not run: %s", name, key, why)
 			}
 		}
 		for _, key := range sortedKeys(lives) {
@@ -47,26 +47,26 @@ func Settled(h *history.History) *Verdict {
 			v.look(r.Quiet.From, key)
 			for _, l := range lives[key] {
 				if l.Start > r.Quiet.From && l.Start <= r.Quiet.To {
-					upset(v, h, r, "%s: %s started in the quiet time", name, l)
+					unstable(v, h, r, "%s: %s started in the stability check", name, l)
 				}
 				if l.Role == history.Main && l.Last() >= r.Quiet.From && l.Start <= r.Quiet.To {
 					running++
 				}
 			}
 			if wanted := slices.Contains(r.Wanted, key); running > 0 && !wanted {
-				v.violated("%s: %s runs, nobody wants it", name, key)
+				v.violated("%s: %s is running unexpectedly", name, key)
 			} else if running > 1 {
 				v.violated("%s: %s runs %d times", name, key, running)
 			}
 		}
 		v.look(r.Quiet.To, history.Key{})
-		dumped(v, h, name, r, lives)
+		checkChildList(v, h, name, r, lives)
 		undisturbed(v, h, r, name)
 	}
 	return v
 }
 
-// undisturbed checks that nobody noticed a change that hurts nobody: what ran when it began runs on, but for what a client ended.
+// undisturbed checks that a harmless fault stopped no child.
 func undisturbed(v *Verdict, h *history.History, r history.Round, name string) {
 	if !r.Calm {
 		return
@@ -76,15 +76,15 @@ func undisturbed(v *Verdict, h *history.History, r history.Round, name string) {
 			continue
 		}
 		v.Checked++
-		if v.look(l.Last(), l.Key); l.Last() < r.Quiet.To.Add(-pulse) {
-			upset(v, h, r, "%s: %s ended %v after the change began, which was to disturb nobody", name, l, l.Last().Sub(r.Inject))
+		if v.look(l.Last(), l.Key); l.Last() < r.Quiet.To.Add(-maxTickGap) {
+			unstable(v, h, r, "%s: %s exited %v after a fault that should be harmless", name, l, l.Last().Sub(r.Inject))
 		}
 	}
 }
 
-// hurry checks how a killed node's children were taken over: with fast_failover by the proof that a refused connection is,
+// checkFailoverTime checks how a killed node's children were taken over: with fast_failover by the proof that a refused connection is,
 // sooner than a lease could end; without it by nothing but the end of its lease.
-func hurry(v *Verdict, h *history.History, r history.Round, name string) {
+func checkFailoverTime(v *Verdict, h *history.History, r history.Round, name string) {
 	killed := slices.ContainsFunc(h.Actions, func(a history.Action) bool {
 		return a.What == history.Killed && slices.Contains(r.Victims, a.Node) && a.At >= r.Inject && (r.Heal == 0 || a.At <= r.Heal)
 	})
@@ -94,9 +94,9 @@ func hurry(v *Verdict, h *history.History, r history.Round, name string) {
 	soonest := h.Timing.TTL - 2*h.Timing.H // of a lease whose last renewal was under way
 	switch took := r.Taken.Sub(r.Inject); {
 	case r.FastFailover != "off" && took > h.Timing.TTL:
-		late(v, h, r, "%s: a refused connection is a proof of death, the takeover took %v all the same", name, took)
+		late(v, h, r, "%s: failover took %v despite fast_failover", name, took)
 	case r.FastFailover == "off" && took < soonest:
-		late(v, h, r, "%s: the others took over after %v, before a lease could end", name, took)
+		late(v, h, r, "%s: failover happened after %v, before a lease could expire", name, took)
 	}
 }
 
@@ -109,14 +109,14 @@ func late(v *Verdict, h *history.History, r history.Round, format string, args .
 	}
 }
 
-// overrun is the share of such time from which on leases lapse too: disks and leaders get no turn in time.
+// overrun is the CPU pressure at which leases expire without any fault.
 const overrun = 0.9
 
-// upset is something that did not stay as it was. A machine that stood still for T_stall = TTL/3 ends leases by itself, and so does one
-// on which somebody always waits.
-func upset(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
+// unstable records an unexpected start or stop. It is undecided if the machine was overloaded
+// enough to expire leases.
+func unstable(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
 	if r.Stalled >= h.Timing.TTL/3 || r.Waited >= overrun {
-		v.ambiguous("%s, on a machine that gave no turn in time %s", fmt.Sprintf(format, args...), load(r))
+		v.ambiguous("%s, on an overloaded machine %s", fmt.Sprintf(format, args...), load(r))
 	} else {
 		v.violated(format, args...)
 	}
@@ -133,11 +133,11 @@ func busy(h *history.History, r history.Round) bool {
 }
 
 func load(r history.Round) string {
-	return fmt.Sprintf("(stood still for %v, some process waited %.0f %% of the time)", r.Stalled.Round(time.Millisecond), 100*r.Waited)
+	return fmt.Sprintf("(longest stall %v, CPU pressure %.0f %%)", r.Stalled.Round(time.Millisecond), 100*r.Waited)
 }
 
-// dumped compares the cluster's own list with the records of the children.
-func dumped(v *Verdict, h *history.History, name string, r history.Round, lives map[history.Key][]history.Life) {
+// checkChildList compares the cluster's own list with the records of the children.
+func checkChildList(v *Verdict, h *history.History, name string, r history.Round, lives map[history.Key][]history.Life) {
 	seen := make(map[history.Key]bool)
 	for _, c := range r.Dump {
 		if c.Status != "running" {
@@ -149,14 +149,14 @@ func dumped(v *Verdict, h *history.History, name string, r history.Round, lives 
 		seen[c.Key] = true
 		i := slices.IndexFunc(lives[c.Key], func(l history.Life) bool { return l.Incarnation == c.Incarnation && l.Last() >= r.Quiet.From })
 		if i < 0 {
-			v.violated("%s: the cluster says that %s runs on %s as incarnation %d, its records do not", name, c.Key, c.Node, c.Incarnation)
+			v.violated("%s: the cluster says that %s runs on %s as incarnation %d, but its journal disagrees", name, c.Key, c.Node, c.Incarnation)
 		} else if n := lives[c.Key][i].Node; n != c.Node {
-			v.violated("%s: the cluster says that %s runs on %s, it runs on %s", name, c.Key, c.Node, n)
+			v.violated("%s: the cluster says that %s runs on %s, but it runs on %s", name, c.Key, c.Node, n)
 		}
 	}
 	for _, key := range r.Wanted {
 		if !seen[key] {
-			upset(v, h, r, "%s: the cluster does not list %s as running", name, key)
+			unstable(v, h, r, "%s: the cluster does not list %s as running", name, key)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // Starts checks I1: a child whose start was acknowledged ran, and unless its termination was asked for it still does when
 // all is quiet. A start that was refused kept nothing.
 func Starts(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I1", About: "an acknowledged start is never lost, and it ran"}
+	v := &Verdict{Invariant: "I1", About: "acknowledged starts run and are not lost"}
 	lives := byChild(h.Lives)
 	ends := make(map[history.Key]history.Instant) // first attempt of a termination
 	for _, op := range h.Ops {
@@ -40,15 +40,15 @@ func Starts(h *history.History) *Verdict {
 		case history.Refused:
 			v.Checked++
 			if quiet.To != 0 && quiet.From > op.Returned && running == "" {
-				v.violated("the start of %s was refused (%s), and yet it runs", op.Key, op.Detail)
+				v.violated("the start of %s was refused (%s), but it is running", op.Key, op.Detail)
 			}
 		case history.OK:
 			v.Checked++
 			switch end := ends[op.Key]; {
 			case len(lives[op.Key]) == 0:
-				v.violated("the start of %s was acknowledged, it never ran", op.Key)
+				v.violated("the start of %s was acknowledged, but it never ran", op.Key)
 			case end == 0 && quiet.To != 0 && quiet.From > op.Returned && running != "":
-				v.violated("the start of %s was acknowledged, nobody terminated it, and it is lost: %s", op.Key, running)
+				v.violated("the start of %s was acknowledged and never undone, but the child is lost: %s", op.Key, running)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func missing(v *Verdict, h *history.History, op history.Op) {
 			continue
 		}
 		if op.Index > r.Index {
-			v.ambiguous("the %s of %s went with the lost majority: the disk of %s ends at entry %d", op.Kind, op.Key, r.Node, r.Index)
+			v.ambiguous("the %s of %s was lost with the majority: the disk of %s ends at entry %d", op.Kind, op.Key, r.Node, r.Index)
 		} else {
 			v.violated("the %s of %s was acknowledged, entry %d had it, and it is missing after a recovery from a disk that ends at entry %d", op.Kind, op.Key, op.Index, r.Index)
 		}
@@ -90,8 +90,8 @@ func unheard(h *history.History, l history.Life) bool {
 
 // Terminations checks I2: a child has no record later than the acknowledgement of its termination.
 func Terminations(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I2", About: "nothing of a child after its acknowledged termination", Optional: len(h.Recoveries) > 0} // a recovery alone leaves hardly a termination that was answered
-	lives, excuse := byChild(h.Lives), excusesOf(h)
+	v := &Verdict{Invariant: "I2", About: "no activity after an acknowledged termination", Optional: len(h.Recoveries) > 0} // a recovery alone leaves hardly a termination that was answered
+	lives, excuse := byChild(h.Lives), exemptionsOf(h)
 	for _, op := range h.Ops {
 		if op.Kind != history.OpTerminate {
 			continue
@@ -110,7 +110,7 @@ func Terminations(h *history.History) *Verdict {
 		for _, l := range lives[op.Key] {
 			late, excused := excuse.late(l, op.Returned)
 			if excused > 0 {
-				v.ambiguous("%s has %d records after its termination, from a time when nobody could stop it", l, excused)
+				v.ambiguous("%s has %d records after its termination, while its guardian or the process itself was paused", l, excused)
 			}
 			if len(late) > 0 {
 				v.violated("%s has %d records after its termination was acknowledged, the last %v later", l, len(late),
@@ -131,22 +131,22 @@ func byChild(lives []history.Life) map[history.Key][]history.Life {
 	return out
 }
 
-// pulse is how long the journal of a running child may be silent on a busy machine; its ticks are 10 ms apart.
-const pulse = 250 * time.Millisecond
+// maxTickGap is how long the journal of a running child may be silent on a busy machine; its ticks are 10 ms apart.
+const maxTickGap = 250 * time.Millisecond
 
 // ended says why no command of the child ran all through quiet; empty: one did.
 func ended(lives []history.Life, quiet history.Interval) string {
 	if quiet.To == 0 {
-		return "there was no quiet time to see it in"
+		return "no stability check ran"
 	}
-	why := "it has no records in the quiet time"
+	why := "it has no records in the stability check"
 	for _, l := range lives {
 		switch {
 		case l.Role != history.Main || l.Last() < quiet.From || l.Start > quiet.To:
 		case l.Start > quiet.From:
-			why = l.String() + " started in the quiet time"
-		case l.Last() < quiet.To.Add(-pulse):
-			why = l.String() + " ended in the quiet time"
+			why = l.String() + " started in the stability check"
+		case l.Last() < quiet.To.Add(-maxTickGap):
+			why = l.String() + " ended in the stability check"
 		default:
 			return ""
 		}

@@ -9,7 +9,7 @@ import (
 // Streams checks I8: every consumer saw the events gapless and rising, to the last one that a round knew of, and all saw
 // the same.
 func Streams(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I8", About: "events gapless, rising, equal for both consumers"}
+	v := &Verdict{Invariant: "I8", About: "consumers see the same ordered events without gaps"}
 	if len(h.Streams) < 2 {
 		v.violated("%d consumers, two are needed", len(h.Streams))
 		return v

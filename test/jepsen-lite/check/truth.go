@@ -10,16 +10,16 @@ import (
 // moment is how much the two clocks may differ by rounding and by the order of two system calls.
 const moment = 2 * time.Millisecond
 
-// Truth checks that the events tell what happened: each child's events are a life a stop a life …; a run that is told was
-// run, on that node as that incarnation; a stop is told no earlier than the child's last record; a move goes from where it
-// was to where it is; a lost node's children are all told, then stopped; and no life that lasted goes untold.
+// Truth checks events against the journals: starts and stops alternate and match real processes, no
+// record follows a stop event, migrations name the right nodes, a node failure lists all of its
+// children, and every lasting process has an event.
 func Truth(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I8t", About: "events tell what the children's records tell"}
+	v := &Verdict{Invariant: "I8t", About: "events match the children's journals"}
 	if len(h.Streams) == 0 {
 		v.violated("no consumer")
 		return v
 	}
-	t := truth{Verdict: v, h: h, lives: byChild(h.Lives), excuse: excusesOf(h), children: make(map[history.Key]*told)}
+	t := truth{Verdict: v, h: h, lives: byChild(h.Lives), excuse: exemptionsOf(h), children: make(map[history.Key]*told)}
 	for _, e := range h.Streams[0].Events {
 		at, _ := t.mono(e.Time)
 		t.look(at, e.Key())
@@ -33,7 +33,7 @@ type truth struct {
 	*Verdict
 	h        *history.History
 	lives    map[history.Key][]history.Life
-	excuse   excuses
+	excuse   exemptions
 	children map[history.Key]*told
 }
 
@@ -91,7 +91,7 @@ func (t *truth) event(e history.Event) {
 // runs judges a told run against the child's records.
 func (t *truth) runs(e history.Event, c *told) {
 	if c.running {
-		t.violated("event %d: %s runs on %s, incarnation %d on %s has not been told to have stopped", e.ID, e.Key(), e.Node, c.incarnation, c.node)
+		t.violated("event %d: %s runs on %s, incarnation %d on %s has no stop event", e.ID, e.Key(), e.Node, c.incarnation, c.node)
 	}
 	if e.Incarnation <= c.incarnation {
 		t.violated("event %d: %s runs as incarnation %d after %d", e.ID, e.Key(), e.Incarnation, c.incarnation)
@@ -105,7 +105,7 @@ func (t *truth) runs(e history.Event, c *told) {
 	i := slices.IndexFunc(t.lives[e.Key()], func(l history.Life) bool { return l.Incarnation == e.Incarnation })
 	switch {
 	case i < 0 && t.hurt(e):
-		t.ambiguous("event %d: %s ran as incarnation %d on %s, it has no record of it; its node was hurt just then", e.ID, e.Key(), e.Incarnation, e.Node)
+		t.ambiguous("event %d: %s ran as incarnation %d on %s, but has no record of it; a fault hit its node at that time", e.ID, e.Key(), e.Incarnation, e.Node)
 	case i < 0:
 		c.unseen = e // unless it is stopped at once
 	case t.lives[e.Key()][i].Node != e.Node:
@@ -121,9 +121,9 @@ func (t *truth) unseen(c *told, brief bool) {
 	switch {
 	case e.ID == 0:
 	case brief:
-		t.ambiguous("event %d: %s ran as incarnation %d on %s, and was stopped before it had a record of it", e.ID, e.Key(), e.Incarnation, e.Node)
+		t.ambiguous("event %d: %s ran as incarnation %d on %s, and was stopped before it wrote to its journal", e.ID, e.Key(), e.Incarnation, e.Node)
 	default:
-		t.violated("event %d: %s ran as incarnation %d on %s, it has no record of it", e.ID, e.Key(), e.Incarnation, e.Node)
+		t.violated("event %d: %s ran as incarnation %d on %s, but has no record of it", e.ID, e.Key(), e.Incarnation, e.Node)
 	}
 }
 
@@ -132,7 +132,7 @@ func (t *truth) unseen(c *told, brief bool) {
 func (t *truth) askedToEnd(k history.Key, since time.Time) bool {
 	at, ok := t.mono(since)
 	return ok && slices.ContainsFunc(t.h.Ops, func(o history.Op) bool {
-		return o.Key == k && o.Kind != history.OpStart && o.Invoked <= at.Add(pulse) && (o.Returned == 0 || o.Returned >= at)
+		return o.Key == k && o.Kind != history.OpStart && o.Invoked <= at.Add(maxTickGap) && (o.Returned == 0 || o.Returned >= at)
 	})
 }
 
@@ -153,17 +153,17 @@ func (t *truth) hurt(e history.Event) bool {
 // stopped judges a told stop against the child's records.
 func (t *truth) stopped(e history.Event, c *told) {
 	if c.running && e.Node != "" && e.Node != c.node {
-		t.violated("event %d: %s stopped on %s, it ran on %s", e.ID, e.Key(), e.Node, c.node)
+		t.violated("event %d: %s stopped on %s, but it ran on %s", e.ID, e.Key(), e.Node, c.node)
 	}
 	if !c.running {
 		return // an incarnation that ended before it was told to run
 	}
 	c.running = false
 	asked := e.Reason != "error" && e.Reason != "normal"
-	t.unseen(c, asked && (e.Time.Sub(c.unseen.Time) <= pulse || t.askedToEnd(e.Key(), c.unseen.Time)))
+	t.unseen(c, asked && (e.Time.Sub(c.unseen.Time) <= maxTickGap || t.askedToEnd(e.Key(), c.unseen.Time)))
 	at, ok := t.mono(e.Time)
 	if !ok {
-		t.ambiguous("event %d: the wall clock was set meanwhile", e.ID)
+		t.ambiguous("event %d: the wall clock changed during the run", e.ID)
 		return
 	}
 	for _, l := range t.lives[e.Key()] {
@@ -172,10 +172,10 @@ func (t *truth) stopped(e history.Event, c *told) {
 		}
 		late, excused := t.excuse.late(l, at.Add(moment))
 		if excused > 0 {
-			t.ambiguous("event %d: %s has %d records after it was told to have stopped, from a time when nobody could stop it", e.ID, l, excused)
+			t.ambiguous("event %d: %s has %d records after its stop event, while its guardian or the process itself was paused", e.ID, l, excused)
 		}
 		if len(late) > 0 {
-			t.violated("event %d: %s has %d records after it was told to have stopped, the last %v later", e.ID, l, len(late),
+			t.violated("event %d: %s has %d records after its stop event, the last %v later", e.ID, l, len(late),
 				brief(late[len(late)-1].Sub(at)))
 		}
 	}
@@ -208,16 +208,16 @@ func (t *truth) untold() {
 			}
 			t.look(l.Start, k)
 			if forgotten(t.h, l) || unheard(t.h, l) {
-				t.ambiguous("%s ran, and the disk that a recovery went on with does not tell of it", l)
+				t.ambiguous("%s ran, but its events were lost in the recovery", l)
 				continue
 			}
 			lasted := l.Last().Sub(l.Start)
 			late := t.h.Heard != 0 && l.Start >= t.h.Heard.Add(-t.h.Timing.Stopped())
 			if lasted > t.h.Timing.Stopped() && !late && !holds(t.excuse.unfenced[l.Node], l.Last()) {
 				r, _ := roundOf(t.h, l.Last())
-				upset(t.Verdict, t.h, r, "%s ran for %v, and no event tells of it", l, lasted)
+				unstable(t.Verdict, t.h, r, "%s ran for %v, and no event reports it", l, lasted)
 			} else {
-				t.ambiguous("%s ran for %v untold", l, lasted)
+				t.ambiguous("%s ran for only %v without an event; its node may have failed before reporting it", l, lasted)
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func (t *truth) untold() {
 		if c := t.children[k]; c.from != "" {
 			t.violated("%s went from %s to %s without child_migrated", k, c.from, c.node)
 		} else if c.lost != "" {
-			t.violated("%s was lost with %s, and no event tells that it stopped", k, c.lost)
+			t.violated("%s was lost with %s, but has no stop event", k, c.lost)
 		}
 	}
 }

@@ -13,7 +13,7 @@ const edge = 100 * time.Millisecond
 // Windows checks I5 on the crashes that the events report: never more restarts than allowed in any window, the next crash
 // stops the supervisor, and no earlier one does. Only supervisors with a Limit are checked; their children are permanent.
 func Windows(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I5", About: "restart intensity: never more, stops at the next, not earlier", Optional: len(h.Limits) == 0}
+	v := &Verdict{Invariant: "I5", About: "restart intensity is enforced exactly", Optional: len(h.Limits) == 0}
 	if len(h.Streams) == 0 {
 		return v
 	}

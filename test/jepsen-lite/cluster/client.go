@@ -44,7 +44,7 @@ func (c *Cluster) Client(names ...string) *Client {
 // Close drops the idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Problem is the cluster's no: application/problem+json.
+// Problem is an API error in application/problem+json.
 type Problem struct {
 	Status int    `json:"status"`
 	Title  string `json:"title"`

@@ -159,7 +159,7 @@ func (c *Cluster) Left() (left []string, err error) {
 			return true
 		}
 		for _, p := range open {
-			left = append(left, fmt.Sprintf("someone listens on port %d", p))
+			left = append(left, fmt.Sprintf("a process still listens on port %d", p))
 		}
 		for _, n := range c.nodes {
 			var entries []os.DirEntry

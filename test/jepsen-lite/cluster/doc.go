@@ -1,10 +1,8 @@
-// Package cluster drives a cluster of real supnode processes on loopback: it builds the binary, writes the config files that
-// a user would write, starts, kills, pauses and ends processes, waits until they are ready, asks them over HTTP, and looks
-// at the end that nothing is left.
+// Package cluster runs real supnode processes on loopback. It builds the binary, writes config
+// files, starts and signals nodes, queries them over HTTP and checks for leftovers.
 //
-// Invariant: it knows the product as a user does, by files, HTTP and signals, and by what /proc shows of it. It writes down
-// every thing that it does to a process, and every end of a process that nobody ordered. A cluster's processes do not
-// outlive the harness: the kernel kills each with the thread that started it.
+// It uses only what a user has: files, HTTP, signals and /proc. It records every action and every
+// unexpected exit. The kernel kills the nodes if the harness exits.
 //
 //	c, err := cluster.New(cluster.Config{Binary: bin, Dir: dir, Nodes: 3, Timing: t, FastFailover: "off"})
 //	defer c.Close()

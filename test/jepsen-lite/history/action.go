@@ -2,21 +2,21 @@ package history
 
 import "slices"
 
-// The things that are done to a node's processes and links, and those that it does unasked.
+// Actions on a node's processes and links, and unexpected exits.
 const (
 	Started         = "start"          // supnode was started
-	Killed          = "kill"           // kill -9 of supnode
-	Paused          = "stop"           // SIGSTOP of supnode
+	Killed          = "kill"           // kill supnode
+	Paused          = "stop"           // pause supnode
 	Resumed         = "cont"           // SIGCONT of supnode
 	Termed          = "term"           // SIGTERM of supnode
 	GuardianKilled  = "kill guardian"  //
 	GuardianPaused  = "stop guardian"  //
 	GuardianResumed = "cont guardian"  //
-	Frozen          = "stop commands"  // SIGSTOP of every command on the node
+	Frozen          = "stop commands"  // pause every command on the node
 	Thawed          = "cont commands"  //
 	Cut             = "cut"            // links of the node
 	Joined          = "join"           // links of the node
-	Exited          = "exit"           // supnode ended by itself; Detail says how
+	Exited          = "exit"           // supnode exited unexpectedly; Detail says how
 	Reaped          = "exit (ordered)" // supnode ended after a kill or a TERM
 	Emptied         = "lose disk"      // its data_dir was removed
 	Joins           = "add server"     // by an operator, as those below
@@ -50,8 +50,8 @@ func spans(actions []Action, node string, open, shut []string) []Interval {
 	return out
 }
 
-// Unfenced are the spans in which nothing on the node could keep its lease's promise: its guardian was paused while its
-// supnode was dead or paused (protocol.md, What is not promised).
+// Unfenced returns the intervals in which the node could not fence, because its guardian was paused
+// while supnode was dead or paused.
 func Unfenced(actions []Action, node string) []Interval {
 	guardian := spans(actions, node, []string{GuardianPaused}, []string{GuardianResumed, GuardianKilled})
 	main := spans(actions, node, []string{Paused, Killed}, []string{Resumed, Started})
@@ -71,7 +71,7 @@ func Freezes(actions []Action, node string) []Interval {
 	return spans(actions, node, []string{Frozen}, []string{Thawed})
 }
 
-// Away are the spans in which the node did not run, stood still or was cut off, though it belonged to the cluster.
+// Away returns the intervals in which a member was down, paused or partitioned.
 func Away(actions []Action, node string) []Interval {
 	return slices.DeleteFunc(spans(actions, node, []string{Killed, Paused, Termed, Cut, Exited}, []string{Started, Resumed, Joined}), func(v Interval) bool {
 		left := false
@@ -84,7 +84,7 @@ func Away(actions []Action, node string) []Interval {
 	})
 }
 
-// Hurt are the spans in which the node was not left alone.
+// Hurt returns the intervals in which any fault affected the node.
 func Hurt(actions []Action, node string) []Interval {
 	out := spans(actions, node, []string{Killed, Paused, Termed, GuardianPaused, Cut, Exited}, []string{Started, Resumed, GuardianResumed, Joined})
 	for _, a := range actions {

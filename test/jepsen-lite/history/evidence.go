@@ -36,12 +36,12 @@ type Round struct {
 	Calm         bool          `json:"calm"`          // nobody was hurt: every child must have run on
 	Held         time.Duration `json:"held"`          // how long nothing may start after the repair
 	Worked       time.Duration `json:"worked"`        // how long the cluster worked until the last victim left; the takeover has that time besides
-	Takeover     bool          `json:"takeover"`      // a quorum was left: the wanted set must have run without the victims
+	Takeover     bool          `json:"takeover"`      // a quorum was left: the expected children must have run without the victims
 	Affected     []Key         `json:"affected"`      // children that ran on the victims
 	Inject       Instant       `json:"inject"`        //
-	Taken        Instant       `json:"taken"`         // the wanted set ran without the victims; 0 = was not waited for
+	Taken        Instant       `json:"taken"`         // the expected children ran without the victims; 0 = was not waited for
 	Heal         Instant       `json:"heal"`          // the last repair was done
-	Converged    Instant       `json:"converged"`     // the wanted set ran; 0 = never
+	Converged    Instant       `json:"converged"`     // the expected children ran; 0 = never
 	Quiet        Interval      `json:"quiet"`         // then it was watched that nothing starts
 	Wanted       []Key         `json:"wanted"`        // the set that must run in Quiet
 	Dump         []Running     `json:"dump"`          // the cluster's own word at the end of Quiet
@@ -50,7 +50,7 @@ type Round struct {
 	LastEvent    uint64        `json:"last_event"`    // and at the end of Quiet
 	Stalled      time.Duration `json:"stalled"`       // the longest time that this machine gave the harness no processor, or took for a write to its disk
 	Waited       float64       `json:"waited"`        // the share of the round in which some process was kept waiting for a processor
-	Trouble      string        `json:"trouble"`       // why the round broke off, if it did
+	Trouble      string        `json:"trouble"`       // why the round aborted, if it did
 	TakeoverTime time.Duration `json:"takeover_time"` // Taken - Inject
 	RecoveryTime time.Duration `json:"recovery_time"` // Converged - Heal
 }

@@ -16,7 +16,7 @@ const (
 	Grandchild = "grandchild" // what it detached: own session, forked twice
 )
 
-// Life is what one process of one incarnation wrote down about itself.
+// Life is the journal of one process.
 type Life struct {
 	Key
 	Node        string    `json:"node"`

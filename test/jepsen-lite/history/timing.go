@@ -29,13 +29,13 @@ func (t Timing) Wait() time.Duration {
 // Stopped is how long after the last grant a node may still run something: TTL, then F, then the worst timer.
 func (t Timing) Stopped() time.Duration { return t.TTL + t.Fence() + t.TimerDelay() }
 
-// Boot is what a process gets to start on a busy machine of two cores: its guardian, its disk, its listeners.
+// Boot is the time allowed for a node to start on a busy two-core machine.
 const Boot = 2 * time.Second
 
-// End is what a process gets to end on such a machine, beyond its shutdown_timeout. One that hangs takes longer.
+// End is the time allowed for a node to exit, in addition to its shutdown_timeout.
 const End = 15 * time.Second
 
-// Commits is what the few commits, round trips and process starts at the end of a takeover get.
+// Commits is the time allowed for the commits and process starts that complete a failover.
 const Commits = time.Second
 
 // Takeover bounds the time from a fault that leaves a quorum to the wanted set running without the victims: an election

@@ -15,11 +15,11 @@ import (
 func All() []Fault {
 	the := who{"leader", "the leader", leader}
 	other := who{"follower", "a follower", follower}
-	some := who{"any", "some node", anyone}
+	some := who{"any", "a random node", anyone}
 	const (
-		isolated = "%s is cut off from the others, both ways"
-		muted    = "nobody hears %s, which hears all others"
-		deafened = "%s hears nobody, and all others hear it"
+		isolated = "partition %s in both directions"
+		muted    = "block all traffic from %s"
+		deafened = "block all traffic to %s"
 	)
 	return []Fault{
 		kill(other), kill(the), killSuccessor(), killAll(), restart(some),
@@ -39,37 +39,37 @@ func Named(name string) Fault {
 	all := All()
 	i := slices.IndexFunc(all, func(f Fault) bool { return f.Name == name })
 	if i < 0 {
-		panic(fmt.Sprintf("there is no fault %q, there are %v", name, all))
+		panic(fmt.Sprintf("unknown fault %q, there are %v", name, all))
 	}
 	return all[i]
 }
 
 // one is a fault of one node.
-func one(f Fault, w who, hit func(context.Context, *Scene, string) (heal func(context.Context) error, err error)) Fault {
+func one(f Fault, w who, hit func(context.Context, *Target, string) (heal func(context.Context) error, err error)) Fault {
 	if f.About = fmt.Sprintf(f.About, w.words); w.name != "" {
 		f.Name += "-" + w.name
 	}
-	f.Hit = func(ctx context.Context, s *Scene) (Wound, error) {
+	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
 		victim, err := w.choose(ctx, s)
 		if err != nil {
-			return Wound{}, err
+			return Injection{}, err
 		}
 		heal, err := hit(ctx, s, victim)
-		return Wound{Victims: []string{victim}, Failed: []string{victim}, Heal: heal}, err
+		return Injection{Victims: []string{victim}, Failed: []string{victim}, Heal: heal}, err
 	}
 	return f
 }
 
 // kill: kill -9 of supnode, which takes its guardian and all commands with it.
 func kill(w who) Fault {
-	return one(Fault{Name: "kill", About: "kill -9 of %s, which is started again once the others have taken over", Takeover: true}, w, func(_ context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "kill", About: "kill %s and restart it after failover", Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).Kill()
 	})
 }
 
 // restart: kill -9, and it is back before anyone could wait for its lease to end.
 func restart(w who) Fault {
-	return one(Fault{Name: "restart", About: "kill -9 of %s, which is back before its lease could end"}, w, func(ctx context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "restart", About: "kill %s and restart it before its lease expires"}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return func(ctx context.Context) error {
 			return errors.Join(cluster.Pause(ctx, s.upTo(s.Cluster.Timing.TTL/4)), s.Cluster.Node(n).Start())
 		}, s.Cluster.Node(n).Kill()
@@ -78,15 +78,15 @@ func restart(w who) Fault {
 
 // killSuccessor: the leader, and as soon as another leads, that one too. No quorum is left.
 func killSuccessor() Fault {
-	return Fault{Name: "kill-leader-and-successor", About: "kill -9 of the leader, and of the next one as soon as it leads", Hit: func(ctx context.Context, s *Scene) (Wound, error) {
+	return Fault{Name: "kill-leader-and-successor", About: "kill the leader, then its successor", Hit: func(ctx context.Context, s *Target) (Injection, error) {
 		first, err := s.Cluster.Leader(ctx)
 		if err != nil {
-			return Wound{}, err
+			return Injection{}, err
 		}
 		if err := s.Cluster.Node(first).Kill(); err != nil {
-			return Wound{}, err
+			return Injection{}, err
 		}
-		w := Wound{Victims: []string{first}, Failed: []string{first}, Heal: start(s, first)}
+		w := Injection{Victims: []string{first}, Failed: []string{first}, Heal: start(s, first)}
 		second, err := s.Cluster.Leader(ctx, first)
 		if err != nil {
 			return w, err
@@ -106,11 +106,11 @@ func killSuccessor() Fault {
 
 // killAll: every supnode, one right after another.
 func killAll() Fault {
-	return Fault{Name: "kill-all", About: "kill -9 of every node", Hit: func(ctx context.Context, s *Scene) (Wound, error) {
+	return Fault{Name: "kill-all", About: "kill every node", Hit: func(ctx context.Context, s *Target) (Injection, error) {
 		names := s.Cluster.Names()
 		s.Rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		up := start(s, names...)
-		w := Wound{Victims: names, Failed: names, Heal: func(ctx context.Context) error {
+		w := Injection{Victims: names, Failed: names, Heal: func(ctx context.Context) error {
 			return errors.Join(cluster.Pause(ctx, s.upTo(s.Cluster.Timing.TTL/2)), up(ctx))
 		}}
 		for _, n := range names {
@@ -124,22 +124,22 @@ func killAll() Fault {
 
 // killGuardian: kill -9 of the guardian alone. The node stays; its commands die and are placed anew.
 func killGuardian(w who) Fault {
-	f := one(Fault{Name: "kill-guardian", About: "kill -9 of the guardian of %s, which watches over its commands"}, w, func(_ context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	f := one(Fault{Name: "kill-guardian", About: "kill the guardian of %s"}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return func(context.Context) error { return nil }, s.Cluster.Node(n).KillGuardian()
 	})
-	return unfailing(f)
+	return withoutNodeLoss(f)
 }
 
 // killBoth: kill -9 of supnode and of its guardian, one right after the other. What they started directly dies with them.
 func killBoth(w who) Fault {
-	return one(Fault{Name: "kill-both", About: "kill -9 of %s and of its guardian", Takeover: true}, w, func(_ context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "kill-both", About: "kill %s and its guardian", Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).KillBoth(s.Rand.IntN(2) == 0)
 	})
 }
 
 // pauseWithoutGuardian: SIGSTOP of supnode, then kill -9 of its guardian, so that neither can do what it should.
 func pauseWithoutGuardian(w who) Fault {
-	return one(Fault{Name: "pause-without-guardian", About: "SIGSTOP of %s, and kill -9 of its guardian", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "pause-without-guardian", About: "pause %s, and kill its guardian", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
 		}
@@ -156,15 +156,15 @@ func pauseWithoutGuardian(w who) Fault {
 
 // term: the node is asked to leave, hands its children over and ends.
 func term(w who) Fault {
-	f := one(Fault{Name: "term", About: "SIGTERM of %s: it hands its children over and ends", Takeover: true}, w, func(ctx context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	f := one(Fault{Name: "term", About: "shut down %s gracefully", Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).Leave(ctx)
 	})
-	return unfailing(f)
+	return withoutNodeLoss(f)
 }
 
 // drain: an operator drains the node, and undoes it later. Its process runs on.
 func drain(w who) Fault {
-	f := one(Fault{Name: "drain", About: "an operator drains %s, and undrains it later", Takeover: true}, w, func(ctx context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	f := one(Fault{Name: "drain", About: "drain %s, then undrain it", Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		ask := func(ctx context.Context, verb string) error {
 			s.Cluster.Note(n, verb, "")
 			client := s.Cluster.Client()
@@ -174,13 +174,13 @@ func drain(w who) Fault {
 		}
 		return func(ctx context.Context) error { return ask(ctx, "undrain") }, ask(ctx, "drain")
 	})
-	return unfailing(f)
+	return withoutNodeLoss(f)
 }
 
-// unfailing is f when the cluster is not to tell the loss of a node.
-func unfailing(f Fault) Fault {
+// withoutNodeLoss is f when the cluster is not to tell the loss of a node.
+func withoutNodeLoss(f Fault) Fault {
 	hit := f.Hit
-	f.Hit = func(ctx context.Context, s *Scene) (Wound, error) {
+	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
 		w, err := hit(ctx, s)
 		w.Failed = nil
 		return w, err
@@ -190,7 +190,7 @@ func unfailing(f Fault) Fault {
 
 // pause: SIGSTOP of supnode, past its lease. The guardian keeps the promise; what a command has sent arrives late.
 func pause(w who) Fault {
-	return one(Fault{Name: "pause", About: "SIGSTOP of %s past its lease; what its children had sent arrives late", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "pause", About: "pause %s past its lease and delay its children's writes", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
 		}
@@ -203,7 +203,7 @@ func pause(w who) Fault {
 
 // pauseBoth: SIGSTOP of supnode and of its guardian. Nobody can stop the commands, which go on and write what is stale.
 func pauseBoth(w who) Fault {
-	return one(Fault{Name: "pause-both", About: "SIGSTOP of %s and of its guardian: nobody can stop its commands", Pause: true, Takeover: true}, w, func(_ context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "pause-both", About: "pause %s and its guardian while its commands keep running", Pause: true, Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		node := s.Cluster.Node(n)
 		resume, err := node.PauseGuardian()
 		if err != nil {
@@ -219,7 +219,7 @@ func pauseBoth(w who) Fault {
 
 // freeze: SIGSTOP of everything on the node, commands too, as when a whole host stands still.
 func freeze(w who) Fault {
-	return one(Fault{Name: "freeze", About: "SIGSTOP of all on %s, as when a host stands still", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "freeze", About: "pause all processes on %s", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		node := s.Cluster.Node(n)
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
@@ -241,13 +241,13 @@ func freeze(w who) Fault {
 }
 
 // linked sees that the node's links are in use: a cut of idle ones shows nothing.
-func (s *Scene) linked(node string) error {
+func (s *Target) linked(node string) error {
 	made := 0
 	for _, other := range s.Cluster.Others(node) {
 		made += s.Cluster.Net.Made(node, other) + s.Cluster.Net.Made(other, node)
 	}
 	if made == 0 {
-		return fmt.Errorf("%s has made no connection through its links, and nobody to it", node)
+		return fmt.Errorf("%s has no connections through the link proxies", node)
 	}
 	return nil
 }
@@ -265,7 +265,7 @@ func (i *isolation) deafen() { i.Net.Deafen(i.node) }
 // partition: the links of a node hold what they are given, both ways or one way; no process dies. At the end all of it
 // arrives, late.
 func partition(name, about string, w who, cut func(*isolation)) Fault {
-	return one(Fault{Name: name, About: about, Links: true, Takeover: true}, w, func(_ context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: name, About: about, Links: true, Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.linked(n); err != nil {
 			return nil, err
 		}
@@ -283,13 +283,13 @@ func partition(name, about string, w who, cut func(*isolation)) Fault {
 
 // isolateAndKill: a follower is cut off past its lease, and meanwhile the leader is killed. No quorum is left.
 func isolateAndKill() Fault {
-	return Fault{Name: "isolate-follower-kill-leader", About: "a follower is cut off past its lease, and meanwhile the leader is killed", Links: true, Hit: func(ctx context.Context, s *Scene) (Wound, error) {
+	return Fault{Name: "isolate-follower-kill-leader", About: "partition a follower past its lease and kill the leader", Links: true, Hit: func(ctx context.Context, s *Target) (Injection, error) {
 		first, err := s.Cluster.Leader(ctx)
 		if err != nil {
-			return Wound{}, err
+			return Injection{}, err
 		}
 		other := s.pick(s.Cluster.Others(first))
-		w := Wound{Victims: []string{other, first}, Failed: []string{other, first}}
+		w := Injection{Victims: []string{other, first}, Failed: []string{other, first}}
 		if err := s.linked(other); err != nil {
 			return w, err
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/register"
 )
 
-// Scene is what a fault is inflicted on.
-type Scene struct {
+// Target is the cluster under test.
+type Target struct {
 	Cluster  *cluster.Cluster
 	Register *register.Server // nil: nobody writes to one
 	Rand     *rand.Rand
@@ -22,27 +22,27 @@ type Scene struct {
 	Lost     func(history.Recovery) // told before a recovered cluster starts
 }
 
-// Wound is what a fault did.
-type Wound struct {
+// Injection describes an injected fault.
+type Injection struct {
 	Victims []string                    // in the order they were hit
-	Failed  []string                    // those whose loss the cluster is to tell, once each
+	Failed  []string                    // nodes that the cluster must report as failed, once each
 	Worked  time.Duration               // how long the cluster worked until the last one left: that is no loss yet
-	Heal    func(context.Context) error // makes it good again; called once
+	Heal    func(context.Context) error // repairs the fault; called once
 }
 
-// Fault is one kind of harm.
+// Fault is one kind of failure.
 type Fault struct {
 	Name     string
 	About    string        // what is done, in a line
 	Links    bool          // it works on the links: the cluster must be proxied
 	Pause    bool          // stale writes come of it, which the register must refuse
 	Takeover bool          // a quorum is left: what ran on the victims runs elsewhere before the repair
-	Calm     bool          // nobody is hurt: what runs is to run on as if nothing were
-	Released bool          // the cluster must have begun with the released version
+	Calm     bool          // harmless: every child must keep running
+	Released bool          // the cluster must have starting from the last release
 	Servers  int           // how many servers it begins with; 0 = any number
 	Work     time.Duration // how long it takes beyond what others do, about
 	Held     time.Duration // how long nothing may start after the repair
-	Hit      func(context.Context, *Scene) (Wound, error)
+	Hit      func(context.Context, *Target) (Injection, error)
 }
 
 func (f Fault) String() string { return f.Name }
@@ -57,12 +57,12 @@ func (f Fault) Family() string {
 type who struct {
 	name   string // in the fault's; empty = nobody in particular
 	words  string
-	choose func(context.Context, *Scene) (string, error)
+	choose func(context.Context, *Target) (string, error)
 }
 
-func leader(ctx context.Context, s *Scene) (string, error) { return s.Cluster.Leader(ctx) }
+func leader(ctx context.Context, s *Target) (string, error) { return s.Cluster.Leader(ctx) }
 
-func follower(ctx context.Context, s *Scene) (string, error) {
+func follower(ctx context.Context, s *Target) (string, error) {
 	l, err := s.Cluster.Leader(ctx)
 	if err != nil {
 		return "", err
@@ -70,15 +70,15 @@ func follower(ctx context.Context, s *Scene) (string, error) {
 	return s.pick(s.Cluster.Others(l)), nil
 }
 
-func anyone(_ context.Context, s *Scene) (string, error) { return s.pick(s.Cluster.Names()), nil }
+func anyone(_ context.Context, s *Target) (string, error) { return s.pick(s.Cluster.Names()), nil }
 
-func (s *Scene) pick(names []string) string { return names[s.Rand.IntN(len(names))] }
+func (s *Target) pick(names []string) string { return names[s.Rand.IntN(len(names))] }
 
 // upTo is a random time below d.
-func (s *Scene) upTo(d time.Duration) time.Duration { return time.Duration(s.Rand.Int64N(int64(d))) }
+func (s *Target) upTo(d time.Duration) time.Duration { return time.Duration(s.Rand.Int64N(int64(d))) }
 
 // start starts nodes again and waits until they are ready.
-func start(s *Scene, names ...string) func(context.Context) error {
+func start(s *Target, names ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, n := range names {
 			if err := s.Cluster.Node(n).Start(); err != nil {
@@ -90,7 +90,7 @@ func start(s *Scene, names ...string) func(context.Context) error {
 }
 
 // holdWrites keeps the writes of a node's commands on their way, and waits until each has one there.
-func (s *Scene) holdWrites(ctx context.Context, node string) error {
+func (s *Target) holdWrites(ctx context.Context, node string) error {
 	if s.Register == nil {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (s *Scene) holdWrites(ctx context.Context, node string) error {
 	bounded, cancel := context.WithTimeout(ctx, s.Cluster.Timing.TTL)
 	defer cancel()
 	idle := false
-	err := cluster.Until(bounded, "the writes of "+node+" to be on their way", func(context.Context) error {
+	err := cluster.Until(bounded, "the writes of "+node+" to be in flight", func(context.Context) error {
 		commands, err := s.Cluster.Node(node).Commands()
 		if err != nil {
 			return err
@@ -116,10 +116,10 @@ func (s *Scene) holdWrites(ctx context.Context, node string) error {
 	return err
 }
 
-// ErrIdle says that nothing runs on the victim any more, as its lease has lapsed. Nothing was done to it.
-var ErrIdle = errors.New("nothing runs on the victim any more")
+// ErrIdle means that the fault was not injected because the target had no running children.
+var ErrIdle = errors.New("no child is running on the target node")
 
-func (s *Scene) releaseWrites() {
+func (s *Target) releaseWrites() {
 	if s.Register != nil {
 		s.Register.Release()
 	}

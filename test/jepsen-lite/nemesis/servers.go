@@ -20,26 +20,26 @@ const (
 
 // replace: a server is killed and loses its disk; its empty one takes the place of the former.
 func replace() Fault {
-	f := Fault{Name: "replace", About: "%s loses its disk, and comes back with an empty one (servers replace)", Takeover: true, Work: 2 * time.Second}
-	return one(f, who{"", "a server", anyone}, func(_ context.Context, s *Scene, n string) (func(context.Context) error, error) {
+	f := Fault{Name: "replace", About: "wipe the disk of %s and replace it", Takeover: true, Work: 2 * time.Second}
+	return one(f, who{"", "a server", anyone}, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return func(ctx context.Context) error { return s.Cluster.Replace(ctx, n) }, s.Cluster.Node(n).Kill()
 	})
 }
 
 // grow: two nodes are started and become servers. Nobody else notices.
 func grow() Fault {
-	return Fault{Name: "grow", About: "three servers become five (servers add)", Calm: true, Servers: few, Work: 4 * time.Second, Hit: func(ctx context.Context, s *Scene) (Wound, error) {
-		return Wound{Heal: nothing}, s.Resize(ctx, many)
+	return Fault{Name: "grow", About: "grow from three servers to five", Calm: true, Servers: few, Work: 4 * time.Second, Hit: func(ctx context.Context, s *Target) (Injection, error) {
+		return Injection{Heal: nothing}, s.Resize(ctx, many)
 	}}
 }
 
 // shrink: two servers, the leader perhaps, become agents and leave.
 func shrink() Fault {
-	return Fault{Name: "shrink", About: "five servers become three (servers remove); those that go hand their children over", Takeover: true, Servers: many, Work: 8 * time.Second,
-		Hit: func(ctx context.Context, s *Scene) (Wound, error) {
+	return Fault{Name: "shrink", About: "shrink from five servers to three", Takeover: true, Servers: many, Work: 8 * time.Second,
+		Hit: func(ctx context.Context, s *Target) (Injection, error) {
 			before, began := s.Cluster.Names(), time.Now()
 			err := s.Resize(ctx, few)
-			w := Wound{Heal: nothing, Worked: time.Since(began)}
+			w := Injection{Heal: nothing, Worked: time.Since(began)}
 			for _, n := range before {
 				if !slices.Contains(s.Cluster.Names(), n) {
 					w.Victims = append(w.Victims, n)
@@ -52,7 +52,7 @@ func shrink() Fault {
 func nothing(context.Context) error { return nil }
 
 // Resize adds or removes servers, one after the other, until there are so many.
-func (s *Scene) Resize(ctx context.Context, servers int) error {
+func (s *Target) Resize(ctx context.Context, servers int) error {
 	for {
 		names := s.Cluster.Names()
 		var err error
@@ -70,14 +70,14 @@ func (s *Scene) Resize(ctx context.Context, servers int) error {
 	}
 }
 
-// tookBusyForHung is the status with which the released version ends when its disk is so busy that it looks as if it hung.
-const tookBusyForHung = 70
+// exitRaftStalled is the status with which the released version ends when its disk is so busy that it looks as if it hung.
+const exitRaftStalled = 70
 
 // upgrade: every node in turn is ended and comes back with this version; then what is new may be used.
 func upgrade() Fault {
-	return Fault{Name: "upgrade", About: "a cluster of the released version gets this one, node by node, and begins to use what is new", Released: true, Work: 5 * time.Second,
-		Hit: func(ctx context.Context, s *Scene) (Wound, error) {
-			w := Wound{Heal: nothing}
+	return Fault{Name: "upgrade", About: "upgrade from the last release, one node at a time", Released: true, Work: 5 * time.Second,
+		Hit: func(ctx context.Context, s *Target) (Injection, error) {
+			w := Injection{Heal: nothing}
 			names := s.Cluster.Names()
 			s.Rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 			for _, name := range names {
@@ -86,8 +86,8 @@ func upgrade() Fault {
 				err := n.Leave(ctx)
 				old := (*cluster.StatusError)(nil)
 				switch {
-				case err == nil, errors.Is(err, cluster.ErrNotRunning): // the judge says whether it may have ended by itself
-				case errors.As(err, &old) && old.Status == tookBusyForHung:
+				case err == nil, errors.Is(err, cluster.ErrNotRunning): // the judge says whether it may have exited unexpectedly
+				case errors.As(err, &old) && old.Status == exitRaftStalled:
 				default:
 					return w, err
 				}
@@ -108,12 +108,12 @@ var held = history.Timing{TTL: time.Minute}.Wait()
 
 // recovery: all nodes die while one of them is behind, and only its disk is left. It goes on alone, and the others join it.
 func recovery() Fault {
-	return Fault{Name: "recover", About: "a majority is lost for good, and the disk of one server goes on (raft recover); takes 90 s", Work: held + 5*time.Second, Held: held,
-		Hit: func(ctx context.Context, s *Scene) (Wound, error) {
+	return Fault{Name: "recover", About: "lose the majority and recover from one disk (90 s)", Work: held + 5*time.Second, Held: held,
+		Hit: func(ctx context.Context, s *Target) (Injection, error) {
 			all := s.Cluster.Names()
 			left := s.pick(all)
 			lost := s.Cluster.Others(left)
-			w := Wound{Victims: all, Heal: func(ctx context.Context) error {
+			w := Injection{Victims: all, Heal: func(ctx context.Context) error {
 				r, err := s.Cluster.Recover(ctx, left)
 				if err != nil {
 					return err

@@ -1,5 +1,3 @@
-// Package page makes one HTML page of what a run has shown: whether the promises held, what happened to each node and its children over
-// time, and each violation, marked and explained. The page is whole in itself: nothing is loaded, and no script runs.
-//
-// Invariant: it judges nothing. Names, errors and whatever else comes from children and nodes is text, and stays text.
+// Package page renders a run as a self-contained HTML report with the verdict, a timeline for each
+// node and an explanation of each violation. It uses no scripts and escapes all text.
 package page

@@ -13,10 +13,10 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// MaxPictures bounds the pictures of clusters where all was well; those where it was not have theirs always.
+// MaxPictures limits the timelines of passing clusters. Failing clusters always get one.
 const MaxPictures = 40
 
-// Run is all that a run has shown.
+// Run collects the results of all clusters.
 type Run struct {
 	Again    string // the command that runs it again
 	Began    time.Time
@@ -59,15 +59,15 @@ type violation struct {
 // meaning is what a broken invariant says to whoever relies on it.
 var meaning = map[string]string{
 	"I1":  "An acknowledged start was lost",
-	"I2":  "A child lived on after its end was acknowledged",
-	"I3a": "Two copies of a child ran at a time, or an old one came after a new one",
-	"I3b": "A fenced resource took a write of an incarnation that was over, or was never put to the test",
-	"I4":  "The cluster did not come back to what is wanted",
-	"I5":  "Restarts were not counted as the restart intensity says",
-	"I7":  "Clients were told things that no one order of events explains",
-	"I8":  "Events were lost, doubled, or told to one consumer otherwise than to another",
-	"I8t": "An event tells what did not happen, or something happened that none tells",
-	"F":   "A fault did not do what it should, or a process fell over that nobody pushed",
+	"I2":  "A child kept running after its termination was acknowledged",
+	"I3a": "Two copies of a child ran at the same time, or incarnations started out of order",
+	"I3b": "A fenced resource accepted a stale write, or fencing was not tested",
+	"I4":  "The cluster did not converge to the expected state",
+	"I5":  "The restart intensity was not enforced correctly",
+	"I7":  "API responses were not linearizable",
+	"I8":  "Events were lost, duplicated or inconsistent between consumers",
+	"I8t": "Events do not match what the children did",
+	"F":   "A fault had no effect, or a node exited unexpectedly",
 }
 
 // Add adds a cluster. Its history is not needed any more then.
@@ -218,18 +218,18 @@ func (r *Run) Checks() (checked, undecided, wrong int) {
 // Verdict is the run in a line.
 func (r *Run) Verdict() string { return r.Head() + ": " + r.Facts() }
 
-// Head says how it went.
+// Head returns the headline of the verdict.
 func (r *Run) Head() string {
 	switch _, _, wrong := r.Checks(); {
 	case r.OK():
-		return "Every promise held"
+		return "No violations found"
 	case wrong > 0:
-		return "BROKEN, " + count(wrong, "violation")
+		return "Found " + count(wrong, "violation")
 	}
-	return "Nothing is shown"
+	return "Inconclusive"
 }
 
-// Facts says how much there was to see.
+// Facts summarizes what the run covered.
 func (r *Run) Facts() string {
 	checked, undecided, _ := r.Checks()
 	text := count(r.Faults(), "fault")

@@ -33,8 +33,8 @@ func TestWhatIsWrongIsMarkedAndExplained(t *testing.T) {
 	h := twice(t)
 	html := written(t, h, check.All(h))
 	for _, want := range []string{
-		"✗ BROKEN, 6 violations", "Two copies of a child ran at a time", "pool/w3 incarnation 1099511627789", "--seed=3001066189",
-		`class="life wrong"`, ">1–3</text>", "<b>pause-follower</b>", "n3 is down, paused or cut off",
+		"✗ Found 6 violations", "Two copies of a child ran at the same time", "pool/w3 incarnation 1099511627789", "--seed=3001066189",
+		`class="life wrong"`, ">1–3</text>", "<b>pause-follower</b>", "n3 is down, paused or partitioned",
 	} {
 		if !strings.Contains(html, want) {
 			t.Errorf("the page lacks %q", want)
@@ -49,7 +49,7 @@ func TestWhatIsWrongIsMarkedAndExplained(t *testing.T) {
 
 func TestWhatHeldIsSaidSo(t *testing.T) {
 	html := written(t, twice(t), check.Report{{Invariant: "I1", About: "nothing is lost", Checked: 1234}})
-	if !strings.Contains(html, "✓ Every promise held") || !strings.Contains(html, "1,234") || strings.Contains(html, `class="life wrong"`) {
+	if !strings.Contains(html, "✓ No violations found") || !strings.Contains(html, "1,234") || strings.Contains(html, `class="life wrong"`) {
 		t.Error(html)
 	}
 }
@@ -70,7 +70,7 @@ func TestTextStaysText(t *testing.T) {
 }
 
 func TestARunThatShowedNothingIsNoSuccess(t *testing.T) {
-	if r := (&Run{}); r.OK() || r.Verdict() != "Nothing is shown: 0 faults, 0 things checked" {
+	if r := (&Run{}); r.OK() || r.Verdict() != "Inconclusive: 0 faults, 0 things checked" {
 		t.Error(r.Verdict())
 	}
 }

@@ -189,7 +189,7 @@ func (p *picture) lane(h *history.History, node string, wrong []violation, pass 
 	for _, v := range history.Away(h.Actions, node) {
 		if b, ok := p.between(v); ok {
 			b.Y, b.Height = l.Y, l.Height
-			b.Title = fmt.Sprintf("%s is down, paused or cut off: %s to %s", node, p.clock(v.From), p.clock(v.To))
+			b.Title = fmt.Sprintf("%s is down, paused or partitioned: %s to %s", node, p.clock(v.From), p.clock(v.To))
 			p.Aways = append(p.Aways, b)
 		}
 	}

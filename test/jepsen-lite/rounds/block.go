@@ -45,7 +45,7 @@ func Build(binary string, race bool) (p Programs, err error) {
 // Remove removes the programs.
 func (p Programs) Remove() error { return os.RemoveAll(p.Dir) }
 
-// Result is what came of one block of rounds.
+// Result is the outcome of the rounds on one cluster.
 type Result struct {
 	History *history.History
 	Report  check.Report
@@ -60,12 +60,12 @@ func (r Result) OK() bool { return r.Err == nil && r.Report.OK() }
 func (r Result) String() string {
 	var b strings.Builder
 	b.WriteString(r.Report.String())
-	b.WriteString(r.Report.Doubts())
+	b.WriteString(r.Report.Undecided())
 	if r.Err != nil {
 		fmt.Fprintln(&b, "error:", r.Err)
 	}
 	if r.History != nil && !r.OK() {
-		fmt.Fprintf(&b, "seed %d, again with: %s\n", r.History.Seed, r.History.Rerun)
+		fmt.Fprintf(&b, "seed %d, rerun with: %s\n", r.History.Seed, r.History.Rerun)
 	}
 	if r.Kept != "" {
 		fmt.Fprintln(&b, "evidence kept in", r.Kept)
@@ -73,8 +73,8 @@ func (r Result) String() string {
 	return b.String()
 }
 
-// Block plays faults one after another on one fresh cluster with a Pool, and judges what was seen. A round that does not
-// settle is the last one; so is the one that is played when ctx ends. What o.Dir is to be is made here, and removed; the evidence of a red block stays in keep.
+// Block runs faults in sequence on a new cluster in a temporary directory, and checks the history.
+// It stops after a round that does not converge. Evidence of a failure is saved in keep.
 func Block(ctx context.Context, o Options, keep string, faults iter.Seq[nemesis.Fault]) (res Result) {
 	dir, err := os.MkdirTemp("", "jepsen-lite-cluster-")
 	if err != nil {
@@ -95,11 +95,12 @@ func Block(ctx context.Context, o Options, keep string, faults iter.Seq[nemesis.
 			break
 		}
 	}
-	return s.Judge(ctx, keep)
+	return s.Check(ctx, keep)
 }
 
-// Judge closes the stage and judges what was seen, by the named invariants or by all; the evidence of a red one stays in keep.
-func (s *Stage) Judge(ctx context.Context, keep string, invariants ...string) Result {
+// Check closes the stage and checks the named invariants, or all of them. Evidence of a failure is
+// saved in keep.
+func (s *Stage) Check(ctx context.Context, keep string, invariants ...string) Result {
 	h, err := s.Close(ctx)
 	res := Result{History: h, Report: check.All(h).Only(invariants...), Err: err}
 	if !res.OK() && keep != "" {

@@ -52,7 +52,7 @@ func (s *Stage) compare(ctx context.Context) error {
 // markLost marks the operations before a recovery that the list after it does not show. A child that is stopping is on the
 // list until every former lease is over: its start is known, and its termination too.
 func markLost(ops []history.Op, list []history.Running, recovered history.Instant) {
-	ended := make(map[history.Key]bool) // somebody asked for it, and was not told that there is no such child
+	ended := make(map[history.Key]bool) // somebody asked for it, and was not reported that there is no such child
 	for i, op := range slices.Backward(ops) {
 		answered := op.Outcome == history.OK && op.Returned <= recovered
 		at := slices.IndexFunc(list, func(c history.Running) bool { return c.Key == op.Key })

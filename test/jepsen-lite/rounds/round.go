@@ -19,7 +19,7 @@ func (s *Stage) Play(ctx context.Context, f nemesis.Fault) bool {
 	for again := 2; ; again-- {
 		r, ok := s.round(ctx, f)
 		if again > 0 && ok && !f.Calm && !slices.ContainsFunc(r.Affected, func(k history.Key) bool { return !churned(k) }) {
-			s.Log("   no child that stays ran on %v any more: again", r.Victims)
+			s.Log("   no long-lived child was running on %v; repeating the round", r.Victims)
 			continue
 		}
 		s.rounds = append(s.rounds, *r)
@@ -41,7 +41,7 @@ func (s *Stage) round(ctx context.Context, f nemesis.Fault) (*history.Round, boo
 		r.Trouble = err.Error()
 	}
 	r.Stalled = s.takeStalled()
-	s.Log("   %s of %v: took over in %v, recovered in %v, machine stalled %v, some process waited %.0f %% of the time, trouble %q", r.Fault, r.Victims, r.TakeoverTime.Round(time.Millisecond),
+	s.Log("   %s of %v: took over in %v, recovered in %v, machine stalled %v, CPU pressure %.0f %%, error %q", r.Fault, r.Victims, r.TakeoverTime.Round(time.Millisecond),
 		r.RecoveryTime.Round(time.Millisecond), r.Stalled.Round(time.Millisecond), 100*r.Waited, r.Trouble)
 	return r, err == nil && r.Converged != 0
 }
@@ -131,8 +131,8 @@ func (s *Stage) hit(ctx context.Context, f nemesis.Fault, r *history.Round) (abo
 	return above, err
 }
 
-func (s *Stage) scene() *nemesis.Scene {
-	return &nemesis.Scene{Cluster: s.Cluster, Register: s.Register, Rand: s.Rand, Program: s.Binary, Lost: s.lost}
+func (s *Stage) scene() *nemesis.Target {
+	return &nemesis.Target{Cluster: s.Cluster, Register: s.Register, Rand: s.Rand, Program: s.Binary, Lost: s.lost}
 }
 
 // takeover waits until the children of the victims run elsewhere; in a pause round, until those have also written.
@@ -167,13 +167,13 @@ func (s *Stage) takeover(ctx context.Context, r *history.Round, above map[histor
 	r.Taken = history.Now()
 	r.TakeoverTime = r.Taken.Sub(r.Inject)
 	if r.Pause {
-		s.outwritten(ctx, r, above)
+		s.awaitFencedWrite(ctx, r, above)
 	}
 }
 
-// outwritten waits until the new incarnations have written to the register, so that it must refuse a stale write from then
+// awaitFencedWrite waits until the new incarnations have written to the register, so that it must refuse a stale write from then
 // on; and where no stale writes are on their way already, until it has.
-func (s *Stage) outwritten(ctx context.Context, r *history.Round, above map[history.Key]uint64) {
+func (s *Stage) awaitFencedWrite(ctx context.Context, r *history.Round, above map[history.Key]uint64) {
 	bounded, cancel := context.WithTimeout(ctx, s.Timing.TTL)
 	defer cancel()
 	err := cluster.Until(bounded, "stale writes to be refused", func(context.Context) error {

@@ -89,9 +89,9 @@ func TestTheSetThatRunsMustBeTheSetWanted(t *testing.T) {
 		t.Error("what runs is what is wanted:", err)
 	}
 	for name, err := range map[string]error{
-		"pool/b runs, nobody wants it": s.exactly(both[:1], nil),
-		"pool/c runs 0 times":          s.exactly(append(both, key("c")), nil),
-		"pool/b runs 0 times":          s.exactly(both, nil, "n2"), // only on a victim
+		"pool/b is running unexpectedly": s.exactly(both[:1], nil),
+		"pool/c runs 0 times":            s.exactly(append(both, key("c")), nil),
+		"pool/b runs 0 times":            s.exactly(both, nil, "n2"), // only on a victim
 
 		"pool/a still runs as incarnation 5": s.exactly(both, map[history.Key]uint64{key("a"): 5}),
 	} {
@@ -128,7 +128,7 @@ func TestTheClustersListMustAgree(t *testing.T) {
 
 func TestTheEvidenceOfARedBlockIsTold(t *testing.T) {
 	r := Result{History: &history.History{Seed: 7, Rerun: "go run it"}, Err: os.ErrDeadlineExceeded, Kept: filepath.Join("kept", "here")}
-	for _, want := range []string{"seed 7, again with: go run it", "evidence kept in kept/here", "error:"} {
+	for _, want := range []string{"seed 7, rerun with: go run it", "evidence kept in kept/here", "error:"} {
 		if !strings.Contains(r.String(), want) {
 			t.Errorf("%q is not in\n%s", want, r)
 		}

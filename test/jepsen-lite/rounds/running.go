@@ -48,7 +48,7 @@ func (s *Stage) exactly(wanted []history.Key, above map[history.Key]uint64, but 
 	}
 	for k, lives := range running {
 		if !slices.Contains(wanted, k) && slices.ContainsFunc(lives, func(l history.Life) bool { return !slices.Contains(but, l.Node) }) {
-			wrong = append(wrong, fmt.Sprintf("%s runs, nobody wants it", k))
+			wrong = append(wrong, fmt.Sprintf("%s is running unexpectedly", k))
 		}
 	}
 	if len(wrong) > 0 {
@@ -64,7 +64,7 @@ func (s *Stage) Ready(ctx context.Context) error {
 
 func (s *Stage) serves(ctx context.Context) error {
 	if revived, err := s.Cluster.Revive(); err != nil || len(revived) > 0 {
-		return fmt.Errorf("%v ended by themselves: %w", revived, err)
+		return fmt.Errorf("%v exited unexpectedly: %w", revived, err)
 	}
 	for _, n := range s.Cluster.Names() {
 		if err := s.Cluster.Node(n).IsReady(ctx); err != nil {
@@ -183,11 +183,11 @@ func (s *Stage) Spread(ctx context.Context) error {
 		slices.SortFunc(keys, func(a, b history.Key) int { return strings.Compare(a.String(), b.String()) })
 		op := s.Operate(ctx, history.OpRestart, keys[s.Rand.IntN(len(keys))], nil)
 		if op.Outcome != history.OK {
-			return fmt.Errorf("restart of %s by hand: %s", op.Key, op.Detail)
+			return fmt.Errorf("manual restart of %s: %s", op.Key, op.Detail)
 		}
 		if err := s.Settle(ctx, nil); err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("restarts by hand do not bring children to every node")
+	return fmt.Errorf("manual restarts did not spread children over all nodes")
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/register"
 )
 
-// Options say what a Stage is.
+// Options configures a Stage.
 type Options struct {
 	Binary, Child string // programs: supnode, and the child that keeps a journal
 	Released      string // the supnode that the cluster begins with; empty = Binary
@@ -33,7 +33,7 @@ type Options struct {
 	Quiet         time.Duration // how long it is watched that nothing starts; 0 = Timing.Quiet
 	LogLevel      string
 	Log           func(format string, args ...any)
-	Now           func(Glance)        // told of the present, several times a second
+	Now           func(Progress)      // told of the present, several times a second
 	Done          func(history.Round) // told of each round when it is over
 }
 
@@ -45,7 +45,7 @@ const (
 	maxNodes   = 5 // that the cluster can grow to
 )
 
-// Stage is a cluster under watch.
+// Stage is a cluster with journaling children, a fenced register and two event consumers.
 type Stage struct {
 	Options
 	Cluster  *cluster.Cluster
@@ -115,7 +115,7 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 	s.watchers.Go(func() { s.watchTime(watched) })
 	s.watchers.Go(func() { s.watchDisk(watched) })
 	if o.Now != nil {
-		s.watchers.Go(func() { s.glance(watched) })
+		s.watchers.Go(func() { s.reportProgress(watched) })
 	}
 	if o.Proxied {
 		s.watchers.Go(func() { s.watchAround(watched) })
@@ -124,7 +124,7 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 	defer cancel()
 	if err := s.Cluster.Start(bounded); err != nil {
 		s.Abandon()
-		return nil, fmt.Errorf("a fresh cluster does not get ready: %w\n%s", err, s.tails(15))
+		return nil, fmt.Errorf("the new cluster did not become ready: %w\n%s", err, s.tails(15))
 	}
 	return s, nil
 }
@@ -192,8 +192,7 @@ func (s *Stage) did(op history.Op) {
 	}
 }
 
-// Wanted is the set that is to run by what clients know: started, and no termination asked for. Children whose own story
-// ends (temporary ones, those of a stopped supervisor) are not a Stage's.
+// Wanted returns the children that clients have started and not tried to terminate.
 func (s *Stage) Wanted() []history.Key {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,8 +209,8 @@ func (s *Stage) Wanted() []history.Key {
 	})
 }
 
-// Close lets the consumers come to the end, asks the cluster to leave, looks that nothing is left, and returns what was
-// seen. An error says what went wrong with the end itself; the history is there all the same.
+// Close drains the event consumers, stops the cluster and checks for leftovers. It returns the
+// history even on error.
 func (s *Stage) Close(ctx context.Context) (*history.History, error) {
 	var errs []error
 	bounded, cancel := context.WithTimeout(ctx, s.Timing.Recovery())

@@ -107,16 +107,16 @@ func (s *Stage) newest(ctx context.Context) (uint64, error) {
 	return p.LastID, nil
 }
 
-// Glance is what is to be seen of a cluster at a moment.
-type Glance struct {
+// Progress is what is to be seen of a cluster at a moment.
+type Progress struct {
 	Fault    string // that is being played; empty = none
 	Nodes    int
 	Running  int // children
 	Restarts int // of children, so far
 }
 
-// glance tells how things are.
-func (s *Stage) glance(ctx context.Context) {
+// reportProgress tells how things are.
+func (s *Stage) reportProgress(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -127,7 +127,7 @@ func (s *Stage) glance(ctx context.Context) {
 		if err != nil {
 			continue // who plays will meet it too
 		}
-		g := Glance{Nodes: len(s.Cluster.Names()), Running: len(running)}
+		g := Progress{Nodes: len(s.Cluster.Names()), Running: len(running)}
 		for _, e := range s.Events() {
 			if e.Type == history.ChildRestarted {
 				g.Restarts++

@@ -8,30 +8,31 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 )
 
-// What most faults take, and what a cluster takes to begin and to end.
+// Typical duration of a round, and of starting and stopping a cluster.
 const (
-	aRound   = 4 * time.Second
-	aCluster = 3 * time.Second
+	roundTime   = 4 * time.Second
+	clusterTime = 3 * time.Second
 )
 
 // lasts is about how long a fault takes on a cluster of its own.
-func lasts(f nemesis.Fault) time.Duration { return aCluster + aRound + f.Work }
+func lasts(f nemesis.Fault) time.Duration { return clusterTime + roundTime + f.Work }
 
-// deck deals faults: one of each family before a second one of any, all of them before one comes again.
-type deck struct {
+// faultQueue orders faults randomly. It runs one of each family before a second of any, and all
+// faults before repeating one.
+type faultQueue struct {
 	all, left []nemesis.Fault
 	rand      *rand.Rand
-	dealt     map[string]bool
+	used      map[string]bool
 }
 
-func newDeck(faults []nemesis.Fault, seed uint64) *deck {
-	d := &deck{all: faults, rand: rand.New(rand.NewPCG(seed, 2)), dealt: map[string]bool{}}
+func newFaultQueue(faults []nemesis.Fault, seed uint64) *faultQueue {
+	d := &faultQueue{all: faults, rand: rand.New(rand.NewPCG(seed, 2)), used: map[string]bool{}}
 	d.shuffle()
 	return d
 }
 
 // shuffle puts all faults back.
-func (d *deck) shuffle() {
+func (d *faultQueue) shuffle() {
 	d.left = nil
 	families := map[string][]nemesis.Fault{}
 	var names []string
@@ -53,8 +54,8 @@ func (d *deck) shuffle() {
 	}
 }
 
-// deal takes the first fault that fits, and shuffles when none is left that does; ok is false when none of all does.
-func (d *deck) deal(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
+// next takes the first fault that fits, and shuffles when none is left that does; ok is false when none of all does.
+func (d *faultQueue) next(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
 	if f, ok = d.take(fits); !ok && slices.ContainsFunc(d.all, fits) {
 		d.shuffle()
 		return d.take(fits)
@@ -63,19 +64,19 @@ func (d *deck) deal(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
 }
 
 // take takes the first fault that fits of those that are left.
-func (d *deck) take(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
+func (d *faultQueue) take(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
 	i := slices.IndexFunc(d.left, fits)
 	if i < 0 {
 		return f, false
 	}
 	f = d.left[i]
 	d.left = slices.Delete(d.left, i, i+1)
-	d.dealt[f.Name] = true
+	d.used[f.Name] = true
 	return f, true
 }
 
-// families is how many kinds of harm there are.
-func (d *deck) families() int {
+// families returns the number of fault families.
+func (d *faultQueue) families() int {
 	names := map[string]bool{}
 	for _, f := range d.all {
 		names[f.Family()] = true
@@ -83,10 +84,10 @@ func (d *deck) families() int {
 	return len(names)
 }
 
-// unplayed are the faults that have not been dealt.
-func (d *deck) unplayed() (names []string) {
+// unplayed are the faults that have not been used.
+func (d *faultQueue) unplayed() (names []string) {
 	for _, f := range d.all {
-		if !d.dealt[f.Name] {
+		if !d.used[f.Name] {
 			names = append(names, f.Name)
 		}
 	}
