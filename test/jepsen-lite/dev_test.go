@@ -18,6 +18,7 @@ import (
 
 // The first command of the README, ended with Ctrl-C, leaves no process, no port and no file.
 func TestDevLeavesNothing(t *testing.T) {
+	needsProcesses(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

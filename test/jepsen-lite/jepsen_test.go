@@ -35,7 +35,10 @@ func TestMain(m *testing.M) {
 		*seed = rand.Uint64() >> 32
 	}
 	var err error
-	if programs, err = rounds.Build(*binary, *race); err != nil {
+	if !testing.Short() {
+		programs, err = rounds.Build(*binary, *race)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -62,6 +65,7 @@ func lasting() time.Duration {
 }
 
 func setting(t *testing.T, failover string, proxied bool) rounds.Options {
+	needsProcesses(t)
 	ttl := lasting()
 	return rounds.Options{
 		Binary: programs.Binary, Child: programs.Child, Seed: *seed, Timing: history.Timing{H: ttl / 10, TTL: ttl}, FastFailover: failover,
@@ -88,43 +92,90 @@ func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 	t.Logf("\n%s", res)
 }
 
+func needsProcesses(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts real processes")
+	}
+}
+
+func long(t *testing.T) {
+	t.Helper()
+	if needsProcesses(t); !machine.Long() {
+		t.Skip("set SUPNODE_TEST_LONG")
+	}
+}
+
+func TestEssentialFaults(t *testing.T) {
+	t.Parallel()
+	runFaults(t, "off", true, essential...)
+}
+
+func TestWorkloadScenarios(t *testing.T) {
+	t.Parallel()
+	for _, sc := range rounds.Scenarios() {
+		t.Run(sc.Name, func(t *testing.T) {
+			t.Parallel()
+			if res := sc.Run(t.Context(), setting(t, "loopback", false), *keep); !res.OK() {
+				t.Errorf("\n%s", res)
+			}
+		})
+	}
+}
+
+func TestNetworkFaultsStopNoChild(t *testing.T) {
+	long(t)
+	t.Parallel()
+	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way")
+}
+
 // Kills, with refused connections as proof of death, and with leases alone.
 var kills = []string{"kill-follower", "kill-leader", "kill-leader-and-successor", "kill-all", "restart-any", "kill-guardian-any", "term-follower", "term-leader"}
 
 func TestKillsWithFastFailover(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "loopback", false, append(kills, "kill-both-follower")...)
 }
-func TestKillsWithoutFastFailover(t *testing.T) { runFaults(t, "off", false, kills...) }
+func TestKillsWithoutFastFailover(t *testing.T) {
+	long(t)
+	runFaults(t, "off", false, kills...)
+}
 
 // Pauses and partitions, of whom the full run plays each with both settings.
 func TestPausesWithFastFailover(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "loopback", false, "pause-follower", "pause-both-leader", "freeze-follower")
 }
 
 func TestPausesWithoutFastFailover(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "off", false, "pause-leader", "pause-both-follower", "freeze-leader")
 }
 
 func TestPartitionsWithFastFailover(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "loopback", true, "isolate-leader", "mute-follower", "deafen-leader")
 }
 
 func TestPartitionsWithoutFastFailover(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
 }
 
 // Servers are replaced, added and removed, and what is left after that still bears the loss of its leader.
 func TestChangesOfTheServers(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "off", false, "replace", "grow", "shrink", "kill-leader")
 }
 
 func TestAnUpgrade(t *testing.T) {
+	long(t)
 	t.Parallel()
 	var err error
 	if programs.Released, err = cluster.BuildReleased(programs.Dir); errors.Is(err, cluster.ErrNoHistory) {
@@ -136,6 +187,7 @@ func TestAnUpgrade(t *testing.T) {
 
 // What the lost servers had acknowledged may be missing, and nothing else; no child starts before every former lease is over.
 func TestARecovery(t *testing.T) {
+	long(t)
 	t.Parallel()
 	runFaults(t, "off", false, "recover")
 }

@@ -58,7 +58,7 @@ func recheck(_ context.Context, o options) (ok bool, err error) {
 			return false, err
 		}
 		report := check.All(h)
-		fmt.Printf("%s: seed %d, %d rounds\n%s%s", path, h.Seed, len(h.Rounds), report, report.Undecided())
+		fmt.Printf("%s: seed %d, %d rounds\n", path, h.Seed, len(h.Rounds))
 		w.page.Again = h.Rerun
 		w.page.Add(path, h, report, nil, path)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
+	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
 
 // The limits of what can be asked for.
@@ -26,23 +27,25 @@ const (
 
 // options are what the command line says.
 type options struct {
-	time     time.Duration
-	rounds   int // of each fault; 0 = as many as there is time for
-	faults   []nemesis.Fault
-	named    bool // the faults were named, one by one
-	failover []string
-	seed     uint64
-	nodes    int
-	ttl      time.Duration
-	binary   string
-	released string
-	race     bool
-	keep     string
-	page     string
-	log      string
-	verbose  bool
-	again    string   // the command that does the same once more
-	kept     []string // folders of histories that are to be judged again
+	time      time.Duration
+	rounds    int // of each fault; 0 = as many as there is time for
+	faults    []nemesis.Fault
+	scenarios []rounds.Scenario
+	all       bool // --faults all
+	named     bool // the faults were named, one by one
+	failover  []string
+	seed      uint64
+	nodes     int
+	ttl       time.Duration
+	binary    string
+	released  string
+	race      bool
+	keep      string
+	page      string
+	log       string
+	verbose   bool
+	again     string   // the command that does the same once more
+	kept      []string // folders of histories that are to be judged again
 }
 
 // errHelp means that help was requested and printed.
@@ -53,7 +56,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	var faults, failover string
 	fs := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
-	fs.DurationVar(&o.time, "time", defaultTime, "duration of the run")
+	fs.DurationVar(&o.time, "time", defaultTime, "duration; scenarios and essential faults always run to the end")
 	fs.StringVar(&faults, "faults", "all", "comma-separated names, prefixes (pause) or patterns (*-leader)")
 	fs.Uint64Var(&o.seed, "seed", rand.Uint64()>>32, "seed for the order, timing and targets of faults (random)")
 	fs.IntVar(&o.nodes, "nodes", 3, "initial cluster size: 3 or 5")
@@ -92,7 +95,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 			return o, fmt.Errorf("--failover %s: must be loopback, refused or off", f)
 		}
 	}
-	if o.faults, o.named, err = choose(faults); err != nil {
+	if err := o.choose(faults); err != nil {
 		return o, err
 	}
 	return o, o.check(set)
@@ -123,33 +126,41 @@ func (o *options) check(set map[string]bool) error {
 	return nil
 }
 
-// choose finds the faults that are asked for; named reports whether each was called by its name.
-func choose(list string) (faults []nemesis.Fault, named bool, err error) {
-	all := nemesis.All()
-	if list == "all" {
-		return all, false, nil
+// choose selects the faults and scenarios that the --faults value names.
+func (o *options) choose(list string) error {
+	o.faults, o.scenarios = nemesis.All(), rounds.Scenarios()
+	if o.all = list == "all"; o.all {
+		return nil
 	}
-	named = true
-	for _, want := range strings.Split(list, ",") {
-		found, exact := false, slices.ContainsFunc(all, func(f nemesis.Fault) bool { return f.Name == want })
-		for _, f := range all {
-			like, err := path.Match(want, f.Name)
+	var names []string
+	for _, f := range o.faults {
+		names = append(names, f.Name)
+	}
+	for _, sc := range o.scenarios {
+		names = append(names, sc.Name)
+	}
+	var chosen []string
+	o.named = true
+	for want := range strings.SplitSeq(list, ",") {
+		before, exact := len(chosen), slices.Contains(names, want)
+		o.named = o.named && exact
+		for _, name := range names {
+			like, err := path.Match(want, name)
 			if err != nil {
-				return nil, false, fmt.Errorf("--faults %s: %w", want, err)
+				return fmt.Errorf("--faults %s: %w", want, err)
 			}
-			if !like && (exact || !strings.HasPrefix(f.Name, want+"-")) {
-				continue
-			}
-			found = true
-			if named = named && f.Name == want; !slices.ContainsFunc(faults, func(o nemesis.Fault) bool { return o.Name == f.Name }) {
-				faults = append(faults, f)
+			if like || !exact && strings.HasPrefix(name, want+"-") {
+				chosen = append(chosen, name)
 			}
 		}
-		if !found {
-			return nil, false, fmt.Errorf("unknown fault %q; --help lists them", want)
+		if len(chosen) == before {
+			return fmt.Errorf("unknown fault %q; --help lists them", want)
 		}
 	}
-	return faults, named, nil
+	o.faults = slices.DeleteFunc(o.faults, func(f nemesis.Fault) bool { return !slices.Contains(chosen, f.Name) })
+	slices.SortFunc(o.faults, func(a, b nemesis.Fault) int { return slices.Index(chosen, a.Name) - slices.Index(chosen, b.Name) })
+	o.scenarios = slices.DeleteFunc(o.scenarios, func(sc rounds.Scenario) bool { return !slices.Contains(chosen, sc.Name) })
+	return nil
 }
 
 // quoted is a word as a shell takes it.
@@ -181,5 +192,9 @@ The exit status is 1 for a violation or an inconclusive run, and 2 for a usage e
 	fmt.Fprint(out, "\nFaults:\n")
 	for _, f := range nemesis.All() {
 		fmt.Fprintf(out, "  %-32s %s\n", f.Name, f.About)
+	}
+	fmt.Fprint(out, "\nScenarios (also selected with --faults):\n")
+	for _, sc := range rounds.Scenarios() {
+		fmt.Fprintf(out, "  %-32s %s\n", sc.Name, sc.About)
 	}
 }

@@ -48,6 +48,7 @@ func play(ctx context.Context, o options) (ok bool, err error) {
 	r.page.Began = time.Now()
 	r.screen.begin()
 	defer r.screen.close()
+	r.runScenarios(ctx)
 	if o.rounds > 0 {
 		r.each(ctx)
 	} else {
@@ -55,6 +56,31 @@ func play(ctx context.Context, o options) (ok bool, err error) {
 	}
 	r.screen.close()
 	return r.end()
+}
+
+// essential are the faults that every run of all faults includes, however short. Together with the
+// scenarios, they exercise every invariant.
+var essential = []string{"kill-leader", "pause-follower", "cut-link"}
+
+func (r *runner) runScenarios(ctx context.Context) {
+	for _, sc := range r.scenarios {
+		for i := 0; i < max(r.rounds, 1) && ctx.Err() == nil; i++ {
+			title, o := r.nextCluster(r.failover[r.clusters%len(r.failover)], ", "+sc.About)
+			r.add(title, sc.Run(context.WithoutCancel(ctx), o, r.keep))
+		}
+	}
+}
+
+func (r *runner) runEssential(ctx context.Context, queues []*faultQueue) {
+	r.cluster(ctx, "off", true, false, func(yield func(nemesis.Fault) bool) {
+		for _, name := range essential {
+			for _, q := range queues {
+				if f, ok := q.take(func(f nemesis.Fault) bool { return f.Name == name }); ok && (!yield(f) || ctx.Err() != nil) {
+					return
+				}
+			}
+		}
+	})
 }
 
 // findReleased locates or builds the binary to upgrade from. Without one, the upgrade fault is
@@ -88,7 +114,10 @@ func (r *runner) runTimed(ctx context.Context) {
 			families += queues[len(queues)-1].families()
 		}
 	}
-	end := time.Now().Add(r.time)
+	if r.all && ctx.Err() == nil {
+		r.runEssential(ctx, queues)
+	}
+	end := r.page.Began.Add(r.time)
 	for lap, some := 0, true; some && ctx.Err() == nil && time.Until(end) > clusterTime+roundTime; lap++ {
 		some = false
 		lapEnds, still := time.Now().Add(min(time.Until(end), longest)), families
@@ -159,31 +188,43 @@ func (r *runner) each(ctx context.Context) {
 
 // cluster plays faults on a cluster of its own.
 func (r *runner) cluster(ctx context.Context, failover string, links, released bool, faults iter.Seq[nemesis.Fault]) {
-	r.clusters++
-	title := fmt.Sprintf("Cluster %d: %d nodes, fast_failover %s", r.clusters, r.nodes, failover)
+	detail := ""
 	if links {
-		title += ", proxied links"
+		detail += ", proxied links"
 	}
 	if released {
-		title += ", starting from the last release"
+		detail += ", starting from the last release"
 	}
-	o := rounds.Options{
-		Binary: r.programs.Binary, Child: r.programs.Child, Nodes: r.nodes, Seed: r.seed, Turn: r.clusters, Timing: history.Timing{H: r.ttl / 10, TTL: r.ttl},
-		FastFailover: failover, Proxied: links, LogLevel: r.log, Rerun: r.again, Now: r.screen.now, Done: r.screen.done,
-	}
-	if released {
+	title, o := r.nextCluster(failover, detail)
+	if o.Proxied = links; released {
 		o.Released = r.programs.Released
+	}
+	res := rounds.Block(context.WithoutCancel(ctx), o, r.keep, faults)
+	if r.add(title, res); res.OK() && r.rounds > 0 {
+		r.screen.say("%s", times(res.History))
+	}
+}
+
+// nextCluster announces a cluster and returns its options.
+func (r *runner) nextCluster(failover, detail string) (title string, o rounds.Options) {
+	r.clusters++
+	title = fmt.Sprintf("Cluster %d: %d nodes, fast_failover %s%s", r.clusters, r.nodes, failover, detail)
+	r.screen.say("%s", title)
+	o = rounds.Options{
+		Binary: r.programs.Binary, Child: r.programs.Child, Nodes: r.nodes, Seed: r.seed, Turn: r.clusters,
+		Timing: history.Timing{H: r.ttl / 10, TTL: r.ttl}, FastFailover: failover,
+		LogLevel: r.log, Rerun: r.again, Now: r.screen.now, Done: r.screen.done,
 	}
 	if r.verbose {
 		o.Log = r.screen.say
 	}
-	r.screen.say("%s", title)
-	res := rounds.Block(context.WithoutCancel(ctx), o, r.keep, faults)
+	return title, o
+}
+
+func (r *runner) add(title string, res rounds.Result) {
 	r.page.Add(title, res.History, res.Report, res.Err, res.Kept)
 	if !res.OK() {
 		r.screen.say("%s", res)
-	} else if r.rounds > 0 {
-		r.screen.say("%s", times(res.History))
 	}
 }
 
@@ -196,7 +237,8 @@ func (r *runner) end() (ok bool, err error) {
 	if err = r.page.Write(&b); err == nil {
 		err = os.WriteFile(r.options.page, b.Bytes(), 0o644)
 	}
-	fmt.Printf("%s; the page: %s\n", r.page.Verdict(), r.options.page)
+	sum := r.page.Sum()
+	fmt.Printf("\n%s%s\n%s\nReport: %s\n", sum, sum.Undecided(), r.page.Verdict(), r.options.page)
 	return r.page.OK(), err
 }
 

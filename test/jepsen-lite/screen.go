@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -70,7 +71,7 @@ func (s *screen) now(g rounds.Progress) {
 func (s *screen) done(r history.Round) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	text := fmt.Sprintf("%-22s %s", r.Fault, strings.Join(r.Victims, ", "))
+	text := fmt.Sprintf("%-22s %s", r.Fault, cmp.Or(strings.Join(r.Victims, ", "), "cluster"))
 	if r.Taken != 0 {
 		text += fmt.Sprintf("; failover %v", r.TakeoverTime.Round(time.Millisecond))
 	}

@@ -27,6 +27,7 @@ var (
 // The window is replicated: the leader is killed between the crashes, and the fourth crash stops the supervisor, not the
 // third and not the fifth.
 func TestCrashLoopAcrossLeaderKills(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, failover := range []string{"loopback", "off"} {
 		t.Run(failover, func(t *testing.T) {
@@ -69,6 +70,7 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 // The same with a command that crashes by itself all the time, while the leader is killed under it: what the events report
 // decides, since a crash whose report died with its node was a loss of the node.
 func TestCrashLoopWhileTheLeaderIsKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
 	must(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-exit-after", "300ms")))
@@ -141,6 +143,7 @@ func await(t *testing.T, ctx context.Context, what string, ok func() error) {
 // Without a quorum: writes are refused in time, what the minority runs stops at its lease, and all of it goes on when the
 // quorum is back.
 func TestNoQuorum(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
@@ -260,6 +263,7 @@ func checkLeases(t *testing.T, s *rounds.Stage, at, cutOff history.Instant, node
 
 // A command that sets its own session and forks twice cannot get away: it dies with its lease, and with its node.
 func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
+	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
 	child := history.Key{Supervisor: "detached", Child: "d"}
@@ -319,6 +323,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 // Many clients start, restart, terminate and read the same few children through all nodes, while leaders are cut off, stopped
 // and killed under them: there is one order that explains what all of them were told.
 func TestTheAPIIsLinearizable(t *testing.T) {
+	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", true)
 	must(t, s.StartSupervisor(ctx, rounds.Registers, &history.Limit{Max: 1000, Within: time.Minute}))

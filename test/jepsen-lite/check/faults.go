@@ -19,7 +19,7 @@ func Faults(h *history.History) *Verdict {
 			v.violated("%s: aborted: %s", name, r.Trouble)
 			continue
 		}
-		if len(r.Affected) == 0 && !r.Calm {
+		if len(r.Affected) == 0 && !r.Calm && len(h.Invariants) == 0 {
 			v.violated("%s: no child ran on %v, so the fault hit nothing", name, r.Victims)
 		}
 		if len(h.Streams) == 0 {
@@ -86,13 +86,13 @@ func paused(h *history.History, exit history.Action) bool {
 	})
 }
 
-// Calm counts the children that were not on a victim and yet ended in a round: an election alone is to fence nobody (L5),
-// which holds as long as the machine gives every process its turn. It never fails.
+// Calm counts needless kills: children that exited during a round although the fault hit another
+// node or only the network. It never fails, because an overloaded machine causes such kills too.
 func Calm(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "L5", About: "bystanders left alone (for information)", Optional: true}
+	v := &Verdict{Invariant: "L5", About: "children on healthy nodes keep running (counted only)", Optional: true}
 	lives := byChild(h.Lives)
 	for _, r := range h.Rounds {
-		if r.Trouble != "" || len(r.Victims) > 1 || r.Calm {
+		if r.Trouble != "" || len(r.Victims) > 1 {
 			continue
 		}
 		for _, key := range sortedKeys(lives) {
@@ -105,7 +105,7 @@ func Calm(h *history.History) *Verdict {
 				}
 				v.Checked++
 				if l.Last() < r.Quiet.To.Add(-maxTickGap) {
-					v.ambiguous("%s, seed %d: %s ended %v after the fault", r.Fault, r.Seed, l, l.Last().Sub(r.Inject))
+					v.Kills = append(v.Kills, fmt.Sprintf("%s: %s exited %v after the fault", r.Fault, l, brief(l.Last().Sub(r.Inject))))
 				}
 			}
 		}

@@ -21,9 +21,17 @@ type Verdict struct {
 	Violated  int       `json:"violated"`
 	Optional  bool      `json:"optional,omitempty"` // nothing to check is no failure: the history has none of it
 	Examples  []Finding `json:"examples,omitempty"`
-	Notes     []string  `json:"notes,omitempty"` // of what was ambiguous
+	Reasons   []Reason  `json:"reasons,omitempty"` // of all undecided cases
+	Kills     []string  `json:"kills,omitempty"`   // see Calm
 
 	here Finding // where the checker looks now
+}
+
+// Reason groups the undecided cases that have the same cause.
+type Reason struct {
+	Count   int    `json:"count"`
+	Example string `json:"example"`
+	format  string
 }
 
 // Finding is one violation.
@@ -52,20 +60,31 @@ func (v *Verdict) violated(format string, args ...any) {
 }
 
 func (v *Verdict) ambiguous(format string, args ...any) {
-	v.Ambiguous++
-	if len(v.Notes) < MaxExamples {
-		v.Notes = append(v.Notes, fmt.Sprintf(format, args...))
+	v.undecided(Reason{1, fmt.Sprintf(format, args...), format})
+}
+
+func (v *Verdict) undecided(r Reason) {
+	v.Ambiguous += r.Count
+	if i := slices.IndexFunc(v.Reasons, func(known Reason) bool { return known.format == r.format }); i >= 0 {
+		v.Reasons[i].Count += r.Count
+	} else {
+		v.Reasons = append(v.Reasons, r)
 	}
 }
 
 // Report holds the verdicts for one history.
 type Report []*Verdict
 
-// All runs every checker.
+// All runs every checker that applies to the history. Those that it names must check something.
 func All(h *history.History) Report {
-	return Report{
-		Starts(h), Terminations(h), Lives(h), Fence(h), Settled(h), Windows(h), Linear(h), Streams(h), Truth(h), Faults(h), Calm(h),
+	r := Report{
+		Starts(h), Terminations(h), Lives(h), Fence(h), Settled(h), Windows(h), Linear(h), Streams(h), Truth(h),
+		Keep(h), Budget(h), Faults(h), Calm(h),
+	}.Only(h.Invariants...)
+	for _, v := range r {
+		v.Optional = v.Optional && len(h.Invariants) == 0
 	}
+	return r
 }
 
 // OK reports whether every invariant held and was tested.
@@ -79,19 +98,22 @@ func (r Report) Only(invariants ...string) Report {
 	return slices.DeleteFunc(slices.Clone(r), func(v *Verdict) bool { return !slices.Contains(invariants, v.Invariant) })
 }
 
-// Add adds the counts of another report of the same checkers, for a table over many histories.
+// Add adds the counts of another report. A nil report starts with an empty row for every invariant.
 func (r Report) Add(other Report) Report {
 	if r == nil {
-		for _, v := range other {
-			r = append(r, &Verdict{Invariant: v.Invariant, About: v.About, Optional: v.Optional})
+		for _, v := range All(new(history.History)) {
+			r = append(r, &Verdict{Invariant: v.Invariant, About: v.About, Optional: true})
 		}
 	}
-	for i, v := range other {
-		r[i].Checked += v.Checked
-		r[i].Ambiguous += v.Ambiguous
-		r[i].Violated += v.Violated
-		r[i].Examples = append(r[i].Examples, v.Examples...)
-		r[i].Notes = append(r[i].Notes, v.Notes...)
+	for _, v := range other {
+		sum := r.Only(v.Invariant)[0]
+		sum.Checked += v.Checked
+		sum.Violated += v.Violated
+		sum.Examples = append(sum.Examples, v.Examples...)
+		sum.Kills = append(sum.Kills, v.Kills...)
+		for _, reason := range v.Reasons {
+			sum.undecided(reason)
+		}
 	}
 	return r
 }
@@ -99,7 +121,7 @@ func (r Report) Add(other Report) Report {
 // String formats a table of counts, followed by the violations.
 func (r Report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-5s %-62s %8s %9s %8s\n", "", "", "checked", "undecided", "violated")
+	fmt.Fprintf(&b, "%-6s %-55s %8s %9s %8s\n", "", "", "checked", "undecided", "violated")
 	for _, v := range r {
 		verdict := ""
 		switch {
@@ -107,8 +129,10 @@ func (r Report) String() string {
 			verdict = "  VIOLATED"
 		case !v.OK():
 			verdict = "  NOTHING CHECKED"
+		case v.Checked == 0:
+			verdict = "  not exercised"
 		}
-		fmt.Fprintf(&b, "%-5s %-62s %8d %9d %8d%s\n", v.Invariant, v.About, v.Checked, v.Ambiguous, v.Violated, verdict)
+		fmt.Fprintf(&b, "%-6s %-55s %8d %9d %8d%s\n", v.Invariant, v.About, v.Checked, v.Ambiguous, v.Violated, verdict)
 	}
 	for _, v := range r {
 		for i, e := range v.Examples {
@@ -125,15 +149,16 @@ func (r Report) String() string {
 	return b.String()
 }
 
-// Undecided lists what was ambiguous.
+// Undecided explains the undecided cases, with one example for each cause, and lists needless
+// kills.
 func (r Report) Undecided() string {
 	var b strings.Builder
 	for _, v := range r {
-		for i, n := range v.Notes {
-			if i == MaxExamples {
-				break
-			}
-			fmt.Fprintf(&b, "%s undecided: %s\n", v.Invariant, n)
+		for _, reason := range v.Reasons {
+			fmt.Fprintf(&b, "%s undecided (%d): %s\n", v.Invariant, reason.Count, reason.Example)
+		}
+		for _, kill := range v.Kills[:min(len(v.Kills), MaxExamples)] {
+			fmt.Fprintln(&b, "needless kill:", kill)
 		}
 	}
 	return b.String()

@@ -103,7 +103,7 @@ func checkFailoverTime(v *Verdict, h *history.History, r history.Round, name str
 // late is a missed bound.
 func late(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
 	if busy(h, r) {
-		v.ambiguous("%s, on a busy machine %s", fmt.Sprintf(format, args...), load(r))
+		v.ambiguous(format+", on a busy machine %s", append(args, load(r))...)
 	} else {
 		v.violated(format, args...)
 	}
@@ -116,7 +116,7 @@ const overrun = 0.9
 // enough to expire leases.
 func unstable(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
 	if r.Stalled >= h.Timing.TTL/3 || r.Waited >= overrun {
-		v.ambiguous("%s, on an overloaded machine %s", fmt.Sprintf(format, args...), load(r))
+		v.ambiguous(format+", on an overloaded machine %s", append(args, load(r))...)
 	} else {
 		v.violated(format, args...)
 	}

@@ -71,7 +71,8 @@ type Sync struct {
 type History struct {
 	Timing     Timing           `json:"timing"`
 	Seed       uint64           `json:"seed"`
-	Rerun      string           `json:"rerun"` // the line that runs it again
+	Rerun      string           `json:"rerun"`                // the line that runs it again
+	Invariants []string         `json:"invariants,omitempty"` // those that apply to a scenario; empty means all
 	Nodes      []string         `json:"nodes"`
 	Lives      []Life           `json:"lives"`
 	Ops        []Op             `json:"ops"`

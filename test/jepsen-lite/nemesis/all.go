@@ -21,7 +21,7 @@ func All() []Fault {
 		muted    = "block all traffic from %s"
 		deafened = "block all traffic to %s"
 	)
-	return []Fault{
+	return append([]Fault{
 		kill(other), kill(the), killSuccessor(), killAll(), restart(some),
 		killGuardian(some), killBoth(other), killBoth(the), pauseWithoutGuardian(other),
 		pause(other), pause(the), pauseBoth(other), pauseBoth(the), freeze(other), freeze(the),
@@ -31,7 +31,7 @@ func All() []Fault {
 		partition("deafen", deafened, other, (*isolation).deafen), partition("deafen", deafened, the, (*isolation).deafen),
 		isolateAndKill(),
 		replace(), grow(), shrink(), upgrade(), recovery(),
-	}
+	}, networkFaults()...)
 }
 
 // Named is the fault of that name.

@@ -58,16 +58,18 @@ type violation struct {
 
 // meaning is what a broken invariant says to whoever relies on it.
 var meaning = map[string]string{
-	"I1":  "An acknowledged start was lost",
-	"I2":  "A child kept running after its termination was acknowledged",
-	"I3a": "Two copies of a child ran at the same time, or incarnations started out of order",
-	"I3b": "A fenced resource accepted a stale write, or fencing was not tested",
-	"I4":  "The cluster did not converge to the expected state",
-	"I5":  "The restart intensity was not enforced correctly",
-	"I7":  "API responses were not linearizable",
-	"I8":  "Events were lost, duplicated or inconsistent between consumers",
-	"I8t": "Events do not match what the children did",
-	"F":   "A fault had no effect, or a node exited unexpectedly",
+	"I1":     "An acknowledged start was lost",
+	"I2":     "A child kept running after its termination was acknowledged",
+	"I3a":    "Two copies of a child ran at the same time, or incarnations started out of order",
+	"I3b":    "A fenced resource accepted a stale write, or fencing was not tested",
+	"I4":     "The cluster did not converge to the expected state",
+	"I5":     "The restart intensity was not enforced correctly",
+	"I7":     "API responses were not linearizable",
+	"I8":     "Events were lost, duplicated or inconsistent between consumers",
+	"I8t":    "Events do not match what the children did",
+	"keep":   "A quorum loss stopped a keep child or failed to fence another child",
+	"budget": "A rollout exceeded its disruption budget",
+	"F":      "A fault had no effect, or a node exited unexpectedly",
 }
 
 // Add adds a cluster. Its history is not needed any more then.
@@ -236,9 +238,21 @@ func (r *Run) Facts() string {
 	if r.Took > 0 {
 		text += fmt.Sprintf(" in %v", r.Took.Round(time.Second))
 	}
-	text += fmt.Sprintf(", %s checked", count(checked, "thing"))
+	text += ", " + count(checked, "check")
 	if undecided > 0 {
 		text += fmt.Sprintf(", %s undecided", thousands(undecided))
+	}
+	sum, exercised := r.Sum(), 0
+	for _, v := range sum {
+		if v.Checked > 0 {
+			exercised++
+		}
+		if v.Invariant == "L5" && v.Checked > 0 {
+			text += ", " + count(len(v.Kills), "needless kill")
+		}
+	}
+	if len(sum) > 0 {
+		text += fmt.Sprintf("; %d of %d invariants exercised", exercised, len(sum))
 	}
 	return text
 }

@@ -47,8 +47,11 @@ func TestWhatIsWrongIsMarkedAndExplained(t *testing.T) {
 	}
 }
 
-func TestWhatHeldIsSaidSo(t *testing.T) {
+func TestVerdictClaimsOnlyWhatWasChecked(t *testing.T) {
 	html := written(t, twice(t), check.Report{{Invariant: "I1", About: "nothing is lost", Checked: 1234}})
+	if !strings.Contains(html, "; 1 of ") || !strings.Contains(html, "not exercised") {
+		t.Error("the report does not mention the invariants that were not exercised")
+	}
 	if !strings.Contains(html, "✓ No violations found") || !strings.Contains(html, "1,234") || strings.Contains(html, `class="life wrong"`) {
 		t.Error(html)
 	}
@@ -70,7 +73,7 @@ func TestTextStaysText(t *testing.T) {
 }
 
 func TestARunThatShowedNothingIsNoSuccess(t *testing.T) {
-	if r := (&Run{}); r.OK() || r.Verdict() != "Inconclusive: 0 faults, 0 things checked" {
+	if r := (&Run{}); r.OK() || r.Verdict() != "Inconclusive: 0 faults, 0 checks" {
 		t.Error(r.Verdict())
 	}
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"io"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -30,6 +31,8 @@ type gate struct {
 	mu    sync.Mutex // guards all below
 	held  bool
 	delay time.Duration
+	loss  float64 // probability of another delay of rto
+	rto   time.Duration
 	turn  chan struct{} // closed and replaced at every change
 }
 
@@ -45,6 +48,11 @@ func (g *gate) set(change func()) {
 
 // pass waits until what was sent at sent may go on; false: the connection is over.
 func (g *gate) pass(sent time.Time, over <-chan struct{}) bool {
+	g.mu.Lock()
+	if rand.Float64() < g.loss {
+		sent = sent.Add(g.rto)
+	}
+	g.mu.Unlock()
 	for {
 		g.mu.Lock()
 		held, wait, turn := g.held, time.Until(sent.Add(g.delay)), g.turn

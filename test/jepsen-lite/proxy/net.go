@@ -127,6 +127,17 @@ func (n *Net) Delay(from, to string, d time.Duration) {
 	n.direction(from, to, func(g *gate) { g.delay = d })
 }
 
+// Lose emulates packet loss as TCP presents it: a share of the writes, and everything queued behind
+// them, arrives one retransmission timeout late.
+func (n *Net) Lose(from, to string, share float64, rto time.Duration) {
+	n.direction(from, to, func(g *gate) { g.loss, g.rto = share, rto })
+}
+
+// Restore undoes Cut.
+func (n *Net) Restore(from, to string) {
+	n.direction(from, to, func(g *gate) { g.held = false })
+}
+
 // Set changes what happens to from's connections to to.
 func (n *Net) Set(from, to string, m Mode) error { return n.link(from, to).set(m) }
 
@@ -137,7 +148,7 @@ func (n *Net) Join() error {
 			return err
 		}
 		for _, g := range []*gate{l.there, l.back} {
-			g.set(func() { g.held, g.delay = false, 0 })
+			g.set(func() { g.held, g.delay, g.loss = false, 0, 0 })
 		}
 	}
 	return nil

@@ -75,7 +75,22 @@ func (r Result) String() string {
 
 // Block runs faults in sequence on a new cluster in a temporary directory, and checks the history.
 // It stops after a round that does not converge. Evidence of a failure is saved in keep.
-func Block(ctx context.Context, o Options, keep string, faults iter.Seq[nemesis.Fault]) (res Result) {
+func Block(ctx context.Context, o Options, keep string, faults iter.Seq[nemesis.Fault]) Result {
+	return withStage(ctx, o, func(s *Stage) Result {
+		if err := s.StartPool(ctx); err != nil {
+			return Result{History: s.Abandon(), Err: errors.Join(err, errors.New(s.tails(15)))}
+		}
+		for f := range faults {
+			if !s.Play(ctx, f) {
+				break
+			}
+		}
+		return s.Check(ctx, keep)
+	})
+}
+
+// withStage opens a stage in a temporary directory. run must close it.
+func withStage(ctx context.Context, o Options, run func(*Stage) Result) (res Result) {
 	dir, err := os.MkdirTemp("", "jepsen-lite-cluster-")
 	if err != nil {
 		return Result{Err: err}
@@ -86,23 +101,15 @@ func Block(ctx context.Context, o Options, keep string, faults iter.Seq[nemesis.
 	if err != nil {
 		return Result{Err: err}
 	}
-	if err := s.StartPool(ctx); err != nil {
-		h := s.Abandon()
-		return Result{History: h, Err: errors.Join(err, fmt.Errorf("%s", s.tails(15)))}
-	}
-	for f := range faults {
-		if !s.Play(ctx, f) {
-			break
-		}
-	}
-	return s.Check(ctx, keep)
+	return run(s)
 }
 
 // Check closes the stage and checks the named invariants, or all of them. Evidence of a failure is
 // saved in keep.
 func (s *Stage) Check(ctx context.Context, keep string, invariants ...string) Result {
 	h, err := s.Close(ctx)
-	res := Result{History: h, Report: check.All(h).Only(invariants...), Err: err}
+	h.Invariants = invariants
+	res := Result{History: h, Report: check.All(h), Err: err}
 	if !res.OK() && keep != "" {
 		res.Kept = filepath.Join(keep, fmt.Sprintf("%d-%s-%d", s.Seed, s.FastFailover, history.Now()))
 		if err := s.Keep(res.Kept, h, res.String()); err != nil {

@@ -22,11 +22,15 @@ func (s *Stage) Play(ctx context.Context, f nemesis.Fault) bool {
 			s.Log("   no long-lived child was running on %v; repeating the round", r.Victims)
 			continue
 		}
-		s.rounds = append(s.rounds, *r)
-		if s.Done != nil {
-			s.Done(*r)
-		}
+		s.record(*r)
 		return ok
+	}
+}
+
+func (s *Stage) record(r history.Round) {
+	s.rounds = append(s.rounds, r)
+	if s.Done != nil {
+		s.Done(r)
 	}
 }
 
