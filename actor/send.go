@@ -49,15 +49,20 @@ func (s *System) castRemote(ctx context.Context, sl *slot, inc Incarnation, m Me
 	if s.o.Router == nil {
 		return notRunning(inc)
 	}
-	err := s.o.Router.Cast(ctx, sl.ref(inc), m)
-	switch {
-	case err == nil || !errors.Is(err, ErrHere):
-		return err
-	case sl.cell.Load() == nil:
-		return notRunning(inc)
+	// An on-demand child may be activated here and passivate again before this goroutine runs.
+	for range maxLocalRaces {
+		if err := s.o.Router.Cast(ctx, sl.ref(inc), m); err == nil || !errors.Is(err, ErrHere) {
+			return err
+		}
+		if sl.cell.Load() != nil {
+			return s.cast(ctx, sl, inc, nil, m)
+		}
 	}
-	return s.cast(ctx, sl, inc, nil, m)
+	return notRunning(inc)
 }
+
+// maxLocalRaces limits the retries of a cast for which the Router keeps returning ErrHere.
+const maxLocalRaces = 32
 
 // call calls a local child. It returns errElsewhere if the Router must be used.
 func (s *System) call(ctx context.Context, sl *slot, inc Incarnation, from *cell, m Message) (any, error) {

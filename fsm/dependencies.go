@@ -66,6 +66,8 @@ func (d dependencies) get(id sup.ChildID) dependency {
 
 func (d dependencies) readiness(c *Child, job bool) readiness {
 	switch {
+	case c.passive(), c.OnDemand && c.Why == WhyHalt: // a message starts it
+		return depReady
 	case c.Halted && c.LastExit == nil && d.sv.record.starting(): // resumed as stopped
 		return depReady
 	case c.isDown() && !c.Halted && c.LastExit != nil && (c.LastExit.Reason == sup.ExitNormal || c.IsSupervisor()):

@@ -34,6 +34,13 @@ func (n *Node) LastEvent(ctx context.Context) (uint64, error) {
 // Oldest-1. It returns the same error if since is beyond the newest event, which means that the ID
 // comes from another cluster or from before a restore.
 func (n *Node) Follow(ctx context.Context, since uint64, f func(sup.Event) error) error {
+	if n.server() == nil { // a long poll would report an ID from another history only when it expires
+		if a, err := n.Read(ctx, Query{Kind: QueryEvents, Stale: true, Since: since, Limit: 1}); err == nil && a.LastEvent < since {
+			if err := OtherHistory(ctx, n, since); err != nil {
+				return err
+			}
+		}
+	}
 	for {
 		events, err := n.eventsAfter(ctx, since)
 		if err != nil {

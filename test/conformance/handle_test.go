@@ -1,0 +1,161 @@
+package conformance
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/client"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+)
+
+func TestHandles(t *testing.T) {
+	f := newFixture(t)
+	for _, from := range f.origins[1:] {
+		t.Run("methods/"+from.name, func(t *testing.T) { f.checkMethods(t, from) })
+		t.Run("on demand/"+from.name, func(t *testing.T) { f.checkOnDemand(t, from) })
+	}
+	t.Run("concurrent", f.checkConcurrentActivation)
+}
+
+func (f *fixture) checkMethods(t *testing.T, from origin) {
+	ctx, name := f.ctx, sup.Name(from.name)
+	ok(t, from.WaitReady(ctx, 4))
+	since := must(from.LastEvent(ctx))(t)
+	equal(t, as[*sup.SupervisorNotFoundError](t, errOf(sup.Find(ctx, from.api, name))).Supervisor, name)
+	o := sup.Options{Name: name, Intensity: &sup.Intensity{MaxRestarts: 5}, Children: []sup.ChildSpec{
+		{ID: "w", Behavior: "probe", Count: new(2), Backoff: &sup.Backoff{}},
+	}}
+	h := must(sup.Start(ctx, from.api, o))(t)
+	as[*sup.DuplicateSupervisorError](t, errOf(sup.Start(ctx, from.api, o)))
+
+	keyed := client.WithIdempotencyKey(ctx, from.name)
+	a := must(h.StartChild(keyed, probe("a")))(t)
+	equal(t, must(h.StartChild(keyed, probe("a")))(t) == a, true)
+	start := func(spec sup.ChildSpec) error { return errOf(h.StartChild(ctx, spec)) }
+	equal(t, *as[*sup.DuplicateChildError](t, start(probe("a"))), sup.DuplicateChildError{Supervisor: name, Child: "a"})
+	equal(t, *as[*sup.ChildNotFoundError](t, h.TerminateChild(ctx, "b")), sup.ChildNotFoundError{Supervisor: name, Child: "b"})
+	equal(t, as[*sup.InvalidSpecError](t, start(probe("a b"))).Errors[0].Location, "id")
+	equal(t, as[*sup.BehaviorNotFoundError](t, start(sup.ChildSpec{ID: "b", Behavior: "other"})).Behavior, "other")
+	equal(t, len(as[*sup.NoAvailableNodeError](t, start(sup.ChildSpec{ID: "b", Behavior: "probe", Require: map[string]string{"a": "b"}})).Reasons), 4)
+	equal(t, as[*sup.WrongStrategyError](t, errOf(h.StartChildArgs(ctx))).Strategy, sup.OneForOne)
+	as[*sup.ChildNotFoundError](t, h.SignalChild(ctx, "b", "SIGHUP"))
+
+	ok(t, from.PutName(ctx, from.name, a))
+	equal(t, must(from.Named(ctx, from.name))(t) == a, true)
+	ok(t, from.DeleteName(ctx, from.name))
+	ok(t, h.StopChild(client.AtOnce(ctx), "a"))
+	equal(t, must(h.Child(ctx, "a"))(t).LastExit.Reason, sup.ExitKilled)
+	equal(t, must(h.CountChildren(ctx))(t), sup.Counts{Specs: 3, Active: 2, Workers: 3})
+	ok(t, from.PutCheckpoint(ctx, a, []byte("7")))
+	equal(t, must(add.Call(ctx, must(h.RestartChild(ctx, "a"))(t), 0))(t), 7)
+
+	export := must(h.Export(ctx, 1))(t)
+	equal(t, len(must(h.ApplyIfMatch(ctx, export.Manifest, export.ETag))(t)), 1)
+	as[*sup.ETagMismatchError](t, errOf(h.ApplyIfMatch(ctx, export.Manifest, export.ETag)))
+	must(h.Apply(ctx, sup.Options{}))(t)
+	must(h.Rollback(ctx, 1))(t)
+	equal(t, len(must(h.History(ctx))(t)) >= 3, true)
+	equal(t, len(must(h.Children(ctx))(t)), 2)
+
+	ok(t, h.Stop(ctx, "done"))
+	equal(t, as[*sup.SupervisorStoppedError](t, start(probe("a"))).Reason, "done")
+	ok(t, h.Purge(ctx))
+	equal(t, must(h.IsRunning(ctx))(t), false)
+
+	errDone := errors.New("done")
+	is(t, from.Follow(ctx, since, func(e sup.Event) error {
+		if since++; e.ID != since {
+			return fmt.Errorf("got event %d, want %d", e.ID, since)
+		}
+		if e.Type == sup.EventSupervisorStopped && e.Supervisor == name {
+			return errDone
+		}
+		return nil
+	}), errDone)
+	as[*sup.EventsCompactedError](t, from.Follow(ctx, 1<<40, func(sup.Event) error { return errDone }))
+}
+
+func keyed(name string) sup.Options {
+	return sup.Options{
+		Name: sup.Name("keys-" + name), Strategy: sup.SimpleOneForOne, Selector: sup.RoundRobin,
+		Intensity:     &sup.Intensity{MaxRestarts: 1, Within: sup.Of(time.Hour)},
+		ChildTemplate: &sup.ChildSpec{Behavior: "probe", ShutdownTimeout: new(sup.Of(time.Minute))},
+	}
+}
+
+func (f *fixture) awaitPassive(t *testing.T, h *sup.Handle, id sup.ChildID) {
+	t.Helper()
+	await.Nil(t, "passivation", func() error {
+		if c, err := h.Child(f.ctx, id); err != nil || c.Status != sup.StatusPassive {
+			return fmt.Errorf("status %s, error %v", c.Status, err)
+		}
+		return nil
+	})
+}
+
+func (f *fixture) checkOnDemand(t *testing.T, from origin) {
+	ctx, o := f.ctx, keyed(from.name)
+	h := must(sup.Ensure(ctx, from.api, o))(t)
+	as[*sup.InvalidSpecError](t, errOf(h.GetOrStart(ctx, "a b")))
+	as[*sup.InvalidSpecError](t, errOf(h.GetOrStart(ctx, "child_9")))
+	equal(t, as[*sup.InitFailedError](t, errOf(h.GetOrStart(ctx, "a", args{Fail: true}))).Supervisor, o.Name)
+
+	a := must(h.GetOrStart(ctx, "a", args{Idle: 20 * time.Millisecond}))(t)
+	must(add.Call(ctx, a, 5))(t)
+	f.awaitPassive(t, h, "a")
+	state, _, err := from.Checkpoint(ctx, a)
+	equal(t, string(must(state, err)(t)), "5")
+	ok(t, record.Cast(ctx, a, 1))
+	f.expect(t, a, []string{"1"})
+
+	// A new template leaves passive children alone until they are activated.
+	f.awaitPassive(t, h, "a")
+	o.ChildTemplate.InitTimeout = new(sup.Of(time.Hour))
+	equal(t, slices.ContainsFunc(must(h.Apply(ctx, o))(t), func(c sup.Change) bool { return c.Child == "a" }), false)
+	equal(t, must(add.Call(ctx, a, 1))(t), 6)
+	equal(t, must(h.Child(ctx, "a"))(t).InitTimeout, sup.Of(time.Hour))
+
+	// They survive a crash loop that stops their supervisor.
+	f.awaitPassive(t, h, "a")
+	for b := must(h.GetOrStart(ctx, "b"))(t); must(h.IsRunning(ctx))(t); {
+		crash.Call(ctx, b, none{})
+	}
+	must(sup.Ensure(ctx, from.api, o))(t)
+	equal(t, must(h.Child(ctx, "a"))(t).Status, sup.StatusPassive)
+	equal(t, must(add.Call(ctx, a, 1))(t), 7)
+
+	ok(t, h.StopChild(ctx, "a"))
+	is(t, record.Cast(ctx, a, 2), actor.ErrGone)
+	as[*sup.NotRunningError](t, errOf(h.GetOrStart(ctx, "a")))
+	ok(t, h.TerminateChild(ctx, "a"))
+	equal(t, must(add.Call(ctx, must(h.GetOrStart(ctx, "a"))(t), 0))(t), 0)
+}
+
+// checkConcurrentActivation has all origins create one key and race its passivation.
+func (f *fixture) checkConcurrentActivation(t *testing.T) {
+	const rounds = 30
+	var all sync.WaitGroup
+	for n, from := range f.origins {
+		all.Go(func() {
+			t.Run(from.name, func(t *testing.T) {
+				h := must(sup.Ensure(f.ctx, from.api, keyed("shared")))(t)
+				ref := must(h.GetOrStart(f.ctx, "key", args{Idle: 2 * time.Millisecond}))(t)
+				for i := range rounds {
+					ok(t, record.Cast(f.ctx, ref, n*rounds+i))
+					must(add.Call(f.ctx, ref, 1))(t)
+					time.Sleep(time.Duration(i%10) * time.Millisecond) // hit every stage of a passivation
+				}
+			})
+		})
+	}
+	all.Wait()
+	ref := f.Node(home).Ref("keys-shared", "key")
+	equal(t, must(add.Call(f.ctx, ref, 0))(t), rounds*len(f.origins))
+	equal(t, len(f.handled(ref)), rounds*len(f.origins))
+}
