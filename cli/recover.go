@@ -28,7 +28,7 @@ func (c *command) raftRecover() *cobra.Command {
 		Example: "  supnode raft recover /var/lib/supnode --lost n2,n3\n  supnode raft recover /var/lib/supnode --from backup",
 		Args:    takes("DATA_DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if (len(lost) == 0) == (o.From == "") {
+			if len(lost) > 0 && o.From != "" || len(lost) == 0 && o.From == "" && !o.Salvage {
 				return usagef("specify either --lost with all other servers, or --from with a backup; usage: %s", cmd.UseLine())
 			}
 			for _, l := range lost {
@@ -50,6 +50,12 @@ func (c *command) raftRecover() *cobra.Command {
 			}
 			defer r.Close()
 			c.printRecoveryPlan(r, o.From)
+			if o.Salvage {
+				fmt.Fprint(c.Out, "Supervisors will be rebuilt from their specs and checkpoints. All nodes must run this version.\n")
+			}
+			for _, loss := range r.Losses {
+				fmt.Fprintf(c.Out, "  %s\n", loss)
+			}
 			if o.From != "" && !cmd.Flags().Changed("above-token") {
 				fmt.Fprint(c.Out, "Warning: if this cluster was already recovered since the backup, fencing tokens (SUPNODE_INCARNATION)\n"+
 					"may repeat. To prevent that, pass --above-token with the highest token your systems have seen.\n")
@@ -75,6 +81,7 @@ func (c *command) raftRecover() *cobra.Command {
 	cmd.Flags().StringVar(&o.From, "from", "", "restore this backup `file` (- for standard input), replacing the data on disk")
 	cmd.Flags().StringVar(&name, "node", "", "node name, when restoring to an empty data_dir")
 	cmd.Flags().Uint64Var(&o.AboveToken, "above-token", 0, "make all future fencing tokens exceed this `token`")
+	cmd.Flags().BoolVar(&o.Salvage, "salvage", false, "rebuild an invalid state from its specs and checkpoints")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
 	return cmd
 }
@@ -88,7 +95,7 @@ func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
 	fmt.Fprintf(c.Out, "%s ends at term %d, index %d, written %s (%s ago).\n", what, r.Term, r.Index, r.Time.Format(time.RFC3339), time.Since(r.Time).Round(time.Second))
 	if from != "" {
 		fmt.Fprint(c.Out, "All changes made after the backup will be lost.\n")
-	} else {
+	} else if len(r.Lost) > 0 {
 		fmt.Fprintf(c.Out, "Later writes acknowledged by %s will be lost. If their disks are readable, compare `supnode raft "+
 			"last` first.\n", nodeList(r.Lost))
 	}

@@ -19,7 +19,10 @@ import (
 const maxFrame = 1 << 30
 
 // Restore reads the state that a snapshot holds. The error is ErrCorrupt, ErrUnknownVersion or the reader's.
-func Restore(r io.Reader) (_ *State, err error) {
+func Restore(r io.Reader) (*State, error) { return restore(r, true) }
+
+// restore reads a snapshot. Unless strict is set, it accepts records that violate invariants.
+func restore(r io.Reader, strict bool) (_ *State, err error) {
 	defer func() { // by what no State ever wrote, though its checksum is right
 		if wrong := recover(); wrong != nil {
 			err = fmt.Errorf("snapshot is inconsistent: %v: %w", wrong, ErrCorrupt)
@@ -58,11 +61,13 @@ func Restore(r io.Reader) (_ *State, err error) {
 	if _, err := f.r.ReadByte(); err != io.EOF {
 		return nil, fmt.Errorf("snapshot has trailing data: %w", ErrCorrupt)
 	}
-	if err := b.index(); err != nil {
+	if err := b.index(); !strict {
+		return s, nil
+	} else if err != nil {
 		return nil, err
 	}
 	if err := s.Check(); err != nil {
-		return nil, fmt.Errorf("snapshot: %w (%w)", ErrCorrupt, err)
+		return nil, fmt.Errorf("snapshot: %w (%w); `supnode raft recover --salvage` can rebuild it", ErrCorrupt, err)
 	}
 	return s, nil
 }

@@ -66,8 +66,13 @@ func (s *State) treeStopping(sv *supervisor) {
 		return
 	}
 	t.Retains = true
+	s.retainChildren(t, sv)
+}
+
+// retainChildren copies into t the children of sv that a resume would start.
+func (s *State) retainChildren(t *tree, sv *supervisor) {
 	for c := range sv.children.all() {
-		if !c.Final && c.Spec.Restart != sup.Temporary {
+		if !c.Final && c.Why != WhyTerminate && c.Spec.Restart != sup.Temporary {
 			t.retain(&Child{Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt})
 		}
 	}

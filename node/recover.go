@@ -39,6 +39,9 @@ type RecoveryOptions struct {
 	Backup io.Reader
 	// AboveToken makes all future fencing tokens exceed this value.
 	AboveToken uint64
+	// Salvage rebuilds a state that violates an invariant from its specs and checkpoints, and upgrades it
+	// to the latest version. On a single server it needs neither Lost nor From.
+	Salvage bool
 }
 
 // Recovery is a prepared recovery. Nothing changes until Commit is called.
@@ -49,14 +52,16 @@ type Recovery struct {
 	Lost        []sup.NodeName // servers that must never restart with their old data
 	Cluster     string         // the new cluster's UUID
 	Settled     time.Duration  // delay between the first start and the start of children
+	Losses      []string       // what Salvage could not keep
 
-	disk  identity.Options
-	id    *identity.Identity // nil for a new directory until Commit
-	fsm   *fsm.FSM
-	next  recovery.Record
-	lost  error // fatal error of the state machine or store
-	voted uint64
-	gen   uint64 // highest generation that may have been used
+	disk    identity.Options
+	id      *identity.Identity // nil for a new directory until Commit
+	fsm     *fsm.FSM
+	next    recovery.Record
+	lost    error // fatal error of the state machine or store
+	voted   uint64
+	salvage bool
+	gen     uint64 // highest generation that may have been used
 }
 
 // maxGeneration keeps fencing tokens below 2^53, so that they are exact as JSON numbers.
@@ -82,6 +87,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	}
 	r := &Recovery{Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node, disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1}}
 	r.fsm = fsm.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
+	r.salvage = o.Salvage
 	defer func() {
 		if err != nil {
 			r.Close()
@@ -113,6 +119,9 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 			return nil, err
 		}
 	}
+	if err := r.checkOrSalvage(); err != nil {
+		return nil, err
+	}
 	r.next.Cluster, r.next.Lost = r.Cluster, others
 	r.fsm.View(func(s *fsm.State) {
 		r.gen = max(r.gen, s.Gen(), sup.IncarnationOf(o.AboveToken).Gen)
@@ -128,6 +137,38 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 			r.gen+1, maxGeneration)
 	}
 	return r, nil
+}
+
+func (r *Recovery) restore(snapshot io.ReadCloser) error {
+	if r.salvage {
+		return r.fsm.RestoreUnchecked(snapshot)
+	}
+	return r.fsm.Restore(snapshot)
+}
+
+// replay applies an entry. Apply may panic on an invalid state, which a salvage tolerates.
+func (r *Recovery) replay(entry *raft.Log) (err error) {
+	defer func() {
+		if p := recover(); p != nil && r.salvage {
+			r.Losses = append(r.Losses, fmt.Sprintf("entry %d was not fully applied: %v", entry.Index, p))
+		} else if p != nil {
+			err = fmt.Errorf("cannot apply entry %d: %v; --salvage skips such entries", entry.Index, p)
+		}
+	}()
+	r.fsm.Apply(entry)
+	return nil
+}
+
+func (r *Recovery) checkOrSalvage() (err error) {
+	if r.salvage {
+		losses, err := r.fsm.Salvage()
+		r.Losses = append(r.Losses, losses...)
+		return err
+	}
+	if r.fsm.View(func(s *fsm.State) { err = s.Check() }); err != nil {
+		return fmt.Errorf("the state is invalid (%w); --salvage can rebuild it", err)
+	}
+	return nil
 }
 
 // sameNames checks that the operator declared exactly the other servers lost.
@@ -179,7 +220,7 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 	if len(kept) > 0 {
 		meta, from, err := st.Snapshots().Open(kept[0].ID)
 		if err == nil {
-			err = r.fsm.Restore(from)
+			err = r.restore(from)
 		}
 		if err != nil {
 			return nil, err
@@ -197,7 +238,9 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 		}
 		switch entry.Type {
 		case raft.LogCommand:
-			r.fsm.Apply(&entry)
+			if err := r.replay(&entry); err != nil {
+				return nil, err
+			}
 		case raft.LogConfiguration:
 			conf = raft.DecodeConfiguration(entry.Data)
 		}
@@ -223,7 +266,7 @@ func (r *Recovery) readBackup(file string, content io.Reader) (others []peers.Se
 			return nil, err
 		}
 	}
-	if err := r.fsm.Restore(from); err != nil {
+	if err := r.restore(from); err != nil {
 		return nil, fmt.Errorf("cannot restore %s: %w", file, err)
 	}
 	r.fsm.View(func(state *fsm.State) {

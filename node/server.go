@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -209,7 +210,10 @@ func (s *server) startRaft(founders bootstrap.Founders) error {
 	if founders != nil {
 		o.Bootstrap = new(founders.Configuration(n.cfg.serverNames()))
 	}
-	return s.replica.Start(o)
+	if err := s.replica.Start(o); err != nil {
+		return cmp.Or(n.life.Failure(), err) // Raft does not say why a snapshot failed to load
+	}
+	return nil
 }
 
 // maybeRetire asks the leader whether this server was removed while it was disconnected (B6). If

@@ -1,0 +1,143 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Salvage is the way out of a state that fails Check because of an unknown bug. It repairs nothing in
+// place. It copies what users own (specs, checkpoints, names, manifest history) into an empty state as
+// stopped supervisors and resumes them, which recreates all bookkeeping by the ordinary rules.
+
+// RestoreUnchecked is like Restore but accepts a state that violates invariants. Checksums are still
+// verified. It is for offline use before Salvage.
+func (f *FSM) RestoreUnchecked(r io.ReadCloser) error {
+	defer r.Close()
+	state, err := restore(r, false)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state = state
+	return nil
+}
+
+// Salvage replaces the state with a rebuilt one of the latest version and describes what was lost.
+// The new state knows of no running child, so Recover must follow.
+func (f *FSM) Salvage() (losses []string, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	state, losses, err := f.state.salvage()
+	if err != nil {
+		return nil, fmt.Errorf("cannot salvage the state; restore a backup instead: %w", err)
+	}
+	f.state = state
+	return losses, nil
+}
+
+func (s *State) salvage() (next *State, losses []string, err error) {
+	if next, err = s.withoutSupervisors(); err != nil {
+		return nil, nil, err
+	}
+	children := map[sup.Name][]*Child{} // by top-level supervisor
+	for sv := range s.supervisors.all() {
+		top := topLevel(sv.record.Name)
+		for c := range sv.children.all() {
+			children[top] = append(children[top], c)
+			// A command that outlives its lease must be stopped before another copy starts.
+			if c.Spec.SurvivesDisconnect() && next.Node(c.Node) != nil {
+				next.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})
+			}
+		}
+	}
+	for sv := range s.supervisors.all() {
+		rec := sv.record
+		if topLevel(rec.Name) != rec.Name || rec.Status == sup.StatusStopped && s.trees.get(rec.Name) == nil {
+			continue
+		}
+		t, dropped := s.salvageTree(sv, children[rec.Name])
+		if len(dropped) > 0 {
+			losses = append(losses, fmt.Sprintf("%s: temporary and nested dynamic children are dropped (%d, such as %s)",
+				rec.Name, len(dropped), dropped[0]))
+		}
+		if rec.applying() {
+			losses = append(losses, fmt.Sprintf("%s: an apply was in progress; apply the manifest again", rec.Name))
+		}
+		if p := next.adopt(t, rec.Status != sup.StatusStopped && !rec.stopping()); p != nil {
+			losses = append(losses, fmt.Sprintf("%s: left stopped: %s", rec.Name, p.Detail))
+		}
+	}
+	return next, losses, next.Check()
+}
+
+// withoutSupervisors returns a copy of the settings, nodes and events.
+func (s *State) withoutSupervisors() (*State, error) {
+	old := s.Capture()
+	m := &Image{head: old.head, events: old.events}
+	m.head.Names, m.head.Version = nil, format.Version
+	for _, n := range old.nodes {
+		n = new(*n)
+		n.Losses = nil
+		m.nodes = append(m.nodes, n)
+	}
+	var b bytes.Buffer
+	if _, err := m.WriteTo(&b); err != nil {
+		return nil, err
+	}
+	return restore(&b, false)
+}
+
+// salvageTree returns the data that a stop of the top-level supervisor sv would retain, and the keys of
+// the descendants that a resume will not bring back.
+func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, dropped []sup.Key) {
+	rec := sv.record
+	old := cmp.Or(s.trees.get(rec.Name), &tree{})
+	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Retains: true}}
+	checkpoints := slices.Collect(old.detached.all())
+	if old.Retains && (old.Resuming || !rec.starting()) {
+		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
+		checkpoints = slices.AppendSeq(checkpoints, old.shelved.all())
+	} else {
+		s.retainChildren(t, sv)
+	}
+	t.Stopped = &Supervisor{
+		Name: rec.Name, Spec: rec.Spec, Created: sv.record.Created, Home: rec.Home, Once: rec.Once, NextOrder: rec.NextOrder,
+		Status: sup.StatusStopped, Reason: cmp.Or(rec.Reason, sup.ReasonShutdown), Exceeded: rec.Exceeded,
+	}
+	returning := keySet{}.add(t.Name, new(t.retainedSpec()))
+	for _, c := range descendants {
+		if !returning[c.Key] {
+			dropped = append(dropped, c.Key)
+		} else if c.Kept != nil {
+			t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept})
+		}
+	}
+	for _, d := range checkpoints {
+		if t.detached.get(d.Key) == nil {
+			t.detached.put(d)
+		}
+	}
+	return t, dropped
+}
+
+// adopt adds a stopped supervisor with its retained data and optionally resumes it.
+func (s *State) adopt(t *tree, resume bool) *sup.Problem {
+	t.Stopped.Stopped = s.nextTicket()
+	s.supervisors.add(newSupervisor(t.Stopped))
+	s.stopped = append(s.stopped, t.Name)
+	s.trees.add(t)
+	s.markEdited(t.Name)
+	s.recount(t)
+	if !resume {
+		return nil
+	}
+	e := Entry{Wall: s.wall, Commands: []Command{{ResumeSupervisor: &ResumeSupervisor{Name: t.Name}}}}
+	return s.Apply(s.index+1, e).Results[0].Problem
+}
