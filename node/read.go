@@ -68,7 +68,7 @@ func (n *Node) readAtServer(ctx context.Context, q Query) (Answer, error) {
 
 // readAt queries one server, with a timeout so that a paused server does not block the others.
 func (n *Node) readAt(ctx context.Context, s peers.Server, q Query) (a Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, staleReadTimeout+q.Wait)
+	ctx, cancel := context.WithTimeout(ctx, n.port.Timeout(staleReadTimeout)+q.Wait)
 	defer cancel()
 	err = n.port.Call(ctx, s.Addr, s.Name, methodRead, q, &a)
 	return a, err

@@ -29,7 +29,12 @@ const (
 )
 
 // askTimeout limits a cast's directory lookup if its context has no deadline.
-const askTimeout = time.Second
+func (c *Courier) askTimeout() time.Duration {
+	if port, ok := c.port.(*rpc.Port); ok {
+		return port.Timeout(time.Second)
+	}
+	return time.Second
+}
 
 // retryEvery is the delay before redialing an unreachable peer.
 const retryEvery = 50 * time.Millisecond

@@ -49,7 +49,7 @@ func (l *peerConn) reserve(ctx context.Context, r *route, to actor.Ref) error {
 			}
 		}
 		if timeout == nil {
-			timeout = time.After(askTimeout)
+			timeout = time.After(l.c.askTimeout())
 		}
 		p, expired := x.pending, false
 		l.mu.Unlock()

@@ -115,7 +115,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 
 // ask looks up an incarnation newer than not. It waits only for an on-demand child.
 func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) (*route, error) {
-	lookup, cancel := withDefaultTimeout(ctx, askTimeout)
+	lookup, cancel := withDefaultTimeout(ctx, c.askTimeout())
 	defer cancel()
 	at, err := c.dir.Ask(lookup, to.Key())
 	pinned := to.Incarnation()

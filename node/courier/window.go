@@ -62,7 +62,7 @@ func (l *peerConn) requestWindow(ctx context.Context, x *window) error {
 		l.queueFrame(frameWindowRequest, x.number)
 	}
 	updated := x.updated
-	late := time.NewTimer(askTimeout - time.Since(x.asked))
+	late := time.NewTimer(l.c.askTimeout() - time.Since(x.asked))
 	defer late.Stop()
 	l.mu.Unlock()
 	defer l.mu.Lock()

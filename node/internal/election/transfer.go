@@ -164,7 +164,7 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 	if len(o.candidates) == 0 {
 		return peers.Server{}, errors.New("there is no other server")
 	}
-	limit := time.Duration(m.peers.Lease().H)
+	limit := time.Duration(m.peers.Lease().H) + 2*m.peers.Port.RoundTrip()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	req := m.leadRequest(o, false)

@@ -110,7 +110,7 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 			q.indexes, q.req.Commands = append(q.indexes, i), append(q.req.Commands, st.Spec.Args)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.peers.Port.Timeout(timeout))
 	defer cancel()
 	var mu sync.Mutex // guards replies
 	replies := map[sup.NodeName]map[int]string{}

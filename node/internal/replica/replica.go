@@ -25,7 +25,7 @@ const (
 	maxAppendEntries = 16
 	// stopTimeout bounds the wait for Raft to shut down.
 	stopTimeout = 5 * time.Second
-	// IOTimeout bounds the transfer of one Raft message.
+	// IOTimeout bounds the transfer of one Raft message, unless the lease calls for more.
 	IOTimeout = 5 * time.Second
 )
 
@@ -104,7 +104,7 @@ func (r *Replica) Start(o Options) error {
 	r.layer = layer
 	rlog := newDedupLogger(r.log.Named("raft"))
 	r.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: 3, Timeout: IOTimeout, Logger: rlog,
+		Stream: layer, MaxPool: 3, Timeout: max(IOTimeout, 5*r.Timeout), Logger: rlog,
 		// In hashicorp/raft v1.8.0, a pipeline that sees a newer term can deadlock its replication
 		// goroutine, which then ignores Shutdown.
 		MaxRPCsInFlight: 1,
@@ -218,7 +218,7 @@ func (r *Replica) TimeoutNow(ctx context.Context, to raft.ServerID) error {
 	me := []byte(r.id)
 	now := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: me, Addr: me}}
 	done := make(chan error, 1)
-	go func() { // returns within IOTimeout
+	go func() { // returns within the transport's timeout
 		done <- r.trans.TimeoutNow(to, raft.ServerAddress(to), now, &raft.TimeoutNowResponse{})
 	}()
 	select {

@@ -162,13 +162,15 @@ func (s *Stage) quorumLoss(ctx context.Context, r *history.Round) error {
 	return errors.Join(err, s.Cluster.Net.Join(), s.Settle(ctx, nil))
 }
 
-// rollout drains the leader first, so that its death does not itself take a replica down.
+// rollout pins the replicas to a follower, so that the leader's death does not itself stop any.
 func (s *Stage) rollout(ctx context.Context, r *history.Round) error {
-	if _, err := nemesis.Named("drain-leader").Hit(ctx, s.scene()); err != nil {
+	leader, err := s.Cluster.Leader(ctx)
+	if err != nil {
 		return err
 	}
 	apply := func(version string) error {
 		set := s.Spec("app", version)
+		set["selector"] = map[string]any{"node": s.Cluster.Others(leader)[0]}
 		set["count"] = history.WebReplicas
 		set["update"] = map[string]any{"max_parallel": 1, "min_healthy_time": (s.Timing.TTL / 3).Round(time.Millisecond).String()}
 		_, err := s.Client.Do(ctx, http.MethodPut, "/v1/supervisors/"+history.Web, nil, map[string]any{"name": history.Web, "children": []any{set}}, nil, s.key())
@@ -182,7 +184,7 @@ func (s *Stage) rollout(ctx context.Context, r *history.Round) error {
 	}
 	applied := make(chan error, 1)
 	go func() { applied <- apply("v2") }()
-	_, err := s.awaitStarts(ctx, history.WebReplicas+1+s.Rand.IntN(2))
+	_, err = s.awaitStarts(ctx, history.WebReplicas+1+s.Rand.IntN(2))
 	delay := time.Duration(s.Rand.Int64N(int64(s.Timing.TTL / 3)))
 	err = errors.Join(err, cluster.Pause(ctx, delay), s.failLeader(ctx, r, "kill-leader", 0), <-applied)
 	if err == nil {
