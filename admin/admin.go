@@ -85,6 +85,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.yamlRoutes()
 	a.childRoutes()
 	a.checkpointRoutes()
+	a.scheduleRoutes()
 	a.nameRoutes()
 	a.connectRoutes()
 	a.messageRoutes()

@@ -21,10 +21,11 @@ type applyManifest struct {
 }
 
 type changeList struct {
-	Changes  []sup.Change `json:"changes"`
-	ETag     string       `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
-	Refused  string       `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
-	Warnings []string     `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
+	Changes   []sup.Change      `json:"changes"`
+	ETag      string            `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
+	Schedules []schedulePreview `json:"schedules,omitempty" doc:"In a dry run, the next times of the first 100 scheduled children."`
+	Refused   string            `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
+	Warnings  []string          `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
 }
 
 func (a *api) applyRoutes() {
@@ -66,7 +67,7 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if err != nil {
 		return nil, err
 	}
-	list := changeList{Changes: []sup.Change{}, Warnings: spec.Warnings()}
+	list := changeList{Changes: []sup.Change{}, Warnings: spec.WarningsAt(time.Now())}
 	list.Changes = append(list.Changes, done.Changes...)
 	list.Warnings = append(list.Warnings, a.drift(ctx, &spec)...)
 	return &struct{ Body changeList }{list}, nil
@@ -81,7 +82,8 @@ func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string) (*struct{
 	if p := sup.CheckETag(spec.Name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
 		return nil, p
 	}
-	list := changeList{Changes: []sup.Change{}, ETag: ans.ETag, Warnings: spec.Warnings()}
+	list := changeList{Changes: []sup.Change{}, ETag: ans.ETag, Warnings: spec.WarningsAt(time.Now())}
+	list.Schedules = previewSchedules(spec, time.Now())
 	list.Changes, list.Warnings = append(list.Changes, ans.Changes...), append(list.Warnings, ans.Apart...)
 	if ans.Fails != nil {
 		list.Refused = ans.Fails.Detail

@@ -28,7 +28,7 @@ type listChildren struct {
 // Choosing holds the filter and pagination parameters of a child list.
 type Choosing struct {
 	Node   sup.NodeName `query:"node" doc:"Only children on this node."`
-	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,disconnected,passive,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
+	Status sup.Status   `query:"status" enum:"pending,starting,running,stopping,restarting,backoff,disconnected,passive,idle,exited,stopped,ended" doc:"Only children with this status. Use ended for the supervisor's last 100 removed children, newest first."`
 	Limit  int          `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
 	After  string       `query:"after" doc:"The next value from the previous page."`
 }
@@ -193,7 +193,9 @@ func (a *api) startChild(ctx context.Context, in *startChild) (*created[sup.Chil
 	if err != nil {
 		return nil, err
 	}
-	shown.Status = status
+	if shown.Status = status; shown.Schedule != nil {
+		shown.Status = sup.StatusIdle
+	}
 	key := sup.Key{Supervisor: in.Supervisor, Child: done.Child}
 	return &created[sup.ChildInfo]{
 		Location: "/v1/supervisors/" + url.PathEscape(string(key.Supervisor)) + "/children/" + url.PathEscape(string(key.Child)),

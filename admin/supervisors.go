@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
@@ -107,7 +108,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: spec.Name}); ok {
 		info = asStarted(info, *now.Supervisor, done)
 	}
-	info.Warnings = spec.Warnings()
+	info.Warnings = spec.WarningsAt(time.Now())
 	return &created[sup.Info]{Location: "/v1/supervisors/" + url.PathEscape(string(spec.Name)), Body: supervisorView(info)}, nil
 }
 

@@ -20,12 +20,13 @@ import (
 
 // applied is the result of applying one manifest, as printed by -o json.
 type applied struct {
-	Supervisor string          `json:"supervisor"`
-	File       string          `json:"file"`
-	Changes    json.RawMessage `json:"changes"`
-	Refused    string          `json:"refused,omitempty"`
-	Warnings   []string        `json:"warnings,omitempty"`
-	ETag       string          `json:"etag,omitempty"`
+	Supervisor string            `json:"supervisor"`
+	File       string            `json:"file"`
+	Changes    json.RawMessage   `json:"changes"`
+	Refused    string            `json:"refused,omitempty"`
+	Warnings   []string          `json:"warnings,omitempty"`
+	ETag       string            `json:"etag,omitempty"`
+	Schedules  []schedulePreview `json:"schedules,omitempty"`
 
 	manifest manifest
 	ifMatch  string
@@ -81,6 +82,9 @@ func (c *command) apply() *cobra.Command {
 				}
 			}
 			if err := refusals(files); dryRun {
+				if c.output == "table" {
+					c.printPreviews(files)
+				}
 				if len(files) == 1 && files[0].ETag != "" && c.output == "table" {
 					fmt.Fprintln(c.Err, "etag:", files[0].ETag)
 				}
@@ -238,15 +242,17 @@ func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error
 		return fmt.Errorf("%s: %w", f.File, err)
 	}
 	var list struct {
-		Changes  json.RawMessage
-		Refused  string
-		ETag     string
-		Warnings []string
+		Changes   json.RawMessage
+		Refused   string
+		Schedules []schedulePreview
+		ETag      string
+		Warnings  []string
 	}
 	if err := ans.Into(&list); err != nil {
 		return err
 	}
 	f.Changes, f.Refused, f.Warnings, f.ETag = list.Changes, list.Refused, list.Warnings, list.ETag
+	f.Schedules = list.Schedules
 	return nil
 }
 

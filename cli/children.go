@@ -253,6 +253,7 @@ func (c *command) printChild(ans client.Answer) error {
 		{"args", args(ch.Args)},
 		{"restart", string(ch.Restart)},
 		{"selector", selector(ch.Selector)},
+		{"schedule", describeSchedule(ch.Schedule)},
 		{"on disconnect", onDisconnect(ch)},
 		{"requires", tags(ch.Require)},
 		{"names", strings.Join(ch.Names, " ")},

@@ -37,7 +37,7 @@ func optional(argument string) cobra.PositionalArgs {
 func childFilterFlags(cmd *cobra.Command) func() url.Values {
 	var node, status string
 	cmd.Flags().StringVar(&node, "node", "", "only children on this node")
-	states := []string{"pending", "starting", "running", "stopping", "restarting", "backoff", "disconnected", "passive", "exited", "stopped", "ended"}
+	states := []string{"pending", "starting", "running", "stopping", "restarting", "backoff", "disconnected", "passive", "idle", "exited", "stopped", "ended"}
 	choose(cmd, &status, "status", "", "only children that are "+oneOf(states)+" (the last 100 removed children)", states...)
 	return func() url.Values {
 		query := url.Values{}

@@ -25,8 +25,10 @@ func (c *command) run() *cobra.Command {
 		Long: "Run a command on one of the nodes and restart it, with backoff, when it exits or its node is\n" +
 			"lost. The command becomes the child \"main\" of a new supervisor NAME.\n\n" +
 			"If the command fails within its first second, its exit is reported and the status is 1. With\n" +
-			"--restart transient or temporary, NAME can be reused once the command has finished.",
+			"--restart transient or temporary, NAME can be reused once the command has finished.\n\n" +
+			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
+			"  supnode run backup --cron '30 2 * * *' --time-zone Europe/Berlin -- /opt/bin/backup\n" +
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
@@ -42,6 +44,12 @@ func (c *command) run() *cobra.Command {
 			}
 			if replicated {
 				f.spec["count"] = count
+			}
+			if f.spec["schedule"] != nil {
+				if waits {
+					return usagef("--wait cannot be combined with a schedule")
+				}
+				return c.runScheduled(cmd.Context(), f, args[0], args[1:])
 			}
 			body, err := f.manifest(args[0], args[1:], waits)
 			if err != nil {

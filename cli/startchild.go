@@ -25,6 +25,7 @@ type childFlags struct {
 // describeChild adds the child flags, except for the fields in but.
 func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	f := &childFlags{spec: fields{}, exec: fields{}}
+	cmd.Flags().SetNormalizeFunc(shortScheduleFlags)
 	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "selector", "supervisor", "-", "")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args")
 	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, spread, or JSON: {\"custom\": NAME} (default: the supervisor's)")

@@ -61,6 +61,7 @@ func (c *command) printStatus(ctx context.Context, ans client.Answer) error {
 		{"log", log},
 		{"servers", strings.Join(servers, between)},
 		{"version", s.Version},
+		{"clocks", s.Clocks},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 	}
 	for _, text := range s.Apart {

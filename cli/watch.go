@@ -75,7 +75,7 @@ func ended(ctx context.Context, cl *client.Client, sup string, only []supervisor
 func failures(sup string, children []supervisor.ChildInfo, only []supervisor.ChildID) (all []error) {
 	for _, child := range children {
 		exit := child.LastExit
-		if exit == nil || exit.BeforeChange || len(only) > 0 && !slices.Contains(only, child.ID) {
+		if exit == nil || child.Schedule != nil || exit.BeforeChange || len(only) > 0 && !slices.Contains(only, child.ID) {
 			continue
 		}
 		clean := exit.Reason == supervisor.ExitNormal && child.Restart == supervisor.Permanent

@@ -86,6 +86,10 @@ func (s *State) command(i int, c *Command) Result {
 		return s.setServers(c.Servers)
 	case c.Checkpoint != nil:
 		return s.checkpoint(c.Checkpoint)
+	case c.AdvanceSchedule != nil:
+		return s.advanceSchedule(c.AdvanceSchedule)
+	case c.ExpireRun != nil:
+		return s.expireRun(c.ExpireRun)
 	case c.CarryOn != nil:
 		return s.continueBatch()
 	case c.Stage != nil:
@@ -134,6 +138,8 @@ func (s *State) request(key string, c *Command) Result {
 		return s.askChild(key, c.RollingRestart.Supervisor, Queued{Key: key, RollingRestart: c.RollingRestart})
 	case c.CancelRollout != nil:
 		return s.cancelRollout(c.CancelRollout)
+	case c.ControlSchedule != nil:
+		return s.controlSchedule(c.ControlSchedule)
 	case c.Drain != nil:
 		return s.drainNode(c.Drain)
 	case c.ForgetNode != nil:

@@ -29,12 +29,16 @@ import (
 //	C15 a name is one child's, which is there, or comes again with its tree
 //	C16 retained data belongs to a top-level supervisor, matches its status and is counted correctly
 //	C20 steps and turns match their rollout, and the replica index matches the children
+//	C17 a scheduled child has an active run exactly when it is not idle
 func (s *State) Check() error {
 	waits := map[string]int{}
 	seats := 0
 	running, stopped := 0, 0
 	for sv := range s.supervisors.all() {
 		if err := s.checkTree(sv, waits, &seats); err != nil {
+			return err
+		}
+		if err := s.checkSchedules(sv); err != nil {
 			return err
 		}
 		if sv.record.Status == sup.StatusStopped {

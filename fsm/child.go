@@ -97,6 +97,9 @@ type Child struct {
 	// Unmovable is set if no other node could start the command when a drain tried to move it.
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
 
+	// Schedule is set if the spec has a schedule.
+	Schedule *ScheduleState `cbor:"170,keyasint,omitempty" since:"3"`
+
 	rev   uint64 // the turn that made this copy; it may change the copy until it ends
 	noted uint64 // the turn that noted a change of it
 }
@@ -165,6 +168,8 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusRunning
 	case c.Phase == Stopping || c.Why != 0:
 		return sup.StatusStopping
+	case c.Schedule != nil && c.isDown() && !c.Halted:
+		return sup.StatusIdle
 	case c.passive():
 		return sup.StatusPassive
 	case c.Phase == Unplaced && !c.Wants && !c.Due && c.Part != PartReplaced:
@@ -176,7 +181,7 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusBackoff
 	case c.Wants && c.PendingReason != "":
 		return sup.StatusPending
-	case c.Started():
+	case c.Started() && c.Schedule == nil:
 		return sup.StatusRestarting
 	}
 	return sup.StatusStarting

@@ -123,6 +123,7 @@ func (s *State) bump(c *Bump) Result {
 	if s.version >= 2 {
 		s.heldAt = s.clock
 	}
+	s.restartSchedules()
 	for _, m := range s.members {
 		if m.node.Live() {
 			s.disconnect(m, whyNewGeneration, nil)
@@ -151,6 +152,7 @@ func (s *State) released(c *Released) Result {
 		for _, id := range owed {
 			s.stoppedSlot(sv, sv.children.get(id))
 		}
+		s.noteSchedules(sv)
 		s.touch(sv)
 		s.advanceAll() // each supervisor goes on before the next, in the order of their creation
 	}

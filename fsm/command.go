@@ -73,6 +73,10 @@ type Command struct {
 
 	RollingRestart *RollingRestart `json:"sup restart" cbor:"100,keyasint,omitempty" since:"3"`
 	CancelRollout  *CancelRollout  `json:"sup cancel" cbor:"101,keyasint,omitempty" since:"3"`
+
+	AdvanceSchedule *AdvanceSchedule `cbor:"170,keyasint,omitempty" since:"3"`
+	ExpireRun       *ExpireRun       `cbor:"171,keyasint,omitempty" since:"3"`
+	ControlSchedule *ControlSchedule `json:"schedules" cbor:"172,keyasint,omitempty" since:"3"`
 }
 
 // Request identifies what a client asked for: the effect of a key happens once (S36).
@@ -393,6 +397,8 @@ type Outcome struct {
 	// OrphanNodes may still run a copy of what was stopped. The leader adds them to its reply.
 	OrphanNodes []sup.NodeName `cbor:"120,keyasint,omitempty" since:"3,optional"`
 	Rollout     *Rollout       `cbor:"100,keyasint,omitempty" since:"3"` // of a RollingRestart
+
+	Run uint64 `cbor:"170,keyasint,omitempty" since:"3"` // the run that a ControlSchedule began
 }
 
 // Completion pairs a request's key with its outcome; nil: it had no effect, and may be asked again under its key.
@@ -431,6 +437,8 @@ func (c *Command) Concerns() (k sup.Key) {
 		k.Supervisor = c.CancelRollout.Supervisor
 	case c.Rollback != nil:
 		k.Supervisor = c.Rollback.Name
+	case c.ControlSchedule != nil:
+		k = c.ControlSchedule.Key
 	case c.TerminateChild != nil:
 		k = c.TerminateChild.Key
 	case c.StopChild != nil:

@@ -153,6 +153,8 @@ func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
 		switch dep := sv.children.get(id); {
 		case dep == nil && sv.replicas.members[id] == nil:
 			return invalid("after", "supervisor %q has no child or replica set %q", sv.record.Name, id)
+		case dep != nil && dep.Schedule != nil:
+			return invalid("after", "%q is scheduled and cannot be a dependency", id)
 		case dep != nil && dep.Spec.Restart == sup.Temporary:
 			return invalid("after", "%q is temporary and is removed when it exits", id)
 		}

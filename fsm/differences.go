@@ -29,6 +29,9 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	if s.version < 3 {
 		diff, differing = sup.Spec.Changes, sup.ChildSpec.Differing
 	}
+	if p := sv.checkScheduleChanges(spec); p != nil {
+		return nil, p
+	}
 	now := *sv.record.Spec
 	now.Children = make([]sup.ChildSpec, 0, sv.children.len())
 	var restarts []sup.Change // of children that are made from a template, not all from the same when a change has ended early

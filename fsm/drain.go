@@ -61,7 +61,7 @@ func (s *State) Moves(c *Child) Mobility {
 		return Mobility{}
 	case c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}
-	case c.Spec.IsJob(): // it is allowed to finish
+	case c.Schedule != nil, c.Spec.IsJob(): // it is allowed to finish
 		return Mobility{}
 	case sv.record.Spec.Strategy.InOrder():
 		down := sv.record.Op != nil && sv.record.Op.Down != 0

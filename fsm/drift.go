@@ -32,7 +32,7 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 
 func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []string) []string {
 	for c := range sv.children.all() {
-		if concerned[c.Key.Child] {
+		if concerned[c.Key.Child] || c.Schedule != nil {
 			continue
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))

@@ -106,6 +106,9 @@ func (s *State) requestPlacement(sv *supervisor, c *Child) *Child {
 // queueStart queues an unplaced child to start: immediately, or in its turn if the strategy orders
 // starts (S10).
 func (s *State) queueStart(sv *supervisor, c *Child) *Child {
+	if c.Schedule != nil {
+		return s.makeIdle(sv, c)
+	}
 	if !sv.record.Spec.Strategy.InOrder() && len(c.Spec.After) == 0 {
 		return s.requestPlacement(sv, c)
 	}
@@ -150,6 +153,9 @@ func (s *State) assignNode(sv *supervisor, c *Child, m *member) {
 	s.setMoveTarget(c, "")
 	m.slots.add(c)
 	sv.hold(c.Node, 1)
+	if c.Schedule != nil {
+		s.countAttempt(c)
+	}
 }
 
 // free takes a slot off its node, → Unplaced, with the end of its incarnation on record: child_stopped (S44).
@@ -218,6 +224,10 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	c = s.editChild(sv, s.cancelStart(sv, c))
 	s.note(c)
 	s.setMoveTarget(c, "")
+	if c.Schedule != nil {
+		s.cancelRun(c)
+		sv.scheduled--
+	}
 	sv.children.drop(c.Key.Child)
 	sv.replicas.remove(c)
 	s.releaseNames(sv, c)

@@ -16,6 +16,7 @@ const (
 	exitRemove                                // removed permanently
 	exitRestart                               // restarted alone, uncounted
 	exitCrash                                 // restarted with the siblings that the strategy selects
+	exitEndAttempt                            // its scheduled run is retried or finished
 )
 
 // exitActionOf returns the action for a placed child that exits with reason. init is set if its
@@ -29,6 +30,8 @@ func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) e
 		return exitWithSupervisor
 	case c.goesByChange():
 		return exitReplace
+	case c.Schedule != nil:
+		return exitEndAttempt
 	case init && (!c.Started() || c.Part == PartStarts):
 		return exitAbortStart
 	case lost && !c.Started():
@@ -60,6 +63,8 @@ func (sv *supervisor) exitActionAfterStop(c *Child) exitAction {
 		return exitReplace
 	case c.Why == WhyHalt:
 		return exitHalt
+	case c.Schedule != nil:
+		return exitEndAttempt
 	case c.Why == WhyGroup || c.Why == WhyMove && sv.goesDown(c): // on its way off a node that leaves, and then its group fails
 		return exitActionInGroup(c)
 	case c.Why == WhyMove && c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
@@ -97,6 +102,8 @@ func (s *State) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []su
 		}
 	case exitStayDown:
 		s.significantEnds(sv, c)
+	case exitEndAttempt:
+		s.endAttempt(sv, c)
 	case exitHalt:
 		s.halt(sv, c)
 	case exitAbortStart:

@@ -64,6 +64,9 @@ func (s *State) halt(sv *supervisor, c *Child) {
 	c = s.editChild(sv, s.cancelStart(sv, sv.children.get(c.Key.Child)))
 	s.note(c)
 	c.Halted, c.Ran = true, true
+	if c.Schedule != nil {
+		s.pause(s.cancelRun(c))
+	}
 	if first {
 		s.countInitDone(sv)
 	}

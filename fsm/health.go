@@ -37,6 +37,12 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 		if c == nil {
 			continue
 		}
+		if c.Schedule != nil { // not expected to be running
+			if c.Schedule.failing() {
+				h.Crashing++
+			}
+			continue
+		}
 		status := c.Status(s.clock)
 		if status == sup.StatusBackoff || status != sup.StatusStopped && c.lastExitFailed() && s.wall-c.LastExit.At < int64(crashMemory) {
 			h.Crashing++

@@ -92,7 +92,13 @@ func (s *State) startChild(sv *supervisor, key string, c *StartChild) Result {
 			return refused(p)
 		}
 	}
+	if why := rec.Spec.ScheduleConflict(rec.Name.Depth()); why != "" && c.Spec.Schedule != nil {
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "schedule", Message: why}}))
+	}
 	s.markEdited(rec.Name)
+	if c.Spec.Schedule != nil {
+		return done(rec.Name, s.addChild(sv, *c.Spec).Key.Child)
+	}
 	s.await(sv, s.addChild(sv, *c.Spec), key, false)
 	return Result{Status: Pending}
 }
@@ -104,6 +110,8 @@ func (s *State) restartChild(sv *supervisor, key string, ask *RestartChild) Resu
 	switch {
 	case c == nil:
 		return refused(s.childNotFound(k))
+	case c.Schedule != nil:
+		return refused(conflict(k, "cannot restart the scheduled child %s; use `supnode schedules run` or `supnode schedules resume`", k))
 	case c.Why == WhyTerminate:
 		return refused(s.terminated(k))
 	case s.version >= 2 && c.Phase == Running:

@@ -264,8 +264,12 @@ func (s *State) arrange(sv *supervisor, specs []sup.ChildSpec) {
 	}
 	for i := range specs {
 		switch c := sv.children.get(specs[i].ID); {
+		case c == nil && specs[i].Schedule != nil:
+			s.addChild(sv, specs[i])
 		case c == nil:
 			s.startsByChange(sv, s.addChild(sv, specs[i]))
+		case c.Schedule != nil:
+			s.updateSchedule(sv, c, &specs[i])
 		case c.Part == PartReplaced:
 			s.replace(sv, c, &specs[i])
 		}

@@ -259,10 +259,10 @@ func (s *State) keepNames(n sup.Name, children []sup.ChildSpec) {
 
 // asNamed is the spec of a child with the names that it has now.
 func (s *State) asNamed(c *Child) *sup.ChildSpec {
-	if len(s.names.of) == 0 && len(c.Spec.Names) == 0 { // as of very many
-		return c.Spec
+	if len(s.names.of) == 0 && len(c.LatestSpec().Names) == 0 { // as of very many
+		return c.LatestSpec()
 	}
-	spec := *c.Spec
+	spec := *c.LatestSpec()
 	spec.Names = s.names.by[c.Key]
 	return &spec
 }

@@ -98,6 +98,9 @@ func (sv *supervisor) prospectsOfChild(c *Child, avoid []sup.NodeName) []Prospec
 
 // someOfChild are at most so many of them; 0 = all.
 func (sv *supervisor) someOfChild(c *Child, avoid []sup.NodeName, most int) []Prospect {
+	if c.Spec.Schedule != nil { // it starts idle
+		return nil
+	}
 	if !c.IsSupervisor() {
 		return []Prospect{sv.prospect(c, avoid)}
 	}

@@ -23,7 +23,8 @@ type Start struct {
 func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts []Start) {
 	started, example := map[sup.Key]bool{}, map[sup.Name]sup.ChildID{}
 	for _, ch := range slices.Backward(changes) {
-		if k := changedKey(spec.Name, ch); ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart {
+		k := changedKey(spec.Name, ch)
+		if c := s.Child(k); ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart || c != nil && c.Schedule != nil {
 			started[k], example[k.Supervisor] = true, k.Child
 		}
 	}

@@ -77,7 +77,7 @@ func (s *State) newBalance() *balance {
 			if c.Toward != "" {
 				x.load--
 				toward[c.Toward]++
-			} else if up && c.Phase == Running && !s.supervisors.get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
+			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
 				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && c.Spec.MaxPerNode == 0 && s.Spread(c.Key.Supervisor) == "" {
 					x.free = append(x.free, c)
 				}

@@ -66,11 +66,12 @@ func (s *State) markRunning(sv *supervisor, c *Child, pid int) {
 		Type: sup.EventChildStarted, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),
 	}
 	first, from := !c.Started(), c.LastNode
-	if !first {
+	restarted := !first && c.Schedule == nil
+	if restarted {
 		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
 	}
 	s.emit(e)
-	if !first && from != c.Node && (from != "" || s.version < 2) { // one that was stopped before it ran comes from nowhere
+	if restarted && from != c.Node && (from != "" || s.version < 2) { // one that was stopped before it ran comes from nowhere
 		s.emit(sup.Event{
 			Type: sup.EventChildMigrated, Supervisor: c.Key.Supervisor, Child: c.Key.Child, FromNode: from, ToNode: c.Node,
 			Incarnation: c.Inc.Token(),
@@ -140,7 +141,11 @@ func (s *State) initFailed(sv *supervisor, c *Child, detail string, unfit bool) 
 		return
 	case unfit && s.hasAnother(sv, c):
 		avoid, exit := s.tried(c), c.LastExit
-		c = s.queueStart(sv, s.free(sv, c, sup.ExitError, detail))
+		if c = s.free(sv, c, sup.ExitError, detail); c.Schedule != nil {
+			c = s.retryElsewhere(sv, c)
+		} else {
+			c = s.queueStart(sv, c)
+		}
 		c.Avoid, c.LastExit = avoid, exit
 		return
 	case unfit && s.version >= 2 && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
@@ -187,7 +192,7 @@ func (s *State) hasAnother(sv *supervisor, c *Child) bool {
 	if s.version < 2 || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
 		return false
 	}
-	if f := sv.exitActionOf(c, sup.ExitError, true); f != exitAbortStart && f != exitCrash && f != exitRemove {
+	if f := sv.exitActionOf(c, sup.ExitError, true); f != exitAbortStart && f != exitCrash && f != exitRemove && f != exitEndAttempt {
 		return false
 	}
 	for n := range s.Nodes() {

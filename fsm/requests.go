@@ -198,6 +198,8 @@ func (c *Command) requested() sup.Event {
 		e.Reason = "purge_supervisor"
 	case c.Rollback != nil:
 		e.Reason = "rollback"
+	case c.ControlSchedule != nil:
+		e.Reason = string(c.ControlSchedule.Action) + "_schedule"
 	case c.StartChild != nil:
 		e.Reason = "start_child"
 	case c.TerminateChild != nil:

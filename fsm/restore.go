@@ -124,6 +124,9 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		b.sv.children.add(c)
 		b.sv.replicas.add(c)
 		b.sv.kept += c.Kept.size()
+		if c.Schedule != nil {
+			b.sv.scheduled++
+		}
 		if c.Toward != "" {
 			s.aimed++
 		}

@@ -73,7 +73,10 @@ func (s *State) treeStopping(sv *supervisor) {
 func (s *State) retainChildren(t *tree, sv *supervisor) {
 	for c := range sv.children.all() {
 		if !c.Final && c.Why != WhyTerminate && c.Spec.Restart != sup.Temporary {
-			t.retain(&Child{Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt})
+			t.retain(&Child{
+				Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt,
+				Schedule: s.retainedSchedule(c),
+			})
 		}
 	}
 	if op := sv.record.Op; op != nil {
@@ -88,6 +91,9 @@ func (s *State) retainChildren(t *tree, sv *supervisor) {
 func (t *tree) retain(c *Child) {
 	t.retained = append(t.retained, c)
 	t.retainedBytes += childSize(c.Spec)
+	if c.Schedule != nil {
+		t.retainedBytes += recordOverhead * int64(len(c.Schedule.History))
+	}
 }
 
 // treeStopped completes the retained data when a stop ends. If the stop undid a failed start, the
@@ -160,6 +166,10 @@ func (s *State) addInitialChild(sv *supervisor, spec sup.ChildSpec, remaining in
 		return
 	}
 	old, c := t.retained[len(t.retained)-remaining], s.newChild(sv, spec)
+	if old.Schedule != nil {
+		c.Schedule = old.Schedule.clone()
+		s.disarm(c.Schedule)
+	}
 	if c.Own, c.OnDemand = old.Own, old.OnDemand; old.Halted {
 		s.halt(sv, c)
 	} else {

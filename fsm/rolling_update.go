@@ -253,6 +253,10 @@ func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 func (s *State) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem) {
 	s.finishPart(sv, c, nil)
 	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
+	if c.Schedule != nil { // its removal was cancelled
+		s.makeIdle(sv, c)
+		return
+	}
 	if old != nil && (old.Old.ID == c.Key.Child || sv.record.simple()) {
 		if c = s.setSpec(sv, c, old.Old); old.Idle && len(c.Waiters) == 0 {
 			c.Halted, c.LastExit = old.Halted, old.Exit

@@ -116,7 +116,7 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 	op := sv.record.Op
 	var heirs []sup.ChildID
 	for _, id := range newOnes(op.Changes) {
-		if op.Singly && sv.children.get(id) == nil && !sv.named(id).IsJob() {
+		if op.Singly && sv.children.get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil {
 			heirs = append(heirs, id)
 		}
 	}
@@ -133,7 +133,7 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 	replaced, policies := map[sup.ChildID]bool{}, map[sup.ChildID]*sup.Update{}
 	for c := range sv.children.all() {
 		id := c.Key.Child
-		if parts[id] == 0 || parts[id] == PartGone && c.Phase == Unplaced {
+		if parts[id] == 0 || parts[id] == PartGone && (c.Phase == Unplaced || c.Schedule != nil) {
 			continue
 		}
 		c = s.editChild(sv, c)

@@ -38,7 +38,7 @@ func (s *State) beginRestart(sv *supervisor, key string, ask *RollingRestart) Re
 
 // restartable reports whether a rolling restart includes a child (S53).
 func (s *State) restartable(c *Child) bool {
-	return c.Started() && !c.isDown() && !s.lacksNode(c) && c.Why != WhyTerminate && c.Why != WhyHalt && !c.Spec.IsJob()
+	return c.Schedule == nil && c.Started() && !c.isDown() && !s.lacksNode(c) && c.Why != WhyTerminate && c.Why != WhyHalt && !c.Spec.IsJob()
 }
 
 func (s *State) countRestartable(c *Child) (n int) {

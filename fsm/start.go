@@ -92,6 +92,10 @@ func (s *State) newChild(sv *supervisor, spec sup.ChildSpec) *Child {
 	rec := s.edit(sv)
 	rec.NextOrder++
 	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: &spec, Order: rec.NextOrder, rev: s.turn.rev}
+	if spec.Schedule != nil {
+		c.Schedule = &ScheduleState{Revision: s.index}
+		sv.scheduled++
+	}
 	sv.children.add(c)
 	sv.replicas.add(c)
 	s.releaseStaleNames(c)
@@ -115,6 +119,7 @@ func (s *State) startDone(sv *supervisor) {
 	for _, key := range op.Starters {
 		s.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes})
 	}
+	s.noteSchedules(sv)
 	s.treeStarted(rec.Name)
 	s.subStarted(sv)
 }

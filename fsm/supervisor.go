@@ -108,22 +108,23 @@ func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == 
 
 // supervisor is a supervisor with its children. All but the records is derived from them.
 type supervisor struct {
-	record   *Supervisor
-	children orderedMap[sup.ChildID, Child]
-	onNode   map[sup.NodeName]int // held slots by node; without zeros
-	held     int                  // slots that are held
-	active   int                  // slots that are Running
-	wants    int                  // slots that want a node
-	dues     int                  // slots that are Due
-	subs     int                  // children that are supervisors
-	kept     int                  // bytes of all children's checkpoints
-	dueFrom  uint64               // none with a lower Order is Due
-	unended  uint64               // the Order of the significant child that was found not to have ended last (S38)
-	names    map[sup.ChildID]int  // where the manifest that namedBy points to has its children
-	namedBy  *sup.Spec
-	replicas replicaIndex
-	paced    bool // it is in State.paced
-	touched  bool // it changed in this turn and is to advance
+	record    *Supervisor
+	children  orderedMap[sup.ChildID, Child]
+	onNode    map[sup.NodeName]int // held slots by node; without zeros
+	held      int                  // slots that are held
+	active    int                  // slots that are Running
+	wants     int                  // slots that want a node
+	dues      int                  // slots that are Due
+	subs      int                  // children that are supervisors
+	kept      int                  // bytes of all children's checkpoints
+	scheduled int                  // children that have a schedule
+	dueFrom   uint64               // none with a lower Order is Due
+	unended   uint64               // the Order of the significant child that was found not to have ended last (S38)
+	names     map[sup.ChildID]int  // where the manifest that namedBy points to has its children
+	namedBy   *sup.Spec
+	replicas  replicaIndex
+	paced     bool // it is in State.paced
+	touched   bool // it changed in this turn and is to advance
 }
 
 func newSupervisor(head *Supervisor) *supervisor {

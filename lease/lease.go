@@ -126,6 +126,8 @@ type Spawn struct {
 	Args            []json.RawMessage `cbor:"5,keyasint,omitempty"`
 	InitTimeout     int64             `cbor:"6,keyasint"` // ns (S14a)
 	ShutdownTimeout int64             `cbor:"7,keyasint"` // ns, -1 = infinity; used when the node stops it by itself
+	// Attempt is set for a scheduled command.
+	Attempt *Attempt `cbor:"170,keyasint,omitempty" since:"3"`
 	// MayEnd makes a normal exit before readiness a success, for transient and temporary children.
 	MayEnd bool `cbor:"8,keyasint,omitempty" since:"2,optional"`
 	// Trial marks a rollout step that can be reverted. A command without a readiness condition must

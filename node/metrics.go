@@ -35,6 +35,7 @@ type metrics struct {
 	batch    prometheus.Histogram
 	failed   prometheus.Counter
 	events   *prometheus.CounterVec
+	runs     *prometheus.CounterVec
 	failover *prometheus.HistogramVec
 }
 
@@ -52,6 +53,8 @@ func newMetrics(n *Node) *metrics {
 			Help: "Proposals that failed or whose outcome is unknown."}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "supnode_events_total",
 			Help: "Lifecycle events applied by this server, by type."}, []string{"type"}),
+		runs: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "supnode_schedule_runs_total",
+			Help: "Finished and skipped runs of scheduled children, by outcome."}, []string{"status"}),
 		failover: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_failover_seconds",
 			Help: "Failover duration by phase: election (no leader) or restart (node failure to child running).", Buckets: seconds}, []string{"phase"}),
 	}
@@ -62,12 +65,15 @@ func newMetrics(n *Node) *metrics {
 	for _, t := range []sup.EventType{sup.EventChildRestarted, sup.EventChildMigrated, sup.EventNodeFailureDetected, sup.EventLeaderChanged, sup.EventRestartIntensityExceeded} {
 		m.events.WithLabelValues(string(t))
 	}
+	for _, s := range []sup.RunStatus{sup.RunSucceeded, sup.RunFailed, sup.RunTimedOut, sup.RunLost, sup.RunCancelled, sup.RunSkipped, sup.RunMissed} {
+		m.runs.WithLabelValues(string(s))
+	}
 	return m
 }
 
 // serverCollectors returns the metrics that only servers export.
 func (m *metrics) serverCollectors() []prometheus.Collector {
-	return []prometheus.Collector{m.commit, m.batch, m.failed, m.events, m.failover}
+	return []prometheus.Collector{m.commit, m.batch, m.failed, m.events, m.runs, m.failover}
 }
 
 // Metrics returns this node's Prometheus metrics.
@@ -130,6 +136,9 @@ func (s *server) countEvent(e sup.Event, recovering map[sup.Key]time.Time) {
 			s.node.metrics.failover.WithLabelValues(phaseRestart).Observe(max(0, e.Time.Sub(at).Seconds()))
 			delete(recovering, key)
 		}
+	case sup.EventRunFinished, sup.EventRunSkipped:
+		s.node.metrics.runs.WithLabelValues(e.Reason).Inc()
+		delete(recovering, key)
 	case sup.EventSupervisorStopped:
 		maps.DeleteFunc(recovering, func(k sup.Key, _ time.Time) bool { return k.Supervisor == e.Supervisor })
 	}
@@ -187,7 +196,7 @@ var (
 )
 
 // childStates lists the values of the status label.
-var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusDisconnected, sup.StatusPassive, sup.StatusExited, sup.StatusStopped}
+var childStates = []sup.Status{sup.StatusPending, sup.StatusStarting, sup.StatusRunning, sup.StatusStopping, sup.StatusRestarting, sup.StatusBackoff, sup.StatusDisconnected, sup.StatusPassive, sup.StatusIdle, sup.StatusExited, sup.StatusStopped}
 
 // Describe implements prometheus.Collector. The collector is unchecked because its metrics depend
 // on the node's role.
@@ -267,6 +276,7 @@ func (s *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)
 		gauge(descChildren, float64(c.Children[status]), string(status))
 	}
 	s.collectHealth(gauge)
+	s.collectSchedules(gauge)
 	gauge(descOrphans, float64(c.Orphans))
 	gauge(descMoving, float64(c.Moving))
 	gauge(descToMove, float64(c.ToMove))

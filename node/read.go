@@ -148,6 +148,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	case QueryCheckpoint:
 		kept, p := state.Checkpoint(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
 		return Answer{Checkpoint: kept}, orNil(p)
+	case QuerySchedules:
+		return s.querySchedules(state, q)
 	case QueryHistory, QueryManifest:
 		return queryHistory(state, q)
 	case QuerySupervisor, QueryChildren, QueryChild, QueryCount:

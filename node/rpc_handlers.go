@@ -96,6 +96,7 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 // whoIs serves peers.MethodWho. It also works before Raft has started.
 func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r := peers.WhoReply{Reads: format.Version, Cluster: n.id.Cluster(), Program: n.cfg.Version, Raft: n.peers.ID()}
+	r.Wall = time.Now().UnixNano()
 	s := n.server()
 	if s == nil {
 		r.New = n.bootstrap.StartedEmpty()

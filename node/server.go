@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/agreedtime"
 	"github.com/supnode/supnode/node/internal/bootstrap"
 	"github.com/supnode/supnode/node/internal/election"
 	"github.com/supnode/supnode/node/internal/membership"
@@ -22,6 +23,7 @@ type server struct {
 	replica  *replica.Replica
 	election *election.Manager
 	members  *membership.Manager
+	time     *agreedtime.Sampler
 
 	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
 	applies atomic.Uint64 // number of applied entries
@@ -49,8 +51,9 @@ func (n *Node) openServer() (*server, error) {
 	s.election = election.New(n.peers, r, n.log, election.Config{
 		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
 		BeforeBootstrap: n.recovery.AwaitForeignLeases,
-		WhileLeader:     func(ctx context.Context, lead *election.Leadership) { s.members.Lead(ctx, lead) },
+		WhileLeader:     s.whileLeader,
 	})
+	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(context.Background())

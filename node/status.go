@@ -33,6 +33,9 @@ func (n *Node) Status() Status {
 		s.Peers = server.members.Servers()
 		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
 		s.Apart = server.configDrift()
+		if server.replica.Version() >= 3 { // older servers do not report their clocks
+			s.Clocks = server.time.Problem()
+		}
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -24,7 +25,7 @@ func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error
 // warn logs the warnings of a manifest, because Go callers and config files get no response to
 // carry them (S39).
 func (n *Node) warn(s sup.Spec) {
-	for _, w := range s.Warnings() {
+	for _, w := range s.WarningsAt(time.Now()) {
 		n.log.Warn("manifest setting has no effect", "supervisor", s.Name, "warning", w)
 	}
 }

@@ -48,7 +48,8 @@ type Query struct {
 	Set  *fsm.Set `json:"cluster set" cbor:"12,keyasint,omitempty" since:"2"`
 	Name string   `json:"name" cbor:"13,keyasint,omitempty" since:"2"` // global name, for QueryNames or QueryChild
 	// Revision selects the manifest of a QueryManifest; 0 means the current specs.
-	Revision *uint64 `json:"manifest history" cbor:"80,keyasint,omitempty" since:"3"`
+	Revision  *uint64  `json:"manifest history" cbor:"80,keyasint,omitempty" since:"3"`
+	Schedules *sup.Key `json:"schedules" cbor:"170,keyasint,omitempty" since:"3"` // see SchedulesQuery
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.
@@ -77,9 +78,10 @@ type Answer struct {
 	LastEvent   uint64           `json:"last_event,omitempty"`           // for QueryEvents: ID of the newest event
 	Checkpoint  *fsm.Kept        `json:"checkpoint,omitempty" since:"2"` // for QueryCheckpoint; nil if there is none
 
-	Revisions []sup.Revision `json:"revisions,omitempty" since:"3"` // for QueryHistory
-	Manifest  *sup.Spec      `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
-	ETag      string         `json:"etag,omitempty" since:"3"`      // for QueryManifest and QueryChanges
+	Schedules []sup.ScheduleInfo `json:"schedules,omitempty" since:"3"` // for QuerySchedules
+	Revisions []sup.Revision     `json:"revisions,omitempty" since:"3"` // for QueryHistory
+	Manifest  *sup.Spec          `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
+	ETag      string             `json:"etag,omitempty" since:"3"`      // for QueryManifest and QueryChanges
 }
 
 // Status is a node's local view of the cluster (GET /v1/status).
@@ -93,8 +95,9 @@ type Status struct {
 	Servers      []Server     `json:"servers"`
 	Version      string       `json:"version"`
 	// Peers is the health of all servers as seen by this one. It is empty on agents.
-	Peers []sup.ServerInfo `json:"peers"`
-	Apart []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
+	Peers  []sup.ServerInfo `json:"peers"`
+	Apart  []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
+	Clocks string           `json:"clocks,omitempty" doc:"On the leader, why there is no agreed time. No schedule fires meanwhile." since:"3"`
 }
 
 // Server is a Raft voter.

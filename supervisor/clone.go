@@ -18,7 +18,7 @@ func (c ChildSpec) Clone() ChildSpec {
 	}
 	c.Selector, c.ShutdownTimeout, c.InitTimeout, c.Backoff = clone(c.Selector), clone(c.ShutdownTimeout), clone(c.InitTimeout), clone(c.Backoff)
 	c.Require, c.Names, c.Count = maps.Clone(c.Require), slices.Clone(c.Names), clone(c.Count)
-	c.ReplaceAfter = clone(c.ReplaceAfter)
+	c.ReplaceAfter, c.Schedule = clone(c.ReplaceAfter), clone(c.Schedule)
 	c.After, c.Update, c.FlatCommand = slices.Clone(c.After), c.Update.clone(), clone(c.FlatCommand)
 	if c.Supervisor != nil {
 		tree := c.Supervisor.Clone()

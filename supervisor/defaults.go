@@ -64,7 +64,9 @@ func (c ChildSpec) WithDefaults() ChildSpec {
 	if c.Update != nil && *c.Update == (Update{}) {
 		c.Update = nil
 	}
-	if c.Restart == "" {
+	if c.Schedule != nil {
+		c.Schedule = c.Schedule.normalized()
+	} else if c.Restart == "" {
 		c.Restart = Permanent
 	}
 	if c.OnDisconnect == DisconnectStop { // normalize the explicit default

@@ -23,6 +23,11 @@ func (s Spec) Diff(next Spec) []Change {
 	for i := range s.Children {
 		current[s.Children[i].ID] = &s.Children[i]
 	}
+	for i, ch := range changes {
+		if c := current[ch.Child]; ch.Action == ChangeRestart && c != nil && c.Schedule != nil {
+			changes[i].Action = ChangeSet // it applies to future runs
+		}
+	}
 	reported := map[[2]string]bool{} // once per set
 	set := func(id ChildID, field string, from, to any) {
 		if key := [2]string{string(id), field}; !reported[key] {

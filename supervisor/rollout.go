@@ -138,6 +138,8 @@ func (v *validator) after(at string, c *ChildSpec, earlier map[ChildID]*ChildSpe
 		switch dep, in := earlier[id], fmt.Sprintf("%safter[%d]", at, i); {
 		case dep == nil:
 			v.add(in, "%q is not an earlier child of this supervisor; list dependencies before the children that need them", id)
+		case dep.Schedule != nil:
+			v.add(in, "%q is scheduled and cannot be a dependency", id)
 		case dep.Restart == Temporary:
 			v.add(in, "%q is temporary and is removed when it exits; make it transient or permanent", id)
 		}

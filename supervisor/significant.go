@@ -23,11 +23,11 @@ func (s Spec) warnings(at string) (warnings []string) {
 	const shown = 5
 	var ids []string
 	for _, c := range s.Children {
-		if c.Backoff != nil && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.exceeds(*s.Intensity) {
+		if c.Backoff != nil && c.Schedule == nil && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.exceeds(*s.Intensity) {
 			warnings = append(warnings, fmt.Sprintf("the backoff of %q allows more than %d restarts within %s, so a crash loop will stop the supervisor: "+
 				"set exceeded: wait in restart_intensity, or raise max_restarts", at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
 		}
-		if c.hasNormalExit() && (c.Restart == Permanent || c.Restart == "") {
+		if c.Schedule == nil && c.hasNormalExit() && (c.Restart == Permanent || c.Restart == "") {
 			warnings = append(warnings, fmt.Sprintf("normal_exit does not prevent restarts of %q because it is permanent; set restart: transient", at+string(c.ID)))
 		}
 		if why := c.shellSyntaxWarning(at + string(c.ID)); why != "" {

@@ -38,6 +38,7 @@ func (v *validator) spec(at string, s Spec) {
 	v.selector(at+"selector", s.Selector)
 	v.spread(at, s)
 	v.dependencies(at, s)
+	v.scheduleAllowed(at+"child_template.", s, s.ChildTemplate)
 	if in := s.Intensity; in != nil {
 		if in.MaxRestarts < 0 || in.MaxRestarts > MaxRestartsLimit {
 			v.add(at+"restart_intensity.max_restarts", "%d is not between 0 and %d", in.MaxRestarts, MaxRestartsLimit)
@@ -76,6 +77,7 @@ func (v *validator) spec(at string, s Spec) {
 		v.child(in, c)
 		v.count(in, c)
 		v.keepAllowed(in, s, c)
+		v.scheduleAllowed(in, s, &c)
 		if j, dup := seen[c.ID]; dup && c.ID != "" {
 			v.add(in+"id", "duplicate id %q: already used by children[%d]", c.ID, j)
 			continue
@@ -192,6 +194,7 @@ func (v *validator) child(at string, c ChildSpec) {
 	}
 	v.rollout(at, c)
 	v.port(at, c)
+	v.schedule(at, c)
 	if c.Supervisor != nil {
 		v.sub(at, c)
 		return

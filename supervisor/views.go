@@ -112,6 +112,7 @@ type ChildInfo struct {
 	Update          *Update           `json:"update,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" since:"3"`
 	Names           []string          `json:"names,omitempty" since:"2"`
+	Schedule        *Schedule         `json:"schedule,omitempty" since:"3"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" since:"3"`
 	RestartsAt      []time.Time       `json:"restarts_at,omitempty" doc:"Times of the restarts in the child's own restart window, if it has one. The last may be in the future." since:"2"`
@@ -135,6 +136,9 @@ func (c ChildSpec) Shown() ChildInfo {
 	}
 	i.Behavior, i.Selector, i.ShutdownTimeout, i.InitTimeout = c.Behavior, c.Selector, *c.ShutdownTimeout, *c.InitTimeout
 	i.Backoff, i.Require, i.MaxPerNode, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Names
+	if i.Schedule = c.Schedule; i.Schedule != nil {
+		i.Restart = Transient // the closest type: a normal exit is not followed by a restart
+	}
 	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
 	return i
 }
@@ -209,6 +213,9 @@ type Event struct {
 	Exit             string    `json:"exit,omitempty" doc:"Exit status or signal, such as exit status 78, for child_stopped." cbor:"19,keyasint,omitempty" since:"2"`
 	Cause            string    `json:"cause,omitempty" doc:"Why the child exited, for child_stopped, such as a failed probe or a move. Never contains program output." cbor:"160,keyasint,omitempty" since:"3"`
 	By               string    `json:"by,omitempty" doc:"Name of the token that made the request described in reason." cbor:"18,keyasint,omitempty" since:"2"`
+
+	Run         uint64     `json:"run,omitempty" doc:"ID of the run of a scheduled child." cbor:"170,keyasint,omitempty" since:"3"`
+	ScheduledAt *time.Time `json:"scheduled_at,omitempty" doc:"Scheduled time of the run." cbor:"171,keyasint,omitempty" since:"3"`
 }
 
 // ServerInfo describes a Raft server. A joining server replicates the log but does not vote.

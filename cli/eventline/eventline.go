@@ -47,7 +47,7 @@ var colours = map[sup.EventType]string{
 	sup.EventNodeFailureDetected: red, sup.EventChildHanging: red, sup.EventNodeJoined: blue, sup.EventNodeLeft: yellow, sup.EventNodeDraining: yellow, sup.EventNodeUndrained: blue,
 	sup.EventChildDisconnected: yellow, sup.EventChildReconnected: green, sup.EventNodeReleased: yellow,
 	sup.EventLeaderChanged: blue, sup.EventRestartIntensityExceeded: red, sup.EventChangeRequested: grey,
-	sup.EventCheckpointsEvicted: red,
+	sup.EventCheckpointsEvicted: red, sup.EventRunStarted: green, sup.EventRunFinished: blue, sup.EventRunSkipped: yellow,
 }
 
 // Write prints one event: its time, its type, and what it concerns. A line with the date comes before the first event of another day.
@@ -112,6 +112,8 @@ func About(e sup.Event) string {
 			return fmt.Sprintf("%s: %s (%s)", child, e.Reason, cause)
 		}
 		return fmt.Sprintf("%s: %s", child, e.Reason)
+	case sup.EventRunStarted, sup.EventRunFinished, sup.EventRunSkipped:
+		return child + aboutRun(e)
 	case sup.EventChildRestarted:
 		return fmt.Sprintf("%s, restart %d", run, e.Attempt)
 	case sup.EventChildMigrated:
@@ -170,4 +172,17 @@ func lost(keys []sup.Key) string {
 		return "1 child: " + names[0]
 	}
 	return fmt.Sprintf("%d children: %s", len(keys), strings.Join(names, ", "))
+}
+
+func aboutRun(e sup.Event) (text string) {
+	if e.ScheduledAt != nil {
+		text = ", due " + e.ScheduledAt.UTC().Format(time.RFC3339)
+	}
+	if e.Reason != "" {
+		text += ": " + e.Reason
+	}
+	if e.Exit != "" {
+		text += " (" + e.Exit + ")"
+	}
+	return text
 }

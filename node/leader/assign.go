@@ -237,9 +237,10 @@ func (m *Machine) sendTo(v *member) {
 				State:   state,
 				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs(),
 				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
-				Keep:   c.Spec.SurvivesDisconnect(),
-				MayEnd: c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary,
-				Trial:  c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
+				Keep:    c.Spec.SurvivesDisconnect(),
+				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
+				Attempt: attemptOf(c),
+				Trial:   c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})
 			size += specSize(c.Spec) + len(state)
 		}

@@ -299,6 +299,9 @@ func (d *Driver) execute(a Action) error {
 	return nil
 }
 
+// SetTime gives the scheduler the time on which the voters agree.
+func (d *Driver) SetTime(t TimeAgreed) { d.put(input{ev: t}) }
+
 // put gives the loop an input; false when the leadership is over.
 func (d *Driver) put(in input) bool {
 	select {

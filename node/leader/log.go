@@ -110,6 +110,7 @@ func (m *Machine) committed(ev Committed) {
 		m.order(k)
 		m.queuePlacement(k)
 		m.moved(k)
+		m.scheduleChanged(k)
 	}
 	if len(ev.Applied.Changed) > 0 {
 		m.departuresWait()
@@ -171,6 +172,10 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		m.left(c.Left)
 	case c.Abandon != nil:
 		m.disconnects.abandoned(res, m.now)
+	case c.AdvanceSchedule != nil:
+		m.scheduleCommitted(c.AdvanceSchedule.Key)
+	case c.ExpireRun != nil:
+		m.scheduleCommitted(c.ExpireRun.Key)
 	case c.Bump != nil:
 		m.bumped()
 	case c.TTLRetired != nil:

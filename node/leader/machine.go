@@ -72,19 +72,20 @@ type Machine struct {
 	streams     map[uint64]*stream
 	members     map[sup.NodeName]*member
 
-	renewals *Renewals
-	log      inflight
-	queues   queues
-	grants   grants
-	reads    []uint64 // reads that wait for an entry proposed after them (R1)
-	placer   placer
-	moves    moves
-	handover handover
-	orders   orders
-	death    death
-	gen      generation
-	lowering lowering
-	parts    parts
+	renewals  *Renewals
+	log       inflight
+	queues    queues
+	grants    grants
+	reads     []uint64 // reads that wait for an entry proposed after them (R1)
+	placer    placer
+	moves     moves
+	handover  handover
+	orders    orders
+	death     death
+	gen       generation
+	lowering  lowering
+	parts     parts
+	scheduler scheduler
 
 	disconnects disconnects
 	shutdown    shutdown
@@ -115,6 +116,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	}
 	m.shutdown.repeatAt = never
 	m.holdMoves()
+	m.startScheduler()
 	m.placer.rescan = true
 	m.placer.againAt = m.l3
 	m.st = nil
@@ -197,6 +199,8 @@ func (m *Machine) handle(ev Event) {
 		m.startsChecked(ev)
 	case CaughtUp:
 		m.parts.caught = max(m.parts.caught, ev.Index)
+	case TimeAgreed:
+		m.scheduler.time = ev
 	case Tick:
 	}
 }
@@ -212,6 +216,7 @@ func (m *Machine) timers() {
 	m.scanDisconnects()
 	m.retireTTL()
 	m.releaseHold()
+	m.runSchedules()
 	if m.now >= m.placer.againAt {
 		m.placer.rescan, m.placer.againAt = true, never
 	}
@@ -220,7 +225,7 @@ func (m *Machine) timers() {
 // setWake asks for a Tick when the next thing is due.
 func (m *Machine) setWake() {
 	at := min(m.grants.due(len(m.log.open)), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
-		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt())
+		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.wake {
 		m.wake = at
 		m.do(Wake{At: at})

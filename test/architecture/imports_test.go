@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"node/internal/membership"},
 	{"node/internal/bootstrap", "node/internal/election", "node/internal/locator", "node/internal/recovery", "node/internal/routing"},
 	{"node/internal/checkpoint", "node/internal/delivery", "node/internal/execsvc", "node/internal/monitor", "node/internal/preflight", "node/internal/replica"},
-	{"node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request"},
+	{"node/internal/agreedtime", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request"},
 	{"node/childlog"},
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/leader", "node/agent", "node/courier"},
@@ -65,6 +65,7 @@ var only = map[string][]string{
 	"github.com/danielgtaylor/huma/":    {"admin"},
 	"github.com/spf13/cobra":            {"cli", "test", "bench", "packaging"},
 	"go.yaml.in/yaml/v4":                {"cli"},
+	"github.com/netresearch/go-cron":    {"internal/calendar"},
 	"github.com/chromedp/":              {"test/browser"},
 }
 

@@ -63,6 +63,12 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 		envNode + "=" + node,
 		envIncarnation + "=" + strconv.FormatUint(s.Inc.Token(), 10),
 	}
+	if s.Attempt != nil {
+		configured := p.Env
+		p.Env = map[string]string{}
+		maps.Copy(p.Env, configured)
+		maps.Copy(p.Env, s.Attempt.Env())
+	}
 	set := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		env = append(env, name+"="+p.Env[name])

@@ -56,6 +56,8 @@ type WhoReply struct {
 	Digests []Digest `cbor:"70,keyasint,omitempty" since:"3"`
 	// Ancestors are the clusters from which Cluster descends by recovery.
 	Ancestors []string `cbor:"71,keyasint,omitempty" since:"3"`
+	// Wall is the wall clock in Unix nanoseconds.
+	Wall int64 `cbor:"170,keyasint,omitempty" since:"3"`
 }
 
 // Who asks s for its view of the cluster.

@@ -37,6 +37,7 @@ func IsClientCommand(c fsm.Command) bool {
 		take(&c.ResumeSupervisor) +
 		take(&c.PurgeSupervisor) +
 		take(&c.Rollback) +
+		take(&c.ControlSchedule) +
 		take(&c.RollingRestart) +
 		take(&c.CancelRollout) +
 		take(&c.StartChild) +

@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func (c *command) schedules() *cobra.Command {
+	list := &cobra.Command{
+		Use: "list [SUP]", Short: "List schedules with their next and last runs",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return takes("SUP")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return c.listSchedules(cmd.Context(), args...) },
+	}
+	perChild := []*cobra.Command{
+		{
+			Use: "history SUP CHILD", Short: "List the last 50 runs, newest first", Args: takes("SUP", "CHILD"),
+			RunE: func(cmd *cobra.Command, args []string) error {
+				path := append(childPath(args[0], args[1]), "schedule")
+				return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: path}, c.printRuns)
+			},
+		},
+		c.scheduleAction(supervisor.ScheduleRun, "Begin a run now, even while paused", "run started"),
+		c.scheduleAction(supervisor.SchedulePause, "Stop scheduling runs; an active run continues", "paused"),
+		c.scheduleAction(supervisor.ScheduleResume, "Resume from now, without making up for the pause", "resumed"),
+		c.scheduleAction(supervisor.ScheduleReset, "Continue from now after clocks were ahead; may repeat times", "reset"),
+	}
+	namesChild(perChild...)
+	c.knowsChild(perChild...)
+	all := append(perChild, list)
+	c.asks(all...)
+	return group("schedules", "Manage scheduled jobs", all...)
+}
+
+func (c *command) scheduleAction(action supervisor.ScheduleAction, short, result string) *cobra.Command {
+	return &cobra.Command{
+		Use: string(action) + " SUP CHILD", Short: short, Args: takes("SUP", "CHILD"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r := client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "schedule", string(action))}
+			return c.show(cmd.Context(), r, c.says("%s/%s: %s", args[0], args[1], result))
+		},
+	}
+}
+
+func (c *command) listSchedules(ctx context.Context, sup ...string) error {
+	all, err := c.pages(ctx, "schedules", url.Values{"supervisor": sup}, "v1", "schedules")
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(map[string]any{"schedules": all})
+	if err != nil {
+		return err
+	}
+	return c.printAnswer(client.Answer{Body: body}, c.printSchedules)
+}
+
+func (c *command) printSchedules(ans client.Answer) error {
+	var list struct{ Schedules []supervisor.ScheduleInfo }
+	if err := ans.Into(&list); err != nil {
+		return err
+	}
+	rows, warned := [][]string{{"CHILD", "SCHEDULE", "STATUS", "NEXT RUN", "LAST RUN"}}, map[string]bool{"": true}
+	for _, s := range list.Schedules {
+		status := string(s.Status) + when(s.Paused, ", paused") + when(s.Blocked != "", ", blocked") + when(s.Overdue > 0, ", overdue")
+		last := ""
+		if r := s.LastRun; r != nil {
+			last = fmt.Sprintf("%s at %s", r.Status, wholeSeconds(r.EndedAt))
+		}
+		rows = append(rows, []string{
+			fmt.Sprintf("%s/%s", s.Supervisor, s.Child), s.Schedule.String(), strings.TrimPrefix(status, "idle, "), wholeSeconds(s.NextRun), last,
+		})
+		if !warned[s.Blocked] {
+			warned[s.Blocked] = true
+			fmt.Fprintln(c.Err, "warning:", eventline.Printable(s.Blocked))
+		}
+	}
+	return table(c.Out, rows)
+}
+
+func (c *command) printRuns(ans client.Answer) error {
+	var s supervisor.ScheduleInfo
+	if err := ans.Into(&s); err != nil {
+		return err
+	}
+	rows := [][]string{{"SCHEDULED", "STATUS", "ATTEMPTS", "NODE", "DURATION", "RUN"}}
+	for _, r := range s.Runs {
+		duration := ""
+		if r.StartedAt != nil && r.EndedAt != nil {
+			duration = max(r.EndedAt.Sub(*r.StartedAt), 0).String()
+		}
+		rows = append(rows, []string{
+			wholeSeconds(&r.ScheduledAt) + when(r.Manual, " (manual)"),
+			string(r.Status) + when(r.Exit != "", " ("+r.Exit+")") + when(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)),
+			fmt.Sprint(r.Attempts), string(r.Node), duration, when(r.ID != 0, fmt.Sprint(r.ID)),
+		})
+	}
+	return table(c.Out, rows)
+}
+
+func wholeSeconds(t *time.Time) string {
+	if t == nil {
+		return ""
+	}
+	return t.Format("2006-01-02 15:04:05Z07:00")
+}
+
+// schedulePreview holds the next times of a scheduled child in a dry run.
+type schedulePreview struct {
+	Child string      `json:"child"`
+	Next  []time.Time `json:"next"`
+}
+
+func (c *command) printPreviews(files []applied) {
+	for _, f := range files {
+		for _, s := range f.Schedules {
+			fmt.Fprintf(c.Out, "\nNext runs of %s/%s:%s\n", f.Supervisor, s.Child, when(len(s.Next) == 0, " none"))
+			for _, t := range s.Next {
+				fmt.Fprintln(c.Out, " ", t.Format("Mon"), wholeSeconds(&t))
+			}
+		}
+	}
+}
+
+// describeSchedule is the schedule line of children show.
+func describeSchedule(s *supervisor.Schedule) string {
+	if s == nil {
+		return ""
+	}
+	return s.String() + when(s.Missed != "", ", missed "+string(s.Missed)) + when(s.Overlap != "", ", overlap "+string(s.Overlap)) +
+		when(s.Timeout != 0, ", timeout "+s.Timeout.String()) + when(s.Retries != 0, fmt.Sprint(", retries ", s.Retries))
+}
+
+// shortScheduleFlags turns the derived --schedule-cron into --cron, and so on. --timeout is taken.
+func shortScheduleFlags(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	if name != "schedule-timeout" {
+		name = strings.TrimPrefix(name, "schedule-")
+	}
+	return pflag.NormalizedName(name)
+}
+
+// runScheduled implements supnode run with --cron, --every or --at.
+func (c *command) runScheduled(ctx context.Context, f *childFlags, name string, command []string) error {
+	f.spec["id"] = soleChild
+	child, err := f.body(command)
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(fields{"name": name, "selector": supervisor.SelectLeastLoaded, "children": []json.RawMessage{child}})
+	if err != nil {
+		return err
+	}
+	return c.show(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: body}, func(ans client.Answer) error {
+		if err := c.printWarnings(ans); err != nil {
+			return err
+		}
+		return c.listSchedules(ctx, name)
+	})
+}

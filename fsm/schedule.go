@@ -1,0 +1,304 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A scheduled child is an ordinary slot that is idle between runs. The leader does all calendar work
+// and proposes AdvanceSchedule; Apply only compares numbers. Wall times here are Unix milliseconds.
+
+// ScheduleState is the replicated state of a scheduled child. It is immutable.
+type ScheduleState struct {
+	// Cursor is the time up to which the schedule has been handled. Only a reset moves it back.
+	Cursor Cursor `cbor:"1,keyasint"`
+	// Revision is the index of the last entry that invalidated the leader's calculations.
+	Revision uint64 `cbor:"2,keyasint"`
+	// Armed is false until the leader has moved the cursor to the present without running anything.
+	Armed   bool         `cbor:"3,keyasint,omitempty"`
+	Paused  bool         `cbor:"4,keyasint,omitempty"`
+	Run     *RunRecord   `cbor:"5,keyasint,omitempty"` // the active run
+	Queued  int64        `cbor:"6,keyasint,omitempty"` // the time that waits for it
+	History []*RunRecord `cbor:"7,keyasint,omitempty"` // oldest first, at most MaxRuns
+	// NextSpec replaces the child's spec when the active run ends.
+	NextSpec    *sup.ChildSpec `cbor:"8,keyasint,omitempty"`
+	LastSuccess int64          `cbor:"9,keyasint,omitempty"`
+	// DueSince is the first scheduled time that no success has followed.
+	DueSince int64 `cbor:"10,keyasint,omitempty"`
+}
+
+// Cursor is an instant and, for cron schedules, a local date-time. A scheduled time must exceed both.
+type Cursor struct {
+	At    int64 `cbor:"1,keyasint,omitempty"`
+	Local int64 `cbor:"2,keyasint,omitempty"`
+}
+
+// AdvanceSchedule moves a schedule's cursor and may begin a run. It is stale unless the schedule is
+// still at Revision and Due lies between the old cursor and the new one (T2).
+type AdvanceSchedule struct {
+	Key      sup.Key `cbor:"1,keyasint"`
+	Revision uint64  `cbor:"2,keyasint"`
+	Cursor   Cursor  `cbor:"3,keyasint"`
+	Due      int64   `cbor:"4,keyasint,omitempty"` // the time to run, if any
+	Missed   int64   `cbor:"5,keyasint,omitempty"` // the first time that the cursor passes without a run
+}
+
+// ControlSchedule is an operator's action on a schedule.
+type ControlSchedule struct {
+	Key    sup.Key            `cbor:"1,keyasint"`
+	Action sup.ScheduleAction `cbor:"2,keyasint"`
+}
+
+// LatestSpec returns the spec that was last applied. It differs from Spec while a run of an earlier
+// spec is active.
+func (c *Child) LatestSpec() *sup.ChildSpec {
+	if c.Schedule != nil && c.Schedule.NextSpec != nil {
+		return c.Schedule.NextSpec
+	}
+	return c.Spec
+}
+
+// Scheduled yields the scheduled children, by supervisor and in start order.
+func (s *State) Scheduled() iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		for sv := range s.supervisors.all() {
+			if sv.scheduled == 0 {
+				continue
+			}
+			for c := range sv.children.all() {
+				if c.Schedule != nil && !yield(c) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// MayAdvance reports whether Apply accepts an AdvanceSchedule for the scheduled child c. When that
+// becomes true, the child is listed in Applied.Changed.
+func (s *State) MayAdvance(c *Child) bool { return !c.Schedule.Paused && s.mayBeginRuns(c) }
+
+func (s *State) mayBeginRuns(c *Child) bool {
+	return !s.held && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
+}
+
+// editSchedule returns an editable copy of c whose schedule state and active run are editable too.
+func (s *State) editSchedule(c *Child) *Child {
+	c = s.editChild(s.supervisors.get(c.Key.Supervisor), c)
+	s.note(c)
+	c.Schedule = c.Schedule.clone()
+	return c
+}
+
+func (st ScheduleState) clone() *ScheduleState {
+	if st.Run != nil {
+		st.Run = new(*st.Run)
+	}
+	return &st
+}
+
+// noteSchedules tells the leader to look at a supervisor's schedules again.
+func (s *State) noteSchedules(sv *supervisor) {
+	if sv.scheduled == 0 {
+		return
+	}
+	for c := range sv.children.all() {
+		if c.Schedule != nil {
+			s.note(s.editChild(sv, c))
+		}
+	}
+}
+
+func (s *State) disarm(st *ScheduleState) { st.Armed, st.Revision = false, s.index }
+
+// makeIdle replaces the start of a scheduled child, which counts as started without running.
+func (s *State) makeIdle(sv *supervisor, c *Child) *Child {
+	c = s.cancelRun(c)
+	if !c.Started() {
+		c.Ran = true
+		s.countInitDone(sv)
+	}
+	return c
+}
+
+func (s *State) advanceSchedule(a *AdvanceSchedule) Result {
+	c := s.Child(a.Key)
+	if c == nil || c.Schedule == nil || !s.MayAdvance(c) {
+		return stale()
+	}
+	switch st := c.Schedule; {
+	case a.Revision != st.Revision, a.Cursor.At < st.Cursor.At, a.Cursor.Local < st.Cursor.Local,
+		a.Due != 0 && (!st.Armed || a.Due <= st.Cursor.At || a.Due > a.Cursor.At):
+		return stale()
+	}
+	c = s.editSchedule(c)
+	st := c.Schedule
+	st.Cursor, st.Revision, st.Armed = a.Cursor, s.index, true
+	for _, at := range []int64{a.Due, a.Missed} {
+		if at != 0 && (st.DueSince == 0 || at < st.DueSince) {
+			st.DueSince = at
+		}
+	}
+	s.skipRun(c, a.Missed, sup.RunMissed)
+	switch {
+	case a.Due == 0:
+	case c.isDown():
+		s.beginRun(c, a.Due, false)
+	case c.LatestSpec().Schedule.Overlap == sup.OverlapWait:
+		s.dropQueued(c)
+		st.Queued = a.Due
+	default:
+		s.skipRun(c, a.Due, sup.RunSkipped)
+	}
+	return Result{Status: OK}
+}
+
+// ScheduledChild returns the record of a scheduled child.
+func (s *State) ScheduledChild(k sup.Key) (*Child, *sup.Problem) {
+	switch c := s.Child(k); {
+	case c == nil:
+		return nil, s.NoChild(k)
+	case c.Schedule == nil:
+		return nil, conflict(k, "child %s has no schedule", k)
+	default:
+		return c, nil
+	}
+}
+
+func conflict(k sup.Key, format string, args ...any) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: fmt.Sprintf(format, args...)}
+}
+
+func (s *State) controlSchedule(req *ControlSchedule) Result {
+	k := req.Key
+	c, p := s.ScheduledChild(k)
+	if p != nil {
+		return refused(p)
+	}
+	if rec := s.Supervisor(k.Supervisor); rec.stopping() {
+		return refused(s.supervisorStopped(rec))
+	}
+	res := done(k.Supervisor, k.Child)
+	switch c = s.editSchedule(c); req.Action {
+	case sup.ScheduleRun:
+		if !s.mayBeginRuns(c) {
+			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), 0))
+		}
+		if !c.isDown() {
+			return refused(conflict(k, "a run of %s is already active; wait for it, or cancel it with `supnode children stop %[1]s`", k))
+		}
+		s.beginRun(c, s.wallMilli(), true)
+		res.Outcome.Run = c.Schedule.Run.ID
+	case sup.SchedulePause:
+		s.pause(c)
+	case sup.ScheduleResume:
+		if c.Why == WhyHalt {
+			return refused(busy(fmt.Sprintf("child %s is still stopping; try again", k), 0))
+		}
+		if c.Schedule.Paused {
+			c.Schedule.Paused, c.Halted = false, false
+			s.disarm(c.Schedule)
+		}
+	case sup.ScheduleReset:
+		c.Schedule.Cursor, c.Schedule.DueSince = Cursor{}, 0
+		s.dropQueued(c)
+		s.disarm(c.Schedule)
+	default:
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "action", Message: "use run, pause, resume or reset"}}))
+	}
+	return res
+}
+
+// pause pauses the schedule of c, which must come from editSchedule.
+func (s *State) pause(c *Child) {
+	s.dropQueued(c)
+	c.Schedule.Paused, c.Schedule.DueSince, c.Schedule.Revision = true, 0, s.index
+}
+
+// updateSchedule gives a scheduled child the spec of a manifest, for future runs only. A run that has
+// not found a node yet counts as a future run, since the new spec may be what it needs.
+func (s *State) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+	if len(c.LatestSpec().Differing(*spec)) == 0 {
+		return
+	}
+	from, to := c.LatestSpec().Schedule, spec.Schedule
+	c = s.editSchedule(c)
+	st := c.Schedule
+	if st.Revision = s.index; from.String() != to.String() {
+		s.dropQueued(c)
+		s.disarm(st)
+	}
+	if from.TimeZone != to.TimeZone {
+		st.Cursor.Local = 0
+	}
+	if st.Run != nil && st.Run.Attempts > 0 {
+		st.NextSpec = spec
+		return
+	}
+	st.NextSpec = nil
+	s.retryPlacement(s.storeSpec(sv, c, spec))
+}
+
+// checkScheduleChanges refuses a manifest that adds a schedule to an existing child or removes one.
+func (sv *supervisor) checkScheduleChanges(spec *sup.Spec) *sup.Problem {
+	for i := range spec.Children {
+		next := &spec.Children[i]
+		if next.Schedule == nil && sv.scheduled == 0 {
+			continue
+		}
+		if c := sv.children.get(next.ID); c != nil && (c.Schedule == nil) != (next.Schedule == nil) {
+			return conflict(c.Key, "cannot add or remove the schedule of the existing child %s; terminate it first or use another id", c.Key)
+		}
+	}
+	return nil
+}
+
+// restartSchedules runs after a restore. The state may be old, so its runs may have finished and
+// later times may have run (T5).
+func (s *State) restartSchedules() {
+	for c := range s.Scheduled() {
+		c = s.editSchedule(c)
+		s.cancelStart(s.supervisors.get(c.Key.Supervisor), c)
+		s.finishRun(c, sup.RunLost)
+		s.skipRun(c, c.Schedule.Queued, sup.RunLost)
+		c.Schedule.Queued = 0
+		s.disarm(c.Schedule)
+	}
+}
+
+// retainedSchedule returns the state with which a resume of the supervisor continues, or nil.
+func (s *State) retainedSchedule(c *Child) *ScheduleState {
+	if c.Schedule == nil {
+		return nil
+	}
+	st := c.Schedule.clone()
+	if st.Run != nil {
+		st.endRun(sup.RunCancelled, s.wallMilli())
+	}
+	st.Queued, st.NextSpec, st.DueSince = 0, nil, 0
+	return st
+}
+
+// checkSchedules verifies invariant C17.
+func (s *State) checkSchedules(sv *supervisor) error {
+	n := 0
+	for c := range sv.children.all() {
+		st := c.Schedule
+		if (st == nil) != (c.Spec.Schedule == nil) {
+			return fmt.Errorf("C17: the schedule state of %s does not match its spec", c.Key)
+		}
+		if st == nil {
+			continue
+		}
+		n++
+		if s.mayBeginRuns(c) && (st.Run == nil) != c.isDown() || st.Run == nil && (st.Queued != 0 || st.NextSpec != nil) {
+			return fmt.Errorf("C17: child %s is %s with run %+v", c.Key, c.Status(s.clock), st.Run)
+		}
+	}
+	if n != sv.scheduled {
+		return fmt.Errorf("C17: supervisor %q has %d schedules; counted %d", sv.record.Name, n, sv.scheduled)
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package leader
+
+import (
+	"math"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/calendar"
+	"github.com/supnode/supnode/lease"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxScheduleCommands bounds the schedule commands in flight, and the schedules examined per step.
+const maxScheduleCommands = 256
+
+const millisecond = int64(time.Millisecond)
+
+// TimeAgreed carries the wall time on which a majority of the voters agree (T1). Without one, no
+// schedule fires.
+type TimeAgreed struct {
+	Offset int64   // Unix time minus Instant, in nanoseconds
+	Until  Instant // when the agreement expires
+}
+
+func (TimeAgreed) leaderEvent() {}
+
+// The mutants of the scheduler.
+const (
+	ScheduleIgnoresLocalTime Mutant = "schedule_ignores_local_time" // T4: only instants are compared
+	ScheduleNeverExpires     Mutant = "schedule_never_expires"      // T8: timeouts are not enforced
+)
+
+// scheduler proposes the runs of scheduled children. An idle schedule costs one heap entry.
+type scheduler struct {
+	time     TimeAgreed
+	due      timerHeap // by the next scheduled time, in Unix milliseconds
+	review   timerHeap // by Instant: children that changed, and run deadlines
+	proposed map[sup.Key]bool
+}
+
+func (m *Machine) startScheduler() {
+	m.scheduler.proposed = map[sup.Key]bool{}
+	for c := range m.st.Scheduled() {
+		m.scheduler.review.set(c.Key, m.now)
+	}
+}
+
+// scheduleChanged is called for every child that an entry has changed.
+func (m *Machine) scheduleChanged(k sup.Key) {
+	s := &m.scheduler
+	if c := m.st.Child(k); c != nil && c.Schedule != nil {
+		s.review.set(k, m.now)
+	} else {
+		s.review.remove(k)
+		s.due.remove(k)
+	}
+}
+
+func (m *Machine) scheduleCommitted(k sup.Key) {
+	delete(m.scheduler.proposed, k)
+	m.scheduleChanged(k)
+}
+
+// nextSchedule returns the schedule to examine next and when, or never.
+func (m *Machine) nextSchedule() (sup.Key, Instant) {
+	s := &m.scheduler
+	if len(s.proposed) >= maxScheduleCommands {
+		return sup.Key{}, never
+	}
+	k, at := s.review.first()
+	// Compare in milliseconds: a distant time does not fit into nanoseconds.
+	if next, ms := s.due.first(); m.now < s.time.Until && ms <= (s.time.Until+s.time.Offset)/millisecond {
+		if due := ms*millisecond - s.time.Offset; due < at {
+			return next, due
+		}
+	}
+	return k, at
+}
+
+func (m *Machine) scheduleWake() Instant {
+	_, at := m.nextSchedule()
+	return max(at, m.now+1)
+}
+
+func (m *Machine) runSchedules() {
+	s := &m.scheduler
+	for range maxScheduleCommands {
+		k, at := m.nextSchedule()
+		if at > m.now {
+			return
+		}
+		s.review.remove(k)
+		s.due.remove(k)
+		if c := m.st.Child(k); c != nil && c.Schedule != nil && !s.proposed[k] {
+			if cmd := m.examineSchedule(c); cmd != nil {
+				s.proposed[k] = true
+				m.queues.own = append(m.queues.own, newItem(*cmd, 0))
+			}
+		}
+	}
+}
+
+// examineSchedule returns the command that a scheduled child needs now, or sets its timers.
+func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
+	s, st, spec := &m.scheduler, c.Schedule, c.LatestSpec().Schedule
+	if deadline := c.RunDeadline(); deadline != 0 && !m.mutant(ScheduleNeverExpires) {
+		if deadline <= m.clusterTime() {
+			return &fsm.Command{ExpireRun: &fsm.ExpireRun{Key: c.Key}}
+		}
+		s.review.set(c.Key, m.instantOf(deadline))
+	}
+	cal, invalid := spec.Calendar()
+	if invalid != nil || !m.st.MayAdvance(c) { // ScheduleInfo reports a zone that this host lacks
+		return nil
+	}
+	cursor, now := calendar.Cursor(st.Cursor), (m.now+s.time.Offset)/millisecond
+	advance := &fsm.AdvanceSchedule{Key: c.Key, Revision: st.Revision, Cursor: fsm.Cursor(cal.Advance(cursor, now))}
+	if m.mutant(ScheduleIgnoresLocalTime) {
+		_, offset := cal.Time(calendar.Cursor{At: now}).Zone()
+		cursor.Local = cursor.At + int64(offset)*1000
+	}
+	var next calendar.Cursor // an unarmed schedule is due immediately
+	if st.Armed {
+		var ok bool
+		if next, ok = cal.Next(cursor); !ok {
+			next.At = math.MaxInt64
+		}
+	}
+	if next.At > now || m.now >= s.time.Until {
+		s.due.set(c.Key, next.At)
+		return nil
+	}
+	if st.Armed {
+		advance.Due, advance.Missed = cal.Due(cursor, now, spec.Missed == sup.MissedSkip)
+	}
+	return &fsm.Command{AdvanceSchedule: advance}
+}
+
+// attemptOf identifies the run for which c is spawned, or returns nil if c is not scheduled.
+func attemptOf(c *fsm.Child) *lease.Attempt {
+	if c.Schedule == nil || c.Schedule.Run == nil {
+		return nil
+	}
+	run := c.Schedule.Run
+	return &lease.Attempt{Run: run.ID, ScheduledAt: run.ScheduledAt, Number: run.Attempts}
+}
