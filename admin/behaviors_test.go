@@ -9,7 +9,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 )
 
@@ -17,7 +16,7 @@ import (
 // the pinned node has not, is told.
 func TestRule_S28_BehaviorsAreAnnouncedAndPlacementRespectsThem(t *testing.T) {
 	t.Parallel()
-	f, nodes := startReal(t, 3, supnodetest.Config(func(c *node.Config) {
+	f, nodes := startReal(t, 3, func(c *node.Config) {
 		clerk := actor.New("clerk", func(*actor.Context, struct{}) (int, error) { return 0, nil })
 		switch c.Name {
 		case "n1":
@@ -27,7 +26,7 @@ func TestRule_S28_BehaviorsAreAnnouncedAndPlacementRespectsThem(t *testing.T) {
 			c.Behaviors.Register(clerk)
 			c.Exec.Enabled = false
 		}
-	}))
+	})
 	for _, n := range nodes {
 		await.True(f.t, "every node to be ready", func() bool { return n.Ready().Ready })
 	}

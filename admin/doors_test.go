@@ -13,14 +13,13 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/supnodetest"
 )
 
 // Who may do what is the same at every door: each route that the API describes, with each role, at the leader, a follower, an
 // agent, and an agent that has no tokens itself.
 func TestEveryRouteIsAsOpenAtEveryNode(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.New(t, 3, commands, supnodetest.Agents(2))
+	c := NewTestCluster(t, 3, 2, commands)
 	servers := c.Names()[:3]
 	c.Join(servers...)
 	tokens := map[Role]string{"": "", "nobody": "guess", Viewer: "v-secret", Operator: "o-secret", Admin: "a-secret"}

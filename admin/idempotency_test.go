@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/supnodetest"
 )
 
 // sampleBodies holds a valid body for each write that rejects {}, by operation ID.
@@ -82,7 +81,8 @@ func TestRepeatedWriteReturnsFirstOutcome(t *testing.T) {
 
 func TestNoLeaderReportsWhetherWriteMayCommit(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.Start(t, 3, commands)
+	c := NewTestCluster(t, 3, 0, commands)
+	c.Join(c.Names()...)
 	leader := c.Leader()
 	a, g, err := newAPI(c.Node(leader), Options{})
 	if err != nil {

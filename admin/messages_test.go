@@ -9,7 +9,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 )
 
@@ -40,7 +39,7 @@ func tills() *actor.Registry {
 // Actors are called and cast to through any node, and every answer is as the description says.
 func TestActorsAreCalledThroughAnyNode(t *testing.T) {
 	t.Parallel()
-	f, nodes := startReal(t, 3, supnodetest.Config(func(c *node.Config) { c.Behaviors = tills() }))
+	f, nodes := startReal(t, 3, func(c *node.Config) { c.Behaviors = tills() })
 	f.untilReady()
 	for _, n := range nodes {
 		await.True(f.t, "every node to be ready", func() bool { return n.Ready().Ready })

@@ -12,7 +12,6 @@ import (
 
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
-	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 )
@@ -50,7 +49,7 @@ func TestARealNodeHasFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, nodes := startReal(t, 1, supnodetest.Config(func(cfg *node.Config) { cfg.RPC.TLS = (*node.TLSFiles)(&tls) }))
+	f, nodes := startReal(t, 1, func(cfg *node.Config) { cfg.RPC.TLS = (*node.TLSFiles)(&tls) })
 	f.untilReady()
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors",
 		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}`)

@@ -10,20 +10,40 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/supnodetest"
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
 
-// commands has nodes run commands.
-var commands = supnodetest.Config(func(cfg *node.Config) {
-	cfg.LeaseTTL = 10 * time.Second // no node is lost here without a word, and none must be because the machine is slow
+// TestCluster is the part of supnodetest.Cluster that these tests use.
+type TestCluster interface {
+	Names() []sup.NodeName
+	Node(sup.NodeName) *node.Node
+	Leader() sup.NodeName
+	Follower() sup.NodeName
+	Change(sup.NodeName, func(*node.Config))
+	Join(...sup.NodeName)
+	CutOff(sup.NodeName)
+}
+
+// NewTestCluster is set by the external test package, because supnodetest imports admin.
+var NewTestCluster func(t *testing.T, servers, agents int, configure func(*node.Config)) TestCluster
+
+// commands lets a node run commands.
+func commands(cfg *node.Config) {
+	cfg.LeaseTTL = 10 * time.Second // a slow machine must not lose a node
 	cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/bin/*"}}
-})
+}
 
 // startReal starts a cluster of servers that run commands, with the API of the first.
-func startReal(t *testing.T, servers int, with ...supnodetest.Option) (*face, []*node.Node) {
+func startReal(t *testing.T, servers int, with ...func(*node.Config)) (*face, []*node.Node) {
 	t.Helper()
-	c := supnodetest.Start(t, servers, append([]supnodetest.Option{commands}, with...)...)
+	c := NewTestCluster(t, servers, 0, func(cfg *node.Config) {
+		commands(cfg)
+		for _, configure := range with {
+			configure(cfg)
+		}
+	})
+	c.Join(c.Names()...)
 	var nodes []*node.Node
 	for _, name := range c.Names() {
 		nodes = append(nodes, c.Node(name))
@@ -99,7 +119,7 @@ func TestARealNodeThroughItsFace(t *testing.T) {
 // A minority answers no_leader when the client's patience is over, and reads from what it has.
 func TestWithoutAQuorumTheTimeoutHolds(t *testing.T) {
 	t.Parallel()
-	f, nodes := startReal(t, 3, supnodetest.Config(func(cfg *node.Config) { cfg.LeaseTTL = 3 * time.Second }))
+	f, nodes := startReal(t, 3, func(cfg *node.Config) { cfg.LeaseTTL = 3 * time.Second })
 	if err := errors.Join(nodes[1].Close(), nodes[2].Close()); err != nil {
 		t.Fatal(err)
 	}

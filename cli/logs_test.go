@@ -17,7 +17,7 @@ func TestAFollowedLogGoesOnAtAnotherNode(t *testing.T) {
 		asked = append(asked, r.URL.Path+"?"+r.URL.RawQuery+" "+r.Header.Get("Accept"))
 		w.Header().Set("Content-Type", "application/x-ndjson")
 	}
-	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	first := httptest.NewServer(logHandler(func(w http.ResponseWriter, r *http.Request) {
 		note(w, r)
 		fmt.Fprintln(w, `{"data":"b25lCg==","node":"n1","incarnation":7,"after":"A1"}`)
 		fmt.Fprintln(w, `{"note":"pool/a moved"}`)
@@ -26,7 +26,7 @@ func TestAFollowedLogGoesOnAtAnotherNode(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer first.Close()
-	second := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	second := httptest.NewServer(logHandler(func(w http.ResponseWriter, r *http.Request) {
 		note(w, r)
 		fmt.Fprintln(w, `{"data":"dHdvCg==","node":"n2","incarnation":9,"after":"A3"}`)
 	}))
@@ -77,7 +77,7 @@ func TestLogsOfNothing(t *testing.T) {
 func TestAnInterruptEndsAFollowedLog(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewServer(logHandler(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, `{"data":"b25lCg==","after":"A1"}`)
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
@@ -99,4 +99,15 @@ type writing struct {
 func (w writing) Write(p []byte) (int, error) {
 	defer w.done()
 	return w.Buffer.Write(p)
+}
+
+// logHandler serves logs with h. Other requests, which look up the child, succeed.
+func logHandler(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/logs") {
+			h(w, r)
+		} else {
+			fmt.Fprint(w, "{}")
+		}
+	}
 }

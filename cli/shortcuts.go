@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/supnode/supnode/supervisor"
 )
 
 // shortcuts returns the top-level forms of the most frequent commands.
@@ -16,8 +17,33 @@ func (c *command) shortcuts() []*cobra.Command {
 	return []*cobra.Command{
 		c.ps(), c.top(), logs,
 		c.supervisorOrChild("stop", "Stop a supervisor or a child"),
-		c.supervisorOrChild("restart", "Restart a supervisor's children, or one child"),
+		c.restart(),
 	}
+}
+
+// restart undoes stop for a supervisor as it does for a child.
+func (c *command) restart() *cobra.Command {
+	cmd := c.supervisorOrChild("restart", "Restart a supervisor's children, a replica set or one child")
+	cmd.Long += "\n\nA stopped supervisor is resumed, as by \"sup resume\"."
+	restart, resume := cmd.RunE, subcommand(c.sup(), "resume")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 1 && !strings.Contains(args[0], "/") {
+			cl, err := c.cluster()
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			var s supervisor.Info
+			if err := cl.Get(cmd.Context(), &s, nil, "v1", "supervisors", args[0]); err != nil {
+				return err
+			}
+			if s.Status == supervisor.StatusStopped {
+				return resume.RunE(cmd, args)
+			}
+		}
+		return restart(cmd, args)
+	}
+	return cmd
 }
 
 // subcommand returns the command at a space-separated path below parent, or nil.

@@ -147,7 +147,7 @@ func (l *loader) rpcTLS(in *rpcTLSPart, files *node.TLSFiles) {
 	case err != nil:
 		l.errorf("rpc.tls.ca", "rpc.tls.ca cannot be read: %s", err)
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
-		l.errorf("rpc.tls.ca", "rpc.tls.ca: %s holds no PEM certificate", files.CA)
+		l.errorf("rpc.tls.ca", "rpc.tls.ca: %s contains no PEM certificate", files.CA)
 	}
 	l.keyPair("rpc.tls", files.Cert, files.Key)
 }

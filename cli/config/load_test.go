@@ -291,7 +291,7 @@ supervisors:
 		`n1.yaml:18:15: supervisors[0].strategy: "best" is not a strategy; use one_for_one, one_for_all, rest_for_one or simple_one_for_one`,
 		`n1.yaml:19:33: "0s" is not allowed; use a positive duration, such as "5s"`,
 		`n1.yaml:19:37: unknown key "max_restart" in supervisors[0].restart_intensity; did you mean "max_restarts"?`,
-		`n1.yaml:20:16: supervisors[0].children[0].behavior: a child needs a behavior; "exec" runs a command`,
+		`n1.yaml:20:16: supervisors[0].children[0].behavior: a child needs a behavior or a command (which implies behavior "exec")`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

@@ -35,13 +35,13 @@ func TestTokensAreGivenPlainOrAsDigests(t *testing.T) {
 	if diff := cmp.Diff(want, list); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]string{file + `: the token "boss" has less than 16 characters and could be guessed`}, warnings); diff != "" {
+	if diff := cmp.Diff([]string{file + `: the token "boss" has fewer than 16 characters and could be guessed`}, warnings); diff != "" {
 		t.Error(diff)
 	}
 	if err := os.Chmod(file, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, warnings, _ := LoadTokens(file); len(warnings) != 2 || !strings.Contains(warnings[1], "others may read it (mode 0644)") {
+	if _, warnings, _ := LoadTokens(file); len(warnings) != 2 || !strings.Contains(warnings[1], "readable by other users (mode 0644)") {
 		t.Errorf("%q", warnings)
 	}
 }
@@ -49,14 +49,14 @@ func TestTokensAreGivenPlainOrAsDigests(t *testing.T) {
 func TestAWrongTokensFileSaysWhere(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", "1:1: the file has no tokens: expected a list of {sha256, role, name}; create one with `supnode token new`"},
-		{"[]\n", "1:1: there is no token in this file"},
+		{"[]\n", "1:1: the file has no tokens"},
 		{"tokens: []\n", "1:1: "},
-		{"- {token: x, role: root}\n", `1:20: "root" is not a role: write viewer, operator or admin`},
-		{"- {token: x}\n", `1:3: "" is not a role: write viewer, operator or admin`},
+		{"- {token: x, role: root}\n", `1:20: "root" is not a role: expected viewer, operator or admin`},
+		{"- {token: x}\n", `1:3: "" is not a role: expected viewer, operator or admin`},
 		{"- {role: viewer}\n", "1:3: either sha256 (64 hexadecimal digits) or token is required"},
 		{"- {role: viewer, token: x, sha256: ab}\n", "1:36: set token or sha256, not both"},
-		{"- {role: viewer, sha256: abcd}\n", `1:26: "abcd" is not a SHA-256 digest: write its 64 hexadecimal digits`},
-		{"- {role: viewer, token: a b}\n", "1:25: a token has no spaces"},
+		{"- {role: viewer, sha256: abcd}\n", `1:26: "abcd" is not a SHA-256 digest: expected 64 hexadecimal digits`},
+		{"- {role: viewer, token: a b}\n", "1:25: a token must be ASCII without spaces"},
 		{"- {role: viewer, token: x}\n- {role: admin, token: x}\n", "2:3: duplicate of the token in entry 1"},
 		{"- {role: viewer, tokn: x}\n", `1:18: unknown key "tokn"`},
 	} {
@@ -74,7 +74,7 @@ func TestTokensOpenTheAdminAddressToOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.Admin.Tokens) != 1 || len(c.Warnings) != 2 || !strings.Contains(c.Warnings[0], "every local user can act as a node") || !strings.Contains(c.Warnings[1], "without admin.tls") {
+	if len(c.Admin.Tokens) != 1 || len(c.Warnings) != 2 || !strings.Contains(c.Warnings[0], "any local user can act as a node") || !strings.Contains(c.Warnings[1], "without admin.tls") {
 		t.Errorf("%+v, %q", c.Admin, c.Warnings)
 	}
 	cert, key := pair(t, t.TempDir(), "n1")
