@@ -39,6 +39,7 @@ type Info struct {
 	AutoShutdown        AutoShutdown     `json:"auto_shutdown"`
 	ChildCount          int              `json:"child_count"`
 	Health              *Health          `json:"health,omitempty" doc:"Ready and desired workers in the whole tree." since:"3"`
+	EmptySets           []ChildID        `json:"empty_sets,omitempty" doc:"Replica sets that are scaled to zero." since:"3"`
 	ChildrenByNode      map[NodeName]int `json:"children_by_node"`
 	TotalRestarts       uint64           `json:"total_restarts" doc:"Total number of child restarts."`
 	NodeFailureRestarts uint64           `json:"node_failure_restarts" doc:"Number of restarts caused by node failures."`
@@ -65,10 +66,14 @@ func (s Spec) Shown() Info {
 	case s.StopOrder == "":
 		s.StopOrder = StopReverse
 	}
+	var empty []ChildID
+	for _, set := range s.EmptySets {
+		empty = append(empty, set.Spec.ID)
+	}
 	return Info{
 		Name: s.Name, Strategy: s.Strategy, Selector: s.Selector, Intensity: *s.Intensity, AutoShutdown: s.AutoShutdown,
 		ChildTemplate: s.ChildTemplate, MaxChildren: s.MaxChildren, Spread: s.Spread,
-		StopOrder: s.StopOrder,
+		StopOrder: s.StopOrder, EmptySets: empty,
 	}
 }
 
