@@ -113,3 +113,35 @@ tests:
             exp_annotations:
               summary: Children of loop are crashing repeatedly
               description: "`supnode ps loop` shows the exits and `supnode logs` the output."
+
+  - name: data integrity
+    interval: 30s
+    input_series:
+      - {series: 'supnode_raft_diverged_peers{job="a", instance="n1"}', values: 0x10 1x20}
+      - {series: 'supnode_raft_snapshot_invalid{job="a", instance="n1"}', values: 0x10 1x20}
+      - {series: 'supnode_raft_corruptions_total{job="a", instance="n1"}', values: 0x10 1x20}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SupnodeReplicasDiverged}
+      - eval_time: 7m
+        alertname: SupnodeReplicasDiverged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "The state on n1 differs from another server's"
+              description: "Replace the server that differs from the majority; its /readyz fails. See Data integrity in docs/operations.md."
+      - {eval_time: 4m, alertname: SupnodeSnapshotInvalid}
+      - eval_time: 7m
+        alertname: SupnodeSnapshotInvalid
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "n1 cannot take a valid snapshot"
+              description: "The Raft log is growing and backups fail. See Invalid state in docs/operations.md."
+      - {eval_time: 4m, alertname: SupnodeDiskCorruption}
+      - eval_time: 7m
+        alertname: SupnodeDiskCorruption
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1}
+            exp_annotations:
+              summary: "n1 found damaged Raft data on its disk"
+              description: "The server replaces the data with a snapshot. Check or replace the disk."

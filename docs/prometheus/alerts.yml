@@ -136,3 +136,24 @@ groups:
         annotations:
           summary: "Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Run `supnode tls renew` and replace the file. The node reloads it automatically."
+
+      - alert: SupnodeReplicasDiverged
+        expr: supnode_raft_diverged_peers > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The state on {{ $labels.instance }} differs from another server's"
+          description: "Replace the server that differs from the majority; its /readyz fails. See Data integrity in docs/operations.md."
+
+      - alert: SupnodeSnapshotInvalid
+        expr: supnode_raft_snapshot_invalid > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot take a valid snapshot"
+          description: "The Raft log is growing and backups fail. See Invalid state in docs/operations.md."
+
+      - alert: SupnodeDiskCorruption
+        expr: increase(supnode_raft_corruptions_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damaged Raft data on its disk"
+          description: "The server replaces the data with a snapshot. Check or replace the disk."

@@ -81,7 +81,11 @@ func TestEveryBitFlipInSnapshotMetadataIsDetectedOrHarmless(t *testing.T) {
 	older, id := snapshot(t, s, 10, 2), snapshot(t, s, 20, 2)
 	want, _ := s.Snapshots().List()
 	write := func(path string, b []byte) {
-		if err := os.WriteFile(path, b, 0o600); err != nil {
+		f, err := os.OpenFile(path, os.O_WRONLY, 0) // truncating would force a flush
+		if err == nil {
+			_, err = f.Write(b)
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
 			t.Fatal(err)
 		}
 	}

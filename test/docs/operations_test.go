@@ -25,6 +25,7 @@ func TestOperations(t *testing.T) {
 		t.Fatalf("only %d commands are found on the page: %q", len(of), of)
 	}
 	for _, command := range of {
+		command, _, _ = strings.Cut(command, " | ")
 		if !run[command] && !strings.Contains(install, command) {
 			t.Errorf("the page has `%s`, which neither the story nor packaging/check runs", command)
 		}

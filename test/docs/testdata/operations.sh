@@ -15,7 +15,7 @@ END
 chmod +x bin/systemctl
 
 on() { # HOST COMMAND…
-  echo "$1 \$ ${*:2}"
+  echo "$1 \$ ${*:2}" >&2
   case "${*:2}" in "supnode servers add "* | "supnode servers replace "*) set -- "$@" --timeout 3m ;; esac # on a busy machine
   HOST=$1 unshare --mount bash -c 'mount --bind "$HOSTS/$HOST" /var/lib/supnode; exec "$@"' - "${@:2}"
 }
@@ -94,6 +94,8 @@ on n1 supnode nodes remove a1
 on n1 supnode cluster upgrade
 on n1 supnode snapshot save backup
 on n1 supnode snapshot inspect backup
+on n1 supnode snapshot save - | gzip > backup.gz
+gunzip < backup.gz | on n1 supnode snapshot inspect -
 
 # Servers: one loses its disk, another its host; three are five, and three again.
 die n2
@@ -147,6 +149,8 @@ supnode sup show pool
 
 # Back to the backup, and all disks are gone.
 for h in n1 n2 n3; do on $h systemctl stop supnode; done
+echo yes | on n1 supnode raft recover /var/lib/supnode --lost n2,n3 --salvage
+gunzip < backup.gz | on n1 supnode raft recover /var/lib/supnode --from - --yes --above-token 5497558138880
 echo yes | on n1 supnode raft recover /var/lib/supnode --from backup
 empty n1
 echo yes | on n1 supnode raft recover /var/lib/supnode --from backup --node n1
