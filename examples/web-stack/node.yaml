@@ -1,0 +1,11 @@
+node: {name: n@N@, data_dir: n@N@}
+cluster:
+  servers:
+    - {name: n1, addr: "@HOST@:7101"}
+    - {name: n2, addr: "@HOST@:7102"}
+    - {name: n3, addr: "@HOST@:7103"}
+admin: {listen: "@HOST@:810@N@"}
+exec:
+  enabled: true
+  allow: [/usr/**, /bin/*, "@DIR@/supnode"]
+  users: ["@USER@"]

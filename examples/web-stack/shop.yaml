@@ -1,0 +1,77 @@
+# ./run replaces the words between @ signs.
+x-postgres: &postgres {PGHOST: "@HOST@", PGPORT: 15432, PGDATABASE: postgres, PGDATA: "@DIR@/data/pg"}
+x-pinned: &pinned
+  selector: {node: n1}
+  user: "@USER@"
+
+name: shop
+restart_intensity: {exceeded: wait}
+children:
+  - id: initdb
+    <<: *pinned
+    restart: transient
+    command: /bin/sh
+    args: [-c, 'test -f "$PGDATA/PG_VERSION" || @PG@/initdb --auth trust --no-sync']
+    env: *postgres
+    ready: {exit: true}
+
+  - id: db
+    <<: *pinned
+    after: [initdb]
+    on_disconnect: keep
+    command: "@PG@/postgres"
+    args: [-h, "@HOST@", -k, "@DIR@/data"]
+    env: *postgres
+    stop_signal: SIGINT
+    stop_signal_to: main
+    ready: {notify: true}
+
+  - id: cache
+    <<: *pinned
+    on_disconnect: keep
+    port: 16379
+    command: /usr/bin/redis-server
+    args: [--bind, "@HOST@", --port, "${PORT}", --dir, "@DIR@/data", --supervised, systemd]
+    ready: {notify: true}
+
+  - id: migrate
+    <<: *pinned
+    after: [db]
+    restart: transient
+    command: "@PG@/psql"
+    args: [-c, "CREATE TABLE IF NOT EXISTS visits (id serial PRIMARY KEY, version text)"]
+    env: *postgres
+    ready: {exit: true}
+
+  - id: web
+    count: 4
+    selector: spread
+    after: [db, cache, migrate]
+    on_disconnect: keep
+    replace_after: 30s
+    port: 9001
+    user: "@USER@"
+    command: /usr/bin/python3
+    args: ["@DIR@/app.py"]
+    env: {<<: *postgres, HOST: "@HOST@", REDIS_URL: "redis://@HOST@:16379", VERSION: v1}
+    ready: {http: "http://@HOST@:${PORT}/health"}
+    update: {max_parallel: 1, min_healthy_time: 500ms}
+
+  # One stable address for the replicas, wherever they run.
+  - id: balancer
+    <<: *pinned
+    after: [web]
+    on_disconnect: keep
+    command: "@DIR@/supnode"
+    args: [forward, "@HOST@:9000", shop/web, --addr, "@HOST@:8101"]
+    ready: {tcp: "@HOST@:9000"}
+
+  - id: nginx
+    <<: *pinned
+    after: [balancer]
+    on_disconnect: keep
+    command: /usr/sbin/nginx
+    args: [-e, stderr, -p, "@DIR@/data", -c, "@DIR@/nginx.conf"]
+    stop_signal: SIGQUIT
+    stop_signal_to: main
+    ready: {tcp: "@HOST@:8080"}

@@ -1,0 +1,2 @@
+// Package webstack tests examples/web-stack end to end with PostgreSQL, Redis and nginx.
+package webstack

@@ -1,0 +1,104 @@
+package webstack
+
+import (
+	"maps"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+const (
+	nginxPort    = 8080
+	balancerPort = 9000 // used directly too, because nginx would retry a failed request
+	anyNodes     = 0
+)
+
+func TestPlannedChangesFailNoRequest(t *testing.T) {
+	s := start(t)
+	before := s.incarnations()
+
+	// A third path enters the cluster at the host that will be restarted, and ends at nginx.
+	s.spawn(s.command(strings.ReplaceAll("forward H:8081 shop/nginx:8080 --addr H:8103,H:8102", "H", s.host)))
+	await.Nil(t, "forward to listen", func() error {
+		conn, err := net.Dial("tcp", s.host+":8081")
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	})
+	load := s.startLoad(nginxPort, 8081, balancerPort, balancerPort)
+	defer load.stop()
+	load.await("v1", 4, 3)
+
+	s.editManifest("VERSION: v1", "VERSION: v2")
+	s.supnode("apply shop.yaml")
+	load.await("v2", 4, 3)
+
+	s.editManifest("VERSION: v2", "VERSION: broken", "count: 4", "count: 4\n    init_timeout: 2s")
+	if out, err := s.command("apply shop.yaml").CombinedOutput(); err == nil {
+		t.Fatalf("a version that never becomes ready was deployed:\n%s", out)
+	}
+	load.await("v2", 4, anyNodes)
+
+	s.supnode("sup rollback shop 1")
+	load.await("v1", 4, 3)
+	s.supnode("scale shop/web 6")
+	load.await("v1", 6, 3)
+
+	s.supnode("nodes drain n3 --wait")
+	load.await("v1", 6, 2)
+	s.check(s.signal("n3", syscall.SIGTERM))
+	await.True(t, "n3 to exit", func() bool { return s.signal("n3", 0) != nil })
+	s.spawn(s.command("start --config n3.yaml"))
+	s.supnode("nodes undrain n3")
+	await.True(t, "n3 to rejoin", func() bool { return strings.Count(s.supnode("nodes list"), " up ") == 3 })
+	s.supnode("nodes rebalance")
+	load.await("v1", 6, 3)
+
+	s.supnode("scale shop/web 3")
+	load.await("v1", 3, anyNodes)
+
+	after := s.incarnations()
+	for _, id := range []string{"db", "cache", "balancer", "nginx"} {
+		if after[id] == 0 || after[id] != before[id] {
+			t.Errorf("%s was restarted: incarnation %d, was %d", id, after[id], before[id])
+		}
+	}
+}
+
+func TestQuorumLossFailsNoRequest(t *testing.T) {
+	outage := 8 * time.Second // twice the time after which a node is declared down
+	if machine.Long() {
+		outage = time.Minute
+	}
+	s := start(t)
+	before := s.incarnations()
+	load := s.startLoad(nginxPort, nginxPort)
+	defer load.stop()
+	load.await("v1", 4, 3)
+	local := strings.Count(s.supnode("children list shop --node n1"), "web.")
+
+	for _, node := range []string{"n2", "n3"} {
+		s.check(s.signal(node, syscall.SIGSTOP))
+		defer s.signal(node, syscall.SIGCONT)
+	}
+	for end := time.Now().Add(outage); time.Now().Before(end); {
+		load.await("v1", local, 1)
+	}
+	if out, err := s.command("sup list --timeout 100ms").CombinedOutput(); err == nil {
+		t.Errorf("the cluster still has a leader:\n%s", out)
+	}
+	s.check(s.signal("n2", syscall.SIGCONT))
+	s.check(s.signal("n3", syscall.SIGCONT))
+
+	load.await("v1", 4, 3)
+	await.True(t, "all children to be running", func() bool { return len(s.incarnations()) == len(before) })
+	if after := s.incarnations(); !maps.Equal(after, before) {
+		t.Errorf("children were restarted: incarnations %v, were %v", after, before)
+	}
+}
