@@ -42,8 +42,9 @@ func changedKey(n sup.Name, ch sup.Change) sup.Key {
 func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 	restarts := map[sup.Key]*sup.Change{}
 	for i := 0; i < len(changes) && len(restarts) < maxValueChanges; i++ {
-		if changes[i].Action == sup.ChangeRestart {
-			restarts[changedKey(spec.Name, changes[i])] = &changes[i]
+		k := changedKey(spec.Name, changes[i])
+		if c := s.Child(k); changes[i].Action == sup.ChangeRestart || c != nil && c.Schedule != nil && changes[i].From == nil {
+			restarts[k] = &changes[i]
 		}
 	}
 	size := 0
@@ -51,7 +52,7 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 		if c == nil || restarts[c.Key] == nil || size > maxValueBytes {
 			return
 		}
-		restarts[c.Key].Values = c.Spec.FieldChanges(next)
+		restarts[c.Key].Values = c.LatestSpec().FieldChanges(next)
 		for _, v := range restarts[c.Key].Values {
 			size += len(v.From) + len(v.To)
 		}

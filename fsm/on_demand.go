@@ -80,6 +80,8 @@ func (s *State) activate(key string, req *Activate) Result {
 		return s.createOnDemand(sv, key, req)
 	case c == nil:
 		return refused(s.childNotFound(k))
+	case c.Schedule != nil:
+		return refused(conflict(k, "cannot activate the scheduled child %s; use `supnode schedules run`", k))
 	case c.Phase == Running:
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: k.Supervisor, Child: k.Child, Node: c.Node, Incarnation: c.Inc.Token()}}
 	case c.passive():

@@ -82,6 +82,7 @@ func (l *leadership) establish() {
 	}, l.p.h.local(), l.p.rep.state)
 	w.tell("%s leads in term %d", l.p.h.name, l.term)
 	l.event(leader.Tick{})
+	l.sampleClocks()
 }
 
 // post brings an event to the machine in order of what the log did.

@@ -46,12 +46,13 @@ var (
 		"lapse_clears_marks", "lapse_clears_reports"}
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
-		"orphan_waits_for_running"}
+		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
-		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted"}
+		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
+		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
-		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays",
+		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
 		"grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added"}
@@ -78,6 +79,8 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 				}
 				return &c.RestartChild.Key
 			})
+		case "cursor_follows_clock", "restore_catches_up", "failed_start_is_free":
+			e = mutateSchedules(name, s, e)
 		case "window_lost":
 			e = atEstablish(e, func() []fsm.Command { return emptied(s) })
 		case "group_forgotten":

@@ -109,6 +109,13 @@ var mutants = []struct {
 	{"no_orphan_record", withKeep(keepPartitions), 40, safety},
 	{"orphan_waits_for_running", withKeep(every{faultPartition: 1000}), 100, []string{"I4"}},
 	{"bump_frees_slot", withKeep(every{faultPartition: 1000, faultRestore: 3000}), 100, safety},
+	// Schedules.
+	{"leader_clock_trusted", rough(every{faultElect: 700}, addSchedules(oneWrongClock)), 20, []string{"I12"}},
+	{"cursor_follows_clock", rough(every{faultElect: 700}, addSchedules(allClocksJump)), 60, []string{"I12"}},
+	{"schedule_ignores_local_time", rough(every{faultElect: 700}, addSchedules(allClocksJump)), 40, []string{"I12"}},
+	{"restore_catches_up", rough(every{faultRestore: 4000}, addSchedules(oneWrongClock)), 40, []string{"I12"}},
+	{"failed_start_is_free", rough(nil, func(p *Plan) { p.Clocks, p.InitFails = oneWrongClock, 20 }), 10, []string{"I12"}},
+	{"schedule_never_expires", rough(nil, addSchedules(oneWrongClock)), 2, []string{"I4"}},
 	// The servers.
 	{"emptied_disk_votes", rough(every{faultDisk: 600, faultPartition: 700}, func(p *Plan) { p.Settings.FastFailover = "loopback" }), 60, []string{"I10"}},
 	{"begins_again", rough(every{faultDisk: 600, faultPartition: 700}, nil), 60, []string{"I10"}},

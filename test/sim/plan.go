@@ -18,26 +18,27 @@ type Plan struct {
 
 	Every [faultKinds]int64 // mean time between two faults of a kind; 0 = never
 
-	GoShare   int   // percent of children that live inside the process; 100: hosts have no guardian
-	Crash     int64 // mean life of a child that ends by itself; 0 = none does
-	InitFails int   // percent of inits that fail
-	Stubborn  int   // percent of children that ignore a stop until they are killed
-	SlowKill  bool  // killing takes up to 300 ms instead of a few
-	Delay     int64 // of a frame, at most
-	Spike     int   // percent of frames that take up to ten times as long
-	Answers   int64 // further delay of what a leader sends, at most: requests are fast, answers are not
-	Asks      int64 // the same of what agents send
-	Commit    int64 // how long a commit takes, at most
-	Stale     int   // percent of frames that come a second time, later, on whatever stream is up then
-	AtCommit  int   // percent of commits around which the leader changes
-	Jitter    int64 // of timers, at most
-	Skew      bool  // clocks run at the extremes of ρ
-	Lag       int64 // of a follower's apply, at most
-	Busy      int64 // how long a leader's events wait for its driver, at most
-	Long      int64 // how long a stop or a cut lasts, about; 0 = drawn anew each time
-	Edge      bool  // partitions cut off hosts without a replica only
-	Belief    int64 // how long a deposed leader may go on believing, at most
-	Rules     rules // of supervision that the clients use
+	GoShare   int       // percent of children that live inside the process; 100: hosts have no guardian
+	Crash     int64     // mean life of a child that ends by itself; 0 = none does
+	InitFails int       // percent of inits that fail
+	Stubborn  int       // percent of children that ignore a stop until they are killed
+	SlowKill  bool      // killing takes up to 300 ms instead of a few
+	Delay     int64     // of a frame, at most
+	Spike     int       // percent of frames that take up to ten times as long
+	Answers   int64     // further delay of what a leader sends, at most: requests are fast, answers are not
+	Asks      int64     // the same of what agents send
+	Commit    int64     // how long a commit takes, at most
+	Stale     int       // percent of frames that come a second time, later, on whatever stream is up then
+	AtCommit  int       // percent of commits around which the leader changes
+	Jitter    int64     // of timers, at most
+	Skew      bool      // clocks run at the extremes of ρ
+	Lag       int64     // of a follower's apply, at most
+	Busy      int64     // how long a leader's events wait for its driver, at most
+	Long      int64     // how long a stop or a cut lasts, about; 0 = drawn anew each time
+	Edge      bool      // partitions cut off hosts without a replica only
+	Belief    int64     // how long a deposed leader may go on believing, at most
+	Rules     rules     // of supervision that the clients use
+	Clocks    clockPlan // adds scheduled children
 	Keep      keepPlan
 	Relay     bool // servers relay streams
 	CutLinks  bool // single links of the leader fail

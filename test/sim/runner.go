@@ -126,6 +126,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 	l.hung = kind == inProcess && l.stubborn && w.percent(20)
 	r.p.h.lives = append(r.p.h.lives, l)
 	w.ledger.bornNow(l)
+	w.attemptStarted(l, s.Attempt)
 	fails := !w.calm && w.percent(w.plan.InitFails)
 	w.after(w.between(300*microsecond, 60*millisecond), tagRunner, func() {
 		switch {

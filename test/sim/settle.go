@@ -62,6 +62,9 @@ func (w *World) patience(l fsm.Lease) int64 {
 	if w.plan.Rules != (rules{}) { // children that stop and start one after another
 		t += 12 * second
 	}
+	if w.plan.Clocks != noSchedules { // two more runs of each, then a stop
+		t += 10 * second
+	}
 	if w.plan.Rules.Custom > 0 { // a refusal is asked for again after 5 s
 		t += 6 * second
 	}
@@ -73,6 +76,9 @@ func (w *World) patience(l fsm.Lease) int64 {
 
 // unsettled says what is not yet as it should be; empty when all is.
 func (w *World) unsettled() string {
+	if w.schedules.pending != "" {
+		return w.schedules.pending
+	}
 	for _, c := range w.people {
 		if c.open > 0 {
 			return fmt.Sprintf("client %d has %d requests open", c.i, c.open)

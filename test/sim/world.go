@@ -41,6 +41,7 @@ type Stats struct {
 	Parts, Carried                                    int // parts of manifests, entries that went on with what others had left over (F1)
 	Groups, Resumed, Ordered                          int // counted restarts of groups, operations that a new leader found, births and stops whose order was checked
 	Resumes, Abandons, Releases                       int // of keep commands
+	Runs, NightlyRuns                                 int // of scheduled children
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
@@ -69,6 +70,8 @@ func (s *Stats) add(t Stats) {
 	s.Restores += t.Restores
 	s.Refused += t.Refused
 	s.Relayed += t.Relayed
+	s.Runs += t.Runs
+	s.NightlyRuns += t.NightlyRuns
 	s.Panics += t.Panics
 	s.ShutdownStops += t.ShutdownStops
 	s.Resumes += t.Resumes
@@ -109,6 +112,7 @@ type World struct {
 	stats Stats
 
 	mutant          mutation
+	schedules       schedules
 	deadly          deadly
 	calm            bool  // faults are over
 	struck          int64 // true time at which something failed last
@@ -206,6 +210,7 @@ func (w *World) begin() {
 		w.people = append(w.people, newClient(w, i))
 	}
 	w.beginKeep()
+	w.beginSchedules()
 	w.planShutdown()
 	w.beginFaults()
 	if w.plan.CutLinks {

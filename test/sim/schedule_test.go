@@ -1,0 +1,28 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+func addSchedules(clocks clockPlan) func(*Plan) {
+	return func(p *Plan) {
+		p.Clocks, p.Clients, p.GoShare = clocks, 1, min(p.GoShare, 50)
+		p.Mixed, p.Every[faultInstall] = false, 0
+		if clocks == allClocksJump { // a restore is safe only with correct clocks
+			p.Every[faultRestore], p.Every[faultRecover] = 0, 0
+		}
+	}
+}
+
+func TestSchedulesUnderAllFaults(t *testing.T) {
+	for name, clocks := range map[string]clockPlan{"one wrong clock": oneWrongClock, "all clocks jump": allClocksJump} {
+		t.Run(name, func(t *testing.T) {
+			stats, _, n := swarm(t, keepSeeds(budget(5, 40, 500)), Options{Tune: addSchedules(clocks)}, time.Time{})
+			t.Logf("%d runs, %d of them around a daylight saving change; %d elections", stats.Runs, stats.NightlyRuns, stats.Elections)
+			if stats.Runs < 5*n || clocks == allClocksJump && stats.NightlyRuns < n/4 {
+				t.Error("too few runs to test the rules")
+			}
+		})
+	}
+}
