@@ -76,11 +76,8 @@ func startNode(behaviors *actor.Registry, change ...func(*node.Config)) (n *node
 	if err != nil {
 		log.Fatal(err)
 	}
-	// The examples print what happens after the node has joined; nothing else needs this.
-	for deadline := time.Now().Add(time.Minute); !n.Ready().Ready; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			log.Fatalf("the node never joined: %+v", n.Ready())
-		}
+	if err := n.WaitReady(context.Background(), 1); err != nil {
+		log.Fatal(err)
 	}
 	return n, func() {
 		if err := errors.Join(n.Close(), os.RemoveAll(dir)); err != nil {
@@ -89,7 +86,7 @@ func startNode(behaviors *actor.Registry, change ...func(*node.Config)) (n *node
 	}
 }
 
-// Behaviors first, then the node, then supervisors.
+// Register behaviors, start a node, then start supervisors.
 func Example() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -123,15 +120,15 @@ func Example() {
 		log.Fatal(err)
 	}
 	running, err := pool.IsRunning(ctx)
-	fmt.Println(pool.Name(), "runs:", running, err)
+	fmt.Println(pool.Name(), "is running:", running, err)
 	// Output:
 	// true pool-worker [pool-worker]
 	// w1 on n1: > HELLO <nil>
 	// w2 on n1: HELLO <nil>
-	// pool runs: false <nil>
+	// pool is running: false <nil>
 }
 
-// Children come and go by hand, and say how they are.
+// Add, restart, inspect and remove children at run time.
 func Example_children() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -183,7 +180,7 @@ func Example_children() {
 	// pool <nil>
 }
 
-// Children of simple_one_for_one are made from a template, each with args of its own.
+// A simple_one_for_one supervisor creates its children from a template.
 func Example_template() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -211,14 +208,14 @@ func Example_template() {
 	// child_3 audio: GO <nil>
 }
 
-// A program chooses nodes by its own rule: it prefers nodes for workers, and takes the least loaded of them.
+// A custom selector that prefers the least loaded node tagged role=worker.
 func Example_customSelector() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
 	selectors := supervisor.NewSelectors()
 	selectors.Register("workers-first", func(nodes []supervisor.SelectorNode, child supervisor.SelectorChild) (supervisor.NodeName, error) {
 		if child.Spec.ID == "nowhere" {
-			return "", errors.New("no node is good enough")
+			return "", errors.New("no suitable node")
 		}
 		byLoad := func(a, b supervisor.SelectorNode) int { return a.Children - b.Children }
 		workers := slices.DeleteFunc(slices.Clone(nodes), func(n supervisor.SelectorNode) bool { return n.Tags["role"] != "worker" })
@@ -249,18 +246,18 @@ func Example_customSelector() {
 	_, err = pool.StartChild(ctx, supervisor.ChildSpec{ID: "nowhere", Behavior: "pool-worker"})
 	fmt.Println(err)
 	_, err = pool.StartChild(ctx, supervisor.ChildSpec{ID: "w3", Behavior: "pool-worker", MaxPerNode: 2})
-	var nobody *supervisor.NoAvailableNodeError
-	if errors.As(err, &nobody) {
-		fmt.Println(nobody.Reasons[0].Node, nobody.Reasons[0].Reason)
+	var noNode *supervisor.NoAvailableNodeError
+	if errors.As(err, &noNode) {
+		fmt.Println(noNode.Reasons[0].Node, noNode.Reasons[0].Reason)
 	}
 	// Output:
 	// w1 on n1
 	// w2 on n1
-	// no_available_node: selector "workers-first" chose no node: no node is good enough
+	// no_available_node: selector "workers-first" chose no node: no suitable node
 	// n1 it holds 2 of the supervisor's children, and max_per_node is 2
 }
 
-// A program decides by the type of an error, and shows the error itself, which says what to do.
+// Use errors.As to branch on an error. Its message is suitable for users.
 func Example_errors() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -274,7 +271,7 @@ func Example_errors() {
 
 	for _, spec := range []supervisor.ChildSpec{
 		{ID: "w1", Behavior: "pool-worker"},
-		{ID: "w2", Behavior: "nobodys"},
+		{ID: "w2", Behavior: "unknown"},
 		{ID: "w2", Behavior: "pool-worker", Selector: supervisor.OnNode("n9")},
 		{ID: "w2", Behavior: "pool-worker", Args: supervisor.Args("no object")},
 		{ID: "w 2", Behavior: "pool-worker"},
@@ -283,7 +280,7 @@ func Example_errors() {
 		var (
 			duplicate *supervisor.DuplicateChildError
 			behavior  *supervisor.BehaviorNotFoundError
-			nobody    *supervisor.NoAvailableNodeError
+			noNode    *supervisor.NoAvailableNodeError
 			failed    *supervisor.InitFailedError
 			invalid   *supervisor.InvalidSpecError
 			exceeded  *supervisor.MaxRestartsExceededError
@@ -292,13 +289,13 @@ func Example_errors() {
 		case errors.As(err, &duplicate):
 			fmt.Println("child", duplicate.Child, "exists")
 		case errors.As(err, &behavior):
-			fmt.Println("behavior", behavior.Behavior, "is nowhere")
-		case errors.As(err, &nobody):
-			fmt.Println("nobody for", nobody.Child, "-", nobody.Reasons[0].Node, nobody.Reasons[0].Reason)
+			fmt.Println("behavior", behavior.Behavior, "is not registered")
+		case errors.As(err, &noNode):
+			fmt.Println("no node for", noNode.Child, "-", noNode.Reasons[0].Node, noNode.Reasons[0].Reason)
 		case errors.As(err, &failed):
 			fmt.Println("init of", failed.Child, "on", failed.Node, "failed")
 		case errors.As(err, &invalid):
-			fmt.Println("wrong at", invalid.Errors[0].Location)
+			fmt.Println("invalid field", invalid.Errors[0].Location)
 		case errors.As(err, &exceeded):
 			fmt.Println("more than", exceeded.MaxRestarts, "restarts within", exceeded.Within)
 		}
@@ -308,14 +305,14 @@ func Example_errors() {
 	fmt.Println(errors.As(err, &missing), "-", err)
 	// Output:
 	// child w1 exists
-	// behavior nobodys is nowhere
-	// nobody for w2 - n1 the child is pinned to n9
+	// behavior unknown is not registered
+	// no node for w2 - n1 the child is pinned to n9
 	// init of w2 on n1 failed
-	// wrong at id
-	// true - child_not_found: supervisor "pool" has no child "w9"; list its children, or start this one
+	// invalid field id
+	// true - child_not_found: supervisor "pool" has no child "w9"
 }
 
-// Lifecycle events are told from the subscription on, on every node, whoever leads.
+// Any node can subscribe to the lifecycle events of the whole cluster.
 func Example_events() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -354,7 +351,7 @@ func Example_events() {
 	if _, err := pool.RestartChild(ctx, "w1"); err != nil {
 		log.Fatal(err)
 	}
-	if err := pool.Stop(ctx, "enough"); err != nil {
+	if err := pool.Stop(ctx, "maintenance"); err != nil {
 		log.Fatal(err)
 	}
 	<-over
@@ -364,24 +361,24 @@ func Example_events() {
 	// [CHILD] w1 stopped: shutdown
 	// [RESTART] w1 on n1 attempt 1
 	// [CHILD] w1 stopped: shutdown
-	// [STOP] pool enough
+	// [STOP] pool maintenance
 }
 
-// Who must miss nothing, not even while it was away, keeps the id of the last event that it has dealt with.
+// To miss no events across restarts, store the ID of the last one handled.
 func ExampleProgram() {
 	audit := func(ctx context.Context, n *node.Node) error {
-		since := uint64(0) // read it from where it is kept
+		since := uint64(0) // load it from storage
 		for {
 			err := n.Follow(ctx, since, func(e supervisor.Event) error {
 				fmt.Println(e.ID, e.Type)
-				since = e.ID // and keep it
+				since = e.ID // save it to storage
 				return nil
 			})
 			var gap *supervisor.EventsCompactedError
 			if !errors.As(err, &gap) {
 				return err
 			}
-			since = gap.Oldest - 1 // the history does not go back that far any more
+			since = gap.Oldest - 1 // older events were discarded
 		}
 	}
 	behaviors := actor.NewRegistry()
@@ -392,27 +389,27 @@ func ExampleProgram() {
 	// Output: [pool-worker]
 }
 
-// Child specs with all that one may say.
+// Common child spec fields.
 func Example_specs() {
 	children := []supervisor.ChildSpec{
 		{ID: "basic-worker", Behavior: "worker"},
 		{ID: "configured-worker", Behavior: "worker", Args: supervisor.Args(map[string]any{"pool_size": 10})},
 		{ID: "storage-worker", Behavior: "storage", Selector: supervisor.OnNode("storage-1")},
 		{ID: "task-worker", Behavior: "task-processor", Restart: supervisor.Transient, Selector: supervisor.RoundRobin},
-		{ID: "coordinator", Behavior: "coordinator", Restart: supervisor.Permanent, Significant: true,
+		{ID: "coordinator", Behavior: "coordinator", Restart: supervisor.Transient, Significant: true,
 			ShutdownTimeout: new(supervisor.Of(30 * time.Second))},
 		{ID: "command", Behavior: supervisor.ExecBehavior, Args: supervisor.Args(supervisor.ExecArgs{Command: "/bin/sleep", Args: []string{"60"}})},
 	}
 	options := supervisor.Options{Name: "app", Selector: supervisor.LeastLoaded, Children: children}
-	fmt.Println(len(options.Validate()), "mistakes")
-	manifest, _ := json.Marshal(options.Children[4]) // the same as a manifest has it
+	fmt.Println(len(options.Validate()), "errors")
+	manifest, _ := json.Marshal(options.Children[4]) // the format of manifest files
 	fmt.Println(string(manifest))
 	// Output:
-	// 0 mistakes
-	// {"id":"coordinator","behavior":"coordinator","restart":"permanent","shutdown_timeout":"30s","significant":true}
+	// 0 errors
+	// {"id":"coordinator","behavior":"coordinator","restart":"transient","shutdown_timeout":"30s","significant":true}
 }
 
-// A single actor that the whole cluster knows by name is a supervisor with one child.
+// A cluster-wide singleton is a child with a global name.
 func Example_globalActor() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -434,7 +431,7 @@ func Example_globalActor() {
 	// <nil>
 }
 
-// A program that starts its node itself serves the HTTP API where it likes.
+// An embedded node can serve the HTTP API from any http.Server.
 func Example_embeddedHTTP() {
 	n, stop := startNode(nil)
 	defer stop()
@@ -445,7 +442,7 @@ func Example_embeddedHTTP() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	server := httptest.NewServer(api) // or an http.Server of the program's own
+	server := httptest.NewServer(api)
 	defer server.Close()
 	answer, err := server.Client().Get(server.URL + "/v1/supervisors/pool/count")
 	if err != nil {
@@ -455,4 +452,43 @@ func Example_embeddedHTTP() {
 	body, _ := io.ReadAll(answer.Body)
 	fmt.Println(answer.StatusCode, strings.TrimSpace(string(body)))
 	// Output: 200 {"specs":0,"active":0,"supervisors":0,"workers":0}
+}
+
+// One actor per key: each starts on first use and passivates when it is idle.
+func Example_onDemand() {
+	visit := actor.DefineCall[struct{}, int]("page.visit")
+	page := actor.New("page", func(c *actor.Context, _ struct{}) (*int, error) {
+		visits := 0
+		c.Restored(&visits)
+		c.PassivateAfter(time.Minute)
+		return &visits, nil
+	})
+	actor.OnCall(page, visit, func(c *actor.Context, visits *int, _ struct{}) (int, error) {
+		*visits++
+		return *visits, c.Checkpoint(visits)
+	})
+	behaviors := actor.NewRegistry()
+	behaviors.Register(page)
+	n, stop := startNode(behaviors)
+	defer stop()
+	ctx := context.Background()
+
+	pages, err := supervisor.Ensure(ctx, n, supervisor.Options{
+		Name: "pages", Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "page"},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, key := range []supervisor.ChildID{"home", "about", "home"} {
+		ref, err := pages.GetOrStart(ctx, key)
+		if err != nil {
+			log.Fatal(err)
+		}
+		visits, err := visit.Call(ctx, ref, struct{}{})
+		fmt.Println(key, visits, err)
+	}
+	// Output:
+	// home 1 <nil>
+	// about 1 <nil>
+	// home 2 <nil>
 }

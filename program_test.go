@@ -9,8 +9,8 @@ import (
 	"github.com/supnode/supnode"
 )
 
-// go doc shows no fields of a type that has another package's name: its comment lists them.
-func TestTheDocOfProgramHasItsFields(t *testing.T) {
+// go doc does not show the fields of an alias, so its comment must list them.
+func TestProgramDocListsAllFields(t *testing.T) {
 	text, err := os.ReadFile("supnode.go")
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ type (
 	Stats  struct{ Processed, Failed int }
 )
 
-// One line per type of message: both sides are checked by the compiler.
+// The compiler checks both senders and handlers against these definitions.
 var (
 	Process  = actor.DefineCall[Task, Result]("pool.process")
 	GetStats = actor.DefineCall[struct{}, Stats]("pool.stats")
@@ -50,7 +50,7 @@ func poolWorker() *actor.Typed[*poolState] {
 	return worker
 }
 
-// A behavior with typed handlers. A node makes the System; here it stands alone.
+// A behavior with typed handlers. This example creates a System directly; normally a node does.
 func Example() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(poolWorker())
@@ -83,17 +83,17 @@ func Example() {
 	// the child is not running
 }
 
-// echo is a behavior of the plain interface: it takes every message.
-type echo struct{ told int }
+// echo is a plain behavior that accepts every message.
+type echo struct{ casts int }
 
 func (e *echo) Init(*actor.Context, actor.Args) error { return nil }
 
 func (e *echo) HandleCall(_ *actor.Context, m actor.Message) (any, error) {
-	return fmt.Sprintf("%s %s after %d casts", m.Type(), m.Value, e.told), nil
+	return fmt.Sprintf("%s %s after %d casts", m.Type(), m.Value, e.casts), nil
 }
 
 func (e *echo) HandleCast(*actor.Context, actor.Message) error {
-	e.told++
+	e.casts++
 	return nil
 }
 

@@ -1,5 +1,5 @@
-// Package here runs three nodes in one process, so that an example can be watched with one command. A program of yours has one node a
-// process, and lets supnode.Main start it.
+// Package here runs three nodes in one process, so that an example needs only one command. A real
+// program runs one node per process, usually with supnode.Main.
 package here
 
 import (
@@ -10,14 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Start starts the nodes n1, n2 and n3, which know these behaviors, and returns when all are ready. stop ends those that still run.
+// Start starts nodes n1, n2 and n3 with the given behaviors and waits until they are ready. stop
+// closes them and deletes their data.
 func Start(ctx context.Context, behaviors ...actor.Behavior) (nodes []*node.Node, stop func() error, err error) {
 	dir, err := os.MkdirTemp("", "supnode-example-")
 	if err != nil {
@@ -38,7 +38,7 @@ func Start(ctx context.Context, behaviors ...actor.Behavior) (nodes []*node.Node
 	nodes, errs := make([]*node.Node, len(servers)), make([]error, len(servers))
 	var starts sync.WaitGroup
 	for i, s := range servers {
-		starts.Go(func() { // a cluster begins with all of its servers
+		starts.Go(func() { // a new cluster waits for all its servers
 			nodes[i], errs[i] = node.Start(ctx, node.Config{
 				Name: s.Name, DataDir: filepath.Join(dir, string(s.Name)), Servers: servers, Behaviors: registry,
 				RPC: node.RPCConfig{Listen: s.Addr, Listener: ports[i]},
@@ -59,12 +59,8 @@ func Start(ctx context.Context, behaviors ...actor.Behavior) (nodes []*node.Node
 		return nil, nil, errors.Join(err, stop())
 	}
 	for _, n := range nodes {
-		for !n.Ready().Ready {
-			select {
-			case <-ctx.Done():
-				return nil, nil, errors.Join(ctx.Err(), stop())
-			case <-time.After(5 * time.Millisecond):
-			}
+		if err := n.WaitReady(ctx, len(nodes)); err != nil {
+			return nil, nil, errors.Join(err, stop())
 		}
 	}
 	return nodes, stop, nil

@@ -1,13 +1,14 @@
-// Command task-scheduler does tasks, once or again and again, on whatever nodes there are. Tasks survive the executor, the scheduler and the
-// node that has them.
+// Command task-scheduler runs one-time and repeating tasks across a cluster and retries those that
+// fail. Tasks survive the loss of an executor, the scheduler or a node.
 //
-//	go run ./examples/task-scheduler       three nodes in one process, of which one dies in the middle
-//	go run ./examples/task-scheduler dev   three nodes with a process each; then, in another terminal:
+//	go run ./examples/task-scheduler       run a demo in one process, with a node failure
+//	go run ./examples/task-scheduler dev   start three nodes; then, in another terminal:
 //
 //	go run ./examples/task-scheduler names call scheduler scheduler.schedule '{"Name": "backup", "Every": 5000000000}'
-//	go run ./examples/task-scheduler names call scheduler scheduler.tell
+//	go run ./examples/task-scheduler names call scheduler scheduler.get_task 1
+//	go run ./examples/task-scheduler names call scheduler scheduler.get_stats
 //
-// The same program is a full supnode: task-scheduler start --config n1.yaml on each host.
+// To deploy it, run "task-scheduler start --config n1.yaml" on each host.
 package main
 
 import (
@@ -32,9 +33,9 @@ const executors = 6
 func main() {
 	supnode.Guard() // before anything else
 	work := func(r Run) error {
-		time.Sleep(10 * time.Millisecond) // the work
+		time.Sleep(10 * time.Millisecond) // simulated work
 		if r.Name == "broken" {
-			return errors.New("it never works")
+			return errors.New("simulated failure")
 		}
 		return nil
 	}
@@ -50,35 +51,38 @@ func main() {
 	}
 }
 
-// patient lets no supervisor end for good.
-var patient = &supervisor.Intensity{MaxRestarts: 10, Within: supervisor.Of(time.Minute), Exceeded: supervisor.ExceededWait}
+// keepRestarting delays restarts in a crash loop instead of stopping the supervisor.
+var keepRestarting = &supervisor.Intensity{MaxRestarts: 10, Within: supervisor.Of(time.Minute), Exceeded: supervisor.ExceededWait}
 
-// Start starts the scheduler, unless it is there. Tasks go to Scheduler, on any node.
+// Start starts the scheduler if it is not running.
 func Start(ctx context.Context, n *node.Node) error {
-	_, err := supervisor.Start(ctx, n, supervisor.Options{Name: "scheduler", Intensity: patient, Children: []supervisor.ChildSpec{
+	_, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "scheduler", Intensity: keepRestarting, Children: []supervisor.ChildSpec{
 		{ID: "main", Behavior: "task-scheduler", Args: supervisor.Args(Args{Executors: executors}), Names: []string{"scheduler"}},
 	}})
-	if errors.As(err, new(*supervisor.DuplicateSupervisorError)) {
-		return nil
-	}
 	return err
 }
 
-// Scheduler is where tasks go.
+// Scheduler returns the scheduler's ref.
 func Scheduler(n *node.Node) actor.Ref { return n.Ref("scheduler", "main") }
 
-// demo schedules tasks, ends the node of the scheduler in the middle, and waits until all that are done once are done.
+// demo schedules tasks, kills the scheduler's node halfway and waits for the one-time tasks.
 func demo(ctx context.Context, out io.Writer, work func(Run) error) (err error) {
 	var mu sync.Mutex // guards out
-	say := func(format string, args ...any) {
+	printf := func(format string, args ...any) {
 		mu.Lock()
 		defer mu.Unlock()
 		fmt.Fprintf(out, format+"\n", args...)
 	}
 	nodes, stop, err := here.Start(ctx, taskScheduler(), executor(func(r Run) error {
 		err := work(r)
-		if r.Every == 0 {
-			say("  %s: %v%s", r.Name, map[bool]any{true: "done", false: err}[err == nil], map[bool]string{true: " (perhaps again)"}[r.Again])
+		switch {
+		case r.Every > 0:
+		case err != nil:
+			printf("  %s: %v", r.Name, err)
+		case r.Again:
+			printf("  %s: done (possibly a repeat)", r.Name)
+		default:
+			printf("  %s: done", r.Name)
 		}
 		return err
 	}))
@@ -100,7 +104,7 @@ func demo(ctx context.Context, out io.Writer, work func(Run) error) (err error) 
 	at := nodes[1]
 	for i, t := range tasks {
 		if i == len(tasks)/2 {
-			say("n1 dies, with the scheduler and two executors")
+			printf("killing n1, which runs the scheduler and two executors")
 			if err := nodes[0].Close(); err != nil {
 				return err
 			}
@@ -110,12 +114,12 @@ func demo(ctx context.Context, out io.Writer, work func(Run) error) (err error) 
 		}
 	}
 	for {
-		r, err := Tell.Call(ctx, Scheduler(at), struct{}{})
+		r, err := GetStats.Call(ctx, Scheduler(at), struct{}{})
 		switch {
 		case err != nil:
 			return err
-		case len(r.Open) == 1: // the heartbeat goes on
-			say("all done, by node: %+v", r.Nodes)
+		case r.Pending+r.Running == 1: // only the heartbeat is left
+			printf("all done, by node: %+v", r.Nodes)
 			return nil
 		}
 		time.Sleep(5 * time.Millisecond)

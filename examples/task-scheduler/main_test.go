@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -15,7 +16,7 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-func TestTheDemo(t *testing.T) {
+func TestDemo(t *testing.T) {
 	var out strings.Builder
 	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience) // a call waits as long as its context
 	defer cancel()
@@ -35,7 +36,7 @@ func TestTheDemo(t *testing.T) {
 	}
 }
 
-// Nodes die one after another, that of the scheduler too: each task that was accepted is done, and none twice without being told so.
+// The scheduler's node is killed repeatedly. Every accepted task must run, and repeats must be marked.
 func TestNoTaskIsLost(t *testing.T) {
 	var mu sync.Mutex // guards runs
 	runs := map[int][]Run{}
@@ -67,7 +68,7 @@ func TestNoTaskIsLost(t *testing.T) {
 			}
 			c.Kill(lost)
 			c.Wait("the scheduler on another node", func() bool {
-				_, err := Tell.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
+				_, err := GetStats.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
 				return err == nil
 			})
 			c.Join(lost)
@@ -83,8 +84,8 @@ func TestNoTaskIsLost(t *testing.T) {
 		}
 	}
 	c.Wait("all tasks but the heartbeat are done", func() bool {
-		r, err := Tell.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
-		return err == nil && len(r.Open) == 1
+		r, err := GetStats.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
+		return err == nil && r.Pending+r.Running == 1
 	})
 	mu.Lock()
 	defer mu.Unlock()
@@ -103,8 +104,32 @@ func TestNoTaskIsLost(t *testing.T) {
 	}
 }
 
-// A scheduler that has much to do refuses more, and goes on.
-func TestAPlanIsBounded(t *testing.T) {
+func TestFailedTasksAreRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := actortest.Start(t, taskScheduler(), Args{Executors: 1})
+		attempts := map[string]int{}
+		a.Answer(func(s actortest.Sent) (any, error) {
+			name := s.Value.(Run).Name
+			if attempts[name]++; name == "broken" || attempts[name] == 1 {
+				return Result{Failed: "disk full"}, nil
+			}
+			return Result{}, nil
+		})
+		for name, want := range map[string]string{"flaky": "completed 1 disk full", "broken": "failed 3 disk full"} {
+			id, _ := actortest.Call(a, Schedule, Task{Name: name})
+			time.Sleep(time.Minute)
+			info, err := actortest.Call(a, GetTask, id)
+			if got := fmt.Sprint(info.Status, " ", info.Failures, " ", info.LastError); got != want || err != nil {
+				t.Errorf("%s: got %q, %v; want %q", name, got, err, want)
+			}
+		}
+		if _, err := actortest.Call(a, GetTask, 3); !errors.Is(err, ErrUnknownTask) {
+			t.Errorf("unknown task: %v", err)
+		}
+	})
+}
+
+func TestFullSchedulerRejectsTasks(t *testing.T) {
 	a := actortest.Start(t, taskScheduler(), Args{}) // without executors
 	large := Task{Name: "large", Payload: strings.Repeat("x", 1000)}
 	accepted := 0

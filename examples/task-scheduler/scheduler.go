@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,201 +15,215 @@ import (
 )
 
 const (
-	// patience bounds a run of a task.
-	patience = time.Minute
-	// pause is what an executor has that could not be asked.
-	pause = 100 * time.Millisecond
-	// maxPlan bounds what a scheduler has to do, in bytes of its JSON. The rest of a checkpoint is for what comes of it.
-	maxPlan = actor.MaxCheckpoint * 3 / 4
+	runTimeout  = time.Minute
+	maxAttempts = 3
+	retryDelay  = 100 * time.Millisecond // doubles after each failure
+
+	// The plan must fit in a checkpoint. New tasks may fill it up to maxPlan, counting taskGrowth
+	// bytes per task for the fields that are set later.
+	maxPlan    = actor.MaxCheckpoint * 9 / 10
+	taskGrowth = 200
+	maxError   = 100
 )
 
-// Args tell a scheduler how many are to work for it.
+// The errors of the scheduler.
+var (
+	ErrFull        = actor.RegisterError("scheduler.full", errors.New("too many unfinished tasks"))
+	ErrUnknownTask = actor.RegisterError("scheduler.unknown_task", errors.New("unknown or expired task"))
+)
+
+// Args configures a scheduler.
 type Args struct{ Executors int }
 
-// plan is what the scheduler keeps: its next incarnation goes on with it, on whatever node.
+// plan is the scheduler's checkpoint.
 type plan struct {
-	Last  int // the number of the newest task
-	Open  map[int]*open
-	Nodes map[string]Tally
-}
-
-// open is a task that is not over.
-type open struct {
-	Task  Task
-	Due   time.Time
-	Begun bool // an executor may have begun with it
-	given bool // to an executor, by this incarnation
+	Last     int               // newest task ID
+	Open     map[int]*TaskInfo // pending and running
+	Finished []TaskInfo        // oldest first; dropped when space is needed
+	Nodes    map[string]Tally
 }
 
 type scheduler struct {
-	plan plan
-	idle []actor.Ref // executors
-	wake func()      // takes back the timer for the next task that is due
+	plan
+	executors   int
+	idle        []actor.Ref
+	cancelTimer func()
 }
 
-// ended is what a scheduler tells itself of a run.
-type ended struct {
+// report tells the scheduler that a run is over.
+type report struct {
 	ID       int
 	Executor actor.Ref
-	Result   *Result // nil = nobody knows what became of it
+	Result   *Result // nil if the executor did not reply
 }
 
 var (
-	hired = actor.DefineCast[[]actor.Ref]("scheduler.hired")
-	due   = actor.DefineCast[struct{}]("scheduler.due")
-	over  = actor.DefineCast[ended]("scheduler.over")
+	executorReady = actor.DefineCast[actor.Ref]("scheduler.executor_ready")
+	taskDue       = actor.DefineCast[struct{}]("scheduler.task_due")
+	runFinished   = actor.DefineCast[report]("scheduler.run_finished")
 )
 
 func taskScheduler() actor.Behavior {
 	b := actor.New("task-scheduler", func(c *actor.Context, a Args) (*scheduler, error) {
-		s := &scheduler{plan: plan{Open: map[int]*open{}, Nodes: map[string]Tally{}}, wake: func() {}}
+		s := &scheduler{plan: plan{Open: map[int]*TaskInfo{}, Nodes: map[string]Tally{}}, cancelTimer: func() {}}
 		c.Restored(&s.plan)
-		hire(c, a.Executors) // then what was given to executors before is given anew
+		for id, t := range s.Open { // results sent to the previous incarnation are lost
+			t.ID, t.Status, t.AssignedTo = id, Pending, ""
+		}
+		c.Go(func(ctx context.Context) error { return startExecutors(ctx, c, a.Executors) })
 		return s, nil
 	})
 	actor.OnCall(b, Schedule, func(c *actor.Context, s *scheduler, t Task) (int, error) {
-		id := s.plan.Last + 1
-		s.plan.Open[id] = &open{Task: t, Due: time.Now()}
-		if text, err := json.Marshal(s.plan); err != nil || len(text) > maxPlan {
-			delete(s.plan.Open, id)
-			return 0, errors.Join(err, errors.New("there is no room for this task: wait until others are done"))
+		id := s.Last + 1
+		s.Open[id] = &TaskInfo{ID: id, Task: t, Status: Pending, Due: time.Now()}
+		free := maxPlan - jsonSize(s.Open) - taskGrowth*len(s.Open)
+		if free < 0 {
+			delete(s.Open, id)
+			return 0, ErrFull
 		}
-		s.plan.Last = id
+		for len(s.Finished) > 0 && jsonSize(s.Finished) > free {
+			s.Finished = s.Finished[1:]
+		}
+		s.Last = id
 		return id, s.assign(c)
 	})
 	actor.OnCall(b, Cancel, func(c *actor.Context, s *scheduler, id int) (bool, error) {
-		_, was := s.plan.Open[id]
-		delete(s.plan.Open, id)
-		return was, s.assign(c)
+		_, found := s.Open[id]
+		delete(s.Open, id)
+		return found, s.assign(c)
 	})
-	actor.OnCast(b, hired, func(c *actor.Context, s *scheduler, all []actor.Ref) error {
-		s.idle = all
-		return s.assign(c)
-	})
-	actor.OnCast(b, due, func(c *actor.Context, s *scheduler, _ struct{}) error { return s.assign(c) })
-	actor.OnCast(b, over, func(c *actor.Context, s *scheduler, e ended) error {
-		s.idle = append(s.idle, e.Executor)
-		t := s.plan.Open[e.ID]
-		if t == nil {
-			t = &open{} // it was cancelled
-		}
-		t.given = false
-		if r := e.Result; r != nil {
-			n := s.plan.Nodes[r.Node]
-			if r.Failed == "" {
-				n.Done++
-			} else {
-				n.Failed++
-			}
-			s.plan.Nodes[r.Node] = n
-			if t.Begun, t.Due = false, time.Now().Add(t.Task.Every); t.Task.Every == 0 {
-				delete(s.plan.Open, e.ID)
+	actor.OnCall(b, GetTask, func(_ *actor.Context, s *scheduler, id int) (TaskInfo, error) {
+		for _, t := range s.tasks() {
+			if t.ID == id {
+				return t, nil
 			}
 		}
+		return TaskInfo{}, ErrUnknownTask
+	})
+	actor.OnCall(b, ListTasks, func(_ *actor.Context, s *scheduler, _ struct{}) ([]TaskInfo, error) { return s.tasks(), nil })
+	actor.OnCall(b, GetStats, func(_ *actor.Context, s *scheduler, _ struct{}) (Stats, error) {
+		pending := len(s.pending())
+		return Stats{s.Last, pending, len(s.Open) - pending, s.executors, maps.Clone(s.Nodes)}, nil
+	})
+	actor.OnCast(b, executorReady, func(c *actor.Context, s *scheduler, executor actor.Ref) error {
+		s.idle = append(s.idle, executor)
+		s.executors++
 		return s.assign(c)
 	})
-	actor.OnCall(b, Tell, func(_ *actor.Context, s *scheduler, _ struct{}) (Report, error) {
-		r := Report{Open: map[int]Task{}, Nodes: map[string]Tally{}}
-		for id, t := range s.plan.Open {
-			r.Open[id] = t.Task
+	actor.OnCast(b, taskDue, func(c *actor.Context, s *scheduler, _ struct{}) error { return s.assign(c) })
+	actor.OnCast(b, runFinished, func(c *actor.Context, s *scheduler, r report) error {
+		s.idle = append(s.idle, r.Executor)
+		if t := s.Open[r.ID]; t != nil { // otherwise it was canceled
+			if t.Status, t.AssignedTo = Pending, ""; r.Result != nil {
+				s.record(t, *r.Result)
+			}
 		}
-		for n, t := range s.plan.Nodes {
-			r.Nodes[n] = t
-		}
-		return r, nil
+		return s.assign(c)
 	})
 	return b
 }
 
-// hire starts the executors that are missing, and tells the scheduler who they are.
-func hire(c *actor.Context, executors int) {
-	cluster := c.Cluster()
-	c.Go(func(ctx context.Context) error {
-		h, err := supervisor.Start(ctx, cluster, supervisor.Options{
-			Name: "executors", Strategy: supervisor.SimpleOneForOne, Selector: supervisor.RoundRobin, Intensity: patient,
-			ChildTemplate: &supervisor.ChildSpec{Behavior: "task-executor"},
-		})
-		if errors.As(err, new(*supervisor.DuplicateSupervisorError)) {
-			h, err = supervisor.Find(ctx, cluster, "executors")
-		}
+func jsonSize(v any) int {
+	b, _ := json.Marshal(v) // plain data cannot fail
+	return len(b)
+}
+
+// startExecutors starts the executors that are missing and announces all of them.
+func startExecutors(ctx context.Context, c *actor.Context, count int) error {
+	pool, err := supervisor.Ensure(ctx, c.Cluster(), supervisor.Options{
+		Name: "executors", Strategy: supervisor.SimpleOneForOne, Selector: supervisor.RoundRobin, Intensity: keepRestarting,
+		ChildTemplate: &supervisor.ChildSpec{Behavior: "task-executor"},
+	})
+	if err != nil {
+		return err
+	}
+	for i := range count {
+		executor, err := pool.GetOrStart(ctx, supervisor.ChildID(fmt.Sprint("executor-", i+1)))
 		if err != nil {
 			return err
 		}
-		for {
-			all, err := h.Children(ctx)
-			if err != nil {
-				return err
-			}
-			if len(all) >= executors {
-				var refs []actor.Ref
-				for _, e := range all {
-					refs = append(refs, e.Ref)
-				}
-				c.After(0, hired.With(refs)) // where a cast could meet a full mailbox
-				return nil
-			}
-			if _, err := h.StartChildArgs(ctx); err != nil {
-				return err
-			}
-		}
-	})
-}
-
-// assign gives the tasks that are due to idle executors, those first that have waited longest. Before they begin the plan is kept: a
-// later incarnation then knows that they may have been done. An error ends this one, and the next goes on from there.
-func (s *scheduler) assign(c *actor.Context) error {
-	var waiting []int
-	next := time.Duration(-1)
-	for id, t := range s.plan.Open {
-		switch wait := time.Until(t.Due); {
-		case t.given:
-		case wait <= 0:
-			waiting = append(waiting, id)
-		case next < 0 || wait < next:
-			next = wait
-		}
-	}
-	slices.SortFunc(waiting, func(a, b int) int {
-		if d := s.plan.Open[a].Due.Compare(s.plan.Open[b].Due); d != 0 {
-			return d
-		}
-		return a - b
-	})
-	now := min(len(waiting), len(s.idle))
-	runs := make([]Run, 0, now)
-	for _, id := range waiting[:now] {
-		t := s.plan.Open[id]
-		runs = append(runs, Run{Task: t.Task, ID: id, Again: t.Begun})
-		t.Begun, t.given = true, true
-	}
-	if err := c.Checkpoint(s.plan); err != nil {
-		c.Stop(err)
-		return err
-	}
-	for i, r := range runs {
-		give(c, s.idle[i], r)
-	}
-	s.idle = s.idle[now:]
-	s.wake()
-	if next >= 0 {
-		s.wake = c.After(next, due.With(struct{}{}))
+		c.After(0, executorReady.With(executor)) // unlike a cast, a timer waits for mailbox space
 	}
 	return nil
 }
 
-// give has an executor do a task, and tells the scheduler what came of it.
-func give(c *actor.Context, executor actor.Ref, r Run) {
-	c.Go(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		e := ended{ID: r.ID, Executor: executor}
-		res, err := Execute.Call(ctx, executor, r)
-		if err != nil {
-			c.After(pause, over.With(e))
-			return nil
+// tasks returns a copy of all tasks, ordered by ID.
+func (p *plan) tasks() []TaskInfo {
+	all := slices.Clone(p.Finished)
+	for _, t := range p.Open {
+		all = append(all, *t)
+	}
+	slices.SortFunc(all, func(a, b TaskInfo) int { return a.ID - b.ID })
+	return all
+}
+
+// pending returns the tasks that are not running, earliest first.
+func (p *plan) pending() []*TaskInfo {
+	all := slices.SortedFunc(maps.Values(p.Open), func(a, b *TaskInfo) int { return cmp.Or(a.Due.Compare(b.Due), a.ID-b.ID) })
+	return slices.DeleteFunc(all, func(t *TaskInfo) bool { return t.Status != Pending })
+}
+
+// record counts a result, then retries, repeats or finishes the task.
+func (p *plan) record(t *TaskInfo, r Result) {
+	tally, status := p.Nodes[r.Node], Completed
+	if r.Failed == "" {
+		tally.Done++
+	} else {
+		tally.Failed++
+		t.Failures++
+		status, t.LastError = Failed, r.Failed[:min(len(r.Failed), maxError)]
+		for jsonSize(t.LastError) > maxError {
+			t.LastError = t.LastError[:len(t.LastError)-1]
 		}
-		e.Result = &res
-		c.After(0, over.With(e))
+	}
+	p.Nodes[r.Node], t.Begun = tally, false
+	switch {
+	case status == Failed && t.Failures < maxAttempts:
+		t.Due = time.Now().Add(retryDelay << (t.Failures - 1))
+	case t.Task.Every > 0:
+		t.Due, t.Failures = time.Now().Add(t.Task.Every), 0
+	default:
+		t.Status = status
+		p.Finished = append(p.Finished, *t)
+		delete(p.Open, t.ID)
+	}
+}
+
+// assign gives due tasks to idle executors. It saves the plan before they start, so that the next
+// incarnation knows which tasks may have run.
+func (s *scheduler) assign(c *actor.Context) error {
+	s.cancelTimer()
+	var runs []Run
+	pending := s.pending()
+	for i, t := range pending[:min(len(pending), len(s.idle))] {
+		if wait := time.Until(t.Due); wait > 0 {
+			s.cancelTimer = c.After(wait, taskDue.With(struct{}{}))
+			break
+		}
+		runs = append(runs, Run{Task: t.Task, ID: t.ID, Again: t.Begun})
+		t.Status, t.AssignedTo, t.Begun = Running, s.idle[i].Key().Child, true
+	}
+	if err := c.Checkpoint(s.plan); err != nil {
+		c.Stop(err) // restart from whatever was committed
+		return err
+	}
+	for i, r := range runs {
+		dispatch(c, s.idle[i], r)
+	}
+	s.idle = s.idle[len(runs):]
+	return nil
+}
+
+// dispatch calls an executor in the background and reports the result to the scheduler.
+func dispatch(c *actor.Context, executor actor.Ref, r Run) {
+	c.Go(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, runTimeout)
+		defer cancel()
+		if result, err := Execute.Call(ctx, executor, r); err != nil {
+			c.After(retryDelay, runFinished.With(report{r.ID, executor, nil}))
+		} else {
+			c.After(0, runFinished.With(report{r.ID, executor, &result}))
+		}
 		return nil
 	})
 }

@@ -7,47 +7,72 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// Task is something to do, once or again and again.
+// Task is a one-time or repeating piece of work.
 type Task struct {
 	Name    string
 	Payload string        `json:",omitempty"`
 	Every   time.Duration `json:",omitempty"` // 0 = once
 }
 
-// Run is a task that an executor is to do now.
+// Status is the state of a scheduled task.
+type Status string
+
+// The values of Status. A repeating task returns to Pending after each run.
+const (
+	Pending   Status = "pending"
+	Running   Status = "running"
+	Completed Status = "completed"
+	Failed    Status = "failed" // every attempt failed
+)
+
+// TaskInfo is a scheduled task and its progress.
+type TaskInfo struct {
+	ID         int
+	Task       Task
+	Status     Status
+	Due        time.Time
+	AssignedTo string `json:",omitempty"` // executor
+	Begun      bool   `json:",omitempty"` // a run was assigned and its result is unknown
+	Failures   int    `json:",omitempty"` // consecutive
+	LastError  string `json:",omitempty"`
+}
+
+// Run asks an executor to run a task now.
 type Run struct {
 	Task
 	ID int
-	// Again says that it may have been done before, at least in part: whoever had it was lost before it said so.
+	// Again means that an earlier run was interrupted and may have had an effect.
 	Again bool `json:",omitempty"`
 }
 
-// Result is what came of a run.
+// Result is the outcome of a run.
 type Result struct {
 	Node   string
-	Failed string `json:",omitempty"` // why; empty = it is done
+	Failed string `json:",omitempty"` // the error, if any
 }
 
-// Tally counts the runs that ended on a node.
+// Tally counts the runs on one node.
 type Tally struct{ Done, Failed int }
 
-// Report is how a scheduler does.
-type Report struct {
-	Open  map[int]Task // what is still to be done, and what repeats
-	Nodes map[string]Tally
+// Stats summarizes a scheduler.
+type Stats struct {
+	Scheduled, Pending, Running, Executors int
+	Nodes                                  map[string]Tally
 }
 
-// The messages of the scheduler and of its executors.
+// The messages of the scheduler and its executors.
 var (
-	Schedule = actor.DefineCall[Task, int]("scheduler.schedule") // answers the task's number once it can't be lost any more
-	Cancel   = actor.DefineCall[int, bool]("scheduler.cancel")   // answers whether the task was open; a run that has begun goes on
-	Tell     = actor.DefineCall[struct{}, Report]("scheduler.tell")
+	Schedule  = actor.DefineCall[Task, int]("scheduler.schedule") // returns the ID once the task is durable
+	Cancel    = actor.DefineCall[int, bool]("scheduler.cancel")   // does not interrupt a run
+	GetTask   = actor.DefineCall[int, TaskInfo]("scheduler.get_task")
+	ListTasks = actor.DefineCall[struct{}, []TaskInfo]("scheduler.list_tasks")
+	GetStats  = actor.DefineCall[struct{}, Stats]("scheduler.get_stats")
 
 	Execute = actor.DefineCall[Run, Result]("executor.execute")
 )
 
-// executor does tasks. do is what they are: it may fail. A panic of it is a failure too; else a task that always panics would take one
-// executor after another.
+// executor runs tasks with do. It reports a panic as a failure, so that one bad task does not crash
+// every executor in turn.
 func executor(do func(Run) error) actor.Behavior {
 	b := actor.New("task-executor", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
 	actor.OnCall(b, Execute, func(c *actor.Context, _ struct{}, r Run) (res Result, _ error) {

@@ -1,11 +1,11 @@
-// Command worker-pool spreads work over the nodes of a cluster, and goes on when one of them is lost.
+// Command worker-pool spreads tasks over a cluster and keeps working when a node fails.
 //
-//	go run ./examples/worker-pool       three nodes in one process, of which one dies in the middle
-//	go run ./examples/worker-pool dev   three nodes with a process each; then, in another terminal:
+//	go run ./examples/worker-pool       run a demo in one process, with a node failure
+//	go run ./examples/worker-pool dev   start three nodes; then, in another terminal:
 //
 //	go run ./examples/worker-pool children call pool worker.1 worker.process '{"ID": "task-1", "Payload": "some data"}'
 //
-// The same program is a full supnode: worker-pool start --config n1.yaml on each host.
+// To deploy it, run "worker-pool start --config n1.yaml" on each host.
 package main
 
 import (
@@ -31,7 +31,7 @@ func main() {
 	supnode.Guard() // before anything else
 	if len(os.Args) > 1 {
 		behaviors := actor.NewRegistry()
-		behaviors.Register(worker(shout))
+		behaviors.Register(worker(toUpper))
 		supnode.MainWith(supnode.Program{Behaviors: behaviors, Beside: func(ctx context.Context, n *node.Node) error {
 			_, err := Start(ctx, n, workers)
 			return err
@@ -44,17 +44,17 @@ func main() {
 	}
 }
 
-// shout is the work.
-func shout(t Task) (string, error) {
+// toUpper stands in for real work.
+func toUpper(t Task) (string, error) {
 	if t.Payload == "" {
 		return "", errors.New("the task has no payload")
 	}
 	return strings.ToUpper(t.Payload), nil
 }
 
-// demo has workers do tasks, and ends the node of some in the middle.
+// demo submits tasks and kills a node halfway.
 func demo(ctx context.Context, out io.Writer, tasks int) (err error) {
-	nodes, stop, err := here.Start(ctx, worker(shout))
+	nodes, stop, err := here.Start(ctx, worker(toUpper))
 	if err != nil {
 		return err
 	}
@@ -63,25 +63,25 @@ func demo(ctx context.Context, out io.Writer, tasks int) (err error) {
 			err = e
 		}
 	}()
-	say := log.New(out, "", 0) // the events come in a goroutine of their own
+	logger := log.New(out, "", 0) // safe for the event goroutine too
 	defer nodes[0].OnLifecycleEvent(func(e supervisor.Event) {
 		switch e.Type {
 		case supervisor.EventNodeFailureDetected:
-			say.Printf("  node %s is lost, with %v", e.Node, e.AffectedChildren)
+			logger.Printf("  node %s failed; affected children: %v", e.Node, e.AffectedChildren)
 		case supervisor.EventChildMigrated:
-			say.Printf("  %s moved from %s to %s", e.Child, e.FromNode, e.ToNode)
+			logger.Printf("  %s moved from %s to %s", e.Child, e.FromNode, e.ToNode)
 		}
 	})()
 	pool, err := Start(ctx, nodes[0], workers)
 	if err != nil {
 		return err
 	}
-	if err := pool.tell(ctx, say); err != nil {
+	if err := pool.printStats(ctx, logger); err != nil {
 		return err
 	}
 	for i := range tasks {
 		if i == tasks/2 {
-			say.Print("n3 dies")
+			logger.Print("killing n3")
 			if err := nodes[2].Close(); err != nil {
 				return err
 			}
@@ -90,16 +90,16 @@ func demo(ctx context.Context, out io.Writer, tasks int) (err error) {
 		if err != nil {
 			return err
 		}
-		say.Printf("%-8s by %s on %s: %s", r.Task, r.Worker, r.Node, r.Text)
+		logger.Printf("%-8s by %s on %s: %s", r.Task, r.Worker, r.Node, r.Text)
 	}
-	return pool.tell(ctx, say)
+	return pool.printStats(ctx, logger)
 }
 
-// tell prints where the workers are and what they have done.
-func (p *Pool) tell(ctx context.Context, say *log.Logger) error {
+// printStats prints the placement and totals of the workers.
+func (p *Pool) printStats(ctx context.Context, logger *log.Logger) error {
 	s, err := p.Stats(ctx)
 	if err == nil {
-		say.Printf("%d workers on %v: %d tasks done, %d failed", s.Workers, s.ByNode, s.Done, s.Failed)
+		logger.Printf("%d workers on %v: %d tasks done, %d failed", s.Workers, s.ByNode, s.Done, s.Failed)
 	}
 	return err
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // All tasks are done, and counted, though a node dies in the middle.
-func TestTheDemo(t *testing.T) {
+func TestDemo(t *testing.T) {
 	var out strings.Builder
 	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience) // a call waits as long as its context
 	defer cancel()
@@ -22,7 +22,7 @@ func TestTheDemo(t *testing.T) {
 		t.Fatalf("%v\n%s", err, &out)
 	}
 	for _, want := range []string{
-		"6 workers on map[n1:2 n2:2 n3:2]: 0 tasks done, 0 failed", "node n3 is lost, with [pool/worker.", "moved from n3 to n", "task-40  by worker.4 on n",
+		"6 workers on map[n1:2 n2:2 n3:2]: 0 tasks done, 0 failed", "node n3 failed; affected children: [pool/worker.", "moved from n3 to n", "task-40  by worker.4 on n",
 		"6 workers on map[n1:3 n2:3]: 40 tasks done, 0 failed",
 	} {
 		if !strings.Contains(out.String(), want) {

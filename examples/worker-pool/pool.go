@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -11,42 +12,36 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Pool gives tasks to workers in turn. It may be used by many goroutines, of many programs, on every node.
+// Pool submits tasks to workers round-robin. It is safe for concurrent use.
 type Pool struct {
 	node    *node.Node
 	workers *supervisor.Handle
-	next    chan int // whose turn it is; holds one
+	next    atomic.Uint64
 	count   int
 }
 
-// Start starts a pool, or takes hold of it where it runs.
+// Start returns the pool, starting it if necessary.
 func Start(ctx context.Context, n *node.Node, workers int) (*Pool, error) {
 	o := supervisor.Options{
 		Name: "pool", Selector: supervisor.RoundRobin,
-		Intensity: &supervisor.Intensity{MaxRestarts: 10, Within: supervisor.Of(time.Minute), Exceeded: supervisor.ExceededWait}, // never ends for good
+		Intensity: &supervisor.Intensity{MaxRestarts: 10, Within: supervisor.Of(time.Minute), Exceeded: supervisor.ExceededWait},
 		Children:  []supervisor.ChildSpec{{ID: "worker", Behavior: "pool-worker", Count: &workers}},
 	}
-	h, err := supervisor.Start(ctx, n, o)
-	if errors.As(err, new(*supervisor.DuplicateSupervisorError)) {
-		h, err = supervisor.Find(ctx, n, o.Name)
-	}
+	h, err := supervisor.Ensure(ctx, n, o)
 	if err != nil {
 		return nil, err
 	}
-	p := &Pool{node: n, workers: h, next: make(chan int, 1), count: workers}
-	p.next <- 0
-	return p, nil
+	return &Pool{node: n, workers: h, count: workers}, nil
 }
 
 func (p *Pool) worker(i int) actor.Ref {
 	return p.node.Ref(p.workers.Name(), supervisor.ChildID(fmt.Sprintf("worker.%d", i+1)))
 }
 
-// Do has the next worker do a task. A worker that is moving is waited for. One that is lost while it works may have done the task: it is
-// done again, and told so.
+// Do runs a task on the next worker. If that worker is lost during the call, Do repeats the task
+// with Again set.
 func (p *Pool) Do(ctx context.Context, t Task) (Result, error) {
-	i := <-p.next
-	p.next <- (i + 1) % p.count
+	i := int((p.next.Add(1) - 1) % uint64(p.count))
 	for {
 		r, err := Process.Call(ctx, p.worker(i), t)
 		if !errors.Is(err, actor.ErrOutcomeUnknown) {
@@ -56,14 +51,14 @@ func (p *Pool) Do(ctx context.Context, t Task) (Result, error) {
 	}
 }
 
-// Stats is what a pool has done.
+// Stats summarizes a pool.
 type Stats struct {
 	Workers int
 	ByNode  map[supervisor.NodeName]int
 	Tally
 }
 
-// Stats asks all workers.
+// Stats collects the totals of all workers.
 func (p *Pool) Stats(ctx context.Context) (Stats, error) {
 	info, err := p.workers.Stats(ctx)
 	if err != nil {

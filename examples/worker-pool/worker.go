@@ -2,26 +2,27 @@ package main
 
 import "github.com/supnode/supnode/actor"
 
-// Task is what a worker is asked to do.
+// Task is a unit of work.
 type Task struct {
 	ID, Payload string
-	// Again says that it may have been done before, at least in part: whoever had it was lost before it answered.
+	// Again means that an earlier attempt was interrupted and may have had an effect.
 	Again bool `json:",omitempty"`
 }
 
-// Result is what came of a task.
+// Result is the outcome of a task.
 type Result struct{ Task, Worker, Node, Text string }
 
-// Tally is what a worker has done since it was first started; it keeps that over restarts.
+// Tally counts a worker's tasks across restarts.
 type Tally struct{ Done, Failed int }
 
 // The messages of a worker.
 var (
 	Process = actor.DefineCall[Task, Result]("worker.process")
 	Count   = actor.DefineCall[struct{}, Tally]("worker.count")
+	Reset   = actor.DefineCast[struct{}]("worker.reset_stats")
 )
 
-// worker does tasks. do is what they are: it may fail.
+// worker returns a behavior that processes tasks with do.
 func worker(do func(Task) (string, error)) actor.Behavior {
 	b := actor.New("pool-worker", func(c *actor.Context, _ struct{}) (*Tally, error) {
 		t := &Tally{}
@@ -35,11 +36,15 @@ func worker(do func(Task) (string, error)) actor.Behavior {
 		} else {
 			t.Done++
 		}
-		if lost := c.Checkpoint(t); lost != nil {
-			c.Stop(lost) // the answer holds; the next incarnation counts on from what is kept
+		if err := c.Checkpoint(t); err != nil {
+			c.Stop(err) // the result is still valid; restart from the last checkpoint
 		}
 		return Result{task.ID, c.Self().Key().Child, c.Node(), text}, err
 	})
 	actor.OnCall(b, Count, func(_ *actor.Context, t *Tally, _ struct{}) (Tally, error) { return *t, nil })
+	actor.OnCast(b, Reset, func(c *actor.Context, t *Tally, _ struct{}) error {
+		*t = Tally{}
+		return c.Checkpoint(t)
+	})
 	return b
 }
