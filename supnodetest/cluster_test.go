@@ -220,7 +220,7 @@ func TestAFailureShowsWhatNodesSaid(t *testing.T) {
 		supnodetest.Start(&f, 1)
 		f.failed = true
 	})
-	for _, words := range []string{"events as n1 has them", "n1 logged last:\n", "registered: node=n1"} {
+	for _, words := range []string{"events on n1", "end of the log of n1:\n", "registered: node=n1"} {
 		if !strings.Contains(f.said.String(), words) {
 			t.Errorf("%q is not in %s", words, f.said.String())
 		}

@@ -83,7 +83,7 @@ func (r *Runner) Lease(l agent.Lease) { r.lease.extend(l.Deadline) }
 // Fence implements agent.Runner.
 func (r *Runner) Fence() {
 	r.lease.end()
-	r.system.KillAll("the node's lease expired")
+	r.system.KillAll("node lease expired")
 }
 
 // Close implements agent.Runner. It blocks on a hanging handler until the fence exits the process.

@@ -123,7 +123,7 @@ func TestRule_S14a_InitsThatFail(t *testing.T) {
 		r.spawn(one, "999")
 		r.ended(one, sup.ExitError, true, "init did not return within 1s")
 		r.runner.Spawn(agent.Spawn{Spawn: lease.Spawn{Key: key, Inc: one, Behavior: "ghost"}})
-		r.ended(one, sup.ExitError, true, `no behavior "ghost"`)
+		r.ended(one, sup.ExitError, true, `"ghost" is not registered`)
 	})
 }
 

@@ -1,0 +1,166 @@
+package actor_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+)
+
+// cast queues f as a message.
+func (r *rig) cast(to actor.Ref, f func(*actor.Context) error) {
+	r.t.Helper()
+	if err := tell.Cast(r.t.Context(), to, doing{func(c *actor.Context, _ *state) (int, error) { return 0, f(c) }}); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// withStore accepts checkpoints as long as their context is live.
+func withStore(o *actor.Options) {
+	o.Keep = func(ctx context.Context, _ actor.Key, _ actor.Incarnation, _ uint64, _ []byte) error {
+		return ctx.Err()
+	}
+}
+
+func TestStopDrainsMailboxAndLeavesTimeForTerminate(t *testing.T) {
+	for timeout, handled := range map[time.Duration]int{time.Minute: 100, -1: 100, 4 * time.Second: 42} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			w, sink := r.spawn("w", 1), r.spawn("sink", 1)
+			for range 100 {
+				r.cast(w, func(c *actor.Context) error {
+					time.Sleep(70 * time.Millisecond)
+					add.Call(c, sink, 1)
+					return nil
+				})
+			}
+			synctest.Wait()
+			r.s.Stop(key("w"), 1, timeout)
+			wantErr(t, note.Cast(t.Context(), w, 1), actor.ErrGone)
+			want(t, "exit", r.exit("w", 1).Reason, actor.Shutdown)
+			want(t, "Terminate", <-r.ends, actor.Shutdown)
+			n, _ := add.Call(t.Context(), sink, 0)
+			want(t, "calls made during the drain", n, handled)
+		})
+	}
+}
+
+func TestStopInterruptsBlockedHandlerAndStillDrains(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, withStore)
+		w, followedUp := r.spawn("w", 1), false
+		r.cast(w, func(c *actor.Context) error {
+			c.Go(func(ctx context.Context) error {
+				<-ctx.Done()
+				wantErr(t, c.Checkpoint(2), nil)
+				return nil
+			})
+			<-c.Done()
+			wantErr(t, c.Checkpoint(1), nil)
+			return c.Err()
+		})
+		r.cast(w, func(c *actor.Context) error {
+			return tell.Cast(c, c.Self(), doing{func(c *actor.Context, _ *state) (int, error) { followedUp = true; return 0, c.Err() }})
+		})
+		synctest.Wait()
+		began := time.Now()
+		r.s.Stop(key("w"), 1, time.Minute)
+		want(t, "exit", r.exit("w", 1).Reason, actor.Shutdown)
+		want(t, "duration", time.Since(began), time.Second)
+		want(t, "follow-up handled", followedUp, true)
+	})
+}
+
+func TestKilledActorCannotCheckpoint(t *testing.T) {
+	r := newRig(t, withStore)
+	r.cast(r.spawn("w", 1), func(c *actor.Context) error {
+		r.s.Kill(key("w"), 1)
+		wantErr(t, c.Checkpoint(1), actor.ErrStale)
+		return nil
+	})
+	r.exit("w", 1)
+}
+
+func TestStopWaitsForCastsInTransit(t *testing.T) {
+	for released, duration := range map[bool]time.Duration{true: 0, false: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			r.spawn("w", 1)
+			room, revoked := r.s.Room(key("w"), func() {}), false
+			_, release := room.Reserve(func() { revoked = true })
+			began := time.Now()
+			r.s.Stop(key("w"), 1, time.Minute)
+			synctest.Wait()
+			want(t, "revoked", revoked, true)
+			inc, _ := room.Reserve(nil)
+			want(t, "late reservation", inc, 0)
+			wantErr(t, room.Cast(0, actor.TypeOf(note.Name()), nil, []byte("1")), nil)
+			want(t, "dropped", room.Post(), 0)
+			if released {
+				release()
+			}
+			r.exit("w", 1)
+			want(t, "duration", time.Since(began), duration)
+			want(t, "lost", r.s.Stats().Lost, 0)
+		})
+	}
+}
+
+func TestNoDeadlockAfterAnyCallerTimedOut(t *testing.T) {
+	for _, path := range [][]string{{"b"}, {"b", "c"}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			a, result := r.spawn("a", 1), make(chan error)
+			step := doing{func(c *actor.Context, _ *state) (int, error) {
+				time.Sleep(2 * time.Second)
+				_, err := add.Call(c, a, 1)
+				result <- err
+				return 0, nil
+			}}
+			for _, id := range path[1:] {
+				to, next := r.spawn(id, 1), step
+				step = doing{func(c *actor.Context, _ *state) (int, error) { return do.Call(c, to, next) }}
+			}
+			b := r.spawn(path[0], 1)
+			_, err := r.run(a, func(c *actor.Context, _ *state) (int, error) {
+				ctx, cancel := context.WithTimeout(c, time.Second)
+				defer cancel()
+				return do.Call(ctx, b, step)
+			})
+			wantErr(t, err, actor.ErrTimeout)
+			wantErr(t, <-result, nil)
+		})
+	}
+}
+
+func TestPassivationWaitsUntilIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int32
+		var log strings.Builder
+		r := newRig(t, func(o *actor.Options) {
+			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			o.Passivate = func(context.Context, actor.Key, actor.Incarnation) error { requests.Add(1); return actor.ErrNoNode }
+		})
+		w := r.spawn("w", 1)
+		r.cast(w, func(c *actor.Context) error {
+			c.PassivateAfter(time.Minute)
+			c.Go(func(context.Context) error { time.Sleep(3 * time.Minute); return nil })
+			return nil
+		})
+		time.Sleep(2 * time.Minute)
+		for range 5 {
+			time.Sleep(50 * time.Second)
+			add.Call(t.Context(), w, 1)
+		}
+		want(t, "requests while busy", requests.Load(), 0)
+		time.Sleep(150 * time.Second)
+		synctest.Wait()
+		want(t, "requests when idle", requests.Load(), 2)
+		want(t, "warnings", strings.Count(log.String(), "supervisor=s child=w incarnation=1"), 1)
+	})
+}

@@ -1,0 +1,128 @@
+package client_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+	"go.uber.org/goleak"
+)
+
+// These tests cover connection failures. test/conformance compares the client with real nodes.
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func connect(t *testing.T, cfg client.Config, nodes ...http.HandlerFunc) *client.Client {
+	for _, h := range nodes {
+		s := httptest.NewServer(h)
+		t.Cleanup(s.Close)
+		cfg.Addrs = append(cfg.Addrs, s.URL)
+	}
+	c, err := client.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestDoesNotDependOnRaft(t *testing.T) {
+	deps, err := exec.Command("go", "list", "-deps", ".").Output()
+	if heavy := regexp.MustCompile(`.*(hashicorp|bbolt|supnode/(node|fsm|admin)).*`).FindAll(deps, -1); err != nil || heavy != nil {
+		t.Errorf("depends on %s (error: %v)", heavy, err)
+	}
+}
+
+// A Handle method that needs an optional Cluster method fails before it sends anything.
+func TestSupportsEveryHandleMethod(t *testing.T) {
+	requests := make(chan struct{}, 100)
+	c := connect(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request) {
+		requests <- struct{}{}
+		io.WriteString(w, "{}")
+	})
+	h, err := supervisor.Find(t.Context(), c, "app")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for m, method := range reflect.ValueOf(h).Methods() {
+		if m.Name == "Name" {
+			continue
+		}
+		args := []reflect.Value{reflect.ValueOf(t.Context())}
+		for _, typ := range slices.Collect(method.Type().Ins())[1:] {
+			arg := reflect.New(typ).Elem()
+			if typ.Kind() == reflect.String {
+				arg.SetString("x")
+			} else if spec, ok := arg.Addr().Interface().(*supervisor.ChildSpec); ok {
+				spec.ID, spec.Behavior = "x", "x"
+			}
+			args = append(args, arg)
+		}
+		before := len(requests)
+		if results := method.Call(args); len(requests) == before {
+			t.Errorf("%s sent no request: %v", m.Name, results[len(results)-1])
+		}
+	}
+}
+
+func TestRetriesUseOneIdempotencyKey(t *testing.T) {
+	keys := make(chan string, 100)
+	flaky := func(w http.ResponseWriter, r *http.Request) {
+		if keys <- r.Header.Get("Idempotency-Key"); len(keys) < 5 {
+			panic(http.ErrAbortHandler)
+		}
+	}
+	if err := connect(t, client.Config{}, flaky, flaky).DeleteName(t.Context(), "x"); err != nil {
+		t.Fatal(err)
+	}
+	for first := <-keys; len(keys) > 0; {
+		if key := <-keys; key == "" || key != first {
+			t.Errorf("retried with key %q after %q", key, first)
+		}
+	}
+}
+
+func TestErrorsTellWhetherAMessageMayHaveArrived(t *testing.T) {
+	ping := actor.DefineCall[int, int]("ping")
+	down := client.Config{Addrs: []string{"unix:" + t.TempDir() + "/s"}, RetryFor: -1}
+	closed := connect(t, down)
+	closed.Close()
+	for want, c := range map[error]*client.Client{
+		actor.ErrNoNode:         connect(t, down),
+		actor.ErrOutcomeUnknown: connect(t, down, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
+		client.ErrClosed:        closed,
+	} {
+		if _, err := ping.Call(t.Context(), c.Ref("app", "a"), 1); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+func TestSubscriptionResumesAfterBrokenStreams(t *testing.T) {
+	oneEvent := func(w http.ResponseWriter, r *http.Request) {
+		since, err := strconv.Atoi(r.URL.Query().Get("since"))
+		if err != nil {
+			io.WriteString(w, `{"last_id": 10}`)
+		} else if since < 15 {
+			fmt.Fprintf(w, "id: %d\ndata: {\"id\": %[1]d}\n\nid: %d\ndata: {", since+1, since+2)
+		}
+	}
+	ids := make(chan uint64, 100)
+	defer connect(t, client.Config{}, oneEvent, oneEvent).OnLifecycleEvent(func(e supervisor.Event) { ids <- e.ID })()
+	for want := uint64(11); want <= 15; want++ {
+		if got := <-ids; got != want {
+			t.Fatalf("got event %d, want %d", got, want)
+		}
+	}
+}
