@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -24,13 +23,20 @@ func (n *Node) memberAddr(name sup.NodeName) (addr string) {
 	return cmp.Or(addr, n.peers.Book.Addr(name))
 }
 
+// allowsRelay requires a server at one end. An agent chooses its own advertised address, so relaying
+// between agents would let it reach any address that this host can.
+func (n *Node) allowsRelay(from, to sup.NodeName) bool {
+	servers := n.peers.Book.Names()
+	return n.server() != nil && (slices.Contains(servers, from) || slices.Contains(servers, to))
+}
+
 // networkWarning describes network problems that the node currently tolerates, or returns "".
 func (n *Node) networkWarning() string {
 	var warnings []string
 	if relay := n.router.Relay(); relay != "" {
 		warnings = append(warnings, fmt.Sprintf("the leader is only reachable through %s", relay))
 	}
-	if advice := peers.SlowNetworkAdvice(n.peers.Lease(), n.port.RoundTrip()); advice != "" {
+	if advice := n.peers.SlowNetworkAdvice(); advice != "" {
 		warnings = append(warnings, advice)
 	}
 	return strings.Join(warnings, "; ")

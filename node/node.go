@@ -273,7 +273,7 @@ func (n *Node) initNetworking() {
 	n.bootstrap = bootstrap.New(bootstrap.Config{
 		Name: n.cfg.Name, DataDir: n.cfg.DataDir, Servers: servers, Waits: n.cfg.Waits,
 	}, n.id.ID(), n.peers, n.log)
-	n.port.SetRelaying(rpc.Relaying{Addr: n.memberAddr, Serves: func() bool { return n.server() != nil }})
+	n.port.SetRelaying(rpc.Relaying{Addr: n.memberAddr, Allows: n.allowsRelay})
 	n.port.SetCluster(n.id.Cluster())
 	n.port.OnRecovery(n.recovery.CameFrom, n.recovery.Recovered)
 	n.port.SetLineage(n.recovery)

@@ -227,11 +227,11 @@ func (p *Port) checkGreeting(c *conn, g greeting) reply {
 		name, addr, isMe := leader()
 		if !isMe {
 			r.NotLeader, r.Leader, r.Addr, r.Refused = true, name, addr, "not the leader"
-			r.Relays = !r.electing() && p.relays()
+			r.Relays = !r.electing() && p.relays(g.From, name)
 			break
 		}
 		r.OK = true
-	case g.Class == classRelay && (g.Via != "" || !p.relays() || p.memberAddr(g.Target) == ""):
+	case g.Class == classRelay && (g.Via != "" || !p.relays(g.From, g.Target) || p.memberAddr(g.Target) == ""):
 		r.Refused = fmt.Sprintf("node %s does not relay connections to %.80q", p.cfg.Node, g.Target)
 	case g.Class == classRaft:
 		r.Refused = raft.refuses(g)

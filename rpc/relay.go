@@ -18,17 +18,17 @@ import (
 type Relaying struct {
 	// Addr returns the address of a cluster member, or "". A relay connects to no other address.
 	Addr func(sup.NodeName) string
-	// Serves reports whether this node currently forwards connections for others.
-	Serves func() bool
+	// Allows reports whether this node forwards connections from one node to another.
+	Allows func(from, to sup.NodeName) bool
 }
 
 // SetRelaying enables relayed connections. While a relayed sync stream is in use, both of its ends
 // open all other connections to each other through the same relay.
 func (p *Port) SetRelaying(r Relaying) { p.relaying.Store(&r) }
 
-func (p *Port) relays() bool {
+func (p *Port) relays(from, to sup.NodeName) bool {
 	r := p.relaying.Load()
-	return r != nil && r.Serves()
+	return r != nil && r.Allows(from, to)
 }
 
 func (p *Port) memberAddr(name sup.NodeName) string {

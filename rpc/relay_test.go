@@ -29,7 +29,7 @@ func triangle(t *testing.T) (agent, relay, leader *rpc.Port) {
 	addrs := map[sup.NodeName]string{"a1": agent.Advertise(), "n1": leader.Advertise(), "n2": relay.Advertise()}
 	for _, p := range []*rpc.Port{agent, relay, leader} {
 		echo(p)
-		p.SetRelaying(rpc.Relaying{Addr: func(n sup.NodeName) string { return addrs[n] }, Serves: func() bool { return p == relay }})
+		p.SetRelaying(rpc.Relaying{Addr: func(n sup.NodeName) string { return addrs[n] }, Allows: func(_, _ sup.NodeName) bool { return p == relay }})
 	}
 	leads(leader)
 	leader.OnSync(func(s *rpc.SyncConn) {
@@ -64,7 +64,7 @@ func TestRelayedConnectionsAreAuthenticatedEndToEnd(t *testing.T) {
 	_, err := agent.DialSyncWith(t.Context(), "", "n1", viaRelay)
 	expect.Error(t, err, "a1 was revoked")
 
-	relay.SetRelaying(rpc.Relaying{Addr: func(sup.NodeName) string { return relay.Advertise() }, Serves: func() bool { return true }})
+	relay.SetRelaying(rpc.Relaying{Addr: func(sup.NodeName) string { return relay.Advertise() }, Allows: func(_, _ sup.NodeName) bool { return true }})
 	_, err = agent.DialSyncWith(t.Context(), "", "n1", viaRelay)
 	expect.Error(t, err, "certificate is for n2, not n1")
 }

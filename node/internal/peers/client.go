@@ -23,6 +23,8 @@ type Client struct {
 
 	id    atomic.Pointer[raft.ServerID]
 	lease atomic.Pointer[fsm.Lease]
+
+	sustainedRTT atomic.Int64 // the lowest of the latest measurements
 }
 
 // NewClient returns a Client for the node with the given Raft ID.

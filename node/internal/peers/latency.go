@@ -3,12 +3,11 @@ package peers
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/supnode/supnode/fsm"
 )
 
 const (
@@ -62,7 +61,8 @@ func (c *Client) pingServers(ctx context.Context, fastEnough func(time.Duration)
 func (c *Client) WatchLatency(ctx context.Context, log hclog.Logger) {
 	var warnedAt time.Time
 	var advised time.Duration
-	for {
+	var recent [3]time.Duration // a load spike must not cause a warning
+	for i := 0; ; i++ {
 		terms := c.Lease()
 		ttl, slowest := time.Duration(terms.TTL), time.Duration(0)
 		c.Port.SetTiming(ttl, c.Port.RoundTrip())
@@ -73,22 +73,29 @@ func (c *Client) WatchLatency(ctx context.Context, log hclog.Logger) {
 		if slowest > 0 {
 			c.Port.SetTiming(ttl, slowest)
 		}
-		need := terms.RecommendedTTL(slowest)
-		if advice := SlowNetworkAdvice(terms, slowest); advice != "" && (need > advised || time.Since(warnedAt) > slowWarningInterval) {
+		recent[i%len(recent)] = slowest
+		sustained := slices.Min(recent[:])
+		c.sustainedRTT.Store(int64(sustained))
+		need, pause := terms.RecommendedTTL(sustained), min(ttl, 3*time.Second)
+		if terms.RecommendedTTL(slowest) > need {
+			pause /= 3 // confirm it soon
+		}
+		if advice := c.SlowNetworkAdvice(); advice != "" && (need > advised || time.Since(warnedAt) > slowWarningInterval) {
 			log.Warn("the network is too slow for lease_ttl", "detail", advice)
 			warnedAt, advised = time.Now(), need
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(ttl, 3*time.Second)):
+		case <-time.After(pause):
 		}
 	}
 }
 
 // SlowNetworkAdvice explains how to fix a lease that is too short for the round-trip time. It returns
 // "" if the lease is long enough.
-func SlowNetworkAdvice(terms fsm.Lease, rtt time.Duration) string {
+func (c *Client) SlowNetworkAdvice() string {
+	terms, rtt := c.Lease(), time.Duration(c.sustainedRTT.Load())
 	if terms.Margin(rtt) >= 0 {
 		return ""
 	}
