@@ -1,7 +1,8 @@
 # docker build -f packaging/Dockerfile -t supnode .
-# docker run --init -v supnode:/var/lib/supnode -v ./n1.yaml:/etc/supnode/supnode.yaml supnode
+# docker run --stop-timeout 90 -v supnode:/var/lib/supnode -v ./n1.yaml:/etc/supnode/supnode.yaml supnode
 #
-# Commands run in the container: build the image that has them FROM this one. Keep the volume: it is the node.
+# Commands run inside the container, so add them in an image based on this one.
+# The volume holds the node's identity and data.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,8 +1,9 @@
-# The config file of this node. `supnode config check /etc/supnode/supnode.yaml` says what is wrong with it;
-# /usr/share/doc/supnode/config.md describes every field. As it is, it makes a cluster of one host.
+# Node configuration. The defaults create a one-node cluster.
+# Validate:  supnode config check /etc/supnode/supnode.yaml
+# Reference: /usr/share/doc/supnode/config.md
 
 node:
-  name: n1                      # unique in the cluster, and for good
+  name: n1                      # unique in the cluster; cannot be changed later
   data_dir: /var/lib/supnode
 
 cluster:
@@ -11,13 +12,14 @@ cluster:
     # - {name: n2, addr: 10.0.0.2:7101}
     # - {name: n3, addr: 10.0.0.3:7101}
 
-# Between hosts, with the files that `supnode tls init n1 n2 n3` makes:
+# Required between hosts. Create the files with: supnode tls init --dir /etc/supnode n1 n2 n3
+# Install them on another host with: install -m 640 -g supnode FILE... /etc/supnode
 # rpc:
 #   tls: {ca: ca.pem, cert: n1.pem, key: n1-key.pem}
 
 admin:
-  listen: 127.0.0.1:8101        # for every user of this host; from elsewhere with tokens_file and tls
+  listen: 127.0.0.1:8101        # open to all local users; remote access needs tokens_file and tls
 
 exec:
   enabled: true
-  allow: []                     # which programs may run, for instance [/usr/local/bin/*, /opt/app/**]
+  allow: []                     # programs that may run, such as [/usr/local/bin/*, /opt/app/**]
