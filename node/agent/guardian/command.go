@@ -117,6 +117,7 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 		of.probe = c
 	}
 	w.commands[c.id], w.leaders[pid], w.marks[mark] = c, c, c
+	w.watchExit(pid)
 	w.report(report{Started: &started{ID: s.ID, PID: pid, Mark: mark}})
 }
 

@@ -58,7 +58,10 @@ type reaper struct {
 	killed   map[int]agent.Instant // killed children, and when to kill their descendants too
 	sweepAt  agent.Instant         // earliest next sweep; leaves CPU time for processes to exit
 	ending   map[*command]bool     // commands in state ended
-	zombies  bool                  // SIGCHLD arrived since the last complete reap
+
+	exitPoll  int          // an epoll descriptor for pidfds
+	pidfds    map[int]int  // of forked children, by PID
+	unwatched map[int]bool // forked children without one
 
 	notifyPoll int              // an epoll descriptor for all notify sockets
 	notifiers  map[int]*command // by descriptor
@@ -81,6 +84,8 @@ func runGuardian(isolation Isolation) int {
 		killed:    map[int]agent.Instant{},
 		notifiers: map[int]*command{},
 		demoted:   map[int]bool{},
+		pidfds:    map[int]int{},
+		unwatched: map[int]bool{},
 		buffer:    make([]byte, 2*maxMessage),
 	}
 	if err := w.prepare(isolation); err != nil {
@@ -121,13 +126,12 @@ func (w *reaper) prepare(isolation Isolation) (err error) {
 	if w.sigchld, err = sigchldEventFD(); err != nil {
 		return err
 	}
-	if w.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		return os.NewSyscallError("epoll_create1", err)
+	for _, fd := range []*int{&w.epoll, &w.notifyPoll, &w.exitPoll} {
+		if *fd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+			return os.NewSyscallError("epoll_create1", err)
+		}
 	}
-	if w.notifyPoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		return os.NewSyscallError("epoll_create1", err)
-	}
-	for _, fd := range []int{fdControl, fdTimer, fdMain, w.sigchld, w.notifyPoll} {
+	for _, fd := range []int{fdControl, fdTimer, fdMain, w.sigchld, w.notifyPoll, w.exitPoll} {
 		event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)}
 		if err := unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, fd, &event); err != nil && (fd != fdMain || !errors.Is(err, unix.EPERM)) {
 			return os.NewSyscallError("epoll_ctl", err)
@@ -169,8 +173,8 @@ func (w *reaper) watch() {
 		if ready[w.notifyPoll] {
 			w.pollNotifySockets()
 		}
-		if w.zombies || w.purging || len(w.ending) > 0 { // waitid visits every child
-			w.reap()
+		if ready[w.sigchld] || ready[w.exitPoll] || w.purging || len(w.ending) > 0 {
+			w.reapExited()
 		}
 		w.sweep()
 		w.flush()
@@ -188,7 +192,7 @@ func (w *reaper) wait(milliseconds int) (ready map[int]bool) {
 	for _, e := range events[:n] {
 		switch int(e.Fd) {
 		case w.sigchld:
-			w.zombies = true
+			ready[w.sigchld] = true
 			var count [8]byte
 			_, _ = unix.Read(w.sigchld, count[:])
 		case fdControl:
@@ -277,6 +281,7 @@ func (w *reaper) handleOrder(o order, fds []int) {
 		w.forget(id)
 	}
 	if o.Ping {
+		w.reap() // reapExited does not see children created with CLONE_PARENT
 		w.oomHistory.record(oomKills())
 		w.report(report{Pong: true})
 	}

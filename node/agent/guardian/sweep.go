@@ -42,56 +42,61 @@ func (w *reaper) dying() {
 // reap collects exited children and reports whether the guardian has no children left.
 func (w *reaper) reap() (none bool) {
 	for range maxReaps {
-		pid, err := deadChild()
+		pid, err := deadChild(unix.P_ALL, 0)
 		if err != nil {
 			return errors.Is(err, unix.ECHILD)
 		}
-		if pid == 0 {
-			w.zombies = false
-			return false
-		}
-		if c := w.leaders[pid]; c != nil && c.notify != nil && w.killed[pid] == 0 {
-			w.readNotifications(c, maxNotifyReads)
-			w.followMainPID(c)
-		}
-		c := w.leaders[pid]
-		if c != nil {
-			// The unreaped zombie keeps its process group ID from being reused.
-			_ = unix.Kill(-pid, unix.SIGKILL)
-		}
-		of := c
-		if c == nil && len(w.ending) > 0 && !w.purging {
-			of = w.rootOwner(pid)
-		}
-		var status unix.WaitStatus
-		if got, err := unix.Wait4(pid, &status, unix.WNOHANG, nil); err != nil || got != pid {
-			return false
-		}
-		if c == nil && of != nil && of.state == ended && status.Signaled() && status.Signal() == unix.SIGKILL {
-			of.left = true
-		}
-		delete(w.owners, pid)
-		delete(w.demoted, pid)
-		delete(w.killed, pid)
-		if c != nil {
-			w.dying()
-			delete(w.leaders, pid)
-			w.closeNotifySocket(c.notify)
-			c.state, c.status = ended, uint32(status)
-			w.ending[c] = true
-			if p := c.probe; p != nil {
-				w.signal(p.id, unix.SIGKILL)
-			}
+		if pid == 0 || !w.reapChild(pid) {
+			break
 		}
 	}
 	return false
 }
 
+// reapChild reaps a child that has exited.
+func (w *reaper) reapChild(pid int) bool {
+	if c := w.leaders[pid]; c != nil && c.notify != nil && w.killed[pid] == 0 {
+		w.readNotifications(c, maxNotifyReads)
+		w.followMainPID(c)
+	}
+	c := w.leaders[pid]
+	if c != nil {
+		// The unreaped zombie keeps its process group ID from being reused.
+		_ = unix.Kill(-pid, unix.SIGKILL)
+	}
+	of := c
+	if c == nil && len(w.ending) > 0 && !w.purging {
+		of = w.rootOwner(pid)
+	}
+	var status unix.WaitStatus
+	if got, err := unix.Wait4(pid, &status, unix.WNOHANG, nil); err != nil || got != pid {
+		return false
+	}
+	if c == nil && of != nil && of.state == ended && status.Signaled() && status.Signal() == unix.SIGKILL {
+		of.left = true
+	}
+	w.unwatchExit(pid)
+	delete(w.owners, pid)
+	delete(w.demoted, pid)
+	delete(w.killed, pid)
+	if c != nil {
+		w.dying()
+		delete(w.leaders, pid)
+		w.closeNotifySocket(c.notify)
+		c.state, c.status = ended, uint32(status)
+		w.ending[c] = true
+		if p := c.probe; p != nil {
+			w.signal(p.id, unix.SIGKILL)
+		}
+	}
+	return true
+}
+
 // deadChild returns an exited child without reaping it, or 0.
-func deadChild() (int, error) {
+func deadChild(idType, id int) (int, error) {
 	for {
 		var info unix.Siginfo
-		err := unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+		err := unix.Waitid(idType, id, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
@@ -108,7 +113,7 @@ func deadChild() (int, error) {
 // sweep kills the orphans of ended commands and reports the commands that have none left.
 //
 // Once a main process has exited, each of its descendants is at or below an orphan. The list of
-// orphans is exact: the kernel only appends to it, and only reap removes entries.
+// orphans is exact: the kernel only appends to it, and only reaping removes entries.
 func (w *reaper) sweep() {
 	began := now()
 	if !w.purging && len(w.ending) == 0 || began < w.sweepAt {

@@ -90,7 +90,7 @@ func (s *Service) usageOn(ctx context.Context, node sup.NodeInfo, q sup.UsageQue
 	case node.Status == "down":
 		return u, errNotUp
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
 	defer cancel()
 	if err = s.peers.Port.Call(ctx, node.Addr, node.Name, methodUsage, q, &u); peers.IsUnsupported(err) {
 		err = errors.New("the node runs an older supnode that does not report usage")
