@@ -163,7 +163,7 @@ func (r *Runner) applyRequests(c *task) {
 	case runs:
 		for _, s := range signals {
 			r.signal(c, s, true)
-			c.suspended = c.suspended || s == unix.SIGSTOP || s == unix.SIGTSTP || s == unix.SIGTTIN || s == unix.SIGTTOU
+			c.suspended = c.suspended || suspends(s)
 		}
 		if stop || kill != "" {
 			r.stopProbes(c)
@@ -198,7 +198,8 @@ func (r *Runner) advanceStop(c *task) {
 		if c.suspended {
 			r.signal(c, unix.SIGCONT, true)
 		}
-		r.signal(c, c.program.stopSignal(), c.program.StopSignalTo == sup.StopMain)
+		s := c.program.stopSignal()
+		r.signal(c, s, c.program.StopSignalTo == sup.StopMain || suspends(s))
 	case now() >= next:
 		c.forced = stopTimeoutDetail(time.Duration(timeout))
 		r.signal(c, unix.SIGKILL, false)
@@ -247,4 +248,9 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	}
 	r.mu.Unlock()
 	r.sink(e)
+}
+
+// suspends reports whether a signal suspends a process that does not handle it.
+func suspends(s unix.Signal) bool {
+	return s == unix.SIGSTOP || s == unix.SIGTSTP || s == unix.SIGTTIN || s == unix.SIGTTOU
 }
