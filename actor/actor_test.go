@@ -40,7 +40,7 @@ func TestRule_S42_OrderOfOneSender(t *testing.T) {
 	want(t, "digits in order", n, 123456789)
 }
 
-func TestContextTellsWhoRuns(t *testing.T) {
+func TestContextIdentity(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 7)
 	_, err := r.run(ref, func(c *actor.Context, s *state) (int, error) {
@@ -308,7 +308,7 @@ func TestRule_S14_ATerminateThatHangsIsReportedThoughNobodyAskedForIt(t *testing
 	})
 }
 
-func TestOfTwoStopsTheNearerEndCounts(t *testing.T) {
+func TestEarlierStopDeadlineWins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		ref := r.spawn("w", 1)
@@ -327,7 +327,7 @@ func TestOfTwoStopsTheNearerEndCounts(t *testing.T) {
 	})
 }
 
-func TestDeadlocksAreTold(t *testing.T) {
+func TestDeadlocksAreDetected(t *testing.T) {
 	r := newRig(t)
 	a, b, c := r.spawn("a", 1), r.spawn("b", 2), r.spawn("c", 3)
 	calling := func(to actor.Ref, then func(*actor.Context, *state) (int, error)) func(*actor.Context, *state) (int, error) {
@@ -442,7 +442,7 @@ func TestJSON(t *testing.T) {
 
 // What goes to another node is written before the actor's next handler changes it, and code of a behavior that panics as it
 // is asked for words or JSON ends at most that actor.
-func TestAnswersInJSONAreTheActorsOwn(t *testing.T) {
+func TestRepliesAreEncodedBeforeTheNextMessage(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	call := func(typ, value string) (string, error) {
@@ -544,7 +544,7 @@ func TestAWaitingCallerCanGiveUp(t *testing.T) {
 }
 
 // What a panic says may be as long as it likes: the caller and the log get its beginning, and the stack.
-func TestAPanicOfManyWordsStillShowsItsStack(t *testing.T) {
+func TestLongPanicKeepsItsStack(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	_, err := r.run(ref, func(*actor.Context, *state) (int, error) { panic("boom \xff" + strings.Repeat("é", 100_000)) })
@@ -557,7 +557,7 @@ func TestAPanicOfManyWordsStillShowsItsStack(t *testing.T) {
 	}
 }
 
-func TestMistakesOfTheProgramPanic(t *testing.T) {
+func TestMisusePanics(t *testing.T) {
 	b := func(name string) actor.Behavior { return actor.Plain(name, func() actor.Server { return nil }) }
 	var reg actor.Registry
 	reg.Register(b("b"), b("a"))

@@ -43,6 +43,7 @@ func (c *cell) runBackground(f func(context.Context) error) {
 			close(c.more.backgroundDone)
 			c.more.backgroundDone = nil
 		}
+		c.resumeDrain()
 	}()
 	err := f(backgroundContext{c, stopping})
 	returned = true

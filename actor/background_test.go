@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-func TestWhatRunsBesideTheHandlersIsPartOfTheIncarnation(t *testing.T) {
+func TestBackgroundFailureCrashesTheActor(t *testing.T) {
 	for name, x := range map[string]struct {
 		f      func(context.Context) error
 		reason actor.Reason
@@ -38,7 +38,7 @@ func TestWhatRunsBesideTheHandlersIsPartOfTheIncarnation(t *testing.T) {
 }
 
 // It is asked to stop with the actor, whose Terminate does not wait for it, and the actor has not ended before it has returned.
-func TestAnActorHasEndedWhenNothingRunsBesideIt(t *testing.T) {
+func TestExitWaitsForBackgroundWork(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
 	stopped, done := make(chan struct{}), make(chan struct{})
@@ -64,7 +64,7 @@ func TestAnActorHasEndedWhenNothingRunsBesideIt(t *testing.T) {
 }
 
 // What does not return when it is killed is told as hanging (S14), though no handler runs.
-func TestRule_S14_WhatRunsBesideTheHandlersHangs(t *testing.T) {
+func TestRule_S14_HungBackgroundWorkIsReported(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
 	done := make(chan struct{})
@@ -81,7 +81,7 @@ func TestRule_S14_WhatRunsBesideTheHandlersHangs(t *testing.T) {
 }
 
 // From beside the handlers an actor is called as from outside: nothing waits for it there. Refs work as they are.
-func TestCallsFromBesideTheHandlers(t *testing.T) {
+func TestCallsFromBackgroundWork(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
 	answers := make(chan string, 1)

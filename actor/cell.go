@@ -68,9 +68,10 @@ type cellExtra struct {
 	idle     *idleTimer
 	restored []byte // the checkpoint at startup
 
-	reservations map[*reservation]struct{}
-	drainCtx     Context // for handlers that start during the drain
-	drainTimers  []*time.Timer
+	reservations    map[*reservation]struct{}
+	drainCtx        Context // for handlers that start during the drain
+	drainTimers     []*time.Timer
+	deferredInDrain int // unanswered calls that were deferred during the drain
 }
 
 // unused reports whether m can be discarded after init.

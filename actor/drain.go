@@ -42,7 +42,32 @@ func (c *cell) limitDrain(timeout time.Duration) {
 
 // drained reports whether an empty mailbox completes the drain. mu is held.
 func (c *cell) drained() bool {
-	return c.is(interrupted) || c.is(draining) && len(c.more.reservations) == 0
+	return (c.is(interrupted) || c.is(draining) && len(c.more.reservations) == 0) && !c.awaitsReply()
+}
+
+// awaitsReply reports whether the drain must wait for background work to answer a deferred call.
+// Like a handler, a call that began before the drain gets only a short time. mu is held.
+func (c *cell) awaitsReply() bool {
+	m := c.more
+	return m != nil && m.background > 0 && (m.deferredInDrain > 0 || c.is(draining) && len(m.deferred) > 0)
+}
+
+// lastPhaseForBackground returns the last phase in which background work may cast to the actor.
+// Unless a reply depends on it, a busy producer must not prolong the drain.
+func (c *cell) lastPhaseForBackground() phase {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.awaitsReply() {
+		return interrupted
+	}
+	return running
+}
+
+// resumeDrain continues a drain whose last obstacle may have gone. mu is held.
+func (c *cell) resumeDrain() {
+	if c.drained() {
+		c.schedule()
+	}
 }
 
 // handlerContext returns the context for the next handler, or nil if no more handlers may run.
@@ -81,8 +106,7 @@ func (r *Room) Reserve(revoke func()) (inc Incarnation, release func()) {
 	return c.inc, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if delete(m.reservations, x); c.drained() {
-			c.schedule()
-		}
+		delete(m.reservations, x)
+		c.resumeDrain()
 	}
 }

@@ -76,6 +76,30 @@ func TestStopInterruptsBlockedHandlerAndStillDrains(t *testing.T) {
 	})
 }
 
+func TestDrainWaitsForDeferredReplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		w := r.spawn("w", 1)
+		r.cast(w, func(*actor.Context) error {
+			time.Sleep(time.Second) // the call is queued meanwhile
+			r.s.Stop(key("w"), 1, time.Minute)
+			return nil
+		})
+		began := time.Now()
+		_, err := r.run(w, func(c *actor.Context, _ *state) (int, error) {
+			answer := actor.Later[int](c)
+			c.Go(func(ctx context.Context) error {
+				time.Sleep(9 * time.Second)
+				return tell.Cast(ctx, c.Self(), doing{func(*actor.Context, *state) (int, error) { answer(0, ctx.Err()); return 0, nil }})
+			})
+			return 0, nil
+		})
+		wantErr(t, err, nil)
+		r.exit("w", 1)
+		want(t, "duration", time.Since(began), 10*time.Second)
+	})
+}
+
 func TestKilledActorCannotCheckpoint(t *testing.T) {
 	r := newRig(t, withStore)
 	r.cast(r.spawn("w", 1), func(c *actor.Context) error {

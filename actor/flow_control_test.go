@@ -8,7 +8,7 @@ import (
 )
 
 // The senders of another node have room of their own, are told when some of it is free again, and have no more.
-func TestRoomOfAnotherNode(t *testing.T) {
+func TestFlowControlWindow(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	told := make(chan bool, 10)
@@ -40,7 +40,7 @@ func TestRoomOfAnotherNode(t *testing.T) {
 }
 
 // Casts whose incarnation ended before they were in its mailbox are counted, and take no room.
-func TestCastsOfAnotherNodeInVain(t *testing.T) {
+func TestRemoteCastsToExitedActor(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	room, typ := r.s.Room(ref.Key(), func() {}), actor.TypeOf("test.note")

@@ -17,7 +17,7 @@ func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, from *cell
 		if self == nil || self.cell.slot != sl || self.cell.is(over) {
 			return s.castRemote(ctx, sl, inc, m)
 		}
-		c = self.cell
+		c, last = self.cell, self.cell.lastPhaseForBackground()
 	}
 	if inc != 0 && c.inc != inc {
 		return ErrStale

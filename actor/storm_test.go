@@ -121,7 +121,7 @@ func (h *here) Call(ctx context.Context, to actor.Ref, m actor.Message, chain []
 	return nil
 }
 
-func TestARouterCarriesWhatIsNotHere(t *testing.T) {
+func TestRouterDeliversRemoteMessages(t *testing.T) {
 	h := &here{}
 	r := newRig(t, func(o *actor.Options) { o.Router = h })
 	h.r = r

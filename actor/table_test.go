@@ -6,7 +6,7 @@ import (
 )
 
 // Two keys with the same hash are two children all the same.
-func TestKeysOfOneHashAreTold(t *testing.T) {
+func TestTableHashCollisions(t *testing.T) {
 	table := newTable()
 	named := func(id string) *cell { return &cell{slot: &slot{key: Key{Supervisor: "s", Child: id}}} }
 	a, b, c := named("a"), named("b"), named("c")

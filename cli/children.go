@@ -122,16 +122,13 @@ func (c *command) signalChild() *cobra.Command {
 
 // ended returns the supervisor's recently removed children, or nil on any error.
 func (c *command) ended(ctx context.Context, sup string) []supervisor.ChildInfo {
-	cl, err := c.cluster()
+	cl, err := c.connect()
 	if err != nil {
 		return nil
 	}
 	defer cl.Close()
-	var page struct{ Children []supervisor.ChildInfo }
-	if cl.Get(ctx, &page, url.Values{"status": {string(supervisor.StatusEnded)}}, "v1", "supervisors", sup, "children") != nil {
-		return nil
-	}
-	return page.Children
+	children, _ := cl.ChildrenWithStatus(ctx, supervisor.Name(sup), supervisor.StatusEnded)
+	return children
 }
 
 // endedChild returns the record of a removed child, if the supervisor still has it.

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"time"
 
@@ -14,16 +13,16 @@ import (
 // restartFromClient restarts children in batches, for clusters below state version 3, which have
 // no server-side restart.
 func (c *command) restartFromClient(ctx context.Context, sup string, watch time.Duration) error {
-	cl, err := c.cluster()
+	cl, err := c.connect()
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	var info supervisor.Info
-	if err := cl.Get(ctx, &info, nil, "v1", "supervisors", sup); err != nil {
+	info, err := cl.Supervisor(ctx, supervisor.Name(sup))
+	if err != nil {
 		return err
 	}
-	children, err := c.fetchChildren(ctx, url.Values{}, "v1", "supervisors", sup, "children")
+	children, err := cl.Children(ctx, supervisor.Name(sup))
 	if err != nil {
 		return err
 	}

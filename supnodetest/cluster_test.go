@@ -89,7 +89,7 @@ func sum() actor.Behavior {
 }
 
 // What an actor has kept is there when its node is lost, when the leader is, and when it was started by hand; and an operator may set it.
-func TestRule_S60_AnActorGoesOnElsewhereWithWhatItKept(t *testing.T) {
+func TestRule_S60_CheckpointFollowsTheActor(t *testing.T) {
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(sum()))
 	through := c.Follower()
 	var lost supervisor.NodeName
@@ -195,7 +195,7 @@ func (w *witness) Cleanup(f func()) {
 }
 
 // What is asked for last is cleaned up first: a node must not write where its directory was just removed.
-func TestNodesEndBeforeTheirDataGoes(t *testing.T) {
+func TestNodesStopBeforeTheirDataIsRemoved(t *testing.T) {
 	w := &witness{TB: t}
 	supnodetest.New(w, 1)
 	if want := []string{"TempDir", "Cleanup"}; !slices.Equal(w.asked, want) {
@@ -213,7 +213,7 @@ type failing struct {
 func (f *failing) Failed() bool                 { return f.failed }
 func (f *failing) Logf(format string, a ...any) { fmt.Fprintf(&f.said, format, a...) }
 
-func TestAFailureShowsWhatNodesSaid(t *testing.T) {
+func TestFailurePrintsNodeLogs(t *testing.T) {
 	var f failing
 	t.Run("cluster", func(t *testing.T) {
 		f.TB = t

@@ -87,7 +87,7 @@ func TestHandlersRunBeforeTheTestGoesOn(t *testing.T) {
 	}
 }
 
-func TestEndsAreSeen(t *testing.T) {
+func TestExitsAreReported(t *testing.T) {
 	if _, err := actortest.Init(t, counter(), -1); err == nil || err.Error() != "negative" {
 		t.Errorf("init: %v", err)
 	}

@@ -49,7 +49,7 @@ func diarist() actor.Behavior {
 }
 
 // Timers, monitors, what runs beside the handlers, and answers that come later are there without a cluster.
-func TestWhatComesByItself(t *testing.T) {
+func TestAsynchronousMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := actortest.Start(t, diarist())
 		if err := actortest.Cast(a, begin, struct{}{}); err != nil {

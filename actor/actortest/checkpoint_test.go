@@ -38,7 +38,7 @@ func TestACheckpointOutlivesItsIncarnation(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoCheckpoint(t *testing.T) {
+func TestInvalidCheckpoints(t *testing.T) {
 	var keep = actor.DefineCall[int, struct{}]("keep")
 	b := actor.New("large", func(c *actor.Context, _ struct{}) (struct{}, error) { return struct{}{}, nil })
 	actor.OnCall(b, keep, func(c *actor.Context, _ struct{}, n int) (struct{}, error) {

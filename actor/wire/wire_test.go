@@ -113,7 +113,7 @@ func TestValuesArriveTheSame(t *testing.T) {
 	}
 }
 
-func TestWhatWouldChangeIsRefused(t *testing.T) {
+func TestLossyValuesAreRejected(t *testing.T) {
 	ring := []any{nil}
 	ring[0] = ring
 	locked := []*guarded{nil, {}}

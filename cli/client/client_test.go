@@ -99,7 +99,7 @@ func TestARefusalIsFinal(t *testing.T) {
 	}
 }
 
-func TestOfManyFailuresTheMostTellingIsReported(t *testing.T) {
+func TestMostInformativeErrorIsReported(t *testing.T) {
 	lonely, _ := answering(t, 503, noLeader)
 	for _, addrs := range [][]string{{lonely.URL, machine.Addr()}, {machine.Addr(), lonely.URL}} {
 		c, err := New(addrs, "")
@@ -144,7 +144,7 @@ func TestWhatIsSent(t *testing.T) {
 }
 
 // What is meant for a child is not done to what its path would lead to: DELETE …/children/.. is not the stop of the supervisor.
-func TestNothingIsDoneElsewhere(t *testing.T) {
+func TestRequestsAreNotRedirected(t *testing.T) {
 	s, asked := answering(t, 200, `{}`)
 	moved := httptest.NewServer(http.RedirectHandler(s.URL+"/v1/supervisors/pool", http.StatusTemporaryRedirect))
 	defer moved.Close()

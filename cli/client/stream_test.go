@@ -50,7 +50,7 @@ func TestAStreamGoesOnAtTheNextNode(t *testing.T) {
 	}
 }
 
-func TestAStreamThatSaysNothingIsLost(t *testing.T) {
+func TestSilentStreamTimesOut(t *testing.T) {
 	mute := streaming(t, "")
 	c, err := New([]string{mute.URL}, "")
 	if err != nil {
@@ -63,7 +63,7 @@ func TestAStreamThatSaysNothingIsLost(t *testing.T) {
 	}
 }
 
-func TestAStreamEndsWithItsTaker(t *testing.T) {
+func TestCallbackErrorEndsTheStream(t *testing.T) {
 	s, _ := answering(t, 200, "id: 1\ndata: {}\n\nid: 2\ndata: {}\n\n")
 	other, asked := answering(t, 200, "")
 	c, err := New([]string{s.URL, other.URL}, "")

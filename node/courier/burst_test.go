@@ -21,7 +21,7 @@ func (s taking) Write(b []byte) error {
 }
 
 // After a crowd of casts more of them share a write; whoever waits for something does not wait for them, nor does a cast that comes alone.
-func TestACrowdOfCastsSharesWrites(t *testing.T) {
+func TestBurstOfCastsIsBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "a", Directory: nowhere{}})
 		defer c.Close()

@@ -407,7 +407,7 @@ func TestQueuesAreBoundedAndLossesAreCounted(t *testing.T) {
 }
 
 // A caller that gives up takes its call out of the other node's mailbox.
-func TestWhatNobodyWaitsForIsNotBegun(t *testing.T) {
+func TestAbandonedCallsAreSkipped(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
 	ref := a.system.Ref("s", "w")

@@ -10,7 +10,7 @@ import (
 
 // A call that comes alone is carried out where its stream is read: an actor that takes its time, or ends its goroutine, holds up no other, nor
 // the end of its node's port.
-func TestAnActorThatHasTheReader(t *testing.T) {
+func TestInlineHandlerDoesNotBlockTheStream(t *testing.T) {
 	a, b := pair(t)
 	b.run("other", 1)
 	for i := range 3 {

@@ -11,7 +11,7 @@ import (
 )
 
 // Of who asks without taking the answers no more is read until it does, or is gone: what waits for it stays bounded.
-func TestWhoTakesNoAnswersIsNotRead(t *testing.T) {
+func TestUnreadRepliesStopTheReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "b"})
 		defer c.Close()
@@ -50,7 +50,7 @@ func TestWhoTakesNoAnswersIsNotRead(t *testing.T) {
 }
 
 // What is to be said while somebody writes is said after that.
-func TestNothingIsForgottenWhileSomebodyWrites(t *testing.T) {
+func TestFramesQueuedDuringAWriteAreSent(t *testing.T) {
 	c := New(Config{Node: "b"})
 	defer c.Close()
 	c.Use(actor.NewSystem(actor.Options{Node: "b"}))
@@ -98,7 +98,7 @@ func (e ended) Write([]byte) error {
 }
 
 // A call that meets the end of a stream never left: it may be sent again.
-func TestRule_S41_NothingIsSentInVain(t *testing.T) {
+func TestRule_S41_NoWriteToAClosedStream(t *testing.T) {
 	c := New(Config{Node: "a", Directory: nowhere{}})
 	defer c.Close()
 	l, conn := newPeerConn(c, target{"b", ""}), ended{t: t}
@@ -160,7 +160,7 @@ func each(b []byte, f func([]byte) error) {
 }
 
 // Whatever another node sends, this one goes on.
-func FuzzWhatAnInletHears(f *testing.F) {
+func FuzzReceiverFrames(f *testing.F) {
 	b := actor.New("fuzz", func(*actor.Context, struct{}) (int, error) { return 0, nil })
 	actor.OnCall(b, sum, func(_ *actor.Context, _ int, all []int) (n int, _ error) { return len(all), nil })
 	actor.OnCast(b, seen, func(*actor.Context, int, map[string]any) error { return nil })
@@ -197,7 +197,7 @@ func FuzzWhatAnInletHears(f *testing.F) {
 	})
 }
 
-func FuzzWhatALineHears(f *testing.F) {
+func FuzzPeerConnFrames(f *testing.F) {
 	c := New(Config{Node: "a", Directory: nowhere{}})
 	f.Cleanup(c.Close)
 	key := actor.Key{Supervisor: "s", Child: "w"}

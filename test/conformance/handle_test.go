@@ -3,14 +3,18 @@ package conformance
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 )
 
@@ -63,6 +67,12 @@ func (f *fixture) checkMethods(t *testing.T, from origin) {
 	equal(t, len(must(h.History(ctx))(t)) >= 3, true)
 	equal(t, len(must(h.Children(ctx))(t)), 2)
 
+	equal(t, len(must(h.Scale(ctx, "w", 3))(t)), 1)
+	equal(t, must(h.RollingRestart(ctx, sup.RestartOptions{}))(t).Status, sup.RolloutSucceeded)
+	equal(t, len(must(h.Schedules(ctx))(t)), 0)
+	as[*sup.ChildNotFoundError](t, errOf(h.Schedule(ctx, "b")))
+	as[*sup.ChildNotFoundError](t, errOf(h.ControlSchedule(ctx, "b", "pause")))
+
 	ok(t, h.Stop(ctx, "done"))
 	equal(t, as[*sup.SupervisorStoppedError](t, start(probe("a"))).Reason, "done")
 	ok(t, h.Purge(ctx))
@@ -79,6 +89,26 @@ func (f *fixture) checkMethods(t *testing.T, from origin) {
 		return nil
 	}), errDone)
 	as[*sup.EventsCompactedError](t, from.Follow(ctx, 1<<40, func(sup.Event) error { return errDone }))
+}
+
+func TestNodeAndActorsLogToSlog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	var out strings.Builder
+	c := supnodetest.Start(t, 1,
+		supnodetest.Config(func(c *node.Config) { c.Slog = slog.New(slog.NewTextHandler(&out, nil)) }),
+		supnodetest.Behaviors(actor.New("probe", func(c *actor.Context, _ none) (none, error) {
+			c.Logger().Info("hello")
+			return none{}, nil
+		})))
+	must(sup.Start(t.Context(), c.Node("n1"), sup.Options{Name: "app", Children: []sup.ChildSpec{probe("a")}}))(t)
+	c.Kill("n1")
+	for _, want := range []string{"component=raft node=n1", "msg=hello node=n1 supervisor=app child=a incarnation="} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in the log:\n%s", want, &out)
+		}
+	}
 }
 
 func keyed(name string) sup.Options {
