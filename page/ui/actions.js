@@ -63,7 +63,8 @@ export function childActions(c) {
       text: "The child starts on the node that its selector chooses. Siblings are not affected, and this does not count toward the restart intensity.",
       done: (result) => `${target} is running${result.node ? ` on ${result.node}` : ""}` }),
     c.status !== "stopped" && action({ ...common, op: "stop-child", label: "Stop", done: `${target} stopped`,
-      text: "The child stays stopped until it is started again. Nothing is deleted, and its siblings keep running." }),
+      text: c.schedule ? "The active run is cancelled and the schedule is paused until you resume it."
+        : "The child stays stopped until it is started again. Nothing is deleted, and its siblings keep running." }),
     c.status === "running" && c.behavior === "exec" && action({ ...common, op: "signal-child", label: "Signal", input: signalChoice,
       text: "The signal goes to the command's main process. If the command exits, its restart policy applies.", done: `Signal sent to ${target}` }),
     action({ ...common, op: "terminate-child", label: "Remove", danger: true, done: `${target} removed`,

@@ -18,6 +18,7 @@ import { loginView } from "./login.js";
 import { nodeView } from "./node.js";
 import { overviewView } from "./overview.js";
 import { currentRoute, link } from "./routes.js";
+import { schedulesView } from "./schedules.js";
 import { openSearch } from "./search.js";
 import { serversView } from "./servers.js";
 import { store, subscribe } from "./store.js";
@@ -29,6 +30,7 @@ const tabs = [
   { label: "Overview", href: link.overview(), views: { overview: overviewView, node: nodeView } },
   { label: "Children", href: link.children(),
     views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView } },
+  { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
   { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
   { label: "Events", href: link.events(), views: { events: eventsView } },
   { label: "Servers", href: link.servers(), views: { servers: serversView } },

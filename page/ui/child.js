@@ -9,6 +9,7 @@ import { age, clock, count, describeExit, duration, now, number, preciseDuration
 import { isStale, statusOf } from "./health.js";
 import { LogPane } from "./log.js";
 import { resource } from "./poll.js";
+import { scheduleActions, scheduleSection } from "./schedules.js";
 import { eventsOf, store } from "./store.js";
 import { usageCharts } from "./usage.js";
 
@@ -19,6 +20,7 @@ export function childView([supervisor, id], signal) {
   const events = eventSection((e) => e.supervisor === supervisor && e.child === id);
   const log = new LogPane(supervisor, id, signal);
   const charts = usageCharts(supervisor, id, signal);
+  const schedule = scheduleSection(supervisor, id, signal);
   const checkpoint = resource(2000, signal, async () => can("get-checkpoint") && store.children.has(key)
     && (await send("get-checkpoint", [supervisor, id], { query: stale, signal })).text());
   return {
@@ -29,11 +31,11 @@ export function childView([supervisor, id], signal) {
       const logSection = () => can("read-logs") && log.render([...new Set(runs.flatMap((r) => r.node ?? []))].sort());
       if (!c) return [notFound(`Child ${key}`), runs.length > 0 && [logSection(), runList(runs), events()]];
       return [
-        pageHeader(["Child of ", supervisorLink(supervisor)], id, childActions(c)),
+        pageHeader(["Child of ", supervisorLink(supervisor)], id, scheduleActions(c), childActions(c)),
         statusLine(c),
         c.last_exit && lastExit(c.last_exit),
         c.behavior === "exec" && [logSection(), charts()],
-        h("div", { class: "columns" }, runList(runs, c),
+        h("div", { class: "columns" }, c.schedule ? schedule() : runList(runs, c),
           h("div", {}, checkpoint.value && section("Checkpoint", "", h("pre", { class: "checkpoint", tabindex: 0 }, sanitize(checkpoint.value))), spec(c))),
         events(),
       ];
@@ -48,7 +50,7 @@ function statusLine(c) {
     h("p", { class: "status-line" }, badge(status), c.node && [" on ", nodeLink(c.node)],
       status.times > 1 && `, ${count(status.times, "crash", "crashes")}`, ` ${since(status.since ?? (c.status === "running" && c.started_at))}`),
     c.retry_at && h("p", { class: "muted" }, `Next start in ${duration(-age(c.retry_at))}.`),
-    ["pending", "disconnected", "hanging"].includes(status.label) && h("p", {}, status.detail),
+    status.detail && !("output" in status) && h("p", {}, status.detail),
   ];
 }
 

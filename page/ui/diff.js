@@ -2,7 +2,7 @@
 
 import { icon, muted } from "./components.js";
 import { h } from "./dom.js";
-import { sanitize } from "./format.js";
+import { clock, sanitize } from "./format.js";
 
 const actions = {
   create: ["ok", () => "Create the supervisor"],
@@ -34,6 +34,7 @@ function changeList(changes) {
 
 export const planDetails = (plan) => [
   changeList(plan.changes),
+  plan.schedules?.map(({ child, next }) => h("p", { class: "empty" }, `Next runs of ${child}: ${next?.map(clock).join("; ") || "none"}`)),
   plan.warnings?.map((warning) => h("p", { class: "warning" }, `Warning: ${sanitize(warning)}`)),
   plan.refused && h("p", { class: "failed", role: "alert" }, `This change would be rejected: ${sanitize(plan.refused)}`),
 ];

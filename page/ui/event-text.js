@@ -3,7 +3,7 @@
 import { childLink, nodeLink, supervisorLink } from "./components.js";
 import { failovers } from "./failovers.js";
 import { childCount, count, duration, exitCause, exitVerbs, humanize, number, parseDuration, preciseDuration, sanitize } from "./format.js";
-import { failureReason } from "./health.js";
+import { failureReason, runLevel } from "./health.js";
 
 const subject = (e) => (e.child ? childLink(e.supervisor, e.child) : e.supervisor ? supervisorLink(e.supervisor) : nodeLink(e.node));
 const onNode = (e) => e.node && [" on ", nodeLink(e.node)];
@@ -11,17 +11,22 @@ const suffix = (text) => text && `: ${sanitize(text)}`;
 const nodeEvent = (text) => (e) => ["Node ", nodeLink(e.node), ` ${text}`];
 const childEvent = (text) => (e) => [subject(e), ` ${text}`, onNode(e)];
 
+// For each type, its level and its description.
 const types = {
   supervisor_started: ["ok", (e) => ["Supervisor ", subject(e), " started"]],
   supervisor_stopped: ["warn", (e) => ["Supervisor ", subject(e), " stopped", suffix(humanize(e.reason))]],
   child_started: ["ok", childEvent("started")],
-  child_stopped: ["idle", (e) => (e.reason === "node_down" ? [subject(e), " was lost with node ", nodeLink(e.node)]
+  child_stopped: [(e) => (e.reason === "error" ? "error" : "idle"), (e) => (e.reason === "node_down" ? [subject(e), " was lost with node ", nodeLink(e.node)]
     : [childEvent(exitVerbs[e.reason] ?? e.reason)(e), suffix(exitCause(e))])],
   child_restarted: ["ok", (e) => [childEvent("restarted")(e), e.attempt > 0 && ` (restart ${number(e.attempt)})`]],
   child_migrated: ["busy", (e) => [subject(e), " moved from ", nodeLink(e.from_node), " to ", nodeLink(e.to_node)]],
   child_hanging: ["error", childEvent("is hanging")],
   child_disconnected: ["warn", childEvent("is disconnected and may still be running")],
   child_reconnected: ["ok", childEvent("reconnected")],
+  run_started: ["busy", (e) => ["Run of ", subject(e), " started"]],
+  run_finished: [(e) => runLevel(e.reason), (e) => ["Run of ", subject(e), ` ${humanize(e.reason)}`, suffix(e.exit)]],
+  run_skipped: ["warn", (e) => ["Run of ", subject(e), ` ${e.reason}`]],
+  checkpoints_evicted: ["warn", (e) => ["Checkpoints of ", subject(e), " were evicted", suffix(e.reason)]],
   node_failure_detected: ["error", (e) => [nodeEvent("failed")(e), recovery(e), suffix(failureReason(e))]],
   node_joined: ["ok", nodeEvent("joined")],
   node_left: ["warn", nodeEvent("left")],
@@ -41,7 +46,10 @@ function recovery(e) {
   return ` with ${childCount(failure.affected)} (${outcome})`;
 }
 
-export const levelOf = (e) => (e.type === "child_stopped" && e.reason === "error" ? "error" : types[e.type]?.[0] ?? "busy");
+export function levelOf(e) {
+  const [level] = types[e.type] ?? ["busy"];
+  return typeof level === "function" ? level(e) : level;
+}
 
 export const describeEvent = (e) => types[e.type]?.[1](e) ?? [subject(e), ` ${humanize(e.type)}`, suffix(e.reason)];
 

@@ -29,7 +29,7 @@ export function eventSection(matches) {
 
 export const categories = {
   errors: { label: "Errors", matches: (e) => levelOf(e) === "error" },
-  children: { label: "Children", matches: (e) => e.type.startsWith("child_") },
+  children: { label: "Children", matches: (e) => e.child !== undefined },
   nodes: { label: "Nodes", matches: (e) => /^(node|leader)_/.test(e.type) },
   changes: { label: "Changes", matches: (e) => /^(change|supervisor|rollout)_|drain|released/.test(e.type) },
 };

@@ -1,7 +1,7 @@
 // Derives statuses and the list of problems. A level is ok, busy, warn, error or idle.
 
 import { h } from "./dom.js";
-import { age, capitalize, childCount, count, describeExit, duration, number, parseDuration, sanitize } from "./format.js";
+import { age, capitalize, childCount, count, describeExit, duration, humanize, number, parseDuration, sanitize } from "./format.js";
 import { link, onlyProblems } from "./routes.js";
 import { eventsOf, inTree, isTopLevel, keyOf, lastNodeOf, memo, store, workers } from "./store.js";
 
@@ -33,7 +33,7 @@ export function supervisorStatusOf(s) {
   if (s.status === "stopped") return { label: "stopped", level: "idle" };
   const counts = countsOf(s);
   const level = counts.ready < counts.desired || counts.crashing > 0 ? "warn" : "ok";
-  return { label: describeCounts(counts, "ready"), level: counts.desired === 0 ? "idle" : level };
+  return { label: describeCounts(counts, "ready"), level: counts.desired === 0 && level === "ok" ? "idle" : level };
 }
 
 export const describeCounts = ({ ready, desired, stopped }, noun) => `${number(ready)}/${number(desired)} ${noun}${stopped ? `, ${number(stopped)} stopped` : ""}`;
@@ -72,6 +72,7 @@ export function problemOf(c) {
     const next = c.replace_after ? `It is replaced after ${c.replace_after}.` : "It is not replaced until the node returns or is released.";
     return { label: "disconnected", level: "warn", detail: `It may still be running on ${c.node}. ${next}`, since: store.nodes.get(c.node)?.since };
   }
+  if (c.schedule) return scheduleProblem(store.schedules.get(keyOf(c)));
   const crashed = exit && !exit.before_change && c.status !== "stopped" && isCrash(c, exit);
   if (!crashed && c.status !== "backoff") return undefined;
   const cause = { detail: capitalize(describeExit(exit)), output: exit?.output };
@@ -80,6 +81,18 @@ export function problemOf(c) {
   const streak = crashStreak(c);
   const isolated = c.status === "running" && streak.times < 2;
   return { ...(isolated ? { label: "running after a crash", level: "warn" } : { label: "crashing", level: "error" }), ...cause, ...streak };
+}
+
+export const runLevel = (status) => ({ active: "busy", succeeded: "ok", cancelled: "idle", skipped: "warn", missed: "warn" })[status] ?? "error";
+
+function scheduleProblem(s) {
+  if (!s || s.paused) return undefined;
+  if (s.blocked) return { label: "blocked", level: "error", detail: capitalize(s.blocked) };
+  const run = s.last_run;
+  if (run && runLevel(run.status) === "error") {
+    return { label: "failing", level: "error", detail: `Last run: ${humanize(run.status)}${run.exit ? ` (${run.exit})` : ""}`, since: run.ended_at };
+  }
+  return s.overdue && { label: "overdue", level: "warn", detail: `A successful run is ${duration(parseDuration(s.overdue))} late.` };
 }
 
 /** Returns all problems, errors first, as {key, level, title, detail, href, node, since, times}. */

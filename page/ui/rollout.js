@@ -23,6 +23,7 @@ export function rolloutPanel({ name, status, rollout: r }) {
         text: "Children being replaced revert to their previous spec. Those already updated keep the new one; use History to roll them back." })),
     r.status !== "succeeded" && h("progress", { max: Math.max(1, r.total), value: r.done, "aria-label": "Rollout progress" }),
     h("p", { class: "muted" }, `${number(r.done)} of ${childCount(r.total)} updated.`,
+      r.skipped > 0 && ` ${number(r.skipped)} skipped.`,
       r.current?.length > 0 && ` Replacing ${r.current.join(", ")}.`,
       r.failed_child && [" ", pathLink(`${name}/${r.failed_child}`), ` failed (${humanize(r.code)}).`]));
 }

@@ -11,6 +11,7 @@ export const link = {
   history: (name) => to("history", name),
   child: (supervisor, id) => to("child", supervisor, id),
   node: (name) => to("node", name),
+  schedules: () => to("schedules"),
   usage: () => to("usage"),
   events: () => to("events"),
   servers: () => to("servers"),

@@ -22,6 +22,7 @@ export function reset(connection = "connecting") {
     nodes: new Map(),
     supervisors: new Map(),
     children: new Map(), // by SUP/ID, in start order
+    schedules: new Map(), // by SUP/ID
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
     events: [],
     memos: new Map(),

@@ -46,7 +46,10 @@ async function refresh(progress) {
   const [{ nodes }, supervisors, children] = await Promise.all([
     get(["v1", "nodes"], stale), getAll("supervisors"), loadChildren(progress),
   ]);
-  Object.assign(store, { nodes: byName(nodes), supervisors: byName(supervisors), children });
+  const schedules = [...children.values()].some((c) => c.schedule) ? await getAll("schedules") : [];
+  Object.assign(store, {
+    nodes: byName(nodes), supervisors: byName(supervisors), children, schedules: new Map(schedules.map((s) => [eventKey(s), s])),
+  });
   await loadLastFailures();
   if (store.loaded && !progress.backfilled) {
     progress.backfilled = store.events.length >= initialEvents || await loadOlderEvents() === 0;

@@ -31,7 +31,7 @@ const axeFaults = `axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa
 func TestAccessibility(t *testing.T) {
 	c := start(t)
 	long := strings.Repeat("W", 60) // must fit a phone
-	c.ask("POST", "/v1/supervisors", `{"name": "`+strings.ToLower(long)+`"}`)
+	c.ask("POST", "/v1/supervisors", `{"name": "`+strings.ToLower(long)+`", "children": [{"id": "job", "command": "/bin/true", "schedule": {"cron": "@yearly"}}]}`)
 	// The crashes end soon: however long this takes, they don't fill the page of events.
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1h", "exceeded": "wait"},
 		"children": [{"id": "`+long+`", "count": 1, "command": "/bin/sleep", "args": ["1000"]}, `+command("web-1", works)+`, `+command("mail", fails)+`, {"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`]}}]}`)
@@ -49,7 +49,7 @@ func TestAccessibility(t *testing.T) {
 	views := map[string]string{
 		"": "Node n2 is drained", "children": "web-1", "child/shop/mail": "exit status 1", "supervisor/shop": "Replica sets", "node/n3": "down since",
 		"events": "Node n3 failed", "servers": "Quorum requires", "apply": "YAML or JSON", "nothing": "Page not found",
-		"history/shop": "Roll back", "usage": "MiB", "child/shop/" + long + ".1": "peak",
+		"history/shop": "Roll back", "schedules": "@yearly", "usage": "MiB", "child/shop/" + long + ".1": "peak",
 	}
 	for view, shows := range views {
 		b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`location.hash = "#/%s"`, view)))

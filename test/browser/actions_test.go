@@ -235,3 +235,21 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 		t.Error("the page remembers the former cluster")
 	}
 }
+
+func TestSchedulePages(t *testing.T) {
+	c := startNodes(t, 1)
+	c.ask("POST", "/v1/supervisors", `{"name": "jobs", "children": [{"id": "backup", "command": "/bin/false", "schedule": {"cron": "0 0 29 2 *"}}]}`)
+	b := open(t, c.page("n1"))
+	b.sees("h1", "Cluster is healthy")
+	b.press("Schedules")
+	b.sees(".grid", "0 0 29 2 * (UTC)")
+	b.press("jobs/backup")
+	b.confirm("Run", "Started a run")
+	b.sees(".grid", "(manual) failed exit status 1")
+	b.sees(".status-line", "failing")
+	b.confirm("Pause", "paused")
+	b.sees(".facts", "Next run paused")
+	b.confirm("Resume", "resumed")
+	b.press("Overview")
+	b.sees("h1", "jobs/backup is failing")
+}

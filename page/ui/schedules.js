@@ -1,0 +1,80 @@
+// Scheduled children: the list of schedules, and one schedule's details and run history.
+
+import { action } from "./actions.js";
+import { get, stale } from "./api.js";
+import { badge, childLink, empty, errorMessage, facts, muted, nodeLink, pageHeader, searchField, section } from "./components.js";
+import { h } from "./dom.js";
+import { age, clock, count, duration, humanize, preciseDuration } from "./format.js";
+import { isStale, runLevel } from "./health.js";
+import { resource } from "./poll.js";
+import { param } from "./routes.js";
+import { eventKey, keyOf, store } from "./store.js";
+import { sorted, table } from "./table.js";
+
+const maxRows = 200;
+
+function describeTiming({ cron, time_zone: zone = "UTC", every, at }) {
+  if (cron) return `${cron} (${zone})`;
+  return every ? `every ${every}` : `once at ${clock(at)}`;
+}
+
+function describeNext(s) {
+  if (isStale()) return "unknown";
+  if (s.paused || s.blocked) return s.paused ? "paused" : "blocked";
+  return s.next_run ? `${clock(s.next_run)} (in ${duration(-age(s.next_run))})` : "none";
+}
+
+const outcome = (run) => run && badge({ level: runLevel(run.status), label: humanize(run.status) });
+
+const columns = [
+  { id: "name", title: "Child", value: eventKey, cell: (s) => [childLink(s.supervisor, s.child), h("p", { class: "muted" }, describeTiming(s.schedule))] },
+  { id: "next", title: "Next run", value: (s) => s.next_run ?? "never", cell: describeNext },
+  { id: "last", title: "Last run", value: (s) => s.last_run?.status ?? "",
+    cell: ({ last_run: run }) => [outcome(run), run?.ended_at && h("p", { class: "muted" }, clock(run.ended_at))] },
+];
+
+export const schedulesView = () => ({
+  title: "Schedules",
+  render() {
+    const all = sorted([...store.schedules.values()].filter((s) => eventKey(s).toLowerCase().includes(param("q").toLowerCase())), columns);
+    return [
+      pageHeader("", "Schedules"),
+      h("div", { class: "filters" }, searchField("Filter by name")),
+      table("Schedules", columns, all.slice(0, maxRows), eventKey),
+      empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "schedule")}. Times are in your time zone.`),
+    ];
+  },
+});
+
+export function scheduleActions(c) {
+  const target = keyOf(c);
+  const common = { target, args: [c.supervisor, c.id] };
+  const s = store.schedules.get(target);
+  return s && [
+    !c.node && action({ ...common, op: "run-schedule", label: "Run", done: `Started a run of ${target}`, text: "An extra run starts now. The schedule is not affected." }),
+    s.paused ? action({ ...common, op: "resume-schedule", label: "Resume", done: `${target} resumed`, text: "Runs that were due during the pause are skipped." })
+      : action({ ...common, op: "pause-schedule", label: "Pause", done: `${target} paused`, text: "No further runs are scheduled. An active run continues." }),
+  ];
+}
+
+const runColumns = [
+  { title: "Scheduled", cell: (r) => [clock(r.scheduled_at), r.manual && muted(" (manual)")] },
+  { title: "Outcome", cell: (r) => [outcome(r), h("p", { class: "muted" },
+    [r.exit, r.attempts > 1 && count(r.attempts, "attempt"), r.skipped > 1 && count(r.skipped, "time")].filter(Boolean).join(", "))] },
+  { title: "Node", cell: (r) => nodeLink(r.node) },
+  { title: "Duration", numeric: true, cell: (r) => r.started_at && r.ended_at && preciseDuration(Date.parse(r.ended_at) - Date.parse(r.started_at)) },
+];
+
+/** Returns a function that renders a scheduled child's timing and run history. */
+export function scheduleSection(supervisor, id, signal) {
+  const latest = resource(2000, signal, () => store.schedules.has(`${supervisor}/${id}`)
+    && get(["v1", "supervisors", supervisor, "children", id, "schedule"], stale));
+  return () => {
+    const s = latest.value;
+    return section("Schedule", "", errorMessage(latest.error), s && [
+      facts(["Timing", describeTiming(s.schedule)], ["Next run", describeNext(s)], ["Queued", s.queued && clock(s.queued)],
+        ["Last success", s.last_success ? clock(s.last_success) : "never"]),
+      s.runs && table("Run history", runColumns, s.runs, (r) => r.id ?? r.scheduled_at),
+    ]);
+  };
+}
