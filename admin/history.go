@@ -31,11 +31,12 @@ type exportManifest struct {
 	Reading
 	Supervisor sup.Name `path:"sup"`
 	Revision   uint64   `query:"revision" minimum:"1" doc:"The revision to return. Default: the current specs."`
+	Compact    bool     `query:"compact" doc:"Write commands in the flat form and omit defaults."`
 }
 
 type exported struct {
 	ETag string `header:"ETag" doc:"Identifies the supervisor's last edit; pass it to an apply as If-Match."`
-	Body sup.Spec
+	Body exportedManifest
 }
 
 type rollback struct {
@@ -122,7 +123,7 @@ func (a *api) exportManifest(ctx context.Context, in *exportManifest) (*exported
 		return nil, err
 	}
 	export, err := ans.Export()
-	return &exported{ETag: `"` + export.ETag + `"`, Body: export.Manifest}, err
+	return &exported{ETag: `"` + export.ETag + `"`, Body: exportedManifest{export.Manifest, in.Compact}}, err
 }
 
 func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeList }, error) {

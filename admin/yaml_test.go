@@ -52,3 +52,17 @@ func TestPublishedManifestSchema(t *testing.T) {
 	writeBody(&out, json.RawMessage(text))
 	expect.File(t, "../docs/manifest.schema.json", out.String())
 }
+
+func TestCompactExportReturnsWhatWasWritten(t *testing.T) {
+	t.Parallel()
+	f, _ := startReal(t, 1)
+	f.untilReady()
+	const manifest = `{"name":"s","selector":"round_robin","children":[` +
+		`{"id":"web","count":2,"command":"/bin/sleep","args":["99"],"init_timeout":"9s","env":{"A":"1"}},` +
+		`{"id":"extra-args","behavior":"exec","args":[{"command":"/bin/sleep"},"99"],"names":["n"]},` +
+		`{"id":"sub","supervisor":{"strategy":"simple_one_for_one","selector":"local_first","child_template":{"command":"/bin/true"}}}]}`
+	f.must(http.StatusOK, http.MethodPut, "/v1/supervisors/s", manifest)
+	if got := f.ask(http.MethodGet, "/v1/supervisors/s/manifest?compact=true", "").Body.String(); got != manifest+"\n" {
+		t.Errorf("got  %swant %s", got, manifest)
+	}
+}

@@ -75,8 +75,9 @@ func (c *command) supExport() *cobra.Command {
 		Example: "  supnode sup export shop > shop.yaml\n  supnode sup export shop --revision 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := supRequest(http.MethodGet, args[0], "manifest")
+			r.Query = url.Values{"compact": {fmt.Sprint(c.output == "table")}}
 			if cmd.Flags().Changed("revision") {
-				r.Query = url.Values{"revision": {fmt.Sprint(revision)}}
+				r.Query.Set("revision", fmt.Sprint(revision))
 			}
 			return c.show(cmd.Context(), r, func(ans client.Answer) error {
 				text, err := yamlfile.FromJSON(ans.Body)

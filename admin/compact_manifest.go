@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"encoding/json"
+	"reflect"
+
+	"github.com/danielgtaylor/huma/v2"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// exportedManifest is a manifest that can be encoded the way a person would write it: with flat
+// commands and without defaults.
+type exportedManifest struct {
+	spec    sup.Spec
+	compact bool
+}
+
+// Schema implements huma.SchemaProvider.
+func (exportedManifest) Schema(r huma.Registry) *huma.Schema {
+	return r.Schema(reflect.TypeFor[sup.Spec](), true, "")
+}
+
+func (m exportedManifest) MarshalJSON() ([]byte, error) {
+	if !m.compact {
+		return json.Marshal(m.spec)
+	}
+	omitDefault(&m.spec.Selector, sup.LocalFirst) // only here: a nested supervisor defaults to its parent's
+	return json.Marshal(newCompactSpec(m.spec))
+}
+
+// The outer fields of these types shadow the embedded ones, which puts them in reading order.
+type (
+	compactSpec struct {
+		sup.Spec
+		ChildTemplate *compactChild  `json:"child_template,omitempty"`
+		Children      []compactChild `json:"children,omitempty"`
+	}
+	compactChild struct {
+		ID      sup.ChildID     `json:"id,omitempty"`
+		Count   *int            `json:"count,omitempty"`
+		Command json.RawMessage `json:"command,omitempty"`
+		sup.ChildSpec
+		Supervisor *compactSpec `json:"supervisor,omitempty"`
+	}
+)
+
+func omitDefault[T any](field *T, value T) {
+	if reflect.DeepEqual(*field, value) {
+		*field = *new(T)
+	}
+}
+
+func newCompactSpec(s sup.Spec) compactSpec {
+	defaults := sup.Spec{}.WithDefaults()
+	omitDefault(&s.Strategy, defaults.Strategy)
+	omitDefault(&s.Intensity, defaults.Intensity)
+	omitDefault(&s.AutoShutdown, defaults.AutoShutdown)
+	out := compactSpec{Spec: s}
+	if s.ChildTemplate != nil {
+		out.ChildTemplate = new(newCompactChild(*s.ChildTemplate))
+	}
+	for _, c := range s.Children {
+		out.Children = append(out.Children, newCompactChild(c))
+	}
+	return out
+}
+
+func newCompactChild(c sup.ChildSpec) compactChild {
+	c = flatten(c)
+	defaults := sup.ChildSpec{}.WithDefaults()
+	omitDefault(&c.Restart, defaults.Restart)
+	omitDefault(&c.ShutdownTimeout, defaults.ShutdownTimeout)
+	omitDefault(&c.InitTimeout, defaults.InitTimeout)
+	out := compactChild{ID: c.ID, Count: c.Count, ChildSpec: c}
+	if c.FlatCommand != nil {
+		out.Command = c.Command
+	}
+	if c.Supervisor != nil {
+		out.Supervisor = new(newCompactSpec(*c.Supervisor))
+	}
+	return out
+}
+
+// flatten returns a command in the flat form, unless applying that form would restart it under the
+// strictest comparison, which clusters use until they are upgraded.
+func flatten(c sup.ChildSpec) sup.ChildSpec {
+	var command struct {
+		sup.FlatCommand
+		Args []json.RawMessage `json:"args"`
+	}
+	if c.Behavior != sup.ExecBehavior || len(c.Args) != 1 || json.Unmarshal(c.Args[0], &command) != nil {
+		return c
+	}
+	flat := c
+	flat.Behavior, flat.FlatCommand, flat.Args = "", &command.FlatCommand, command.Args
+	alone := func(c sup.ChildSpec) sup.Spec { return sup.Spec{Children: []sup.ChildSpec{c}}.WithDefaults() }
+	if len(alone(c).Changes(alone(flat))) > 0 {
+		return c
+	}
+	return flat
+}
