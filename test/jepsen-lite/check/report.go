@@ -79,7 +79,7 @@ type Report []*Verdict
 func All(h *history.History) Report {
 	r := Report{
 		Starts(h), Terminations(h), Lives(h), Fence(h), Settled(h), Windows(h), Linear(h), Streams(h), Truth(h),
-		Keep(h), Budget(h), Faults(h), Calm(h),
+		Keep(h), Budget(h), Schedule(h), Faults(h), Calm(h),
 	}.Only(h.Invariants...)
 	for _, v := range r {
 		v.Optional = v.Optional && len(h.Invariants) == 0

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -39,6 +40,34 @@ func Keep(h *history.History) *Verdict {
 			v.violated("%s was started again", l)
 		case l.Last() < r.Heal:
 			v.violated("%s stopped during the outage", l)
+		}
+	}
+	return v
+}
+
+// Schedule checks that each scheduled time runs at most once, in order and not early, and that
+// times are missed only during a failover.
+func Schedule(h *history.History) *Verdict {
+	v := &Verdict{Invariant: "cron", About: "a scheduled time never runs twice or early", Optional: true}
+	r, runs := workload(h, history.Cron)
+	clock := truth{h: h}
+	for i, l := range runs { // in the order of their incarnations
+		v.Checked++
+		v.look(l.Start, l.Key)
+		if due, ok := clock.mono(l.Scheduled); ok && l.Start.Add(moment) < due {
+			v.violated("%s started %v early", l, brief(due.Sub(l.Start)))
+		}
+		if i == 0 {
+			continue
+		}
+		previous, allowed := runs[i-1], time.Second
+		if l.Start > r.Inject && previous.Start < r.Heal.Add(h.Timing.Takeover()) {
+			allowed += h.Timing.Takeover()
+		}
+		if gap := l.Scheduled.Sub(previous.Scheduled); gap <= 0 {
+			v.violated("%s ran the time %s again or out of order", l, l.Scheduled.Format(time.TimeOnly))
+		} else if gap > allowed {
+			late(v, h, r, "%s was the first run for %v", l, gap)
 		}
 	}
 	return v

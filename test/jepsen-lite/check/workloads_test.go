@@ -34,6 +34,20 @@ func TestKeepChecker(t *testing.T) {
 	})
 }
 
+func TestScheduleChecker(t *testing.T) {
+	var runs []history.Life
+	for i := range history.Instant(3) {
+		due := i * 1000 * ms
+		runs = append(runs, life(history.Key{Supervisor: history.Cron, Child: "tick"}, "n1", uint64(i+1), due+ms, due+100*ms))
+		runs[i].Scheduled = wall(due)
+	}
+	detects(t, Schedule, runs, map[string]func([]history.Life){
+		"again or out of order": func(l []history.Life) { l[2].Scheduled = l[1].Scheduled },
+		"500ms early":           func(l []history.Life) { l[2].Start = 1500 * ms },
+		"first run for 10s":     func(l []history.Life) { l[0].Scheduled = wall(-9000 * ms) },
+	})
+}
+
 func TestBudgetChecker(t *testing.T) {
 	var lives []history.Life
 	for i := range history.Instant(history.WebReplicas) {

@@ -1,6 +1,9 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Key names a child.
 type Key struct {
@@ -23,12 +26,13 @@ type Life struct {
 	Incarnation uint64    `json:"incarnation"`
 	PID         int       `json:"pid"`
 	Role        string    `json:"role"`
-	Start       Instant   `json:"start"`           // 0: the process died before its first record
-	Ticks       []Instant `json:"ticks,omitempty"` // of every record: start, ticks, effects, stop
-	Effects     int       `json:"effects"`         // fenced writes that the register accepted
-	Refused     int       `json:"refused"`         // and those it refused
-	Stop        string    `json:"stop,omitempty"`  // what it said at its end; empty: it was killed, or runs
-	Torn        bool      `json:"torn,omitempty"`  // its last line is incomplete
+	Start       Instant   `json:"start"`              // 0: the process died before its first record
+	Ticks       []Instant `json:"ticks,omitempty"`    // of every record: start, ticks, effects, stop
+	Effects     int       `json:"effects"`            // fenced writes that the register accepted
+	Refused     int       `json:"refused"`            // and those it refused
+	Stop        string    `json:"stop,omitempty"`     // what it said at its end; empty: it was killed, or runs
+	Scheduled   time.Time `json:"scheduled,omitzero"` // SUPNODE_SCHEDULED_AT
+	Torn        bool      `json:"torn,omitempty"`     // its last line is incomplete
 }
 
 // Last is the instant of the last record; 0 when there is none.

@@ -111,6 +111,11 @@ func (p *page) line(line string) error {
 	switch f[0][0] {
 	case kindStart:
 		p.life.Start = at
+		if _, text, ok := strings.Cut(line, " scheduled="); ok {
+			if err := p.life.Scheduled.UnmarshalText([]byte(text)); err != nil {
+				return err
+			}
+		}
 	case kindTick:
 	case kindEffect:
 		p.life.Effects++

@@ -33,13 +33,14 @@ type Identity struct {
 	Incarnation uint64
 	PID         int
 	Role        string
+	Scheduled   string // RFC 3339; empty unless the process is a scheduled run
 }
 
 // FromEnv is the identity that supnode gives a command in its environment.
 func FromEnv(role string) (Identity, error) {
 	id := Identity{
 		Key:  history.Key{Supervisor: os.Getenv("SUPNODE_SUPERVISOR"), Child: os.Getenv("SUPNODE_CHILD")},
-		Node: os.Getenv("SUPNODE_NODE"), PID: os.Getpid(), Role: role,
+		Node: os.Getenv("SUPNODE_NODE"), PID: os.Getpid(), Role: role, Scheduled: os.Getenv("SUPNODE_SCHEDULED_AT"),
 	}
 	inc, err := strconv.ParseUint(os.Getenv("SUPNODE_INCARNATION"), 10, 64)
 	if err != nil {
@@ -81,7 +82,11 @@ func Open(dir string, id Identity) (*Writer, error) {
 		return nil, err
 	}
 	w := &Writer{file: f}
-	return w, w.record(kindStart, fmt.Sprintf("node=%s pid=%d", id.Node, id.PID))
+	text := fmt.Sprintf("node=%s pid=%d", id.Node, id.PID)
+	if id.Scheduled != "" {
+		text += " scheduled=" + id.Scheduled
+	}
+	return w, w.record(kindStart, text)
 }
 
 // Tick records that the process still runs.

@@ -69,6 +69,7 @@ var meaning = map[string]string{
 	"I8t":    "Events do not match what the children did",
 	"keep":   "A quorum loss stopped a keep child or failed to fence another child",
 	"budget": "A rollout exceeded its disruption budget",
+	"cron":   "A scheduled time ran twice or early, or was missed without a fault",
 	"F":      "A fault had no effect, or a node exited unexpectedly",
 }
 

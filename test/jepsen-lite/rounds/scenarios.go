@@ -32,6 +32,7 @@ func Scenarios() []Scenario {
 		{"concurrent-clients", "partition the leader while six clients change the same children", true, []string{"I7", "I8t"}, (*Stage).concurrentClients},
 		{"quorum-loss", "partition all nodes while on_disconnect: keep children run", true, []string{"keep"}, (*Stage).quorumLoss},
 		{"rollout", "kill the leader during a rolling update", false, []string{"budget"}, (*Stage).rollout},
+		{"schedule", "kill two leaders while a job runs every second", false, []string{"cron"}, (*Stage).schedule},
 	}
 }
 
@@ -75,16 +76,15 @@ func (s *Stage) failLeader(ctx context.Context, r *history.Round, fault string, 
 	return errors.Join(err, s.Ready(ctx))
 }
 
-// awaitStarts waits until n processes have written a journal, and returns the actual number.
-func (s *Stage) awaitStarts(ctx context.Context, n int) (started int, err error) {
-	err = cluster.Until(ctx, fmt.Sprintf("%d child starts", n), func(context.Context) error {
+// awaitStarts waits until n processes have written a journal.
+func (s *Stage) awaitStarts(ctx context.Context, n int) error {
+	return cluster.Until(ctx, fmt.Sprintf("%d child starts", n), func(context.Context) error {
 		lives, err := s.Journals.Lives()
-		if started = len(lives); err == nil && started < n {
+		if started := len(lives); err == nil && started < n {
 			err = fmt.Errorf("%d so far", started)
 		}
 		return err
 	})
-	return started, err
 }
 
 func (s *Stage) crashLoop(ctx context.Context, r *history.Round) error {
@@ -162,6 +162,34 @@ func (s *Stage) quorumLoss(ctx context.Context, r *history.Round) error {
 	return errors.Join(err, s.Cluster.Net.Join(), s.Settle(ctx, nil))
 }
 
+// schedule kills leaders within milliseconds of a due time, when a duplicate is most likely.
+func (s *Stage) schedule(ctx context.Context, r *history.Round) error {
+	job := s.Spec("tick", "-exit-after", "100ms", "-exit-code", "0")
+	job["schedule"] = map[string]any{"every": "1s"}
+	if err := s.StartSupervisor(ctx, history.Cron, nil, job); err != nil {
+		return err
+	}
+	for kills := 0; ; kills++ {
+		var due time.Time
+		since := time.Now()
+		err := cluster.Until(ctx, "the next scheduled run", func(context.Context) error {
+			lives, err := s.Journals.Lives()
+			if len(lives) == 0 || lives[len(lives)-1].Scheduled.Before(since) {
+				return errors.Join(err, errors.New("it has not started"))
+			}
+			due = lives[len(lives)-1].Scheduled.Add(time.Second)
+			return nil
+		})
+		if err != nil || kills == 2 {
+			return err
+		}
+		jitter := time.Duration(s.Rand.IntN(30)-15) * time.Millisecond
+		if err := errors.Join(cluster.Pause(ctx, time.Until(due)+jitter), s.failLeader(ctx, r, "kill-leader", 0)); err != nil {
+			return err
+		}
+	}
+}
+
 // rollout pins the replicas to a follower, so that the leader's death does not itself stop any.
 func (s *Stage) rollout(ctx context.Context, r *history.Round) error {
 	leader, err := s.Cluster.Leader(ctx)
@@ -179,16 +207,16 @@ func (s *Stage) rollout(ctx context.Context, r *history.Round) error {
 	if err := apply("v1"); err != nil {
 		return err
 	}
-	if _, err := s.awaitStarts(ctx, history.WebReplicas); err != nil {
+	if err := s.awaitStarts(ctx, history.WebReplicas); err != nil {
 		return err
 	}
 	applied := make(chan error, 1)
 	go func() { applied <- apply("v2") }()
-	_, err = s.awaitStarts(ctx, history.WebReplicas+1+s.Rand.IntN(2))
+	err = s.awaitStarts(ctx, history.WebReplicas+1+s.Rand.IntN(2))
 	delay := time.Duration(s.Rand.Int64N(int64(s.Timing.TTL / 3)))
 	err = errors.Join(err, cluster.Pause(ctx, delay), s.failLeader(ctx, r, "kill-leader", 0), <-applied)
 	if err == nil {
-		_, err = s.awaitStarts(ctx, 2*history.WebReplicas)
+		err = s.awaitStarts(ctx, 2*history.WebReplicas)
 	}
 	return err
 }
