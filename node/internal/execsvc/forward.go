@@ -36,7 +36,7 @@ func (s *Service) Forward(ctx context.Context, t Target, carrier net.Conn) {
 		return s.openTunnel(ctx, methodForward, e)
 	})
 	defer remote.Close()
-	r := newResolver(s.cluster, t, remote.Ready)
+	r := newResolver(s.cluster, s.peers.Port.Timeout, t, remote.Ready)
 	s.serveCarrier(ctx, carrier, func(ctx context.Context) (mux.Upstream, error) {
 		return firstEndpoint(ctx, r, func(ctx context.Context, e endpoint) (mux.Upstream, error) {
 			if e.node == s.peers.Name {
@@ -56,7 +56,7 @@ func firstEndpoint[T any](ctx context.Context, r *resolver, dial func(context.Co
 		if endpoints = endpoints[1:]; len(endpoints) == 0 {
 			timeout = callTimeout
 		}
-		attempt, cancel := context.WithTimeout(ctx, timeout)
+		attempt, cancel := context.WithTimeout(ctx, r.timeout(timeout))
 		result, err = dial(attempt, e)
 		cancel()
 		if err == nil || ctx.Err() != nil {

@@ -140,7 +140,7 @@ func (s logSource) Read(ctx context.Context, at sup.NodeName, q guardian.LogRead
 	if err != nil {
 		return p, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
 	defer cancel()
 	err = s.peers.Port.Call(ctx, addr, at, methodLogs, q, &p)
 	var problem *sup.Problem

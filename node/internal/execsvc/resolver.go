@@ -42,6 +42,7 @@ type endpoint struct {
 // resolver maps a target to its endpoints and rotates over them.
 type resolver struct {
 	cluster Cluster
+	timeout func(time.Duration) time.Duration // adds network latency
 	target  Target
 	// reachable probes an endpoint without blocking, so that no client waits for a dead node twice.
 	reachable func(endpoint) bool
@@ -53,8 +54,8 @@ type resolver struct {
 	avoid    map[sup.NodeName]time.Time // until when
 }
 
-func newResolver(c Cluster, t Target, reachable func(endpoint) bool) *resolver {
-	return &resolver{cluster: c, target: t, reachable: reachable, turn: rand.Uint(), avoid: map[sup.NodeName]time.Time{}}
+func newResolver(c Cluster, timeout func(time.Duration) time.Duration, t Target, reachable func(endpoint) bool) *resolver {
+	return &resolver{cluster: c, timeout: timeout, target: t, reachable: reachable, turn: rand.Uint(), avoid: map[sup.NodeName]time.Time{}}
 }
 
 // endpoints returns the endpoints in the order in which to try them.
@@ -117,7 +118,7 @@ func (r *resolver) resolve(ctx context.Context) ([]sup.ChildInfo, error) {
 	r.mu.Lock()
 	previous, valid := r.children, r.children != nil && time.Now().Before(r.expires)
 	if !valid {
-		r.expires = time.Now().Add(refreshTimeout)
+		r.expires = time.Now().Add(r.timeout(refreshTimeout))
 	}
 	r.mu.Unlock()
 	if valid {
@@ -125,7 +126,7 @@ func (r *resolver) resolve(ctx context.Context) ([]sup.ChildInfo, error) {
 	}
 	if previous != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, refreshTimeout)
+		ctx, cancel = context.WithTimeout(ctx, r.timeout(refreshTimeout))
 		defer cancel()
 	}
 	children, err := r.lookup(ctx)
@@ -144,7 +145,7 @@ func (r *resolver) resolve(ctx context.Context) ([]sup.ChildInfo, error) {
 func (r *resolver) lookup(ctx context.Context) ([]sup.ChildInfo, error) {
 	children, err := r.read(ctx, true)
 	if (err != nil || r.target.Name != "") && r.cluster.HasLeader() {
-		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+		ctx, cancel := context.WithTimeout(ctx, r.timeout(refreshTimeout))
 		defer cancel()
 		if children, err := r.read(ctx, false); !unavailable(err) {
 			return children, err

@@ -35,7 +35,7 @@ func TestConnectionsRotateOverReadyReplicas(t *testing.T) {
 		}
 		var down sup.NodeName
 		failed := 0
-		r := newResolver(set, Target{}, func(e endpoint) bool { return e.node != down })
+		r := newResolver(set, func(d time.Duration) time.Duration { return d }, Target{}, func(e endpoint) bool { return e.node != down })
 		dial := func(_ context.Context, e endpoint) (int, error) {
 			if e.node == down {
 				failed++

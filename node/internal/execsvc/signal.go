@@ -39,7 +39,7 @@ func (s *Service) Signal(ctx context.Context, k sup.Key, signal string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
 	defer cancel()
 	err = s.peers.Port.Call(ctx, addr, at, methodSignal, req, nil)
 	switch {

@@ -56,7 +56,7 @@ type ticket struct {
 }
 
 // issue returns a ticket with which owner can open one tunnel.
-func (t *tunnels) issue(owner sup.NodeName, serve func(net.Conn), cancel func()) (connectReply, error) {
+func (t *tunnels) issue(owner sup.NodeName, ttl time.Duration, serve func(net.Conn), cancel func()) (connectReply, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || len(t.waiting) >= maxTickets {
@@ -64,7 +64,7 @@ func (t *tunnels) issue(owner sup.NodeName, serve func(net.Conn), cancel func())
 		return connectReply{}, &sup.Problem{Code: sup.CodeBusy, Bound: maxTickets, Detail: "too many pending connections to commands on this node"}
 	}
 	text := rand.Text()
-	t.waiting[text] = ticket{serve, cancel, owner, time.AfterFunc(ticketTTL, func() {
+	t.waiting[text] = ticket{serve, cancel, owner, time.AfterFunc(ttl, func() {
 		if t.redeem(text, owner) != nil {
 			cancel()
 		}
@@ -126,11 +126,11 @@ func (s *Service) serveTunnels() {
 		if err != nil {
 			return nil, err
 		}
-		return s.tunnels.issue(from, func(through net.Conn) { s.logTunnelError(tunnel.Carry(conn, through)) }, func() { conn.Close() })
+		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.logTunnelError(tunnel.Carry(conn, through)) }, func() { conn.Close() })
 	})
 	handle(s, methodForward, func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
 		dial := func(ctx context.Context) (mux.Upstream, error) { return piped(s.dialCommand(ctx, q)) }
-		return s.tunnels.issue(from, func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
+		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
 	})
 	s.peers.Port.OnTunnel(func(from sup.NodeName, text string, through net.Conn) {
 		if serve := s.tunnels.redeem(text, from); serve != nil {
@@ -162,7 +162,7 @@ type Tunnel struct {
 
 // Connect connects to a port of a command, retrying until the command listens or ctx is done.
 func (s *Service) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
-	r := newResolver(s.cluster, Target{k, name, port}, func(endpoint) bool { return true })
+	r := newResolver(s.cluster, s.peers.Port.Timeout, Target{k, name, port}, func(endpoint) bool { return true })
 	var lastErr error // more informative than the error of a canceled attempt
 	for pause := minConnectRetry; ; pause = min(2*pause, maxConnectRetry) {
 		t, err := firstEndpoint(ctx, r, s.connect)
@@ -191,7 +191,7 @@ func (s *Service) connect(ctx context.Context, e endpoint) (*Tunnel, error) {
 
 // openTunnel obtains a ticket from the endpoint's node and redeems it.
 func (s *Service) openTunnel(ctx context.Context, method string, e endpoint) (conn net.Conn, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
 	defer cancel()
 	addr, err := s.cluster.NodeAddr(ctx, e.node)
 	if err != nil {
