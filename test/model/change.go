@@ -12,7 +12,9 @@ type manifest struct {
 	next    *sup.Spec // until it is taken over
 	waiters []string
 	failed  sup.Code // of the first child that could not be started
-	inTurn  bool     // children that run have begun to be replaced one by one
+	text    string   // as requested
+
+	stepping, adopted, halted, cancelled, finished bool
 }
 
 // Apply makes a supervisor as a manifest says, or creates it. A change waits for others in order, but for one that waits for a
@@ -31,15 +33,19 @@ func (c *Cluster) Apply(key string, spec sup.Spec) Answer {
 			s.apply(key, spec)
 			s.advance()
 		default:
+			if !c.held && s.rolling() && printSpec(spec) == s.revision && s.change.text != s.revision { // S55
+				s.cancel()
+				defer s.advance()
+			}
 			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.apply(key, spec) }, applies: true})
 		}
 	})
 }
 
-// apply begins a change: who goes, who is replaced.
-func (s *Sup) apply(key string, spec sup.Spec) {
-	parts := map[*Child]part{}
-	same := slices.Equal(printManifest(settings(s.Spec)), printManifest(settings(spec)))
+// differences returns the children that a manifest removes or replaces, and whether it changes nothing.
+func (s *Sup) differences(spec sup.Spec) (parts map[*Child]part, same bool) {
+	parts = map[*Child]part{}
+	same = slices.Equal(printManifest(settings(s.Spec)), printManifest(settings(spec)))
 	named := 0
 	goes := 0 // which somebody terminates, and nobody names: that is no change
 	for _, ch := range s.Children {
@@ -56,7 +62,7 @@ func (s *Sup) apply(key string, spec sup.Spec) {
 			goes++
 		case i < 0 || ch.then == terminate: // what somebody terminates is not there any more; it starts anew when it is named
 			parts[ch] = gone
-		case printChild(ch.Spec) != printChild(spec.Children[i]):
+		case printChild(ch.Spec) != printChild(spec.Children[i]), ch.lagsBehind():
 			parts[ch] = replaced
 		}
 		if parts[ch] != gone && !s.simple() {
@@ -64,12 +70,24 @@ func (s *Sup) apply(key string, spec sup.Spec) {
 			named++
 		}
 	}
-	if same && len(parts) == goes && (s.simple() || named == len(spec.Children)) {
+	return parts, same && len(parts) == goes && (s.simple() || named == len(spec.Children))
+}
+
+// apply begins to apply a manifest.
+func (s *Sup) apply(key string, spec sup.Spec) {
+	parts, same := s.differences(spec)
+	if same {
+		if s.Op == applying {
+			s.change.text = printSpec(spec)
+		} else {
+			s.revision = printSpec(spec)
+		}
 		s.c.end(key, "")
 		return
 	}
-	stuck := s.stuck()
-	s.Op, s.change = applying, &manifest{next: &spec, waiters: []string{key}}
+	stuck, subtrees := s.stuck(), s.subtreesToRoll(spec, parts)
+	s.Op, s.change = applying, &manifest{next: &spec, waiters: []string{key}, text: printSpec(spec)}
+	s.queueSteps(parts, subtrees)
 	for _, ch := range slices.Clone(s.Children) {
 		if ch.State == Wanted && s.inOrder() { // for which all waited: it goes on with the change
 			ch.State, ch.due, ch.Unplaceable, ch.Avoid = Down, true, false, ""
@@ -80,9 +98,6 @@ func (s *Sup) apply(key string, spec sup.Spec) {
 		} else if stuck && ch.isSup() {
 			ch.tellAnew()
 		}
-	}
-	if s.singly() {
-		s.inherit(parts, spec)
 	}
 }
 
@@ -127,8 +142,8 @@ func (s *Sup) goesAway() bool {
 		return true
 	}
 	if s.singly() {
-		all := s.takeTurns()
-		if all && s.change.next != nil {
+		all := !s.stepping() && !slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.part != "" })
+		if all {
 			s.takeOver()
 		}
 		return all
@@ -154,10 +169,7 @@ func (s *Sup) goesAway() bool {
 
 // away: a child that was to go down is down, however it ended: no crash, no end in the sense of S38.
 func (s *Sup) away(ch *Child) {
-	switch {
-	case s.singly():
-		s.turn(ch)
-	case ch.part == gone:
+	if ch.part == gone {
 		s.remove(ch)
 	}
 }
@@ -165,7 +177,7 @@ func (s *Sup) away(ch *Child) {
 // takeOver: from here on the manifest holds.
 func (s *Sup) takeOver() {
 	next := *s.change.next
-	s.change.next = nil
+	s.change.next, s.change.adopted = nil, true
 	before := s.selector()
 	s.Spec = next
 	if s.selector() != before {
@@ -232,7 +244,7 @@ func (s *Sup) forgo(ch *Child) {
 	if s.Op != applying {
 		return
 	}
-	if next := s.change.next; next != nil && ch.part != gone {
+	if next := s.change.next; next != nil && ch.part != gone && !ch.in(stepQueued) {
 		rest := *next
 		rest.Children = slices.DeleteFunc(slices.Clone(next.Children), func(x sup.ChildSpec) bool { return x.ID == ch.Spec.ID })
 		s.change.next = &rest
@@ -241,8 +253,11 @@ func (s *Sup) forgo(ch *Child) {
 
 // stepChange ends the change when nothing of it starts any more.
 func (s *Sup) stepChange() bool {
-	if slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.part == begins }) {
+	if s.awaitsRollout() || slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.part == begins }) {
 		return false
+	}
+	if s.finishRollout(s.change.failed); s.change.failed == "" {
+		s.revision = s.change.text
 	}
 	s.Op = idle
 	s.endChange(s.change.failed)
@@ -260,6 +275,7 @@ func (s *Sup) endChange(code sup.Code) {
 // cutIn: the stop of the supervisor ends a change, with its word.
 func (s *Sup) cutIn() {
 	if s.change != nil {
+		s.finishRollout(s.refusal())
 		s.endChange(s.refusal())
 		s.change = nil
 	}
@@ -270,6 +286,10 @@ func (s *Sup) cutIn() {
 func (s *Sup) waitsForNode(ch *Child, code sup.Code) {
 	s.doneWith(ch, code)
 	if s.inOrder() && s.Op == applying {
+		if s.awaitsRollout() {
+			s.failRollout(code)
+		}
+		s.finishRollout(code)
 		s.endChange(code)
 	}
 	s.advance()
@@ -295,7 +315,7 @@ func (s *Sup) stuck() bool {
 	if s.c.held || !s.inOrder() || s.Op != working && (s.Op != applying || s.change.next != nil) || s.goesDown() {
 		return false
 	}
-	if s.Op == applying && len(s.change.waiters) > 0 {
+	if s.Op == applying && s.rolling() {
 		return false // somebody waits for that change
 	}
 	busy, lacks := 0, false

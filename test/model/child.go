@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -61,6 +62,9 @@ type Child struct {
 	chance  bool   // notBefore is the latest that it may be
 
 	then      then
+	step      *step
+	turn      *turn
+	probation bool         // a failed rollout left it on the target version (S54)
 	toward    sup.NodeName // where a rebalance will have it
 	part      part
 	was       *place // of one with a part
@@ -154,8 +158,7 @@ func (ch *Child) again(avoid sup.NodeName) {
 }
 
 // backOff (S20): after a crash the child waits, after each further one longer, up to a bound.
-func (ch *Child) backOff() {
-	b := ch.Spec.Backoff
+func (ch *Child) backOff(b *sup.Backoff) {
 	if b == nil {
 		return
 	}
@@ -164,6 +167,7 @@ func (ch *Child) backOff() {
 		wait *= b.Factor
 	}
 	ch.crashes++
+	ch.chance = b.Jitter > 0
 	ch.notBefore = ch.sup.c.Clock + int64(min(wait, float64(b.Max)))
 }
 
@@ -230,8 +234,8 @@ func (ch *Child) ended(reason sup.ExitReason) {
 	ch.sup.c.emit(sup.Event{
 		Type: sup.EventChildStopped, Supervisor: k.Supervisor, Child: k.Child, Node: ch.Node, Incarnation: ch.token(), Reason: string(reason),
 	})
-	if b := ch.Spec.Backoff; b != nil && ch.since != 0 && ch.sup.c.Clock-ch.since >= int64(b.ResetAfter) {
-		ch.crashes = 0 // S20: a long run begins anew
+	if b := cmp.Or(ch.Spec.Backoff, &sup.DefaultBackoff); ch.since != 0 && ch.sup.c.Clock-ch.since >= int64(b.ResetAfter) {
+		ch.crashes, ch.probation = 0, false // S20: a long run begins anew
 	}
 	ch.State, ch.Node, ch.Inc, ch.then, ch.Exit, ch.since, ch.toward, ch.lost = Down, "", 0, "", reason, 0, "", false
 }

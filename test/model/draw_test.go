@@ -17,12 +17,13 @@ type draw struct {
 	auto       bool // auto_shutdown is drawn too
 	levels     int  // of supervisors that a tree may have, below 2 no child is one
 	servers    bool // the nodes are the cluster's servers
+	rollouts   bool // applies and moves are frequent
 }
 
 var (
 	nodeNames = []sup.NodeName{"n1", "n2", "n3"}
 	supNames  = []sup.Name{"a", "b"}
-	childIDs  = []sup.ChildID{"w1", "w2", "w3", "w4", "w5"}
+	childIDs  = []sup.ChildID{"w1", "w2", "r.1", "r.2", "r.3"}
 	restarts  = []sup.Restart{sup.Permanent, sup.Transient, sup.Temporary}
 	exits     = []sup.ExitReason{sup.ExitNormal, sup.ExitShutdown, sup.ExitKilled, sup.ExitError, sup.ExitNodeDown}
 	afters    = []time.Duration{0, 0, 0, time.Nanosecond, time.Second, 2 * time.Second, 5 * time.Second, 31 * time.Second}
@@ -173,6 +174,8 @@ func (d *draw) order(w *World) string {
 		}
 	}
 	add(4, true, func() string { return "tick" })
+	add(40, d.rollouts && len(m.Sups) > 0 && m.Sups[0].Op == idle, func() string { return "apply " + d.changed(m.Sups[0]) })
+	add(10, d.rollouts && len(running) > 0, func() string { return "move " + run(one(d, "child", running)) })
 	add(40, m.held, func() string { return "released" })
 	add(30, len(placed) > 0, func() string { return "running " + run(one(d, "child", placed)) })
 	add(8, len(placed) > 0, func() string {
@@ -226,6 +229,7 @@ func (d *draw) order(w *World) string {
 		return "add " + string(s.Name) + " " + printChild(d.member(one(d, "id", childIDs), s.Name.Depth()))
 	})
 	add(8, len(m.Sups) > 0, func() string { return "apply " + d.changed(one(d, "sup", m.Sups)) })
+	add(3, !m.held && slices.ContainsFunc(m.Sups, (*Sup).rolling), func() string { return "cancel " + string(one(d, "sup", m.Sups).Name) })
 	add(4, len(running) > 0, func() string { return strings.TrimSpace("rebalance " + one(d, "at most", []string{"", "1", "2"})) })
 	add(3, len(d.aimed(running)) > 0, func() string { return "move " + run(one(d, "child", d.aimed(running))) })
 	add(6, len(all) > 0, func() string { return "terminate " + one(d, "child", all).Key().String() })
@@ -351,6 +355,8 @@ func (d *draw) changed(s *Sup) string {
 			c := ch.Spec
 			if d.chance("differs", 25) {
 				c = d.member(c.ID, 1)
+			} else if d.rollouts && d.chance("new version", 70) {
+				c = nextVersion(c)
 			}
 			sp.Children = append(sp.Children, c)
 			ids = slices.DeleteFunc(ids, func(id sup.ChildID) bool { return id == c.ID })
@@ -439,4 +445,19 @@ func (d *draw) child(id sup.ChildID) sup.ChildSpec {
 		c.Backoff = &sup.Backoff{}
 	}
 	return c.WithDefaults()
+}
+
+// nextVersion changes a worker, or all workers of a subtree, in a way that requires a restart.
+func nextVersion(c sup.ChildSpec) sup.ChildSpec {
+	if c.Supervisor == nil {
+		c.Significant = !c.Significant
+		return c
+	}
+	sub := *c.Supervisor
+	sub.Children = nil
+	for _, child := range c.Supervisor.Children {
+		sub.Children = append(sub.Children, nextVersion(child))
+	}
+	c.Supervisor = &sub
+	return c
 }

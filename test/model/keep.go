@@ -15,7 +15,7 @@ func (c *Cluster) StopChild(key string, k sup.Key) Answer {
 			c.end(key, s.refusal())
 			return
 		}
-		if ch := s.child(k.Child); ch != nil && (ch.leaves() || ch.then == change) {
+		if ch := s.child(k.Child); ch != nil && (ch.leaves() || ch.awaitsTurn() || ch.then == change) {
 			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.keep(key, k.Child) }})
 			return
 		}

@@ -27,6 +27,7 @@ type Cluster struct {
 
 	touched   []*Sup // supervisors that are to advance
 	advancing bool
+	pacing    bool
 }
 
 // Node is a member. Session rises with every registration.
@@ -158,11 +159,12 @@ func (c *Cluster) Eligible(ch *Child, n *Node) bool { return c.eligibleAs(ch, ch
 func (c *Cluster) eligibleAs(ch, of *Child, n *Node) bool {
 	others := 0
 	for _, x := range ch.sup.Children {
-		if x != of && x.held() && x.Node == n.Name {
+		if x != of && (x.held() && x.Node == n.Name || x.reserves(n)) {
 			others++
 		}
 	}
-	return !ch.isSup() && (ch.ends == 0 || c.mayRisk(n)) && n.Status() == "up" && slices.Contains(n.Behaviors, ch.Spec.Behavior) && (ch.pin() == "" || ch.pin() == n.Name) &&
+	up := n.Status() == "up" || n.Life == "up" && !n.Leaving && ch.reserves(n) && ch.turn.inPlace
+	return !ch.isSup() && (ch.ends == 0 || c.mayRisk(n)) && up && slices.Contains(n.Behaviors, ch.Spec.Behavior) && (ch.pin() == "" || ch.pin() == n.Name) &&
 		(len(ch.Spec.Require) == 0 || ch.Spec.Require["zone"] == n.Zone) && (ch.Spec.MaxPerNode == 0 || others < ch.Spec.MaxPerNode)
 }
 
@@ -196,6 +198,9 @@ func (c *Cluster) Unplaced(k sup.Key, code sup.Code) {
 		return
 	}
 	s := ch.sup
+	if ch.Started && ch.in(stepActive) && ch.Spec.ReplicaOf != "" && (ch.was != nil && ch.was.down || ch.Exit == sup.ExitNodeDown) {
+		s.doneWith(ch, "") // S53: a replica without a node does not fail the rollout
+	}
 	switch {
 	case ch.part == begins && ch.was != nil && (!ch.Started && !s.byParent() || !ch.was.down):
 		s.putBack(ch, code)
@@ -206,9 +211,7 @@ func (c *Cluster) Unplaced(k sup.Key, code sup.Code) {
 	case s.Op == starting:
 		s.failStart(code)
 	default:
-		ch.answer(code)
-		s.doneWith(ch, code)
-		s.remove(ch)
+		s.neverStarted(ch, code)
 	}
 	s.advance()
 }

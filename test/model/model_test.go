@@ -32,8 +32,8 @@ func TestModel(t *testing.T) {
 				"apply ok", "apply pending", "apply refused", "rebalance ok", "move ok", "moved ok", "bump ok", "released ok", "carryon ok",
 				"a suspect waits", "no node may be risked",
 			} {
-				if (what == "carryon ok" || what == "no node may be risked") && strategy == sup.SimpleOneForOne {
-					continue // it begins without children: a story has too few on one node
+				if what == "carryon ok" && strategy == sup.SimpleOneForOne || what == "no node may be risked" && strategy != sup.OneForOne {
+					continue // too few children run at once in these stories
 				}
 				if met[what] == 0 && !t.Failed() {
 					t.Errorf("%s did not happen in any story", what)
@@ -64,12 +64,28 @@ func TestModelTrees(t *testing.T) {
 }
 
 func story(t *rapid.T, met map[string]int, levels int, strategies ...sup.Strategy) {
+	play(t, met, &draw{t: t, strategies: strategies, auto: autoShutdown, levels: levels})
+}
+
+// TestModelRollouts plays stories that consist mostly of applies and moves.
+func TestModelRollouts(t *testing.T) {
+	t.Parallel()
+	met := map[string]int{}
+	strategies := []sup.Strategy{sup.OneForOne, sup.OneForOne, sup.OneForOne, sup.RestForOne}
+	rapid.Check(t, func(t *rapid.T) { play(t, met, &draw{t: t, strategies: strategies, levels: 2, rollouts: true}) })
+	for _, what := range []string{"cancel ok", "move stale", "nested rollout", "queued replica"} {
+		if met[what] == 0 && !t.Failed() {
+			t.Errorf("%s did not happen in any story", what)
+		}
+	}
+}
+
+func play(t *rapid.T, met map[string]int, d *draw) {
 	w, err := NewWorld()
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Met = met
-	d := &draw{t: t, strategies: strategies, auto: autoShutdown, levels: levels}
 	check := func(t *rapid.T, err error) {
 		if err != nil {
 			t.Fatalf("the model and the FSM differ after\n\n%s\n\n%v", strings.Join(w.Story, "\n"), err)

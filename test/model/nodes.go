@@ -167,6 +167,9 @@ func (c *Cluster) Move(k sup.Key, inc uint64) Answer {
 			return stale
 		}
 	}
+	if !ch.takeMoveTurn() {
+		return stale
+	}
 	s.move(ch)
 	return ok
 }

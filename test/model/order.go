@@ -22,7 +22,7 @@ import (
 //	                                             * = significant, %MAX = max_per_node, ^ZONE = requires the tag,
 //	                                             ~ = with a backoff of 1s, 2s, 4s, 4s, …, anew after 5s;
 //	                                             or ID[:RESTART][*]{STRATEGY,…,CHILD,…}, a supervisor of its own
-//	apply SUP STRATEGY …, as start · rebalance [N] · bump · released
+//	apply SUP STRATEGY …, as start · cancel SUP · rebalance [N] · bump · released
 //	add SUP [CHILD] · terminate SUP/ID · restart SUP/ID · halt SUP/ID, which is stop_child · stop SUP [REASON]
 //	running SUP/ID[#INC] · ended SUP/ID[#INC] REASON · moved SUP/ID[#INC] REASON · initfailed SUP/ID[#INC] · unfit SUP/ID[#INC], of a node that cannot start it · move SUP/ID[#INC]   INC is the entry that placed it
 //	                                             BY is whose code ended the node's process: SUP/ID#INC, or memory, where nobody can tell
@@ -30,7 +30,7 @@ import (
 //	carryon                                      what is left over goes on
 //	again K                                      the K-th request is asked again under its key
 //
-// The child of simple_one_for_one's start is its template.
+// The child of simple_one_for_one's start is its template. A child SET.N is a replica of SET.
 type Step struct {
 	After    time.Duration
 	Orders   []string
@@ -96,6 +96,9 @@ func parseChild(text string) sup.ChildSpec {
 	text, significant := strings.CutSuffix(text, "*")
 	id, restart, _ := strings.Cut(text, ":")
 	c := sup.ChildSpec{ID: sup.ChildID(id), Behavior: behavior, Restart: sup.Restart(restart), Significant: significant}
+	if set, _, replica := strings.Cut(id, "."); replica {
+		c.ReplicaOf = sup.ChildID(set)
+	}
 	if isSup {
 		sp, err := parseManifest(fields(strings.TrimSuffix(manifest, "}")))
 		if err != nil {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -16,7 +17,7 @@ type place struct {
 	down bool // it was to run, and did not
 	hand bool // it was stopped by hand
 	exit sup.ExitReason
-	heir string // the new child that takes the place of one that goes
+	heir sup.ChildID // the new child that takes the place of one that goes
 }
 
 func (s *Sup) place(ch *Child) *place {
@@ -27,101 +28,20 @@ func (s *Sup) place(ch *Child) *place {
 // singly reports whether a change is under way that replaces children one by one.
 func (s *Sup) singly() bool { return s.Op == applying && !s.inOrder() }
 
-// inherit gives those who go, in start order, the new children as their heirs, in theirs.
-func (s *Sup) inherit(parts map[*Child]part, next sup.Spec) {
-	var heirs []string
-	for _, spec := range next.Children {
-		if ch := s.child(spec.ID); ch == nil || ch.then == terminate {
-			heirs = append(heirs, string(spec.ID))
-		}
-	}
-	for _, ch := range s.Children {
-		if parts[ch] == gone && ch.then != terminate && len(heirs) > 0 {
-			ch.was.heir, heirs = heirs[0], heirs[1:]
-		}
-	}
-}
-
-// takeTurns replaces the next ones; it reports whether all have been.
-func (s *Sup) takeTurns() bool {
-	mayTurn := func(ch *Child) bool { return ch.leaves() && ch.then != terminate }
-	if !s.change.inTurn {
-		for _, ch := range slices.Clone(s.Children) {
-			if mayTurn(ch) && ch.State != Running {
-				s.turn(ch)
-			}
-		}
-	}
-	for s.change.next != nil {
-		starts := 0
-		for _, ch := range s.Children {
-			if ch.part == begins {
-				starts++
-			}
-		}
-		if starts >= max(1, len(s.Children)/4) {
-			return false
-		}
-		i := slices.IndexFunc(s.Children, mayTurn)
-		if i < 0 {
-			return starts == 0 && !slices.ContainsFunc(s.Children, (*Child).leaves)
-		}
-		s.change.inTurn = true
-		s.turn(s.Children[i])
-	}
-	return true
-}
-
-// follower is what the manifest has in the place of a child; nil = nothing.
-func (s *Sup) follower(ch *Child) *sup.ChildSpec {
-	if s.simple() {
-		spec := *s.change.next.ChildTemplate
-		spec.ID = ch.Spec.ID
-		return &spec
-	}
-	id := ch.Spec.ID
-	if ch.was.heir != "" {
-		id = sup.ChildID(ch.was.heir)
-	}
-	for _, spec := range s.change.next.Children {
-		if spec.ID == id {
-			return &spec
-		}
-	}
-	return nil
-}
-
-// turn takes a child down for what follows it. One that runs is not stopped for what no node could take.
-func (s *Sup) turn(ch *Child) {
-	if next := s.follower(ch); ch.State == Running && next != nil && next.Supervisor == nil {
-		as := *ch
-		as.Spec = *next
-		if !slices.ContainsFunc(s.c.Nodes, func(n *Node) bool { return s.c.eligibleAs(&as, ch, n) }) {
-			s.halt(sup.CodeNoAvailableNode)
-			return
-		}
-	}
-	ch.part = begins
-	switch {
-	case ch.State == Down:
-		s.succeed(ch)
-	case ch.State == Stopping:
-		ch.then = change
-	default:
-		ch.stop(change)
-	}
-}
-
 // succeed puts into the place of a child that is down what follows it; when the change is over, the child itself.
 func (s *Sup) succeed(ch *Child) {
+	if s.change.cancelled && ch.part == begins {
+		s.restore(ch, ch.was, s.change.failed)
+		return
+	}
 	if s.change.next == nil {
 		s.doneWith(ch, "")
 		ch.again("")
 		return
 	}
-	next, was := s.follower(ch), ch.was
+	next, was := s.follower(ch, ch.was.heir), ch.was
 	if next != nil && next.ID == ch.Spec.ID {
-		ch.Spec, ch.crashes = *next, 0
+		ch.Spec, ch.crashes, ch.probation = *next, 0, false
 		ch.again("")
 		return
 	}
@@ -129,29 +49,7 @@ func (s *Sup) succeed(ch *Child) {
 	s.remove(ch)
 	if next != nil && s.child(next.ID) == nil {
 		heir := s.add(*next)
-		heir.part, heir.was = begins, was
-	}
-}
-
-// putBack: a child could not be started, so what was there before starts again.
-func (s *Sup) putBack(ch *Child, code sup.Code) {
-	was := ch.was
-	s.doneWith(ch, "")
-	if ch.due = false; ch.State == Wanted {
-		ch.State = Down
-	}
-	s.halt(code)
-	if !s.simple() && was.spec.ID != ch.Spec.ID {
-		ch.answer(code)
-		s.remove(ch)
-		s.add(was.spec)
-		return
-	}
-	ch.Spec, ch.crashes = was.spec, 0
-	if !was.idle || len(ch.runs) > 0 {
-		ch.again("")
-	} else {
-		ch.byHand, ch.Exit = was.hand, was.exit
+		heir.part, heir.was, heir.turn, heir.step = begins, was, ch.turn, ch.step
 	}
 }
 
@@ -161,6 +59,7 @@ func (s *Sup) halt(code sup.Code) {
 	if s.change.failed == "" {
 		s.change.failed = code
 	}
+	s.dropSteps(code)
 	for _, ch := range slices.Clone(s.Children) {
 		switch was := ch.was; {
 		case ch.leaves():
@@ -173,5 +72,58 @@ func (s *Sup) halt(code sup.Code) {
 			ch.answer(code)
 			s.remove(ch)
 		}
+	}
+}
+
+// follower returns the spec that replaces a child, or nil if the child is only removed.
+func (s *Sup) follower(ch *Child, heir sup.ChildID) *sup.ChildSpec {
+	if s.simple() {
+		spec := *s.change.next.ChildTemplate
+		spec.ID = ch.Spec.ID
+		return &spec
+	}
+	return s.listed(cmp.Or(heir, ch.Spec.ID))
+}
+
+func (s *Sup) listed(id sup.ChildID) *sup.ChildSpec {
+	for _, spec := range s.change.next.Children {
+		if spec.ID == id {
+			return &spec
+		}
+	}
+	return nil
+}
+
+func (ch *Child) cancelStart() {
+	if ch.due = false; ch.State == Wanted {
+		ch.State = Down
+	}
+}
+
+// putBack ends an apply at a child that failed, and reverts that child (S50).
+func (s *Sup) putBack(ch *Child, code sup.Code) {
+	was := ch.was
+	s.doneWith(ch, "")
+	ch.cancelStart()
+	s.halt(code)
+	s.restore(ch, was, code)
+}
+
+// restore gives a child's place back to its predecessor, or removes a child that had none.
+func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
+	s.doneWith(ch, "")
+	ch.cancelStart()
+	if was == nil || !s.simple() && was.spec.ID != ch.Spec.ID {
+		ch.answer(code)
+		if s.remove(ch); was != nil {
+			s.add(was.spec).turn = ch.turn
+		}
+		return
+	}
+	ch.Spec, ch.crashes, ch.probation = was.spec, 0, false
+	if !was.idle || len(ch.runs) > 0 {
+		ch.again("")
+	} else {
+		ch.byHand, ch.Exit = was.hand, was.exit
 	}
 }

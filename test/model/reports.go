@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -87,8 +88,12 @@ func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 	if unfit && ch.State == Placed && ch.Started && !ch.temporary() && !ch.halt && ch.part != begins && !ch.leaves() && ch.sup.Op != stopping {
 		tried := ch.tried()
 		ch.ended(sup.ExitError)
+		if ch.sup.revertsOnExit(ch, sup.CodeInitFailed) {
+			ch.sup.advance()
+			return ok
+		}
 		ch.again(tried)
-		if ch.backOff(); ch.Spec.Backoff == nil {
+		if ch.backOff(ch.Spec.Backoff); ch.Spec.Backoff == nil {
 			ch.notBefore = c.Clock + int64(2*time.Second)
 		}
 		ch.answer(sup.CodeInitFailed)
@@ -115,6 +120,7 @@ func (s *Sup) initFailed(ch *Child, code sup.Code, node sup.NodeName) {
 		s.away(ch)
 	case !ch.Started || s.Op != stopping && ch.part == begins:
 		s.neverStarted(ch, code)
+	case s.revertsOnExit(ch, code):
 	case s.Op != stopping && ch.temporary():
 		bystander := ch.halt // of its group, which goes down
 		ch.answer(code)
@@ -142,7 +148,9 @@ func (s *Sup) neverStarted(ch *Child, code sup.Code) {
 	default:
 		ch.answer(code)
 		s.doneWith(ch, code)
-		s.remove(ch)
+		if s.remove(ch); ch.in(stepActive) {
+			s.failRollout(code)
+		}
 	}
 }
 
@@ -185,15 +193,22 @@ func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 	switch {
 	case s.Op == stopping: // S13: whatever ends while its supervisor stops is not started again
 		s.remove(ch)
+	case s.revertsOnExit(ch, sup.CodeInitFailed):
 	case ch.leaves(): // it was to stop for the change anyway
 		s.away(ch)
 	case ch.halt: // and for the group
 		s.halted(ch, "")
 	case ch.restartedAfter(reason):
-		if s.count() {
+		if !s.inOrder() && !ch.isSup() && (ch.probation || ch.in(stepQueued)) { // S54
 			ch.again(avoid)
-			ch.backOff()
+			ch.backOff(cmp.Or(ch.Spec.Backoff, &sup.DefaultBackoff))
+		} else if s.count() {
+			ch.again(avoid)
+			ch.backOff(ch.Spec.Backoff)
 			s.restarted([]*Child{ch}, crash)
+		}
+		if ch.crashes >= 5 && ch.Avoid == "" { // S18
+			ch.Avoid = ch.LastNode
 		}
 	case ch.temporary() || s.simple(): // S3, S34
 		s.remove(ch)
@@ -205,14 +220,14 @@ func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 
 // endedForGood (S38): the end of a significant child, when it is not a bystander of a group restart.
 func (s *Sup) endedForGood(ch *Child) {
-	if !ch.Spec.Significant || s.Op == stopping {
+	if !ch.Spec.Significant || ch.awaitsTurn() || s.Op == stopping {
 		return
 	}
 	switch s.Spec.AutoShutdown {
 	case sup.AnySignificant:
 	case sup.AllSignificant:
 		for _, x := range s.Children {
-			if x.Spec.Significant && x != ch && (x.State != Down || x.due || x.part == replaced || x.byHand) { // it runs again
+			if x.Spec.Significant && x != ch && (x.State != Down || x.due || x.part == replaced || x.awaitsTurn() || x.byHand) { // it runs again
 				return
 			}
 		}

@@ -25,7 +25,7 @@ func (c *Cluster) create(key string, spec sup.Spec) {
 	}
 	c.Sups = slices.DeleteFunc(c.Sups, func(x *Sup) bool { return x.Name == spec.Name })
 	s := c.beginStart(spec, nil)
-	s.starters, s.previous = []string{key}, previous
+	s.starters, s.previous, s.revision = []string{key}, previous, printSpec(spec)
 	s.advance()
 }
 
@@ -162,12 +162,18 @@ func (c *Cluster) terminate(key string, k sup.Key, reason string) {
 	}
 	if ch == nil {
 		for _, heir := range s.Children { // in whose place another starts: it does not come back
+			if heir.step != nil && heir.step.previous != nil && heir.step.previous.spec.ID == k.Child {
+				heir.step.previous = nil
+			}
 			if heir.part == begins && heir.was != nil && heir.was.spec.ID == k.Child && s.singly() {
 				heir.was = nil
 			}
 		}
 		c.end(key, sup.CodeChildNotFound)
 		return
+	}
+	if ch.awaitsTurn() {
+		ch.step, ch.part, ch.was = nil, replaced, s.place(ch)
 	}
 	ch.answer(sup.CodeChildNotFound)
 	ch.waiters = append(ch.waiters, key)

@@ -28,10 +28,13 @@ type Sup struct {
 
 	previous *Sup   // the stopped supervisor that returns if this one fails to start
 	created  uint64 // the entry
+	returned uint64 // the entry in which a failed start gave the name back
 
 	Op       op
 	change   *manifest // of applying
 	Reason   string
+	revision string // the last manifest that was applied successfully
+	partial  bool   // a rollout of the parent began here and did not succeed
 	Children []*Child
 
 	Total, ForNodes uint64  // S22
@@ -205,9 +208,7 @@ func (s *Sup) work() {
 // has touched.
 func (s *Sup) advance() {
 	c := s.c
-	if !slices.Contains(c.touched, s) {
-		c.touched = append(c.touched, s)
-	}
+	s.touch()
 	if c.advancing {
 		return
 	}
@@ -221,7 +222,16 @@ func (s *Sup) advance() {
 	c.advancing = false
 }
 
+func (s *Sup) touch() {
+	if !slices.Contains(s.c.touched, s) {
+		s.c.touched = append(s.c.touched, s)
+	}
+}
+
 func (s *Sup) step() (again bool) {
+	if s.c.pacing && s.Op != stopping && s.pace() {
+		s.touch()
+	}
 	switch {
 	case s.c.held && (s.Op == stopping || s.inOrder()):
 		return false
@@ -350,7 +360,7 @@ func (s *Sup) beginStop(reason string, failed sup.Code) {
 	s.queue, s.rest = nil, nil
 	s.cutIn()
 	for _, ch := range s.Children {
-		ch.halt, ch.due, ch.part, ch.was = false, false, "", nil
+		ch.halt, ch.due, ch.part, ch.was, ch.turn = false, false, "", nil, nil
 		if ch.State == Wanted {
 			ch.State = Down
 		}
@@ -387,6 +397,7 @@ func (s *Sup) stepStop() bool {
 			return x == s || x.created >= s.created && strings.HasPrefix(string(x.Name), string(s.Name)+"/")
 		})
 		if s.previous != nil {
+			s.previous.returned = s.c.Index
 			s.c.Sups = append(s.c.Sups, s.previous)
 		}
 	} else {

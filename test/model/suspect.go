@@ -57,7 +57,7 @@ func (ch *Child) holdBack() {
 func (c *Cluster) draws(st *fsm.State) (waited int, err error) {
 	for _, s := range c.Sups {
 		for _, ch := range s.Children {
-			if !ch.chance {
+			if !ch.chance || !ch.due && ch.State != Wanted {
 				continue
 			}
 			real := st.Child(ch.Key())

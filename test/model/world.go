@@ -81,6 +81,7 @@ func (w *World) Step(after time.Duration, orders []string, place func(wanting []
 		answers = append(answers, answer)
 		w.Met[strings.Fields(o)[0]+" "+answer.Status]++
 	}
+	w.Model.Pace()
 	step.Places, step.Unplaced = place(w.Model.Wanting())
 	w.Story[len(w.Story)-1] = step.String()
 	for _, p := range step.Places {
@@ -99,10 +100,18 @@ func (w *World) Step(after time.Duration, orders []string, place func(wanting []
 		w.Model.Unplaced(parseKey(k), sup.Code(code))
 		e.Unplaced = append(e.Unplaced, fsm.Unplaceable{Key: parseKey(k), Problem: sup.Problem{Code: sup.Code(code)}})
 	}
+	if len(step.Unplaced) > 0 {
+		w.Model.Pace()
+	}
 	for _, s := range w.Model.Sups {
 		for _, ch := range s.Children {
 			if ch.State == Wanted && ch.ends > 0 && !slices.ContainsFunc(w.Model.Nodes, w.Model.mayRisk) {
 				w.Met["no node may be risked"]++
+			}
+			if ch.in(stepNested) {
+				w.Met["nested rollout"]++
+			} else if ch.awaitsTurn() && ch.Spec.ReplicaOf != "" {
+				w.Met["queued replica"]++
 			}
 			if ch.State == Placed && ch.Inc == w.Model.Index {
 				w.lastInc[ch.Key()] = append(w.lastInc[ch.Key()], ch.Inc)
@@ -287,6 +296,9 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 		sp, err := parseSpec(words[1:])
 		c := request(fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: sp, Home: "n1"}})
 		return c, m.Apply(c.Request.Key, sp), err
+	case "cancel":
+		c := request(fsm.Command{CancelRollout: &fsm.CancelRollout{Supervisor: sup.Name(words[1])}})
+		return c, m.Cancel(c.Request.Key, sup.Name(words[1])), nil
 	case "rebalance":
 		limit := fsm.MaxMoves
 		if len(words) > 1 {
@@ -369,7 +381,8 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	differ("events", inOrder(unfixed(w.Model.Events), printEvent), inOrder(unfixed(events), printEvent))
 	differ("events after supervisor_stopped (S44)", []string{}, afterTheLast(events, func(n sup.Name) bool {
 		h := w.keeps.Supervisor(n) // nil: the name was used anew and that start has failed
-		return h == nil || h.Status != sup.StatusStopped
+		s := w.Model.Sup(n)
+		return h == nil || h.Status != sup.StatusStopped || s != nil && s.returned == w.Model.Index
 	}))
 	differ("supervisors and children", w.Model.Picture(), picture(w.keeps))
 	differ("who wants a node", sorted(texts(w.Model.Wanting(), func(c *Child) string { return c.Key().String() })),
