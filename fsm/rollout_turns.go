@@ -195,7 +195,7 @@ func (s *State) beginTurn(sv *supervisor, c *Child) bool {
 		if p := s.checkPlaceable(sv, c, next, "with its new spec"); p != nil {
 			switch t.InPlace = s.fitsInPlace(c, next); {
 			case t.InPlace:
-			case c.Spec.ReplicaOf != "" && s.Node(c.Node).Leaving(): // it is about to be pending
+			case c.Spec.ReplicaOf != "" && !c.IsSupervisor() && s.Node(c.Node).Leaving(): // it is about to be pending
 				return false
 			case restart:
 				s.skipRestart(sv, c)

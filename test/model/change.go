@@ -62,7 +62,7 @@ func (s *Sup) differences(spec sup.Spec) (parts map[*Child]part, same bool) {
 			goes++
 		case i < 0 || ch.then == terminate: // what somebody terminates is not there any more; it starts anew when it is named
 			parts[ch] = gone
-		case printChild(ch.Spec) != printChild(spec.Children[i]), ch.lagsBehind():
+		case printChild(ch.Spec) != printChild(spec.Children[i]), ch.lagsBehind(&spec):
 			parts[ch] = replaced
 		}
 		if parts[ch] != gone && !s.simple() {
@@ -217,7 +217,8 @@ func (s *Sup) placedAnew() {
 		switch {
 		case !ch.isSup() && ch.Spec.Selector == nil:
 			ch.Unplaceable = false
-		case ch.own != nil && (ch.own.Spec.Selector == nil || ch.own.Spec.Selector.Kind == ""):
+		case ch.own != nil && ch.Spec.Supervisor.Selector == nil:
+			ch.own.Spec.Selector = s.Spec.Selector
 			ch.own.placedAnew()
 		}
 	}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -42,12 +43,18 @@ func (s *Sup) subtreesToRoll(next sup.Spec, parts map[*Child]part) map[*Child]*s
 }
 
 // lagsBehind reports whether a failed rollout left a subtree different from its stored spec.
-func (ch *Child) lagsBehind() bool {
+func (ch *Child) lagsBehind(parent *sup.Spec) bool {
 	if !ch.isSup() || ch.State != Running || !ch.own.partial {
 		return false
 	}
-	_, same := ch.own.differences(*ch.Spec.Supervisor)
+	_, same := ch.own.differences(subManifest(parent, &ch.Spec))
 	return !same
+}
+
+func subManifest(parent *sup.Spec, child *sup.ChildSpec) sup.Spec {
+	m := *child.Supervisor
+	m.Selector = cmp.Or(m.Selector, parent.Selector)
+	return m
 }
 
 func (s *Sup) beginSubtree(ch *Child, t *turn) bool {
@@ -55,7 +62,7 @@ func (s *Sup) beginSubtree(ch *Child, t *turn) bool {
 		return false
 	}
 	ch.turn, ch.step.state, ch.own.partial = t, stepNested, true
-	if ch.own.apply("", *ch.step.subtree.Supervisor); ch.own.Op == idle {
+	if ch.own.apply("", subManifest(cmp.Or(s.change.next, &s.Spec), ch.step.subtree)); ch.own.Op == idle {
 		ch.own.finishSubtree("")
 	}
 	ch.own.touch()

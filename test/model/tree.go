@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -15,7 +16,7 @@ func (ch *Child) isSup() bool { return ch.Spec.Supervisor != nil }
 // run goes (S37).
 func (ch *Child) startSub() {
 	c, spec := ch.sup.c, *ch.Spec.Supervisor
-	spec.Name = ch.sup.Name.Sub(ch.Spec.ID)
+	spec.Name, spec.Selector = ch.sup.Name.Sub(ch.Spec.ID), cmp.Or(spec.Selector, ch.sup.Spec.Selector)
 	c.Sups = slices.DeleteFunc(c.Sups, func(x *Sup) bool { return x.Name == spec.Name })
 	ch.State, ch.due = Placed, false
 	ch.own = c.beginStart(spec, ch)

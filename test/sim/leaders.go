@@ -76,7 +76,7 @@ func (l *leadership) establish() {
 	l.streams, l.asks, l.parts, l.waits, l.choosing = map[uint64]*stream{}, map[uint64]*ask{}, map[uint64]bool{}, map[string][]*ask{}, map[sup.Name]bool{}
 	l.renewals = leader.NewRenewals()
 	l.shell = leader.New(leader.Config{
-		Renewals: l.renewals, OrderedShutdown: true,
+		Renewals: l.renewals, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
 		Name: l.p.h.name, Term: l.term, Draw: w.rng.Uint64, MaxTTL: w.plan.longestTTL(), Mutant: leader.Mutant(w.mutant.leader()),
 		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most,
 	}, l.p.h.local(), l.p.rep.state)

@@ -39,6 +39,7 @@ type life struct {
 	excused   bool // its end is not promised in time (protocol.md, What is not promised)
 	keep      bool // on_disconnect: keep
 	forgotten bool // a keep command that a restored state does not know
+	serving   bool // a replica whose stop counts against max_parallel
 	stopping  bool
 	wasDown   bool  // its child had ended normally by itself
 	asked     int64 // true time at which its supervisor asked it to stop, other than by hand or to move; 0 = it did not
@@ -71,6 +72,7 @@ func (l *life) end(why sup.ExitReason) {
 		return
 	}
 	l.dead = true
+	l.w.excuseFailure(l)
 	l.w.ledger.died(l, why)
 	for i, o := range l.h.lives {
 		if o == l {

@@ -46,7 +46,7 @@ var (
 		"lapse_clears_marks", "lapse_clears_reports"}
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
-		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires"}
+		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
@@ -94,6 +94,9 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 		case "stops_not_awaited":
 			e = presumed(s, e, fsm.Stopping, fsm.Report{Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})
 		default:
+			if slices.Contains(RolloutMutants, name) {
+				mutateRollouts(name, e)
+			}
 			if slices.Contains(KeepMutants, name) {
 				e = mutateKeep(name, s, e)
 			}

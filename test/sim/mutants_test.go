@@ -116,6 +116,12 @@ var mutants = []struct {
 	{"restore_catches_up", rough(every{faultRestore: 4000}, addSchedules(oneWrongClock)), 40, []string{"I12"}},
 	{"failed_start_is_free", rough(nil, func(p *Plan) { p.Clocks, p.InitFails = oneWrongClock, 20 }), 10, []string{"I12"}},
 	{"schedule_never_expires", rough(nil, addSchedules(oneWrongClock)), 2, []string{"I4"}},
+	// Rollouts.
+	{"move_without_turn", withMovingReplicas, 10, []string{"S51"}},
+	{"stop_before_turn", withMovingReplicas, 60, []string{"S51"}},
+	{"max_parallel_ignored", withRollouts(nil), 10, []string{"S51"}},
+	{"min_healthy_time_ignored", withRollouts(nil), 10, []string{"S51"}},
+	{"after_ignored", withRollouts(nil), 10, []string{"S57"}},
 	// The servers.
 	{"emptied_disk_votes", rough(every{faultDisk: 600, faultPartition: 700}, func(p *Plan) { p.Settings.FastFailover = "loopback" }), 60, []string{"I10"}},
 	{"begins_again", rough(every{faultDisk: 600, faultPartition: 700}, nil), 60, []string{"I10"}},

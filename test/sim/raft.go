@@ -246,7 +246,7 @@ func (r *raftLog) commit(p *proposal) {
 		l.p.post(100*microsecond, tagRaft, sourceRaft, p.committed)
 	}
 	r.push(p)
-	if w.percent(w.plan.AtCommit) && !w.calm {
+	if (w.percent(w.plan.AtCommit) || w.losesLeaderAt(p.data)) && !w.calm {
 		w.stats.Faults[faultElect]++
 		w.after(w.upTo(3*millisecond), tagFault, func() { r.electAny(nil) })
 	}

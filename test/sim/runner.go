@@ -133,6 +133,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 		case l.dead || l.stopping || l.cancelled:
 		case fails:
 			l.end(sup.ExitError)
+		case w.initService(l):
 		default:
 			l.inited = true
 			w.mayPanic(l)
@@ -190,6 +191,7 @@ func (r *runner) stop(s agent.Stop) {
 			return
 		}
 		w.checkShutdownOrder(l)
+		w.checkBudget(l)
 		w.ledger.asksToStop(l)
 		l.stopping = true
 		switch {

@@ -42,6 +42,7 @@ type Stats struct {
 	Groups, Resumed, Ordered                          int // counted restarts of groups, operations that a new leader found, births and stops whose order was checked
 	Resumes, Abandons, Releases                       int // of keep commands
 	Runs, NightlyRuns                                 int // of scheduled children
+	Rollouts, Turns                                   int // of services
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
@@ -77,6 +78,8 @@ func (s *Stats) add(t Stats) {
 	s.Resumes += t.Resumes
 	s.Abandons += t.Abandons
 	s.Releases += t.Releases
+	s.Rollouts += t.Rollouts
+	s.Turns += t.Turns
 	s.Joins += t.Joins
 	s.Recoveries += t.Recoveries
 	s.Upgrades += t.Upgrades
@@ -123,6 +126,7 @@ type World struct {
 	net             network
 	ledger          ledger
 	people          []*client
+	services        []*service
 	asks            []*ask // every request, for the reports of red runs
 	ids             uint64
 }
@@ -211,6 +215,7 @@ func (w *World) begin() {
 	}
 	w.beginKeep()
 	w.beginSchedules()
+	w.beginRollouts()
 	w.planShutdown()
 	w.beginFaults()
 	if w.plan.CutLinks {

@@ -1,0 +1,49 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+func addRollouts(p *Plan) {
+	p.Rollouts.Services, p.Clients, p.GoShare = 2, 1, min(p.GoShare, 50)
+	p.Mixed, p.Every[faultInstall] = false, 0
+}
+
+// withRollouts is a plan that checks the disruption budget.
+func withRollouts(e every) func(*Plan) {
+	return rough(e, func(p *Plan) {
+		addRollouts(p)
+		p.Plain, p.Rollouts.Budget = 2, true
+	})
+}
+
+// withMovingReplicas has slow commits, so that elections discard proposed moves.
+func withMovingReplicas(p *Plan) {
+	withRollouts(every{faultDrain: 300, faultRebalance: 500, faultElect: 400})(p)
+	p.Rollouts.Static, p.Rollouts.Services, p.Commit, p.Belief = true, 4, 100*millisecond, second
+}
+
+func TestRollouts(t *testing.T) {
+	for name, tune := range map[string]func(*Plan){
+		"progress under all faults": addRollouts,
+		"budget under moves":        withMovingReplicas,
+		"budget under faults":       withRollouts(every{faultDrain: 1000, faultRebalance: 1500, faultElect: 1000, faultBreak: 700, faultKill: 4000}),
+		"leader lost at every step": func(p *Plan) {
+			withRollouts(every{faultDrain: 2000})(p)
+			p.Rollouts.LoseLeader, p.Settings.LeaseTTL, p.Until = true, 3*second, 15*second
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := Options{Tune: tune}
+			if *withTrace {
+				o.Trace = t.Output()
+			}
+			stats, _, n := swarm(t, keepSeeds(budget(3, 20, 300)), o, time.Time{})
+			t.Logf("%d rollouts, %d checked stops, %d elections", stats.Rollouts, stats.Turns, stats.Faults[faultElect])
+			if n >= 20 && stats.Rollouts < n {
+				t.Error("too little happened to test the rules")
+			}
+		})
+	}
+}
