@@ -67,7 +67,8 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for _, was := range idle {
 			c := g.s.Child(was.Key)
-			if c == nil || c.Turn == nil || c.Phase != Stopping || c.Disconnected() {
+			if c == nil || c.Turn == nil || c.Phase != Stopping || c.Disconnected() ||
+				g.s.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder() {
 				continue
 			}
 			limit := c.Spec.Update.Parallel(0)

@@ -36,6 +36,12 @@
 // Starting or losing many children is spread over several entries (continuation.go), so a slot may
 // briefly belong to an expired session. Large manifests are uploaded in parts (stage.go).
 //
+// # Rollouts
+//
+// Applies and rolling restarts give each affected child a [Step] (rollout.go). Together with moves,
+// they share the turns of each replica set (replica_set.go). Turns and dependencies are evaluated
+// once per entry, after its commands (pace.go).
+//
 // # The path of a crash
 //
 //	report            report.go       accepts the agent's report if the incarnation matches

@@ -103,6 +103,9 @@ func (p *proposer) place(x Prospect) {
 	if !ok {
 		n, ok = sup.Choose(sel, f.avoided, x.Home, cursor, p.draw)
 	}
+	if now := p.s.Child(c.Key); !ok && now != nil && now.Turn != nil && now.Node != "" && c.Spec.MaxPerNode > 0 {
+		return // like the leader, wait until the place is vacated
+	}
 	if !ok {
 		slices.SortFunc(f.why, func(a, b sup.NodeReason) int { return cmp.Compare(a.Node, b.Node) })
 		p.unplaced(c, sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: f.why})

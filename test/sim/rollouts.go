@@ -152,8 +152,8 @@ func (w *World) initService(l *life) bool {
 	}
 	switch kind, version := string(l.args[1]), string(l.args[2]); {
 	case kind == versionJob:
-		s.migrated[version], l.inited = true, true
-		l.end(sup.ExitNormal)
+		s.migrated[version] = true
+		l.kill(millisecond, sup.ExitNormal) // like the guardian, report the start and then the exit
 	case !s.migrated[version]:
 		w.fail("S57", "%s runs version %s before its migration has finished", l.key, version)
 	case kind == versionNeverReady && !w.calm:

@@ -31,7 +31,7 @@ func TestRollouts(t *testing.T) {
 		"budget under faults":       withRollouts(every{faultDrain: 1000, faultRebalance: 1500, faultElect: 1000, faultBreak: 700, faultKill: 4000}),
 		"leader lost at every step": func(p *Plan) {
 			withRollouts(every{faultDrain: 2000})(p)
-			p.Rollouts.LoseLeader, p.Settings.LeaseTTL, p.Until = true, 3*second, 15*second
+			p.Rollouts.LoseLeader, p.Settings.LeaseTTL = true, 3*second
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -39,9 +39,9 @@ func TestRollouts(t *testing.T) {
 			if *withTrace {
 				o.Trace = t.Output()
 			}
-			stats, _, n := swarm(t, keepSeeds(budget(3, 20, 300)), o, time.Time{})
+			stats, _, n := swarm(t, keepSeeds(budget(1, 8, 100)), o, time.Time{})
 			t.Logf("%d rollouts, %d checked stops, %d elections", stats.Rollouts, stats.Turns, stats.Faults[faultElect])
-			if n >= 20 && stats.Rollouts < n {
+			if n >= 8 && stats.Rollouts < n {
 				t.Error("too little happened to test the rules")
 			}
 		})

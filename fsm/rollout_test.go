@@ -1,0 +1,129 @@
+package fsm
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// deployment returns the manifest "app" with the given JSON children, in which $V is the version.
+func deployment(t testing.TB, children, version string) sup.Spec {
+	t.Helper()
+	var spec sup.Spec
+	text := `{"name": "app", "selector": "least_loaded", "restart_intensity": {"max_restarts": 1}, "children": [` + children + `]}`
+	if err := json.Unmarshal([]byte(strings.ReplaceAll(text, "$V", version)), &spec); err != nil {
+		t.Fatal(err)
+	}
+	spec, invalid := spec.Prepared()
+	if invalid != nil {
+		t.Fatal(invalid)
+	}
+	return spec
+}
+
+// versions lists the workers of a tree as VERSION, or VERSION:STATUS unless they are running.
+func (p *player) versions(n sup.Name) (list []string) {
+	for c := range p.s.supervisors.get(n).children.all() {
+		if c.IsSupervisor() {
+			list = append(list, p.versions(n.Sub(c.Key.Child))...)
+			continue
+		}
+		_, command, _ := strings.Cut(string(c.Spec.Args[0]), `"/`)
+		list = append(list, strings.TrimSuffix(fmt.Sprintf("%.2s:%s", command, p.s.info(c).Status), ":running"))
+	}
+	return list
+}
+
+// TestRolloutRules starts v1 on three nodes and plays a script. Besides the orders of TestRules it has
+// "deploy VERSION", "roll", "cancel", and the assertions "= VERSIONS" and "rollout STATUS".
+func TestRolloutRules(t *testing.T) {
+	const (
+		web      = `{"id": "web", "command": "/$V", "count": 3`
+		set      = web + `}`
+		slow     = web + `, "update": {"min_healthy_time": "10s"}}`
+		pair     = `{"id": "web", "command": "/$V", "count": 2, "backoff": {}}`
+		perNode  = web + `, "max_per_node": 1}`
+		migrated = `{"id": "job", "command": "/$V", "restart": "transient", "ready": {"exit": true}},` + web + `, "after": ["job"]}`
+		withDB   = `{"id": "db", "command": "/db"},` + web + `, "after": ["db"]}`
+		nested   = `{"id": "tier", "supervisor": {"children": [` + set + `]}}`
+		stopped  = " | ended app/web.1 shutdown | leader"
+		replaced = stopped + " | running app/web.1"
+	)
+	for name, c := range map[string]struct{ children, script string }{
+		"S51 min_healthy_time": {slow, "deploy v2 | finish | advance 9s | = v2 v1 v1 | advance 1s | = v2 v1:stopping v1"},
+		"S51 max_parallel":     {web + `, "update": {"max_parallel": 2}}`, "deploy v2 | = v1:stopping v1:stopping v1"},
+		"S51 moves share the turns": {set, "move app/web.3 | move app/web.2 | deploy v2 | = v1 v1 v1:stopping" +
+			" | finish | = v2 v2 v2 | rollout succeeded"},
+		"S52 last replica stays": {pair, "ended app/web.1 error | move app/web.2 | = v1:backoff v1" +
+			" | advance 1s | finish | move app/web.2 | = v1 v1:stopping"},
+		"S53 failing replica first": {pair, "ended app/web.2 error | deploy v2 | = v1 v2:restarting"},
+		"S53 restart skips stopped": {set, "halt app/web.1 | finish | roll | finish | = v1:stopped v1 v1 | rollout succeeded"},
+		"S53 pending replica":       {perNode, "down n3 | deploy v2 | finish | = v2 v2 v2:pending | rollout succeeded"},
+		"S54 crash after the turn":  {set, "deploy v2" + replaced + " | ended app/web.1 error | finish | = v1 v1 v1 | rollout failed"},
+		"S54 old replicas back off": {set, "deploy v2 | ended app/web.2 error | ended app/web.3 error" +
+			" | = v1:stopping v1:backoff v1:backoff | finish | = v2 v2 v2"},
+		"S54 broken program": {set, "roll" + stopped + strings.Repeat(" | initfailed app/web.1 no | advance 1s | leader", 3) +
+			" | = v1:restarting v1 v1 | rollout failed"},
+		"S55 cancel":            {set, "deploy v2" + stopped + " | cancel | = v2:stopping v1 v1 | finish | = v1 v1 v1 | rollout cancelled"},
+		"S55 previous manifest": {set, "deploy v2" + stopped + " | deploy v1 | = v2:stopping v1 v1 | finish | = v1 v1 v1"},
+		"S55 others queue":      {set, "deploy v2" + stopped + " | deploy v3 | = v2:restarting v1 v1 | finish | = v3 v3 v3"},
+		"S56 subtree":           {nested, "deploy v2 | = v1:stopping v1 v1 | finish | restart app/tier | finish | = v2 v2 v2"},
+		"S57 job first": {migrated, "deploy v2 | leader | = v2:restarting v1 v1 v1 | ended app/job normal" +
+			" | = v2:exited v1:stopping v1 v1"},
+		"S57 job fails":         {migrated, "deploy v2 | leader | initfailed app/job no | = v1:exited v1 v1 v1 | rollout failed"},
+		"S57 cancel awaits job": {migrated, "deploy v2 | leader | cancel | ended app/job normal | = v2:exited v1 v1 v1 | rollout cancelled"},
+		"S57 recovery during job": {migrated, "deploy v2 | leader | ended app/web.1 error | advance 1s | leader | running app/web.1" +
+			" | = v2:restarting v1 v1 v1"},
+		"S57 stopped dependency": {withDB, "halt app/db | finish | deploy v2 | = db:stopped v1 v1 v1 | rollout failed"},
+		"S58 reserved place":     {perNode, "down n3 | roll | finish | = v1 v1 v1:pending | rollout succeeded"},
+		"S58 drained node":       {perNode, "drain n2 | deploy v2 | finish | = v2 v2 v2 | rollout succeeded"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, start := newPlayer(t, format.Version), "nodes n1 n2 n3 | deploy v1 | "
+			if c.children == migrated {
+				start += "leader | = v1:starting v1:starting v1:starting v1:starting | ended app/job normal | "
+			}
+			for order := range strings.SplitSeq(start+"finish | advance 1m | "+c.script, " | ") {
+				switch verb, rest, _ := strings.Cut(order, " "); verb {
+				case "deploy":
+					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, c.children, rest)}})
+				case "roll":
+					p.ask(Command{RollingRestart: &RollingRestart{Supervisor: "app"}})
+				case "cancel":
+					p.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}})
+				case "=":
+					p.want("children", strings.Join(p.versions("app"), " "), rest)
+				case "rollout":
+					p.want("rollout", p.s.Supervisor("app").Rollout.Status, rest)
+				default:
+					p.do(order)
+				}
+				p.reboot()
+			}
+		})
+	}
+}
+
+// BenchmarkRolloutEntry measures what pacing adds to every entry while a large set is rolled.
+func BenchmarkRolloutEntry(b *testing.B) {
+	const children = `{"id": "web", "command": "/$V", "count": 10000}`
+	w := newWorld(b)
+	w.register("n1", "exec")
+	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(b, children, "v1")}})
+	var started []Command
+	for c := range w.s.On("n1") {
+		started = append(started, Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportRunning}})
+	}
+	w.s.Apply(w.s.Index()+1, Entry{Commands: started})
+	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(b, children, "v2")}})
+	if !w.s.Supervisor("app").rolling() {
+		b.Fatal("no rollout is running")
+	}
+	for b.Loop() {
+		w.s.Apply(w.s.Index()+1, Entry{Commands: []Command{{Tick: &Tick{}}}})
+	}
+}
