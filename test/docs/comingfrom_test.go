@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/cli/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -35,7 +34,7 @@ exec: {enabled: true, allow: [/**]}
 	rows := 0
 	for line := range strings.Lines(page) {
 		cells := strings.Split(line, " | ")
-		if len(cells) != 2 || strings.HasPrefix(line, "| there") {
+		if len(cells) != 2 || strings.HasPrefix(line, "| Other tools") {
 			continue
 		}
 		rows++
@@ -46,21 +45,18 @@ exec: {enabled: true, allow: [/**]}
 		for _, code := range regexp.MustCompile("`[^`]+`").FindAllString(cells[1], -1) {
 			code = strings.Trim(code, "`")
 			switch key, _, field := strings.Cut(code, ": "); {
+			case strings.HasPrefix(code, "supnode scale"):
+				write("set.yaml", with(web, "count", "count: 1"))
+				fmt.Fprintf(&script, "supnode apply set.yaml\n%s\n", code)
 			case strings.HasPrefix(code, "supnode "):
 				fmt.Fprintf(&script, "cat << 'END'\n$ %s\nEND\n%s\n", code, code)
 			case field && key != "exec.users":
-				manifest := with(t, web, key, code)
-				var spec supervisor.Spec
-				f, err := yamlfile.Parse("web.yaml", []byte(manifest))
-				if err == nil {
-					err = f.Decode(&spec)
-				}
-				if _, wrong := spec.Prepared(); err != nil || wrong != nil {
-					t.Errorf("%s: %v %v\n%s", code, err, wrong, manifest)
-				}
+				checkManifest(t, with(web, key, code))
 			}
 		}
 	}
+	_, procfile, _ := strings.Cut(page, "## Procfiles")
+	checkManifest(t, first(procfile, "yaml"))
 	if rows < 40 {
 		t.Fatalf("only %d rows are found", rows)
 	}
@@ -69,34 +65,17 @@ exec: {enabled: true, allow: [/**]}
 	}
 }
 
-// with is a manifest that has the fields too, in place of those of the same name.
-func with(t *testing.T, manifest, key, fields string) string {
-	t.Helper()
-	has := func(of reflect.Type) bool {
-		for i := range of.NumField() {
-			if name, _, _ := strings.Cut(of.Field(i).Tag.Get("json"), ","); name == key {
-				return true
-			}
+// with sets fields in the page's manifest, and adds a child "db" to depend on.
+func with(manifest, key, fields string) string {
+	manifest = strings.Replace(manifest, "children:\n", "children:\n  - {id: db, command: /bin/sleep, args: [1000]}\n", 1) + "\n"
+	indent := "    "
+	for field := range reflect.TypeFor[supervisor.Spec]().Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name == key {
+			indent = ""
 		}
-		return false
 	}
-	// The fields of a flow mapping are those of a block, one a line, where they begin at the depth of an item.
-	var before string
-	switch {
-	case has(reflect.TypeFor[supervisor.ExecArgs]()):
-		if key == "command" {
-			return manifest[:strings.Index(manifest, "      - command:")] + "      - {" + fields + "}\n"
-		}
-		before = "        args: ["
-	case has(reflect.TypeFor[supervisor.ChildSpec]()):
-		before = "    args:\n"
-	case has(reflect.TypeFor[supervisor.Spec]()):
-		before = "children:\n"
-	default:
-		t.Fatalf("no manifest has a field %s", key)
+	if key == "command" {
+		key, fields = "(command|args)", strings.Replace(fields, ", args:", "\n    args:", 1)
 	}
-	at := strings.Index(manifest, before)
-	indent := before[:len(before)-len(strings.TrimLeft(before, " "))]
-	old := regexp.MustCompile(`(?m)^` + indent + key + `:.*\n`)
-	return old.ReplaceAllString(manifest[:at], "") + indent + fields + "\n" + manifest[at:]
+	return regexp.MustCompile(`(?m)^`+indent+key+`:.*\n`).ReplaceAllString(manifest, "") + indent + fields + "\n"
 }
