@@ -283,8 +283,8 @@ func (c *command) printChanges(files []applied, values bool) error {
 			if len(ch.From) > 0 {
 				what = fmt.Sprintf("%s: %s -> %s", what, ch.From, ch.To)
 			}
-			if values && len(ch.Values) > 0 { // only on request, since deploy logs are often public
-				what = describeValues(ch.Values)
+			if len(ch.Values) > 0 {
+				what = describeValues(ch.Values, values)
 			}
 			rows = append(rows, []string{f.Supervisor, string(ch.Action), string(ch.Child), what})
 		}

@@ -41,7 +41,7 @@ func describeRollout(r *supervisor.RolloutInfo) string {
 }
 
 // describeValues formats old and new values for a table cell.
-func describeValues(values []supervisor.FieldChange) string {
+func describeValues(values []supervisor.FieldChange, reveal bool) string {
 	const maxValue = 120 // -o json has the whole value
 	show := func(value []byte) string {
 		text := fmt.Sprintf("%.*s", maxValue, value)
@@ -49,7 +49,10 @@ func describeValues(values []supervisor.FieldChange) string {
 	}
 	parts := make([]string, len(values))
 	for i, v := range values {
-		parts[i] = fmt.Sprintf("%s: %s -> %s", v.Field, show(v.From), show(v.To))
+		parts[i] = v.Field
+		if reveal { // only on request, since deploy logs are often public
+			parts[i] += fmt.Sprintf(": %s -> %s", show(v.From), show(v.To))
+		}
 	}
 	return strings.Join(parts, ", ")
 }

@@ -233,7 +233,7 @@ func manifestSize(s *sup.Spec) int {
 }
 
 func specSize(c *sup.ChildSpec) int {
-	n := 128 + len(c.ID) + len(c.Behavior)
+	n := 128 + len(c.ID) + len(c.ReplicaOf) + len(c.Behavior)
 	for k, v := range c.Require { // any order: a sum
 		n += len(k) + len(v) + 4
 	}
@@ -242,6 +242,9 @@ func specSize(c *sup.ChildSpec) int {
 	}
 	for _, a := range c.Args {
 		n += len(a) + 8
+	}
+	for _, id := range c.After {
+		n += len(id) + 2
 	}
 	return n
 }
