@@ -28,6 +28,9 @@ type cluster struct {
 // newCluster makes the configurations of servers n1…, and of plain agents a1….
 func newCluster(t *testing.T, servers, agents int, change func(*node.Config)) *cluster {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("runs real nodes and commands")
+	}
 	c := &cluster{t: t, configs: map[sup.NodeName]node.Config{}, nodes: map[sup.NodeName]*node.Node{}}
 	var list []node.Server
 	addrs := machine.Addrs(servers + agents)

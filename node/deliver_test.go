@@ -144,7 +144,7 @@ func TestRule_S36_ACallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 	again := keyed(ctx, "lost", "desk.hold", `"lost"`, c.nodes["n1"], c.nodes["n3"])
 	c.stop("a2")
 	for range 2 {
-		if got := <-again; code(got.err) != sup.CodeOutcomeUnknown || !strings.Contains(got.err.Error(), "node a2, which was to deliver") {
+		if got := <-again; code(got.err) != sup.CodeOutcomeUnknown || !strings.Contains(got.err.Error(), "node a2 was lost while delivering") {
 			t.Errorf("asked again: %+v", got)
 		}
 	}

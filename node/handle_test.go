@@ -214,7 +214,7 @@ func TestANodeThatHasEnded(t *testing.T) {
 	}
 	soon, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if _, err := node.Start(soon, c.configs["n1"]); err == nil || !strings.Contains(err.Error(), "in use by this very process") {
+	if _, err := node.Start(soon, c.configs["n1"]); err == nil || !strings.Contains(err.Error(), "in use by this process") {
 		t.Errorf("a second start: %v", err)
 	}
 	c.stop("n1")

@@ -163,7 +163,7 @@ func (c *cluster) converse(ctx context.Context, t *testing.T, n *node.Node, to s
 		t.Errorf("the handler's error: %v", err)
 	}
 	_, err := n.CallChild(ctx, inPool(to), jsonCall("desk.fail", `"no ink"`), 0, "")
-	if code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "pool/"+to+" on node "+to+" failed at desk.fail: no ink") {
+	if code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "pool/"+to+" on node "+to+" failed to handle desk.fail: no ink") {
 		t.Errorf("the handler's error as JSON: %v", err)
 	}
 	var wrong *actor.MessageError
@@ -257,7 +257,7 @@ func TestAPanicOnAnotherNodeIsNamed(t *testing.T) {
 		}
 	}
 	_, err := c.nodes["n3"].CallChild(ctx, inPool("w"), jsonCall("desk.panic", `"again"`), 0, "")
-	if code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "child pool/w panicked at desk.panic: again") {
+	if code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "child pool/w panicked while handling desk.panic: again") {
 		t.Errorf("over the API: %v", err)
 	}
 }

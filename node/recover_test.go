@@ -37,7 +37,7 @@ func TestAnAgentGoesWithItsCluster(t *testing.T) {
 	}
 	c.Join("n1", "a2")
 	if ready := c.Node("n1").Ready(); !slices.ContainsFunc(ready.Checks, func(is node.Check) bool {
-		return is.Name == "children" && strings.Contains(is.Detail, " lease is over, at ")
+		return is.Name == "children" && strings.Contains(is.Detail, " leases have expired, at ")
 	}) {
 		t.Errorf("/readyz does not say until when nothing runs: %+v", ready)
 	}

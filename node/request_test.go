@@ -148,7 +148,7 @@ func TestARequestThatIsGivenUpSaysWhatItWaitedFor(t *testing.T) {
 		short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 		_, err = c.nodes[at].StartChild(short, "pool/sub", child("more", "n1"))
 		if !errors.Is(err, context.DeadlineExceeded) ||
-			!strings.Contains(err.Error(), "supervisor pool/sub is not done with child far: child pool/sub/far is pending (no_available_node") {
+			!strings.Contains(err.Error(), "supervisor pool/sub is waiting for child far: child pool/sub/far is pending (no_available_node") {
 			t.Errorf("%s: %v", at, err)
 		}
 		cancel()

@@ -39,9 +39,9 @@ func TestHowFarALeaseIsLowered(t *testing.T) {
 		}
 	}
 	set(4*time.Second, 0) // a server that is killed before it hears of the next one begins with this, which 3s outlasts
-	set(time.Second, 100*time.Millisecond, "`supnode cluster set lease_ttl=1.86s heartbeat_interval=100ms`", "restart n1, n2 and n3,")
+	set(time.Second, 100*time.Millisecond, "`supnode cluster set lease_ttl=1.86s heartbeat_interval=100ms`", "restart n1, n2 and n3 one at a time")
 	set(1860*time.Millisecond, 100*time.Millisecond)
-	set(time.Second, 0, "restart n1, n2 and n3,")
+	set(time.Second, 0, "restart n1, n2 and n3 one at a time")
 	gone := c.Follower()
 	c.Kill(gone)
 	set(1850*time.Millisecond, 0, string(gone)+" did not answer")

@@ -69,16 +69,16 @@ func TestEachFieldOfTheConfigWrongInTurn(t *testing.T) {
 		"fast_failover":           {"fast_failover: loopback", "fast_failover: yes", "13:18", []string{"loopback, refused, off"}},
 		"event_history":           {"64MiB", "64M", "14:18", []string{`"64M" is not a size`, `"64MiB"`}},
 		"rpc.listen":              {"listen: 127.0.0.1:29101", "listen: 127.0.0.1:0", "16:11", []string{"no port between 1 and 65535"}},
-		"rpc.advertise":           {"advertise: 127.0.0.1:29101", "advertise: 127.0.0.1:29109", "17:14", []string{"differs from the addr 127.0.0.1:29101", "make them equal"}},
+		"rpc.advertise":           {"advertise: 127.0.0.1:29101", "advertise: 127.0.0.1:29109", "17:14", []string{"must match the addr 127.0.0.1:29101", "make them equal"}},
 		"rpc.insecure":            {"  insecure: false\nadmin", "  insecure: maybe\nadmin", "18:13", []string{"rpc.insecure must be true or false", `"maybe"`}},
-		"rpc.tls":                 {"  insecure: false\nadmin", "  tls: {ca: no.pem, cert: no.pem, key: no.pem}\nadmin", "18:", []string{"rpc.tls.ca can't be read", "no such file"}},
+		"rpc.tls":                 {"  insecure: false\nadmin", "  tls: {ca: no.pem, cert: no.pem, key: no.pem}\nadmin", "18:", []string{"rpc.tls.ca cannot be read", "no such file"}},
 		"admin.listen":            {"listen: 127.0.0.1:29201", "listen: 0.0.0.0:29201", "20:11", []string{"not a loopback address", "admin.tokens_file", "admin.insecure: true"}},
 		"admin.insecure":          {"  insecure: false\nexec", "  insecure: 1\nexec", "21:13", []string{"admin.insecure must be true or false"}},
 		"admin.tls":               {"  insecure: false\nexec", "  tls: {cert: a.pem}\nexec", "21:8", []string{"admin.tls.key is missing"}},
 		"admin.tokens_file":       {"  insecure: false\nexec", "  tokens_file: no.yaml\nexec", "21:16", []string{"read the tokens file", "no such file"}},
 		"exec.enabled":            {"enabled: true", "enabled: on-demand", "23:12", []string{"exec.enabled must be true or false"}},
 		"exec.isolation":          {"isolation: group", "isolation: vm", "24:14", []string{"group, pid_namespace"}},
-		"exec.allow":              {"[/bin/*]", "[bin/*]", "25:11", []string{"begin with /"}},
+		"exec.allow":              {"[/bin/*]", "[bin/*]", "25:11", []string{"must start with /"}},
 		"log.level":               {"level: info", "level: loud", "26:14", []string{"trace, debug, info, warn, error"}},
 		"log.format":              {"format: text", "format: xml", "26:28", []string{"text or json"}},
 		"supervisors":             {"- name: pool\n", "- name: pool\n  - name: pool\n", "29:11", []string{`supervisor "pool" is listed twice`}},
@@ -87,14 +87,14 @@ func TestEachFieldOfTheConfigWrongInTurn(t *testing.T) {
 		"supervisors.selector":    {"selector: round_robin", "selector: nearest", "30:15", []string{`"nearest"`, "round_robin"}},
 		"restart_intensity":       {"max_restarts: 3, within: 5s", "max_restarts: -1, within: 5s", "31:39", []string{"is not between 0 and"}},
 		"restart_intensity.key":   {"max_restarts: 3, within: 5s", "max_restart: 3, within: 5s", "31:25", []string{`did you mean "max_restarts"?`}},
-		"auto_shutdown":           {"auto_shutdown: never", "auto_shutdown: always", "32:20", []string{`"always" is not known`}},
+		"auto_shutdown":           {"auto_shutdown: never", "auto_shutdown: always", "32:20", []string{`unknown value "always"`}},
 		"child.id":                {"id: w1", "id: .w1", "34:14", []string{"is not a child id", "not beginning with a dot"}},
 		"child.behavior":          {"behavior: exec", "behavior: ''", "34:28", []string{"a child needs a behavior"}},
 		"child.args":              {"command: /bin/sleep, ", "", "34:", []string{"command"}},
 		"child.restart":           {"restart: permanent", "restart: always", "34:", []string{"permanent, transient or temporary"}},
 		"child.selector":          {"{node: n2}", "{node: N2}", "34:", []string{"is not a node name"}},
 		"child.shutdown_timeout":  {"shutdown_timeout: 5s, init", "shutdown_timeout: 5, init", "34:", []string{"is not a duration", `"infinity"`}},
-		"child.init_timeout":      {"init_timeout: 9s", "init_timeout: 0s", "34:", []string{"does not bound an init"}},
+		"child.init_timeout":      {"init_timeout: 9s", "init_timeout: 0s", "34:", []string{"use a positive, finite duration"}},
 		"child.significant":       {"significant: false", "significant: 7", "34:", []string{"must be true or false"}},
 		"an unknown block":        {"log:", "logs:", "26:1", []string{`unknown key "logs"`, `did you mean "log"?`}},
 		"an unknown key":          {"data_dir:", "datadir:", "3:3", []string{`unknown key "datadir" in node`, `did you mean "data_dir"?`}},
@@ -132,7 +132,7 @@ func TestTheGoodConfigIsGood(t *testing.T) {
 	if status != 0 || strings.Count(said, "\n") != 1 { // and there is one thing to know about it
 		t.Errorf("status %d: %s", status, said)
 	}
-	wantWords(t, said, "warning: admin.listen 127.0.0.1:29201 without tokens")
+	wantWords(t, said, "warning: admin.listen 127.0.0.1:29201 has no tokens")
 	wantWords(t, out, file+" is valid: node n1, server 1 of 3")
 }
 

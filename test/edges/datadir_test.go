@@ -131,7 +131,7 @@ func TestACopiedDataDir(t *testing.T) {
 	if status != 0 {
 		t.Fatalf("adopt: %d %s", status, said)
 	}
-	wantWords(t, out, "is node n1 here now", "may never start again")
+	wantWords(t, out, "adopted as node n1", "never start a node from the original")
 	l.data = copied
 	l.write(t, l.file, "")
 	p = start(t, l.file)

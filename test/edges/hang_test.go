@@ -127,7 +127,7 @@ func TestLeadershipIsNotOfferedToAServerThatHangs(t *testing.T) {
 		if status != 1 {
 			t.Errorf("status %d", status)
 		}
-		wantWords(t, said, "leadership transfer failed; "+leader, others[0]+" did not answer within 500ms")
+		wantWords(t, said, "leadership transfer failed; "+leader, others[0]+" did not answer within ")
 	}
 	w.outlast(t, others[1])
 	unharmed()

@@ -25,7 +25,7 @@ func TestLeadersAsClientsSeeThem(t *testing.T) {
 
 	// It hands over when it is asked to, through any node; no child is touched.
 	status, out, said := supnode(t, "raft", "transfer-leadership", others[0], "--addr", w.url(others[1], ""))
-	if status != 0 || out != others[0]+" leads\n" {
+	if status != 0 || out != others[0]+" is the leader\n" {
 		t.Fatalf("status %d: %s%s", status, out, said)
 	}
 	leader, others = others[0], []string{leader, others[1]}

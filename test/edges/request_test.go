@@ -33,6 +33,8 @@ type openapi struct {
 }
 
 type requestBody struct {
+	Required bool
+
 	Content map[string]struct{ Schema schema }
 }
 
@@ -123,7 +125,9 @@ func TestEachFieldOfEachRequestWrongInTurn(t *testing.T) {
 					refuse(url, body, at)
 				}
 				refuse(url, `{"a": 1`, "body")
-				refuse(url, "", "body")
+				if op.RequestBody.Required {
+					refuse(url, "", "body")
+				}
 			}
 			if path[:3] != "/v1" {
 				continue
@@ -178,7 +182,7 @@ func TestABodyOfOneByteTooMany(t *testing.T) {
 		a := ask(t, "POST", w.url("n3", "/v1/supervisors"), body(c.n))
 		var p problem
 		a.into(t, &p)
-		if c.status == 413 && (a.status != 413 || p.Code != c.code || p.Bound != 1<<20 || !strings.Contains(p.Detail, "more than 1048576 bytes")) {
+		if c.status == 413 && (a.status != 413 || p.Code != c.code || p.Bound != 1<<20 || !strings.Contains(p.Detail, "exceeds 1048576 bytes")) {
 			t.Errorf("%d bytes: %d %.300s", c.n, a.status, a.body)
 		}
 		if c.status != 413 && a.status == 413 {

@@ -181,7 +181,7 @@ func TestAFollowerTooMany(t *testing.T) {
 	}
 	body, err := io.ReadAll(full.Body)
 	full.Body.Close()
-	if err != nil || !strings.Contains(string(body), fmt.Sprintf(`%this node is already serving d streams`, len(open))) {
+	if err != nil || !strings.Contains(string(body), fmt.Sprintf(`this node is already serving %d streams`, len(open))) {
 		t.Errorf("%s, %v", body, err)
 	}
 	if a := ask(t, "GET", w.url("n3", "/v1/status"), ""); a.status != 200 {

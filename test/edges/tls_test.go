@@ -99,7 +99,7 @@ func TestAPeerWithTheWrongCertificate(t *testing.T) {
 	}{
 		"of another CA":    {strangers.block("a1"), []string{"certificate is not signed by the CA in " + strangers.file("ca.pem"), "may belong to another cluster"}, []string{"refused a TLS connection"}},
 		"of another node":  {good.block("a2"), []string{"rpc.tls.cert", "is the certificate of a2, not of node a1"}, nil},
-		"and none at all":  {"insecure: false", []string{"TLS", "set rpc.tls on both nodes or on neither"}, []string{"plain text"}},
+		"and none at all":  {"insecure: false", []string{"TLS", "set rpc.tls on both nodes or on neither"}, []string{"plain-text connection"}},
 		"the right one":    {good.block("a1"), nil, nil},
 		"half a wrong one": {strings.Replace(strangers.block("a1"), strangers.file("ca.pem"), good.file("ca.pem"), 1), []string{"rpc.tls.c"}, nil},
 	} {
@@ -175,12 +175,12 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 		status int
 		words  []string
 	}{
-		"no CA":                  {use("no.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca can't be read", "no such file"}},
+		"no CA":                  {use("no.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca cannot be read", "no such file"}},
 		"a CA without content":   {use("empty.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "empty.pem contains no PEM certificate"}},
 		"a CA that is junk":      {use("junk.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "junk.pem contains no PEM certificate"}},
-		"a cert that is junk":    {use("ca.pem", "junk.pem", "n1-key.pem"), 2, []string{"rpc.tls: cert and key do not fit"}},
-		"a key of another cert":  {use("ca.pem", "n1.pem", "n2-key.pem"), 2, []string{"rpc.tls: cert and key do not fit", "private key does not match public key"}},
-		"a folder for a key":     {use("ca.pem", "n1.pem", "."), 2, []string{"rpc.tls.key can't be read", "is a directory"}},
+		"a cert that is junk":    {use("ca.pem", "junk.pem", "n1-key.pem"), 2, []string{"rpc.tls: cert and key do not match"}},
+		"a key of another cert":  {use("ca.pem", "n1.pem", "n2-key.pem"), 2, []string{"rpc.tls: cert and key do not match", "private key does not match public key"}},
+		"a folder for a key":     {use("ca.pem", "n1.pem", "."), 2, []string{"rpc.tls.key cannot be read", "is a directory"}},
 		"a cert that is over":    {use("ca.pem", "old.pem", "old-key.pem"), 1, []string{"rpc.tls.cert", "old.pem", "expired"}},
 		"a cert of another node": {use("ca.pem", "n2.pem", "n2-key.pem"), 1, []string{"rpc.tls.cert", "n1", "n2"}},
 	} {
@@ -210,14 +210,14 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 		if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) || exit.ExitCode() != 2 {
 			t.Errorf("it ended with %v", err)
 		}
-		wantWords(t, string(said), "rpc.tls.key can't be read", "permission denied")
+		wantWords(t, string(said), "rpc.tls.key cannot be read", "permission denied")
 	})
 	t.Run("HTTPS", func(t *testing.T) {
 		t.Parallel()
 		l := newLone(t, "")
 		text := mustRead(t, l.file)
 		put(t, l.file, strings.Replace(text, "admin: {", fmt.Sprintf("admin: {tls: {cert: %s, key: %s}, ", good.file("n1.pem"), good.file("n2-key.pem")), 1))
-		refused(t, l.file, 2, "admin.tls: cert and key do not fit", l.file+":3:")
+		refused(t, l.file, 2, "admin.tls: cert and key do not match", l.file+":3:")
 		put(t, l.file, strings.Replace(text, "admin: {", fmt.Sprintf("admin: {tls: {cert: %s, key: %s}, ", good.file("n1.pem"), good.file("n1-key.pem")), 1))
 		p := start(t, l.file)
 		await.Nil(t, "HTTPS", func() error {

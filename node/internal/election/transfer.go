@@ -185,7 +185,7 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 			case peers.IsUnsupported(err):
 				err = nil
 			case ctx.Err() != nil:
-				err = fmt.Errorf("node %s did not answer within %s", s.Name, limit)
+				err = fmt.Errorf("node %s did not answer within %s", s.Name, limit.Round(time.Millisecond))
 			}
 			answers <- answer{s, err}
 		}()

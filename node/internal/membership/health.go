@@ -145,7 +145,9 @@ func (m *Manager) Summary() string {
 	var down []string
 	all := m.Servers()
 	for _, s := range all {
-		if !s.Up {
+		if s.Since.IsZero() {
+			down = append(down, fmt.Sprintf("%s: %s", s.Name, notProbed))
+		} else if !s.Up {
 			down = append(down, fmt.Sprintf("%s at %s is down since %s: %s", s.Name, s.Addr, s.Since.Format(time.RFC3339), s.Why))
 		}
 	}
