@@ -54,6 +54,7 @@ func TestARealNodeHasFigures(t *testing.T) {
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors",
 		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}`)
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", `{"id": "job", "command": "/bin/sleep", "schedule": {"at": "2200-01-01T00:00:00Z"}}`)
 	var got string
 	await.True(f.t, "the restart to be counted, and a lease to be renewed", func() bool {
 		got = f.ask(http.MethodGet, "/metrics", "").Body.String()
@@ -66,6 +67,7 @@ func TestARealNodeHasFigures(t *testing.T) {
 		`supnode_children{status="running"} 1`, `supnode_children{status="pending"} 0`, `supnode_children{status="stopped"} 0`,
 		`supnode_supervisors{status="running"} 1`, `supnode_nodes{status="up"} 1`,
 		"supnode_lease_held 1", "supnode_lease_lapses_total 0", `supnode_agent_children{phase="running"} 1`,
+		`supnode_schedules{state="enabled"} 1`, `supnode_schedule_overdue_seconds{child="job",supervisor="pool"} 0`,
 		"supnode_guardian_up 1", "supnode_guardian_fenced 0", "supnode_guardian_commands 1",
 		`supnode_queue_length{queue="wanting"} 0`, `supnode_queue_length{queue="raft_apply"} 0`,
 		`supnode_failover_seconds_count{phase="restart"} 0`, "supnode_commit_failures_total 0",

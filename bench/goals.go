@@ -52,6 +52,7 @@ type actorGoal struct {
 var actorGoals = []actorGoal{
 	{"G1", played((*play).crashes)}, {"G2 start_child", played((*play).starts)}, {"G2 manifest", played((*play).manifest)},
 	{"G3 G4 G6", (*bench).takeovers}, {"G5", (*bench).freezes}, {"S60", played((*play).keeps)}, {"G13", (*bench).beside}, {"G14", (*bench).together},
+	{"schedules", (*bench).schedules},
 }
 
 // played measures on a cluster of its own.

@@ -145,3 +145,26 @@ tests:
             exp_annotations:
               summary: "n1 found damaged Raft data on its disk"
               description: "The server replaces the data with a snapshot. Check or replace the disk."
+
+  - name: schedules
+    interval: 30s
+    input_series:
+      - {series: 'supnode_schedule_overdue_seconds{job="a", instance="n1", supervisor="shop", child="backup"}', values: 0x10 30+30x20}
+      - {series: 'supnode_schedules{job="a", instance="n1", state="blocked"}', values: 0x10 3x20}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: SupnodeJobOverdue}
+      - eval_time: 9m
+        alertname: SupnodeJobOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, supervisor: shop, child: backup}
+            exp_annotations:
+              summary: "Scheduled job shop/backup has not succeeded in time"
+              description: "See `supnode schedules history shop/backup`. A successful `supnode schedules run` clears the alert."
+      - {eval_time: 6m, alertname: SupnodeSchedulesBlocked}
+      - eval_time: 9m
+        alertname: SupnodeSchedulesBlocked
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "3 schedules cannot fire"
+              description: "A clock is or was wrong, or the leader lacks a time zone. `supnode schedules list` gives the reason."

@@ -157,3 +157,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found damaged Raft data on its disk"
           description: "The server replaces the data with a snapshot. Check or replace the disk."
+
+      - alert: SupnodeJobOverdue
+        expr: max by (job, supervisor, child) (supnode_schedule_overdue_seconds) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled job {{ $labels.supervisor }}/{{ $labels.child }} has not succeeded in time"
+          description: "See `supnode schedules history {{ $labels.supervisor }}/{{ $labels.child }}`. A successful `supnode schedules run` clears the alert."
+
+      - alert: SupnodeSchedulesBlocked
+        expr: max by (job) (supnode_schedules{state="blocked"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} schedules cannot fire"
+          description: "A clock is or was wrong, or the leader lacks a time zone. `supnode schedules list` gives the reason."

@@ -43,6 +43,15 @@ children:
     env: *postgres
     ready: {exit: true}
 
+  # The dump is renamed only when it is complete, so a retry is safe.
+  - id: backup
+    <<: *pinned
+    schedule: {cron: "30 2 * * *", time_zone: Europe/Berlin, timeout: 1h, retries: 2}
+    command: /bin/sh
+    args: [-c, '@PG@/pg_dump --file dump.tmp && mv dump.tmp "shop-$SUPNODE_SCHEDULED_AT.sql"']
+    dir: "@DIR@/data"
+    env: *postgres
+
   - id: web
     count: 4
     selector: spread

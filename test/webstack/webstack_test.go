@@ -3,6 +3,7 @@ package webstack
 import (
 	"maps"
 	"net"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,6 +60,11 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	await.True(t, "n3 to rejoin", func() bool { return strings.Count(s.supnode("nodes list"), " up ") == 3 })
 	s.supnode("nodes rebalance")
 	load.await("v1", 6, 3)
+
+	s.supnode("schedules run shop/backup")
+	await.True(t, "a dump of the visits table", func() bool {
+		return exec.Command("sh", "-c", `grep -q "COPY public.visits" "$0"/data/shop-*.sql`, s.dir).Run() == nil
+	})
 
 	s.supnode("scale shop/web 3")
 	load.await("v1", 3, anyNodes)

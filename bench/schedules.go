@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/supnode/supnode/bench/figure"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+)
+
+const (
+	idleSchedules = 10_000
+	dueSchedules  = 1_000
+	idleWindow    = 15 * time.Second
+)
+
+func (b *bench) schedules(ctx context.Context) error {
+	return b.on(ctx, "loopback", b.schedulesIdle, b.schedulesDue)
+}
+
+func startSchedules(ctx context.Context, s *stage, name string, count int, schedule sup.Schedule) error {
+	return s.client.StartSupervisor(ctx, map[string]any{"name": name, "selector": "least_loaded", "children": []any{
+		map[string]any{"id": "job", "count": count, "command": program, "args": []string{"0"}, "schedule": schedule},
+	}}, name)
+}
+
+// schedulesIdle compares the leader with itself before the schedules existed, because lease renewals
+// also use CPU and write log entries.
+func (b *bench) schedulesIdle(ctx context.Context, s *stage) error {
+	b.say("idle schedules")
+	baseCores, baseEntries, err := leaderLoad(ctx, s)
+	if err != nil {
+		return err
+	}
+	cron := fmt.Sprintf("30 2 1 %d *", time.Now().AddDate(0, 6, 0).Month())
+	if err := startSchedules(ctx, s, "idle", idleSchedules, sup.Schedule{Cron: cron, TimeZone: "Europe/Berlin"}); err != nil {
+		return err
+	}
+	cores, entries, err := leaderLoad(ctx, s)
+	if err != nil {
+		return err
+	}
+	b.goal(figure.Figure{
+		What: fmt.Sprintf("%d idle schedules", idleSchedules),
+		Note: fmt.Sprintf("%.2f %% of a core and %d log entries in %v; without schedules %.2f %% and %d",
+			100*cores, entries, idleWindow, 100*baseCores, baseEntries),
+	}, 100*max(cores-baseCores, 0), "≤", 1, "% of a core added")
+	return nil
+}
+
+// leaderLoad lets the cluster settle, then measures the leader over idleWindow.
+func leaderLoad(ctx context.Context, s *stage) (cores float64, entries uint64, err error) {
+	name, err := s.Leader(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	pid, _ := s.Node(name).PID()
+	sample := func(after time.Duration) (time.Duration, uint64) {
+		err = errors.Join(err, cluster.Pause(ctx, after))
+		status, statusErr := s.Node(name).Status(ctx)
+		cpu, cpuErr := threadTime(pid)
+		err = errors.Join(err, statusErr, cpuErr)
+		return cpu, status.Applied
+	}
+	cpu0, index0 := sample(idleWindow / 2)
+	cpu1, index1 := sample(idleWindow)
+	return float64(cpu1-cpu0) / float64(idleWindow), index1 - index0, err
+}
+
+// threadTime returns the CPU time of a process. The 10 ms ticks of /proc/PID/stat are too coarse.
+func threadTime(pid int) (total time.Duration, err error) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	for _, f := range files {
+		var ns time.Duration
+		text, _ := os.ReadFile(f) // the thread may have exited
+		_, _ = fmt.Sscan(string(text), &ns)
+		total += ns
+	}
+	if total == 0 {
+		return 0, fmt.Errorf("no scheduler statistics for process %d", pid)
+	}
+	return total, nil
+}
+
+func (b *bench) schedulesDue(ctx context.Context, s *stage) error {
+	b.say("schedules due at once")
+	before, err := s.client.Members(ctx)
+	due := time.Now().Add(10 * time.Second).Truncate(time.Second)
+	if err = errors.Join(err, startSchedules(ctx, s, "due", dueSchedules, sup.Schedule{At: due.Format(time.RFC3339)})); err != nil {
+		return err
+	}
+	var took []time.Duration
+	for len(took) < dueSchedules {
+		if time.Since(due) > 2*time.Minute {
+			return fmt.Errorf("only %d of %d runs succeeded", len(took), dueSchedules)
+		}
+		if err := cluster.Pause(ctx, max(time.Until(due), 0)+2*time.Second); err != nil {
+			return err
+		}
+		if took, err = successTimes(ctx, s, "due", due); err != nil {
+			return err
+		}
+	}
+	after, err := s.client.Members(ctx)
+	if err != nil {
+		return err
+	}
+	lost := 0.0
+	for i, m := range after {
+		if m.Status != "up" || m.Incarnation != before[i].Incarnation {
+			lost++
+		}
+	}
+	what := fmt.Sprintf("%d schedules due at once, until success", dueSchedules)
+	b.goal(figure.Figure{What: what, Spread: figure.Of(took)}, lost, "≤", 0, "leases lost")
+	return nil
+}
+
+// successTimes returns how long after due each schedule of a supervisor succeeded, if it has.
+func successTimes(ctx context.Context, s *stage, name string, due time.Time) (took []time.Duration, err error) {
+	for query := (url.Values{"supervisor": {name}}); ; {
+		var page struct {
+			Schedules []sup.ScheduleInfo
+			Next      string
+		}
+		if _, err := s.client.Do(ctx, http.MethodGet, "/v1/schedules", query, nil, &page, ""); err != nil {
+			return nil, err
+		}
+		for _, i := range page.Schedules {
+			if i.LastSuccess != nil {
+				took = append(took, i.LastSuccess.Sub(due))
+			}
+		}
+		if query.Set("after", page.Next); page.Next == "" {
+			return took, nil
+		}
+	}
+}
