@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/bench/bareraft"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
@@ -34,7 +34,7 @@ const (
 
 // bench is one run. It belongs to one goroutine.
 type bench struct {
-	figure.Report
+	report.Report
 	dir           string
 	binary, child string         // programs
 	only          *regexp.Regexp // the goals that are measured
@@ -128,20 +128,20 @@ func (b *bench) bare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	f := b.add(figure.Figure{What: "bare commit, 1 applier", Spread: figure.Of(one.Took), PerSecond: one.PerSecond()})
+	f := b.add(report.Figure{What: "bare commit, 1 applier", Spread: report.Of(one.Took), PerSecond: one.PerSecond()})
 	b.base.commit, b.base.commits = f.Spread.P50, f.PerSecond
 	now, err := c.Load(ctx, 1, loadFor, rest)
 	if err != nil {
 		return err
 	}
-	f = b.add(figure.Figure{What: "bare commit, 1 applier that rests (as long as the crashes below are apart)", Spread: figure.Of(now.Took)})
+	f = b.add(report.Figure{What: "bare commit, 1 applier that rests (as long as the crashes below are apart)", Spread: report.Of(now.Took)})
 	b.base.cold = f.Spread.P50
 	many, err := c.Load(ctx, 64, loadFor, 0)
 	if err != nil {
 		return err
 	}
 	b.base.commits64 = many.PerSecond()
-	b.add(figure.Figure{What: "bare commit, 64 appliers", Spread: figure.Of(many.Took), PerSecond: b.base.commits64})
+	b.add(report.Figure{What: "bare commit, 64 appliers", Spread: report.Of(many.Took), PerSecond: b.base.commits64})
 	b.say("bare elections")
 	var took []time.Duration
 	for range elections {
@@ -151,14 +151,14 @@ func (b *bench) bare(ctx context.Context) (err error) {
 		}
 		took = append(took, d)
 	}
-	f = b.add(figure.Figure{What: "bare election: leader killed → next commit", Spread: figure.Of(took),
+	f = b.add(report.Figure{What: "bare election: leader killed → next commit", Spread: report.Of(took),
 		Note: fmt.Sprintf("Raft time-outs %v; E = %v at worst", b.lease.RaftTimeout(), b.lease.Election())})
 	b.base.election = f.Spread.P50
 	return nil
 }
 
 // add adds a figure of the current lease.
-func (b *bench) add(f figure.Figure) figure.Figure {
+func (b *bench) add(f report.Figure) report.Figure {
 	if b.lease.TTL > 0 {
 		f.Lease = fmt.Sprintf("%v/%v", b.lease.H, b.lease.TTL)
 	}

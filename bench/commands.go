@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
@@ -20,7 +20,7 @@ func (b *bench) together(ctx context.Context) error {
 		}
 		took = append(took, d)
 	}
-	f := b.add(figure.Figure{What: fmt.Sprintf("%d bare forks, one after another → the last record", commands), Spread: figure.Of(took)})
+	f := b.add(report.Figure{What: fmt.Sprintf("%d bare forks, one after another → the last record", commands), Spread: report.Of(took)})
 	bare := f.Spread.P50
 	return b.on(ctx, "loopback", func(ctx context.Context, s *stage) error {
 		b.say(fmt.Sprintf("G14: a manifest of %d commands", commands))
@@ -40,8 +40,8 @@ func (b *bench) together(ctx context.Context) error {
 				return err
 			}
 		}
-		spread := figure.Of(took)
-		b.goal(figure.Figure{What: fmt.Sprintf("G14 one manifest of %d commands → the last start record", commands), Spread: spread},
+		spread := report.Of(took)
+		b.goal(report.Figure{What: fmt.Sprintf("G14 one manifest of %d commands → the last start record", commands), Spread: spread},
 			spread.P50/bare, "≤", 1.3, "× the same forks by hand")
 		return nil
 	}, b.crash)

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 )
@@ -50,8 +50,8 @@ func (b *bench) crash(ctx context.Context, s *stage) error {
 		}
 		took[i] = newest(lives)[key].Start.Sub(killed)
 	}
-	spread := figure.Of(took)
-	b.goal(figure.Figure{What: "G14 crash of a command on a follower → its next incarnation's start record", Spread: spread,
+	spread := report.Of(took)
+	b.goal(report.Figure{What: "G14 crash of a command on a follower → its next incarnation's start record", Spread: spread,
 		Note: fmt.Sprintf("its program's bare start %.1f ms", b.base.process)},
 		max(spread.P50-b.base.process, 0)/b.base.cold, "≤", 2, "× bare commit now and then, beside a bare start")
 	return p.empty(ctx)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/supnode/supnode/bench/actors"
 	"github.com/supnode/supnode/bench/bareraft"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/journal"
 	"github.com/supnode/supnode/test/machine"
@@ -69,7 +69,7 @@ func main() {
 }
 
 // run measures everything, one thing after another.
-func run(ctx context.Context, b *bench, keep bool) (*figure.Report, error) {
+func run(ctx context.Context, b *bench, keep bool) (*report.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "supnode-bench-")
@@ -86,7 +86,7 @@ func run(ctx context.Context, b *bench, keep bool) (*figure.Report, error) {
 		return nil, err
 	}
 	b.dir = dir
-	b.Machine = figure.ThisMachine(dir) // before the builds add to its load
+	b.Machine = report.ThisMachine(dir) // before the builds add to its load
 	b.say("building")
 	if b.binary == "" {
 		if b.binary, err = cluster.Build(dir, false); err != nil {
@@ -98,6 +98,6 @@ func run(ctx context.Context, b *bench, keep bool) (*figure.Report, error) {
 	}
 	began := time.Now()
 	err = b.all(ctx)
-	b.Machine.LoadAfter, b.Machine.Seconds = figure.Load(), int(time.Since(began).Seconds())
+	b.Machine.LoadAfter, b.Machine.Seconds = report.Load(), int(time.Since(began).Seconds())
 	return &b.Report, err
 }

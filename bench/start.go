@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 )
 
 const (
@@ -70,7 +70,7 @@ func (b *bench) start(ctx context.Context, s *stage) error {
 			sum = append(sum, t...)
 		}
 		rate := float64(len(sum)) / whole.Seconds()
-		b.add(figure.Figure{What: m.what, Spread: figure.Of(sum), PerSecond: rate, Beside: figure.Over(rate, m.bare, m.to)})
+		b.add(report.Figure{What: m.what, Spread: report.Of(sum), PerSecond: rate, Beside: report.Over(rate, m.bare, m.to)})
 		if err := s.client.StopSupervisor(ctx, name, "stop-"+name); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/bench/again"
+	"github.com/supnode/supnode/bench/subprocess"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"golang.org/x/sys/unix"
@@ -27,7 +27,7 @@ type Cluster struct {
 	board    *board
 	profiled bool
 	cores    int // that the nodes may use, all together; 0 = all
-	running  [nodes]*again.Process[answer]
+	running  [nodes]*subprocess.Process[answer]
 	watchers sync.WaitGroup
 }
 
@@ -71,7 +71,7 @@ func (c *Cluster) launch(i int) (err error) {
 		}
 		defer release()
 	}
-	c.running[i], err = again.Start[answer](&c.watchers, nil, append(c.args, "-node", fmt.Sprint(i))...)
+	c.running[i], err = subprocess.Start[answer](&c.watchers, nil, append(c.args, "-node", fmt.Sprint(i))...)
 	return err
 }
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/bench/again"
+	"github.com/supnode/supnode/bench/subprocess"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
@@ -23,7 +23,7 @@ type Cluster struct {
 	dir      string
 	ttl      time.Duration
 	servers  []string
-	nodes    map[string]*again.Process[line]
+	nodes    map[string]*subprocess.Process[line]
 	terms    chan term // the first commits of new leaders
 	leader   string
 	watchers sync.WaitGroup
@@ -36,7 +36,7 @@ type term struct {
 
 // Start starts a cluster below dir, with Raft's time-outs as of this lease_ttl, and waits for its leader.
 func Start(ctx context.Context, dir string, ttl time.Duration) (c *Cluster, err error) {
-	c = &Cluster{dir: dir, ttl: ttl, nodes: make(map[string]*again.Process[line]), terms: make(chan term, 64)}
+	c = &Cluster{dir: dir, ttl: ttl, nodes: make(map[string]*subprocess.Process[line]), terms: make(chan term, 64)}
 	// A loopback network of one's own: nobody else has taken the ports there when a node comes back.
 	net := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
 	for i := range size {
@@ -58,7 +58,7 @@ func (c *Cluster) launch(id string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	n, err := again.Start(&c.watchers, func(l line) bool {
+	n, err := subprocess.Start(&c.watchers, func(l line) bool {
 		if l.Committed != 0 {
 			c.terms <- term{id, l.Committed}
 		}

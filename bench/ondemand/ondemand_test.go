@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -119,8 +119,8 @@ func BenchmarkOnDemand(b *testing.B) {
 		}
 	}
 	for name, all := range map[string][]time.Duration{"commit": commits, "activation": activations} {
-		b.ReportMetric(figure.Of(all).P50, name+"-p50-ms")
-		b.ReportMetric(figure.Of(all).P99, name+"-p99-ms")
+		b.ReportMetric(report.Of(all).P50, name+"-p50-ms")
+		b.ReportMetric(report.Of(all).P99, name+"-p99-ms")
 	}
 	b.ReportMetric(0, "ns/op")
 }

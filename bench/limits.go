@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"golang.org/x/sys/unix"
 )
@@ -43,7 +43,7 @@ func (b *bench) disk() error {
 		}
 		took[i] = time.Since(began)
 	}
-	b.add(figure.Figure{What: "disk: append 4 KiB + fdatasync", Spread: figure.Of(took)})
+	b.add(report.Figure{What: "disk: append 4 KiB + fdatasync", Spread: report.Of(took)})
 	return nil
 }
 
@@ -64,13 +64,13 @@ func (b *bench) processes() error {
 	if err != nil {
 		return err
 	}
-	f := b.add(figure.Figure{What: "bare fork + exec of the child program → its start record", Spread: figure.Of(one)})
+	f := b.add(report.Figure{What: "bare fork + exec of the child program → its start record", Spread: report.Of(one)})
 	b.base.process = f.Spread.P50
 	third, err := measure(bareRounds, aThird)
 	if err != nil {
 		return err
 	}
-	f = b.add(figure.Figure{What: fmt.Sprintf("%d of them, one fork after another → the last record", aThird), Spread: figure.Of(third)})
+	f = b.add(report.Figure{What: fmt.Sprintf("%d of them, one fork after another → the last record", aThird), Spread: report.Of(third)})
 	b.base.third = f.Spread.P50
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -80,8 +80,8 @@ func (p *play) unnoticed(ctx context.Context, what string, f func(*play, context
 	}
 	// A renewal is sent every H, and a leader that has nothing else to commit gathers renewals for H.
 	waited := max(0, b.lease.TTL-2*b.lease.H-after.Margin)
-	b.goal(figure.Figure{What: what, Spread: figure.Of([]time.Duration{took})}, waited.Seconds()*1000, "≤", longest.Seconds()*1000, "ms that a renewal waited")
-	b.goal(figure.Figure{What: fmt.Sprintf("   leases that lapsed, new leaders, and restarts among %d others", bystanders)}, float64(noticed), "≤", 0, "")
+	b.goal(report.Figure{What: what, Spread: report.Of([]time.Duration{took})}, waited.Seconds()*1000, "≤", longest.Seconds()*1000, "ms that a renewal waited")
+	b.goal(report.Figure{What: fmt.Sprintf("   leases that lapsed, new leaders, and restarts among %d others", bystanders)}, float64(noticed), "≤", 0, "")
 	return nil
 }
 

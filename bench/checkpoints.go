@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 )
 
 const (
@@ -48,7 +48,7 @@ func (p *play) keeps(ctx context.Context) error {
 	}
 	took := time.Since(began)
 	cores := float64(used-before) / float64(took)
-	f := figure.Figure{What: fmt.Sprintf("S60 %d children keep 4 KiB each every %v", keepers, keepEvery), PerSecond: float64(p.Kept(pool)-kept) / took.Seconds()}
+	f := report.Figure{What: fmt.Sprintf("S60 %d children keep 4 KiB each every %v", keepers, keepEvery), PerSecond: float64(p.Kept(pool)-kept) / took.Seconds()}
 	b.goal(f, cores, "≤", 0.2, "cores of the leader")
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -25,7 +25,7 @@ func (b *bench) killFollower(ctx context.Context, s *stage) error {
 	if s.failover == "off" {
 		note = fmt.Sprintf("W = %v after the last renewal", b.lease.Wait().Round(10*time.Millisecond))
 	}
-	b.add(figure.Figure{What: s.title("kill -9 of a follower, %d commands on 3 nodes → all back"), Spread: figure.Of(took.back), Note: join(note, odd)})
+	b.add(report.Figure{What: s.title("kill -9 of a follower, %d commands on 3 nodes → all back"), Spread: report.Of(took.back), Note: join(note, odd)})
 	return nil
 }
 
@@ -36,8 +36,8 @@ func (b *bench) killLeader(ctx context.Context, s *stage) error {
 	if err != nil {
 		return err
 	}
-	f := figure.Figure{What: s.title("kill -9 of the leader, %d commands on 3 nodes → all back"), Spread: figure.Of(took.back),
-		Beside: figure.Over(figure.Of(took.back).P50, b.base.election, "bare election")}
+	f := report.Figure{What: s.title("kill -9 of the leader, %d commands on 3 nodes → all back"), Spread: report.Of(took.back),
+		Beside: report.Over(report.Of(took.back).P50, b.base.election, "bare election")}
 	f.Note = fmt.Sprintf("bare election %.0f ms + P2 %v + starts %.0f ms (G4: bare election + G3)", b.base.election, execWait, b.base.third)
 	if s.failover == "off" {
 		f.Note = fmt.Sprintf("bare election %.0f ms + W = %v (L3)", b.base.election, b.lease.Wait().Round(10*time.Millisecond))
@@ -54,9 +54,9 @@ func (b *bench) leave(ctx context.Context, s *stage) error {
 	if err != nil {
 		return err
 	}
-	b.add(figure.Figure{What: s.title("TERM of a follower, %d commands on 3 nodes → all back elsewhere"), Spread: figure.Of(took.back),
+	b.add(report.Figure{What: s.title("TERM of a follower, %d commands on 3 nodes → all back elsewhere"), Spread: report.Of(took.back),
 		Note: join("G6: not slower than its kill -9", odd)})
-	b.add(figure.Figure{What: "  each child: its own stop record → its next start record", Spread: figure.Of(took.gaps), Note: "G6: its own stop + start"})
+	b.add(report.Figure{What: "  each child: its own stop record → its next start record", Spread: report.Of(took.gaps), Note: "G6: its own stop + start"})
 	return nil
 }
 

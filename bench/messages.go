@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 )
 
 const (
@@ -160,11 +160,11 @@ func median(all []float64) float64 {
 	return all[len(all)/2]
 }
 
-func (s *spoken) figure(what, bare string) figure.Figure {
-	f := figure.Figure{What: what, PerSecond: s.PerSecond(), Spread: figure.Of(s.Took), Beside: figure.Over(s.toBare, 1, bare),
+func (s *spoken) figure(what, bare string) report.Figure {
+	f := report.Figure{What: what, PerSecond: s.PerSecond(), Spread: report.Of(s.Took), Beside: report.Over(s.toBare, 1, bare),
 		Note: fmt.Sprintf("%v each, %v of CPU", s.Each(), s.cpu)}
 	if s.toPeer > 0 {
-		f.Beside = append(f.Beside, figure.Over(s.toPeer, 1, "protoactor-go")...)
+		f.Beside = append(f.Beside, report.Over(s.toPeer, 1, "protoactor-go")...)
 	}
 	return f
 }

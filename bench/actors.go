@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/bench/figure"
+	"github.com/supnode/supnode/bench/report"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -174,8 +174,8 @@ func (p *play) crashes(ctx context.Context) error {
 			}
 			took = append(took, d)
 		}
-		s := figure.Of(took)
-		b.goal(figure.Figure{What: m.what, Spread: s}, s.P50/m.bare, "≤", 1.5, m.to)
+		s := report.Of(took)
+		b.goal(report.Figure{What: m.what, Spread: s}, s.P50/m.bare, "≤", 1.5, m.to)
 	}
 	return nil
 }
@@ -199,12 +199,12 @@ func (p *play) starts(ctx context.Context) error {
 			return err
 		}
 		rate := float64(len(took)) / whole.Seconds()
-		f := figure.Figure{What: fmt.Sprintf("G2 start_child of actors, %d callers beside the leader", m.callers), Spread: figure.Of(took), PerSecond: rate}
+		f := report.Figure{What: fmt.Sprintf("G2 start_child of actors, %d callers beside the leader", m.callers), Spread: report.Of(took), PerSecond: rate}
 		if m.callers == 1 {
-			f.Beside = figure.Over(rate, b.base.commits, "bare commits/s, 1 applier")
+			f.Beside = report.Over(rate, b.base.commits, "bare commits/s, 1 applier")
 			b.goal(f, rate/b.base.commits, "≥", 0.7, "× bare commits/s")
 		} else {
-			f.Beside = figure.Over(rate, b.base.commits64, "bare commits/s, 64 appliers")
+			f.Beside = report.Over(rate, b.base.commits64, "bare commits/s, 64 appliers")
 			b.goal(f, rate, "≥", 10_000, "/s")
 		}
 	}
@@ -228,9 +228,9 @@ func (p *play) manifest(ctx context.Context) error {
 		}
 		took = append(took, d)
 	}
-	s := figure.Of(took)
+	s := report.Of(took)
 	rate := manifestSize / s.P50 * 1000
-	b.goal(figure.Figure{What: fmt.Sprintf("G2 one manifest of %d actors → all run", manifestSize), Spread: s, PerSecond: rate}, rate, "≥", 50_000, "children/s")
+	b.goal(report.Figure{What: fmt.Sprintf("G2 one manifest of %d actors → all run", manifestSize), Spread: s, PerSecond: rate}, rate, "≥", 50_000, "children/s")
 	return nil
 }
 
@@ -242,15 +242,15 @@ func (b *bench) takeovers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		killed := figure.Of(followers)
-		b.goal(figure.Figure{What: fmt.Sprintf("G3 kill -9 of a follower, %d actors on 3 nodes → all back", size.children), Spread: killed}, killed.P50, "≤", size.goal, "ms")
+		killed := report.Of(followers)
+		b.goal(report.Figure{What: fmt.Sprintf("G3 kill -9 of a follower, %d actors on 3 nodes → all back", size.children), Spread: killed}, killed.P50, "≤", size.goal, "ms")
 		leaders, _, err := b.faults(ctx, size.children, size.rounds, true, syscall.SIGKILL)
 		if err != nil {
 			return err
 		}
-		s := figure.Of(leaders)
-		b.goal(figure.Figure{What: fmt.Sprintf("G4 kill -9 of the leader, %d actors on 3 nodes → all back", size.children), Spread: s,
-			Beside: figure.Over(s.P50, b.base.election, "bare election")}, s.P50, "≤", b.base.election+size.goal, "ms = bare election + G3")
+		s := report.Of(leaders)
+		b.goal(report.Figure{What: fmt.Sprintf("G4 kill -9 of the leader, %d actors on 3 nodes → all back", size.children), Spread: s,
+			Beside: report.Over(s.P50, b.base.election, "bare election")}, s.P50, "≤", b.base.election+size.goal, "ms = bare election + G3")
 		if size.children > 1_000 {
 			continue
 		}
@@ -258,11 +258,11 @@ func (b *bench) takeovers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s = figure.Of(left)
-		b.goal(figure.Figure{What: fmt.Sprintf("G6 TERM of a follower, %d actors on 3 nodes → all back elsewhere", size.children), Spread: s,
-			Beside: figure.Over(s.P50, killed.P50, "its kill -9")}, s.P50/killed.P50, "≤", 1, "× its kill -9")
-		if s = figure.Of(gaps); s != nil {
-			b.add(figure.Figure{What: "   each child: told to stop → its next init", Spread: s, Beside: figure.Over(s.P50, b.base.commit, "bare commit"),
+		s = report.Of(left)
+		b.goal(report.Figure{What: fmt.Sprintf("G6 TERM of a follower, %d actors on 3 nodes → all back elsewhere", size.children), Spread: s,
+			Beside: report.Over(s.P50, killed.P50, "its kill -9")}, s.P50/killed.P50, "≤", 1, "× its kill -9")
+		if s = report.Of(gaps); s != nil {
+			b.add(report.Figure{What: "   each child: told to stop → its next init", Spread: s, Beside: report.Over(s.P50, b.base.commit, "bare commit"),
 				Note: "G6: its own stop + start, which is G1"})
 		}
 	}
@@ -341,21 +341,21 @@ func (b *bench) freezes(ctx context.Context) error {
 				return err
 			}
 		}
-		s := figure.Of(took)
+		s := report.Of(took)
 		allowed := float64(m.allowed) / 1e6
-		b.goal(figure.Figure{What: fmt.Sprintf("G5 SIGSTOP of %s, %d actors on 3 nodes → all back", m.what, n), Spread: s}, s.Max, "≤", allowed, "ms = "+m.of)
-		b.goal(figure.Figure{What: "   thawed again: children that run twice"}, float64(twice), "≤", 0, "")
+		b.goal(report.Figure{What: fmt.Sprintf("G5 SIGSTOP of %s, %d actors on 3 nodes → all back", m.what, n), Spread: s}, s.Max, "≤", allowed, "ms = "+m.of)
+		b.goal(report.Figure{What: "   thawed again: children that run twice"}, float64(twice), "≤", 0, "")
 	}
 	return nil
 }
 
 // goal adds a figure with its goal: value is to be at most or at least that many of what.
-func (b *bench) goal(f figure.Figure, value float64, relation string, bound float64, what string) {
+func (b *bench) goal(f report.Figure, value float64, relation string, bound float64, what string) {
 	met := value <= bound
 	if relation == "≥" {
 		met = value >= bound
 	}
-	f.Goal = &figure.Goal{Text: fmt.Sprintf("%s %g %s", relation, bound, what), Value: value, Met: met}
+	f.Goal = &report.Goal{Text: fmt.Sprintf("%s %g %s", relation, bound, what), Value: value, Met: met}
 	if bound >= 100 {
 		f.Goal.Text = fmt.Sprintf("%s %.0f %s", relation, bound, what)
 	}

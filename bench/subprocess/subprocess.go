@@ -1,6 +1,6 @@
 // Package again runs the calling program once more, as a process that is told what to do by lines of JSON on its standard
 // input and answers by lines on its standard output. It ends when its driver does: then its input ends.
-package again
+package subprocess
 
 import (
 	"context"

@@ -4,7 +4,7 @@
 // Invariant: a percentile is a value that was measured, never one between two of them. It must not know how anything is
 // measured.
 //
-//	s := figure.Of(durations)
-//	report.Add(figure.Figure{What: "bare commit, 1 applier", Lease: "500ms/3s", Spread: s})
+//	s := report.Of(durations)
+//	report.Add(report.Figure{What: "bare commit, 1 applier", Lease: "500ms/3s", Spread: s})
 //	report.Table(os.Stdout)
-package figure
+package report
