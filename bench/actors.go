@@ -5,359 +5,222 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/bench/report"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// How much is measured with actors.
 const (
-	actorCrashes = 300
-	aloneStarts  = 500
-	manyStarts   = 10_000
-	manyCallers  = 1_000
-	manifestSize = 10_000
-	thawed       = 2 * time.Second // how long a node that was frozen is looked at
+	maxActors = 130_000
+	crashers  = 10 // children that crash in turn
+	noNode    = -1
 )
 
-// sizes are the numbers of children of G3 and G4, with their goals in milliseconds.
-var sizes = []struct {
-	children, rounds int
-	goal             float64
-}{{1_000, 5, 60}, {10_000, 5, 150}, {100_000, 2, 1_000}}
+// role identifies a server by its offset from the initial leader.
+type role int
 
-// boardSize is the number of places: those of the largest pool, and some for the small ones.
-const boardSize = 110_000
+const (
+	leader role = iota
+	follower
+	otherFollower
+)
 
-// play is a cluster of actors that is measured.
-type play struct {
+// actorCluster is a cluster whose children are actors.
+type actorCluster struct {
 	*actors.Cluster
-	bench *bench
-	pools int
+	*version
+	bench  *bench
+	leader int // the initial leader
+	pools  int // number of pools created
 }
 
-// actorGoal is what measures some of the goals.
-type actorGoal struct {
-	names   string
-	measure func(*bench, context.Context) error
-}
-
-// actorGoals are those that are measured with each lease.
-var actorGoals = []actorGoal{
-	{"G1", played((*play).crashes)}, {"G2 start_child", played((*play).starts)}, {"G2 manifest", played((*play).manifest)},
-	{"G3 G4 G6", (*bench).takeovers}, {"G5", (*bench).freezes}, {"S60", played((*play).keeps)}, {"G13", (*bench).beside}, {"G14", (*bench).together},
-	{"schedules", (*bench).schedules},
-}
-
-// played measures on a cluster of its own.
-func played(f func(*play, context.Context) error) func(*bench, context.Context) error {
-	return func(b *bench, ctx context.Context) error { return b.play(ctx, f) }
-}
-
-// withActors measures what the goals speak of.
-func (b *bench) withActors(ctx context.Context) error {
-	for _, g := range actorGoals {
-		if !b.only.MatchString(g.names) {
-			continue
+// withActors returns an experiment that runs each step on a new cluster, limited to the given
+// number of cores unless that is 0.
+func (b *bench) withActors(cores int, steps ...func(*actorCluster, context.Context) error) runFunc {
+	return func(ctx context.Context, v *version) (err error) {
+		for _, step := range steps {
+			cfg := actors.Config{Program: v.actorNode, Lease: b.lease, Slots: maxActors, Cores: cores}
+			if v == b.current {
+				cfg.Profiles = b.profiles
+			}
+			if cfg.Dir, err = os.MkdirTemp(b.dir, "actors-"); err != nil {
+				return err
+			}
+			if !b.keep {
+				defer os.RemoveAll(cfg.Dir)
+			}
+			c := &actorCluster{version: v, bench: b}
+			if c.Cluster, err = actors.Start(ctx, cfg); err != nil {
+				return err
+			}
+			if c.leader, err = c.Leader(ctx); err == nil {
+				err = step(c, ctx)
+			}
+			if err := errors.Join(err, c.Close()); err != nil {
+				return err
+			}
 		}
-		if err := g.measure(b, ctx); err != nil {
-			return err
-		}
+		return nil
 	}
-	return nil
 }
 
-// play measures on a cluster of its own: what a pool leaves behind takes no part, and stopping ten thousand children one
-// after another (S13) would take longer than all that is measured.
-func (b *bench) play(ctx context.Context, f func(*play, context.Context) error) (err error) {
-	return b.playOn(ctx, 0, f)
+func (c *actorCluster) server(r role) int { return (c.leader + int(r)) % actors.Servers }
+
+func serversExcept(node int) []int {
+	return slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == node })
 }
 
-// playOn plays on that many cores; 0 = all.
-func (b *bench) playOn(ctx context.Context, cores int, f func(*play, context.Context) error) (err error) {
-	dir := filepath.Join(b.dir, "actors-"+b.lease.TTL.String())
-	c, err := actors.Start(ctx, dir, b.lease, "loopback", boardSize, b.profiles, cores)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.Close(), os.RemoveAll(dir)) }()
-	return f(&play{Cluster: c, bench: b}, ctx)
-}
-
-// pool is a name that was not used, with places from 0 on.
-func (p *play) pool(n int, pin int) actors.Pool {
-	p.pools++
-	pool := actors.Pool{Name: sup.Name(fmt.Sprintf("pool%d", p.pools)), N: n}
-	if pin >= 0 {
+// newPool describes a pool of n actors, pinned to a node unless pin is noNode.
+func (c *actorCluster) newPool(n, pin int) actors.Pool {
+	c.pools++
+	pool := actors.Pool{Name: sup.Name(fmt.Sprintf("pool%d", c.pools)), N: n}
+	if pin != noNode {
 		pool.Pin = sup.NodeName(fmt.Sprintf("n%d", pin+1))
 	}
 	return pool
 }
 
-// fill starts a pool, and returns once all its children have begun.
-func (p *play) fill(ctx context.Context, pool actors.Pool) error {
-	began := history.Now()
-	leader, err := p.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	if _, err := p.Fill(ctx, leader, pool); err != nil {
-		return err
-	}
-	_, err = p.Back(ctx, places(pool), began)
+func (c *actorCluster) start(ctx context.Context, pool actors.Pool) error {
+	_, err := c.StartPool(ctx, c.leader, pool)
 	return err
 }
 
-func places(p actors.Pool) (all []int) {
-	for i := range p.N {
-		all = append(all, p.First+i)
-	}
-	return all
-}
-
-// follower is a node that does not lead, and the one that does.
-func (p *play) follower(ctx context.Context) (follower, leader int, err error) {
-	leader, err = p.Leader(ctx)
-	return (leader + 1) % 3, leader, err
-}
-
-// target starts n actors and names the node to hit: the leader, else a follower.
-func (p *play) target(ctx context.Context, n int, hitLeader bool) (pool actors.Pool, victim int, err error) {
-	pool = p.pool(n, -1)
-	if err := p.fill(ctx, pool); err != nil {
-		return pool, 0, err
-	}
-	victim, leader, err := p.follower(ctx)
-	if hitLeader {
-		victim = leader
-	}
-	return pool, victim, err
-}
-
-// crashes measures G1.
-func (p *play) crashes(ctx context.Context) error {
-	b := p.bench
-	b.say("G1: crashes of actors")
-	follower, _, err := p.follower(ctx)
-	if err != nil {
+// crashes measures the time from a crash on a follower to the next init.
+func (c *actorCluster) crashes(ctx context.Context) error {
+	pool := c.newPool(crashers, c.server(follower))
+	if err := c.start(ctx, pool); err != nil {
 		return err
 	}
-	pool := p.pool(crashers, follower)
-	if err := p.fill(ctx, pool); err != nil {
-		return err
-	}
-	for _, m := range []struct {
-		what string
-		rest time.Duration
-		bare float64
-		to   string
-	}{
-		{"G1 crash of an actor on a follower → its next incarnation's init, one after another", 0, b.base.commit, "× bare commit, one after another"},
-		{"G1 the same, now and then", rest, b.base.cold, "× bare commit, now and then"},
-	} {
-		var took []time.Duration
-		for i := range actorCrashes {
-			if m.rest > 0 {
-				if err := anywhere(ctx, m.rest); err != nil {
+	for _, m := range []*metric{crash, crashIsolated} {
+		for i := range 70 {
+			if m == crashIsolated {
+				if err := sleepRandom(ctx, isolation); err != nil {
 					return err
 				}
 			}
-			d, err := p.Crash(ctx, follower, pool, i%pool.N)
+			took, err := c.Crash(ctx, c.server(follower), pool, i%pool.N)
 			if err != nil {
 				return err
 			}
-			took = append(took, d)
-		}
-		s := report.Of(took)
-		b.goal(report.Figure{What: m.what, Spread: s}, s.P50/m.bare, "≤", 1.5, m.to)
-	}
-	return nil
-}
-
-// starts measures G2's start_child.
-func (p *play) starts(ctx context.Context) error {
-	b := p.bench
-	b.say("G2: start_child of actors")
-	leader, err := p.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	for _, m := range []struct{ callers, n int }{{1, aloneStarts}, {manyCallers, manyStarts}} {
-		pool := p.pool(0, -1)
-		if _, err := p.Fill(ctx, leader, pool); err != nil {
-			return err
-		}
-		pool.N = m.n
-		took, whole, err := p.Load(ctx, leader, pool, m.callers)
-		if err != nil {
-			return err
-		}
-		rate := float64(len(took)) / whole.Seconds()
-		f := report.Figure{What: fmt.Sprintf("G2 start_child of actors, %d callers beside the leader", m.callers), Spread: report.Of(took), PerSecond: rate}
-		if m.callers == 1 {
-			f.Beside = report.Over(rate, b.base.commits, "bare commits/s, 1 applier")
-			b.goal(f, rate/b.base.commits, "≥", 0.7, "× bare commits/s")
-		} else {
-			f.Beside = report.Over(rate, b.base.commits64, "bare commits/s, 64 appliers")
-			b.goal(f, rate, "≥", 10_000, "/s")
+			c.time(m, took)
 		}
 	}
 	return nil
 }
 
-// manifest measures G2's manifest.
-func (p *play) manifest(ctx context.Context) error {
-	b := p.bench
-	b.say("G2: a manifest of actors")
-	var took []time.Duration
-	for range rounds {
-		leader, err := p.Leader(ctx)
+// startChildren measures StartChild calls in the leader's process.
+func (c *actorCluster) startChildren(ctx context.Context) error {
+	for _, load := range []struct {
+		metric     *metric
+		callers, n int
+	}{{startRate, 1, 200}, {startRate1k, 1000, 10_000}} {
+		pool := c.newPool(0, noNode)
+		if err := c.start(ctx, pool); err != nil {
+			return err
+		}
+		pool.N = load.n
+		_, took, err := c.Load(ctx, c.leader, pool, load.callers)
 		if err != nil {
 			return err
 		}
-		pool := p.pool(manifestSize, -1)
-		d, err := p.Fill(ctx, leader, pool)
-		if err != nil {
-			return err
-		}
-		took = append(took, d)
-	}
-	s := report.Of(took)
-	rate := manifestSize / s.P50 * 1000
-	b.goal(report.Figure{What: fmt.Sprintf("G2 one manifest of %d actors → all run", manifestSize), Spread: s, PerSecond: rate}, rate, "≥", 50_000, "children/s")
-	return nil
-}
-
-// takeovers measures G3, G4 and G6.
-func (b *bench) takeovers(ctx context.Context) error {
-	for _, size := range sizes {
-		b.say(fmt.Sprintf("G3, G4, G6: %d actors", size.children))
-		followers, _, err := b.faults(ctx, size.children, size.rounds, false, syscall.SIGKILL)
-		if err != nil {
-			return err
-		}
-		killed := report.Of(followers)
-		b.goal(report.Figure{What: fmt.Sprintf("G3 kill -9 of a follower, %d actors on 3 nodes → all back", size.children), Spread: killed}, killed.P50, "≤", size.goal, "ms")
-		leaders, _, err := b.faults(ctx, size.children, size.rounds, true, syscall.SIGKILL)
-		if err != nil {
-			return err
-		}
-		s := report.Of(leaders)
-		b.goal(report.Figure{What: fmt.Sprintf("G4 kill -9 of the leader, %d actors on 3 nodes → all back", size.children), Spread: s,
-			Beside: report.Over(s.P50, b.base.election, "bare election")}, s.P50, "≤", b.base.election+size.goal, "ms = bare election + G3")
-		if size.children > 1_000 {
-			continue
-		}
-		left, gaps, err := b.faults(ctx, size.children, size.rounds, false, syscall.SIGTERM)
-		if err != nil {
-			return err
-		}
-		s = report.Of(left)
-		b.goal(report.Figure{What: fmt.Sprintf("G6 TERM of a follower, %d actors on 3 nodes → all back elsewhere", size.children), Spread: s,
-			Beside: report.Over(s.P50, killed.P50, "its kill -9")}, s.P50/killed.P50, "≤", 1, "× its kill -9")
-		if s = report.Of(gaps); s != nil {
-			b.add(report.Figure{What: "   each child: told to stop → its next init", Spread: s, Beside: report.Over(s.P50, b.base.commit, "bare commit"),
-				Note: "G6: its own stop + start, which is G1"})
-		}
+		c.add(load.metric, float64(pool.N)/took.Seconds())
 	}
 	return nil
 }
 
-// faults sends a signal to a node with its part of n actors, each time of a cluster of its own, and measures until they all
-// have begun elsewhere.
-func (b *bench) faults(ctx context.Context, n, rounds int, toLeader bool, s syscall.Signal) (back, gaps []time.Duration, err error) {
-	for range rounds {
-		err := b.play(ctx, func(p *play, ctx context.Context) error {
-			pool, victim, err := p.target(ctx, n, toLeader)
-			if err != nil {
-				return err
-			}
-			hit := p.On(victim, pool)
-			if err := anywhere(ctx, b.lease.H); err != nil {
-				return err
-			}
-			began := history.Now()
-			if err := p.Signal(victim, s); err != nil {
-				return err
-			}
-			last, err := p.Back(ctx, hit, began)
-			if err != nil {
-				return err
-			}
-			back, gaps = append(back, last.Sub(began)), append(gaps, p.Gaps(hit, began)...)
-			return nil
+func (c *actorCluster) manifests(ctx context.Context) error {
+	for range 3 {
+		pool := c.newPool(10_000, noNode)
+		took, err := c.StartPool(ctx, c.leader, pool)
+		if err != nil {
+			return err
+		}
+		c.add(manifestRate, float64(pool.N)/took.Seconds())
+	}
+	return nil
+}
+
+// memory measures resident memory just after a bulk start, without forcing a garbage collection.
+func (c *actorCluster) memory(ctx context.Context) error {
+	return c.Profile(ctx, "start", serversExcept(noNode), func() error {
+		return errors.Join(c.start(ctx, c.newPool(100_000, noNode)), c.start(ctx, c.newPool(30_000, noNode)),
+			c.resident(leaderMemory, c.leader), c.resident(followerMemory, c.server(follower)))
+	})
+}
+
+func (c *actorCluster) resident(m *metric, node int) error {
+	bytes, err := c.Resident(node)
+	if err == nil {
+		c.add(m, float64(bytes>>20))
+	}
+	return err
+}
+
+// cpuShare records the percentage of one core that a node uses over the next five seconds.
+func (c *actorCluster) cpuShare(ctx context.Context, m *metric, node int) error {
+	began, before := time.Now(), c.CPU(node)
+	err := sleep(ctx, 5*time.Second)
+	c.add(m, 100*float64(c.CPU(node)-before)/float64(time.Since(began)))
+	return err
+}
+
+// failover returns an experiment that spreads n actors over the servers and signals one server.
+func (b *bench) failover(m *metric, n int, victim role, sig syscall.Signal) runFunc {
+	return b.withActors(0, func(c *actorCluster, ctx context.Context) error {
+		pool, node := c.newPool(n, noNode), c.server(victim)
+		if err := errors.Join(c.start(ctx, pool), sleepRandom(ctx, b.lease.H)); err != nil {
+			return err
+		}
+		err := c.Profile(ctx, fmt.Sprintf("%s-%d", m.goal, n), serversExcept(node), func() error {
+			return c.signal(ctx, m, pool, node, sig)
 		})
-		if err != nil {
-			return nil, nil, err
+		if err != nil || sig != syscall.SIGSTOP {
+			return err
 		}
-	}
-	slices.Sort(gaps)
-	return back, gaps, nil
+		if err := c.Signal(node, syscall.SIGCONT); err != nil {
+			return err
+		}
+		found, err := c.Duplicates(ctx, node, pool, 2*time.Second)
+		c.count(duplicates, found)
+		return err
+	})
 }
 
-// freezes measures G5.
-func (b *bench) freezes(ctx context.Context) error {
-	const n = 1_000
-	g3 := time.Duration(sizes[0].goal) * time.Millisecond
-	for _, m := range []struct {
-		what    string
-		leader  bool
-		allowed time.Duration
-		of      string
-	}{
-		{"a follower", false, b.lease.Wait() + g3, "W + G3"},
-		{"the leader", true, b.lease.Election() + b.lease.Wait() + g3, "E + W + G3"},
-	} {
-		b.say("G5: SIGSTOP of " + m.what)
-		var took []time.Duration
-		twice := 0
-		for range roundsOff {
-			err := b.play(ctx, func(p *play, ctx context.Context) error {
-				pool, victim, err := p.target(ctx, n, m.leader)
-				if err != nil {
-					return err
-				}
-				hit := p.On(victim, pool)
-				began := history.Now()
-				if err := p.Signal(victim, syscall.SIGSTOP); err != nil {
-					return err
-				}
-				last, err := p.Back(ctx, hit, began)
-				if err := errors.Join(err, p.Signal(victim, syscall.SIGCONT)); err != nil {
-					return err
-				}
-				took = append(took, last.Sub(began))
-				again, err := p.Twice(ctx, victim, pool, thawed)
-				twice += again
-				return err
-			})
-			if err != nil {
-				return err
-			}
-		}
-		s := report.Of(took)
-		allowed := float64(m.allowed) / 1e6
-		b.goal(report.Figure{What: fmt.Sprintf("G5 SIGSTOP of %s, %d actors on 3 nodes → all back", m.what, n), Spread: s}, s.Max, "≤", allowed, "ms = "+m.of)
-		b.goal(report.Figure{What: "   thawed again: children that run twice"}, float64(twice), "≤", 0, "")
+// signal records the time from a signal until the node's actors have all started again.
+func (c *actorCluster) signal(ctx context.Context, m *metric, pool actors.Pool, node int, sig syscall.Signal) error {
+	affected := c.On(node, pool)
+	if len(affected) == 0 || pool.Local && len(affected) < pool.N {
+		return fmt.Errorf("only %d of %d actors are on the node to be signalled", len(affected), pool.N)
+	}
+	began := history.Now()
+	if err := c.Signal(node, sig); err != nil {
+		return err
+	}
+	last, err := c.AwaitStarts(ctx, affected, began)
+	if err != nil {
+		return err
+	}
+	c.time(m, last.Sub(began))
+	if sig == syscall.SIGTERM {
+		c.time(leaveDowntime, c.Downtimes(affected, began)...)
 	}
 	return nil
 }
 
-// goal adds a figure with its goal: value is to be at most or at least that many of what.
-func (b *bench) goal(f report.Figure, value float64, relation string, bound float64, what string) {
-	met := value <= bound
-	if relation == "≥" {
-		met = value >= bound
+// leases returns the total lapses, latest term and smallest margin of the given processes.
+func (c *actorCluster) leases(ctx context.Context, processes []int) (total actors.Lease, err error) {
+	total.Margin = c.bench.lease.TTL
+	for _, i := range processes {
+		l, err := c.Lease(ctx, i)
+		if err != nil {
+			return total, err
+		}
+		total.Lapses += l.Lapses
+		total.Term, total.Margin = max(total.Term, l.Term), min(total.Margin, l.Margin)
 	}
-	f.Goal = &report.Goal{Text: fmt.Sprintf("%s %g %s", relation, bound, what), Value: value, Met: met}
-	if bound >= 100 {
-		f.Goal.Text = fmt.Sprintf("%s %.0f %s", relation, bound, what)
-	}
-	b.add(f)
+	return total, nil
 }

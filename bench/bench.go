@@ -4,172 +4,141 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/bench/bareraft"
 	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// leases are the settings that are measured: the default ones, and the short ones of the tests.
-var leases = []history.Timing{
-	{H: 500 * time.Millisecond, TTL: 3 * time.Second},
-	{H: 100 * time.Millisecond, TTL: time.Second},
-}
-
-// How much is measured.
 const (
-	loadFor    = 3 * time.Second       // of each load of bare commits
-	rest       = 40 * time.Millisecond // at most, between two crashes, and between two commits that they are compared to
-	elections  = 7
-	rounds     = 5 // of each fault
-	roundsOff  = 2 // of each fault with fast_failover off: they take long
-	commands   = 100
-	noisyTries = 3 // of a round in which more happened than was done
+	// isolation is the longest random pause before an isolated commit or crash.
+	isolation = 40 * time.Millisecond
+	// roundTimeout bounds one round of an experiment.
+	roundTimeout = 5 * time.Minute
 )
 
-// bench is one run. It belongs to one goroutine.
+// bench is one run of the benchmark.
 type bench struct {
-	report.Report
-	dir           string
-	binary, child string         // programs
-	only          *regexp.Regexp // the goals that are measured
-	goalsAlone    bool
-	ttl           time.Duration // of the one lease that is measured; 0 = all
-	profiles      string        // the folder for the actors' CPU profiles; empty = none
-	lease         history.Timing
-	base          base
-	stages        int // clusters of commands so far
+	goals    *regexp.Regexp
+	lease    history.Timing
+	agents   int
+	profiles string
+	keep     bool
+
+	dir        string
+	child      string // path of the journal program
+	current    *version
+	release    *version // nil without a comparison
+	protoactor *protoactor
 }
 
-// base is what figures of the same lease are compared to, in milliseconds or per second; 0 = not measured.
-type base struct {
-	commit    float64 // p50 of a bare commit, one after another
-	cold      float64 // p50 of a bare commit now and then, as crashes come
-	commits   float64 // per second, one applier
-	commits64 float64 // per second, 64 appliers
-	election  float64 // p50 of a bare election
-	process   float64 // p50 of a bare process start
-	third     float64 // p50 of as many at once as a node of three has of the commands
+// runFunc runs one round of an experiment and adds its samples to a version.
+type runFunc func(context.Context, *version) error
+
+type experiment struct {
+	goals   string // the goals that need it, separated by spaces
+	name    string
+	rounds  int
+	compare bool // also run the release, in alternating rounds
+	run     runFunc
 }
 
-func (b *bench) all(ctx context.Context) error {
-	if err := b.messages(ctx); err != nil {
-		return err
+func (b *bench) experiments() []experiment {
+	type a = actorCluster
+	type c = commandCluster
+	const kill, term = syscall.SIGKILL, syscall.SIGTERM
+	half := max(1, runtime.NumCPU()/2)
+	limits := func(ctx context.Context, _ *version) error { return errors.Join(b.measureDisk(), b.measureRaft(ctx)) }
+	return []experiment{
+		{"G1 G2 G14", "disk and Raft", 1, false, limits},
+		{"G1", "actor restarts", 3, true, b.withActors(0, (*a).crashes)},
+		{"G2", "actor starts", 3, true, b.withActors(0, (*a).startChildren, (*a).manifests)},
+		{"G14", "command starts", 2, true, b.withCommands("loopback", (*c).manifests, (*c).crashes)},
+		{"G3 G4 G5 G6", "follower killed, 1,000 actors", 5, true, b.failover(followerKill1k, 1000, follower, kill)},
+		{"G4", "leader killed, 1,000 actors", 5, true, b.failover(leaderKill1k, 1000, leader, kill)},
+		{"G6", "graceful leave", 5, true, b.failover(leave, 1000, follower, term)},
+		{"G3 G4", "follower killed, 10,000 actors", 3, true, b.failover(followerKill10k, 10_000, follower, kill)},
+		{"G4", "leader killed, 10,000 actors", 3, true, b.failover(leaderKill10k, 10_000, leader, kill)},
+		{"G3 G4", "follower killed, 100,000 actors", 3, true, b.failover(followerKill100k, 100_000, follower, kill)},
+		{"G4", "leader killed, 100,000 actors", 1, true, b.failover(leaderKill100k, 100_000, leader, kill)},
+		{"G5", "follower frozen", 1, true, b.failover(followerFreeze, 1000, follower, syscall.SIGSTOP)},
+		{"G5", "leader frozen", 1, true, b.failover(leaderFreeze, 1000, leader, syscall.SIGSTOP)},
+		{"G7", "memory", 1, true, b.withActors(0, (*a).memory)},
+		{"G9", "local messages", 3, true, b.withActors(0, (*a).localMessages)},
+		{"G10", "remote messages", 3, true, b.withActors(0, (*a).remoteMessages)},
+		{"G13", "bulk operations", 1, true, b.bulk(0, bulkAllCores)},
+		{"G13", "bulk operations on half of the cores", 1, false, b.bulk(half, bulkHalfCores)},
+		{"checkpoints", "checkpoints", 1, false, b.withActors(0, (*a).checkpoints)},
+		{"commands", "command failover", 1, true, b.withCommands("loopback", (*c).startChildren, (*c).fastFailovers)},
+		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
+		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
+		{"G8 G11", "large cluster", 1, false, b.withActors(0, (*a).largeCluster)},
 	}
-	if b.goalsAlone && !slices.ContainsFunc(actorGoals, func(g actorGoal) bool { return b.only.MatchString(g.names) }) {
-		return nil
-	}
-	if err := b.disk(); err != nil {
-		return err
-	}
-	if err := b.processes(); err != nil {
-		return err
-	}
-	process, third := b.base.process, b.base.third
-	for _, b.lease = range leases {
-		if b.ttl > 0 && b.ttl != b.lease.TTL {
-			continue
-		}
-		b.base = base{process: process, third: third}
-		if err := b.bare(ctx); err != nil {
-			return err
-		}
-		if b.goalsAlone || b.lease == leases[0] { // a shorter lease is too short for 100,000 actors on two cores (README)
-			if err := b.withActors(ctx); err != nil {
-				return err
-			}
-		}
-		if b.goalsAlone {
-			continue
-		}
-		if err := b.on(ctx, "loopback", b.crash, b.start, b.killFollower, b.killLeader, b.leave); err != nil {
-			return err
-		}
-		if err := b.on(ctx, "off", b.killFollower, b.killLeader); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
-// on measures on a cluster of its own.
-func (b *bench) on(ctx context.Context, failover string, measures ...func(context.Context, *stage) error) error {
-	s, err := open(ctx, b, failover)
-	if err != nil {
-		return err
-	}
-	for _, m := range measures {
-		if err = m(ctx, s); err != nil {
-			err = fmt.Errorf("%w\n%s", err, s.tails())
-			break
-		}
-	}
-	return errors.Join(err, s.close())
+func (b *bench) selected(goals string) bool {
+	return slices.ContainsFunc(strings.Fields(goals), b.goals.MatchString)
 }
 
-// bare measures what Raft alone does with the Raft configuration of this lease.
-func (b *bench) bare(ctx context.Context) (err error) {
-	dir := filepath.Join(b.dir, "bare-"+b.lease.TTL.String())
-	b.say("bare Raft")
-	c, err := bareraft.Start(ctx, dir, b.lease.TTL)
+// run runs the selected experiments. If some fail, it still returns the results of the others.
+func (b *bench) run(ctx context.Context) (_ *report.Report, err error) {
+	experiments := slices.DeleteFunc(b.experiments(), func(e experiment) bool { return !b.selected(e.goals) })
+	if len(experiments) == 0 {
+		return nil, errors.New("-goals matches no goal; see bench/README.md")
+	}
+	dir, err := os.MkdirTemp("", "supnode-bench-")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer func() { err = errors.Join(err, c.Close(), os.RemoveAll(dir)) }()
-	if _, err := c.Load(ctx, 1, loadFor/6, 0); err != nil { // so that files and connections are there
-		return err
+	if b.keep {
+		log.Print("keeping files in ", dir)
+	} else {
+		defer os.RemoveAll(dir)
 	}
-	one, err := c.Load(ctx, 1, loadFor, 0)
-	if err != nil {
-		return err
+	// Program paths are compared with those in /proc, which contain no symbolic links.
+	if b.dir, err = filepath.EvalSymlinks(dir); err != nil {
+		return nil, err
 	}
-	f := b.add(report.Figure{What: "bare commit, 1 applier", Spread: report.Of(one.Took), PerSecond: one.PerSecond()})
-	b.base.commit, b.base.commits = f.Spread.P50, f.PerSecond
-	now, err := c.Load(ctx, 1, loadFor, rest)
-	if err != nil {
-		return err
+	machine := report.ThisMachine(dir)
+	log.Print("building")
+	if err := b.build(ctx); err != nil {
+		return nil, err
 	}
-	f = b.add(report.Figure{What: "bare commit, 1 applier that rests (as long as the crashes below are apart)", Spread: report.Of(now.Took)})
-	b.base.cold = f.Spread.P50
-	many, err := c.Load(ctx, 64, loadFor, 0)
-	if err != nil {
-		return err
+	if b.selected("G9 G10") {
+		b.protoactor = b.startProtoactor(ctx)
 	}
-	b.base.commits64 = many.PerSecond()
-	b.add(report.Figure{What: "bare commit, 64 appliers", Spread: report.Of(many.Took), PerSecond: b.base.commits64})
-	b.say("bare elections")
-	var took []time.Duration
-	for range elections {
-		d, err := c.Election(ctx)
+	began := time.Now()
+	for _, e := range experiments {
+		if ctx.Err() == nil {
+			err = errors.Join(err, b.runExperiment(ctx, e))
+		}
+	}
+	machine.LoadAfter, machine.Seconds = report.Load(), int(time.Since(began).Seconds())
+	results := &report.Report{Machine: machine, Release: lastRelease.Commit, Rows: b.rows()}
+	return results, errors.Join(err, b.protoactor.close())
+}
+
+func (b *bench) runExperiment(ctx context.Context, e experiment) error {
+	log.Print(e.name)
+	versions := []*version{b.current}
+	if e.compare && b.release != nil {
+		versions = append(versions, b.release)
+	}
+	for _, v := range slices.Repeat(versions, e.rounds) {
+		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+		err := e.run(ctx, v)
+		cancel()
 		if err != nil {
-			return err
+			return fmt.Errorf("%s (%s): %w", e.name, v.name, err)
 		}
-		took = append(took, d)
 	}
-	f = b.add(report.Figure{What: "bare election: leader killed → next commit", Spread: report.Of(took),
-		Note: fmt.Sprintf("Raft time-outs %v; E = %v at worst", b.lease.RaftTimeout(), b.lease.Election())})
-	b.base.election = f.Spread.P50
 	return nil
-}
-
-// add adds a figure of the current lease.
-func (b *bench) add(f report.Figure) report.Figure {
-	if b.lease.TTL > 0 {
-		f.Lease = fmt.Sprintf("%v/%v", b.lease.H, b.lease.TTL)
-	}
-	b.Add(f)
-	return f
-}
-
-// say tells a person who waits what is being measured.
-func (b *bench) say(what string) {
-	if b.lease.TTL > 0 {
-		what = fmt.Sprintf("%s (lease %v/%v)", what, b.lease.H, b.lease.TTL)
-	}
-	fmt.Fprintln(os.Stderr, "bench:", what)
 }

@@ -15,7 +15,7 @@ func life(child string, incarnation uint64, start history.Instant) history.Life 
 	return history.Life{Key: history.Key{Supervisor: "pool", Child: child}, Incarnation: incarnation, Start: start}
 }
 
-func TestAllAreBackWhenEachHasANewerLifeThatSaidSo(t *testing.T) {
+func TestAllStartedRequiresNewerStartRecords(t *testing.T) {
 	before := newest([]history.Life{life("a", 1, 10), life("b", 1, 10), life("a", 3, 30)})
 	for _, c := range []struct {
 		name string
@@ -28,7 +28,7 @@ func TestAllAreBackWhenEachHasANewerLifeThatSaidSo(t *testing.T) {
 		{"one has not written its record", []history.Life{life("a", 5, 0), life("b", 4, 40)}, "1 of 2 children are not back"},
 		{"one was never there", []history.Life{life("a", 5, 50)}, "1 of 2 children have started"},
 	} {
-		err := all(2, newest(c.now), before)
+		err := allStarted(2, newest(c.now), before)
 		if got := fmt.Sprint(err); (err == nil) != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
@@ -49,11 +49,11 @@ func TestUntilWaitsForRecordsAndReadsThem(t *testing.T) {
 		}
 	}
 	write("a")
-	if err := j.forget(); err != nil {
+	if err := j.drain(); err != nil {
 		t.Fatal(err)
 	}
 	if seen, err := j.wait(1, 10*time.Millisecond); seen != 0 || err != nil {
-		t.Errorf("%d notices are left: %v", seen, err)
+		t.Errorf("%d events are left: %v", seen, err)
 	}
 	done := make(chan struct{})
 	go func() { defer close(done); write("b"); write("c") }()

@@ -2,53 +2,25 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/bench/report"
 )
 
-const (
-	keepers   = 10_000
-	keptBytes = 4 << 10
-	keepEvery = 10 * time.Second
-	keepFor   = 20 * time.Second // how long it is looked at
-)
-
-// keeps measures what checkpoints cost the leader.
-func (p *play) keeps(ctx context.Context) error {
-	b := p.bench
-	b.say("S60: checkpoints")
-	follower, leader, err := p.follower(ctx)
-	if err != nil {
+// checkpoints measures the leader's CPU use while 10,000 actors each save 4 KiB every ten seconds.
+func (c *actorCluster) checkpoints(ctx context.Context) error {
+	load := actors.Checkpoints{Pool: c.newPool(10_000, noNode), Bytes: 4 << 10, Every: 10 * time.Second}
+	if err := c.start(ctx, load.Pool); err != nil {
 		return err
 	}
-	pool := p.pool(keepers, -1)
-	if err := p.fill(ctx, pool); err != nil {
+	if err := c.StartCheckpoints(ctx, c.server(follower), load); err != nil {
 		return err
 	}
-	if err := p.Keep(ctx, follower, actors.Keep{Pool: pool, Bytes: keptBytes, Every: keepEvery}); err != nil {
+	if err := sleep(ctx, load.Every); err != nil { // reach the steady state
 		return err
 	}
-	if err := rests(ctx, 2*keepEvery); err != nil { // until all take turns
-		return err
-	}
-	began, kept := time.Now(), p.Kept(pool)
-	before, err := p.CPU(leader)
-	if err != nil {
-		return err
-	}
-	if err := rests(ctx, keepFor); err != nil {
-		return err
-	}
-	used, err := p.CPU(leader)
-	if err != nil {
-		return err
-	}
-	took := time.Since(began)
-	cores := float64(used-before) / float64(took)
-	f := report.Figure{What: fmt.Sprintf("S60 %d children keep 4 KiB each every %v", keepers, keepEvery), PerSecond: float64(p.Kept(pool)-kept) / took.Seconds()}
-	b.goal(f, cores, "≤", 0.2, "cores of the leader")
-	return nil
+	began, before := time.Now(), c.CheckpointCount(load.Pool)
+	err := c.cpuShare(ctx, checkpointCPU, c.leader)
+	c.add(checkpointRate, float64(c.CheckpointCount(load.Pool)-before)/time.Since(began).Seconds())
+	return err
 }

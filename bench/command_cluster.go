@@ -13,60 +13,51 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// program is what children are where only their number counts.
-const program = "/bin/sleep"
+// sleepProgram is the command of children that need no journal.
+const sleepProgram = "/bin/sleep"
 
-// stage is a cluster that is measured.
-type stage struct {
+// commandCluster is three supnode processes that run commands.
+type commandCluster struct {
 	*cluster.Cluster
-	client   *cluster.Client
-	bench    *bench
-	failover string
-	pools    int // so far: each has a name and a folder of its own
+	*version
+	client *cluster.Client
+	bench  *bench
+	pools  int // number of pools created
 }
 
-// open starts a cluster of three processes with the current lease.
-func open(ctx context.Context, b *bench, failover string) (*stage, error) {
-	b.say("a cluster, fast_failover " + failover)
-	b.stages++
-	dir := filepath.Join(b.dir, fmt.Sprintf("%d-%v-%s", b.stages, b.lease.TTL, failover)) // no cluster goes on where another was
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
+// withCommands returns an experiment that runs steps on a new cluster.
+func (b *bench) withCommands(failover string, steps ...func(*commandCluster, context.Context) error) runFunc {
+	return func(ctx context.Context, v *version) (err error) {
+		dir, err := os.MkdirTemp(b.dir, "commands-")
+		if err != nil {
+			return err
+		}
+		allowed, err := filepath.EvalSymlinks(sleepProgram)
+		if err != nil {
+			return err
+		}
+		c, err := cluster.New(cluster.Config{Binary: v.supnode, Dir: dir, Nodes: 3, Timing: b.lease, FastFailover: failover,
+			Allow: []string{b.child, allowed}})
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, c.Close()) }()
+		s := &commandCluster{Cluster: c, version: v, client: c.Client(), bench: b}
+		defer s.client.Close()
+		if err := c.Start(ctx); err != nil {
+			return err
+		}
+		for _, step := range steps {
+			if err := step(s, ctx); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
-	sleep, err := filepath.EvalSymlinks(program)
-	if err != nil {
-		return nil, err
-	}
-	c, err := cluster.New(cluster.Config{Binary: b.binary, Dir: dir, Nodes: 3, Timing: b.lease, FastFailover: failover,
-		Allow: []string{b.child, sleep}})
-	if err != nil {
-		return nil, err
-	}
-	s := &stage{Cluster: c, client: c.Client(), bench: b, failover: failover}
-	starting, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if err := c.Start(starting); err != nil {
-		return nil, errors.Join(err, s.close())
-	}
-	return s, nil
-}
-
-// close kills what is left of the cluster.
-func (s *stage) close() error {
-	s.client.Close()
-	return s.Cluster.Close()
-}
-
-// tails are the ends of the nodes' logs, for a measure that failed.
-func (s *stage) tails() (all string) {
-	for _, n := range s.Names() {
-		all += "---- " + n + "\n" + s.Node(n).Tail(20) + "\n"
-	}
-	return all
 }
 
 // roles names the leader and one of the followers.
-func (s *stage) roles(ctx context.Context) (leader, follower string, err error) {
+func (s *commandCluster) roles(ctx context.Context) (leader, follower string, err error) {
 	if leader, err = s.Leader(ctx); err != nil {
 		return "", "", err
 	}
@@ -79,14 +70,13 @@ type pool struct {
 	*journals
 	name  string
 	size  int
-	stage *stage
+	owner *commandCluster
 }
 
-// fill starts a supervisor of n children and waits until each has written its start record. selector is as in a manifest;
-// children may be restarted without bound.
-func (s *stage) fill(ctx context.Context, n int, selector any) (p *pool, lives []history.Life, err error) {
+// startPool starts a supervisor of n commands and waits for their start records.
+func (s *commandCluster) startPool(ctx context.Context, n int, selector any) (p *pool, lives []history.Life, err error) {
 	s.pools++
-	p = &pool{name: fmt.Sprintf("pool%d", s.pools), size: n, stage: s}
+	p = &pool{name: fmt.Sprintf("pool%d", s.pools), size: n, owner: s}
 	if p.journals, err = watch(filepath.Join(s.Dir, "journals", p.name)); err != nil {
 		return nil, nil, err
 	}
@@ -100,16 +90,16 @@ func (s *stage) fill(ctx context.Context, n int, selector any) (p *pool, lives [
 	if err := s.client.StartSupervisor(ctx, manifest, p.name); err != nil {
 		return nil, nil, errors.Join(err, p.close())
 	}
-	lives, err = p.until(1, history.Boot, func(lives []history.Life) error { return all(n, newest(lives), nil) })
+	lives, err = p.until(1, history.Boot, func(lives []history.Life) error { return allStarted(n, newest(lives), nil) })
 	if err != nil {
 		return nil, nil, errors.Join(err, p.close())
 	}
 	return p, lives, nil
 }
 
-// empty stops the supervisor.
-func (p *pool) empty(ctx context.Context) error {
-	return errors.Join(p.stage.client.StopSupervisor(ctx, p.name, "stop-"+p.name), p.close())
+// stop stops the supervisor.
+func (p *pool) stop(ctx context.Context) error {
+	return errors.Join(p.owner.client.StopSupervisor(ctx, p.name, "stop-"+p.name), p.close())
 }
 
 // newest is the newest incarnation of each child.
@@ -123,8 +113,8 @@ func newest(lives []history.Life) map[history.Key]history.Life {
 	return now
 }
 
-// all says why n children do not all run with an incarnation above that of before.
-func all(n int, now, before map[history.Key]history.Life) error {
+// allStarted returns an error unless n children run, each with a newer incarnation than in before.
+func allStarted(n int, now, before map[history.Key]history.Life) error {
 	if len(now) < n {
 		return fmt.Errorf("%d of %d children have started", len(now), n)
 	}
@@ -145,10 +135,10 @@ func all(n int, now, before map[history.Key]history.Life) error {
 	return nil
 }
 
-// anywhere is a random time below d: faults should come at any phase of what is periodic.
-func anywhere(ctx context.Context, d time.Duration) error { return rests(ctx, rand.N(d)) }
+// sleepRandom sleeps for up to d, so that faults hit every phase of periodic work.
+func sleepRandom(ctx context.Context, d time.Duration) error { return sleep(ctx, rand.N(d)) }
 
-func rests(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
 		return nil

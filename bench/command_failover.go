@@ -4,182 +4,90 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"maps"
 
-	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// execWait is what P2 waits beyond a refused connection where there are commands.
-const execWait = 100 * time.Millisecond
+func (s *commandCluster) fastFailovers(ctx context.Context) (err error) {
+	for i := 0; i < 3 && err == nil; i++ {
+		err = errors.Join(
+			s.failover(ctx, commandFollowerKill, follower, kill),
+			s.failover(ctx, commandLeaderKill, leader, kill),
+			s.failover(ctx, commandLeave, follower, terminate))
+	}
+	return err
+}
 
-// killFollower measures kill -9 of a follower → everything that it ran runs elsewhere.
-func (b *bench) killFollower(ctx context.Context, s *stage) error {
-	b.say("kill -9 of a follower")
-	took, odd, err := b.repeat(ctx, s, func(ctx context.Context, s *stage) (string, error) { _, f, err := s.roles(ctx); return f, err }, kill)
+func (s *commandCluster) leaseFailovers(ctx context.Context) error {
+	return errors.Join(s.failover(ctx, commandFollowerLease, follower, kill), s.failover(ctx, commandLeaderLease, leader, kill))
+}
+
+// fault ends a node's process.
+type fault func(context.Context, *cluster.Node) error
+
+func kill(_ context.Context, n *cluster.Node) error { return n.Kill() }
+
+func terminate(ctx context.Context, n *cluster.Node) error {
+	if err := n.Term(); err != nil {
+		return err
+	}
+	status, err := n.Wait(ctx)
+	if err == nil && status != 0 {
+		err = fmt.Errorf("%s exited with status %d after SIGTERM", n.Name, status)
+	}
+	return err
+}
+
+// failover measures the time from a fault until the node's commands run elsewhere, and then
+// restarts the node.
+func (s *commandCluster) failover(ctx context.Context, m *metric, r role, inject fault) error {
+	leaderName, victim, err := s.roles(ctx)
 	if err != nil {
 		return err
 	}
-	note := fmt.Sprintf("P2 waits %v for commands; %d starts at once %.0f ms (G3, 1,000 actors: ≤ 60 ms)", execWait, aThird, b.base.third)
-	if s.failover == "off" {
-		note = fmt.Sprintf("W = %v after the last renewal", b.lease.Wait().Round(10*time.Millisecond))
+	if r == leader {
+		victim = leaderName
 	}
-	b.add(report.Figure{What: s.title("kill -9 of a follower, %d commands on 3 nodes → all back"), Spread: report.Of(took.back), Note: join(note, odd)})
-	return nil
-}
-
-// killLeader measures kill -9 of the leader likewise.
-func (b *bench) killLeader(ctx context.Context, s *stage) error {
-	b.say("kill -9 of the leader")
-	took, odd, err := b.repeat(ctx, s, func(ctx context.Context, s *stage) (string, error) { return s.Leader(ctx) }, kill)
+	p, lives, err := s.startPool(ctx, commands, "round_robin")
 	if err != nil {
 		return err
 	}
-	f := report.Figure{What: s.title("kill -9 of the leader, %d commands on 3 nodes → all back"), Spread: report.Of(took.back),
-		Beside: report.Over(report.Of(took.back).P50, b.base.election, "bare election")}
-	f.Note = fmt.Sprintf("bare election %.0f ms + P2 %v + starts %.0f ms (G4: bare election + G3)", b.base.election, execWait, b.base.third)
-	if s.failover == "off" {
-		f.Note = fmt.Sprintf("bare election %.0f ms + W = %v (L3)", b.base.election, b.lease.Wait().Round(10*time.Millisecond))
+	affected := newest(lives)
+	maps.DeleteFunc(affected, func(_ history.Key, l history.Life) bool { return l.Node != victim })
+	if len(affected) == 0 {
+		return fmt.Errorf("%s runs none of the %d commands", victim, commands)
 	}
-	f.Note = join(f.Note, odd)
-	b.add(f)
-	return nil
-}
-
-// leave measures TERM of a follower: everything that it ran is handed over, and how long each child was missing.
-func (b *bench) leave(ctx context.Context, s *stage) error {
-	b.say("TERM of a node")
-	took, odd, err := b.repeat(ctx, s, func(ctx context.Context, s *stage) (string, error) { _, f, err := s.roles(ctx); return f, err }, term)
-	if err != nil {
+	if err := errors.Join(sleepRandom(ctx, s.bench.lease.H), p.drain()); err != nil {
 		return err
 	}
-	b.add(report.Figure{What: s.title("TERM of a follower, %d commands on 3 nodes → all back elsewhere"), Spread: report.Of(took.back),
-		Note: join("G6: not slower than its kill -9", odd)})
-	b.add(report.Figure{What: "  each child: its own stop record → its next start record", Spread: report.Of(took.gaps), Note: "G6: its own stop + start"})
-	return nil
-}
-
-// title is what a figure of this stage is called.
-func (s *stage) title(format string) string {
-	t := fmt.Sprintf(format, commands)
-	if s.failover != "loopback" {
-		t += ", fast_failover " + s.failover
-	}
-	return t
-}
-
-// takeovers are the times of a number of rounds.
-type takeovers struct {
-	back []time.Duration // of each round, from the fault to the last child's start record
-	gaps []time.Duration // of each child that said when it stopped, from there to its next start record
-}
-
-// fault is done to a node; it returns when it began and what waits for its end.
-type fault func(*cluster.Node) (began history.Instant, ended func(context.Context) error, err error)
-
-func kill(n *cluster.Node) (history.Instant, func(context.Context) error, error) {
 	began := history.Now()
-	return began, func(context.Context) error { return nil }, n.Kill()
-}
-
-func term(n *cluster.Node) (history.Instant, func(context.Context) error, error) {
-	began := history.Now()
-	return began, func(ctx context.Context) error {
-		status, err := n.Wait(ctx)
-		if err == nil && status != 0 {
-			err = fmt.Errorf("%s ended with status %d after a TERM", n.Name, status)
-		}
+	if err := inject(ctx, s.Node(victim)); err != nil {
 		return err
-	}, n.Term()
-}
-
-// repeat plays the rounds of a fault. A round in which children were restarted that the fault did not touch, as happens
-// when a machine is so busy that another node loses its lease too, is played again, and odd tells how many were.
-func (b *bench) repeat(ctx context.Context, s *stage, who func(context.Context, *stage) (string, error), f fault) (sum takeovers, odd string, err error) {
-	want, spoilt := rounds, 0
-	if s.failover == "off" {
-		want = roundsOff
 	}
-	for len(sum.back) < want {
-		victim, err := who(ctx, s)
-		if err != nil {
-			return sum, "", err
-		}
-		back, gaps, others, err := b.round(ctx, s, victim, f)
-		if err != nil {
-			return sum, "", err
-		}
-		if others > 0 && spoilt < noisyTries {
-			spoilt++
-			continue
-		}
-		sum.back, sum.gaps = append(sum.back, back), append(sum.gaps, gaps...)
-	}
-	if spoilt > 0 {
-		odd = fmt.Sprintf("%d rounds not counted: children of other nodes were restarted too", spoilt)
-	}
-	return sum, odd, nil
-}
-
-// round does f to victim and returns how long it took until all was back, and how many children restarted that were not on it.
-func (b *bench) round(ctx context.Context, s *stage, victim string, f fault) (back time.Duration, gaps []time.Duration, others int, err error) {
-	p, lives, err := s.fill(ctx, commands, "round_robin")
+	lives, err = p.until(len(affected), 2*s.bench.lease.Takeover(), func(lives []history.Life) error {
+		return allStarted(commands, newest(lives), affected)
+	})
 	if err != nil {
-		return 0, nil, 0, err
+		return err
 	}
-	before := newest(lives)
-	hit := make(map[history.Key]history.Life)
-	for k, l := range before {
-		if l.Node == victim {
-			hit[k] = l
-		}
-	}
-	if len(hit) == 0 {
-		return 0, nil, 0, fmt.Errorf("%s runs none of the %d commands", victim, commands)
-	}
-	if err := errors.Join(anywhere(ctx, b.lease.H), p.forget()); err != nil {
-		return 0, nil, 0, err
-	}
-	began, ended, err := f(s.Node(victim))
-	if err != nil {
-		return 0, nil, 0, err
-	}
-	lives, err = p.until(len(hit), 2*b.lease.Takeover(), func(lives []history.Life) error { return all(commands, newest(lives), hit) })
-	if err != nil {
-		return 0, nil, 0, err
-	}
-	after, stopped := newest(lives), make(map[history.Key]history.Life)
+	current, last, disturbed := newest(lives), began, 0
 	for _, l := range lives {
-		if was, ok := hit[l.Key]; ok && l.Incarnation == was.Incarnation && l.Stop != "" {
-			stopped[l.Key] = l
-		}
-	}
-	for k, l := range after {
-		_, touched := hit[k]
+		old, isAffected := affected[l.Key]
 		switch {
-		case touched && l.Node == victim:
-			return 0, nil, 0, fmt.Errorf("%s is back on the node that was hit", l)
-		case touched:
-			back = max(back, l.Start.Sub(began))
-			if was, ok := stopped[k]; ok {
-				gaps = append(gaps, l.Start.Sub(was.Last()))
-			}
-		case l.Incarnation > before[k].Incarnation:
-			others++
+		case isAffected && l.Incarnation == old.Incarnation && l.Stop != "":
+			s.time(commandDowntime, current[l.Key].Start.Sub(l.Last()))
+		case isAffected:
+			last = max(last, l.Start)
+		case l.Start > began:
+			disturbed++
 		}
 	}
-	ending, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if err := errors.Join(ended(ending), p.empty(ending), s.Node(victim).Start()); err != nil {
-		return 0, nil, 0, err
+	s.time(m, last.Sub(began))
+	s.count(commandsDisturbed, disturbed)
+	if err := errors.Join(p.stop(ctx), s.Node(victim).Start()); err != nil {
+		return err
 	}
-	return back, gaps, others, s.Ready(ending)
-}
-
-func join(a, b string) string {
-	if b == "" {
-		return a
-	}
-	return a + "; " + b
+	return s.Ready(ctx)
 }

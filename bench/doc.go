@@ -1,9 +1,8 @@
-// Command bench measures supnode on the machine it runs on: real processes, real disk, loopback. What a bare Raft commit,
-// a bare election and a bare process start cost is measured in the same run, so that what supnode adds shows as a ratio.
+// Command bench measures supnode with real processes, a real disk and loopback networking. The same
+// run measures the last release and the cost of Raft, TCP and fork alone, so that targets are ratios.
 //
-//	go run ./bench            # a table
-//	go run ./bench -o json
+//	go run ./bench
+//	go run ./bench -goals 'G2|G3' -o json
 //
-// README.md says what each figure is. Invariant: every instant is CLOCK_MONOTONIC, of the children's own records where it
-// is about children. It must not know more of supnode than a user does; bareraft alone repeats its Raft configuration.
+// README.md describes the method. metrics.go lists the measurements and their targets.
 package main

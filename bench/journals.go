@@ -13,17 +13,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// look is how long a watch waits for a notice before it looks anyway, should the kernel have dropped one.
-const look = 250 * time.Millisecond
+// pollInterval bounds a wait in case the kernel drops an event.
+const pollInterval = 250 * time.Millisecond
 
-// journals is a folder of journals under watch: the kernel tells when one grows, so that waiting costs nothing.
+// journals watches a directory of journals with inotify, so that waiting uses no CPU.
 type journals struct {
 	*journal.Reader
-	dir     string
-	notices *os.File
+	dir    string
+	events *os.File
 }
 
-// watch makes the folder dir and watches it.
+// watch creates dir and watches it.
 func watch(dir string) (*journals, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -32,29 +32,29 @@ func watch(dir string) (*journals, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inotify: %w", err)
 	}
-	j := &journals{Reader: journal.NewReader(dir), dir: dir, notices: os.NewFile(uintptr(fd), "inotify")}
+	j := &journals{Reader: journal.NewReader(dir), dir: dir, events: os.NewFile(uintptr(fd), "inotify")}
 	if _, err := unix.InotifyAddWatch(fd, dir, unix.IN_MODIFY); err != nil {
 		return nil, errors.Join(fmt.Errorf("watch %s: %w", dir, err), j.close())
 	}
 	return j, nil
 }
 
-func (j *journals) close() error { return j.notices.Close() }
+func (j *journals) close() error { return j.events.Close() }
 
-// forget drops the notices that there are already.
-func (j *journals) forget() error {
+// drain discards pending events.
+func (j *journals) drain() error {
 	_, err := j.wait(math.MaxInt, time.Millisecond)
 	return err
 }
 
-// wait waits for n notices, and gives up once none comes for that long.
+// wait returns after n events, or when none has arrived for quiet.
 func (j *journals) wait(n int, quiet time.Duration) (seen int, err error) {
 	buffer := make([]byte, 16<<10)
 	for seen < n {
-		if err := j.notices.SetReadDeadline(time.Now().Add(quiet)); err != nil {
+		if err := j.events.SetReadDeadline(time.Now().Add(quiet)); err != nil {
 			return seen, err
 		}
-		got, err := j.notices.Read(buffer)
+		got, err := j.events.Read(buffer)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return seen, nil
 		}
@@ -66,7 +66,7 @@ func (j *journals) wait(n int, quiet time.Duration) (seen int, err error) {
 	return seen, nil
 }
 
-// count is the number of inotify's notices in b.
+// count returns the number of inotify events in b.
 func count(b []byte) (n int) {
 	for len(b) >= unix.SizeofInotifyEvent {
 		name := int(binary.NativeEndian.Uint32(b[unix.SizeofInotifyEvent-4:])) // its length is the last field
@@ -76,11 +76,11 @@ func count(b []byte) (n int) {
 	return n
 }
 
-// until waits until ok says yes to all lives, and returns them; the error says why it did not within limit. It does not
-// look before n records have come, so that looking does not slow what is looked for.
+// until returns the recorded incarnations once ok accepts them. It first waits for n events, so
+// that reading does not disturb the measurement.
 func (j *journals) until(n int, limit time.Duration, ok func([]history.Life) error) ([]history.Life, error) {
 	for end := time.Now().Add(limit); ; n = 1 {
-		if _, err := j.wait(n, look); err != nil {
+		if _, err := j.wait(n, pollInterval); err != nil {
 			return nil, err
 		}
 		lives, err := j.Lives()

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,78 +11,68 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/bench/report"
+	"github.com/supnode/supnode/bench/bareraft"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"golang.org/x/sys/unix"
 )
 
-const (
-	appends    = 500
-	block      = 4096
-	starts     = 150
-	bareRounds = 5
-	// aThird is how many of the commands a node of three has.
-	aThird = (commands + 2) / 3
-)
-
-// disk measures what the disk does.
-func (b *bench) disk() error {
-	b.say("disk")
+// measureDisk measures a 4 KiB append followed by fdatasync.
+func (b *bench) measureDisk() error {
 	f, err := os.CreateTemp(b.dir, "disk-")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	took := make([]time.Duration, appends)
-	for i := range took {
+	for range 500 {
 		began := time.Now()
-		if _, err := f.Write(make([]byte, block)); err != nil {
+		if _, err := f.Write(make([]byte, 4096)); err != nil {
 			return err
 		}
 		if err := unix.Fdatasync(int(f.Fd())); err != nil {
 			return err
 		}
-		took[i] = time.Since(began)
+		b.current.time(diskSync, time.Since(began))
 	}
-	b.add(report.Figure{What: "disk: append 4 KiB + fdatasync", Spread: report.Of(took)})
 	return nil
 }
 
-// processes measures the start of the program that the children are, with nobody between: fork → its start record.
-func (b *bench) processes() error {
-	b.say("bare process starts")
-	measure := func(rounds, atOnce int) ([]time.Duration, error) {
-		took := make([]time.Duration, rounds)
-		for i := range took {
-			var err error
-			if took[i], err = b.launch(fmt.Sprintf("bare-%dx%d", i, atOnce), atOnce); err != nil {
-				return nil, err
-			}
+// measureRaft measures Raft with supnode's settings and an empty state machine.
+func (b *bench) measureRaft(ctx context.Context) (err error) {
+	dir := filepath.Join(b.dir, "raft")
+	c, err := bareraft.Start(ctx, dir, b.lease.TTL)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close(), os.RemoveAll(dir)) }()
+	const duration = 2 * time.Second
+	_, err0 := c.Load(ctx, 1, duration/4, 0) // warm up
+	one, err1 := c.Load(ctx, 1, duration, 0)
+	isolated, err2 := c.Load(ctx, 1, duration, isolation)
+	many, err3 := c.Load(ctx, 64, duration, 0)
+	if err := errors.Join(err0, err1, err2, err3); err != nil {
+		return err
+	}
+	b.current.time(commit, one.Took...)
+	b.current.time(commitIsolated, isolated.Took...)
+	b.current.add(commitRate, one.PerSecond())
+	b.current.add(commitRate64, many.PerSecond())
+	for range 3 {
+		took, err := c.Election(ctx)
+		if err != nil {
+			return err
 		}
-		return took, nil
+		b.current.time(election, took)
 	}
-	one, err := measure(starts, 1)
-	if err != nil {
-		return err
-	}
-	f := b.add(report.Figure{What: "bare fork + exec of the child program → its start record", Spread: report.Of(one)})
-	b.base.process = f.Spread.P50
-	third, err := measure(bareRounds, aThird)
-	if err != nil {
-		return err
-	}
-	f = b.add(report.Figure{What: fmt.Sprintf("%d of them, one fork after another → the last record", aThird), Spread: report.Of(third)})
-	b.base.third = f.Spread.P50
 	return nil
 }
 
 // launch starts n child programs and returns the time until the last one's start record.
-func (b *bench) launch(name string, n int) (took time.Duration, err error) {
+func (b *bench) launch(n int) (took time.Duration, err error) {
 	// The kernel ends a child with the thread that started it.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	dir := filepath.Join(b.dir, name)
+	dir := filepath.Join(b.dir, "forks")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return 0, err
 	}
@@ -120,6 +112,5 @@ func (b *bench) launch(name string, n int) (took time.Duration, err error) {
 	return took, err
 }
 
-// childArgs are the arguments of a child that keeps a journal in dir: its start and its end, no ticks that would keep the
-// machine busy.
+// childArgs makes a child record only its start and stop in dir.
 func childArgs(dir string) []string { return []string{"-tick", "1h", "-dir", dir} }

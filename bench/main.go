@@ -4,100 +4,61 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
+	"log"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"regexp"
 	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/bench/actors"
 	"github.com/supnode/supnode/bench/bareraft"
-	"github.com/supnode/supnode/bench/report"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/jepsen-lite/journal"
 	"github.com/supnode/supnode/test/machine"
 )
 
-// patience bounds a whole run.
-const patience = 15 * time.Minute
-
 func main() {
+	log.SetFlags(log.Ltime)
+	run := runBenchmark
 	if bareraft.IsNode() {
-		if err := bareraft.Main(); err != nil {
-			fmt.Fprintln(os.Stderr, "bare Raft:", err)
-			os.Exit(1)
-		}
-		return
+		run = bareraft.Main
+	} else if actors.IsNode() {
+		run = actors.Main
 	}
-	if actors.IsNode() {
-		if err := actors.Main(); err != nil {
-			fmt.Fprintln(os.Stderr, "a node of actors:", err)
-			os.Exit(1)
-		}
-		return
-	}
-	format := flag.String("o", "table", "table | json")
-	binary := flag.String("binary", "", "a supnode that is built already")
-	goals := flag.String("goals", "", "only the goals that this regular expression matches, as G1 or G2|G3, with the bare limits")
-	ttl := flag.Duration("ttl", 0, "only the lease with this lease_ttl: 3s or 1s")
-	profiles := flag.String("profiles", "", "a folder for CPU profiles of the nodes that run actors")
-	keep := flag.Bool("keep", false, "leave the nodes' files where they are, and say where")
-	flag.Parse()
-	only, err := regexp.Compile(*goals)
-	if err != nil || flag.NArg() > 0 || *format != "table" && *format != "json" {
-		flag.Usage()
-		os.Exit(2)
-	}
-	fmt.Fprintln(os.Stderr, "bench: waiting until no tests run beside it")
-	defer machine.Alone()()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	report, err := run(ctx, &bench{binary: *binary, only: only, goalsAlone: *goals != "", profiles: *profiles, ttl: *ttl}, *keep)
-	stop()
-	switch { // also what was measured before an error
-	case report == nil:
-	case *format == "json":
-		err = errors.Join(err, report.JSON(os.Stdout))
-	default:
-		err = errors.Join(err, report.Table(os.Stdout))
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
+	if err := run(); err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run measures everything, one thing after another.
-func run(ctx context.Context, b *bench, keep bool) (*report.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	dir, err := os.MkdirTemp("", "supnode-bench-")
-	if err != nil {
-		return nil, err
+func runBenchmark() (err error) {
+	b := &bench{current: newVersion("current")}
+	format := flag.String("o", "table", "output format: table or json")
+	goals := flag.String("goals", ".*", "run only the goals that match this regular expression, such as 'G2|G3'")
+	compare := flag.Bool("release", true, "also measure the last release (needs the git history)")
+	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
+	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
+	flag.IntVar(&b.agents, "agents", 1000, "number of agents for G8 and G11, at least 4")
+	flag.StringVar(&b.profiles, "profiles", "", "existing directory for CPU and heap profiles of G3, G4, G7 and G11")
+	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
+	flag.Parse()
+	b.lease.H = b.lease.TTL / 6
+	b.goals, err = regexp.Compile("^(" + *goals + ")$")
+	if err != nil || flag.NArg() > 0 || b.agents < 4 || *format != "table" && *format != "json" {
+		flag.Usage()
+		os.Exit(2)
 	}
-	if keep {
-		fmt.Fprintln(os.Stderr, "files are kept in", dir)
-	} else {
-		defer os.RemoveAll(dir)
+	if *compare {
+		b.release = newVersion(lastRelease.Commit)
 	}
-	// The kernel says a program's path without symbolic links, and so must we.
-	if dir, err = filepath.EvalSymlinks(dir); err != nil {
-		return nil, err
+	log.Print("waiting for running tests to finish")
+	defer machine.Alone()()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	results, err := b.run(ctx)
+	switch {
+	case results == nil:
+		return err
+	case *format == "json":
+		return errors.Join(err, results.JSON(os.Stdout))
 	}
-	b.dir = dir
-	b.Machine = report.ThisMachine(dir) // before the builds add to its load
-	b.say("building")
-	if b.binary == "" {
-		if b.binary, err = cluster.Build(dir, false); err != nil {
-			return nil, err
-		}
-	}
-	if b.child, err = journal.Build(dir); err != nil {
-		return nil, err
-	}
-	began := time.Now()
-	err = b.all(ctx)
-	b.Machine.LoadAfter, b.Machine.Seconds = report.Load(), int(time.Since(began).Seconds())
-	return &b.Report, err
+	return errors.Join(err, results.Table(os.Stdout))
 }

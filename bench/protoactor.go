@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// peer is protoactor-go's program while it runs; nil = there is none.
-type peer struct {
+// protoactor is the running comparison program. A nil *protoactor measures nothing.
+type protoactor struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
 	out io.Reader
 }
 
-// startPeer builds and starts protoactor-go's program. Where its module cannot be had, its figures are left out, and it is said so.
-func (b *bench) startPeer(ctx context.Context) *peer {
+// startProtoactor builds and starts the program. It warns and returns nil if that fails.
+func (b *bench) startProtoactor(ctx context.Context) *protoactor {
 	program := filepath.Join(b.dir, "protoactor")
 	build := exec.CommandContext(ctx, "go", "build", "-C", "bench/protoactor", "-o", program, ".")
 	build.Stderr = os.Stderr
-	p := &peer{cmd: exec.CommandContext(ctx, program)}
+	p := &protoactor{cmd: exec.CommandContext(ctx, program)}
 	p.cmd.Stderr = os.Stderr
 	err := build.Run()
 	if err == nil {
@@ -36,14 +36,14 @@ func (b *bench) startPeer(ctx context.Context) *peer {
 		err = p.cmd.Start()
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench: protoactor-go is left out:", err)
+		fmt.Fprintln(os.Stderr, "bench: skipping protoactor-go:", err)
 		return nil
 	}
 	return p
 }
 
-// each is the time that it takes for one message of a kind.
-func (p *peer) each(kind string) (each time.Duration, err error) {
+// each returns the time per message of the given kind.
+func (p *protoactor) each(kind string) (each time.Duration, err error) {
 	if p == nil {
 		return 0, nil
 	}
@@ -56,7 +56,7 @@ func (p *peer) each(kind string) (each time.Duration, err error) {
 	return each, err
 }
 
-func (p *peer) close() error {
+func (p *protoactor) close() error {
 	if p == nil {
 		return nil
 	}

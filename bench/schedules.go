@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
-	"github.com/supnode/supnode/bench/figure"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
@@ -18,23 +18,18 @@ import (
 const (
 	idleSchedules = 10_000
 	dueSchedules  = 1_000
-	idleWindow    = 15 * time.Second
+	idleWindow    = 6 * time.Second
 )
 
-func (b *bench) schedules(ctx context.Context) error {
-	return b.on(ctx, "loopback", b.schedulesIdle, b.schedulesDue)
-}
-
-func startSchedules(ctx context.Context, s *stage, name string, count int, schedule sup.Schedule) error {
+func startSchedules(ctx context.Context, s *commandCluster, name string, count int, schedule sup.Schedule) error {
 	return s.client.StartSupervisor(ctx, map[string]any{"name": name, "selector": "least_loaded", "children": []any{
-		map[string]any{"id": "job", "count": count, "command": program, "args": []string{"0"}, "schedule": schedule},
+		map[string]any{"id": "job", "count": count, "command": sleepProgram, "args": []string{"0"}, "schedule": schedule},
 	}}, name)
 }
 
 // schedulesIdle compares the leader with itself before the schedules existed, because lease renewals
 // also use CPU and write log entries.
-func (b *bench) schedulesIdle(ctx context.Context, s *stage) error {
-	b.say("idle schedules")
+func (s *commandCluster) schedulesIdle(ctx context.Context) error {
 	baseCores, baseEntries, err := leaderLoad(ctx, s)
 	if err != nil {
 		return err
@@ -47,16 +42,14 @@ func (b *bench) schedulesIdle(ctx context.Context, s *stage) error {
 	if err != nil {
 		return err
 	}
-	b.goal(figure.Figure{
-		What: fmt.Sprintf("%d idle schedules", idleSchedules),
-		Note: fmt.Sprintf("%.2f %% of a core and %d log entries in %v; without schedules %.2f %% and %d",
-			100*cores, entries, idleWindow, 100*baseCores, baseEntries),
-	}, 100*max(cores-baseCores, 0), "≤", 1, "% of a core added")
+	s.add(emptyCPU, 100*baseCores)
+	s.add(scheduleCPU, 100*max(cores-baseCores, 0))
+	s.count(scheduleEntries, max(int(entries)-int(baseEntries), 0))
 	return nil
 }
 
 // leaderLoad lets the cluster settle, then measures the leader over idleWindow.
-func leaderLoad(ctx context.Context, s *stage) (cores float64, entries uint64, err error) {
+func leaderLoad(ctx context.Context, s *commandCluster) (cores float64, entries uint64, err error) {
 	name, err := s.Leader(ctx)
 	if err != nil {
 		return 0, 0, err
@@ -89,10 +82,9 @@ func threadTime(pid int) (total time.Duration, err error) {
 	return total, nil
 }
 
-func (b *bench) schedulesDue(ctx context.Context, s *stage) error {
-	b.say("schedules due at once")
+func (s *commandCluster) schedulesDue(ctx context.Context) error {
 	before, err := s.client.Members(ctx)
-	due := time.Now().Add(10 * time.Second).Truncate(time.Second)
+	due := time.Now().Add(5 * time.Second).Truncate(time.Second)
 	if err = errors.Join(err, startSchedules(ctx, s, "due", dueSchedules, sup.Schedule{At: due.Format(time.RFC3339)})); err != nil {
 		return err
 	}
@@ -112,19 +104,19 @@ func (b *bench) schedulesDue(ctx context.Context, s *stage) error {
 	if err != nil {
 		return err
 	}
-	lost := 0.0
+	lost := 0
 	for i, m := range after {
 		if m.Status != "up" || m.Incarnation != before[i].Incarnation {
 			lost++
 		}
 	}
-	what := fmt.Sprintf("%d schedules due at once, until success", dueSchedules)
-	b.goal(figure.Figure{What: what, Spread: figure.Of(took)}, lost, "≤", 0, "leases lost")
+	s.time(scheduleBurst, slices.Max(took))
+	s.count(scheduleLapses, lost)
 	return nil
 }
 
 // successTimes returns how long after due each schedule of a supervisor succeeded, if it has.
-func successTimes(ctx context.Context, s *stage, name string, due time.Time) (took []time.Duration, err error) {
+func successTimes(ctx context.Context, s *commandCluster, name string, due time.Time) (took []time.Duration, err error) {
 	for query := (url.Values{"supervisor": {name}}); ; {
 		var page struct {
 			Schedules []sup.ScheduleInfo

@@ -6,7 +6,7 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// name is the behavior's.
+// name is the name of the behavior.
 const name = "bench"
 
 var (
@@ -16,24 +16,24 @@ var (
 
 var errAsked = errors.New("asked to crash")
 
-// behavior is a child that keeps its place of the board; its argument is the place's number.
-func behavior(b *board, node int) *actor.Typed[*place] {
-	t := actor.New(name, func(_ *actor.Context, i int) (*place, error) {
-		p := &b.places[i]
+// behavior records timestamps in the slot whose index is its argument.
+func behavior(b *timestamps, node int) *actor.Typed[*slot] {
+	t := actor.New(name, func(_ *actor.Context, i int) (*slot, error) {
+		p := &b.slots[i]
 		now(&p.start[node])
 		return p, nil
 	})
-	actor.OnCast(t, crash, func(_ *actor.Context, p *place, _ struct{}) error {
+	actor.OnCast(t, crash, func(_ *actor.Context, p *slot, _ struct{}) error {
 		now(&p.crash)
 		return errAsked
 	})
-	actor.OnCast(t, touch, func(_ *actor.Context, p *place, _ struct{}) error {
+	actor.OnCast(t, touch, func(_ *actor.Context, p *slot, _ struct{}) error {
 		now(&p.touched[node])
 		return nil
 	})
-	keeps(t)
-	actor.OnCall(t, echo, func(_ *actor.Context, _ *place, n int) (int, error) { return n, nil })
-	actor.OnCast(t, tally, func(*actor.Context, *place, int) error { return nil })
-	actor.OnTerminate(t, func(_ *actor.Context, p *place, _ actor.Reason) { now(&p.stop) })
+	handleCheckpoints(t)
+	actor.OnCall(t, echo, func(_ *actor.Context, _ *slot, n int) (int, error) { return n, nil })
+	actor.OnCast(t, tally, func(*actor.Context, *slot, int) error { return nil })
+	actor.OnTerminate(t, func(_ *actor.Context, p *slot, _ actor.Reason) { now(&p.stop) })
 	return t
 }

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,7 +10,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -20,42 +20,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Cluster is three nodes. Its methods are for one goroutine.
-type Cluster struct {
-	dir      string
-	args     []string
-	board    *board
-	profiled bool
-	cores    int // that the nodes may use, all together; 0 = all
-	running  [nodes]*subprocess.Process[answer]
-	watchers sync.WaitGroup
+// Config configures a Cluster.
+type Config struct {
+	Dir      string
+	Program  string // the node binary; empty means the current executable
+	Lease    history.Timing
+	Slots    int    // number of children that can record timestamps
+	Cores    int    // cores shared by all nodes; 0 means all
+	Profiles string // directory for Cluster.Profile; may be empty
 }
 
-// Start starts a cluster below dir whose board has size places, and waits until all nodes are ready. profiles is where the
-// nodes write CPU profiles of themselves when they end by themselves; empty = nowhere. All nodes together use that many
-// cores; 0 = as many as there are.
-func Start(ctx context.Context, dir string, lease history.Timing, failover string, size int, profiles string, cores int) (c *Cluster, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+// Cluster controls the node processes, of which the first three are the servers. It is not safe for
+// concurrent use.
+type Cluster struct {
+	options    options
+	timestamps *timestamps
+	running    []*subprocess.Process[answer]
+	watchers   sync.WaitGroup
+}
+
+// Start starts the servers and waits until they are ready.
+func Start(ctx context.Context, cfg Config) (c *Cluster, err error) {
+	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	c = &Cluster{dir: dir, profiled: profiles != "", cores: cores}
-	if c.board, err = openBoard(filepath.Join(dir, "board"), size); err != nil {
+	// A random loopback network keeps the ports free while a node restarts.
+	network := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
+	c = &Cluster{options: options{Config: cfg, Network: network}, running: make([]*subprocess.Process[answer], Servers)}
+	if c.timestamps, err = openTimestamps(filepath.Join(cfg.Dir, "timestamps"), cfg.Slots); err != nil {
 		return nil, err
 	}
-	// A loopback network of one's own: nobody else has taken the ports there when a node comes back.
-	net := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
-	var servers []string
-	for i := range nodes {
-		servers = append(servers, fmt.Sprintf("%s.%d:7946", net, i+1))
-	}
-	c.args = []string{argument, "-dir", dir, "-places", fmt.Sprint(size), "-servers", strings.Join(servers, ","),
-		"-ttl", lease.TTL.String(), "-h", lease.H.String(), "-failover", failover, "-profiles", profiles}
-	for i := range nodes {
-		if err := c.launch(i); err != nil {
+	for i := range Servers {
+		if err := c.launch(i, 0); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
-	for i := range nodes {
+	for i := range Servers {
 		if err := c.ready(ctx, i); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
@@ -63,20 +63,39 @@ func Start(ctx context.Context, dir string, lease history.Timing, failover strin
 	return c, nil
 }
 
-func (c *Cluster) launch(i int) (err error) {
-	if c.cores > 0 {
-		release, err := narrow(c.cores)
+// Restart starts a killed server again and returns how long it took to become ready.
+func (c *Cluster) Restart(ctx context.Context, i int) (time.Duration, error) {
+	if err := c.running[i].End(ctx); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	if err := c.launch(i, 0); err != nil {
+		return 0, err
+	}
+	err := c.ready(ctx, i)
+	return time.Since(began), err
+}
+
+func (c *Cluster) launch(i, agents int) error {
+	o := c.options
+	o.Index, o.Agents = i, agents
+	if o.Cores > 0 {
+		release, err := limitCores(o.Cores)
 		if err != nil {
 			return err
 		}
 		defer release()
 	}
-	c.running[i], err = subprocess.Start[answer](&c.watchers, nil, append(c.args, "-node", fmt.Sprint(i))...)
+	encoded, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	c.running[i], err = subprocess.Start[answer](o.Program, &c.watchers, nil, argument, string(encoded))
 	return err
 }
 
-// narrow has what this goroutine starts run on that many of the cores, until release.
-func narrow(cores int) (release func(), err error) {
+// limitCores restricts the CPU affinity of processes started by this goroutine until release.
+func limitCores(cores int) (release func(), err error) {
 	runtime.LockOSThread()
 	var all, some unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &all); err != nil {
@@ -108,7 +127,7 @@ func (c *Cluster) answer(ctx context.Context, i int) (answer, error) {
 	a, err := c.running[i].Answer(ctx)
 	switch {
 	case err != nil:
-		return a, fmt.Errorf("%s: %w; see %s", nodeName(i), err, filepath.Join(c.dir, string(nodeName(i))+".log"))
+		return a, fmt.Errorf("%s: %w; see %s", nodeName(i), err, filepath.Join(c.options.Dir, string(nodeName(i))+".log"))
 	case a.Error != "":
 		return a, fmt.Errorf("%s: %s", nodeName(i), a.Error)
 	}
@@ -116,20 +135,20 @@ func (c *Cluster) answer(ctx context.Context, i int) (answer, error) {
 }
 
 func (c *Cluster) ask(ctx context.Context, i int, r request) (answer, error) {
-	if err := c.running[i].Tell(r); err != nil {
+	if err := c.running[i].Send(r); err != nil {
 		return answer{}, err
 	}
 	return c.answer(ctx, i)
 }
 
-// Leader is the number of the node that leads, as node by knows it.
+// Leader returns the index of the leader, as known to the first server.
 func (c *Cluster) Leader(ctx context.Context) (int, error) {
 	for {
 		a, err := c.ask(ctx, 0, request{})
 		if err != nil {
 			return 0, err
 		}
-		for i := range nodes {
+		for i := range Servers {
 			if nodeName(i) == a.Leader {
 				return i, nil
 			}
@@ -137,13 +156,13 @@ func (c *Cluster) Leader(ctx context.Context) (int, error) {
 	}
 }
 
-// Fill starts a pool through node i, and returns how long that took.
-func (c *Cluster) Fill(ctx context.Context, i int, p Pool) (time.Duration, error) {
+// StartPool starts a pool through node i, and returns how long that took.
+func (c *Cluster) StartPool(ctx context.Context, i int, p Pool) (time.Duration, error) {
 	a, err := c.ask(ctx, i, request{Start: &p})
 	return a.For, err
 }
 
-// Change gives the pool, which runs, a manifest in which each child differs, and returns how long that took.
+// Change applies a manifest that changes every child of a pool and returns how long that took.
 func (c *Cluster) Change(ctx context.Context, i int, p Pool) (time.Duration, error) {
 	a, err := c.ask(ctx, i, request{Apply: &p})
 	return a.For, err
@@ -155,13 +174,13 @@ func (c *Cluster) Stop(ctx context.Context, i int, p Pool) (time.Duration, error
 	return a.For, err
 }
 
-// Load has callers in node i start the children of the pool p, which is there and empty.
+// Load adds children to an existing empty pool from concurrent callers on node i.
 func (c *Cluster) Load(ctx context.Context, i int, p Pool, callers int) (took []time.Duration, whole time.Duration, err error) {
 	a, err := c.ask(ctx, i, request{Load: &load{Pool: p, Callers: callers}})
 	return a.Took, a.For, err
 }
 
-// Crash has child i of a pool crash, and returns the time from the crash to the start of its next life.
+// Crash crashes child i of a pool and returns the time until its next init.
 func (c *Cluster) Crash(ctx context.Context, node int, p Pool, i int) (time.Duration, error) {
 	at := p.First + i
 	began := history.Now()
@@ -169,76 +188,77 @@ func (c *Cluster) Crash(ctx context.Context, node int, p Pool, i int) (time.Dura
 		return 0, err
 	}
 	for {
-		crashed := c.board.crashed(at)
-		if l := c.board.life(at); crashed >= began && l.Start > crashed {
+		crashed := c.timestamps.crashed(at)
+		if l := c.timestamps.lastStart(at); crashed >= began && l.Start > crashed {
 			return l.Start.Sub(crashed), nil
 		}
 		if err := pause(ctx, 200*time.Microsecond); err != nil {
-			return 0, fmt.Errorf("%s/%s does not run again: %w", p.Name, childID(i), err)
+			return 0, fmt.Errorf("%s/%s did not restart: %w", p.Name, childID(i), err)
 		}
 	}
 }
 
-// On are the places of a pool's children whose newest life is on a node.
+// On returns the slots of the pool's children that last started on a node.
 func (c *Cluster) On(node int, p Pool) (all []int) {
 	for i := range p.N {
-		if c.board.life(p.First+i).Node == node {
+		if c.timestamps.lastStart(p.First+i).Node == node {
 			all = append(all, p.First+i)
 		}
 	}
 	return all
 }
 
-// Since counts the children of a pool that have begun anew since an instant, but for those that were on a node then.
-func (c *Cluster) Since(p Pool, began history.Instant, but int) (anew int) {
+// Restarts counts the children that have started since began, except those that were then on the
+// given node.
+func (c *Cluster) Restarts(p Pool, began history.Instant, except int) (n int) {
 	for i := p.First; i < p.First+p.N; i++ {
-		if l := c.board.life(i); l.Start > began && c.board.before(i, began).Node != but {
-			anew++
+		if l := c.timestamps.lastStart(i); l.Start > began && c.timestamps.before(i, began).Node != except {
+			n++
 		}
 	}
-	return anew
+	return n
 }
 
-// Back waits until all those places have a life that began after began, and returns when the last of them did.
-func (c *Cluster) Back(ctx context.Context, places []int, began history.Instant) (last history.Instant, err error) {
-	for len(places) > 0 {
+// AwaitStarts waits until all slots have started after began and returns the last start time.
+func (c *Cluster) AwaitStarts(ctx context.Context, slots []int, began history.Instant) (last history.Instant, err error) {
+	for len(slots) > 0 {
 		var rest []int
-		for _, i := range places {
-			if l := c.board.life(i); l.Start > began {
+		for _, i := range slots {
+			if l := c.timestamps.lastStart(i); l.Start > began {
 				last = max(last, l.Start)
 			} else {
 				rest = append(rest, i)
 			}
 		}
-		if places = rest; len(places) > 0 { // when they began is on the board: to look often would only take the nodes' cores
+		if slots = rest; len(slots) > 0 { // the polling interval does not affect the result
 			if err := pause(ctx, 10*time.Millisecond); err != nil {
-				return 0, fmt.Errorf("%d children are not back: %w", len(places), err)
+				return 0, fmt.Errorf("%d children have not started: %w", len(slots), err)
 			}
 		}
 	}
 	return last, nil
 }
 
-// Gaps are the times from each place's last stop to its newest start, of those that were stopped after began.
-func (c *Cluster) Gaps(places []int, began history.Instant) (gaps []time.Duration) {
-	for _, i := range places {
-		if at := c.board.stopped(i); at > began {
-			gaps = append(gaps, c.board.life(i).Start.Sub(at))
+// Downtimes returns the time from stop to start for each slot that stopped after began.
+func (c *Cluster) Downtimes(slots []int, began history.Instant) (gaps []time.Duration) {
+	for _, i := range slots {
+		if at := c.timestamps.stopped(i); at > began {
+			gaps = append(gaps, c.timestamps.lastStart(i).Start.Sub(at))
 		}
 	}
 	return gaps
 }
 
-// Twice touches, on a node, what it has of a pool for d, and counts the children that answered there although their newest
-// life had begun elsewhere before.
-func (c *Cluster) Twice(ctx context.Context, node int, p Pool, d time.Duration) (twice int, err error) {
+// Duplicates sends messages from a node for d and counts the children that handled one there after
+// their replacement had started elsewhere.
+func (c *Cluster) Duplicates(ctx context.Context, node int, p Pool, d time.Duration) (n int, err error) {
 	seen := map[int]bool{}
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		if _, err := c.ask(ctx, node, request{Touch: &p}); err != nil {
 			return 0, err
 		}
 		for i := p.First; i < p.First+p.N; i++ {
-			if l := c.board.life(i); l.Node != node && c.board.touched(i, node) > l.Start {
+			if l := c.timestamps.lastStart(i); l.Node != node && c.timestamps.touched(i, node) > l.Start {
 				seen[i] = true
 			}
 		}
@@ -246,7 +266,7 @@ func (c *Cluster) Twice(ctx context.Context, node int, p Pool, d time.Duration) 
 	return len(seen), nil
 }
 
-// Lease says how a node's lease has fared.
+// Lease returns the lease statistics of a process.
 func (c *Cluster) Lease(ctx context.Context, node int) (Lease, error) {
 	a, err := c.ask(ctx, node, request{Lease: true})
 	if err != nil {
@@ -260,14 +280,10 @@ func (c *Cluster) Signal(node int, s syscall.Signal) error {
 	return c.running[node].Cmd.Process.Signal(s)
 }
 
-// Close ends the nodes and waits for their ends.
+// Close kills all processes and waits for them.
 func (c *Cluster) Close() error {
-	patience := time.Duration(0)
-	if c.profiled {
-		patience = 10 * time.Second // a node writes its profile when it ends by itself
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
 	var errs []error
 	for _, r := range c.running {
 		if r != nil {
@@ -275,7 +291,7 @@ func (c *Cluster) Close() error {
 		}
 	}
 	c.watchers.Wait()
-	return errors.Join(append(errs, c.board.close())...)
+	return errors.Join(append(errs, c.timestamps.close())...)
 }
 
 func pause(ctx context.Context, d time.Duration) error {
@@ -287,15 +303,26 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Spent is the time that all cores have spent on some nodes.
-func (c *Cluster) Spent(nodes ...int) (all time.Duration) {
+// CPU returns the total CPU time of the given processes.
+func (c *Cluster) CPU(nodes ...int) (all time.Duration) {
 	slices.Sort(nodes)
 	for _, i := range slices.Compact(nodes) {
 		var spent unix.Timespec
-		clock := int32(^c.running[i].Cmd.Process.Pid<<3 | 2) // as clock_getcpuclockid(3) has it
+		clock := int32(^c.running[i].Cmd.Process.Pid<<3 | 2) // see clock_getcpuclockid(3)
 		if unix.ClockGettime(clock, &spent) == nil {
 			all += time.Duration(spent.Nano())
 		}
 	}
 	return all
+}
+
+// Resident returns the resident memory of a process in bytes.
+func (c *Cluster) Resident(i int) (int, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", c.running[i].Cmd.Process.Pid))
+	if err != nil {
+		return 0, err
+	}
+	var size, resident int
+	_, err = fmt.Sscan(string(text), &size, &resident)
+	return resident * os.Getpagesize(), err
 }

@@ -1,8 +1,7 @@
-// Package actors is three nodes of a program with a Go behavior: what the goals of the benchmark speak of. The children
-// write what happens to them into a board, a file that all processes have mapped: writing costs nanoseconds, so a hundred
-// thousand of them can say when they began without being slowed by it.
+// Package actors runs a cluster of three server processes, and optionally many agents, whose children
+// are Go behaviors. Children record CLOCK_MONOTONIC timestamps in a memory-mapped file, which is cheap
+// enough for 100,000 of them.
 //
-// The processes are the calling program again: its main hands over to Main when IsNode says so. They end when the driver
-// does. Invariant: every instant is CLOCK_MONOTONIC, of the child's own making. It must not know more of supnode than a
-// program that embeds a node.
+// A node process is the calling program, whose main must call Main if IsNode reports true, or a build
+// of ./actornode. The package also compiles against the last release, so it may use only released API.
 package actors

@@ -19,120 +19,119 @@ var (
 	tally = actor.DefineCast[int]("bench.tally")
 )
 
-// Talk is what the node that is asked says to a pool's children, one talker to each, for a while. Without a pool it is said to nobody's
-// actors: over TCP to what listens at Bare, or over channels.
-type Talk struct {
+// Traffic describes messages to a pool, with one sender per child. Without a pool, they go to the
+// TCP address Bare or, if that is empty, over channels.
+type Traffic struct {
 	Pool
-	Talkers int
+	Senders int
 	Casts   bool // else calls, one after another
 	For     time.Duration
 	Bare    string
 }
 
-// Talked is how much was said and handled.
-type Talked struct {
+// TrafficResult reports the messages that were handled.
+type TrafficResult struct {
 	N    int
 	For  time.Duration
-	Took []time.Duration // of each call of a lone talker
+	Took []time.Duration // of each call of a lone sender
 }
 
 // Each is the time for one message.
-func (t Talked) Each() time.Duration { return t.For / time.Duration(max(1, t.N)) }
+func (t TrafficResult) Each() time.Duration { return t.For / time.Duration(max(1, t.N)) }
 
-// Median is that of the calls of a lone talker, in nanoseconds.
-func (t Talked) Median() float64 {
+// Median returns the median call time of a single sender, in nanoseconds.
+func (t TrafficResult) Median() float64 {
 	slices.Sort(t.Took)
 	return float64(t.Took[len(t.Took)/2])
 }
 
 // PerSecond is the rate of messages.
-func (t Talked) PerSecond() float64 { return float64(t.N) / t.For.Seconds() }
+func (t TrafficResult) PerSecond() float64 { return float64(t.N) / t.For.Seconds() }
 
-// Talk has node i talk.
-func (c *Cluster) Talk(ctx context.Context, i int, t Talk) (Talked, error) {
-	a, err := c.ask(ctx, i, request{Talk: &t})
+// Traffic sends messages from node i.
+func (c *Cluster) Traffic(ctx context.Context, i int, t Traffic) (TrafficResult, error) {
+	a, err := c.ask(ctx, i, request{Traffic: &t})
 	if err != nil {
-		return Talked{}, err
+		return TrafficResult{}, err
 	}
-	return *a.Talked, nil
+	return *a.TrafficResult, nil
 }
 
-// Listen has node i answer bare TCP, and returns where.
+// Listen starts a TCP echo server on node i and returns its address.
 func (c *Cluster) Listen(ctx context.Context, i int) (addr string, err error) {
 	a, err := c.ask(ctx, i, request{Listen: true})
 	return a.Addr, err
 }
 
-// talker says something, and waits for the answer if there is one. It is for one goroutine.
-type talker interface {
-	say(n int) error
-	settle() error // returns once all is handled
+// sender sends casts, or calls whose replies it awaits. It is not safe for concurrent use.
+type sender interface {
+	send(n int) error
+	flush() error // returns once all is handled
 	close()
 }
 
-func (p *process) talk(ctx context.Context, t *Talk) (*Talked, error) {
-	talkers := make([]talker, t.Talkers)
-	for i := range talkers {
+func (p *process) sendTraffic(ctx context.Context, t *Traffic) (*TrafficResult, error) {
+	senders := make([]sender, t.Senders)
+	for i := range senders {
 		var err error
 		switch {
 		case t.N > 0:
-			talkers[i] = &toActor{ctx, p.node.Ref(t.Name, childID(i%t.N)), t.Casts}
+			senders[i] = &actorSender{ctx, p.node.Ref(t.Name, childID(i%t.N)), t.Casts}
 		case t.Bare != "":
-			talkers[i], err = dialBare(t.Bare, t.Casts)
+			senders[i], err = dialBare(t.Bare, t.Casts)
 		default:
-			talkers[i] = newChannel(t.Casts)
+			senders[i] = newChannel(t.Casts)
 		}
 		if err != nil {
 			return nil, err
 		}
-		defer talkers[i].close()
-		if err := errors.Join(talkers[i].say(0), talkers[i].settle()); err != nil { // so that streams are there
+		defer senders[i].close()
+		if err := errors.Join(senders[i].send(0), senders[i].flush()); err != nil { // warm up
 			return nil, err
 		}
 	}
 	var all sync.WaitGroup
-	said, took, errs := make([]int, t.Talkers), []time.Duration(nil), make([]error, t.Talkers)
+	sent, took, errs := make([]int, t.Senders), []time.Duration(nil), make([]error, t.Senders)
 	began := time.Now()
-	for i, to := range talkers {
+	for i, to := range senders {
 		all.Go(func() {
 			for last := began; last.Sub(began) < t.For; {
-				for range 64 { // between two looks at the clock
-					if errs[i] = to.say(said[i]); errs[i] != nil {
+				for range 64 { // amortize reading the clock
+					if errs[i] = to.send(sent[i]); errs[i] != nil {
 						return
 					}
-					said[i]++
-					if t.Talkers == 1 && !t.Casts {
+					sent[i]++
+					if t.Senders == 1 && !t.Casts {
 						break
 					}
 				}
 				now := time.Now()
-				if t.Talkers == 1 && !t.Casts {
+				if t.Senders == 1 && !t.Casts {
 					took = append(took, now.Sub(last))
 				}
 				last = now
 			}
-			errs[i] = to.settle()
+			errs[i] = to.flush()
 		})
 	}
 	all.Wait()
-	r := &Talked{For: time.Since(began), Took: took}
-	for _, n := range said {
+	r := &TrafficResult{For: time.Since(began), Took: took}
+	for _, n := range sent {
 		r.N += n
 	}
 	return r, errors.Join(errs...)
 }
 
-// fullFor is the pause of who meets a full mailbox. It takes longer to get empty.
-const fullFor = 100 * time.Microsecond
+// busyPause is the wait after a full mailbox. It is shorter than the time to empty one.
+const busyPause = 100 * time.Microsecond
 
-// toActor talks to an actor.
-type toActor struct {
+type actorSender struct {
 	ctx   context.Context
 	ref   actor.Ref
 	casts bool
 }
 
-func (a *toActor) say(n int) error {
+func (a *actorSender) send(n int) error {
 	if !a.casts {
 		return a.call(n)
 	}
@@ -140,24 +139,24 @@ func (a *toActor) say(n int) error {
 		if err := tally.Cast(a.ctx, a.ref, n); !errors.Is(err, actor.ErrBusy) {
 			return err
 		}
-		time.Sleep(fullFor)
+		time.Sleep(busyPause)
 	}
 }
 
-func (a *toActor) call(n int) error {
+func (a *actorSender) call(n int) error {
 	for {
 		if _, err := echo.Call(a.ctx, a.ref, n); !errors.Is(err, actor.ErrBusy) {
 			return err
 		}
-		time.Sleep(fullFor)
+		time.Sleep(busyPause)
 	}
 }
 
-func (a *toActor) settle() error { return a.call(0) }
+func (a *actorSender) flush() error { return a.call(0) }
 
-func (a *toActor) close() {}
+func (a *actorSender) close() {}
 
-// channel talks to a goroutine.
+// channel sends to a goroutine.
 type channel struct {
 	ask, reply chan int
 	casts      bool
@@ -178,7 +177,7 @@ func newChannel(casts bool) *channel {
 	return c
 }
 
-func (c *channel) say(n int) error {
+func (c *channel) send(n int) error {
 	c.ask <- n
 	if !c.casts {
 		<-c.reply
@@ -186,7 +185,7 @@ func (c *channel) say(n int) error {
 	return nil
 }
 
-func (c *channel) settle() error {
+func (c *channel) flush() error {
 	c.ask <- -1
 	<-c.reply
 	return nil
@@ -194,11 +193,11 @@ func (c *channel) settle() error {
 
 func (c *channel) close() { close(c.ask) }
 
-// bareSize is that of a message over bare TCP, in bytes. Four bytes with its length come before it, and it is read into memory of its own, as
-// whoever hands it on must.
+// bareSize is the size of a TCP message after its four-byte length. The receiver allocates a buffer
+// for each, as it would to pass the message on.
 const bareSize = 12
 
-// bare talks over a connection of its own.
+// bare sends over its own TCP connection.
 type bare struct {
 	net.Conn
 	in    *bufio.Reader
@@ -215,9 +214,9 @@ func dialBare(addr string, casts bool) (*bare, error) {
 	return &bare{Conn: c, in: bufio.NewReader(c), out: bufio.NewWriterSize(c, 64<<10), casts: casts}, nil
 }
 
-func (c *bare) say(n int) error {
+func (c *bare) send(n int) error {
 	if !c.casts {
-		return c.settle()
+		return c.flush()
 	}
 	return c.write(n, 0)
 }
@@ -230,8 +229,8 @@ func (c *bare) write(n int, wants byte) error {
 	return err
 }
 
-// settle asks for an answer.
-func (c *bare) settle() error {
+// flush asks for an answer.
+func (c *bare) flush() error {
 	if err := errors.Join(c.write(0, 1), c.out.Flush()); err != nil {
 		return err
 	}
@@ -254,7 +253,7 @@ func readBare(r *bufio.Reader) ([]byte, error) {
 
 func (c *bare) close() { c.Conn.Close() }
 
-// listen answers bare TCP until the process ends, each message whose last byte is set.
+// listen serves TCP until the process exits, replying to messages whose last byte is set.
 func (p *process) listen() (addr string, err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -4,14 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime/pprof"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -26,34 +24,36 @@ import (
 // argument makes the program a node.
 const argument = "actors-node"
 
-// patience bounds one request of the driver.
-const patience = 2 * time.Minute
+// requestTimeout bounds one request of the driver.
+const requestTimeout = 2 * time.Minute
 
-// request is one line from the driver: one of these.
+// request is a message from the driver. At most one field is set.
 type request struct {
-	Start *Pool    `json:",omitempty"`
-	Apply *Pool    `json:",omitempty"` // another manifest, of which each child differs
-	Stop  sup.Name `json:",omitempty"`
-	Load  *load    `json:",omitempty"`
-	Crash *sup.Key `json:",omitempty"`
-	Touch *Pool    `json:",omitempty"`
-	Lease bool     `json:",omitempty"`
-	Talk  *Talk    `json:",omitempty"`
-	Keep  *Keep    `json:",omitempty"`
-	// Listen has it answer bare TCP.
+	Start                     *Pool        `json:",omitempty"`
+	Apply                     *Pool        `json:",omitempty"` // changes every child
+	Stop                      sup.Name     `json:",omitempty"`
+	Load                      *load        `json:",omitempty"`
+	Crash                     *sup.Key     `json:",omitempty"`
+	Touch                     *Pool        `json:",omitempty"`
+	Lease                     bool         `json:",omitempty"`
+	Traffic                   *Traffic     `json:",omitempty"`
+	Checkpoints               *Checkpoints `json:",omitempty"`
+	StartProfile, StopProfile string       `json:",omitempty"`
+	// Listen starts a TCP echo server.
 	Listen bool `json:",omitempty"`
 }
 
-// Pool is a supervisor whose children are w0, w1, …, with places from First on.
+// Pool is a supervisor whose children are w0, w1, …, with slots from First on.
 type Pool struct {
 	Name     sup.Name
 	First, N int
 	Pin      sup.NodeName // the children's node; empty: round_robin
-	Local    bool         // all on the node that is asked, as long as it is there
-	Together bool         // they stop all at once
+	Local    bool         // local_first
+	Together bool         // stop_order: together
+	OnAgents bool         // one replica set on the agents, without timestamps
 }
 
-// load is callers that start children, one after another each.
+// load describes concurrent StartChild callers.
 type load struct {
 	Pool
 	Callers int
@@ -61,75 +61,77 @@ type load struct {
 
 // answer is one line to the driver.
 type answer struct {
-	Ready  bool            // the first line
-	Took   []time.Duration `json:",omitempty"`
-	For    time.Duration
-	Leader sup.NodeName
-	Lease  *Lease  `json:",omitempty"`
-	Talked *Talked `json:",omitempty"`
-	Addr   string  // that it listens at
-	Error  string
+	Ready         bool            // the first line
+	Took          []time.Duration `json:",omitempty"`
+	For           time.Duration
+	Leader        sup.NodeName
+	Lease         *Lease         `json:",omitempty"`
+	TrafficResult *TrafficResult `json:",omitempty"`
+	Addr          string         // of the echo server
+	Starts        int            // see AgentStarts
+	Error         string
 }
 
-// Lease is how a node's lease has fared since its start.
+// Lease summarizes the leases of a process since it started.
 type Lease struct {
 	Lapses int
-	Margin time.Duration // the least that was left of it when it was renewed
+	Margin time.Duration // the shortest time left at a renewal
 	Term   uint64        // of the leader that the node knows
 }
 
 // IsNode reports whether this process was started to be a node.
-func IsNode() bool { return len(os.Args) > 1 && os.Args[1] == argument }
+func IsNode() bool { return len(os.Args) > 2 && os.Args[1] == argument }
 
-// Main is a node. It leaves at a TERM, and ends at once when the driver is gone.
-func Main() error {
-	f := flag.NewFlagSet(argument, flag.ContinueOnError)
-	self := f.Int("node", 0, "0 is n1")
-	dir := f.String("dir", "", "of the cluster")
-	size := f.Int("places", 0, "of the board")
-	servers := f.String("servers", "", "addresses of n1, n2, …, with commas")
-	ttl := f.Duration("ttl", 0, "lease_ttl")
-	h := f.Duration("h", 0, "heartbeat_interval")
-	failover := f.String("failover", "loopback", "fast_failover")
-	profiles := f.String("profiles", "", "a folder for a CPU profile")
-	if err := f.Parse(os.Args[2:]); err != nil {
-		return err
-	}
-	if *profiles != "" {
-		end, err := profile(filepath.Join(*profiles, fmt.Sprintf("%s-%d.cpu", nodeName(*self), os.Getpid())))
-		if err != nil {
-			return err
-		}
-		defer end()
-	}
-	b, err := openBoard(filepath.Join(*dir, "board"), *size)
-	if err != nil {
-		return err
-	}
-	id := nodeName(*self)
-	diary, err := os.OpenFile(filepath.Join(*dir, string(id)+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
+// firstPort is the RPC port of a server, or of the first agent of a process.
+const firstPort = 7946
+
+// options is the command-line argument of a node process.
+type options struct {
+	Config
+	Network string // the first three bytes of every address
+	Index   int
+	Agents  int // 0 for a server
+}
+
+func (o options) nodeConfig(name string) (node.Config, error) {
+	log, err := os.OpenFile(filepath.Join(o.Dir, string(nodeName(o.Index))+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	cfg := node.Config{
-		Name: id, DataDir: filepath.Join(*dir, string(id)), HeartbeatInterval: *h, LeaseTTL: *ttl, FastFailover: *failover,
-		ShutdownTimeout: time.Minute, Behaviors: actor.NewRegistry(),
-		Logger: hclog.New(&hclog.LoggerOptions{Name: string(id), Output: diary, Level: hclog.Info}),
+		Name: sup.NodeName(name), DataDir: filepath.Join(o.Dir, name), HeartbeatInterval: o.Lease.H, LeaseTTL: o.Lease.TTL,
+		FastFailover: "loopback", ShutdownTimeout: time.Minute, Behaviors: actor.NewRegistry(),
+		Logger: hclog.New(&hclog.LoggerOptions{Name: name, Output: log, Level: hclog.Info}),
 	}
-	for i, addr := range strings.Split(*servers, ",") {
-		cfg.Servers = append(cfg.Servers, node.Server{Name: nodeName(i), Addr: addr})
-		if i == *self {
-			cfg.RPC.Listen = addr
-		}
+	for i := range Servers {
+		cfg.Servers = append(cfg.Servers, node.Server{Name: nodeName(i), Addr: fmt.Sprintf("%s.%d:%d", o.Network, i+1, firstPort)})
 	}
-	cfg.Behaviors.Register(behavior(b, *self))
+	return cfg, err
+}
+
+// Main runs a node process until stdin is closed. A server leaves the cluster on SIGTERM.
+func Main() error {
+	var o options
+	if err := json.Unmarshal([]byte(os.Args[2]), &o); err != nil {
+		return err
+	}
+	if o.Agents > 0 {
+		return runAgents(o)
+	}
+	stamps, err := openTimestamps(filepath.Join(o.Dir, "timestamps"), o.Slots)
+	if err != nil {
+		return err
+	}
+	cfg, err := o.nodeConfig(string(nodeName(o.Index)))
+	if err != nil {
+		return err
+	}
+	cfg.RPC.Listen = cfg.Servers[o.Index].Addr
+	cfg.Behaviors.Register(behavior(stamps, o.Index))
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	p := &process{node: n, out: json.NewEncoder(os.Stdout)}
+	p := &process{node: n, nodes: []*node.Node{n}}
 	served := make(chan error, 1)
 	go func() { served <- p.serve() }()
 	select {
@@ -142,30 +144,22 @@ func Main() error {
 	}
 }
 
-// profile writes a CPU profile to path until end is called.
-func profile(path string) (end func(), err error) {
-	f, err := os.Create(path)
-	if err != nil {
-		return nil, err
-	}
-	if err := pprof.StartCPUProfile(f); err != nil {
-		return nil, err
-	}
-	return func() { pprof.StopCPUProfile(); f.Close() }, nil
-}
-
 func nodeName(i int) sup.NodeName { return sup.NodeName(fmt.Sprintf("n%d", i+1)) }
 
 type process struct {
-	node *node.Node
-	out  *json.Encoder
+	nodes   []*node.Node
+	node    *node.Node // the one that handles requests
+	profile *os.File
 }
 
 func (p *process) serve() error {
-	for !p.node.Ready().Ready {
-		time.Sleep(5 * time.Millisecond)
+	for _, n := range p.nodes {
+		for !n.Ready().Ready {
+			time.Sleep(5 * time.Millisecond)
+		}
 	}
-	if err := p.out.Encode(answer{Ready: true}); err != nil {
+	out := json.NewEncoder(os.Stdout)
+	if err := out.Encode(answer{Ready: true}); err != nil {
 		return err
 	}
 	in := json.NewDecoder(os.Stdin)
@@ -176,13 +170,14 @@ func (p *process) serve() error {
 		} else if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		a, err := p.do(ctx, r)
 		cancel()
+		a.Starts = int(agentStarts.Load())
 		if a.Leader = p.node.Status().Leader; err != nil {
 			a.Error = err.Error()
 		}
-		if err := p.out.Encode(a); err != nil {
+		if err := out.Encode(a); err != nil {
 			return err
 		}
 	}
@@ -214,10 +209,14 @@ func (p *process) do(ctx context.Context, r request) (a answer, err error) {
 		}
 	case r.Lease:
 		a.Lease, err = p.lease()
-	case r.Talk != nil:
-		a.Talked, err = p.talk(ctx, r.Talk)
-	case r.Keep != nil:
-		err = p.keep(ctx, r.Keep)
+	case r.Traffic != nil:
+		a.TrafficResult, err = p.sendTraffic(ctx, r.Traffic)
+	case r.Checkpoints != nil:
+		err = p.startCheckpoints(ctx, r.Checkpoints)
+	case r.StartProfile != "":
+		err = p.startProfile(r.StartProfile)
+	case r.StopProfile != "":
+		err = p.stopProfile(r.StopProfile)
 	case r.Listen:
 		a.Addr, err = p.listen()
 	}
@@ -226,17 +225,22 @@ func (p *process) do(ctx context.Context, r request) (a answer, err error) {
 
 // lease reads the node's metrics, as an operator would.
 func (p *process) lease() (*Lease, error) {
-	l := &Lease{Term: p.node.Status().Term}
-	families, err := p.node.Metrics().Gather()
-	for _, f := range families {
-		switch f.GetName() {
-		case "supnode_lease_lapses_total":
-			l.Lapses = int(f.Metric[0].GetCounter().GetValue())
-		case "supnode_lease_margin_seconds":
-			l.Margin = time.Duration(f.Metric[0].GetGauge().GetValue() * 1e9)
+	l := &Lease{Term: p.node.Status().Term, Margin: math.MaxInt64}
+	for _, n := range p.nodes {
+		families, err := n.Metrics().Gather()
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range families {
+			switch f.GetName() {
+			case "supnode_lease_lapses_total":
+				l.Lapses += int(f.Metric[0].GetCounter().GetValue())
+			case "supnode_lease_margin_seconds":
+				l.Margin = min(l.Margin, time.Duration(f.Metric[0].GetGauge().GetValue()*1e9))
+			}
 		}
 	}
-	return l, err
+	return l, nil
 }
 
 // load starts the children of a pool that is there already.
@@ -275,6 +279,10 @@ func (p *Pool) spec(n int) sup.Spec {
 	}
 	if p.Together {
 		s.StopOrder = sup.StopTogether
+	}
+	if p.OnAgents {
+		s.Children = []sup.ChildSpec{{ID: "w", Behavior: agentBehavior, Count: &n}}
+		return s
 	}
 	for i := range n {
 		s.Children = append(s.Children, p.child(i))

@@ -12,32 +12,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nodes is the size of the cluster.
-const nodes = 3
+// Servers is the number of servers.
+const Servers = 3
 
-// place is what one child says of itself. Each field has one writer at a time.
-type place struct {
-	start   [nodes]int64 // when an init of it began last, on each node
-	stop    int64        // when it was told to stop last
-	crash   int64        // when it was about to crash last
-	touched [nodes]int64 // when it handled a touch last, on each node
-	kept    int64        // how many checkpoints it has made
+// slot holds the timestamps of one child. Each field has one writer at a time.
+type slot struct {
+	start       [Servers]int64 // latest init on each node
+	stop        int64          // latest stop request
+	crash       int64          // latest crash
+	touched     [Servers]int64 // latest touch message on each node
+	checkpoints int64          // how many checkpoints it has made
 }
 
-// board has a place for every child.
-type board struct {
-	places []place
+// timestamps is a file of slots that all processes map.
+type timestamps struct {
+	slots  []slot
 	memory []byte
 }
 
-// openBoard maps the board of size places at path, which is made when it is not there.
-func openBoard(path string, size int) (*board, error) {
+// openTimestamps maps a file of size slots, creating it if necessary.
+func openTimestamps(path string, size int) (*timestamps, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	bytes := size * int(unsafe.Sizeof(place{}))
+	bytes := size * int(unsafe.Sizeof(slot{}))
 	if err := f.Truncate(int64(bytes)); err != nil {
 		return nil, err
 	}
@@ -45,48 +45,48 @@ func openBoard(path string, size int) (*board, error) {
 	if err != nil {
 		return nil, fmt.Errorf("map %s: %w", path, err)
 	}
-	return &board{places: unsafe.Slice((*place)(unsafe.Pointer(&memory[0])), size), memory: memory}, nil
+	return &timestamps{slots: unsafe.Slice((*slot)(unsafe.Pointer(&memory[0])), size), memory: memory}, nil
 }
 
-func (b *board) close() error {
+func (b *timestamps) close() error {
 	if b.memory == nil {
-		return errors.New("the board is closed already")
+		return errors.New("the timestamp file is already closed")
 	}
 	memory := b.memory
-	b.places, b.memory = nil, nil
+	b.slots, b.memory = nil, nil
 	return unix.Munmap(memory)
 }
 
 // now writes the time into a field.
 func now(field *int64) { atomic.StoreInt64(field, int64(history.Now())) }
 
-// Life is the newest life of a child.
-type Life struct {
+// start records where and when a child started.
+type start struct {
 	Node  int // 0 is n1; -1: it has none yet
 	Start history.Instant
 }
 
-// life is the newest life of the child at place i.
-func (b *board) life(i int) Life { return b.before(i, math.MaxInt64) }
+// lastStart returns the latest start of the child in slot i.
+func (b *timestamps) lastStart(i int) start { return b.before(i, math.MaxInt64) }
 
-// before is the newest life that began before an instant, unless another one began on the same node since.
-func (b *board) before(i int, end history.Instant) (l Life) {
+// before returns the latest start before end that has not been overwritten.
+func (b *timestamps) before(i int, end history.Instant) (l start) {
 	l.Node = -1
-	for n := range nodes {
-		if at := history.Instant(atomic.LoadInt64(&b.places[i].start[n])); at > l.Start && at < end {
-			l = Life{n, at}
+	for n := range Servers {
+		if at := history.Instant(atomic.LoadInt64(&b.slots[i].start[n])); at > l.Start && at < end {
+			l = start{n, at}
 		}
 	}
 	return l
 }
 
-func (b *board) stopped(i int) history.Instant {
-	return history.Instant(atomic.LoadInt64(&b.places[i].stop))
+func (b *timestamps) stopped(i int) history.Instant {
+	return history.Instant(atomic.LoadInt64(&b.slots[i].stop))
 }
-func (b *board) crashed(i int) history.Instant {
-	return history.Instant(atomic.LoadInt64(&b.places[i].crash))
+func (b *timestamps) crashed(i int) history.Instant {
+	return history.Instant(atomic.LoadInt64(&b.slots[i].crash))
 }
 
-func (b *board) touched(i, node int) history.Instant {
-	return history.Instant(atomic.LoadInt64(&b.places[i].touched[node]))
+func (b *timestamps) touched(i, node int) history.Instant {
+	return history.Instant(atomic.LoadInt64(&b.slots[i].touched[node]))
 }

@@ -18,7 +18,7 @@ import (
 // size is the number of nodes.
 const size = 3
 
-// Cluster is three nodes. Its methods are for one goroutine.
+// Cluster is three Raft processes. It is not safe for concurrent use.
 type Cluster struct {
 	dir      string
 	ttl      time.Duration
@@ -34,10 +34,10 @@ type term struct {
 	at   history.Instant
 }
 
-// Start starts a cluster below dir, with Raft's time-outs as of this lease_ttl, and waits for its leader.
+// Start starts a cluster in dir with the Raft timeouts for ttl and waits for a leader.
 func Start(ctx context.Context, dir string, ttl time.Duration) (c *Cluster, err error) {
 	c = &Cluster{dir: dir, ttl: ttl, nodes: make(map[string]*subprocess.Process[line]), terms: make(chan term, 64)}
-	// A loopback network of one's own: nobody else has taken the ports there when a node comes back.
+	// A random loopback network keeps the ports free while a node restarts.
 	net := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
 	for i := range size {
 		c.servers = append(c.servers, fmt.Sprintf("n%d=%s.%d:7946", i+1, net, i+1))
@@ -58,7 +58,7 @@ func (c *Cluster) launch(id string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	n, err := subprocess.Start(&c.watchers, func(l line) bool {
+	n, err := subprocess.Start("", &c.watchers, func(l line) bool {
 		if l.Committed != 0 {
 			c.terms <- term{id, l.Committed}
 		}
@@ -82,7 +82,7 @@ func (c *Cluster) elected(ctx context.Context) (history.Instant, error) {
 }
 
 func (c *Cluster) ask(ctx context.Context, id string, r request) (line, error) {
-	if err := c.nodes[id].Tell(r); err != nil {
+	if err := c.nodes[id].Send(r); err != nil {
 		return line{}, err
 	}
 	l, err := c.nodes[id].Answer(ctx)
@@ -95,8 +95,8 @@ func (c *Cluster) ask(ctx context.Context, id string, r request) (line, error) {
 	return l, nil
 }
 
-// Load has appliers beside the leader apply entries for d, one after another each; before each entry an applier rests for a
-// random time below rest. It begins again when the leader changes under it, as it may on a busy machine.
+// Load applies entries on the leader from concurrent appliers for d, each after a random pause
+// below rest. It starts over if the leader changes.
 func (c *Cluster) Load(ctx context.Context, appliers int, d, rest time.Duration) (Load, error) {
 	for {
 		for len(c.terms) > 0 {
@@ -118,7 +118,7 @@ func (c *Cluster) Load(ctx context.Context, appliers int, d, rest time.Duration)
 // Election kills the leader with SIGKILL and returns the time until another one's first commit. The killed node comes back
 // and catches up before it returns.
 func (c *Cluster) Election(ctx context.Context) (time.Duration, error) {
-	// A term that began unasked, as a busy machine makes it, is over with its leader known.
+	// Skip spontaneous elections, which happen on a busy machine.
 	for len(c.terms) > 0 {
 		c.leader = (<-c.terms).node
 	}

@@ -52,11 +52,11 @@ func openLog(dir string) (*raftboltdb.BoltStore, error) {
 	}})
 }
 
-// nothing is a state machine without a state.
-type nothing struct{}
+// emptyFSM is a state machine without a state.
+type emptyFSM struct{}
 
-func (nothing) Apply(*raft.Log) any                 { return nil }
-func (nothing) Snapshot() (raft.FSMSnapshot, error) { return nothing{}, nil }
-func (nothing) Restore(r io.ReadCloser) error       { return r.Close() }
-func (nothing) Persist(s raft.SnapshotSink) error   { return s.Close() }
-func (nothing) Release()                            {}
+func (emptyFSM) Apply(*raft.Log) any                 { return nil }
+func (emptyFSM) Snapshot() (raft.FSMSnapshot, error) { return emptyFSM{}, nil }
+func (emptyFSM) Restore(r io.ReadCloser) error       { return r.Close() }
+func (emptyFSM) Persist(s raft.SnapshotSink) error   { return s.Close() }
+func (emptyFSM) Release()                            {}

@@ -44,7 +44,7 @@ type line struct {
 	Error     string
 }
 
-// Load is what appliers that apply one entry after another have seen.
+// Load is the result of Cluster.Load.
 type Load struct {
 	Took []time.Duration // of every commit
 	For  time.Duration
@@ -56,7 +56,7 @@ func (l Load) PerSecond() float64 { return float64(len(l.Took)) / l.For.Seconds(
 // IsNode reports whether this process was started to be a node.
 func IsNode() bool { return len(os.Args) > 1 && os.Args[1] == argument }
 
-// Main is a node. It returns when the driver is gone.
+// Main runs a node until stdin is closed.
 func Main() error {
 	f := flag.NewFlagSet(argument, flag.ContinueOnError)
 	id := f.String("id", "", "of this node")
@@ -86,7 +86,7 @@ func Main() error {
 				answer.Error = err.Error()
 			}
 		}
-		if err := n.say(answer); err != nil {
+		if err := n.reply(answer); err != nil {
 			return err
 		}
 	}
@@ -99,7 +99,7 @@ type process struct {
 	out *json.Encoder
 }
 
-func (n *process) say(l line) error {
+func (n *process) reply(l line) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.out.Encode(l)
@@ -150,7 +150,7 @@ func (n *process) start(lease fsm.Lease, id, dir string, servers []string) error
 			return err
 		}
 	}
-	if n.raft, err = raft.NewRaft(rc, nothing{}, cached, log, snaps, trans); err != nil {
+	if n.raft, err = raft.NewRaft(rc, emptyFSM{}, cached, log, snaps, trans); err != nil {
 		return err
 	}
 	go n.lead(notify)
@@ -161,7 +161,7 @@ func (n *process) start(lease fsm.Lease, id, dir string, servers []string) error
 func (n *process) lead(gained <-chan bool) {
 	for leads := range gained {
 		if leads && n.raft.Apply(make([]byte, entrySize), applyTimeout).Error() == nil {
-			if n.say(line{Committed: history.Now()}) != nil {
+			if n.reply(line{Committed: history.Now()}) != nil {
 				return
 			}
 		}

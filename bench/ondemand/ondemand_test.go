@@ -103,24 +103,24 @@ func BenchmarkOnDemand(b *testing.B) {
 	b.ReportMetric((create(*active, *keys, true)-before)/passive/servers, "B/passive-key")
 	b.ReportMetric(passive/time.Since(began).Seconds(), "keys/s")
 
-	var commits, activations []time.Duration
-	for i := range samples { // interleaved, so that noise affects both
+	var commits, activations []float64 // seconds
+	for i := range samples {           // interleaved, so that noise affects both
 		began := time.Now()
 		if err := n.PutCheckpoint(ctx, n.Ref("accounts", id(0)), []byte("{}")); err != nil {
 			b.Fatal(err)
 		}
-		commits, began = append(commits, time.Since(began)), time.Now()
+		commits, began = append(commits, time.Since(began).Seconds()), time.Now()
 		if balance, err := visit.Call(ctx, n.Ref("accounts", id(*active+i)), false); balance != 2 || err != nil {
 			b.Fatalf("balance %d, error %v", balance, err)
 		}
-		activations = append(activations, time.Since(began))
+		activations = append(activations, time.Since(began).Seconds())
 		if _, err := h.GetOrStart(ctx, id(*active+i)); err != nil { // a local call can overtake the last commit
 			b.Fatal(err)
 		}
 	}
-	for name, all := range map[string][]time.Duration{"commit": commits, "activation": activations} {
-		b.ReportMetric(report.Of(all).P50, name+"-p50-ms")
-		b.ReportMetric(report.Of(all).P99, name+"-p99-ms")
+	for name, all := range map[string][]float64{"commit": commits, "activation": activations} {
+		b.ReportMetric(1000*report.Summarize(all).Median, name+"-p50-ms")
+		b.ReportMetric(1000*report.Summarize(all).P99, name+"-p99-ms")
 	}
 	b.ReportMetric(0, "ns/op")
 }

@@ -9,29 +9,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Machine is where a report was made.
+// Machine describes the host of a run.
 type Machine struct {
 	Cores      int    `json:"cores"`
 	CPU        string `json:"cpu"`
 	Kernel     string `json:"kernel"`
 	Go         string `json:"go"`
-	Filesystem string `json:"filesystem"`  // of the folder that the logs are written to
+	Filesystem string `json:"filesystem"`  // of the data directories
 	LoadBefore string `json:"load_before"` // load averages over 1, 5 and 15 minutes
 	LoadAfter  string `json:"load_after"`
-	Seconds    int    `json:"seconds"` // that the run took
+	Seconds    int    `json:"seconds"`
 }
 
 func (m Machine) String() string {
-	return fmt.Sprintf("%d cores (%s), Linux %s, %s, loopback, logs on %s; load before %s, after %s; the run took %d s",
+	return fmt.Sprintf("%d cores (%s), Linux %s, %s, loopback, %s\nLoad average %s before, %s after; duration %d s",
 		m.Cores, m.CPU, m.Kernel, m.Go, m.Filesystem, m.LoadBefore, m.LoadAfter, m.Seconds)
 }
 
-// ThisMachine looks at the machine; dir is where logs are written.
+// ThisMachine describes this host and the file system of dir.
 func ThisMachine(dir string) Machine {
 	return Machine{Cores: runtime.NumCPU(), CPU: cpu(), Kernel: kernel(), Go: runtime.Version(), Filesystem: filesystem(dir), LoadBefore: Load()}
 }
 
-// Load is the load averages of this moment.
+// Load returns the current load averages.
 func Load() string {
 	b, _ := os.ReadFile("/proc/loadavg")
 	f := strings.Fields(string(b))
@@ -71,7 +71,7 @@ func filesystem(dir string) string {
 	case unix.BTRFS_SUPER_MAGIC:
 		return "btrfs"
 	case unix.TMPFS_MAGIC:
-		return "tmpfs (memory: its fsync is free, no disk is measured)"
+		return "tmpfs (no disk)"
 	case unix.OVERLAYFS_SUPER_MAGIC:
 		return "overlayfs"
 	}

@@ -1,52 +1,49 @@
+// Package report formats benchmark results as a table or as JSON.
 package report
 
-import "fmt"
+import (
+	"math"
+	"slices"
+)
 
-// Figure is one line of a report.
-type Figure struct {
-	What      string  `json:"what"`
-	Lease     string  `json:"lease,omitempty"` // heartbeat_interval/lease_ttl of the cluster; empty: no cluster
-	Spread    *Spread `json:"spread,omitempty"`
-	PerSecond float64 `json:"per_second,omitempty"`
-	Beside    []Ratio `json:"beside,omitempty"`
-	Note      string  `json:"note,omitempty"` // what applies to it: a wait that the protocol asks for, a fault of the run
-	Goal      *Goal   `json:"goal,omitempty"`
+// Report holds the results of one run.
+type Report struct {
+	Machine Machine `json:"machine"`
+	Release string  `json:"release"` // the version measured for comparison
+	Rows    []Row   `json:"rows"`
 }
 
-// Goal is what a figure is to reach.
-type Goal struct {
-	Text  string  `json:"text"`  // as people write it: ≤ 1.5 × a bare commit
-	Value float64 `json:"value"` // what was reached, in the goal's unit
+// Row is one measurement.
+type Row struct {
+	Goal    string   `json:"goal,omitempty"`
+	Name    string   `json:"name"`
+	Unit    string   `json:"unit,omitempty"`
+	Current *Summary `json:"current"`
+	Release *Summary `json:"release,omitempty"`
+	Target  *Target  `json:"target,omitempty"`
+}
+
+// Target is a pass mark and its result.
+type Target struct {
+	Text  string  `json:"text"`
+	Ratio float64 `json:"ratio,omitempty"` // set if the target is relative to another measurement
 	Met   bool    `json:"met"`
 }
 
-func (g *Goal) String() string {
-	verdict := "FAIL"
-	if g.Met {
-		verdict = "PASS"
-	}
-	return fmt.Sprintf("%s: %s, goal %s", verdict, number(g.Value), g.Text)
+// Summary describes a set of samples. Percentiles use the nearest rank.
+type Summary struct {
+	N      int     `json:"n"`
+	Median float64 `json:"median"`
+	P99    float64 `json:"p99"`
+	Max    float64 `json:"max"`
 }
 
-// Ratio compares a figure to another one of the same run.
-type Ratio struct {
-	Of float64 `json:"of"`
-	To string  `json:"to"`
-}
-
-// Report is one run.
-type Report struct {
-	Machine Machine  `json:"machine"`
-	Figures []Figure `json:"figures"`
-}
-
-// Add adds a line.
-func (r *Report) Add(f Figure) { r.Figures = append(r.Figures, f) }
-
-// Over is a/b as a Ratio to what b is; none when b was not measured.
-func Over(a, b float64, to string) []Ratio {
-	if b == 0 {
+// Summarize returns nil if there are no samples.
+func Summarize(samples []float64) *Summary {
+	if len(samples) == 0 {
 		return nil
 	}
-	return []Ratio{{a / b, to}}
+	sorted := slices.Sorted(slices.Values(samples))
+	percentile := func(p int) float64 { return sorted[int(math.Ceil(float64(p*len(sorted))/100))-1] }
+	return &Summary{N: len(sorted), Median: percentile(50), P99: percentile(99), Max: percentile(100)}
 }

@@ -1,8 +1,9 @@
-// Package again runs the calling program once more, as a process that is told what to do by lines of JSON on its standard
-// input and answers by lines on its standard output. It ends when its driver does: then its input ends.
+// Package subprocess runs a program that takes JSON requests on stdin and answers on stdout. The
+// program must exit when stdin is closed.
 package subprocess
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,7 +13,7 @@ import (
 	"sync"
 )
 
-// Process is one that was started. Its methods are for one goroutine.
+// Process is a running subprocess. It is not safe for concurrent use.
 type Process[A any] struct {
 	Cmd     *exec.Cmd
 	Answers chan A // closed when the process has been waited for
@@ -20,14 +21,10 @@ type Process[A any] struct {
 	close   func() error
 }
 
-// Start starts the program with these arguments. keep takes lines that are no answers, and says so; nil = all are. watchers
-// counts the goroutine that reads them.
-func Start[A any](watchers *sync.WaitGroup, keep func(A) bool, args ...string) (*Process[A], error) {
-	exe, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	cmd := exec.Command(exe, args...)
+// Start starts program, or the current executable if it is empty. Lines for which the optional
+// intercept returns true are not delivered as answers. watchers tracks the reading goroutine.
+func Start[A any](program string, watchers *sync.WaitGroup, intercept func(A) bool, args ...string) (*Process[A], error) {
+	cmd := exec.Command(cmp.Or(program, "/proc/self/exe"), args...)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -49,7 +46,7 @@ func Start[A any](watchers *sync.WaitGroup, keep func(A) bool, args ...string) (
 				cmd.Wait()
 				return
 			}
-			if keep == nil || !keep(line) {
+			if intercept == nil || !intercept(line) {
 				p.Answers <- line
 			}
 		}
@@ -57,15 +54,15 @@ func Start[A any](watchers *sync.WaitGroup, keep func(A) bool, args ...string) (
 	return p, nil
 }
 
-// Tell sends it a line.
-func (p *Process[A]) Tell(line any) error { return p.in.Encode(line) }
+// Send writes a request.
+func (p *Process[A]) Send(line any) error { return p.in.Encode(line) }
 
 // Answer waits for its next answer.
 func (p *Process[A]) Answer(ctx context.Context) (a A, err error) {
 	select {
 	case a, ok := <-p.Answers:
 		if !ok {
-			return a, errors.New("it has ended")
+			return a, errors.New("the process has exited")
 		}
 		return a, nil
 	case <-ctx.Done():
@@ -73,7 +70,7 @@ func (p *Process[A]) Answer(ctx context.Context) (a A, err error) {
 	}
 }
 
-// Ended waits until the process has been waited for, and drops its answers.
+// Ended discards answers until the process has exited.
 func (p *Process[A]) Ended(ctx context.Context) error {
 	for {
 		select {
@@ -87,7 +84,7 @@ func (p *Process[A]) Ended(ctx context.Context) error {
 	}
 }
 
-// End ends its input, which asks it to end, waits until ctx is over, and kills it.
+// End closes stdin and kills the process if it is still running when ctx is done.
 func (p *Process[A]) End(ctx context.Context) error {
 	_ = p.close() // closed already, when it was killed
 	_ = p.Ended(ctx)

@@ -34,7 +34,8 @@ func TestF1WhatIsLargeGoesUnnoticed(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	c, err := actors.Start(ctx, dir, history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}, "loopback", large+few, "", 1)
+	c, err := actors.Start(ctx, actors.Config{Dir: dir, Slots: large + few, Cores: 1,
+		Lease: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
 	check(err)
 	defer func() {
 		if err := c.Close(); err != nil {
@@ -55,21 +56,21 @@ func TestF1WhatIsLargeGoesUnnoticed(t *testing.T) {
 	victim := (first + 1) % 3
 	others, many := actors.Pool{Name: "others", First: large, N: few}, actors.Pool{Name: "many", N: large, Local: true}
 	began := history.Now()
-	_, err = c.Fill(ctx, first, others)
+	_, err = c.StartPool(ctx, first, others)
 	check(err)
-	_, err = c.Back(ctx, places(others), began)
+	_, err = c.AwaitStarts(ctx, places(others), began)
 	check(err)
 	began = history.Now()
-	_, err = c.Fill(ctx, victim, many)
+	_, err = c.StartPool(ctx, victim, many)
 	check(err)
 	if hit := c.On(victim, many); len(hit) != large {
 		t.Fatalf("%d of %d children are on the node that is to be lost", len(hit), large)
 	}
 	check(c.Signal(victim, syscall.SIGKILL))
-	_, err = c.Back(ctx, places(many), history.Now())
+	_, err = c.AwaitStarts(ctx, places(many), history.Now())
 	check(err)
 
-	if n := c.Since(others, began, victim); n > 0 {
+	if n := c.Restarts(others, began, victim); n > 0 {
 		t.Errorf("%d other children began anew", n)
 	}
 	for node := range 3 {

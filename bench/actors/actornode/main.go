@@ -1,0 +1,17 @@
+// Command actornode is a node of package actors. The benchmark builds it against the last release.
+package main
+
+import (
+	"log"
+
+	"github.com/supnode/supnode/bench/actors"
+)
+
+func main() {
+	if !actors.IsNode() {
+		log.Fatal("actornode is started by `go run ./bench`")
+	}
+	if err := actors.Main(); err != nil {
+		log.Fatal(err)
+	}
+}

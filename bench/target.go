@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/supnode/supnode/bench/report"
+)
+
+// metric is a row of the report.
+type metric struct {
+	goal, name, unit string
+	target           target // may be nil
+}
+
+// target judges a metric. It returns nil if the value to compare with was not measured.
+type target func(*bench, *metric) *report.Target
+
+// reference is the value that a metric is divided by, or NaN if that was not measured.
+type reference func(*bench, *metric) float64
+
+func (v *version) median(m *metric) float64 {
+	if s := v.summary(m); s != nil {
+		return s.Median
+	}
+	return math.NaN()
+}
+
+func released(b *bench, m *metric) float64 { return b.release.median(m) }
+
+// sum refers to the sum of other metrics.
+func sum(parts ...*metric) reference {
+	return func(b *bench, _ *metric) (total float64) {
+		for _, m := range parts {
+			total += b.current.median(m)
+		}
+		return total
+	}
+}
+
+// ratio requires a rate to be at least, and any other metric at most, factor times the reference.
+func ratio(factor float64, name string, ref reference) target {
+	return func(b *bench, m *metric) *report.Target {
+		r := b.current.median(m) / ref(b, m)
+		if math.IsNaN(r) {
+			return nil
+		}
+		relation, met := "≤", r <= factor
+		if m.unit == "/s" {
+			relation, met = "≥", r >= factor
+		}
+		return &report.Target{Text: fmt.Sprintf("%s %.2g× %s", relation, factor, name), Ratio: r, Met: met}
+	}
+}
+
+func ofRelease(factor float64) target { return ratio(factor, lastRelease.Commit, released) }
+
+func atMost(limit float64) target {
+	return func(b *bench, m *metric) *report.Target {
+		text := fmt.Sprintf("≤ %g %s", limit, m.unit)
+		if limit == 0 {
+			text = "none"
+		}
+		return &report.Target{Text: text, Met: b.current.median(m) <= limit}
+	}
+}
+
+// leaseWait allows the lease wait, the given number of elections and the failover itself.
+func leaseWait(elections float64) target {
+	return ratio(1, "(wait + G3)", func(b *bench, _ *metric) float64 {
+		return b.lease.Wait().Seconds() + elections*b.lease.Election().Seconds() + b.current.median(followerKill1k)
+	})
+}
+
+func (b *bench) rows() (rows []report.Row) {
+	for _, m := range metrics {
+		row := report.Row{Goal: m.goal, Name: m.name, Unit: m.unit, Current: b.current.summary(m), Release: b.release.summary(m)}
+		if row.Current == nil {
+			continue
+		}
+		if m.target != nil {
+			row.Target = m.target(b, m)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}

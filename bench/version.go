@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/supnode/supnode/bench/report"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/jepsen-lite/journal"
+)
+
+var lastRelease = cluster.Releases[len(cluster.Releases)-1]
+
+// version is a build of supnode and the samples measured with it.
+type version struct {
+	name      string
+	supnode   string // path of the supnode binary
+	actorNode string // path of actornode; empty means this program
+	samples   map[*metric][]float64
+}
+
+func newVersion(name string) *version { return &version{name: name, samples: map[*metric][]float64{}} }
+
+func (v *version) add(m *metric, x float64) { v.samples[m] = append(v.samples[m], x) }
+
+func (v *version) time(m *metric, durations ...time.Duration) {
+	for _, d := range durations {
+		v.add(m, d.Seconds())
+	}
+}
+
+// count adds to a total, so that a median cannot hide a failure.
+func (v *version) count(m *metric, n int) {
+	if v.samples[m] == nil {
+		v.add(m, 0)
+	}
+	v.samples[m][0] += float64(n)
+}
+
+// summary returns nil if v is nil or m was not measured.
+func (v *version) summary(m *metric) *report.Summary {
+	if v == nil {
+		return nil
+	}
+	return report.Summarize(v.samples[m])
+}
+
+// build builds the programs that the selected goals need.
+func (b *bench) build(ctx context.Context) (err error) {
+	if b.release != nil {
+		if b.release.actorNode, err = buildReleasedActorNode(ctx, b.dir); err != nil {
+			return fmt.Errorf("%w (-release=false skips the comparison)", err)
+		}
+	}
+	if !b.selected("G14 commands schedules") {
+		return nil
+	}
+	if b.child, err = journal.Build(b.dir); err == nil && b.current.supnode == "" {
+		b.current.supnode, err = cluster.Build(b.dir, false)
+	}
+	if err == nil && b.release != nil {
+		b.release.supnode, err = lastRelease.Build(b.dir)
+	}
+	return err
+}
+
+// buildReleasedActorNode compiles the current harness against the last release, so that both
+// versions run the same workload.
+func buildReleasedActorNode(ctx context.Context, dir string) (string, error) {
+	source, program := filepath.Join(dir, "release"), filepath.Join(dir, "actornode")
+	harness := filepath.Join(source, "bench")
+	err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source),
+		os.RemoveAll(harness), os.CopyFS(harness, os.DirFS("bench")))
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-C", source, "-trimpath", "-o", program, "./bench/actors/actornode")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w\n%s", lastRelease.Commit, err, out)
+	}
+	return program, nil
+}
