@@ -60,6 +60,10 @@ func (c *command) sup() *cobra.Command {
 	reason, now := "", false
 	stop := &cobra.Command{
 		Use: "stop SUP", Short: "Stop a supervisor and its children, in reverse start order", Args: takes("SUP"),
+		Long: "Stop a supervisor and all its children, and release their names. Temporary children are deleted.\n" +
+			"The other specs and their checkpoints are retained for \"sup resume\" until you run \"sup purge\",\n" +
+			"start or apply a manifest with the same name, or the retained_bytes limit evicts them.\n" +
+			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{}
 			if now {

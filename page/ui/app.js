@@ -106,7 +106,7 @@ function logOut() {
 function staleBanner(status) {
   const lastUpdate = isUnreachable() ? store.lastContact : store.leaderSeenAt;
   const others = otherDashboards();
-  return h("p", { class: "banner" }, status.title, isUnreachable() && store.error.code && `: ${store.error.message}`, ". ",
+  return h("p", { class: "banner" }, status.title, isUnreachable() && store.error.problem?.code && `: ${store.error.message}`, ". ",
     store.loaded && `The data below may be stale${lastUpdate ? ` (last updated ${clock(lastUpdate + store.clockSkew)})` : ""}. `,
     "Retrying automatically.", others.length > 0 && [" Other nodes:", others]);
 }

@@ -17,7 +17,8 @@ function valuesOf({ values, fields, from, to }) {
   return values ?? (from !== undefined || to !== undefined ? [{ field: fields.join(", "), from, to }] : []);
 }
 
-const valueLine = (tag, sign, field, value) => value !== undefined && h(tag, {}, sanitize(`${sign} ${field}: ${JSON.stringify(value)}`));
+const valueLine = (tag, sign, field, value) => value !== undefined && value !== null
+  && h(tag, {}, sanitize(`${sign} ${field}: ${JSON.stringify(value)}`));
 
 /** Lists changes. Children with an identical change, such as replicas, share an entry. */
 function changeList(changes) {

@@ -35,7 +35,7 @@ const types = {
   node_released: ["warn", nodeEvent("was released")],
   leader_changed: ["busy", (e) => [nodeLink(e.leader), ` became the leader in term ${e.term}`]],
   restart_intensity_exceeded: ["error", (e) => [subject(e),
-    ` exceeded ${count(e.max_restarts ?? 0, "restart")} in ${duration(parseDuration(e.within))}`, suffix(e.reason)]],
+    ` exceeded ${count(e.max_restarts ?? 0, "restart")} in ${duration(parseDuration(e.within))}`, e.child && "; the next restart is delayed"]],
   change_requested: ["busy", (e) => [`${sanitize(e.by)} requested ${humanize(e.reason)} `, subject(e)]],
 };
 

@@ -183,7 +183,7 @@ const predicate = (label, verb) => (label === "failed" ? label : `${verb} ${labe
 
 /** Returns the overall status as {title, level}. */
 export function headline() {
-  if (isUnreachable()) return { level: "warn", title: `${store.status.node ?? "The node"} is ${store.error.code ? "unavailable" : "unreachable"}` };
+  if (isUnreachable()) return { level: "warn", title: `${store.status.node ?? "The node"} is ${store.error.problem?.code ? "unavailable" : "unreachable"}` };
   if (!store.loaded) return { level: "idle", title: "Not connected" };
   const all = problems();
   if (all.length > 0) return { level: all[0].level, title: all.length === 1 ? all[0].title : count(all.length, "problem") };

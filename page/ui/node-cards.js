@@ -23,7 +23,7 @@ export class NodeCards {
     return h("ul", { class: "node-cards" }, [...this.byNode].map(([name, children]) => {
       const n = store.nodes.get(name);
       return h("li", { key: name, class: `node-card ${n?.status ?? "unplaced"}` },
-        n ? cardHeader(n) : [h("h3", {}, "Not placed"), h("p", { class: "muted" }, "Waiting to start")],
+        n ? cardHeader(n, children) : [h("h3", {}, "Not placed"), h("p", { class: "muted" }, "Waiting to start")],
         this.dense ? this.grid(name, children) : chips(children));
     }));
   }
@@ -62,13 +62,14 @@ export class NodeCards {
   }
 }
 
-function cardHeader(n) {
+function cardHeader(n, children) {
+  const waiting = children.filter((c) => !c.node).length;
   const detail = { down: `down ${since(n.since)}`, draining: n.child_count ? `draining, ${childCount(n.child_count)} remaining` : "drained" };
   return [
     h("h3", {}, h("a", { href: link.node(n.name) }, n.name),
       n.name === store.status.leader && !isStale() && h("span", { class: "role" }, "leader"),
       n.role === "agent" && h("span", { class: "role faint" }, "agent")),
-    h("p", { class: "muted" }, isStale() ? "status unknown" : detail[n.status] ?? childCount(n.child_count)),
+    h("p", { class: "muted" }, isStale() ? "status unknown" : detail[n.status] ?? [childCount(children.length), waiting > 0 && `, ${waiting} waiting to restart`]),
   ];
 }
 

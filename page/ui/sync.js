@@ -18,7 +18,7 @@ const relistInterval = 15_000; // some transitions have no event
 export function connect() {
   reset();
   const { signal } = store.session;
-  const progress = { lastEvent: undefined, listedAt: 0, dirty: new Set(), backfilled: false };
+  const progress = { lastEvent: undefined, listedAt: 0, listDuration: 0, dirty: new Set(), backfilled: false };
   poll(1000, signal, async () => {
     try {
       await refresh(progress);
@@ -106,9 +106,12 @@ async function loadChildren(progress) {
   const { dirty } = progress;
   for (const [key, c] of store.children) if (["starting", "restarting", "stopping"].includes(c.status)) dirty.add(key);
   let { children } = store;
-  if (children.size <= smallCluster || dirty.size > maxSingleReads || Date.now() - progress.listedAt > relistInterval) {
+  const start = Date.now();
+  const [small, listAge] = [children.size <= smallCluster, start - progress.listedAt];
+  if (small || dirty.size > maxSingleReads || listAge > Math.max(relistInterval, 20 * progress.listDuration)) {
+    if (!small && listAge < 2 * progress.listDuration) return children; // limit the load on the node
     children = new Map((await getAll("children")).map((c) => [keyOf(c), c]));
-    progress.listedAt = Date.now();
+    Object.assign(progress, { listedAt: Date.now(), listDuration: Date.now() - start });
   } else if (dirty.size > 0) {
     children = new Map(children);
     await Promise.all([...dirty].map((key) => reloadChild(children, key)));

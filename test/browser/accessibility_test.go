@@ -13,6 +13,7 @@ import (
 
 	"github.com/chromedp/cdproto/accessibility"
 	"github.com/chromedp/chromedp"
+	"github.com/supnode/supnode/test/machine"
 )
 
 //go:embed testdata/faults.js
@@ -57,8 +58,12 @@ func TestAccessibility(t *testing.T) {
 		for _, theme := range []string{"light", "dark"} {
 			b.theme(theme)
 			for _, width := range []int64{1280, 390} {
+				paired := (theme == "dark") == (width == 390)
+				if !paired && !machine.Long() {
+					continue
+				}
 				b.size(width, 900)
-				b.check(fmt.Sprintf("%q, %s, %d px", view, theme, width), (theme == "dark") == (width == 390))
+				b.check(fmt.Sprintf("%q, %s, %d px", view, theme, width), paired && machine.Long())
 			}
 		}
 	}

@@ -76,6 +76,7 @@ func single(t *testing.T, tokens ...admin.Token) (url string, live *admin.Tokens
 // singleAt is a new cluster of one node with its dashboard at an address, until end or the test's end.
 func singleAt(t *testing.T, at, supervisor string, tokens ...admin.Token) (url string, live *admin.Tokens, end func()) {
 	t.Helper()
+	needBrowser(t)
 	addr, log := machine.Addr(), hclog.NewNullLogger()
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
 	defer cancel()

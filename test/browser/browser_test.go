@@ -38,6 +38,7 @@ func start(t *testing.T) *testCluster { return startNodes(t, 3) }
 
 func startNodes(t *testing.T, nodes int) *testCluster {
 	t.Helper()
+	needBrowser(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

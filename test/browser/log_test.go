@@ -29,8 +29,8 @@ func TestOutputIsEscaped(t *testing.T) {
 		}`, node)))
 		b.until("the log of "+node+" alone", fmt.Sprintf(`document.querySelector(".log").innerText.match(/on n\d/g)?.join() === "on %s"`, node))
 	}
-	c.ask("PUT", "/v1/supervisors/shop/children/odd/checkpoint", `{"page": 7}`)
-	b.sees(".checkpoint", `{"page": 7}`)
+	c.ask("PUT", "/v1/supervisors/shop/children/odd/checkpoint", `{"page":7}`)
+	b.sees(".checkpoint", `{"page":7}`)
 	b.press("Timestamps")
 	b.until("when each line was written", `/^\d{4}-\d\d-\d\dT\S+Z on n3$/m.test(document.querySelector(".log").innerText)`)
 }

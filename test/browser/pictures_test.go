@@ -15,17 +15,21 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var pictures = flag.Bool("pictures", false, "make the pictures of the documentation anew")
 
 // The pictures that the documentation shows, of a size that reads well there.
 const (
-	pictureWidth, pictureHeight = 1100, 740
+	pictureWidth, pictureHeight = 1100, 850
 	mostBytes                   = 100 << 10
 )
 
 func TestScreenshots(t *testing.T) {
+	if !*pictures && !machine.Long() {
+		t.Skip("long test")
+	}
 	c := start(t)
 	const serves = `for i in $(seq 999); do echo "GET /items/$i 200"; seq $((i % 7 * 90000)) | cksum >/dev/null; sleep 2; done`
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 5, "within": "10m", "exceeded": "wait"}, "children": [
@@ -48,6 +52,7 @@ func TestScreenshots(t *testing.T) {
 	b.press("Overview")
 	b.sees("main", "Node n3 is down")
 	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 9`)
+	b.sees(".lost-nodes", "Slowest recovery")
 	b.picture("lost")
 
 	b.visit("apply/shop")
@@ -57,13 +62,17 @@ func TestScreenshots(t *testing.T) {
 	b.picture("editor")
 	b.press("Apply")
 	b.visit("supervisor/shop")
-	b.sees(".rollout", "1 of 3")
+	b.sees(".rollout", "of 3 children updated")
+	if *pictures {
+		b.sees(".rollout", "1 of 3")
+	}
 	b.picture("rollout")
 
 	b.visit("child/shop/search")
 	b.sees(".log", "GET /items/")
 	b.sees(".chart", "MiB")
 	if *pictures {
+		b.press("Dismiss")
 		b.until("the charts to fill", `document.querySelector("polyline")?.points.length > 9`)
 	}
 	b.picture("child")
@@ -116,8 +125,12 @@ func smaller(t *testing.T, shot []byte) []byte {
 		return cmp.Or(often[b]-often[a], int(a.R)-int(b.R), int(a.G)-int(b.G), int(a.B)-int(b.B))
 	})
 	var palette color.Palette
-	for _, c := range colours[:min(256, len(colours))] {
-		palette = append(palette, c)
+	// After the most frequent colours, take only distinct ones, or small icons would lose theirs.
+	taken := map[[3]uint8]bool{}
+	for i, c := range colours {
+		if bucket := [3]uint8{c.R >> 5, c.G >> 5, c.B >> 5}; len(palette) < 256 && (i < 128 || !taken[bucket]) {
+			palette, taken[bucket] = append(palette, c), true
+		}
 	}
 	index := map[color.RGBA]uint8{}
 	for _, c := range colours {

@@ -42,17 +42,26 @@ type tab struct {
 	ctx context.Context
 }
 
-// open shows a page in a tab of its own.
-func open(t *testing.T, url string) *tab {
+// needBrowser returns the shared browser, or skips the test.
+func needBrowser(t *testing.T) context.Context {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
 	all, err := browser()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if all == nil {
-		t.Skip("there is no Chromium to show the dashboard in")
+		t.Skip("chromium is not installed")
 	}
-	ctx, cancel := chromedp.NewContext(all)
+	return all
+}
+
+// open shows a page in a new tab.
+func open(t *testing.T, url string) *tab {
+	t.Helper()
+	ctx, cancel := chromedp.NewContext(needBrowser(t))
 	b := &tab{t, ctx}
 	var said sync.WaitGroup
 	messages := chromedp.Console(ctx)
