@@ -12,13 +12,20 @@ import (
 
 // Info is a supervisor as users see it, a stopped one too (S37).
 func (s *State) Info(n sup.Name) (sup.Info, bool) {
+	info, ok := s.InfoWithoutHealth(n)
+	if ok {
+		info.Health = new(s.Health(n))
+	}
+	return info, ok
+}
+
+// InfoWithoutHealth is like Info but does not visit the supervisor's children.
+func (s *State) InfoWithoutHealth(n sup.Name) (sup.Info, bool) {
 	sv := s.supervisors.get(n)
 	if sv == nil {
 		return sup.Info{}, false
 	}
-	info := sv.info(s.clock, s.wall)
-	info.Health = new(s.Health(n))
-	return info, true
+	return sv.info(s.clock, s.wall), true
 }
 
 // ChildInfo is a child as users see it.

@@ -156,7 +156,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		if q.Kind == QueryChildren && q.Supervisor == "" {
 			break // children of all supervisors
 		}
-		info, ok := state.Info(q.Supervisor)
+		info, ok := state.InfoWithoutHealth(q.Supervisor)
 		if !ok {
 			return a, &sup.Problem{Code: sup.CodeSupervisorNotFound, Supervisor: q.Supervisor,
 				Detail: fmt.Sprintf("there is no supervisor %q", q.Supervisor)}
@@ -166,6 +166,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	}
 	switch q.Kind {
 	case QuerySupervisor:
+		a.Supervisor.Health = new(state.Health(q.Supervisor))
 	case QueryChildren:
 		match := func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status)
