@@ -33,7 +33,7 @@ var _ = addFeature(feature{
 })
 
 func setKeep(g *scenario, c *sup.ChildSpec) {
-	c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Command: "/bin/db"})
+	c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Command: "/bin/db", Group: "db", Watchdog: 1e9})
 	c.OnDisconnect, c.ReplaceAfter = sup.DisconnectKeep, oneOf(g, nil, new(sup.Duration(1e6)))
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // Only the command's user can open its child socket.
-func TestADoorIsTheCommandsUsers(t *testing.T) {
+func TestChildSocketPermissions(t *testing.T) {
 	uid := uint32(os.Geteuid())
 	runs := &spawn{Env: []string{envIncarnation + "=7"}}
 	if user := nobody(); user != nil {

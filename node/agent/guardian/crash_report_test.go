@@ -14,7 +14,7 @@ import (
 )
 
 // While a guardian waits for the end of supnode's process, signals come: its children die too.
-func TestASignalIsNoAnswerToWhetherAProcessEnds(t *testing.T) {
+func TestEndsRetriesAfterSignal(t *testing.T) {
 	end, process, err := os.Pipe() // readable when it is over, as a pidfd is
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestASignalIsNoAnswerToWhetherAProcessEnds(t *testing.T) {
 }
 
 // A look at what the kernel has killed may come when supnode's process is among that already.
-func TestTheLastLookDoesNotHideWhatTheKernelKilled(t *testing.T) {
+func TestOOMHistory(t *testing.T) {
 	k := oomHistory{3, 3}
 	k.record(4)
 	if !k.rose(4) {

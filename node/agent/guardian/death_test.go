@@ -66,7 +66,7 @@ func TestP0ThePortIsRefusedOnlyAfterTheLastCommandIsGone(t *testing.T) {
 	}
 }
 
-func TestTheGuardianOutlivesPolitenessAndItsOwnName(t *testing.T) {
+func TestGuardianIgnoresSignals(t *testing.T) {
 	p, file := ticker(t.TempDir(), "tick")
 	l := newPlay(t, playing{Programs: []Program{p}})
 	pid := waitTicks(t, file)

@@ -147,7 +147,7 @@ func TestNothingIsLeftBesideASuccessor(t *testing.T) {
 }
 
 // What a supnode leaves that ends while the next one starts, in an emptied directory, is ended before its note goes.
-func TestANoteStaysAsLongAsWhatItSpeaksOf(t *testing.T) {
+func TestRunRecordOutlivesLeftovers(t *testing.T) {
 	p, file := ticker(t.TempDir(), "daemon")
 	l := newPlay(t, playing{Programs: []Program{p}})
 	pid := waitTicks(t, file)

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestVigil(t *testing.T) {
+func TestProbeSchedule(t *testing.T) {
 	spec := sup.Liveness{Interval: 100, Timeout: 30, Failures: 3, InitialDelay: 50}
 	type step struct {
 		at      int64

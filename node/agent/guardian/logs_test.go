@@ -184,7 +184,7 @@ func TestABlockedLogIsSeen(t *testing.T) {
 }
 
 // A disk that hangs holds a command up for a second, once, and not for longer. (A pipe that nobody reads is such a disk.)
-func TestALogThatHangsHoldsNobodyUp(t *testing.T) {
+func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "pool", Child: "w1"})

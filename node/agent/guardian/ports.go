@@ -48,8 +48,8 @@ type portCache struct {
 	scanned  time.Time
 }
 
-// Dial connects to a TCP port on which a process of the incarnation listens. It never returns a
-// connection to another program. The result has all methods of [*net.TCPConn].
+// Dial connects to a TCP port on which a process of the incarnation listens. It refuses the ports of
+// other programs. The result has all methods of [*net.TCPConn].
 //
 // Dial fails once the incarnation is stopping. Open connections delay its stop signal by at most one
 // second or a quarter of the stop timeout, whichever is shorter.

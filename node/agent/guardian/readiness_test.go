@@ -132,7 +132,7 @@ func (r *rig) pid(s agent.Spawn) int {
 }
 
 // A port that somebody else held before the command began does not make it ready; its own does.
-func TestAStrangersPortIsNoReadiness(t *testing.T) {
+func TestReadinessIgnoresPriorListeners(t *testing.T) {
 	stranger := httptest.NewServer(http.NotFoundHandler())
 	defer stranger.Close()
 	taken := stranger.Listener.Addr().String()
@@ -153,7 +153,7 @@ func TestAStrangersPortIsNoReadiness(t *testing.T) {
 
 // What takes the place of another command, which comes back when it does not start, has to live for a moment when it does not say when it is
 // ready.
-func TestATrial(t *testing.T) {
+func TestReplacementWithoutReadiness(t *testing.T) {
 	r := newRig(t)
 	trial := func(p Program, within time.Duration) agent.Spawn {
 		r.index++

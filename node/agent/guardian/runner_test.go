@@ -298,7 +298,7 @@ func TestOfTwoStopsTheNearerEndCounts(t *testing.T) {
 	}
 }
 
-func TestACommandIsNotUrgent(t *testing.T) {
+func TestCommandsDoNotInheritPriority(t *testing.T) {
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "nice")
 	r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", "nice > $0", out}}))

@@ -17,7 +17,7 @@ import (
 )
 
 // A signal goes to a command's first process alone, and what ends on it has ended by itself.
-func TestSignalsByHand(t *testing.T) {
+func TestManualSignals(t *testing.T) {
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "out")
 	said := func(want string) {
@@ -80,7 +80,7 @@ func TestThePIDIsThatOfTheHost(t *testing.T) {
 }
 
 // How a command ended comes with its last words, unless somebody asked for its end.
-func TestLastWords(t *testing.T) {
+func TestLastOutput(t *testing.T) {
 	r := newRig(t)
 	long := strings.Repeat("x", 1000)
 	for _, c := range []struct{ script, want string }{
