@@ -361,7 +361,9 @@ func (s *State) changeDone(sv *supervisor) {
 	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
 	if op.Problem != nil {
 		what := s.missed(op.Missed)
-		if op.Early {
+		if op.Problem.Code == sup.CodeRolloutCancelled {
+			what = "; children that were already replaced keep their new specs"
+		} else if op.Early {
 			what = s.endedEarly()
 		}
 		o = Outcome{Supervisor: rec.Name, Child: op.Problem.Child, Problem: explained(op.Problem, what)}

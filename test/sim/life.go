@@ -39,6 +39,7 @@ type life struct {
 	excused   bool // its end is not promised in time (protocol.md, What is not promised)
 	keep      bool // on_disconnect: keep
 	forgotten bool // a keep command that a restored state does not know
+	planned   bool // it received a stop order, as opposed to dying with its node
 	serving   bool // a replica whose stop counts against max_parallel
 	stopping  bool
 	wasDown   bool  // its child had ended normally by itself

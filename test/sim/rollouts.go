@@ -163,7 +163,7 @@ func (w *World) initService(l *life) bool {
 	}
 	// Half of min_healthy_time allows for clock drift and for the granularity of cluster time.
 	w.after(int64(s.update.MinHealthyTime)/2, tagWatch, func() {
-		if !l.stopping {
+		if !l.planned {
 			delete(s.disrupted, l.key)
 		}
 	})
@@ -172,6 +172,7 @@ func (w *World) initService(l *life) bool {
 
 // checkBudget runs when a process receives a stop order.
 func (w *World) checkBudget(l *life) {
+	l.planned = true
 	s := w.serviceOf(l)
 	if s == nil || !l.serving || w.calm {
 		return
@@ -184,7 +185,7 @@ func (w *World) checkBudget(l *life) {
 
 // excuseFailure ends a planned disruption if the successor fails.
 func (w *World) excuseFailure(l *life) {
-	if s := w.serviceOf(l); s != nil && !l.stopping {
+	if s := w.serviceOf(l); s != nil && !l.planned {
 		delete(s.disrupted, l.key)
 	}
 }

@@ -97,7 +97,7 @@ func otherStrategy(d *tale) {
 	d.end()
 }
 
-// A sub-supervisor whose manifest differs is one child that differs: it goes down and comes up as a whole.
+// A sub-supervisor whose manifest differs keeps its unchanged children (S56).
 func changeOfATree(d *tale) {
 	tree := func(more ...kid) kid {
 		return kid{id: "db", tree: map[string]any{"strategy": "one_for_all"}, kids: append([]kid{{id: "d1"}, {id: "d2"}}, more...)}
@@ -106,12 +106,10 @@ func changeOfATree(d *tale) {
 	d.begin("rest_for_one", nil, kid{id: "a"}, tree(), still, kid{id: "b"})
 	before := d.lives()
 	kids := []kid{{id: "a"}, tree(kid{id: "d3"}), still, {id: "b"}}
-	d.changes([]string{"restart db"}, d.manifest("rest_for_one", nil, kids...), false)
+	d.changes([]string{"set db", "start db/d3"}, d.manifest("rest_for_one", nil, kids...), false)
 	d.allRun(kids)
-	now := d.lives()
-	endedInOrder(d.t, now["d2"][0], now["d1"][0])
 	d.startedInOrder("d1", "d2", "d3")
-	d.grew(before, map[string]int{"a": 0, "b": 0, "s1": 0, "d1": 1, "d2": 1, "d3": 1})
+	d.grew(before, map[string]int{"a": 0, "b": 0, "s1": 0, "d1": 0, "d2": 0, "d3": 1})
 	d.end()
 }
 
@@ -207,7 +205,7 @@ func changeByCommand(d *tale) {
 		return strings.Fields(string(out))
 	}
 	differences := []string{d.name, "stop", "b", "-", d.name, "start", "c", "-"}
-	if out := supnode("apply", "--dry-run", file); len(out) < 4 || !slices.Equal(out[4:], differences) {
+	if out := supnode("apply", "--dry-run", file); len(out) < 6 || !slices.Equal(out[4:len(out)-2], differences) { // the etag follows
 		d.t.Errorf("supnode apply --dry-run says %q", out)
 	}
 	d.grew(before, map[string]int{"a": 0, "b": 0})

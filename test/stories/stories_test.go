@@ -43,7 +43,7 @@ func TestStories(t *testing.T) {
 		{"a new order needs no restart", newOrder},
 		{"a change of the strategy is refused", otherStrategy},
 		{"a change by command shows the differences first", changeByCommand},
-		{"a sub-supervisor that differs is restarted as a whole", changeOfATree},
+		{"a sub-supervisor that differs is updated from within", changeOfATree},
 	} {
 		t.Run(story.name, func(t *testing.T) {
 			t.Parallel()
