@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // The commands of the page for operators are run in the situations that it names, each as it stands there; those that install supnode, where
@@ -29,6 +31,9 @@ func TestOperations(t *testing.T) {
 		if !run[command] && !strings.Contains(install, command) {
 			t.Errorf("the page has `%s`, which neither the story nor packaging/check runs", command)
 		}
+	}
+	if !machine.Long() {
+		t.Skip("running the commands takes about a minute; set SUPNODE_TEST_LONG")
 	}
 	bin := build(t)
 	if os.Geteuid() != 0 {

@@ -69,7 +69,7 @@ func TestEachFieldOfTheConfigWrongInTurn(t *testing.T) {
 		"fast_failover":           {"fast_failover: loopback", "fast_failover: yes", "13:18", []string{"loopback, refused, off"}},
 		"event_history":           {"64MiB", "64M", "14:18", []string{`"64M" is not a size`, `"64MiB"`}},
 		"rpc.listen":              {"listen: 127.0.0.1:29101", "listen: 127.0.0.1:0", "16:11", []string{"no port between 1 and 65535"}},
-		"rpc.advertise":           {"advertise: 127.0.0.1:29101", "advertise: 127.0.0.1:29109", "17:14", []string{"must match the addr 127.0.0.1:29101", "make them equal"}},
+		"rpc.advertise":           {"advertise: 127.0.0.1:29101", "advertise: 127.0.0.1:29109", "17:14", []string{"must match the addr 127.0.0.1:29101", "of n1 in cluster.servers"}},
 		"rpc.insecure":            {"  insecure: false\nadmin", "  insecure: maybe\nadmin", "18:13", []string{"rpc.insecure must be true or false", `"maybe"`}},
 		"rpc.tls":                 {"  insecure: false\nadmin", "  tls: {ca: no.pem, cert: no.pem, key: no.pem}\nadmin", "18:", []string{"rpc.tls.ca cannot be read", "no such file"}},
 		"admin.listen":            {"listen: 127.0.0.1:29201", "listen: 0.0.0.0:29201", "20:11", []string{"not a loopback address", "admin.tokens_file", "admin.insecure: true"}},
