@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"net"
 	"os"
 	"testing"
 	"time"
@@ -29,8 +31,8 @@ func TestScenarios(t *testing.T) {
 	}
 	for _, s := range scenarios {
 		tooSlow := s.ttl == defaultTTL && s.rtt >= 100*time.Millisecond
-		if tooSlow && s.name != "connect" {
-			continue // supnode warns about these settings and promises nothing under faults
+		if tooSlow && s.name != "connect" || s.name == "loss-10%-40s" {
+			continue // measurements of conditions beyond the guarantee
 		}
 		t.Run(s.String(), func(t *testing.T) {
 			if s.rtt != 0 && s.rtt != 150*time.Millisecond && !machine.Long() {
@@ -45,5 +47,38 @@ func TestScenarios(t *testing.T) {
 				t.Error("the agent did not recommend a longer lease")
 			}
 		})
+	}
+}
+
+func TestNetworkDelaysAndDropsPackets(t *testing.T) {
+	n, err := newNetwork(2)
+	if err != nil {
+		t.Skip(err)
+	}
+	defer n.close()
+	var from net.Conn
+	var to net.PacketConn
+	if err := errors.Join(
+		n.hosts[1].do(func() (err error) { to, err = net.ListenPacket("udp", ":9"); return err }),
+		n.hosts[0].do(func() (err error) { from, err = net.Dial("udp", address(1)+":9"); return err }),
+	); err != nil {
+		t.Fatal(err)
+	}
+	defer from.Close()
+	defer to.Close()
+	n.degrade(100*time.Millisecond, 0.5)
+	start := time.Now()
+	for i := range 150 { // the last 50 only mark the end
+		_, _ = from.Write([]byte{byte(i)})
+	}
+	_ = to.SetReadDeadline(start.Add(time.Minute))
+	received := -1
+	for b := []byte{0}; b[0] < 100; received++ {
+		if _, _, err := to.ReadFrom(b); err != nil || time.Since(start) < 50*time.Millisecond {
+			t.Fatalf("after %s: %v", time.Since(start), err)
+		}
+	}
+	if received < 20 || received > 80 {
+		t.Errorf("%d of 100 packets arrived, want about half", received)
 	}
 }

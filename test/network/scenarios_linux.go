@@ -17,8 +17,10 @@ const defaultTTL = 3 * time.Second
 type scenario struct {
 	name     string
 	rtt, ttl time.Duration
-	fault    func(ctx context.Context, t *testbed, leader int) error
+	fault    fault
 }
+
+type fault func(ctx context.Context, t *testbed, leader int) error
 
 // Scenarios with a longer lease use the value that supnode recommends for their round trip.
 var scenarios = []scenario{
@@ -27,7 +29,8 @@ var scenarios = []scenario{
 	{"leader-lost", 100 * time.Millisecond, defaultTTL, loseLeader},
 	{"leader-lost", 100 * time.Millisecond, 4 * time.Second, loseLeader},
 	{"leader-lost", 300 * time.Millisecond, 9 * time.Second, loseLeader},
-	{"loss-5%-40s", 40 * time.Millisecond, defaultTTL, losePackets},
+	{"loss-5%-40s", 40 * time.Millisecond, defaultTTL, losePackets(0.05)},
+	{"loss-10%-40s", 40 * time.Millisecond, defaultTTL, losePackets(0.10)},
 	{"cut-agent", 0, defaultTTL, cutAgent},
 	{"cut-agent", 100 * time.Millisecond, defaultTTL, cutAgent},
 	{"cut-server", 0, defaultTTL, cutServer},
@@ -47,10 +50,14 @@ func loseLeader(ctx context.Context, t *testbed, leader int) error {
 	return idle(ctx, t, leader)
 }
 
-func losePackets(ctx context.Context, t *testbed, _ int) error {
-	t.degrade(t.rtt, 0.05)
-	defer t.degrade(t.rtt, 0)
-	return cluster.Pause(ctx, 40*time.Second)
+// losePackets drops a share of the packets in each direction. Ten percent is about what a path
+// loses when the links of both hosts lose five.
+func losePackets(share float64) fault {
+	return func(ctx context.Context, t *testbed, _ int) error {
+		t.degrade(t.rtt, share)
+		defer t.degrade(t.rtt, 0)
+		return cluster.Pause(ctx, 40*time.Second)
+	}
 }
 
 func cutAgent(ctx context.Context, t *testbed, leader int) error {

@@ -71,6 +71,8 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 		conn := r.search(ctx, func() {
 			if s.ctx.Err() != nil {
 				r.stream.Store(nil)
+			} else if s.Via() == "" && s.untilOverdue() > 0 {
+				cancel() // the grant has arrived
 			}
 		})
 		cancel()
@@ -82,7 +84,7 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			conn.Close()
 		}
 		searched = time.Now()
-		timer.Reset(r.redialInterval())
+		timer.Reset(2 * r.redialInterval()) // more handshakes would only slow a busy leader down
 	}
 }
 

@@ -44,8 +44,8 @@ func (r *Router) redialInterval() time.Duration {
 
 // search dials all servers until one accepts a sync stream, which only a leader does. If a server
 // names a leader that does not answer directly, it also dials through that server. It calls
-// leaderless whenever attempts fail or stall, and returns nil if ctx is done.
-func (r *Router) search(ctx context.Context, leaderless func()) *rpc.SyncConn {
+// stalled whenever attempts fail or stall, and returns nil if ctx is done.
+func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 	ctx, cancel := context.WithCancel(ctx)
 	var dials sync.WaitGroup
 	defer dials.Wait()
@@ -54,7 +54,7 @@ func (r *Router) search(ctx context.Context, leaderless func()) *rpc.SyncConn {
 	defer tick.Stop()
 	results := make(chan attempt)
 	hint, began := r.LeaderName(), time.Now()
-	plan := dialPlan{next: map[route]time.Time{}, offered: map[route]bool{}}
+	plan := dialPlan{began: began, next: map[route]time.Time{}, offered: map[route]bool{}}
 	for {
 		now, interval := time.Now(), r.redialInterval()
 		for _, rt := range plan.routes(r.directRoutes()) {
@@ -70,7 +70,7 @@ func (r *Router) search(ctx context.Context, leaderless func()) *rpc.SyncConn {
 			return nil
 		case <-tick.C:
 			if now.Sub(began) > interval {
-				leaderless()
+				stalled()
 			}
 		case a := <-results:
 			if a.err == nil {
@@ -86,6 +86,7 @@ func (r *Router) search(ctx context.Context, leaderless func()) *rpc.SyncConn {
 
 // dialPlan paces the attempts of one search.
 type dialPlan struct {
+	began    time.Time
 	next     map[route]time.Time // earliest time of the next attempt
 	offered  map[route]bool      // relayed routes offered since their last attempt
 	accepted bool                // some server accepts this node's credentials
@@ -117,7 +118,8 @@ func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) 
 		return
 	}
 	if now.Sub(a.began) < interval { // otherwise a newer attempt has started
-		p.next[a.route] = now.Add(searchTick + rand.N(3*searchTick))
+		backoff := min(now.Sub(p.began), interval) / 4
+		p.next[a.route] = now.Add(max(backoff, searchTick+rand.N(3*searchTick)))
 	}
 }
 
