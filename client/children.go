@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	transport "github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -33,6 +35,12 @@ func (c *Client) StartChildArgs(ctx context.Context, n supervisor.Name, args []j
 
 // GetOrStartChild implements [supervisor.Handle.GetOrStart].
 func (c *Client) GetOrStartChild(ctx context.Context, k supervisor.Key, args []json.RawMessage) error {
+	if reqctx.IdempotencyKey(ctx) == "" { // a read is cheaper than recording a key
+		child, err := c.Child(ctx, k)
+		if child.Status == supervisor.StatusRunning || err != nil && transport.Passing(err) {
+			return err
+		}
+	}
 	return c.do(ctx, post(childPath(k, "activate")...).with(argsBody{args}))
 }
 

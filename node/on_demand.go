@@ -18,8 +18,9 @@ func (n *Node) GetOrStartChild(ctx context.Context, k sup.Key, args []json.RawMe
 		child, _, err := adapter{n}.Child(ctx, k, "", stale)
 		return err == nil && child.Status == sup.StatusRunning
 	}
-	// Finding a running child writes nothing to the log. The replica tells whether it is worth asking.
-	if (n.server() == nil || running(true)) && running(false) {
+	// Finding a running child writes nothing to the log, unless there is a key to record. The replica
+	// tells whether asking the leader is worthwhile.
+	if idempotencyKey(ctx) == "" && (n.server() == nil || running(true)) && running(false) {
 		return nil
 	}
 	cmd := &fsm.Activate{Key: k, Create: true}
