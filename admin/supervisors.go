@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -99,6 +100,11 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if spec, err = manifest(ctx, spec); err != nil {
 		return nil, err
 	}
+	warnings := spec.WarningsAt(time.Now())
+	if slices.ContainsFunc(spec.Children, func(c sup.ChildSpec) bool { return c.Schedule != nil }) {
+		// Scheduled commands do not run now, so only the preflight check can reveal a mistake.
+		warnings = append(warnings, a.drift(ctx, &spec)...)
+	}
 	done, err := a.node.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec, Home: a.node.Name()}}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
@@ -108,7 +114,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: spec.Name}); ok {
 		info = asStarted(info, *now.Supervisor, done)
 	}
-	info.Warnings = spec.WarningsAt(time.Now())
+	info.Warnings = warnings
 	return &created[sup.Info]{Location: "/v1/supervisors/" + url.PathEscape(string(spec.Name)), Body: supervisorView(info)}, nil
 }
 

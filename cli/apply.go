@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,8 @@ type applied struct {
 	manifest manifest
 	ifMatch  string
 }
+
+var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
 
 func (c *command) apply() *cobra.Command {
 	var dryRun bool
@@ -60,8 +63,8 @@ func (c *command) apply() *cobra.Command {
 				return err
 			}
 			if cmd.Flags().Changed("if-match") {
-				if len(files) != 1 || ifMatch == "" {
-					return usagef("--if-match requires an etag and exactly one manifest")
+				if len(files) != 1 || !etagSyntax.MatchString(ifMatch) {
+					return usagef("--if-match requires an etag, such as 1.42, and exactly one manifest")
 				}
 				files[0].ifMatch = ifMatch
 			}

@@ -62,8 +62,12 @@ func (c *command) children() *cobra.Command {
 	stop := &cobra.Command{
 		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "stop"), Query: atOnce(now)}, func(client.Answer) error {
-				_, err := fmt.Fprintf(c.Out, "%s/%s is stopped; to start it: supnode children restart %s %s\n", args[0], args[1], args[0], args[1])
+			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "stop"), Query: atOnce(now)}, func(ans client.Answer) error {
+				undo := "children restart"
+				if ch := new(supervisor.ChildInfo); ans.Into(ch) == nil && ch.Schedule != nil {
+					undo = "schedules resume"
+				}
+				_, err := fmt.Fprintf(c.Out, "%s/%s is stopped; to start it: supnode %s %[1]s %[2]s\n", args[0], args[1], undo)
 				return err
 			})
 		},

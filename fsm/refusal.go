@@ -133,7 +133,7 @@ func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
 		text = "supervisor %q is stopping (%s); %s once it has stopped"
 	}
 	return &sup.Problem{
-		Code: sup.CodeSupervisorStopped, Supervisor: rec.Name, Reason: rec.Reason, Detail: fmt.Sprintf(text, rec.Name, rec.Reason, startAgain(rec.Name)),
+		Code: sup.CodeSupervisorStopped, Supervisor: rec.Name, Reason: rec.Reason, Detail: fmt.Sprintf(text, rec.Name, rec.Reason, s.resumeHint(rec)),
 	}
 }
 
@@ -143,6 +143,15 @@ func startAgain(n sup.Name) string {
 		return fmt.Sprintf("restart child %q of supervisor %q", k.Child, k.Supervisor)
 	}
 	return "start it again"
+}
+
+// resumeHint is startAgain, but offers resume first where that is possible, because a start discards
+// dynamic children and may discard checkpoints.
+func (s *State) resumeHint(rec *Supervisor) string {
+	if s.trees.get(rec.Name) == nil || rec.starting() || rec.stopping() && rec.Op.Remove {
+		return startAgain(rec.Name)
+	}
+	return "resume or start it again"
 }
 
 // cancelled is for the request whose start a stop cut in on.
@@ -157,7 +166,7 @@ func (s *State) maxRestartsExceeded(rec *Supervisor) *sup.Problem {
 	in := rec.intensity()
 	return &sup.Problem{
 		Code: sup.CodeMaxRestartsExceeded, Supervisor: rec.Name, MaxRestarts: in.MaxRestarts, Within: in.Within,
-		Detail: s.text("supervisor %q stopped after more than %d restarts within %s; check its events and its children's logs, fix the cause, and %s", rec.Name, in.MaxRestarts, in.Within, startAgain(rec.Name)),
+		Detail: s.text("supervisor %q stopped after more than %d restarts within %s; check its events and its children's logs, fix the cause, and %s", rec.Name, in.MaxRestarts, in.Within, s.resumeHint(rec)),
 	}
 }
 

@@ -66,7 +66,7 @@ func (st *ScheduleState) failing() bool {
 	return !st.Paused && last != nil && last.Status != sup.RunSucceeded && last.Status != sup.RunCancelled
 }
 
-// Runs returns the active run and the history, newest first.
+// Runs returns the active run and the history, latest scheduled time first.
 func (st *ScheduleState) Runs() (runs []sup.Run) {
 	if st.Run != nil {
 		runs = append(runs, st.Run.info())
@@ -74,6 +74,7 @@ func (st *ScheduleState) Runs() (runs []sup.Run) {
 	for _, run := range slices.Backward(st.History) {
 		runs = append(runs, run.info())
 	}
+	slices.SortStableFunc(runs, func(a, b sup.Run) int { return b.ScheduledAt.Compare(a.ScheduledAt) })
 	return runs
 }
 

@@ -71,7 +71,7 @@ func TestRunOutcomes(t *testing.T) {
 		{plain, "due | down n1", "2:lost/1"}, // even though its start was never reported
 		{plain, "due | unfit cron/job no | exit normal", "2:succeeded/1"},
 		{plain, "due | unfit cron/job no | unfit cron/job no", "2:failed/1"},
-		{plain, "due | due | due", "3:skipped/2 2:active/1"},
+		{plain, "due | due | due", "2:active/1 3:skipped/2"},
 		{plain, "due | finish | drain n1 | move cron/job | restart cron/job | edit 2 | finish", "2:active/1"},
 		{plain, "due | halt cron/job | finish | due | schedule resume | due | due", "2:cancelled/1 4:active/1"},
 		{plain, "due | stop cron | finish | resume cron | due | due", "2:cancelled/1 4:active/1"},
@@ -81,8 +81,8 @@ func TestRunOutcomes(t *testing.T) {
 		{retry, "due | down n1 | advance 10s | exit error", "2:failed/2"},
 		{retry, "due | advance 1m | expire | finish | advance 1m", "2:timed_out/1"},
 		{retry, "down n1 | down n2 | due | advance 1m | expire", "2:timed_out/0"},
-		{wait, "due | due | due | exit normal", "3:skipped/1 2:succeeded/1 4:active/1"},
-		{wait, "due | due | schedule pause | exit normal", "3:skipped/1 2:succeeded/1"},
+		{wait, "due | due | due | exit normal", "2:succeeded/1 3:skipped/1 4:active/1"},
+		{wait, "due | due | schedule pause | exit normal", "2:succeeded/1 3:skipped/1"},
 		{wait, "due | due | bump | due | nodes n1 | released | due | advance 1m", "2:lost/1 3:lost/0"},
 	} {
 		t.Run(c.script, func(t *testing.T) {

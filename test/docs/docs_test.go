@@ -21,7 +21,7 @@ const patience = 12 * time.Minute
 func TestWhatThePagesSayIsSo(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
-	for _, page := range []string{"getting-started.md", "history.md", "deployments.md"} {
+	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "deployments.md"} {
 		t.Run(page, func(t *testing.T) { follow(t, filepath.Join("..", "..", "docs", page), bin) })
 	}
 }
