@@ -1,6 +1,6 @@
 // A filterable table of children: a supervision tree by default, and a flat list when sorted.
 
-import { badge, empty, intensityMeter, muted, nodeLink, searchField, select, strategyIcon, supervisorLink } from "./components.js";
+import { badge, empty, intensityMeter, muted, nodeLink, searchField, select, strategyIcon } from "./components.js";
 import { h } from "./dom.js";
 import { age, describeExit, duration, number } from "./format.js";
 import { isStale, problemOf, statusOf, supervisorStatusOf } from "./health.js";
@@ -92,7 +92,7 @@ export class ChildTable {
     return h("div", { ...props, key: s.name, class: "row supervisor" },
       h("span", { role: "cell", class: "first" },
         h("button", { type: "button", class: "toggle", "aria-expanded": String(open), "aria-label": `Children of ${s.name}`, onclick: toggle }, open ? "▾" : "▸"),
-        supervisorLink(s.name)),
+        h("a", { href: link.supervisor(s.name), class: "name", title: s.name }, s.name.split("/").at(-1))),
       h("span", { role: "cell", class: "wide" }, badge(supervisorStatusOf(s)), strategyIcon(s.strategy)),
       h("span", { role: "cell" }, intensityMeter(s)));
   }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -97,6 +99,16 @@ func TestClusterAlerts(t *testing.T) {
 	})
 	expectAlerts(t, healthy, healthy, map[string]int{`job="a"`: 0})
 	expectAlerts(t, healthy, nil, map[string]int{`alertname="SupnodeIsSilent"`: 1})
+
+	// Disk and state corruption cannot be caused through the API, so these series are overridden.
+	corrupt := maps.Clone(healthy)
+	integrity := regexp.MustCompile(`raft_(diverged_peers|snapshot_invalid|corruptions_total).*instance="n1"`)
+	for series := range corrupt {
+		if integrity.MatchString(series) {
+			corrupt[series] = 1
+		}
+	}
+	expectAlerts(t, healthy, corrupt, map[string]int{`alertname=~"Supnode(ReplicasDiverged|SnapshotInvalid|DiskCorruption)"`: 3})
 
 	c.CutOff(victim)
 	var partitioned sample
