@@ -18,7 +18,7 @@ func shellChild(id, script, fields string) string {
 	return fmt.Sprintf(`{"id": %q, "command": "/bin/sh", "args": ["-c", %q] %s}`, id, script, fields)
 }
 
-func getAs[T any](f *face, path string) (v T) {
+func getAs[T any](f *testAPI, path string) (v T) {
 	f.t.Helper()
 	w := f.ask(http.MethodGet, path, "")
 	if err := json.Unmarshal(w.Body.Bytes(), &v); err != nil || w.Code != http.StatusOK {

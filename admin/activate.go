@@ -39,7 +39,7 @@ func (a *api) activateRoutes() {
 			return nil, err
 		}
 		compactArgs(sup.ChildSpec{Args: in.Body.Args})
-		looked(ctx)
+		endValidation(ctx)
 		return nil, backend.GetOrStartChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Args)
 	})
 }

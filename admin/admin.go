@@ -112,7 +112,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	mux.Handle("GET /metrics", m.handler(n.Metrics()))
 	return a, &gate{
 		node: n, mux: mux, origin: http.NewCrossOriginProtection(), slots: make(chan struct{}, maxInFlight()),
-		tokens: o.Live, audit: audit{log: o.Logger}, routes: a.routes, load: load{looking: make(chan struct{}, 1)}, metrics: m,
+		tokens: o.Live, audit: audit{log: o.Logger}, routes: a.routes, load: load{validation: make(chan struct{}, 1)}, metrics: m,
 	}, nil
 }
 
@@ -219,7 +219,7 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 	if (ans.Child != nil || len(ans.Children) > 0) && !a.operates(ctx) {
 		ans.Discreet()
 	}
-	return ans, weigh(ctx, ans)
+	return ans, reserveResponse(ctx, ans)
 }
 
 // operates reports whether the client has the operator role. A node without tokens asks the

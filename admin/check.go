@@ -26,7 +26,7 @@ func (to route) checkBody(ctx context.Context, body []byte, held *share) *sup.Pr
 		return nil // huma says that one is needed
 	}
 	if len(body) >= largeBody {
-		if p := held.look(ctx); p != nil {
+		if p := held.beginValidation(ctx); p != nil {
 			return p
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // Whatever bytes are put are what a GET answers, whatever type they are said to be of.
 func TestACheckpointIsBytes(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	const at = "/v1/supervisors/pool/children/w1/checkpoint"
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep"}]}]}`)
 	if w := f.ask(http.MethodGet, at, ""); w.Code != http.StatusNoContent {

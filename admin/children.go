@@ -156,7 +156,7 @@ func (a *api) childRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		looked(ctx)
+		endValidation(ctx)
 		return nil, a.node.SignalChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Signal)
 	})
 }
@@ -184,7 +184,7 @@ func (a *api) startChild(ctx context.Context, in *startChild) (*created[sup.Chil
 	if err != nil {
 		return nil, err
 	}
-	looked(ctx)
+	endValidation(ctx)
 	do, status := a.node.Do, sup.StatusRunning
 	if in.Wait == "committed" {
 		do, status = a.node.DoCommitted, sup.StatusStarting

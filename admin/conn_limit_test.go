@@ -64,7 +64,7 @@ func TestACrowdThatWaitsKeepsNobodyOut(t *testing.T) {
 // What a client sends to a request without a body is not taken in.
 func TestBodiesAreReadOnlyWhereARouteTakesOne(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 200, "/v1/nope": 404, "/v1/status": 400, "/v1/supervisors": 400} {
 		body := &counted{Reader: strings.NewReader(strings.Repeat(" ", MaxBody))}
 		r := httptest.NewRequest(http.MethodGet, path, body)
@@ -116,7 +116,7 @@ func TestTheLoadIsBounded(t *testing.T) {
 
 // Of a body in which everything is wrong no more is looked at than what is told.
 func TestErrorsStopAtTheFirstHundred(t *testing.T) {
-	f := newFace(t)
+	f := newTestAPI(t)
 	for item, words := range map[string]string{"{}": "a child needs an id", `{"x":1}`: `unknown field \"x\"`, "1": "expected object"} {
 		w := f.ask(http.MethodPost, "/v1/supervisors", `{"name": "x", "children": [`+item+strings.Repeat(","+item, 40_000)+`]}`)
 		if w.Code != http.StatusBadRequest || strings.Count(w.Body.String(), `"location"`) != 100 || !strings.Contains(w.Body.String(), words) {

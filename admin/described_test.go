@@ -14,7 +14,7 @@ import (
 
 // isDescribed checks an answer against the OpenAPI document: its status, its kind, a problem's code, and every field of
 // its body. Every answer that a test of this package gets goes through it.
-func (f *face) isDescribed(r *http.Request, w *httptest.ResponseRecorder) {
+func (f *testAPI) isDescribed(r *http.Request, w *httptest.ResponseRecorder) {
 	f.t.Helper()
 	if f.forged || f.api == nil {
 		return
@@ -55,7 +55,7 @@ func (f *face) isDescribed(r *http.Request, w *httptest.ResponseRecorder) {
 	}
 }
 
-func (f *face) documentIsDescribed(pattern, kind string, status int, media *huma.MediaType, document []byte) {
+func (f *testAPI) documentIsDescribed(pattern, kind string, status int, media *huma.MediaType, document []byte) {
 	f.t.Helper()
 	var body any
 	if err := json.Unmarshal(document, &body); err != nil {

@@ -66,7 +66,7 @@ func ids(t *testing.T, in *bufio.Scanner, first, last uint64) {
 	t.Fatalf("the stream ended before event %d: %v", last, in.Err())
 }
 
-func (f *face) newest() uint64 {
+func (f *testAPI) newest() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	_, _, newest := f.state.Events(0, 1)
@@ -74,17 +74,17 @@ func (f *face) newest() uint64 {
 }
 
 // happen makes one event.
-func (f *face) happen() {
+func (f *testAPI) happen() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.apply(fsm.Command{Establish: &fsm.Establish{Term: f.clockTerm(), Leader: "n1"}})
 }
 
-func (f *face) clockTerm() uint64 { return uint64(f.clock/1e9) + 2 }
+func (f *testAPI) clockTerm() uint64 { return uint64(f.clock/1e9) + 2 }
 
 func TestEventsAreStreamedInOrderWithoutGaps(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	s := serve(t, f.handler)
 	start := f.newest()
 	done := make(chan struct{})
@@ -110,7 +110,7 @@ func TestEventsAreStreamedInOrderWithoutGaps(t *testing.T) {
 
 func TestASilentStreamBeats(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.api.followers.heartbeat = 20 * time.Millisecond
 	s := serve(t, f.handler)
 	_, in := lines(t, s, fmt.Sprintf("Last-Event-ID: %d", f.newest()))
@@ -132,7 +132,7 @@ func TestASilentStreamBeats(t *testing.T) {
 
 func TestAStreamOfEventsThatAreGoneIsRefused(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	for range 200 {
 		f.happen() // the history has 4 KiB
 	}
@@ -146,7 +146,7 @@ func TestAStreamOfEventsThatAreGoneIsRefused(t *testing.T) {
 
 func TestStreamsEndWithTheServer(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	s, err := Listen("127.0.0.1:0", "", "", f.api.log)
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestStreamsEndWithTheServer(t *testing.T) {
 }
 
 // pollOver is a long poll over a connection.
-func (f *face) pollOver(s *Server, since uint64) string {
+func (f *testAPI) pollOver(s *Server, since uint64) string {
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
 	res, err := (&http.Client{Transport: transport}).Get(fmt.Sprintf("http://%s/v1/events?follow=true&since=%d", s.Addr(), since))
@@ -200,7 +200,7 @@ func (f *face) pollOver(s *Server, since uint64) string {
 
 func TestALongPollAnswersWithTheNextEvent(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	since := f.newest()
 	answers := make(chan *httptest.ResponseRecorder, 1)
 	go func() { answers <- f.ask(http.MethodGet, fmt.Sprintf("/v1/events?follow=true&since=%d", since), "") }()
@@ -257,7 +257,7 @@ func TestAClientThatDoesNotReadIsDropped(t *testing.T) {
 
 func TestFollowersAreBounded(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	for range MaxFollowers {
 		if p := f.api.followers.enter(); p != nil {
 			t.Fatal(p)
@@ -276,7 +276,7 @@ func TestFollowersAreBounded(t *testing.T) {
 // else resumes by Last-Event-ID, would give up at a refusal: its stream says so and goes on with what there is.
 func TestAnIDOfAnotherHistoryIsTold(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	newest := f.newest()
 	foreign := fmt.Sprint(newest + 900)
 	for _, c := range []struct{ path, accept string }{
@@ -317,7 +317,7 @@ func TestABrowsersStreamSurvivesARestart(t *testing.T) {
 	if res, _ := lines(t, s); res.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a client that can try another node: %d", res.StatusCode)
 	}
-	f := newFace(t)
+	f := newTestAPI(t)
 	for range 200 {
 		f.happen() // the history has 4 KiB
 	}

@@ -18,7 +18,7 @@ import (
 
 func TestABodyMayHaveOneMebibyte(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	body := func(size int) string {
 		return `{"name": "` + strings.Repeat("x", size-len(`{"name": ""}`)) + `"}`
 	}
@@ -41,7 +41,7 @@ func TestADeepBodyCostsLittle(t *testing.T) {
 	const depth = 9000
 	step := `{"` + strings.Repeat("k", MaxBody/depth-8) + `":`
 	deep := `{"id": "w", "behavior": "exec", "args": [` + strings.Repeat(step, depth) + "1" + strings.Repeat("}", depth) + `]}`
-	f := newFace(t)
+	f := newTestAPI(t)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	if w := f.ask(http.MethodPost, "/v1/supervisors/pool/children", deep); w.Code != http.StatusBadRequest {
@@ -55,7 +55,7 @@ func TestADeepBodyCostsLittle(t *testing.T) {
 
 func TestABodyWithThousandsOfErrorsIsToldOfAHundred(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	w := f.ask(http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [1`+strings.Repeat(",1", 9999)+`]}`)
 	if got := strings.Count(w.Body.String(), `"location"`); got != 100 || !strings.Contains(w.Body.String(), "children[0]: expected object, such as {id: w1} (and at least 100 more)") {
 		t.Errorf("%d errors are told: %d %.300s", got, w.Code, w.Body)
@@ -64,7 +64,7 @@ func TestABodyWithThousandsOfErrorsIsToldOfAHundred(t *testing.T) {
 
 func TestCurlNeedsNoContentType(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "a"}`, "Content-Type: application/x-www-form-urlencoded")
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "b"}`, "Content-Type: ")
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "c"}`, "Content-Type: application/json; charset=utf-8")
@@ -72,7 +72,7 @@ func TestCurlNeedsNoContentType(t *testing.T) {
 
 func TestAWebPageCannotActForTheBrowser(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	for _, headers := range [][]string{
 		{"Origin: http://evil.example"},
 		{"Sec-Fetch-Site: cross-site"},
@@ -99,7 +99,7 @@ func TestAWebPageCannotActForTheBrowser(t *testing.T) {
 
 func TestAnswersNameTheLeaderWhenItIsAnotherNode(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	for leader, want := range map[sup.NodeName]string{"n1": "", "n3": "n3", "": ""} {
 		f.leader = leader
 		for _, path := range []string{"/v1/status", "/v1/supervisors", "/v1/supervisors/none", "/readyz"} {
@@ -112,7 +112,7 @@ func TestAnswersNameTheLeaderWhenItIsAnotherNode(t *testing.T) {
 
 func TestNotReadySaysWhy(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.leader = ""
 	if w := f.ask(http.MethodGet, "/readyz", ""); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `"name": "leader"`) {
 		t.Errorf("%d %s", w.Code, w.Body)
@@ -121,7 +121,7 @@ func TestNotReadySaysWhy(t *testing.T) {
 
 func TestStaleReadsNeedNoLeader(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	f.refuse = &sup.Problem{Code: sup.CodeNoLeader}
 	for _, path := range []string{"/v1/supervisors", "/v1/supervisors/pool", "/v1/supervisors/pool/count", "/v1/supervisors/pool/children",
@@ -138,7 +138,7 @@ func TestStaleReadsNeedNoLeader(t *testing.T) {
 
 func TestTooManyRequestsAreBusy(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.hanging = true
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, MaxInFlight)
@@ -178,7 +178,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 
 func TestWhatNobodyExpectedIsAnInternalProblem(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.refuse = errors.New("the sky fell")
 	if w := f.ask(http.MethodGet, "/v1/nodes", ""); w.Code != http.StatusInternalServerError || !strings.Contains(w.Body.String(), "the sky fell") {
 		t.Errorf("%d %s", w.Code, w.Body)

@@ -88,7 +88,7 @@ func TestNoLeaderReportsWhetherWriteMayCommit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &face{t: t, handler: g, api: a}
+	f := &testAPI{t: t, handler: g, api: a}
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "x"}`)
 	c.CutOff(leader)
 	// The first write enters the isolated leader's log. By the second, it has stepped down.

@@ -21,15 +21,15 @@ const (
 
 // load is what requests hold in memory.
 type load struct {
-	held    atomic.Int64
-	looking chan struct{} // taken while a large body is looked at: it takes much memory for a moment
+	held       atomic.Int64
+	validation chan struct{} // taken while a large body is looked at: it takes much memory for a moment
 }
 
 // share is one request's part of the load, used by its goroutine.
 type share struct {
-	of    *load
-	bytes int64
-	looks bool // it has taken looking
+	of         *load
+	bytes      int64
+	validating bool // holds the validation lock
 }
 
 // take adds to a share, or refuses when there is no room.
@@ -43,42 +43,42 @@ func (s *share) take(bytes int) *sup.Problem {
 	return nil
 }
 
-// look acquires the lock that serializes the validation of large bodies.
-func (s *share) look(ctx context.Context) *sup.Problem {
+// beginValidation acquires the lock that serializes the validation of large bodies.
+func (s *share) beginValidation(ctx context.Context) *sup.Problem {
 	select {
-	case s.of.looking <- struct{}{}:
-		s.looks = true
+	case s.of.validation <- struct{}{}:
+		s.validating = true
 		return nil
 	case <-ctx.Done():
 		return &sup.Problem{Code: sup.CodeBusy, Bound: 1, Detail: "the request was canceled while waiting for validation"}
 	}
 }
 
-// looked releases the validation lock.
-func (s *share) looked() {
-	if s.looks {
-		<-s.of.looking
-		s.looks = false
+// endValidation releases the validation lock.
+func (s *share) endValidation() {
+	if s.validating {
+		<-s.of.validation
+		s.validating = false
 	}
 }
 
 // release gives a share back.
 func (s *share) release() {
-	s.looked()
+	s.endValidation()
 	s.of.held.Add(-s.bytes)
 }
 
 type shareKey struct{}
 
-// looked releases the validation lock once a request's body is known to be valid.
-func looked(ctx context.Context) {
+// endValidation releases the validation lock once a request's body is known to be valid.
+func endValidation(ctx context.Context) {
 	if s, ok := ctx.Value(shareKey{}).(*share); ok {
-		s.looked()
+		s.endValidation()
 	}
 }
 
-// weigh reserves memory for a response before it is written.
-func weigh(ctx context.Context, ans node.Answer) error {
+// reserveResponse reserves memory for a response before it is written.
+func reserveResponse(ctx context.Context, ans node.Answer) error {
 	s, ok := ctx.Value(shareKey{}).(*share)
 	if !ok {
 		return nil

@@ -23,7 +23,7 @@ const logPath = "/v1/supervisors/pool/children/w1/logs"
 
 func TestALogIsReadAsTextOrAsRecords(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	f.logs = []node.LogPiece{
 		{Data: []byte("one\ntw"), Node: "n1", Incarnation: 7, After: "a"}, {}, {Note: "it moved"}, {Data: []byte("o \xff\n"), Node: "n2", Incarnation: 9, After: "b"},
@@ -84,7 +84,7 @@ func followLog(t *testing.T, s *Server, path, accept string) *http.Response {
 
 func TestAFollowedLogBeatsUntilTheServerCloses(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	f.logs = []node.LogPiece{{Data: []byte("one\n")}}
 	f.api.followers.heartbeat = 20 * time.Millisecond
@@ -110,7 +110,7 @@ func TestAFollowedLogBeatsUntilTheServerCloses(t *testing.T) {
 
 func TestAReaderOfALogThatDoesNotReadIsDropped(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	for range 400 {
 		f.logs = append(f.logs, node.LogPiece{Data: make([]byte, 256<<10)})

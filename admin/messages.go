@@ -77,7 +77,7 @@ func (a *api) cast(ctx context.Context, in *cast) (*struct{}, error) {
 	if err != nil {
 		return nil, err
 	}
-	looked(ctx)
+	endValidation(ctx)
 	return nil, a.node.CastChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Body.Value), in.IdempotencyKey)
 }
 
@@ -93,7 +93,7 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 	if err != nil {
 		return nil, err
 	}
-	looked(ctx)
+	endValidation(ctx)
 	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)
 	if err != nil {
 		return nil, err

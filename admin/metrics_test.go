@@ -18,7 +18,7 @@ import (
 
 func TestRequestsAreCounted(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	f.must(http.StatusOK, http.MethodGet, "/v1/supervisors/pool", "")
 	f.must(http.StatusNotFound, http.MethodGet, "/v1/supervisors/none", "")

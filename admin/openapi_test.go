@@ -13,7 +13,7 @@ import (
 
 func TestTheAPIDescribesItself(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	w := f.ask(http.MethodGet, "/openapi.json", "")
 	var doc struct {
 		OpenAPI    string

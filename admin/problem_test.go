@@ -71,7 +71,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 			p := &sup.Problem{Code: code, Detail: "d", Supervisor: "s", Child: "c", Node: "n", Behavior: "b", Strategy: "x", Reason: "r",
 				Reasons: []sup.NodeReason{{Node: "n1", Reason: "down"}}, MaxRestarts: 3, Within: 5e9, Bound: 7, Name: "x", Selector: "y",
 				Errors: []sup.FieldError{{Location: "l", Message: "m"}}}
-			f := newFace(t)
+			f := newTestAPI(t)
 			f.refuse, f.forged = p, true
 			w := f.ask(http.MethodGet, "/v1/supervisors", "")
 			if w.Code != want.status {

@@ -35,7 +35,7 @@ func commands(cfg *node.Config) {
 }
 
 // startReal starts a cluster of servers that run commands, with the API of the first.
-func startReal(t *testing.T, servers int, with ...func(*node.Config)) (*face, []*node.Node) {
+func startReal(t *testing.T, servers int, with ...func(*node.Config)) (*testAPI, []*node.Node) {
 	t.Helper()
 	c := NewTestCluster(t, servers, 0, func(cfg *node.Config) {
 		commands(cfg)
@@ -52,10 +52,10 @@ func startReal(t *testing.T, servers int, with ...func(*node.Config)) (*face, []
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &face{t: t, handler: g, api: a}, nodes
+	return &testAPI{t: t, handler: g, api: a}, nodes
 }
 
-func (f *face) untilReady() {
+func (f *testAPI) untilReady() {
 	f.t.Helper()
 	await.True(f.t, "the node to be ready", func() bool { return f.ask(http.MethodGet, "/readyz", "").Code == http.StatusOK })
 }

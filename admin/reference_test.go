@@ -19,7 +19,7 @@ import (
 func TestTheHTTPReferenceIsTheAPI(t *testing.T) {
 	t.Parallel()
 	var d described
-	if err := json.Unmarshal(newFace(t).ask(http.MethodGet, "/openapi.json", "").Body.Bytes(), &d); err != nil {
+	if err := json.Unmarshal(newTestAPI(t).ask(http.MethodGet, "/openapi.json", "").Body.Bytes(), &d); err != nil {
 		t.Fatal(err)
 	}
 	expect.File(t, filepath.Join("..", "docs", "http.md"), d.markdown())

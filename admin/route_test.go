@@ -10,7 +10,7 @@ import (
 // ?dry_run without a value is no dry run for whoever reads it as false: it must not move anything.
 func TestAParameterWithoutAValueIsRefused(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	for _, c := range []struct{ method, path, name string }{
 		{http.MethodPost, "/v1/rebalance?dry_run", "dry_run"},
@@ -42,7 +42,7 @@ func TestAParameterWithoutAValueIsRefused(t *testing.T) {
 // A path with .. or an empty element in it leads nowhere: a client that followed a redirect from it would stop the supervisor.
 func TestAPathIsTakenAsItIsWritten(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	for _, path := range []string{
 		"/v1/supervisors/pool/children/..", "/v1/supervisors/pool/children/../", "/v1/supervisors/pool/children/w1/../..", "/v1/supervisors/./pool",

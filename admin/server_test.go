@@ -73,7 +73,7 @@ func TestARequestThatHangsHoldsUpNoEnd(t *testing.T) {
 
 func TestALongRequestOutlivesTheDeadlinesOfItsConnection(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.hanging = true
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool"}`)
 	s := serve(t, f.handler)
@@ -108,7 +108,7 @@ func TestALongRequestOutlivesTheDeadlinesOfItsConnection(t *testing.T) {
 
 func TestConnectionsAreKeptForTheNextRequest(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	s := serve(t, f.handler)
 	conn, err := net.Dial("tcp", s.Addr().String())
 	if err != nil {
@@ -166,7 +166,7 @@ func TestANodeThatStartsSaysSo(t *testing.T) {
 	if _, body := ask("/readyz"); !strings.Contains(body, "the node is starting; n2 at 10.0.0.2:7101: connection refused") {
 		t.Errorf("it does not say what it waits for: %s", body)
 	}
-	s.Handle(newFace(t).handler)
+	s.Handle(newTestAPI(t).handler)
 	if status, body := ask("/readyz"); status != http.StatusOK {
 		t.Errorf("%d %s", status, body)
 	}
@@ -221,7 +221,7 @@ func TestAConnectionWithoutARequestHoldsUpNoEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Handle(newFace(t).handler)
+	s.Handle(newTestAPI(t).handler)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
 	idle, err := net.Dial("tcp", s.Addr().String())

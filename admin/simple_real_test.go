@@ -10,7 +10,7 @@ import (
 )
 
 // follower is a face of a node that does not lead, and the leader's node.
-func follower(t *testing.T, nodes []*node.Node) (*face, *node.Node) {
+func follower(t *testing.T, nodes []*node.Node) (*testAPI, *node.Node) {
 	t.Helper()
 	var leader, other *node.Node
 	await.True(t, "a leader", func() bool {
@@ -28,11 +28,11 @@ func follower(t *testing.T, nodes []*node.Node) (*face, *node.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &face{t: t, handler: g, api: a}, leader
+	return &testAPI{t: t, handler: g, api: a}, leader
 }
 
 // untilAllUp waits until so many nodes take children.
-func (f *face) untilAllUp(nodes int) {
+func (f *testAPI) untilAllUp(nodes int) {
 	f.t.Helper()
 	await.True(f.t, "all nodes to be up", func() bool {
 		up := 0

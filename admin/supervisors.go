@@ -128,7 +128,7 @@ func manifest(ctx context.Context, spec sup.Spec, wrong ...sup.FieldError) (sup.
 	if spec.ChildTemplate != nil {
 		compactArgs(*spec.ChildTemplate)
 	}
-	looked(ctx)
+	endValidation(ctx)
 	return spec, nil
 }
 

@@ -12,7 +12,7 @@ import (
 
 func TestTokensDecideWhoMayDoWhat(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	_, g, err := newAPI(f.memory, Options{Tokens: []Token{
 		NewToken("eyes", Viewer, "v-secret"), NewToken("hands", Operator, "o-secret"), NewToken("boss", Admin, "a-secret"),
 	}})
@@ -61,7 +61,7 @@ func TestTokensDecideWhoMayDoWhat(t *testing.T) {
 // Nobody without a token makes a node read a body.
 func TestABodyIsReadForThoseWhoMaySendIt(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	_, g, err := newAPI(f.memory, Options{Tokens: []Token{NewToken("hands", Operator, "o-secret")}})
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestABodyIsReadForThoseWhoMaySendIt(t *testing.T) {
 func TestTokensChangeWhileTheyAreUsed(t *testing.T) {
 	t.Parallel()
 	var said bytes.Buffer
-	f := newFace(t)
+	f := newTestAPI(t)
 	eyes, hands := NewToken("eyes", Viewer, "v-secret"), NewToken("hands", Operator, "o-secret")
 	tokens := NewTokens([]Token{eyes, hands})
 	_, g, err := newAPI(f.memory, Options{Live: tokens, Logger: hclog.New(&hclog.LoggerOptions{Output: &said})})
@@ -114,7 +114,7 @@ func TestTokensChangeWhileTheyAreUsed(t *testing.T) {
 // What a command has said may be a secret: viewers learn how it ended, and no more.
 func TestWhatACommandSaidIsForOperators(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	_, g, err := newAPI(f.memory, Options{Tokens: []Token{NewToken("eyes", Viewer, "v-secret"), NewToken("hands", Operator, "o-secret")}})
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 
 func TestKeysReachTheNode(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool, "Idempotency-Key: k1")
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "", "Idempotency-Key: k2")
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/call", `{"type": "x", "value": 1}`, "Idempotency-Key: k3")
@@ -32,7 +32,7 @@ func TestKeysReachTheNode(t *testing.T) {
 // S36: the answer to a repeated request is the first one, also when what it made is gone again.
 func TestARepeatedStartIsAnsweredAgainAfterTheChildIsGone(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool"}`)
 	const child = `{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sh"}], "shutdown_timeout": "1s"}`
 	first := f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", child, "Idempotency-Key: k")
@@ -49,7 +49,7 @@ func TestARepeatedStartIsAnsweredAgainAfterTheChildIsGone(t *testing.T) {
 // S36: the answer to a repeated request is the first one, whatever became of what it made, or of its name.
 func TestARepeatedRequestIsAnsweredWithTheFirstOutcome(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	same := func(what string, first, again map[string]any, fields ...string) {
 		t.Helper()
 		for _, field := range fields {
@@ -88,7 +88,7 @@ func TestADoneWriteIsNotTurnedIntoAFailureByTheLook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &face{t: t, memory: m, handler: h}
+	f := &testAPI{t: t, memory: m, handler: h}
 	s := f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	if s["name"] != "pool" || s["status"] != "running" || s["child_count"] != 2.0 || s["strategy"] != "one_for_one" {
 		t.Errorf("%v", s)
@@ -109,7 +109,7 @@ func TestADoneWriteIsNotTurnedIntoAFailureByTheLook(t *testing.T) {
 
 func TestHomeIsTheNodeThatWasAsked(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	if got := f.state.Home("pool"); got != "n1" {
 		t.Errorf("home %q", got)
@@ -118,7 +118,7 @@ func TestHomeIsTheNodeThatWasAsked(t *testing.T) {
 
 func TestArgsAreKeptAsTheyAreWithoutWhiteSpace(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [
 		{"id": "w1", "behavior": "exec", "args": [{ "command" : "/bin/sh", "args": ["<&>", "\u00e4"] } ]}]}`)
 	c := f.state.Child(sup.Key{Supervisor: "pool", Child: "w1"})
@@ -129,7 +129,7 @@ func TestArgsAreKeptAsTheyAreWithoutWhiteSpace(t *testing.T) {
 
 func TestAMadeNameIsAName(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	a := f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{}`)
 	b := f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{}`)
 	if a["name"] == b["name"] || !sup.Name(a["name"].(string)).Valid() {
@@ -139,7 +139,7 @@ func TestAMadeNameIsAName(t *testing.T) {
 
 func TestANameIsEscapedInAPath(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	w := f.ask(http.MethodGet, "/v1/supervisors/pool%2Fw1/children", "")
 	var p struct{ Supervisor string }
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || p.Supervisor != "pool/w1" {
@@ -149,7 +149,7 @@ func TestANameIsEscapedInAPath(t *testing.T) {
 
 func TestOldEventsAreGone(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	for range 100 {
 		f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")

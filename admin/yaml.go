@@ -43,12 +43,12 @@ func (a *api) yamlRoutes() {
 }
 
 func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedManifest, err error) {
-	if held := ctx.Value(shareKey{}).(*share); !held.looks { // aliases can make a small source large
-		if p := held.look(ctx); p != nil {
+	if held := ctx.Value(shareKey{}).(*share); !held.validating { // aliases can make a small source large
+		if p := held.beginValidation(ctx); p != nil {
 			return parsed, p
 		}
 	}
-	defer looked(ctx)
+	defer endValidation(ctx)
 	file, err := yamlfile.Parse("manifest", []byte(source))
 	if err != nil {
 		return parsed, err

@@ -12,7 +12,7 @@ import (
 
 func TestParseManifest(t *testing.T) {
 	t.Parallel()
-	f := newFace(t)
+	f := newTestAPI(t)
 	parse := func(status int, source string) map[string]any {
 		body, _ := json.Marshal(manifestSource{source})
 		return f.must(status, http.MethodPost, "/v1/manifests/parse", string(body))

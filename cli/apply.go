@@ -117,12 +117,12 @@ func (c *command) apply() *cobra.Command {
 			return c.watchApplied(cmd.Context(), files, watch)
 		},
 	}
-	watches(cmd, &watch)
+	addWatchFlag(cmd, &watch)
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

@@ -58,22 +58,22 @@ func (c *command) checkpoints() *cobra.Command {
 			if err != nil {
 				return usagef("read checkpoint: %w", err)
 			}
-			return c.show(cmd.Context(), of(args, http.MethodPut, state), c.says("%s/%s: checkpoint saved for the next start", args[0], args[1]))
+			return c.show(cmd.Context(), of(args, http.MethodPut, state), c.printsLine("%s/%s: checkpoint saved for the next start", args[0], args[1]))
 		},
 	}
 	remove := &cobra.Command{
 		Use: "delete SUP CHILD", Short: "Permanently delete a child's checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), of(args, http.MethodDelete, nil), c.says("%s/%s: checkpoint deleted", args[0], args[1]))
+			return c.show(cmd.Context(), of(args, http.MethodDelete, nil), c.printsLine("%s/%s: checkpoint deleted", args[0], args[1]))
 		},
 	}
-	namesChild(get, put, remove)
-	c.asks(get, put, remove)
+	acceptChildPath(get, put, remove)
+	c.addClientFlags(get, put, remove)
 	return group("checkpoint", "Manage the state that children save across restarts", get, put, remove)
 }
 
-// says returns a printer that writes one line in table mode and nothing under -o json.
-func (c *command) says(format string, args ...any) func(client.Answer) error {
+// printsLine returns a printer that writes one line in table mode and nothing under -o json.
+func (c *command) printsLine(format string, args ...any) func(client.Answer) error {
 	return func(client.Answer) error {
 		if c.output == "table" {
 			fmt.Fprintf(c.Out, format+"\n", args...)

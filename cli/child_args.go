@@ -10,8 +10,8 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// namesChild lets commands whose arguments begin with SUP CHILD also accept SUP/CHILD.
-func namesChild(cmds ...*cobra.Command) {
+// acceptChildPath lets commands whose arguments begin with SUP CHILD also accept SUP/CHILD.
+func acceptChildPath(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
 		words, check, run := len(strings.Fields(cmd.Use))-1, cmd.Args, cmd.RunE
 		split := func(args []string) []string {
@@ -27,8 +27,8 @@ func namesChild(cmds ...*cobra.Command) {
 	}
 }
 
-// knowsChild lets read-only commands omit CHILD when the supervisor has only one.
-func (c *command) knowsChild(cmds ...*cobra.Command) {
+// inferOnlyChild lets read-only commands omit CHILD when the supervisor has only one.
+func (c *command) inferOnlyChild(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
 		check, run := cmd.Args, cmd.RunE
 		cmd.Args = func(cmd *cobra.Command, args []string) error {

@@ -73,25 +73,25 @@ func (c *command) children() *cobra.Command {
 		},
 	}
 	for _, cmd := range []*cobra.Command{terminate, restart, stop} {
-		killsNow(cmd, &now)
+		addNowFlag(cmd, &now)
 	}
 	list, start, signal, logs := c.listChildren(), c.startChild(), c.signalChild(), c.logs()
 	stop.Long = stop.Short + ".\nFor a replica set, stop all replicas."
 	restart.Long = restart.Short + ".\nA replica set is restarted a few replicas at a time, unless it is stopped or --now is given."
 	c.acceptsSet(stop, &now)
 	c.acceptsSet(restart, &now)
-	namesChild(show, terminate, restart, stop, signal, logs)
-	c.knowsChild(show, logs)
+	acceptChildPath(show, terminate, restart, stop, signal, logs)
+	c.inferOnlyChild(show, logs)
 	call, cast := c.call(aChild), c.cast(aChild)
 	call.Example = "  supnode children call pool w1 pool.process '{\"task\": 7}'\n  supnode children call pool w1 pool.stats --timeout 30s"
 	cast.Example = "  supnode children cast pool w1 pool.reset"
 	all := []*cobra.Command{list, show, start, stop, restart, terminate, signal, call, cast, logs}
-	c.asks(all...)
+	c.addClientFlags(all...)
 	return group("children", "Manage children", append(all, c.checkpoints())...)
 }
 
-// killsNow adds the --now flag.
-func killsNow(cmd *cobra.Command, now *bool) {
+// addNowFlag adds the --now flag.
+func addNowFlag(cmd *cobra.Command, now *bool) {
 	cmd.Flags().BoolVar(now, "now", false, "kill immediately, even if a graceful stop is in progress")
 }
 

@@ -38,8 +38,8 @@ func oneOf(words []string) string {
 	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
-// wrongFlag turns a flag parsing error into a usage error.
-func wrongFlag(cmd *cobra.Command, err error) error {
+// flagError turns a flag parsing error into a usage error.
+func flagError(cmd *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
 		switch words := cmd.Flags().Args(); {

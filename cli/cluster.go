@@ -54,7 +54,7 @@ func (c *command) clusterGroup() *cobra.Command {
 		},
 	}
 	set, shutdown := c.clusterSet(), c.clusterShutdown()
-	c.asks(show, set, shutdown, upgrade)
+	c.addClientFlags(show, set, shutdown, upgrade)
 	return group("cluster", "Manage cluster-wide settings and upgrades", show, set, shutdown, upgrade)
 }
 

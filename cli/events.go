@@ -47,7 +47,7 @@ func (c *command) events() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&from, "since", "0", "only events after this event ID, age (such as 1h) or RFC 3339 time")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events until interrupted")
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

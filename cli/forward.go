@@ -47,7 +47,7 @@ func (c *command) forward() *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&f.wait, "timeout", 10*time.Second, "how long a connection waits for the command to run and listen")
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

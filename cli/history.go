@@ -28,7 +28,7 @@ func (c *command) historyCommands() []*cobra.Command {
 	purge := &cobra.Command{
 		Use: "purge SUP", Short: "Delete a stopped supervisor with its checkpoints and history", Args: takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "purge"), c.says("purged %s", args[0]))
+			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "purge"), c.printsLine("purged %s", args[0]))
 		},
 	}
 	history := &cobra.Command{
@@ -38,7 +38,7 @@ func (c *command) historyCommands() []*cobra.Command {
 		},
 	}
 	all := []*cobra.Command{resume, purge, history, c.supExport(), c.supRollback()}
-	c.asks(all...)
+	c.addClientFlags(all...)
 	return all
 }
 

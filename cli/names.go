@@ -49,12 +49,12 @@ func (c *command) names() *cobra.Command {
 	remove := &cobra.Command{
 		Use: "delete NAME", Short: "Unregister a name; the child keeps running", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: aName.path(args)}, c.says("name %s unregistered", args[0]))
+			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: aName.path(args)}, c.printsLine("name %s unregistered", args[0]))
 		},
 	}
 	call, cast := c.call(aName), c.cast(aName)
 	all := []*cobra.Command{list, get, put, remove, call, cast}
-	c.asks(all...)
+	c.addClientFlags(all...)
 	return group("names", "Manage global names of children", all...)
 }
 

@@ -93,7 +93,7 @@ func (c *command) nodes() *cobra.Command {
 	}
 	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
 	rebalance, release := c.rebalance(), c.releaseNode()
-	c.asks(list, show, drain, undrain, release, remove, rebalance)
+	c.addClientFlags(list, show, drain, undrain, release, remove, rebalance)
 	return group("nodes", "Manage nodes", c.adopt(), list, show, drain, undrain, release, remove, rebalance)
 }
 

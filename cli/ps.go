@@ -19,7 +19,7 @@ func (c *command) ps() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.printAllChildren(cmd.Context(), strings.Join(args, ""), filter())
 	}
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

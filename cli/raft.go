@@ -44,7 +44,7 @@ func (c *command) raft() *cobra.Command {
 			})
 		},
 	}
-	c.asks(peers, transfer)
+	c.addClientFlags(peers, transfer)
 	return group("raft", "Inspect Raft, transfer leadership and recover from quorum loss", peers, c.raftLast(), c.raftLog(), c.raftRecover(), transfer)
 }
 
@@ -100,7 +100,7 @@ func (c *command) raftLast() *cobra.Command {
 			return pairs(c.Out, [][2]string{{"term", fmt.Sprint(term)}, {"index", fmt.Sprint(index)}})
 		},
 	}
-	c.prints(cmd)
+	c.addOutputFlag(cmd)
 	return cmd
 }
 
@@ -126,7 +126,7 @@ func (c *command) raftLog() *cobra.Command {
 	}
 	cmd.Flags().Uint64Var(&from, "from", 0, "index of the first entry (default: show the newest entries)")
 	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of entries")
-	c.prints(cmd)
+	c.addOutputFlag(cmd)
 	return cmd
 }
 

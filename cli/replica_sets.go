@@ -59,7 +59,7 @@ func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
 			return err
 		}
 		done := map[string]string{"stop": "stopped", "restart": "restarted"}[verb]
-		return c.printAnswer(ans, c.says("%s/%s: %d %s", sup, set, len(replicas), done))
+		return c.printAnswer(ans, c.printsLine("%s/%s: %d %s", sup, set, len(replicas), done))
 	}
 }
 

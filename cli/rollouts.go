@@ -40,7 +40,7 @@ func (c *command) restartAll() *cobra.Command {
 			return err
 		},
 	}
-	watches(cmd, &watch)
+	addWatchFlag(cmd, &watch)
 	return cmd
 }
 
@@ -86,7 +86,7 @@ func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.R
 		return fmt.Errorf("no child of %s was restarted: no node is eligible to run them again", sup)
 	}
 	skipped := when(info.Skipped > 0, fmt.Sprintf(", %d skipped (stopped, or no eligible node)", info.Skipped))
-	return c.printAnswer(ans, c.says("%s%s: %d restarted%s", sup, when(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
+	return c.printAnswer(ans, c.printsLine("%s%s: %d restarted%s", sup, when(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
 }
 
 func (c *command) cancelRollout() *cobra.Command {
@@ -96,7 +96,7 @@ func (c *command) cancelRollout() *cobra.Command {
 			"may finish. Children that were already replaced keep the new spec; to revert those too, use\n" +
 			"sup rollback or apply the previous manifest.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "cancel"), c.says("%s: rollout cancelled", args[0]))
+			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "cancel"), c.printsLine("%s: rollout cancelled", args[0]))
 		},
 	}
 }
@@ -130,9 +130,9 @@ func (c *command) scale() *cobra.Command {
 			return c.show(cmd.Context(), client.Request{
 				Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "sets", set, "scale"},
 				Body: fmt.Appendf(nil, `{"count":%d}`, count),
-			}, c.says("%s/%s: scaled to %d", sup, set, count))
+			}, c.printsLine("%s/%s: scaled to %d", sup, set, count))
 		},
 	}
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }

@@ -64,7 +64,7 @@ func (c *command) root() *cobra.Command {
 		if words := cmd.Flags().Args(); cmd.HasSubCommands() && len(words) > 0 {
 			return unknownCommand(cmd, words) // it has no such flag because there is no such command
 		}
-		return wrongFlag(cmd, err)
+		return flagError(cmd, err)
 	})
 	// A command that only has others below it is used with one of them.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
@@ -89,21 +89,21 @@ func (c *command) root() *cobra.Command {
 	return root
 }
 
-// asks adds the flags shared by commands that call the HTTP API.
-func (c *command) asks(cmds ...*cobra.Command) {
+// addClientFlags adds the flags shared by commands that call the HTTP API.
+func (c *command) addClientFlags(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
 		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default "+DefaultAddr+")")
 		cmd.Flags().StringVar(&c.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
 		cmd.Flags().StringVar(&c.caCert, "ca-cert", "", "PEM `file` of the CA that signed the API's certificate (env SUPNODE_CA_CERT)")
-		c.prints(cmd)
+		c.addOutputFlag(cmd)
 		if cmd.Flags().Lookup("timeout") == nil { // a call has its own
 			cmd.Flags().DurationVar(&c.timeout, "timeout", 0, "how long to wait for a leader (default 10s)")
 		}
 	}
 }
 
-// prints adds the --output flag.
-func (c *command) prints(cmd *cobra.Command) {
+// addOutputFlag adds the --output flag.
+func (c *command) addOutputFlag(cmd *cobra.Command) {
 	c.output = "table"
 	choose(cmd, &c.output, "output", "o", "output format: table or json", "table", "json")
 }

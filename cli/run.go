@@ -37,7 +37,7 @@ func (c *command) run() *cobra.Command {
 			return takes("NAME")(cmd, args[:1])
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c.warnOfPlace(f, args[2:])
+			c.warnRelativePaths(f, args[2:])
 			replicated := cmd.Flags().Changed("count")
 			if waits && (replicated || f.spec["restart"] == string(supervisor.Permanent) || f.exec["ready"] != nil) {
 				return usagef("--wait cannot be combined with --count, --restart permanent or readiness checks")
@@ -64,7 +64,7 @@ func (c *command) run() *cobra.Command {
 	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")
 	cmd.Flags().IntVar(&count, "count", 0, "run this many replicas, main.1 to main.N, spread over the nodes")
 	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once, wait for it and exit with its status")
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

@@ -42,7 +42,7 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 		return fmt.Errorf("%s has stopped, but its exit status could not be read", name)
 	}
 	result := eventline.Printable(fmt.Sprintf("%s ran on %s and exited: %s", name, ch.Node, lastExit(ch)))
-	err = c.printAnswer(ans, c.says("%s", result))
+	err = c.printAnswer(ans, c.printsLine("%s", result))
 	if ch.LastExit.Reason == supervisor.ExitNormal {
 		return err
 	}

@@ -40,10 +40,10 @@ func (c *command) schedules() *cobra.Command {
 		c.scheduleAction(supervisor.ScheduleResume, "Resume from now, without making up for the pause", "resumed"),
 		c.scheduleAction(supervisor.ScheduleReset, "Continue from now after clocks were ahead; may repeat times", "reset"),
 	}
-	namesChild(perChild...)
-	c.knowsChild(perChild...)
+	acceptChildPath(perChild...)
+	c.inferOnlyChild(perChild...)
 	all := append(perChild, list)
-	c.asks(all...)
+	c.addClientFlags(all...)
 	return group("schedules", "Manage scheduled jobs", all...)
 }
 
@@ -52,7 +52,7 @@ func (c *command) scheduleAction(action supervisor.ScheduleAction, short, result
 		Use: string(action) + " SUP CHILD", Short: short, Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "schedule", string(action))}
-			return c.show(cmd.Context(), r, c.says("%s/%s: %s", args[0], args[1], result))
+			return c.show(cmd.Context(), r, c.printsLine("%s/%s: %s", args[0], args[1], result))
 		},
 	}
 }

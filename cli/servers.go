@@ -56,7 +56,7 @@ func (c *command) servers() *cobra.Command {
 			})
 		},
 	}
-	c.asks(list, add, replace, remove)
+	c.addClientFlags(list, add, replace, remove)
 	return group("servers", "Manage Raft servers", list, add, replace, remove)
 }
 

@@ -71,8 +71,8 @@ func (c *command) snapshot() *cobra.Command {
 			return c.printBackup(c.Out, is)
 		},
 	}
-	c.asks(save)
-	c.prints(inspect)
+	c.addClientFlags(save)
+	c.addOutputFlag(inspect)
 	return group("snapshot", "Create and inspect backups", save, inspect)
 }
 

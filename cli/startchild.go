@@ -74,7 +74,7 @@ func (c *command) startChild() *cobra.Command {
 			if dash != 1 || len(args) < 2 || f.spec["id"] == nil {
 				return usagef("specify --id ID -- COMMAND [ARG…], or a FILE with a child spec, or --args for a simple_one_for_one supervisor")
 			}
-			c.warnOfPlace(f, args[2:])
+			c.warnRelativePaths(f, args[2:])
 			body, err := f.body(args[1:])
 			if err != nil {
 				return err
@@ -124,8 +124,8 @@ func absoluteCommand(command string) string {
 	return command
 }
 
-// warnOfPlace warns about relative file arguments that the command will not find.
-func (c *command) warnOfPlace(f *childFlags, args []string) {
+// warnRelativePaths warns about relative file arguments that the command will not find.
+func (c *command) warnRelativePaths(f *childFlags, args []string) {
 	here, err := os.Getwd()
 	if err != nil || f.exec["dir"] != nil {
 		return

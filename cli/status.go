@@ -20,7 +20,7 @@ func (c *command) status() *cobra.Command {
 			})
 		},
 	}
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

@@ -56,7 +56,7 @@ func (c *command) sup() *cobra.Command {
 			return c.watch(cmd.Context(), name, nil, watch)
 		},
 	}
-	watches(start, &watch)
+	addWatchFlag(start, &watch)
 	reason, now := "", false
 	stop := &cobra.Command{
 		Use: "stop SUP", Short: "Stop a supervisor and its children, in reverse start order", Args: takes("SUP"),
@@ -77,10 +77,10 @@ func (c *command) sup() *cobra.Command {
 			}, c.printSupervisor)
 		},
 	}
-	killsNow(stop, &now)
+	addNowFlag(stop, &now)
 	stop.Flags().StringVar(&reason, "reason", "", "reason to record in the event and the supervisor's status (default shutdown)")
 	restart, cancel := c.restartAll(), c.cancelRollout()
-	c.asks(list, show, start, restart, cancel, stop)
+	c.addClientFlags(list, show, start, restart, cancel, stop)
 	g := group("sup", "Manage supervisors", list, show, start, restart, cancel, stop)
 	g.AddCommand(c.historyCommands()...)
 	return g

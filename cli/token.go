@@ -37,7 +37,7 @@ func (c *command) tokens() *cobra.Command {
 	choose(cmd, &role, "role", "", "viewer (read-only), operator (manage workloads) or admin (full access)", roles...)
 	cmd.Flags().StringVar(&name, "name", "", "name shown in logs and events (default: the role)")
 	cmd.Flags().StringVar(&file, "file", "", "tokens file to append to; created if missing")
-	c.prints(cmd)
+	c.addOutputFlag(cmd)
 	return group("token", "Create API tokens", cmd)
 }
 

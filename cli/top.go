@@ -31,7 +31,7 @@ func (c *command) top() *cobra.Command {
 	cmd.Flags().StringVar(&node, "node", "", "only commands on this node")
 	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "maximum number of commands")
 	choose(cmd, &order, "sort", "", "sort by cpu, memory or name", "cpu", "memory", "name")
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 

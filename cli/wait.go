@@ -72,11 +72,11 @@ func (c *command) waitReady() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.printAnswer(ans, c.says("%s is ready", args[0]))
+			return c.printAnswer(ans, c.printsLine("%s is ready", args[0]))
 		},
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait (default: no limit)")
-	c.asks(cmd)
+	c.addClientFlags(cmd)
 	return cmd
 }
 
@@ -139,7 +139,7 @@ func (c *command) drainAndWait(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	return c.printAnswer(ans, c.says("%s is drained", node))
+	return c.printAnswer(ans, c.printsLine("%s is drained", node))
 }
 
 // maxStaying is the number of unmovable children that the API lists for a node.

@@ -22,7 +22,7 @@ const (
 	watchEvery = 200 * time.Millisecond
 )
 
-func watches(cmd *cobra.Command, d *time.Duration) {
+func addWatchFlag(cmd *cobra.Command, d *time.Duration) {
 	cmd.Flags().DurationVar(d, "watch", watchTime, "fail if a child exits within this time (0 disables the check)")
 }
 

@@ -134,7 +134,7 @@ func FuzzWhatAClientSends(f *testing.F) {
 	f.Add("dry_run=true&dry_run=false", strings.Repeat("k", 300), `{"selector": {"node": "n1", "tags": {"a": {}}}, "children": null}`)
 	f.Add("since=18446744073709551616", "", strings.Repeat(`{"children":[{"supervisor":`, 200))
 	f.Fuzz(func(t *testing.T, query, key, body string) {
-		face := newFace(t)
+		face := newTestAPI(t)
 		for _, to := range []string{
 			"GET /v1/supervisors", "GET /v1/events", "GET /v1/supervisors/none/children/none/logs", "PUT /v1/supervisors/none", "POST /v1/supervisors/none/children",
 			"POST /v1/supervisors/none/children/none/call", "DELETE /v1/supervisors/none", "POST /v1/rebalance",

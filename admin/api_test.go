@@ -14,8 +14,8 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// face is a handler under test.
-type face struct {
+// testAPI is a handler under test.
+type testAPI struct {
 	t *testing.T
 	*memory
 	handler http.Handler
@@ -23,18 +23,18 @@ type face struct {
 	forged  bool // its node refuses with what no node would
 }
 
-func newFace(t *testing.T) *face {
+func newTestAPI(t *testing.T) *testAPI {
 	t.Helper()
 	m := newMemory(t)
 	a, g, err := newAPI(m, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &face{t: t, memory: m, handler: g, api: a}
+	return &testAPI{t: t, memory: m, handler: g, api: a}
 }
 
 // ask sends a request; body may be empty. headers are "Name: value".
-func (f *face) ask(method, path, body string, headers ...string) *httptest.ResponseRecorder {
+func (f *testAPI) ask(method, path, body string, headers ...string) *httptest.ResponseRecorder {
 	f.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Host = "127.0.0.1:8101"
@@ -52,7 +52,7 @@ func (f *face) ask(method, path, body string, headers ...string) *httptest.Respo
 }
 
 // must is ask for what is expected to succeed.
-func (f *face) must(status int, method, path, body string, headers ...string) map[string]any {
+func (f *testAPI) must(status int, method, path, body string, headers ...string) map[string]any {
 	f.t.Helper()
 	w := f.ask(method, path, body, headers...)
 	if w.Code != status {
@@ -76,11 +76,11 @@ var request = regexp.MustCompile(`^(GET|POST|DELETE|PUT|PATCH) (\S+)(?: (.*))?$`
 // TestConversations runs scripts: each line is a request; the golden file has the answers.
 func TestConversations(t *testing.T) {
 	t.Parallel()
-	expect.Scripts(t, "testdata/*.http", func(t *testing.T, script string) string { return newFace(t).converse(script) })
+	expect.Scripts(t, "testdata/*.http", func(t *testing.T, script string) string { return newTestAPI(t).converse(script) })
 }
 
 // converse copies comments and requests and writes each answer below its request.
-func (f *face) converse(script string) string {
+func (f *testAPI) converse(script string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(script, "\n") {
 		if strings.HasPrefix(line, "#") {
