@@ -2,7 +2,7 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// Census is what there is, by status. The maps have an entry for every status that anything is in.
+// Census counts children, supervisors and nodes by status. Statuses that do not occur are omitted.
 type Census struct {
 	Children    map[sup.Status]int
 	Supervisors map[sup.Status]int

@@ -6,8 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Checkpoint is what a child wants its next incarnation to have, wherever that starts (S60). It stays until another one replaces it, or the
-// child is removed.
+// Checkpoint saves state for a child's next incarnation, wherever it starts (S60).
 type Checkpoint struct {
 	Key sup.Key `cbor:"1,keyasint"`
 	// Inc is the incarnation that keeps it, Seq its number there: one that was overtaken, by a later one or by the next

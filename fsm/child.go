@@ -6,13 +6,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Child is a child's record. Records are immutable: a change makes a new one.
+// Child is a child's record. It is immutable: Apply replaces it with a modified copy.
 type Child struct {
 	Key   sup.Key        `cbor:"1,keyasint"`
 	Spec  *sup.ChildSpec `cbor:"2,keyasint"` // with defaults filled in
 	Order uint64         `cbor:"3,keyasint"` // place in the start order (S6); rises within a supervisor
 	Phase Phase          `cbor:"4,keyasint"`
-	// Wants says that an Unplaced slot is to be placed as soon as the leader finds a node. Never set in another phase.
+	// Wants is set while an Unplaced child waits for the leader to choose a node.
 	Wants bool `cbor:"5,keyasint,omitempty"`
 	// NotBefore is the cluster time before which a wanting slot is not to be placed (S20); 0 = at once.
 	NotBefore int64 `cbor:"6,keyasint,omitempty"`
@@ -26,10 +26,10 @@ type Child struct {
 
 	RestartCount uint64 `cbor:"11,keyasint,omitempty"` // S22
 
-	// Why says what follows the stop of a Stopping slot. While the state is Held an Unplaced slot can have it too: its stop
-	// is not acknowledged before Released.
+	// Why is the reason for the stop of a Stopping child. While the state is Held, an Unplaced child
+	// can have it too, because its stop is not acknowledged before Released.
 	Why Why `cbor:"12,keyasint,omitempty"`
-	// LastNode is where an init of it returned last; empty until the first one did.
+	// LastNode is the node of the last successful start, if any.
 	LastNode sup.NodeName `cbor:"13,keyasint,omitempty"`
 	// Lost counts the placements that its first start lost to nodes (S12).
 	Lost uint8 `cbor:"14,keyasint,omitempty"`
@@ -39,44 +39,47 @@ type Child struct {
 	LastExit      *Exit  `cbor:"17,keyasint,omitempty"`
 	// Waiters are the requests that wait for this child to run or to be gone.
 	Waiters []Waiter `cbor:"18,keyasint,omitempty"`
-	// Seat is its place in the order of wishes, or on its node: the number of the wish or placement, which rises for ever.
+	// Seat orders the child among those that wait for a node, or among those on its node.
 	Seat uint64 `cbor:"19,keyasint,omitempty"`
-	// Toward is the node that a Rebalance chose for it: it is to move there, and is placed there when it can be.
+	// Toward is the node to which a Rebalance moves the child.
 	Toward sup.NodeName `cbor:"40,keyasint,omitempty"`
 
-	// Crashes is of a child with a backoff (S20): how often it crashed since its waits began anew. Since is the cluster time at
-	// which its running incarnation's init returned; a state of version 1 keeps it for such children only.
+	// Crashes counts the crashes since the backoff was last reset (S20). Since is the cluster time at
+	// which the running incarnation started; version 1 records it only with a backoff.
 	Crashes uint64 `cbor:"21,keyasint,omitempty"`
 	Since   int64  `cbor:"22,keyasint,omitempty"`
 
-	// Due says that a free slot is to want a node when its turn comes: its supervisor starts children in order (S10).
+	// Due is set while an Unplaced child waits for its turn to start (S10).
 	Due bool `cbor:"20,keyasint,omitempty"`
 
 	// Hanging says that the incarnation should have ended and that its code still runs (S14).
 	Hanging bool `cbor:"50,keyasint,omitempty"`
-	// Part is what a change of its supervisor's manifest does to it, while it does; 0 = nothing.
+	// Part is the child's role in the apply in progress, or 0.
 	Part Part `cbor:"23,keyasint,omitempty"`
-	// Swap is what a change keeps of what was in the child's place, while it has a Part.
+	// Swap allows reverting the child while it has a Part.
 	Swap *Swap `cbor:"70,keyasint,omitempty" since:"2"`
-	// Own is of a child of simple_one_for_one that was given another template: how many of its args are its own, plus one.
+	// Own is one more than the number of args that do not come from the template, or 0 if the current
+	// template determines that number.
 	Own int `cbor:"71,keyasint,omitempty" since:"2"`
 
-	// Suspect is of a child that ended its node's process, until it has run for a while (S46).
+	// Suspect is set after the child has crashed its node, until it has run for a while (S46).
 	Suspect *Suspect `cbor:"60,keyasint,omitempty" since:"2"`
 
-	// Ran says of a supervisor that its start was complete once, of another child that it was Halted before it was.
+	// Ran marks a child as started although it has no LastNode: a supervisor, a scheduled child, or
+	// one that was stopped manually before it ran.
 	Ran bool `cbor:"24,keyasint,omitempty"`
 
-	// Window is the child's own, where a crash too many waits and children don't depend on each other (S15).
+	// Window is the child's own restart window, used with exceeded: wait if children are independent
+	// (S15).
 	Window *Window `cbor:"61,keyasint,omitempty" since:"2"`
 
-	// PID is that of a running command's first process, on its node.
+	// PID is the main process of a running command.
 	PID int `cbor:"62,keyasint,omitempty" since:"2"`
-	// Halted says that somebody stopped it by hand: it stays down until somebody starts it (S47).
+	// Halted is set on a child that stays stopped until it is started on request (S47).
 	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`
 	// OnDemand marks a child that was created by key or has passivated. While Halted, it is passive.
 	OnDemand bool `cbor:"150,keyasint,omitempty" since:"3"`
-	// Now says that a Stopping one is to be killed at once (S48).
+	// Now is set if a Stopping child is to be killed immediately (S48).
 	Now bool `cbor:"64,keyasint,omitempty" since:"2"`
 
 	// Kept is the child's checkpoint (S60); nil = none.
@@ -104,7 +107,8 @@ type Child struct {
 	noted uint64 // the turn that noted a change of it
 }
 
-// Window has the cluster times of counted restarts, ascending; the last one may be still to come.
+// Window holds the cluster times of counted restarts in ascending order. The last may be in the
+// future.
 type Window struct {
 	Stamps []int64 `cbor:"1,keyasint"`
 }
@@ -128,8 +132,9 @@ type Waiter struct {
 // Started reports whether an init of the child has ever returned.
 func (c *Child) Started() bool { return c.LastNode != "" || c.Ran }
 
-// IsSupervisor reports whether the child is a supervisor of its own, Key.Supervisor/Key.Child. It holds a slot on no node: it
-// is Placed while its children start, Running when they do, and Stopping until its tree is gone.
+// IsSupervisor reports whether the child is the nested supervisor Key.Supervisor/Key.Child. Such a
+// child has no node. It is Placed while its children start, and Stopping until they have all
+// stopped.
 func (c *Child) IsSupervisor() bool { return c.Spec.Supervisor != nil }
 
 // ShutdownTimeout is how long the child may take to stop (S14).
@@ -143,7 +148,7 @@ func (c *Child) ShutdownTimeout() sup.Duration {
 	return *c.Spec.ShutdownTimeout
 }
 
-// StopTimeout is how long a Stopping one may take.
+// StopTimeout returns the time allowed for the stop in progress.
 func (c *Child) StopTimeout() sup.Duration {
 	if c.Now {
 		return 0

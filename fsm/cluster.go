@@ -30,7 +30,8 @@ func (s *State) upgrade(c *Upgrade) Result {
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 
-// Upgradable says why the state cannot be upgraded; nil = it can. Of servers that are not members yet nobody knows what they read.
+// Upgradable returns the problem that prevents an upgrade, or nil. A server that has not joined
+// yet prevents it, because its version is unknown.
 func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
 	older := s.Older(to.Version)
 	for _, name := range servers {
@@ -49,7 +50,7 @@ func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
 		"state version %d is not read by %s: install this version of supnode there first, one node after the other, then upgrade", to.Version, Names(older))}
 }
 
-// Older are the nodes that read less than a version and take part, by name: servers, and other nodes that are up.
+// Older lists, by name, the servers and live agents that do not support a state version.
 func (s *State) Older(version int) (older []sup.NodeReason) {
 	for _, m := range s.members {
 		n, down := m.node, ""
@@ -64,7 +65,7 @@ func (s *State) Older(version int) (older []sup.NodeReason) {
 	return older
 }
 
-// Names are the nodes of reasons, for a sentence.
+// Names formats the node names in a list of reasons for use in a sentence.
 func Names(of []sup.NodeReason) string {
 	names := make([]string, len(of))
 	for i, r := range of {

@@ -2,8 +2,8 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// Entry is one log entry: facts and requests to apply in order, then proposed placements. Everything that Apply may
-// depend on besides the state is in it.
+// Entry is one log entry: commands to apply in order, followed by proposed placements. It contains
+// every input of Apply other than the state.
 type Entry struct {
 	Clock      int64         `cbor:"1,keyasint"`           // proposer's cluster time, ns; Apply takes the maximum (protocol.md, Clock)
 	Wall       int64         `cbor:"2,keyasint"`           // proposer's wall clock, Unix ns; for display only
@@ -79,7 +79,7 @@ type Command struct {
 	ControlSchedule *ControlSchedule `json:"schedules" cbor:"172,keyasint,omitempty" since:"3"`
 }
 
-// Request identifies what a client asked for: the effect of a key happens once (S36).
+// Request identifies a client request. Each key takes effect once (S36).
 type Request struct {
 	Key  string `cbor:"1,keyasint"`                              // at most 255 bytes
 	Hash []byte `cbor:"2,keyasint"`                              // SHA-256 of what was asked; another hash under the same key is idempotency_key_reused
@@ -87,22 +87,22 @@ type Request struct {
 	By   string `cbor:"4,keyasint,omitempty" since:"2,optional"` // who asks, for the event change_requested
 }
 
-// Bootstrap is the first command of a cluster's life; it is refused as stale ever after.
+// Bootstrap is a cluster's first command. It is stale afterwards.
 type Bootstrap struct {
 	Cluster  string   `cbor:"1,keyasint"` // UUID
 	Settings Settings `cbor:"2,keyasint"`
 	Version  int      `cbor:"3,keyasint,omitempty" since:"2"` // what all servers read; 0 = 1
 }
 
-// Upgrade raises the version of the state, for good: from then on nodes that read less take no part.
+// Upgrade permanently raises the state version. Nodes that do not support it can no longer join.
 type Upgrade struct {
 	Version int `cbor:"1,keyasint"`
 	// Emptied are servers that have lost their data_dirs, and wait with new ones: what their former programs read is no matter.
 	Emptied []sup.NodeName `cbor:"2,keyasint,omitempty"`
 }
 
-// Servers says who the cluster's servers are, in the order of Raft's configuration: of two that have one name the later one takes
-// the place of the former. The leader proposes it when the state has others.
+// Servers records the Raft configuration. If a name occurs twice, the later server replaces the
+// earlier. The leader proposes it whenever the state differs.
 type Servers struct {
 	List []Server `cbor:"1,keyasint"`
 }
@@ -153,46 +153,46 @@ type NodeDown struct {
 	Proven bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
-// Leave begins a goodbye (P3): the node takes no more children, those it has are moved, uncounted. Paced: the leader moves
-// them, some at a time, with Move; otherwise all are stopped at once.
+// Leave begins a node's graceful shutdown (P3). The node accepts no more children, and its
+// children move without counting as restarts: gradually through Move if Paced is set, otherwise
+// all at once.
 type Leave struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
 	Session sup.Session  `cbor:"2,keyasint"`
 	Paced   bool         `cbor:"3,keyasint,omitempty"`
 }
 
-// Left ends a session whose process has stopped everything and leaves: node_left. Slots still on it are freed and run
-// again elsewhere, uncounted; when the node says Why it could not hand them over, the event has that and lists them.
+// Left ends the session of a node that has stopped all its children. Any remaining slots are freed
+// and restarted elsewhere, uncounted. Why explains a handover that was incomplete.
 type Left struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
 	Session sup.Session  `cbor:"2,keyasint"`
 	Why     string       `cbor:"3,keyasint,omitempty"`
 }
 
-// Drain has a node take no more children, and those that can run elsewhere are moved off it with Move; Undo ends that. It
-// outlasts the node's sessions: a drained node that starts again is still drained.
+// Drain excludes a node from placement and has its children moved where possible, until it is
+// undone. It persists across restarts of the node.
 type Drain struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
 	Undo bool         `cbor:"2,keyasint,omitempty"`
 }
 
-// ForgetNode removes the record of an agent that is down or has left (node_in_use otherwise): its name may be taken by
-// another node.
+// ForgetNode removes an agent that is down or has left, so that its name can be reused.
 type ForgetNode struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
 	// Revoke has every node port refuse the certificates that name the node and were made before; also when it is removed already.
 	Revoke bool `json:"revoke" cbor:"2,keyasint,omitempty" since:"2"`
 }
 
-// Rebalance has children move so that nodes hold about as many. Max is what was asked for, 0 = MaxMoves; Moves is the
-// leader's plan (PlanRebalance), of which Apply takes what still holds.
+// Rebalance moves children to even out the load. Max is the requested limit, or 0 for MaxMoves.
+// Moves is the leader's plan, of which Apply accepts the moves that are still valid.
 type Rebalance struct {
 	Max   int        `cbor:"1,keyasint,omitempty"`
 	Moves []sup.Move `cbor:"2,keyasint,omitempty"`
 }
 
-// Move stops a child that is to run on another node, uncounted (S16): because its node is draining, or for a Rebalance.
-// Stale unless the slot holds that very incarnation and may be moved now (Moves).
+// Move stops a child for a drain or a rebalance, uncounted (S16). It is stale unless the slot
+// holds that incarnation and State.Moves allows the move.
 type Move struct {
 	Key sup.Key         `cbor:"1,keyasint"`
 	Inc sup.Incarnation `cbor:"2,keyasint"`
@@ -202,15 +202,15 @@ type Move struct {
 	Unfit bool `cbor:"101,keyasint,omitempty" since:"3"`
 }
 
-// Deliver is a client's message to an actor, under the client's key: Node is to deliver it, once, and says with Delivered what
-// came of it. It is Pending until then; Claim tells this one from others that the same key is given.
+// Deliver gives Node the exclusive right to deliver a client's message to an actor. It is pending
+// until Delivered reports the result. Claim distinguishes attempts under the same request key.
 type Deliver struct {
 	Key   sup.Key      `cbor:"1,keyasint"` // of the child
 	Node  sup.NodeName `cbor:"2,keyasint"`
 	Claim uint64       `cbor:"3,keyasint"` // drawn at random; not 0
 }
 
-// Delivered ends a Deliver. Stale unless that very Claim is pending.
+// Delivered completes a Deliver. It is stale unless that Claim is pending.
 type Delivered struct {
 	Request string `cbor:"1,keyasint"` // the request's key
 	Claim   uint64 `cbor:"2,keyasint"`
@@ -218,7 +218,8 @@ type Delivered struct {
 	Outcome *Outcome `cbor:"3,keyasint,omitempty"`
 }
 
-// Report is what an agent says of one incarnation. Stale unless the slot holds that very incarnation (slot guard).
+// Report is an agent's report about one incarnation. It is stale unless the slot holds that
+// incarnation.
 type Report struct {
 	Key    sup.Key         `cbor:"1,keyasint"`
 	Inc    sup.Incarnation `cbor:"2,keyasint"`
@@ -235,7 +236,7 @@ type Report struct {
 	Unleased bool `cbor:"120,keyasint,omitempty" since:"3,optional"`
 }
 
-// ReportKind says what a Report reports.
+// ReportKind is the type of a Report.
 type ReportKind uint8
 
 // The kinds of reports. An Ended slot that was Stopping completes its stop; any other has exited.
@@ -247,12 +248,12 @@ const (
 	ReportMoved      ReportKind = 5 // nothing of it is left, the leader had it stopped for a Move, which may not be applied yet
 )
 
-// Final reports whether a report says that nothing of the incarnation is left.
+// Final reports whether the incarnation has exited.
 func (k ReportKind) Final() bool {
 	return k == ReportEnded || k == ReportInitFailed || k == ReportMoved
 }
 
-// Set changes settings of the cluster (D1). What is zero stays as it is.
+// Set changes cluster settings (D1). Zero fields are unchanged.
 type Set struct {
 	HeartbeatInterval int64  `cbor:"1,keyasint,omitempty"` // ns
 	LeaseTTL          int64  `cbor:"2,keyasint,omitempty"` // ns
@@ -262,27 +263,27 @@ type Set struct {
 	RetainedBytes int64 `json:"retained_bytes" cbor:"80,keyasint,omitempty" since:"3"`
 }
 
-// SetTTL is what Set does to the lease, without its judgement: of the first release, which never proposed it.
+// SetTTL changes the lease settings without validation. Only the first release's log format needs
+// it.
 type SetTTL struct {
 	HeartbeatInterval int64 `cbor:"1,keyasint"` // ns
 	LeaseTTL          int64 `cbor:"2,keyasint"` // ns
 }
 
-// TTLRetired drops the former, larger TTL; proposed only after a leader waited its W (protocol.md, Names).
+// TTLRetired drops the previous, longer TTL once a leader has waited for its leases to expire.
 type TTLRetired struct {
 	LeaseTTL int64 `cbor:"1,keyasint"` // the one to drop; stale when it is not the one kept
 }
 
-// Bump raises the generation to Gen: after a restore or a recovery, or when an agent reports a generation ≥ ours.
-// Every slot is unplaced, every session over. Stale unless Gen is larger than the state's. From then on the state is Held:
-// placements are ignored and no stop is acknowledged, until Released.
+// Bump raises the cluster generation after a restore, or when an agent reports a later one. It
+// ends all sessions and holds the state: placements are ignored and no stop is acknowledged until
+// Released. It is stale unless Gen exceeds the current generation.
 type Bump struct {
 	Gen uint64 `cbor:"1,keyasint"`
 }
 
-// Released ends the hold of a Bump. A leader proposes it once W, the largest that the settings permit, is over
-// since the Bump, in cluster time; in version 1 since its own establishment, if that is later. Stale unless the state is Held in
-// generation Gen.
+// Released ends the hold of a Bump, once the longest possible lease has expired. In version 1 that
+// wait restarts with each leader. It is stale unless the state is held in generation Gen.
 type Released struct {
 	Gen uint64 `cbor:"1,keyasint"`
 }
@@ -311,7 +312,8 @@ type StartChild struct {
 	Args       [][]byte       `cbor:"3,keyasint,omitempty"` // JSON values
 }
 
-// TerminateChild stops and removes a child (S32). Now, here and in the other commands: kill it at once (S48).
+// TerminateChild stops and removes a child (S32). In this and other commands, Now kills
+// immediately (S48).
 type TerminateChild struct {
 	Key sup.Key `cbor:"1,keyasint"`
 	Now bool    `json:"now" cbor:"2,keyasint,omitempty" since:"2"`
@@ -323,14 +325,14 @@ type RestartChild struct {
 	Now bool    `json:"now" cbor:"2,keyasint,omitempty" since:"2"`
 }
 
-// StopChild stops a child and keeps it, until somebody starts it again (S47).
+// StopChild stops a child but keeps its record, until it is restarted manually (S47).
 type StopChild struct {
 	Key sup.Key `cbor:"1,keyasint"`
 	Now bool    `cbor:"2,keyasint,omitempty"`
 }
 
-// ApplyManifest makes a supervisor as a manifest says: it starts what is new, stops what is gone, restarts what changed and
-// leaves the rest alone; it creates one that is not there or has stopped. Spec has its defaults filled in and is valid.
+// ApplyManifest updates a supervisor to match a manifest, or starts it if it is missing or
+// stopped. Spec must be valid and have its defaults filled in.
 type ApplyManifest struct {
 	Spec sup.Spec     `cbor:"1,keyasint"`
 	Home sup.NodeName `cbor:"2,keyasint,omitempty"` // of one that it creates
@@ -350,8 +352,8 @@ type Placement struct {
 	Session sup.Session  `cbor:"3,keyasint"`
 }
 
-// Unplaceable says that the leader finds no node for a slot, and why (S19). A first start by call fails with it;
-// a restart stays pending with it.
+// Unplaceable reports that the leader found no node for a slot (S19). A first start fails with the
+// problem; a restart stays pending.
 type Unplaceable struct {
 	Key     sup.Key     `cbor:"1,keyasint"`
 	Problem sup.Problem `cbor:"2,keyasint"` // no_available_node, behavior_not_found or selector_not_registered
@@ -359,7 +361,7 @@ type Unplaceable struct {
 	Seat uint64 `cbor:"3,keyasint,omitempty"`
 }
 
-// ResultStatus says what became of a command.
+// ResultStatus is the status of a Result.
 type ResultStatus uint8
 
 // The statuses of results. Stale is a result, not an error: the command's precondition did not hold.
@@ -370,7 +372,7 @@ const (
 	Refused ResultStatus = 4 // Problem says why
 )
 
-// Result is what Apply says of one command.
+// Result is the result of one command.
 type Result struct {
 	Status  ResultStatus
 	Session sup.Session // of Register: the new session; of a stale Register: the one the node has
@@ -381,7 +383,8 @@ type Result struct {
 	CannotResume bool
 }
 
-// Outcome is how a request ended. It is kept under its key and answered again to whoever repeats the request (S36).
+// Outcome is the final result of a request. It is stored under the request's key and returned for
+// retries (S36).
 type Outcome struct {
 	Problem     *sup.Problem `cbor:"1,keyasint,omitempty"` // nil = done
 	Supervisor  sup.Name     `cbor:"2,keyasint,omitempty"`
@@ -401,13 +404,14 @@ type Outcome struct {
 	Run uint64 `cbor:"170,keyasint,omitempty" since:"3"` // the run that a ControlSchedule began
 }
 
-// Completion pairs a request's key with its outcome; nil: it had no effect, and may be asked again under its key.
+// Completion pairs a request's key with its outcome. A nil outcome means that the request had no
+// effect and may be retried.
 type Completion struct {
 	Key     string
 	Outcome *Outcome
 }
 
-// Applied is all that one entry did, for those who act on it: the leader pushes and answers, watchers wake.
+// Applied describes the effects of one entry, for the leader and for watchers.
 type Applied struct {
 	Index     uint64
 	Results   []Result       // one per command
@@ -418,7 +422,7 @@ type Applied struct {
 	Restored  bool           // no entry: the whole state was replaced by a snapshot; everything may have changed
 }
 
-// Concerns is the supervisor that a request is about, and the child; empty = none of its own.
+// Concerns returns the supervisor and child that a request refers to. Either may be empty.
 func (c *Command) Concerns() (k sup.Key) {
 	switch {
 	case c.StartSupervisor != nil:

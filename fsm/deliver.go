@@ -4,9 +4,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A message to an actor is not carried out by the state: a node takes it there. Under a client's key it does so once (S36):
-// it delivers only after its Deliver is pending, whose Claim no other node has, and when it is lost before its Delivered
-// came, the outcome is unknown for good.
+// Nodes deliver messages to actors; the state only ensures that a message with an idempotency key
+// is delivered once (S36). A node delivers after its Deliver has committed. If it is lost before
+// its Delivered, the outcome stays unknown.
 
 // deliver lets a message be delivered by the node that asks.
 func (s *State) deliver(key string, c *Deliver) Result {
@@ -32,8 +32,8 @@ func (s *State) delivered(c *Delivered) Result {
 	return Result{Status: OK}
 }
 
-// Kept is an outcome of a message as it is kept: within its bounds, and in valid text, without which the log could not be
-// read. Whoever proposes a Delivered makes it so.
+// Kept returns o with its reply bounded and its text made valid UTF-8. The proposer of a Delivered
+// must call it, or the log could not be decoded.
 func (o Outcome) Kept() Outcome {
 	o.Claim = 0
 	if len(o.Reply) > MaxReply {

@@ -5,7 +5,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Changes says what an ApplyManifest would do now, if nothing else were under way. Spec has its defaults filled in.
+// Changes returns the changes that applying spec would make if no operation were in progress. spec
+// must have its defaults filled in.
 func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	sv := s.supervisors.get(spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {

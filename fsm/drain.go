@@ -43,17 +43,16 @@ func (s *State) drainNode(c *Drain) Result {
 	return outcome
 }
 
-// Mobility says whether a child may be moved off its node. Exactly one holds: Now; Stays, which says why nothing will move
-// it; or neither: it has to wait.
+// Mobility says whether a child can be moved: Now, never (Stays gives the reason), or later if
+// neither is set.
 type Mobility struct {
 	Now   bool
 	Stays string
 }
 
-// Moves says whether a slot that a node holds may be moved, as far as its own supervisor is concerned; where it could go is
-// another question (Ineligible). Nothing is ended that would not run again (S3), no operation is disturbed, and of
-// supervisors whose children start strictly one after another (S10) one child moves at a time; the one whose start is under
-// way may, since a node that leaves starts nothing any more.
+// Moves reports whether a placed child's supervisor allows moving it; see Ineligible for possible
+// targets. Temporary children are never moved (S3). Children that start in order move one at a
+// time (S10), including one that is starting, since a leaving node starts nothing.
 func (s *State) Moves(c *Child) Mobility {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	switch {
@@ -108,7 +107,7 @@ func (s *State) reachable(c *Child) bool {
 	return n != nil && s.Ineligible(c, n) == ""
 }
 
-// Staying are at most limit children that a draining node keeps, and why, as far as the state knows.
+// Staying lists up to limit children that cannot leave a draining node, with the reasons.
 func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 	m := s.member(n)
 	if m == nil || m.node.Status != MemberDraining {

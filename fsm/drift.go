@@ -11,9 +11,8 @@ import (
 // maxDrift bounds what Apart says.
 const maxDrift = 20
 
-// Apart says, for people, where a supervisor is not as its manifest says although an ApplyManifest with these changes does
-// nothing there: children that it leaves alone and that do not run, and supervisors among them whose children were started or
-// terminated by hand.
+// Apart describes the drift that an apply with these changes would not correct: unchanged children
+// that are not running, and children manually added to or removed from nested supervisors.
 func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 	sv := s.supervisors.get(n)
 	if sv == nil || sv.record.Status == sup.StatusStopped {

@@ -311,8 +311,8 @@ func (s *State) nextTicket() uint64 {
 	return s.ticket
 }
 
-// KeptText is what the log takes of a text that some program's code wrote: valid UTF-8, MaxDetail bytes at most. An entry with
-// other text could not be read back, by any replica.
+// KeptText makes text from a user's program safe for the log: valid UTF-8 of at most MaxDetail
+// bytes.
 func KeptText(text string) string { return truncate(strings.ToValidUTF8(text, "\uFFFD"), MaxDetail) }
 
 // truncate cuts text to at most n bytes, at the start of a rune.

@@ -24,7 +24,7 @@ func (s *State) keepEnded(sv *supervisor, c *Child) {
 	s.edit(sv).Ended = all[max(0, len(all)-MaxEnded):]
 }
 
-// Ended are the last children of a supervisor that are no more, as users see them, the one that ended last first.
+// Ended lists the most recently removed children of a supervisor, newest first.
 func (s *State) Ended(n sup.Name) (infos []sup.ChildInfo) {
 	sv := s.supervisors.get(n)
 	if sv == nil {

@@ -15,13 +15,13 @@ type forgotten struct {
 	Session sup.Session  `cbor:"2,keyasint"`
 }
 
-// Revoked says that certificates which name a node are refused, unless they are dated after it was removed. It is kept for good.
+// Revoked permanently rejects a node's certificates that were issued before its removal.
 type Revoked struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
 	Wall int64        `cbor:"2,keyasint"` // when it was removed
 }
 
-// Revoked are the nodes whose certificates were taken back, by name. The slice stays as it is.
+// Revoked returns the revocations, sorted by node. The slice must not be modified.
 func (s *State) Revoked() []Revoked { return s.revoked }
 
 // revoke takes back the certificates of a node; false = there are too many such nodes.
@@ -103,7 +103,7 @@ func (s *State) forgotAt(n sup.NodeName) (int, bool) {
 	})
 }
 
-// Forgotten is the last session of a node that was removed; false when none of that name was.
+// Forgotten returns the last session of a removed node, or false if it was not removed.
 func (s *State) Forgotten(n sup.NodeName) (sup.Session, bool) {
 	if at, was := s.forgotAt(n); was {
 		return s.forgot[at].Session, true

@@ -4,8 +4,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child that somebody stops by hand is kept: its record stays, it is Halted, and nothing but a start by hand, another spec or
-// the start of its whole supervisor has it run again (S47).
+// A child that is stopped manually keeps its record and is marked Halted. It runs again only after
+// a manual start, a change of its spec or a new start of its supervisor (S47).
 
 // stopChild stops a child and keeps it. It cuts in on what its supervisor is about, as terminate_child does; one that a change
 // of the manifest takes down is stopped when that is over.

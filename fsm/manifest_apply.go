@@ -7,11 +7,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A change of a manifest has two halves, each begun and ended by what the state says, so that any leader goes on with it.
-// First all that the manifest does not name and all whose spec differs goes: in reverse start order, and nothing of the change
-// starts meanwhile; or one by one, where children don't depend on each other (rolling_update.go). Then the manifest is taken over,
-// with its order, and what is new or differs starts, in order where the strategy wants it. The second half is over when their
-// inits have returned or failed.
+// An apply has two phases, both driven by the state so that any leader can continue them. First,
+// removed and changed children stop: in reverse start order, or as a rolling update if they are
+// independent. Then the manifest is adopted, and new and changed children start. The apply ends
+// when their inits have returned or failed.
 
 // applyManifest makes a supervisor as a manifest says; it creates one that is not there.
 func (s *State) applyManifest(key string, c *ApplyManifest) Result {

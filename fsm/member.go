@@ -149,7 +149,7 @@ func (s *State) setNode(m *member, status NodeStatus) {
 	s.noteNode(n.Name)
 }
 
-// ReadsLess is the problem of a node whose program does not read the state's version (E2).
+// ReadsLess returns the problem for a node that does not support the state's version (E2).
 func ReadsLess(n sup.NodeName, reads, version int) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeOlderNodes, Node: n, Detail: fmt.Sprintf(
 		"node %s supports state version %d, but this cluster is at %d: install the version that the other nodes run", n, reads, version)}

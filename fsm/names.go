@@ -10,16 +10,16 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A global name is one child's, wherever that runs (S43). The table says whose; manifests and child specs say what is to be in it. A
-// name goes with its child. While a tree of supervisors starts anew its children are not there, and keep their names.
+// A global name belongs to one child, wherever it runs (S43), and is released when the child is
+// removed. Children of a restarting subtree keep their names while they have no records.
 
-// Named says whose a name is.
+// Named is a global name and the child that holds it.
 type Named struct {
 	Name string  `cbor:"1,keyasint"`
 	Key  sup.Key `cbor:"2,keyasint"`
 }
 
-// SetName gives a child a name that is nobody else's, or with no Key takes it from whoever has it.
+// SetName registers a free name for a child, or unregisters the name if Key is zero.
 type SetName struct {
 	Name string  `cbor:"1,keyasint"`
 	Key  sup.Key `cbor:"2,keyasint"`
@@ -74,13 +74,13 @@ func (t *names) list() []Named {
 	return all
 }
 
-// NameOf is the child that has a name; false when nobody has.
+// NameOf returns the child that holds a name, or false.
 func (s *State) NameOf(name string) (sup.Key, bool) {
 	k, ok := s.names.of[name]
 	return k, ok
 }
 
-// Names are at most limit names behind after, in their order, and whether there are more.
+// Names returns up to limit names that sort after the given one, and whether there are more.
 func (s *State) Names(after string, limit int) (list []Named, more bool) {
 	behind := slices.DeleteFunc(slices.Collect(maps.Keys(s.names.of)), func(n string) bool { return n <= after })
 	slices.Sort(behind)

@@ -46,7 +46,7 @@ type Loss struct {
 	Crash   *sup.Crash  `cbor:"4,keyasint,omitempty"`
 }
 
-// Leaving reports whether the node's process has begun a goodbye (P3); a node that is Draining otherwise stays.
+// Leaving reports whether the node is shutting down gracefully (P3), rather than only drained.
 func (n *Node) Leaving() bool { return n.Status == MemberDraining && (!n.Drained || n.Goodbye) }
 
 // Tag is the value of one of the node's tags.

@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child that no node can take is pending (S19): the leader says so, once, and nothing is counted. Those who wait for it are
-// told; what starts in order waits with it, but for a change of the manifest, which may help.
+// A child without an eligible node is pending (S19). That does not count as a restart, and waiting
+// requests are answered. An ordered start stays blocked, but an apply may interrupt it.
 
 // unplaced takes the leader's word that no node can take a slot: a first start fails with it (S12, S31), any other slot
 // stays pending with it (S19).

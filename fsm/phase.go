@@ -36,7 +36,7 @@ func (p Phase) String() string {
 	return "unknown"
 }
 
-// Why says what follows when a slot that is to be stopped is free.
+// Why is the reason for a stop. It determines what happens once the slot is free.
 type Why uint8
 
 // The reasons for which a slot is stopped. Zero: nobody asked it to stop.
@@ -72,7 +72,7 @@ func (w Why) String() string {
 	return "unknown"
 }
 
-// Part is what a change of a supervisor's manifest does to a child.
+// Part is a child's role in an apply.
 type Part uint8
 
 // The parts of children in a change. A Gone or Replaced one is to be down before the change goes on; how it ends makes no

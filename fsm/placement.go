@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Ineligible says why a node cannot take a child (S28), as far as the state knows; "" = it can. The leader knows more: a
-// node whose lease it no longer renews is not eligible either. Avoid is not looked at: it is for the leader to prefer others.
+// Ineligible explains why a node cannot run a child (S28), or returns "". The leader also excludes
+// nodes whose lease it no longer renews, and takes Child.Avoid into account.
 func (s *State) Ineligible(c *Child, n *Node) string {
 	switch n.Status {
 	case MemberDown:
@@ -45,7 +45,8 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 	return ""
 }
 
-// Crowded says why a node that holds so many other children of its supervisor cannot take a child; "" = it can.
+// Crowded explains why max_per_node excludes a node that runs the given number of a child's
+// siblings, or returns "".
 func Crowded(c *Child, others int) string {
 	if c.Spec.MaxPerNode == 0 || others < c.Spec.MaxPerNode {
 		return ""

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Start is a child that a manifest would have started, and which nodes could take it, as far as the state knows.
+// Start is a child that an apply would start, with the nodes that are eligible for it.
 type Start struct {
 	Key   sup.Key
 	Spec  *sup.ChildSpec

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// FSM gives a State to Raft. Apply, ApplyBatch, Snapshot and Restore are for Raft alone; the other methods may be called
-// from any goroutine.
+// FSM adapts a State to Raft. Only Raft may call Apply, ApplyBatch, Snapshot and Restore. The
+// other methods are safe for concurrent use.
 type FSM struct {
 	logger hclog.Logger
 	fatal  func(error)
@@ -29,8 +29,8 @@ type FSM struct {
 
 var _ raft.BatchingFSM = (*FSM)(nil)
 
-// NewFSM is an empty state for Raft. fatal is called once when the log or a snapshot cannot be followed (a checksum does
-// not match, or it was written by another version): the node must stop, nothing is applied any more.
+// NewFSM returns an empty FSM. fatal is called once if the log or a snapshot is corrupt or has an
+// unknown version; the node must then stop.
 func NewFSM(logger hclog.Logger, fatal func(error)) *FSM {
 	return &FSM{logger: logger, fatal: fatal, state: New(), moved: make(chan struct{})}
 }
@@ -81,8 +81,8 @@ func (f *FSM) WaitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-// ErrFormerTerm is the answer to an entry that a leader proposed in an earlier term than that in which Raft took it, as may
-// happen to one that lost its leadership, regained it and has not noticed. The entry changes nothing, on every replica.
+// ErrFormerTerm is the result of an entry that was proposed in an earlier term than Raft assigned
+// to it, as when a leader loses and regains leadership unnoticed. The entry has no effect.
 var ErrFormerTerm = errors.New("the entry was proposed in an earlier term")
 
 // Apply implements raft.FSM. It answers Applied, ErrFormerTerm, or an error when the FSM is broken.
@@ -191,7 +191,7 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// Recover makes the state that of a new cluster: see State.Recover. Raft does not run then.
+// Recover calls State.Recover. Raft must not be running.
 func (f *FSM) Recover(r Recovery) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

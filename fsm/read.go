@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Info is a supervisor as users see it, a stopped one too (S37).
+// Info returns the public view of a supervisor, which may be stopped (S37).
 func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	info, ok := s.InfoWithoutHealth(n)
 	if ok {
@@ -28,7 +28,7 @@ func (s *State) InfoWithoutHealth(n sup.Name) (sup.Info, bool) {
 	return sv.info(s.clock, s.wall), true
 }
 
-// ChildInfo is a child as users see it.
+// ChildInfo returns the public view of a child.
 func (s *State) ChildInfo(k sup.Key) (sup.ChildInfo, bool) {
 	c := s.Child(k)
 	if c == nil {
@@ -37,7 +37,7 @@ func (s *State) ChildInfo(k sup.Key) (sup.ChildInfo, bool) {
 	return s.info(c), true
 }
 
-// WhyHeld says to a person why nothing is started after a recovery, and until when, by the clock of the leader.
+// WhyHeld explains that nothing starts after a recovery, and until when.
 func (s *State) WhyHeld() string {
 	when := fmt.Sprintf("%.0f s after the leader was elected", HeldFor.Seconds()) // in version 1
 	if s.heldAt > 0 {
@@ -56,8 +56,8 @@ func (s *State) info(c *Child) sup.ChildInfo {
 	return i
 }
 
-// Children are at most limit children of a supervisor in start order that keep wants (nil wants all), from the one behind
-// after on; after is empty or the next of the answer before. next is empty when there are no more.
+// Children returns up to limit children of a supervisor that match keep (all if it is nil), in
+// start order. after is empty or the previous call's next, which is empty on the last page.
 func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
 	sv := s.supervisors.get(n)
 	if sv == nil || limit <= 0 {
@@ -96,8 +96,8 @@ func (sv *supervisor) from(order uint64) []*Child {
 	return rows[i:]
 }
 
-// Obstacle is the child that the operation of a supervisor waits for: one that is to stop, else one whose init was to end and
-// hangs (S14a); of a child that is a supervisor, what that waits for. nil = no such child.
+// Obstacle returns the worker that blocks a supervisor's operation, at any depth: one that is
+// stopping, or else one whose init hangs (S14a). It returns nil if there is none.
 func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	sv := s.supervisors.get(n)
 	if sv == nil || sv.record.Op == nil || sv.held == sv.active && !sv.record.awaitsRollout() {
@@ -123,7 +123,7 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	return hangs
 }
 
-// Within is a child that stops or starts or, of one that is a supervisor, what that waits for.
+// Within returns c if it is a worker, and otherwise the Obstacle of that nested supervisor.
 func (s *State) Within(c *Child) *Child {
 	if c.IsSupervisor() {
 		return s.Obstacle(c.Key.Supervisor.Sub(c.Key.Child))
@@ -131,7 +131,7 @@ func (s *State) Within(c *Child) *Child {
 	return c
 }
 
-// Busy is how many children of a supervisor are on their way up or down.
+// Busy returns the number of a supervisor's children that are starting or stopping.
 func (s *State) Busy(n sup.Name) int {
 	if sv := s.supervisors.get(n); sv != nil {
 		return sv.busy()
@@ -139,7 +139,7 @@ func (s *State) Busy(n sup.Name) int {
 	return 0
 }
 
-// Counts is what count_children answers (S35); zero for a supervisor that is not there.
+// Counts returns the result of count_children (S35), or zero for an unknown supervisor.
 func (s *State) Counts(n sup.Name) sup.Counts {
 	sv := s.supervisors.get(n)
 	if sv == nil {

@@ -10,14 +10,14 @@ import (
 // maxFormer bounds the clusters from which a state knows that it came.
 const maxFormer = 16
 
-// Former is a cluster out of which this one was recovered: a majority of its servers was lost, or a backup was put back.
+// Former is a cluster from which this one was recovered or restored.
 type Former struct {
 	Cluster string `cbor:"1,keyasint"`
 	// Lost are its other servers. Each may be one again, with a new disk.
 	Lost []sup.NodeName `cbor:"2,keyasint,omitempty"`
 }
 
-// Recovery makes a new cluster of a state.
+// Recovery holds the parameters of State.Recover.
 type Recovery struct {
 	Cluster string // UUID of the new one
 	Node    sup.NodeName
@@ -29,8 +29,9 @@ type Recovery struct {
 	Other   string // a further cluster that ends with this: that of the disk on which another one's backup is put back
 }
 
-// Recover makes this state that of a new cluster, whose only server is one node. It is a Bump too, as what the state says of nodes and
-// their children may be old. The other servers are forgotten: whoever comes back under their names has a new disk.
+// Recover turns the state into that of a new cluster with a single server. It includes a Bump,
+// because the state may be out of date. The other servers are removed and can rejoin only with
+// empty data directories.
 func (s *State) Recover(r Recovery) error {
 	if s.cluster == "" {
 		return fmt.Errorf("no cluster was bootstrapped here: there is nothing to recover")

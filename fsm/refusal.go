@@ -23,8 +23,8 @@ func (s *State) childNotFound(k sup.Key) *sup.Problem {
 	}
 }
 
-// NoChild is the refusal of whatever is asked of a child that there is not, or of one of a supervisor that there is not or
-// that has stopped (S45).
+// NoChild returns the problem for a request to a child that does not exist, taking into account
+// whether its supervisor is missing or stopped (S45).
 func (s *State) NoChild(k sup.Key) *sup.Problem {
 	rec := s.Supervisor(k.Supervisor)
 	switch {

@@ -10,7 +10,7 @@ import (
 // started. If that fails, the previous spec is restored and the apply ends (S50). From state version
 // 3 on, advanceRollout decides whose turn it is; takeTurns and turnOf do so in version 2.
 
-// Swap is kept of a child that a change replaces, and then of what takes its place, until that runs.
+// Swap holds the data needed to revert a child's replacement, until the replacement runs.
 type Swap struct {
 	Old  *sup.ChildSpec `cbor:"1,keyasint"`           // what was there
 	Idle bool           `cbor:"2,keyasint,omitempty"` // it had ended: it comes back, and does not start

@@ -34,7 +34,8 @@ func (s *State) setServers(c *Servers) Result {
 	return Result{Status: OK}
 }
 
-// Servers are those of Raft's configuration; nil = the state was not told. The slice stays as it is.
+// Servers returns the recorded Raft configuration, or nil if there is none. The slice must not be
+// modified.
 func (s *State) Servers() []Server { return s.servers }
 
 // isServer reports whether a node is listed as a server.
@@ -42,7 +43,7 @@ func (s *State) isServer(n sup.NodeName) bool {
 	return slices.ContainsFunc(s.servers, func(l Server) bool { return l.Node == n })
 }
 
-// Succeeds reports whether a data_dir takes the place of another one that a server had, or has had: its Raft ID came last.
+// Succeeds reports whether the data directory id is the latest replacement of server n.
 func (s *State) Succeeds(n sup.NodeName, id string) bool {
 	last := newest(s.servers, n)
 	if m := s.member(n); m != nil && !s.isServer(n) {

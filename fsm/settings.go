@@ -18,7 +18,7 @@ const (
 	MinEventHistory = 64 << 10
 )
 
-// HeldFor is how long nothing is placed after a recovery: every lease that the former cluster may have given is over by then.
+// HeldFor is how long placement waits after a recovery, so that all earlier leases have expired.
 var HeldFor = time.Duration(Lease{TTL: int64(MaxLeaseTTL)}.Wait())
 
 // Settings are the cluster settings that are replicated: seeded at bootstrap, the same for every node (protocol.md).
@@ -37,7 +37,7 @@ const DefaultRetainedBytes = 256 << 20
 // RetentionLimit returns the effective value of RetainedBytes.
 func (s Settings) RetentionLimit() int64 { return cmp.Or(s.RetainedBytes, DefaultRetainedBytes) }
 
-// With are the settings after a change.
+// With returns the settings after a change.
 func (s Settings) With(c *Set) Settings {
 	return Settings{
 		HeartbeatInterval: cmp.Or(c.HeartbeatInterval, s.HeartbeatInterval), LeaseTTL: cmp.Or(c.LeaseTTL, s.LeaseTTL),
@@ -46,7 +46,7 @@ func (s Settings) With(c *Set) Settings {
 	}
 }
 
-// Wrong says what is wrong with the settings, by their names; of the lease's inequalities (L5) the first that does not hold says enough.
+// Wrong validates the settings. Only the first violated lease constraint (L5) is reported.
 func (s Settings) Wrong() (wrong []sup.FieldError) {
 	say := func(name, format string, args ...any) {
 		wrong = append(wrong, sup.FieldError{Location: name, Message: fmt.Sprintf(format, args...)})
@@ -76,10 +76,11 @@ func (s Settings) Wrong() (wrong []sup.FieldError) {
 	return wrong
 }
 
-// Lease is what follows from a TTL; all in nanoseconds (protocol.md, Names).
+// Lease derives the protocol's timeouts from the TTL and the heartbeat interval H, in nanoseconds
+// (protocol.md, Names).
 type Lease struct{ TTL, H int64 }
 
-// Lease is the arithmetic of the current TTL.
+// Lease returns the timeouts for the current TTL.
 func (s Settings) Lease() Lease { return Lease{TTL: s.LeaseTTL, H: s.HeartbeatInterval} }
 
 // Fence is F: how long after its deadline an agent may take to stop everything.
@@ -88,7 +89,7 @@ func (l Lease) Fence() int64 { return l.TTL / 6 }
 // TimerDelay is δ: the worst delay of the fence timer.
 func (l Lease) TimerDelay() int64 { return l.TTL / 12 }
 
-// Stall is T_stall: a leader one of whose writes takes half of it gives up (L6).
+// Stall returns T_stall. A leader steps down if one log write takes half of it (L6).
 func (l Lease) Stall() int64 { return l.TTL / 3 }
 
 // RaftTimeout is Raft's heartbeat, election and leader lease time-out.
@@ -120,7 +121,8 @@ func (l Lease) longestGap(raft int64) int64 {
 	return max(election(raft)+2*l.H, l.Stall()+3*l.H) + 50e6 + 2*25e6
 }
 
-// Least is the shortest TTL with this H, rounded up, that outlasts elections among servers some of which have this Raft time-out.
+// Least returns the shortest TTL, rounded up, that outlasts an election with this H and the given
+// Raft timeout.
 func (l Lease) Least(raft int64) time.Duration {
 	const step = 10e6
 	for l.TTL = int64(MinLeaseTTL); 3*l.H > l.TTL || !l.Outlasts(max(raft, l.RaftTimeout())); {

@@ -7,11 +7,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A manifest that is too large for one entry comes in parts (F1). They are staged under its request's key, and nothing is
-// done about them before the request itself comes, whose Staged says how many children there are. Whoever asks again, at
-// another leader too, goes on where the state says. What nobody has gone on with for a minute is dropped.
+// A manifest that is too large for one entry is uploaded in parts (F1). They are stored under the
+// request's key and have no effect until the request itself commits. A retry resumes the upload,
+// also under another leader. An upload expires after a minute without progress.
 
-// Stage brings children of a manifest. Stale unless exactly After are staged under the key.
+// Stage uploads part of a large manifest. It is stale unless exactly After children are staged
+// under the request's key.
 type Stage struct {
 	After    int             `cbor:"1,keyasint,omitempty"`
 	Of       int             `cbor:"4,keyasint,omitempty"` // how many there will be; a hint
@@ -37,7 +38,8 @@ func (s *State) Staged(key string) int {
 	return 0
 }
 
-// Refusal is what a manifest would be answered now that is not carried out: nothing of it needs to be staged. false = it would be.
+// Refusal returns the result and true if a manifest would be refused now, so that it need not be
+// staged.
 func (s *State) Refusal(c *Command) (Result, bool) {
 	var p *sup.Problem
 	switch {

@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// State is the replicated state of a cluster. Apply changes it; everything else reads. It has one owner at a time: readers
-// beside Apply go through FSM.View. The records it hands out are immutable and stay valid after it has changed.
+// State is the replicated state of a cluster. It is not safe for concurrent use; concurrent
+// readers use FSM.View. The records that it returns are immutable and remain valid.
 type State struct {
 	version  int    // what the log may have, and how Apply goes about it (package format)
 	index    uint64 // of the last entry applied
@@ -67,7 +67,7 @@ func New() *State {
 	}
 }
 
-// Version is what every node of the cluster reads. Whatever came later is not used before an Upgrade.
+// Version returns the state's format version. Newer features require an Upgrade.
 func (s *State) Version() int { return s.version }
 
 // Index is the index of the last entry applied; 0 = none.
@@ -91,17 +91,18 @@ func (s *State) Cluster() string { return s.cluster }
 // Settings are the replicated settings.
 func (s *State) Settings() Settings { return s.settings }
 
-// Lease is the arithmetic of the current TTL.
+// Lease returns the timeouts for the current TTL.
 func (s *State) Lease() Lease { return s.settings.Lease() }
 
-// WaitLease is the arithmetic of the larger TTL while a lowering is not retired. L1 and L3 use its Wait.
+// WaitLease is like Lease, but uses the previous TTL until it is retired, if that is longer (L1,
+// L3).
 func (s *State) WaitLease() Lease {
 	l := s.settings.Lease()
 	l.TTL = max(l.TTL, s.retiring)
 	return l
 }
 
-// Retiring is the larger, former TTL that is not yet retired; 0 = none.
+// Retiring returns the previous, longer TTL until it is retired, and otherwise 0.
 func (s *State) Retiring() int64 { return s.retiring }
 
 // Held reports whether the state is held after a Bump: nothing is placed and no stop is acknowledged until Released.
@@ -192,7 +193,7 @@ func (s *State) CountOf(of sup.Name, n sup.NodeName) int {
 	return 0
 }
 
-// Wanting yields the slots that want a node, oldest wish first. While the state is Held none of them is placed.
+// Wanting yields the children that wait for a node, oldest first.
 func (s *State) Wanting() iter.Seq[*Child] { return s.wanting.all() }
 
 // WantingCount is the number of slots that want a node.
@@ -244,7 +245,7 @@ func (s *State) Cursor(n sup.Name) sup.NodeName {
 	return ""
 }
 
-// Outcome is what is known of a request by its key: how it ended, or that it is pending, or nothing.
+// Outcome returns the outcome of a request, whether it is pending, and whether its key is known.
 func (s *State) Outcome(key string) (o *Outcome, pending, known bool) {
 	r := s.requests.get(key)
 	switch {
@@ -256,7 +257,7 @@ func (s *State) Outcome(key string) (o *Outcome, pending, known bool) {
 	return r.Outcome, false, true
 }
 
-// Claim is that of the Deliver which is pending under a key; 0 = none is.
+// Claim returns the claim of the Deliver that is pending under a key, or 0.
 func (s *State) Claim(key string) uint64 {
 	if r := s.requests.delivering.get(key); r != nil {
 		return r.Deliver.Claim
@@ -270,7 +271,8 @@ func (s *State) Events(since uint64, limit int) (events []sup.Event, oldest, new
 	return s.history.after(since, limit), s.history.oldest(), s.history.newest
 }
 
-// EventsFrom yields the events of now with ids above since, oldest first. It may be read while the state goes on.
+// EventsFrom yields the current events with IDs above since, oldest first. The iterator may be
+// used concurrently with Apply.
 func (s *State) EventsFrom(since uint64) (events iter.Seq[sup.Event], newest uint64) {
 	return s.history.from(since), s.history.newest
 }

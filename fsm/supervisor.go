@@ -54,39 +54,39 @@ const (
 // Op is the operation in progress of a supervisor. It is immutable.
 type Op struct {
 	Kind OpKind `cbor:"1,keyasint"`
-	// Cursor is the Order of the child whose stop the operation waits for. Those after it are down: gone when all of the
-	// supervisor stops, due when a group goes down.
+	// Cursor is the Order of the child whose stop the operation waits for. Later children have
+	// stopped.
 	Cursor uint64 `cbor:"2,keyasint,omitempty"`
 	// Left is the number of children whose first init has not returned, of OpStarting.
 	// OpApplying: of children that the change has started or is to start.
 	Left int `cbor:"3,keyasint,omitempty"`
-	// Starters are the requests for the start; of OpStopping: those that fail with Problem when the stop is over.
+	// Starters are the requests that wait for the start. In an OpStopping they fail with Problem when
+	// the stop ends.
 	Starters []string     `cbor:"4,keyasint,omitempty"`
 	Problem  *sup.Problem `cbor:"5,keyasint,omitempty"`
 	// Waiters are the requests for the stop, done when it is over.
 	Waiters []string `cbor:"6,keyasint,omitempty"`
-	// Remove says that nothing stays behind: the stop undoes a failed start (S12).
+	// Remove is set if the stop undoes a failed start, which leaves no record (S12).
 	Remove bool `cbor:"7,keyasint,omitempty"`
-	// Down says that a group goes down: the children from this Order on stop in reverse, then they start in order; 0 = none.
+	// Down is the Order from which a restarting group is being stopped, or 0.
 	Down uint64 `cbor:"8,keyasint,omitempty"`
 
-	// Of OpApplying: Next is the manifest, until all that goes and all that changes is down; Changes what there was to do, and
-	// Missed how many children could not be started, of which Problem is the first one's. Changes is also of an OpStarting
-	// that an ApplyManifest began.
+	// Next is the manifest of an OpApplying until it is adopted. Changes is the plan of an apply,
+	// including one that starts the supervisor. Missed counts the children that failed to start;
+	// Problem is the first failure.
 	Next    *sup.Spec    `cbor:"9,keyasint,omitempty"`
 	Changes []sup.Change `cbor:"10,keyasint,omitempty"`
 	Missed  int          `cbor:"11,keyasint,omitempty"`
 
 	// NotBefore is the cluster time before which a group that is down does not come up (S15).
 	NotBefore int64 `cbor:"12,keyasint,omitempty" since:"2"`
-	// Now says of OpStopping that all children are killed at once (S48).
+	// Now is set if an OpStopping kills all children immediately (S48).
 	Now bool `cbor:"13,keyasint,omitempty" since:"2"`
 
-	// Of OpApplying: Singly says that it replaces children one by one; Next is the manifest then until all have been. Early says that
-	// it has ended at a child that could not be started.
+	// Singly is set if an OpApplying is a rolling update, and Early if it has stopped at a failure.
 	Singly bool `cbor:"20,keyasint,omitempty" since:"2"`
 	Early  bool `cbor:"21,keyasint,omitempty" since:"2"`
-	// Rest are the initial children of an OpStarting that are not there yet, because there are many: CarryOn adds them.
+	// Rest are the initial children of an OpStarting that CarryOn has yet to add.
 	Rest []sup.ChildSpec `cbor:"22,keyasint,omitempty" since:"2"`
 }
 

@@ -4,11 +4,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child can end the process that runs it: by a panic in a goroutine of its own, or by taking all memory. Moved on at once it
-// would end one node after another. So it is a suspect (S46): it waits longer each time, and goes where the servers that are
-// left are still a majority.
+// A child can crash its node, by panicking in its own goroutine or by exhausting memory.
+// Restarting it immediately would crash one node after another. It therefore becomes a suspect
+// (S46): it backs off, and is placed only where losing the node leaves a majority of servers.
 
-// Suspect is kept of a child that ended the process of its node.
+// Suspect records that a child crashed its node's process (S46).
 type Suspect struct {
 	Ends uint64          `cbor:"1,keyasint"` // how many in a row
 	Inc  sup.Incarnation `cbor:"2,keyasint"` // the start that ended the last one

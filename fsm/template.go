@@ -45,7 +45,7 @@ func (s *State) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) 
 	return Result{Status: Pending}
 }
 
-// Awaits is the child of a supervisor for which the request under key waits to run; empty when there is none.
+// Awaits returns the child whose start the request with this key waits for, or "".
 func (s *State) Awaits(n sup.Name, key string) sup.ChildID {
 	sv := s.supervisors.get(n)
 	if sv == nil {
