@@ -66,7 +66,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a wrong count by node", "C9", func(s *State) { s.supervisors.get("pool").hold("n2", 1) }},
 		{"a wrong count of what is due", "C9", func(s *State) { s.supervisors.get("group").dues++ }},
 		{"a slot that runs and is due", "C1", func(s *State) { edited(s, g1, func(c *Child) { c.Due = true }) }},
-		{"a slot that is due where all start at once", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Due = true }) }},
+		{"a slot that is both due and waiting for a node", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Due, c.Wants = true, true }) }},
 		{"a child that is due and not looked for", "C11", func(s *State) { sv := s.supervisors.get("group"); s.queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
 		{"a child that is due and not started", "C11", func(s *State) { s.queueStart(s.supervisors.get("group"), s.Child(g2)) }},
 		{"two children that start at once", "C11", func(s *State) {
