@@ -90,7 +90,7 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	if ended, err := client.Supervisor(ctx, "ended"); err != nil || ended.Status != "stopped" {
 		t.Errorf("what was stopped is %+v, %v", ended, err)
 	}
-	if is := supnode("sup", "show", "shop"); !strings.Contains(is, "one_for_all") || !strings.Contains(is, "at most 7 in 1m") {
+	if is := supnode("sup", "show", "shop"); !strings.Contains(is, "one_for_all") || !strings.Contains(is, "limit 7 in 1m") {
 		t.Errorf("shop is not as it was:\n%s", is)
 	}
 	for _, m := range manifests {
