@@ -8,6 +8,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/fastcbor"
 )
 
 // The envelope of a log entry: a magic byte, the version of the format that it needs, the CRC-32C of what follows and of the
@@ -26,19 +27,8 @@ var (
 
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	encMode    = mustEnc()
-	decMode    = mustDec()
+	decMode    = fastcbor.Decoder{Library: mustDec()}
 )
-
-func mustEnc() cbor.UserBufferEncMode {
-	o := cbor.CoreDetEncOptions()
-	o.Time = cbor.TimeRFC3339Nano
-	m, err := o.UserBufferEncMode()
-	if err != nil {
-		panic(err)
-	}
-	return m
-}
 
 // mustDec is strict: what this version does not know is an error, never skipped.
 func mustDec() cbor.DecMode {
@@ -71,13 +61,11 @@ func Encode(e Entry, stateVersion ...int) ([]byte, error) {
 		}
 	}
 	e = format.For(e, version).(Entry)
-	payload, err := encMode.Marshal(&e)
+	b, err := fastcbor.Append(make([]byte, entryHeader, 256), &e)
 	if err != nil {
 		return nil, fmt.Errorf("encode a log entry: %w", err)
 	}
-	b := make([]byte, entryHeader, entryHeader+len(payload))
 	b[0], b[1] = entryMagic, byte(version)
-	b = append(b, payload...)
 	binary.BigEndian.PutUint32(b[2:], envelopeSum(b))
 	return b, nil
 }

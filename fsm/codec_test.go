@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -46,7 +47,7 @@ func TestDamagedEntriesAreDetected(t *testing.T) {
 // An entry that another version wrote is refused, never skipped or guessed at.
 func TestEntriesOfOtherVersionsAreRefused(t *testing.T) {
 	seal := func(version byte, payload any) []byte {
-		p, err := encMode.Marshal(payload)
+		p, err := fastcbor.Append(nil, payload)
 		if err != nil {
 			t.Fatal(err)
 		}

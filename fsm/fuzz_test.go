@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -57,7 +58,7 @@ func FuzzRestore(f *testing.F) {
 	b := snapshot(f, busyWorld(f).s)
 	f.Add(b[:len(b)-endSize])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		sum, err := encMode.Marshal(crc32.Checksum(b, castagnoli))
+		sum, err := fastcbor.Append(nil, crc32.Checksum(b, castagnoli))
 		if err != nil {
 			t.Fatal(err)
 		}

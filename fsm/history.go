@@ -1,13 +1,13 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/binary"
 	"iter"
 	"slices"
 	"sort"
 	"time"
 
+	"github.com/supnode/supnode/internal/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -18,7 +18,8 @@ type history struct {
 	chunks []chunk
 	size   int64
 
-	scratch bytes.Buffer // for the encoding of one event
+	scratch []byte    // reused to encode events
+	event   sup.Event // reused so that events do not escape to the heap
 }
 
 // chunk is a run of events with consecutive ids, each preceded by its length as a uvarint.
@@ -36,7 +37,7 @@ func (h *history) add(encoded []byte, limit int64) {
 	full := min(maxHistoryChunk, int(limit/8))
 	h.newest++
 	if n := len(h.chunks); n == 0 || len(h.chunks[n-1].Data)+len(encoded) > full {
-		h.chunks = append(h.chunks, chunk{First: h.newest})
+		h.chunks = append(h.chunks, chunk{First: h.newest, Data: make([]byte, 0, min(int64(full), h.size))})
 	}
 	c := &h.chunks[len(h.chunks)-1]
 	before := len(c.Data)
@@ -115,9 +116,12 @@ func (c chunk) all() iter.Seq[[]byte] {
 // emit adds an event to the history (S44).
 func (s *State) emit(e sup.Event) {
 	e.ID, e.Index, e.Time = s.history.newest+1, s.index, time.Unix(0, s.wall).UTC()
-	s.history.scratch.Reset()
-	if err := encMode.MarshalToBuffer(&e, &s.history.scratch); err != nil {
+	h := &s.history
+	h.event = e
+	encoded, err := fastcbor.Append(h.scratch[:0], &h.event)
+	if err != nil {
 		panic("fsm: history: an event does not encode: " + err.Error())
 	}
-	s.history.add(s.history.scratch.Bytes(), s.settings.EventHistory)
+	h.scratch, h.event = encoded, sup.Event{}
+	h.add(encoded, s.settings.EventHistory)
 }

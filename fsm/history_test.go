@@ -3,13 +3,14 @@ package fsm
 import (
 	"testing"
 
+	"github.com/supnode/supnode/internal/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Nodes read their events under the lock that Apply waits for: after a burst, a page takes one allocation, not a growing slice.
 func TestAPageOfEventsIsReadIntoItsSize(t *testing.T) {
 	var h history
-	encoded, err := encMode.Marshal(sup.Event{Type: "child_started"})
+	encoded, err := fastcbor.Append(nil, sup.Event{Type: "child_started"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +32,7 @@ func TestEventsAreReadWhileTheHistoryGoesOn(t *testing.T) {
 	var h history
 	add := func(n int) {
 		for range n {
-			encoded, err := encMode.Marshal(sup.Event{ID: h.newest + 1})
+			encoded, err := fastcbor.Append(nil, sup.Event{ID: h.newest + 1})
 			if err != nil {
 				t.Fatal(err)
 			}

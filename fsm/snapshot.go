@@ -2,13 +2,13 @@ package fsm
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"hash"
 	"hash/crc32"
 	"io"
 	"slices"
 
+	"github.com/supnode/supnode/internal/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -151,7 +151,7 @@ func writeFrames[R any](f *frameWriter, kind frameKind, records []*R) {
 type frameWriter struct {
 	w   *bufio.Writer
 	sum hash.Hash32
-	buf bytes.Buffer
+	buf []byte
 	n   int64
 	err error
 }
@@ -170,10 +170,9 @@ func (f *frameWriter) frame(kind frameKind, v any) {
 	if f.err != nil {
 		return
 	}
-	f.buf.Reset()
-	if f.err = encMode.MarshalToBuffer(v, &f.buf); f.err != nil {
+	if f.buf, f.err = fastcbor.Append(f.buf[:0], v); f.err != nil {
 		return
 	}
-	f.raw(binary.AppendUvarint([]byte{byte(kind)}, uint64(f.buf.Len())))
-	f.raw(f.buf.Bytes())
+	f.raw(binary.AppendUvarint([]byte{byte(kind)}, uint64(len(f.buf))))
+	f.raw(f.buf)
 }

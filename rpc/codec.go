@@ -1,19 +1,14 @@
 package rpc
 
-import "github.com/fxamacker/cbor/v2"
+import (
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/supnode/supnode/internal/fastcbor"
+)
 
 // The wire is strict CBOR in its deterministic form: unknown fields and duplicate keys are errors; times keep their
 // nanoseconds. A type without cbor tags is encoded under its json names; a field tagged json:"-" needs a cbor tag to travel.
 var (
-	encoding = func() cbor.EncMode {
-		o := cbor.CoreDetEncOptions()
-		o.Time = cbor.TimeRFC3339Nano
-		m, err := o.EncMode()
-		if err != nil {
-			panic("rpc: encoding options: " + err.Error())
-		}
-		return m
-	}()
 	decodingOptions = cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
@@ -23,7 +18,7 @@ var (
 		MaxNestedLevels:   maxNested,
 		MaxMapPairs:       maxElements,
 	}
-	decoding = decMode(decodingOptions)
+	decoding = fastcbor.Decoder{Library: decMode(decodingOptions)}
 	// lenient reads the handshake, where a later version may say more than this one knows.
 	lenient = decMode(cbor.DecOptions{IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden})
 )
@@ -43,7 +38,7 @@ func decMode(o cbor.DecOptions) cbor.DecMode {
 }
 
 // Encode encodes a request or response body.
-func Encode(v any) ([]byte, error) { return encoding.Marshal(v) }
+func Encode(v any) ([]byte, error) { return fastcbor.Append(nil, v) }
 
 // Decode reads the body of a call into the value that v points to; unknown fields are errors.
 func Decode(body []byte, v any) error { return decoding.Unmarshal(body, v) }

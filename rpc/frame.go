@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/supnode/supnode/internal/fastcbor"
 )
 
 const (
@@ -27,17 +29,16 @@ const (
 
 // encodeFrame is v as a frame: four bytes of length, big-endian, then CBOR.
 func encodeFrame(v any, limit int) ([]byte, error) {
-	var b bytes.Buffer
-	b.Write(make([]byte, frameHeader))
-	if err := encoding.NewEncoder(&b).Encode(v); err != nil {
+	b, err := fastcbor.Append(make([]byte, frameHeader, 128), v)
+	if err != nil {
 		return nil, fmt.Errorf("encode a frame: %w", err)
 	}
-	n := b.Len() - frameHeader
+	n := len(b) - frameHeader
 	if n > limit {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrFrameTooLarge, n, limit)
 	}
-	binary.BigEndian.PutUint32(b.Bytes(), uint32(n))
-	return b.Bytes(), nil
+	binary.BigEndian.PutUint32(b, uint32(n))
+	return b, nil
 }
 
 // readFrame reads a frame's payload into buf. Memory grows as bytes arrive, not as the length promises.

@@ -1,0 +1,7 @@
+package fastcbor
+
+var (
+	Library   = library
+	TryAppend = tryAppend
+	TryDecode = tryDecode
+)
