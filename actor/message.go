@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -263,6 +262,9 @@ func decodeStrict(raw json.RawMessage, into any) error {
 	if len(bytes.TrimSpace(raw)) == 0 {
 		raw = json.RawMessage("null")
 	}
+	if bytes.IndexByte(raw, '{') < 0 && json.Unmarshal(raw, into) == nil {
+		return nil // it has no fields to check, and a Decoder allocates kilobytes
+	}
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
@@ -276,7 +278,7 @@ func decodeStrict(raw json.RawMessage, into any) error {
 		}
 		return err
 	}
-	if _, err := d.Token(); err != io.EOF {
+	if len(bytes.Trim(raw[d.InputOffset():], " \t\r\n")) > 0 {
 		return errors.New("unexpected data after the JSON value")
 	}
 	return nil

@@ -21,6 +21,9 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		open:    map[string]int{},
 		room:    room(e.Most),
 	}
+	if n := len(e.Commands) + len(e.Placements); n > 64 {
+		s.turn.applied.Changed = make([]sup.Key, 0, n)
+	}
 	s.requests.expire(s.clock, MaxKeys)
 	s.expireDeliveries()
 	s.expireStaged()

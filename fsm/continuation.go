@@ -75,8 +75,8 @@ func (s *State) addInitialChildren(sv *supervisor) {
 	}
 	s.edit(sv).Op = &op
 	s.turn.room -= n
-	for i, child := range now {
-		s.addInitialChild(sv, child, len(op.Rest)+n-i)
+	for i := range now { // the records share their specs with the manifest history
+		s.addInitialChild(sv, &now[i], len(op.Rest)+n-i)
 	}
 }
 

@@ -79,11 +79,12 @@ func (h *history) from(since uint64) iter.Seq[sup.Event] {
 	first := sort.Search(len(h.chunks), func(i int) bool { return h.chunks[i].First+h.chunks[i].Count > since+1 })
 	chunks := slices.Clone(h.chunks[first:])
 	return func(yield func(sup.Event) bool) {
+		var e sup.Event // allocated once
 		for _, c := range chunks {
 			id := c.First
 			for encoded := range c.all() {
 				if id > since {
-					var e sup.Event
+					e = sup.Event{}
 					if err := decMode.Unmarshal(encoded, &e); err != nil {
 						panic("fsm: history: an event does not decode: " + err.Error())
 					}

@@ -149,12 +149,12 @@ func prospectsOfSupervisor(rec *Supervisor, most int) []Prospect {
 // prospectsOfInitial are those of children that a supervisor which starts is given, at most limit.
 func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []Prospect {
 	prospects := make([]Prospect, 0, min(len(children), limit))
+	selector := sv.record.selector()
 	for _, spec := range children {
 		if len(prospects) >= limit {
 			break
 		}
 		if spec.Selector == nil && spec.Supervisor == nil { // the state may have a stopped one of this name, with another selector
-			selector := sv.record.selector()
 			spec.Selector = &selector
 		}
 		prospects = append(prospects, sv.someOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: &spec}, nil, limit-len(prospects))...)

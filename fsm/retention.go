@@ -159,10 +159,10 @@ func (s *State) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 }
 
 // addInitialChild adds a child of a starting supervisor. remaining counts it and those after it.
-func (s *State) addInitialChild(sv *supervisor, spec sup.ChildSpec, remaining int) {
+func (s *State) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining int) {
 	t := s.trees.get(sv.record.Name)
 	if t == nil || !t.Resuming {
-		s.addChild(sv, spec)
+		s.queueStart(sv, s.newChild(sv, spec))
 		return
 	}
 	old, c := t.retained[len(t.retained)-remaining], s.newChild(sv, spec)

@@ -84,14 +84,14 @@ func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
 
 // addChild appends a child to the start order (S6); it is to start.
 func (s *State) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
-	return s.queueStart(sv, s.newChild(sv, spec))
+	return s.queueStart(sv, s.newChild(sv, &spec))
 }
 
 // newChild appends a child's record without starting it.
-func (s *State) newChild(sv *supervisor, spec sup.ChildSpec) *Child {
+func (s *State) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 	rec := s.edit(sv)
 	rec.NextOrder++
-	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: &spec, Order: rec.NextOrder, rev: s.turn.rev}
+	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, rev: s.turn.rev}
 	if spec.Schedule != nil {
 		c.Schedule = &ScheduleState{Revision: s.index}
 		sv.scheduled++
@@ -99,7 +99,7 @@ func (s *State) newChild(sv *supervisor, spec sup.ChildSpec) *Child {
 	sv.children.add(c)
 	sv.replicas.add(c)
 	s.releaseStaleNames(c)
-	s.giveNames(rec.Name, spec)
+	s.giveNames(rec.Name, *spec)
 	if c.IsSupervisor() {
 		sv.subs++
 	}

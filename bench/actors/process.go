@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -284,10 +285,11 @@ func (p *Pool) spec(n int) sup.Spec {
 		s.Children = []sup.ChildSpec{{ID: "w", Behavior: agentBehavior, Count: &n}}
 		return s
 	}
+	s.Children = slices.Grow(s.Children, n)
 	for i := range n {
 		s.Children = append(s.Children, p.child(i))
 	}
-	return s.WithDefaults()
+	return s
 }
 
 func (p *Pool) child(i int) sup.ChildSpec {

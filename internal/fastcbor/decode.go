@@ -4,6 +4,7 @@ import (
 	"math"
 	"reflect"
 	"sync"
+	"time"
 	"unicode/utf8"
 	"unsafe"
 
@@ -134,6 +135,9 @@ func (r *reader) value(p *plan, v unsafe.Pointer, depth int) (ok bool) {
 		return ok && n <= math.MaxInt64
 	case kindString:
 		*(*string)(v), ok = r.text()
+	case kindTime:
+		b, ok := r.bytes(majorText)
+		return ok && (*time.Time)(v).UnmarshalText(b) == nil
 	case kindBytes:
 		if r.skip(valueNull) {
 			return true

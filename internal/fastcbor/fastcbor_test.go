@@ -130,6 +130,7 @@ func TestBulkDataTakesFastPath(t *testing.T) {
 			{Report: &fsm.Report{}}, {NodeDown: &fsm.NodeDown{}}, {CarryOn: &fsm.CarryOn{}}, {Stage: &fsm.Stage{Children: manifest.Children}},
 			{Request: &fsm.Request{}, StartSupervisor: &fsm.StartSupervisor{Spec: manifest}},
 		}},
+		sup.Event{Time: time.Now()},
 		fsm.Child{Spec: &spec, LastExit: &fsm.Exit{}},
 		lease.FromAgent{Hello: &lease.Hello{Holding: make([]lease.Held, 1)}, Renew: &lease.Renew{}},
 		lease.ToAgent{Spawns: make([]lease.Spawn, 1), Stops: make([]lease.Stop, 1), Acks: make([]lease.Ack, 1)},
@@ -137,8 +138,5 @@ func TestBulkDataTakesFastPath(t *testing.T) {
 		if b, ok := fastcbor.TryAppend(nil, v); !ok || !fastcbor.TryDecode(b, reflect.New(reflect.TypeOf(v)).Interface()) {
 			t.Errorf("%T takes the slow path (encoded: %t)", v, ok)
 		}
-	}
-	if _, ok := fastcbor.TryAppend(nil, sup.Event{Time: time.Now()}); !ok {
-		t.Error("events take the slow path")
 	}
 }

@@ -40,8 +40,8 @@ const (
 	kindSlice
 	kindPointer
 	kindStruct
-	kindMap  // supported only if nil and omitted
-	kindTime // supported only for encoding
+	kindMap // supported only if nil and omitted
+	kindTime
 )
 
 // plan describes the memory layout and encoding of a type.

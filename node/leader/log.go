@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"slices"
+
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -58,6 +60,7 @@ func (m *Machine) gather() (*proposal, fsm.Entry) {
 	if len(items) > 0 && m.st.Version() >= 2 {
 		e.Most = m.most()
 	}
+	e.Commands = slices.Grow(e.Commands, len(items))
 	for _, it := range items {
 		m.planRebalance(it)
 		e.Commands = append(e.Commands, it.cmd)

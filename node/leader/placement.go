@@ -88,7 +88,7 @@ func (w *entryPlan) place(t target) {
 	if ok {
 		p := fsm.Placement{Key: key, Node: node, Session: m.members[node].session}
 		w.e.Placements = append(w.e.Placements, p)
-		w.p.placed = append(w.p.placed, p)
+		w.p.placed = w.e.Placements
 		w.size += 40 + len(key.Supervisor) + len(key.Child) + len(node)
 		pl.placing[key] = true
 		pl.planned[node]++
@@ -198,7 +198,7 @@ func (w *entryPlan) share(t target, n sup.NodeName) {
 // without leaves out the nodes to avoid, unless no other one is left (S18, S25).
 func without(eligible []sup.Candidate, avoid []sup.NodeName) []sup.Candidate {
 	avoided := func(c sup.Candidate) bool { return slices.Contains(avoid, c.Name) }
-	if len(avoid) == 0 || !slices.ContainsFunc(eligible, avoided) {
+	if !slices.ContainsFunc(avoid, func(n sup.NodeName) bool { _, ok := findCandidate(eligible, n); return ok }) {
 		return eligible
 	}
 	if rest := slices.DeleteFunc(slices.Clone(eligible), avoided); len(rest) > 0 {
@@ -207,12 +207,17 @@ func without(eligible []sup.Candidate, avoid []sup.NodeName) []sup.Candidate {
 	return eligible
 }
 
+// findCandidate searches candidates, which are sorted by name.
+func findCandidate(eligible []sup.Candidate, n sup.NodeName) (int, bool) {
+	return slices.BinarySearchFunc(eligible, n, func(c sup.Candidate, n sup.NodeName) int {
+		return strings.Compare(string(c.Name), string(n))
+	})
+}
+
 // count adds a slot to a node's load in every class.
 func (w *entryPlan) count(n sup.NodeName) {
 	for _, c := range w.list {
-		if i, ok := slices.BinarySearchFunc(c.eligible, n, func(c sup.Candidate, n sup.NodeName) int {
-			return strings.Compare(string(c.Name), string(n))
-		}); ok {
+		if i, ok := findCandidate(c.eligible, n); ok {
 			c.eligible[i].Children++
 		}
 	}

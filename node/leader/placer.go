@@ -101,7 +101,9 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 	}
 	w := &entryPlan{m: m, p: p, e: e, size: size, classes: map[class]*choice{}}
 	for i := range e.Commands {
-		for _, t := range m.predict(&e.Commands[i], e.Most) {
+		targets := m.predict(&e.Commands[i], e.Most)
+		e.Placements = slices.Grow(e.Placements, len(targets))
+		for _, t := range targets {
 			if w.full() {
 				pl.ahead = append(pl.ahead, t)
 			} else {

@@ -69,7 +69,7 @@ func (m *Machine) placesEarly(cause *fsm.Command, t target) bool {
 // withoutSelf removes the incarnation that a predicted start replaces from its node's load.
 func (w *entryPlan) withoutSelf(t target, eligible []sup.Candidate) []sup.Candidate {
 	if c := w.m.st.Child(t.child.Key); c != nil && c.Node != "" {
-		if i := slices.IndexFunc(eligible, func(e sup.Candidate) bool { return e.Name == c.Node }); i >= 0 {
+		if i, ok := findCandidate(eligible, c.Node); ok {
 			eligible = slices.Clone(eligible)
 			eligible[i].Children--
 		}
