@@ -109,6 +109,8 @@ type Grant struct {
 	TTL     int64       `cbor:"3,keyasint"`
 	Fence   int64       `cbor:"4,keyasint"`
 	H       int64       `cbor:"5,keyasint"`
+	// Stagger is the period, in ns, over which the agents of a large cluster spread their dials.
+	Stagger int64 `cbor:"190,keyasint,omitempty" since:"3,optional"`
 }
 
 // Refused says that Session is not the node's live session, or that Gen is newer: a lapse (A4).

@@ -69,6 +69,9 @@ func (m *Machine) unsent(v *member) {
 // Stopping, or held and not assigned to it, is stopped.
 func (m *Machine) compare(v *member, holding []lease.Held) {
 	m.forgetOrders(v)
+	if m.runsExactly(v, holding) {
+		return
+	}
 	held := make(map[sup.Key]sup.Incarnation, len(holding))
 	for _, h := range holding {
 		if _, orphan := m.st.Orphan(h.Key, h.Inc); orphan {
@@ -91,6 +94,15 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	if len(v.strays) > 0 {
 		m.unsent(v)
 	}
+}
+
+// runsExactly reports whether an agent holds all its slots and nothing else, and none needs an order.
+// That is the usual case after a leader change, when all agents are compared at once.
+func (m *Machine) runsExactly(v *member, holding []lease.Held) bool {
+	return len(holding) == m.st.CountOn(v.name) && !slices.ContainsFunc(holding, func(h lease.Held) bool {
+		c := m.st.Child(h.Key)
+		return c == nil || c.Phase != fsm.Running || c.Inc != h.Inc || c.Node != v.name || c.Session != v.session
+	})
 }
 
 // adopt sends a newly registered agent the orders for its slots.

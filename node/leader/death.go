@@ -17,10 +17,16 @@ func newDeath() death { return death{next: never, probeAt: never} }
 // look makes sure that the sessions are looked at by at.
 func (d *death) look(at Instant) { d.next = min(d.next, at) }
 
-// probeSilent probes every live node at once: a new leader has heard of none yet (P2).
+// probeSilent probes every live node, because a new leader has heard from none yet (P2). The agents
+// of a large cluster first get time to connect, which makes most probes unnecessary.
 func (m *Machine) probeSilent() {
 	for n := range m.st.Nodes() {
-		m.probe(m.know(n))
+		if v, stagger := m.know(n), m.stagger(n); stagger == 0 {
+			m.probe(v)
+		} else {
+			v.redial = m.now + 4*stagger
+			m.death.probeAt = min(m.death.probeAt, v.redial)
+		}
 	}
 }
 

@@ -123,7 +123,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 				m.resend(v)
 			}
 		}
-		g := lease.Grant{Session: r.session, Seq: r.seq, TTL: l.TTL, Fence: l.Fence(), H: l.H}
+		g := lease.Grant{Session: r.session, Seq: r.seq, TTL: l.TTL, Fence: l.Fence(), H: l.H, Stagger: m.stagger(n)}
 		if v := m.members[s.node]; v != nil && v.connected() && v.stream == s && v.session == r.session && m.renewals.vouch(s.id, v.name, m.wait(), g) {
 			continue // granted beside the Machine
 		}

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,10 @@ func (r *Router) Run(ctx context.Context) {
 	var via sup.NodeName
 	for {
 		if conn == nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(r.jitter()):
+			}
 			if conn = r.search(ctx, func() { r.stream.Store(nil) }); conn == nil {
 				return
 			}
@@ -48,6 +53,11 @@ func (r *Router) Run(ctx context.Context) {
 		conn = r.watch(s)
 		s.Close()
 	}
+}
+
+// jitter returns a random delay that keeps the agents of a large cluster from dialing all at once.
+func (r *Router) jitter() time.Duration {
+	return time.Duration(rand.Float64() * float64(r.stagger.Load()))
 }
 
 // watch returns a replacement for s, or nil once s is closed. It searches while a grant is overdue,
@@ -137,7 +147,7 @@ func (s *stream) Send(f lease.FromAgent) error {
 		}
 		s.mu.Lock()
 		if len(s.pending) < maxPending {
-			s.pending = append(s.pending, renewal{f.Renew.Seq, time.Now().Add(terms.GrantTimeout(rtt))})
+			s.pending = append(s.pending, renewal{f.Renew.Seq, time.Now().Add(terms.GrantTimeout(rtt) + s.router.jitter())})
 		}
 		s.mu.Unlock()
 	}
@@ -150,6 +160,7 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 		s.router.node.Suspect(s.Peer())
 	}
 	if f.Grant != nil {
+		s.router.stagger.Store(max(f.Grant.Stagger, 0))
 		s.mu.Lock()
 		s.pending = slices.DeleteFunc(s.pending, func(r renewal) bool { return r.seq <= f.Grant.Seq })
 		s.mu.Unlock()

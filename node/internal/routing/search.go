@@ -39,7 +39,7 @@ type attempt struct {
 // redialInterval is how long an attempt may be pending before another one starts on the same route.
 // The first continues, so a slow network connects while a lost SYN costs less than TCP's one second.
 func (r *Router) redialInterval() time.Duration {
-	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip()
+	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + time.Duration(r.stagger.Load())
 }
 
 // search dials all servers until one accepts a sync stream, which only a leader does. If a server
@@ -80,6 +80,7 @@ func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 				began = time.Time{} // ends the head start
 			}
 			plan.failed(a, r.peers.Name, interval)
+			plan.next[a.route] = plan.next[a.route].Add(r.jitter())
 		}
 	}
 }
