@@ -101,6 +101,9 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 	}
 	w := &entryPlan{m: m, p: p, e: e, size: size, classes: map[class]*choice{}}
 	for i := range e.Commands {
+		if e.Commands[i].NodeDown != nil && e.Most > 0 && w.full() {
+			continue // earlier commands use up the entry, so a CarryOn will free these slots
+		}
 		targets := m.predict(&e.Commands[i], e.Most)
 		e.Placements = slices.Grow(e.Placements, len(targets))
 		for _, t := range targets {
