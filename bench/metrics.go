@@ -1,6 +1,10 @@
 package main
 
-// metrics lists all rows in the order of their definition.
+import "github.com/supnode/supnode/test/jepsen-lite/cluster"
+
+var lastRelease = cluster.Releases[len(cluster.Releases)-1]
+
+// metrics lists all rows in initialization order, so a row must refer only to earlier variables.
 var metrics []*metric
 
 func define(goal, name, unit string, t target) *metric {

@@ -14,8 +14,6 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/journal"
 )
 
-var lastRelease = cluster.Releases[len(cluster.Releases)-1]
-
 // version is a build of supnode and the samples measured with it.
 type version struct {
 	name      string

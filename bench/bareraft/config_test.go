@@ -70,9 +70,9 @@ func settings(t *testing.T, file string, literals ...string) map[string]string {
 	return out
 }
 
-// TestConfigIsTheProducts holds that the bare Raft is configured as package node configures its own, setting by setting, so
+// TestConfigMatchesProduct holds that the bare Raft is configured as package node configures its own, setting by setting, so
 // that a comparison of the two is one. Only how many entries a message may hold differs: the product has few under way.
-func TestConfigIsTheProducts(t *testing.T) {
+func TestConfigMatchesProduct(t *testing.T) {
 	const transport, bolt = "raft.NetworkTransportConfig", "bbolt.Options"
 	node := filepath.Join("..", "..", "node")
 	product, bare := settings(t, filepath.Join(node, "raft.go"), transport), settings(t, "config.go", transport, bolt)

@@ -157,7 +157,7 @@ func (n *process) start(lease fsm.Lease, id, dir string, servers []string) error
 	return nil
 }
 
-// lead commits an entry at the beginning of each term that this node leads, and tells when that was.
+// lead commits an entry at the start of each term as leader and reports the time.
 func (n *process) lead(gained <-chan bool) {
 	for leads := range gained {
 		if leads && n.raft.Apply(make([]byte, entrySize), applyTimeout).Error() == nil {

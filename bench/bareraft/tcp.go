@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tcp is a raft.StreamLayer without anything between.
+// tcp is a raft.StreamLayer over plain TCP.
 type tcp struct{ net.Listener }
 
 func listen(addr string) (tcp, error) {

@@ -1,5 +1,5 @@
-// Command protoactor measures messages of protoactor-go: for each kind that a line of its input names it prints the nanoseconds for one.
-// The benchmark runs it beside supnode (G9, G10). It is a module of its own, so that supnode does not depend on what it measures itself by.
+// Command protoactor measures protoactor-go for G9 and G10. For each kind of traffic named on stdin, it
+// prints the nanoseconds per message. It is a separate module so that supnode does not depend on it.
 package main
 
 import (
@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	span    = 100 * time.Millisecond // of each line
+	span    = 100 * time.Millisecond // of each measurement
 	patient = 10 * time.Second
 	many    = 64
-	// ahead is how many casts may be under way: its mailboxes have no bound.
-	ahead = 100_000
+	// maxInFlight limits casts, because the mailboxes are unbounded.
+	maxInFlight = 100_000
 )
 
 func main() {
@@ -42,13 +42,13 @@ func run() error {
 	defer r.Shutdown(false)
 	var near []*actor.PID
 	for i := range many {
-		pid, err := system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return &clerk{} }), name(i))
+		pid, err := system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return &counter{} }), name(i))
 		if err != nil {
 			return err
 		}
 		near = append(near, pid)
 	}
-	if len(os.Args) > 1 { // the other node: it says where it is, and ends with its input
+	if len(os.Args) > 1 { // the remote node prints its address and runs until stdin is closed
 		fmt.Println(system.Address())
 		_, _ = os.Stdin.Read(make([]byte, 1))
 		return nil
@@ -75,7 +75,7 @@ func run() error {
 	for i := range many {
 		far = append(far, actor.NewPID(strings.TrimSpace(addr), name(i)))
 	}
-	t := talk{system.Root}
+	t := sender{system.Root}
 	kinds := map[string]struct {
 		to  []*actor.PID
 		say func([]*actor.PID) (time.Duration, error)
@@ -97,12 +97,12 @@ func run() error {
 	return nil
 }
 
-func name(i int) string { return fmt.Sprintf("clerk%d", i) }
+func name(i int) string { return fmt.Sprintf("counter%d", i) }
 
-// clerk counts casts and answers calls, with how many casts there were.
-type clerk struct{ n int64 }
+// counter counts casts and answers calls with the count.
+type counter struct{ n int64 }
 
-func (c *clerk) Receive(ctx actor.Context) {
+func (c *counter) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *wrapperspb.Int32Value:
 		c.n++
@@ -111,9 +111,9 @@ func (c *clerk) Receive(ctx actor.Context) {
 	}
 }
 
-type talk struct{ root *actor.RootContext }
+type sender struct{ root *actor.RootContext }
 
-func (t talk) ask(to *actor.PID) (int64, error) {
+func (t sender) ask(to *actor.PID) (int64, error) {
 	v, err := t.root.RequestFuture(to, wrapperspb.Int64(1), patient).Result()
 	if err != nil {
 		return 0, err
@@ -122,7 +122,7 @@ func (t talk) ask(to *actor.PID) (int64, error) {
 }
 
 // calls has one caller for each actor.
-func (t talk) calls(to []*actor.PID) (time.Duration, error) {
+func (t sender) calls(to []*actor.PID) (time.Duration, error) {
 	return t.each(to, func(pid *actor.PID, until time.Time) (n int64, err error) {
 		for ; err == nil && time.Now().Before(until); n++ {
 			_, err = t.ask(pid)
@@ -132,11 +132,11 @@ func (t talk) calls(to []*actor.PID) (time.Duration, error) {
 }
 
 // casts has one sender for each actor. The time ends when all are handled.
-func (t talk) casts(to []*actor.PID) (time.Duration, error) {
+func (t sender) casts(to []*actor.PID) (time.Duration, error) {
 	return t.each(to, func(pid *actor.PID, until time.Time) (n int64, err error) {
 		first, err := t.ask(pid)
 		for handled := int64(0); err == nil; {
-			if time.Now().Before(until) && n-handled < ahead {
+			if time.Now().Before(until) && n-handled < maxInFlight {
 				for range 1024 {
 					t.root.Send(pid, wrapperspb.Int32(1))
 				}
@@ -155,12 +155,12 @@ func (t talk) casts(to []*actor.PID) (time.Duration, error) {
 	})
 }
 
-func (t talk) each(to []*actor.PID, f func(*actor.PID, time.Time) (int64, error)) (time.Duration, error) {
+func (t sender) each(to []*actor.PID, f func(*actor.PID, time.Time) (int64, error)) (time.Duration, error) {
 	var all sync.WaitGroup
 	var n atomic.Int64
 	errs := make([]error, len(to))
 	for _, pid := range to {
-		if _, err := t.ask(pid); err != nil { // so that streams are there
+		if _, err := t.ask(pid); err != nil { // warm up
 			return 0, err
 		}
 	}

@@ -1,0 +1,36 @@
+package leader
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestLargeClusterStaggersAgents(t *testing.T) {
+	for nodes, want := range map[int]int64{99: 0, 200: 100 * ms, 2000: 500 * ms} {
+		w := newWorld(t)
+		server := w.registration("n2")
+		server.Voter = true
+		registrations := []fsm.Command{{Register: server}}
+		for i := range nodes - 2 {
+			registrations = append(registrations, fsm.Command{Register: w.registration(sup.NodeName(fmt.Sprint("n", i+4)))})
+		}
+		w.session["n2"] = w.apply(fsm.Entry{Commands: registrations}).Results[0].Session
+		w.member("n3")
+		w.lead()
+		w.ready("n2", "n3")
+		probes := func(acts []Action) int { return len(of[Probe](acts)) + len(of[Inquiry](acts)) }
+		acts := w.seen()
+		w.want(w.grants(acts, "n2")[0].Stagger == 0, "%d nodes: a server is staggered", nodes)
+		got := w.grants(acts, "n3")[0].Stagger
+		w.want(got == want, "%d nodes: stagger is %d, want %d", nodes, got, want)
+		if want > 0 {
+			w.want(probes(acts) == 1, "%d nodes: %d immediate probes, want only the server's", nodes, probes(acts))
+			w.run(4 * want)
+			later := probes(w.seen())
+			w.want(later == nodes-2, "%d nodes: %d later probes, want one per silent agent", nodes, later)
+		}
+	}
+}
