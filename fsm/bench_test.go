@@ -11,7 +11,7 @@ import (
 )
 
 // full is a state with n running children on three nodes.
-func full(b *testing.B, n int) *State {
+func full(b testing.TB, n int) *State {
 	w := newWorld(b)
 	for _, node := range nodeNames[:3] {
 		w.register(node)

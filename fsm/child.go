@@ -11,9 +11,6 @@ type Child struct {
 	Key   sup.Key        `cbor:"1,keyasint"`
 	Spec  *sup.ChildSpec `cbor:"2,keyasint"` // with defaults filled in
 	Order uint64         `cbor:"3,keyasint"` // place in the start order (S6); rises within a supervisor
-	Phase Phase          `cbor:"4,keyasint"`
-	// Wants is set while an Unplaced child waits for the leader to choose a node.
-	Wants bool `cbor:"5,keyasint,omitempty"`
 	// NotBefore is the cluster time before which a wanting slot is not to be placed (S20); 0 = at once.
 	NotBefore int64 `cbor:"6,keyasint,omitempty"`
 	// Avoid lists nodes that this decision excludes when another one is eligible (S18, S25).
@@ -26,13 +23,8 @@ type Child struct {
 
 	RestartCount uint64 `cbor:"11,keyasint,omitempty"` // S22
 
-	// Why is the reason for the stop of a Stopping child. While the state is Held, an Unplaced child
-	// can have it too, because its stop is not acknowledged before Released.
-	Why Why `cbor:"12,keyasint,omitempty"`
 	// LastNode is the node of the last successful start, if any.
 	LastNode sup.NodeName `cbor:"13,keyasint,omitempty"`
-	// Lost counts the placements that its first start lost to nodes (S12).
-	Lost uint8 `cbor:"14,keyasint,omitempty"`
 	// PendingReason says why no node could be found for a wanting slot (S19).
 	PendingReason string `cbor:"15,keyasint,omitempty"`
 	StartedAt     int64  `cbor:"16,keyasint,omitempty"` // wall time of the last init's return, Unix ns
@@ -49,13 +41,6 @@ type Child struct {
 	Crashes uint64 `cbor:"21,keyasint,omitempty"`
 	Since   int64  `cbor:"22,keyasint,omitempty"`
 
-	// Due is set while an Unplaced child waits for its turn to start (S10).
-	Due bool `cbor:"20,keyasint,omitempty"`
-
-	// Hanging says that the incarnation should have ended and that its code still runs (S14).
-	Hanging bool `cbor:"50,keyasint,omitempty"`
-	// Part is the child's role in the apply in progress, or 0.
-	Part Part `cbor:"23,keyasint,omitempty"`
 	// Swap allows reverting the child while it has a Part.
 	Swap *Swap `cbor:"70,keyasint,omitempty" since:"2"`
 	// Own is one more than the number of args that do not come from the template, or 0 if the current
@@ -65,22 +50,12 @@ type Child struct {
 	// Suspect is set after the child has crashed its node, until it has run for a while (S46).
 	Suspect *Suspect `cbor:"60,keyasint,omitempty" since:"2"`
 
-	// Ran marks a child as started although it has no LastNode: a supervisor, a scheduled child, or
-	// one that was stopped manually before it ran.
-	Ran bool `cbor:"24,keyasint,omitempty"`
-
 	// Window is the child's own restart window, used with exceeded: wait if children are independent
 	// (S15).
 	Window *Window `cbor:"61,keyasint,omitempty" since:"2"`
 
 	// PID is the main process of a running command.
 	PID int `cbor:"62,keyasint,omitempty" since:"2"`
-	// Halted is set on a child that stays stopped until it is started on request (S47).
-	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`
-	// OnDemand marks a child that was created by key or has passivated. While Halted, it is passive.
-	OnDemand bool `cbor:"150,keyasint,omitempty" since:"3"`
-	// Now is set if a Stopping child is to be killed immediately (S48).
-	Now bool `cbor:"64,keyasint,omitempty" since:"2"`
 
 	// Kept is the child's checkpoint (S60); nil = none.
 	Kept *Kept `cbor:"65,keyasint,omitempty" since:"2"`
@@ -88,20 +63,45 @@ type Child struct {
 	// DisconnectedAt is the cluster time since which a keep slot's node has been down, or 0.
 	DisconnectedAt int64 `cbor:"120,keyasint,omitempty" since:"3"`
 
-	// Final is set on a child of a stopping supervisor that will not return. Its checkpoints are
-	// deleted with its record.
-	Final bool `cbor:"80,keyasint,omitempty" since:"3"`
-
 	// Turn is held during a planned replacement, and Step while a rollout affects the child.
 	Turn *Turn `cbor:"100,keyasint,omitempty" since:"3"`
 	Step *Step `cbor:"101,keyasint,omitempty" since:"3"`
+
+	// Schedule is set if the spec has a schedule.
+	Schedule *ScheduleState `cbor:"170,keyasint,omitempty" since:"3"`
+
+	// The one-byte fields are adjacent to avoid padding.
+
+	Phase Phase `cbor:"4,keyasint"`
+	// Wants is set while an Unplaced child waits for the leader to choose a node.
+	Wants bool `cbor:"5,keyasint,omitempty"`
+	// Why is the reason for the stop of a Stopping child. While the state is Held, an Unplaced child
+	// can have it too, because its stop is not acknowledged before Released.
+	Why Why `cbor:"12,keyasint,omitempty"`
+	// Lost counts the placements that its first start lost to nodes (S12).
+	Lost uint8 `cbor:"14,keyasint,omitempty"`
+	// Due is set while an Unplaced child waits for its turn to start (S10).
+	Due bool `cbor:"20,keyasint,omitempty"`
+	// Hanging says that the incarnation should have ended and that its code still runs (S14).
+	Hanging bool `cbor:"50,keyasint,omitempty"`
+	// Part is the child's role in the apply in progress, or 0.
+	Part Part `cbor:"23,keyasint,omitempty"`
+	// Ran marks a child as started although it has no LastNode: a supervisor, a scheduled child, or
+	// one that was stopped manually before it ran.
+	Ran bool `cbor:"24,keyasint,omitempty"`
+	// Halted is set on a child that stays stopped until it is started on request (S47).
+	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`
+	// OnDemand marks a child that was created by key or has passivated. While Halted, it is passive.
+	OnDemand bool `cbor:"150,keyasint,omitempty" since:"3"`
+	// Now is set if a Stopping child is to be killed immediately (S48).
+	Now bool `cbor:"64,keyasint,omitempty" since:"2"`
+	// Final is set on a child of a stopping supervisor that will not return. Its checkpoints are
+	// deleted with its record.
+	Final bool `cbor:"80,keyasint,omitempty" since:"3"`
 	// Probation is set on a child that a failed rollout left on its target version (S54).
 	Probation bool `cbor:"102,keyasint,omitempty" since:"3"`
 	// Unmovable is set if no other node could start the command when a drain tried to move it.
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
-
-	// Schedule is set if the spec has a schedule.
-	Schedule *ScheduleState `cbor:"170,keyasint,omitempty" since:"3"`
 
 	rev   uint64 // the turn that made this copy; it may change the copy until it ends
 	noted uint64 // the turn that noted a change of it

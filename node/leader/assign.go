@@ -228,7 +228,7 @@ func (m *Machine) sendTo(v *member) {
 			flush()
 		}
 	}
-	for _, o := range v.fresh {
+	for i, o := range v.fresh {
 		if !m.valid(v, o) {
 			m.forget(o)
 			continue
@@ -241,6 +241,9 @@ func (m *Machine) sendTo(v *member) {
 		if o.stop {
 			f.Stops = append(f.Stops, lease.Stop{Session: v.session, Key: o.key, Inc: o.inc, Timeout: int64(c.StopTimeout())})
 		} else {
+			if f.Spawns == nil {
+				f.Spawns = make([]lease.Spawn, 0, min(len(v.fresh)-i, lease.MaxBatch))
+			}
 			var state []byte
 			if c.Kept != nil {
 				state = c.Kept.State
