@@ -3,11 +3,9 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"errors"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -33,13 +31,10 @@ func (n *Node) GetOrStartChild(ctx context.Context, k sup.Key, args []json.RawMe
 
 // activate retries while the child is stopping or its supervisor is starting.
 func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
-	err = poll.Until(ctx, func() (bool, error) {
+	err = request.RetryBusy(ctx, func() error {
 		outcome, err := n.Do(ctx, fsm.Command{Activate: cmd}, key)
-		if errors.As(err, new(*sup.BusyError)) {
-			return false, nil
-		}
 		index = outcome.Index
-		return true, err
+		return err
 	})
 	return index, err
 }
@@ -51,9 +46,11 @@ func (a adapter) Activate(ctx context.Context, k sup.Key) (uint64, error) {
 // passivate implements actor.Options.Passivate. The incarnation makes the command idempotent, so
 // it needs no stored key.
 func (n *Node) passivate(ctx context.Context, k actor.Key, inc actor.Incarnation) error {
-	_, err := n.submit(ctx, request.Envelope{Command: fsm.Command{
-		Request:   &fsm.Request{},
-		Passivate: &fsm.Passivate{Key: sup.KeyOf(k), Inc: sup.IncarnationOf(uint64(inc))},
-	}})
-	return err
+	return request.RetryBusy(ctx, func() error {
+		_, err := n.submit(ctx, request.Envelope{Command: fsm.Command{
+			Request:   &fsm.Request{},
+			Passivate: &fsm.Passivate{Key: sup.KeyOf(k), Inc: sup.IncarnationOf(uint64(inc))},
+		}})
+		return err
+	})
 }

@@ -25,6 +25,21 @@ func TestHandles(t *testing.T) {
 		t.Run("on demand/"+from.name, func(t *testing.T) { f.checkOnDemand(t, from) })
 	}
 	t.Run("concurrent", f.checkConcurrentActivation)
+	t.Run("mass stop", f.checkMassStop)
+}
+
+// checkMassStop has more actors checkpoint at once than the leader accepts requests.
+func (f *fixture) checkMassStop(t *testing.T) {
+	n, spec := f.Node("a1"), probe("w")
+	spec.Count, spec.Selector = new(1000), sup.OnNode("a1")
+	h := must(sup.Start(f.ctx, n, sup.Options{Name: "many", StopOrder: sup.StopTogether, Children: []sup.ChildSpec{spec}}))(t)
+	children := must(h.Children(f.ctx))(t)
+	ok(t, h.Stop(f.ctx, ""))
+	for _, c := range children {
+		if failures := f.handled(c.Ref); failures != nil {
+			t.Fatalf("%s: %s", c.ID, failures)
+		}
+	}
 }
 
 func (f *fixture) checkMethods(t *testing.T, from origin) {

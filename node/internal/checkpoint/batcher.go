@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -107,9 +108,22 @@ func (b *Batcher) Save(ctx context.Context, c fsm.Checkpoint) error {
 		return &sup.Problem{Code: sup.CodePayloadTooLarge, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Bound: fsm.MaxCheckpoint,
 			Detail: fmt.Sprintf("the checkpoint of %s is %d bytes, over the limit of %d: store large data elsewhere and checkpoint a reference", c.Key, len(c.State), fsm.MaxCheckpoint)}
 	}
-	if c.Inc.IsZero() || !b.shouldBatch(c.Key, time.Now()) {
+	if c.Inc.IsZero() {
 		return b.commit(ctx, []fsm.Checkpoint{c})[0]
 	}
+	// A mass stop can exceed the leader's request limit, and a child's last checkpoint gets no
+	// second chance. Retries are always batched.
+	batch := b.shouldBatch(c.Key, time.Now())
+	return request.RetryBusy(ctx, func() error {
+		if batch {
+			return b.saveInBatch(ctx, c)
+		}
+		batch = true
+		return b.commit(ctx, []fsm.Checkpoint{c})[0]
+	})
+}
+
+func (b *Batcher) saveInBatch(ctx context.Context, c fsm.Checkpoint) error {
 	k := write{c, make(chan error, 1)}
 	select {
 	case b.waiting <- k:

@@ -120,7 +120,12 @@ func (l *Locator) read(ctx context.Context, k actor.Key, stale bool) (Place, err
 	if deadline, ok := ctx.Deadline(); ok {
 		ctx = request.WithLeaderTimeout(ctx, min(request.LeaderTimeout(ctx), time.Until(deadline)-deadlineMargin))
 	}
-	p, index, err := l.node.ReadPlace(ctx, sup.KeyOf(k), stale)
+	var p Place
+	var index uint64
+	err := request.RetryBusy(ctx, func() (err error) { // overload must not look like a missing child
+		p, index, err = l.node.ReadPlace(ctx, sup.KeyOf(k), stale)
+		return err
+	})
 	switch {
 	case err != nil && l.life.IsClosing():
 		return Place{}, actor.ErrClosed
