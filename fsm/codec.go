@@ -70,7 +70,7 @@ func Encode(e Entry, stateVersion ...int) ([]byte, error) {
 	return b, nil
 }
 
-// Verify checks the envelope of an entry, and not what is in it. The error is ErrCorrupt.
+// Verify checks an entry's checksum without decoding it. The error is ErrCorrupt.
 func Verify(b []byte) error {
 	if len(b) < entryHeader || b[0] != entryMagic {
 		return fmt.Errorf("log entry of %d bytes has no envelope: %w", len(b), ErrCorrupt)

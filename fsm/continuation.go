@@ -8,12 +8,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// No entry takes a replica long (F1). What would concern many children, the loss of a node that holds them or the start of a
-// supervisor that has them, begins with the entry that brings it about, and goes on with CarryOn, Entry.Most children at a
-// time. What is left over is in the state, so that any leader goes on with it: slots of sessions that are over (member.lost),
-// and initial children that are not there yet (Op.Rest).
+// Applying an entry must be quick (F1). The loss of a node or the start of a supervisor therefore
+// handles at most Entry.Most children per entry, and continues with CarryOn. The remaining work is
+// in the state (member.lost and Op.Rest), so any leader can finish it.
 
-// CarryOn goes on with what earlier entries left over: lost slots first, then children that are to start.
+// CarryOn continues work that did not fit into earlier entries: freeing lost slots, then adding
+// initial children.
 type CarryOn struct{}
 
 // room is how many children an entry may concern; 0 = all.

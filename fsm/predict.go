@@ -2,7 +2,7 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// Prospect is a slot that a command will make want a node, as far as the state can tell before it is applied.
+// Prospect is a child that is predicted to need a node once a command is applied.
 type Prospect struct {
 	Child    *Child // as it will be when it wants a node: its spec, what it avoids
 	Selector sup.Selector
@@ -13,9 +13,9 @@ type Prospect struct {
 	Nth uint64
 }
 
-// Prospects are the slots that a command will make want a node, with what is needed to choose one, so that the leader can
-// propose nodes for them in the same entry. It is a prediction: a slot left out is placed by a later entry, one too many is
-// ignored by Apply. The optional limit is the Most of the command's entry.
+// Prospects predicts the children that a command will start, so that the leader can place them in
+// the same entry. Mistakes are harmless: Apply ignores surplus placements, and a later entry adds
+// missing ones. most is the entry's Most.
 func (s *State) Prospects(c Command, limit ...int) []Prospect {
 	most := 0
 	if len(limit) > 0 {
