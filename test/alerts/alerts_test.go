@@ -68,15 +68,17 @@ func TestWorkloadAlerts(t *testing.T) {
 	must(t, os.MkdirAll(filepath.Join(dataDir, "logs", "noisy", "w.log"), 0o700))
 	start(t, n, `{"name": "noisy", "children": [{"id": "w", "command": "/bin/sh", "args": ["-c", "while echo x; do sleep 0.3; done"]}]}`)
 	start(t, n, `{"name": "stuck", "children": [{"id": "w", "behavior": "stuck", "shutdown_timeout": "1ms"}]}`)
+	start(t, n, `{"name": "jobs", "children": [{"id": "j", "command": "/bin/false", "schedule": {"every": "1s", "timeout": "1s"}}]}`)
 	terminate(t, n, sup.Key{Supervisor: "stuck", Child: "w"})
 
 	// The looping child is caught while it runs: the hardest moment for its alert.
 	during := scrapeWhen(t, c, `state="crashing",supervisor="loop"`, `state="ready",supervisor="loop"`,
-		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`)
+		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`, `schedule_overdue`)
 	expectAlerts(t, before, during, map[string]int{
 		`alertname="SupnodeCrashLoop", supervisor=~"loop|tree"`:    2,
 		`alertname="SupnodeSupervisorDegraded", supervisor="tree"`: 1,
 		`alertname="SupnodeTooManyRestarts", supervisor="failed"`:  1,
+		`alertname="SupnodeJobOverdue", supervisor="jobs"`:         1,
 		`alertname="SupnodeChildHangs"`:                            1,
 		`alertname="SupnodeLogsAreLost"`:                           1,
 		`alertname="SupnodeCertificateExpires"`:                    1,
@@ -100,15 +102,15 @@ func TestClusterAlerts(t *testing.T) {
 	expectAlerts(t, healthy, healthy, map[string]int{`job="a"`: 0})
 	expectAlerts(t, healthy, nil, map[string]int{`alertname="SupnodeIsSilent"`: 1})
 
-	// Disk and state corruption cannot be caused through the API, so these series are overridden.
+	// Corruption and clock skew cannot be caused through the API, so these series are overridden.
 	corrupt := maps.Clone(healthy)
-	integrity := regexp.MustCompile(`raft_(diverged_peers|snapshot_invalid|corruptions_total).*instance="n1"`)
+	integrity := regexp.MustCompile(`raft_(diverged_peers|snapshot_invalid|corruptions_total).*instance="n1"|schedules.*state="blocked"`)
 	for series := range corrupt {
 		if integrity.MatchString(series) {
 			corrupt[series] = 1
 		}
 	}
-	expectAlerts(t, healthy, corrupt, map[string]int{`alertname=~"Supnode(ReplicasDiverged|SnapshotInvalid|DiskCorruption)"`: 3})
+	expectAlerts(t, healthy, corrupt, map[string]int{`alertname=~"Supnode(ReplicasDiverged|SnapshotInvalid|DiskCorruption|SchedulesBlocked)"`: 4})
 
 	c.CutOff(victim)
 	var partitioned sample
