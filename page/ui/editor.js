@@ -52,8 +52,7 @@ class Editor {
 
   async load() {
     const response = await send("export-manifest", [this.name], { query: { revision: this.revision, compact: true, timeout: "3s" } });
-    this.text = await response.text();
-    this.text = (await parse(this.text)).yaml;
+    this.text = (await parse(await response.text())).yaml;
   }
 
   async preview() {
