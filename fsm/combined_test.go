@@ -58,6 +58,9 @@ func addFeature(f feature) bool {
 // checks the invariants; it also compares a replica that restarts from snapshots, and verifies that
 // every operation finishes once faults stop. A failure prints a minimized log.
 func TestCombinedFeatures(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its coverage check needs a full random search")
+	}
 	seeds := uint64(400)
 	if machine.Long() {
 		seeds = 10_000

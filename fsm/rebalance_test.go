@@ -12,6 +12,9 @@ import (
 // A plan names only children that run and nodes that can take them, moves none that is where its selector wants it, and when
 // it is carried out no further plan moves anything: any two nodes that could exchange a child differ by one at most.
 func TestAPlanComesToAnEnd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its coverage check needs a full random search")
+	}
 	moved, homeward := 0, 0
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}

@@ -14,6 +14,9 @@ import (
 // a reboot in the middle of some: it is answered, and the supervisor is as the manifest says, what was to be left alone being
 // left alone.
 func TestEverythingComesToRest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its coverage check needs a full random search")
+	}
 	met := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
