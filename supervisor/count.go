@@ -106,6 +106,10 @@ func (v *validator) count(at string, c ChildSpec) {
 	case c.Count != nil && n > 0 && c.ID.Valid() && !c.ID.nth(n).Valid():
 		v.add(at+"id", "the IDs of the %d replicas, %s.1 to %s.%d, would be longer than %d bytes", n, c.ID, c.ID, n, MaxChildID)
 	}
+	if n == 0 && v.copies > 1 { // every copy of the supervisor stores the unexpanded spec as an EmptySet
+		whole, _ := json.Marshal(c) // invalid args are reported separately
+		v.countedBytes += v.copies * v.depth * len(whole)
+	}
 	n *= v.copies
 	v.counted += n
 	for _, a := range c.Args {

@@ -14,7 +14,11 @@ func TestEveryMultipliedFieldIsLimited(t *testing.T) {
 	for name, c := range map[string]ChildSpec{
 		"tags":        {Behavior: "b", Require: tags},
 		"nested tags": {Supervisor: &Spec{Children: []ChildSpec{{ID: "c", Behavior: "b", Require: tags}}}},
-		"template":    {Supervisor: &Spec{Strategy: SimpleOneForOne, ChildTemplate: &ChildSpec{Behavior: "b", Require: tags}}},
+		"empty set":   {Supervisor: &Spec{Children: []ChildSpec{{ID: "c", Behavior: "b", Require: tags, Count: new(0)}}}},
+		"empty set of trees": {Supervisor: &Spec{Children: []ChildSpec{
+			{ID: "off", Count: new(0), Supervisor: &Spec{Children: []ChildSpec{{ID: "c", Behavior: "b", Require: tags}}}},
+		}}},
+		"template": {Supervisor: &Spec{Strategy: SimpleOneForOne, ChildTemplate: &ChildSpec{Behavior: "b", Require: tags}}},
 	} {
 		c.ID, c.Count = "w", new(MaxCount)
 		_, errs := Spec{Children: []ChildSpec{c}}.Prepared()
