@@ -78,13 +78,16 @@ func normalize(src string) (normal string, values int) {
 			if in == 0 {
 				values++
 			}
-		case c == '-' && begins && in != 0 && src[i-1] != '-' && (next == ',' || next == ']' || next == '}'):
+		case c == '-' && begins && in != 0 && (next == ',' || next == ']' || next == '}'):
 			replace(i, i+1, `"-"`)
-		case c == '-' && begins && isBlank(next):
+		case (c == '-' || c == '?') && begins && isBlank(next):
+			values++
+		case (i == 0 || src[i-1] == '\n') && strings.HasPrefix(src[i:], "---"):
+			i += 2
 			values++
 		case c == '\n':
 			begins = true
-		case !isBlank(c) && c != '-':
+		case !isBlank(c):
 			begins = false
 		}
 	}

@@ -18,6 +18,7 @@ func TestValuesAreReadAsWritten(t *testing.T) {
 		"surrogate pair":          {`{"a":"\ud83d\ude00 \\ud83d"}`, `{"a":"😀 \\ud83d"}`},
 		"no space after a colon":  {`{a:[1],b:{c:"d e"},f:'it''s {g:h}'}`, `{"a":[1],"b":{"c":"d e"},"f":"it's {g:h}"}`},
 		"dash as an argument":     {"a: [cat, -, --]", `{"a":["cat","-","--"]}`},
+		"hash after dashes":       {"a: [cat, -]\nb: --#c", `{"a":["cat","-"],"b":"--#c"}`},
 		"comment after a quote":   {`a: "b"#c`, `{"a":"b"}`},
 		"numbers":                 {"[0x1F, 017, 09, 1_000, +1, .5, 2001-01-01, 1:30]", `[31,15,"09",1000,1,0.5,"2001-01-01","1:30"]`},
 	} {
@@ -36,6 +37,7 @@ func TestLimitsApplyBeforeExpansion(t *testing.T) {
 		"long key":    "a: &a [" + strings.Repeat("{"+strings.Repeat("k", 1000)+": 1}, ", 10) + "]" + aliases,
 		"long list":   "a: &a [" + strings.Repeat("1, ", 1000) + "]" + aliases,
 		"documents":   strings.Repeat("---\na: &a "+strings.Repeat("x", 3000)+aliases+"\n", 2),
+		"many keys":   strings.Repeat("?\n", MaxValues+1),
 		"many values": "[" + strings.Repeat("1,", 2*MaxValues) + "1]",
 	} {
 		var before, after runtime.MemStats
