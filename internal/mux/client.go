@@ -10,8 +10,13 @@ import (
 	"github.com/libp2p/go-yamux/v5"
 )
 
-// idleCheck is how often a carrier is checked for use. One that was unused for a whole interval is closed.
-const idleCheck = 30 * time.Second
+const (
+	// idleTimeout is how long an unused carrier stays open.
+	idleTimeout = 30 * time.Second
+	// idleCheck is how often a carrier is checked for use. It is also the timeout of one that Reconnect
+	// has replaced, because every carrier counts towards the server's limit.
+	idleCheck = time.Second
+)
 
 // A Client opens streams to targets identified by K. It connects one carrier per target on demand.
 type Client[K comparable] struct {
@@ -28,7 +33,7 @@ type carrier struct {
 	ready   chan struct{} // closed when session or err is set
 	session *yamux.Session
 	err     error
-	used    bool // since the last idle check; guarded by Client.mu
+	usedAt  time.Time // guarded by Client.mu
 }
 
 // NewClient returns a client whose carriers last until ctx is canceled or Close is called. connect
@@ -100,7 +105,7 @@ func (c *Client[K]) carrier(target K) *carrier {
 		c.carriers[target] = cr
 		c.owners.Go(func() { c.run(target, cr) })
 	}
-	cr.used = true
+	cr.usedAt = time.Now()
 	return cr
 }
 
@@ -134,9 +139,23 @@ func (c *Client[K]) run(target K, cr *carrier) {
 		case <-cr.session.CloseChan():
 			return
 		case <-tick.C:
-			c.mu.Lock()
-			idle, cr.used = !cr.used, cr.session.NumStreams() > 0
-			c.mu.Unlock()
+			idle = c.detachIfIdle(target, cr)
 		}
 	}
+}
+
+// detachIfIdle reports whether a carrier can be closed. If so, Open no longer finds it.
+func (c *Client[K]) detachIfIdle(target K, cr *carrier) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch unused := time.Since(cr.usedAt); {
+	case cr.session.NumStreams() > 0:
+		cr.usedAt = time.Now()
+	case c.carriers[target] != cr:
+		return unused >= idleCheck
+	case unused >= idleTimeout:
+		delete(c.carriers, target)
+		return true
+	}
+	return false
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 )
@@ -128,6 +129,18 @@ func TestRefusalAndReconnectLeaveConnectionsOpen(t *testing.T) {
 	exchange(t, client, server)
 	if n := len(r.carriers); n != 2 {
 		t.Errorf("used %d carriers, want 2", n)
+	}
+}
+
+func TestReplacedCarrierClosesAfterItsLastConnection(t *testing.T) {
+	r := newRig(t)
+	client, server := r.open()
+	r.Reconnect("")
+	exchange(t, client, server)
+	select {
+	case <-client.Session().CloseChan():
+	case <-time.After(idleTimeout / 2):
+		t.Error("the replaced carrier is still open")
 	}
 }
 
