@@ -67,6 +67,9 @@ func firstEndpoint[T any](ctx context.Context, r *resolver, dial func(context.Co
 			endpoints = slices.DeleteFunc(endpoints, func(other endpoint) bool { return other.node == e.node })
 		}
 	}
+	if err != nil {
+		r.distrust()
+	}
 	return result, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -46,6 +47,8 @@ type resolver struct {
 	target  Target
 	// reachable probes an endpoint without blocking, so that no client waits for a dead node twice.
 	reachable func(endpoint) bool
+	// lagging is set while the nearest replica of the state may be out of date.
+	lagging atomic.Bool
 
 	mu       sync.Mutex
 	children []sup.ChildInfo
@@ -103,6 +106,9 @@ func (r *resolver) penalize(node sup.NodeName) {
 	r.avoid[node] = time.Now().Add(minPenalty)
 }
 
+// distrust makes lookups ask the leader until the nearest replica agrees with it.
+func (r *resolver) distrust() { r.lagging.Store(true) }
+
 func (r *resolver) penalized(e endpoint) bool {
 	until, ok := r.avoid[e.node]
 	if ok && time.Now().After(until) && r.reachable(e) {
@@ -141,18 +147,22 @@ func (r *resolver) resolve(ctx context.Context) ([]sup.ChildInfo, error) {
 }
 
 // lookup reads the nearest replica of the state. The leader, if there is one, confirms a failed
-// lookup and a global name, which may have passed to another child.
+// or distrusted lookup and a global name, which may have passed to another child.
 func (r *resolver) lookup(ctx context.Context) ([]sup.ChildInfo, error) {
 	children, err := r.read(ctx, true)
-	if (err != nil || r.target.Name != "") && r.cluster.HasLeader() {
+	if (err != nil || r.lagging.Load() || r.target.Name != "") && r.cluster.HasLeader() {
 		ctx, cancel := context.WithTimeout(ctx, r.timeout(refreshTimeout))
 		defer cancel()
-		if children, err := r.read(ctx, false); !unavailable(err) {
-			return children, err
+		current, err := r.read(ctx, false)
+		r.lagging.Store(err == nil && !slices.EqualFunc(children, current, sameRun))
+		if !unavailable(err) {
+			return current, err
 		}
 	}
 	return children, err
 }
+
+func sameRun(a, b sup.ChildInfo) bool { return a.Incarnation == b.Incarnation && a.Status == b.Status }
 
 func (r *resolver) read(ctx context.Context, stale bool) ([]sup.ChildInfo, error) {
 	child, _, err := r.cluster.Child(ctx, r.target.Key, r.target.Name, stale)

@@ -74,3 +74,52 @@ func TestConnectionsRotateOverReadyReplicas(t *testing.T) {
 		expect("no server answers", 2)
 	})
 }
+
+// laggingCluster has one child, which its nearest replica may show on another node than the leader.
+type laggingCluster struct {
+	Cluster
+	nearest, leader sup.ChildInfo
+	leaderReads     int
+}
+
+func (*laggingCluster) HasLeader() bool { return true }
+
+func (c *laggingCluster) Child(_ context.Context, _ sup.Key, _ string, stale bool) (*sup.ChildInfo, sup.NodeName, error) {
+	if stale {
+		return &c.nearest, "", nil
+	}
+	c.leaderReads++
+	return &c.leader, "", nil
+}
+
+func TestLeaderCorrectsLaggingReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &laggingCluster{
+			nearest: sup.ChildInfo{Behavior: sup.ExecBehavior, Status: sup.StatusRunning, Node: "n1", Incarnation: 1},
+			leader:  sup.ChildInfo{Behavior: sup.ExecBehavior, Status: sup.StatusRunning, Node: "n2", Incarnation: 2},
+		}
+		r := newResolver(c, func(d time.Duration) time.Duration { return d }, Target{Port: 80}, nil)
+		dial := func(_ context.Context, e endpoint) (endpoint, error) {
+			if e.node != "n2" {
+				return e, &sup.Problem{Code: sup.CodeNotListening}
+			}
+			return e, nil
+		}
+		failures := func() (n int) {
+			for range 10 {
+				time.Sleep(resolveTTL)
+				if _, err := firstEndpoint(t.Context(), r, dial); err != nil {
+					n++
+				}
+			}
+			return n
+		}
+		if n := failures(); n != 1 {
+			t.Errorf("%d attempts failed, want only the first", n)
+		}
+		c.nearest, c.leaderReads = c.leader, 0
+		if n := failures(); n != 0 || c.leaderReads != 1 {
+			t.Errorf("after catching up: %d failures and %d leader reads, want 0 and 1", n, c.leaderReads)
+		}
+	})
+}
