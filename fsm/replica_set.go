@@ -227,3 +227,14 @@ func (s *State) ReplicasByNode(set sup.Key) map[sup.NodeName]int {
 	}
 	return counts
 }
+
+// Replicas returns the members of a replica set in start order.
+func (s *State) Replicas(set sup.Key) (members []*Child) {
+	if sv := s.supervisors.get(set.Supervisor); sv != nil {
+		for id := range sv.replicas.members[set.Child] { // any order: sorted below
+			members = append(members, sv.children.get(id))
+		}
+	}
+	slices.SortFunc(members, func(a, b *Child) int { return cmp.Compare(a.Order, b.Order) })
+	return members
+}

@@ -47,6 +47,24 @@ func childrenPage(s *fsm.State, of sup.Name, after string, limit, room int, keep
 	}
 }
 
+// replicasPage is childrenPage for one replica set. Its cost does not depend on the set's siblings.
+func replicasPage(s *fsm.State, q Query, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
+	last, _ := strconv.ParseUint(q.After, 10, 64) // validated by the caller
+	size := 0
+	for _, c := range s.Replicas(sup.Key{Supervisor: q.Supervisor, Child: q.ReplicaOf}) {
+		if c.Order <= last {
+			continue
+		}
+		if len(infos) >= limit || size >= MaxPageBytes {
+			return infos, strconv.FormatUint(last, 10)
+		}
+		if info, _ := s.ChildInfo(c.Key); keep(&info) {
+			infos, size, last = append(infos, info), size+childBytes(info), c.Order
+		}
+	}
+	return infos, ""
+}
+
 // allChildrenPage is childrenPage over all supervisors in creation order. Its cursor combines the
 // next child's supervisor with the preceding child.
 func allChildrenPage(s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string, err error) {

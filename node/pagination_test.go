@@ -24,6 +24,9 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 	pool := sup.Spec{Name: "pool"}
 	for i := range 20 {
 		pool.Children = append(pool.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprint("w", i)), Behavior: "job", Args: []json.RawMessage{large}})
+		if i%2 == 0 {
+			pool.Children[i].ReplicaOf = "even"
+		}
 	}
 	apply(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: pool.WithDefaults()}})
 	tree := sup.Spec{Name: "tree"}
@@ -39,6 +42,9 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 		want int
 	}{
 		{Query{Kind: QueryChildren, Supervisor: "pool"}, 20},
+		{Query{Kind: QueryChildren, Supervisor: "pool", ReplicaOf: "even"}, 10},
+		{Query{Kind: QueryChildren, Supervisor: "pool", ReplicaOf: "even", Limit: 1}, 10},
+		{Query{Kind: QueryChildren, Supervisor: "pool", ReplicaOf: "none"}, 0},
 		{Query{Kind: QueryChildren}, 40},
 		{Query{Kind: QueryChildren, Limit: 1}, 40},
 		{Query{Kind: QueryChildren, Limit: 20}, 40},

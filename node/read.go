@@ -27,7 +27,7 @@ const MaxPage = 1000
 // its own replica and an agent asks any server. The caller owns the answer. Errors are
 // *supervisor.Problem or the context's error.
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
-	if !utf8.ValidString(string(q.Supervisor) + string(q.Child) + string(q.Node) + string(q.Status) + q.After + q.Name) {
+	if !utf8.ValidString(string(q.Supervisor) + string(q.Child+q.ReplicaOf) + string(q.Node) + string(q.Status) + q.After + q.Name) {
 		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
 	}
 	s := n.server()
@@ -169,7 +169,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		a.Supervisor.Health = new(state.Health(q.Supervisor))
 	case QueryChildren:
 		match := func(c *sup.ChildInfo) bool {
-			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status)
+			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status) &&
+				(q.ReplicaOf == "" || c.ReplicaOf == q.ReplicaOf)
 		}
 		if q.Supervisor == "" {
 			a.Children, a.Next, err = allChildrenPage(state, q.After, limit, match)
@@ -180,6 +181,10 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		}
 		if q.Status == sup.StatusEnded {
 			a.Children = slices.DeleteFunc(state.Ended(q.Supervisor), func(c sup.ChildInfo) bool { return !match(&c) })
+			break
+		}
+		if q.ReplicaOf != "" {
+			a.Children, a.Next = replicasPage(state, q, limit, match)
 			break
 		}
 		a.Children, a.Next = childrenPage(state, q.Supervisor, q.After, limit, MaxPageBytes, match)

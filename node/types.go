@@ -50,6 +50,8 @@ type Query struct {
 	// Revision selects the manifest of a QueryManifest; 0 means the current specs.
 	Revision  *uint64  `json:"manifest history" cbor:"80,keyasint,omitempty" since:"3"`
 	Schedules *sup.Key `json:"schedules" cbor:"170,keyasint,omitempty" since:"3"` // see SchedulesQuery
+	// ReplicaOf limits a QueryChildren to one replica set of Supervisor.
+	ReplicaOf sup.ChildID `cbor:"71,keyasint,omitempty" since:"3,optional"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.
