@@ -37,6 +37,8 @@ func (a adapter) Suspect(name sup.NodeName) {
 
 func (a adapter) IsLeader() bool                            { return a.isLeader() }
 func (a adapter) HasSession() bool                          { return a.agent.Status().Live }
+func (a adapter) HasKeepCommands() bool                     { return a.agent.Status().Keeps > 0 }
+func (a adapter) ClusterChanged()                           { a.agent.ClusterChanged() }
 func (a adapter) MaybeRetire(ctx context.Context) bool      { return a.maybeRetire(ctx) }
 func (a adapter) ForeignCluster(e *rpc.RefusedError) string { return a.recovery.ForeignCluster(e) }
 
@@ -69,13 +71,13 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 func (a adapter) HasLeader() bool { return a.router.LeaderName() != "" }
 
 func (a adapter) Replicas(ctx context.Context, set sup.Key, stale bool) (replicas []sup.ChildInfo, err error) {
-	for q := (Query{Kind: QueryChildren, Supervisor: set.Supervisor, Stale: stale}); ; {
+	for q := (Query{Kind: QueryChildren, Supervisor: set.Supervisor, ReplicaOf: set.Child, Stale: stale}); ; {
 		r, err := a.Read(ctx, q)
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range r.Children {
-			if c.ReplicaOf == set.Child {
+			if c.ReplicaOf == set.Child { // an older server ignores the filter
 				replicas = append(replicas, c)
 			}
 		}

@@ -70,8 +70,8 @@ func (n *Node) Ready() Ready {
 			}
 		})
 		s.checkIntegrity(&r)
-		if n.recovery.AwaitingForeignLeases() {
-			check("bootstrap", false, "a node of a previous cluster may still be running children; waiting for its lease to expire")
+		if why := n.recovery.BootstrapDelay(); why != "" {
+			check("bootstrap", false, why)
 		}
 		writing, _ := s.replica.Store.Writing()
 		free, _, err := store.FreeSpace(n.cfg.DataDir)

@@ -71,6 +71,8 @@ type greeting struct {
 	Ticket string `cbor:"10,keyasint,omitempty"`
 	// LeaseTTL is the lease_ttl of the dialer's cluster.
 	LeaseTTL time.Duration `cbor:"70,keyasint,omitempty"`
+	// Keeps is the dialer's Lineage.HasKeepCommands.
+	Keeps bool `cbor:"71,keyasint,omitempty"`
 	// Target is the node that a relay should connect to. Via names the relay in the inner greeting.
 	Target sup.NodeName `cbor:"130,keyasint,omitempty"`
 	Via    sup.NodeName `cbor:"131,keyasint,omitempty"`
@@ -363,6 +365,9 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	g.Version, g.Cluster, g.From, g.To, g.Reads, g.Parcels = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.parcels
 	p.mu.Unlock()
 	g.LeaseTTL = time.Duration(p.ttl.Load())
+	if l := p.lineage.Load(); l != nil {
+		g.Keeps = (*l).HasKeepCommands()
+	}
 	out, err := opening(g)
 	if err != nil {
 		return err

@@ -15,8 +15,11 @@ type Lineage interface {
 	// cluster, which does not descend from the local one.
 	OtherCluster(peer sup.NodeName, addr, cluster string, ancestors []string)
 	// EarlyContact reports that a member of some cluster connected before the local node had one. ttl
-	// is the peer's lease_ttl, or negative if its version does not send it.
-	EarlyContact(peer sup.NodeName, ttl time.Duration)
+	// is the peer's lease_ttl, or negative if its version does not send it. keeps is its
+	// HasKeepCommands.
+	EarlyContact(peer sup.NodeName, ttl time.Duration, keeps bool)
+	// HasKeepCommands reports whether the local node runs commands that outlive its lease.
+	HasKeepCommands() bool
 }
 
 // SetLineage installs l.
@@ -30,8 +33,8 @@ func (p *Port) exchangeLineage(cluster string, g greeting, r *reply) {
 	case cluster != "":
 		r.Ancestors = (*l).Ancestors()
 	case g.Reads < 3:
-		(*l).EarlyContact(g.From, -1)
+		(*l).EarlyContact(g.From, -1, false)
 	default:
-		(*l).EarlyContact(g.From, g.LeaseTTL)
+		(*l).EarlyContact(g.From, g.LeaseTTL, g.Keeps)
 	}
 }

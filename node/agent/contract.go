@@ -51,6 +51,8 @@ type (
 	// GuardianLost: the guardian and its commands have died. It precedes their Ended events, so
 	// that they do not count as crashes (A6).
 	GuardianLost struct{}
+	// ClusterChanged: the node follows a recovery into another cluster (C3, C6).
+	ClusterChanged struct{}
 	// Leave: the node was asked to shut down gracefully, with the deadline By.
 	Leave struct{ By Instant }
 	// Tick: the timer set by Wake fired.
@@ -58,6 +60,7 @@ type (
 )
 
 func (StreamUp) agentEvent()       {}
+func (ClusterChanged) agentEvent() {}
 func (StreamDown) agentEvent()     {}
 func (Received) agentEvent()       {}
 func (Started) agentEvent()        {}

@@ -96,6 +96,9 @@ func (d *Driver) Sink(ev Event) {
 	d.inbox.put(ev)
 }
 
+// ClusterChanged announces that new streams lead to another cluster. It does not block.
+func (d *Driver) ClusterChanged() { d.inbox.put(ClusterChanged{}) }
+
 // Use registers a runner for some behaviors and takes ownership of it. Call it before Run.
 func (d *Driver) Use(r Runner, behaviors ...string) {
 	d.gate.runners = append(d.gate.runners, r)

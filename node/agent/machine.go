@@ -59,6 +59,7 @@ type Machine struct {
 
 	stream     stream
 	leaderTerm leaderTerm
+	foreignGen uint64 // of the last session that this process held in another cluster
 	attempt    attempt
 	nonces     uint64
 
@@ -155,6 +156,8 @@ func (m *Machine) handle(ev Event) {
 	case GuardianLost:
 		// Its children are placed anew, as one uncounted event (A6): a new session frees all slots at once.
 		m.endSession("the guardian was lost")
+	case ClusterChanged:
+		m.foreignGen, m.leaderTerm = m.last.Gen, leaderTerm{}
 	case Leave:
 		m.beginLeave(ev.By)
 	case Tick:

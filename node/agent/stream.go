@@ -119,6 +119,12 @@ func (m *Machine) welcome(w lease.Welcome) {
 		m.reject(w.Refused)
 		return
 	}
+	if w.Gen == m.foreignGen && w.Gen != 0 {
+		// The node missed the hold, in which the leader would have raised the generation. Sessions
+		// must increase within a process, and a Bump now would stop the whole cluster (C6).
+		m.reject("the cluster was restored again while this node was disconnected; restart supnode to join it")
+		return
+	}
 	m.learn(w.Gen)
 	m.differs = w.Differs
 	s := &m.stream

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"strings"
+
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
@@ -16,6 +18,8 @@ type agentShell struct {
 	granted uint64 // the newest renewal that was answered
 	wake    uint64 // the newest timer
 	over    bool
+
+	changedCluster bool
 }
 
 func newAgentShell(p *process) *agentShell { return &agentShell{p: p} }
@@ -104,6 +108,7 @@ func (a *agentShell) do(act agent.Action) {
 	case agent.Rejected:
 		switch {
 		case h.reads < format.Version:
+		case a.changedCluster && strings.Contains(act.Why, "restart supnode"): // C6
 		case h.emptied && w.stats.Restores+w.stats.Recoveries > 0: // a backup does not know of its new disk: its operator does as he is told
 			w.operate(fsm.Command{ForgetNode: &fsm.ForgetNode{Node: h.name}}, nil)
 		default:
@@ -162,14 +167,14 @@ func (a *agentShell) dial(d int64) {
 		l := w.believed()
 		via, ok := w.net.route(a.p.h, l)
 		switch {
-		case !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
+		case a.dialsRebuiltCluster() || !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
 			a.dialing = false
 			a.dial(w.between(10*millisecond, 50*millisecond))
 		case l.p.paused: // the kernel accepts, nobody answers
 			a.dialing = false
 			a.dial(w.between(100*millisecond, 300*millisecond))
 		default:
-			a.p.h.cluster = w.clusters
+			a.followRecovery()
 			a.p.post(w.net.handshake(via), tagStream, sourceTimer, func() {
 				a.dialing = false
 				via, ok := w.net.route(a.p.h, l)

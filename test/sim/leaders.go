@@ -38,6 +38,9 @@ func (l *leadership) begin() {
 		return
 	}
 	st := l.p.rep.state
+	if st.Cluster() == "" && l.delayBootstrap() {
+		return
+	}
 	e := fsm.Entry{Clock: st.Clock(), Commands: []fsm.Command{{Establish: &fsm.Establish{Term: l.term, Leader: l.p.h.name}}}}
 	if st.Cluster() == "" {
 		boot := fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: l.w.plan.Settings, Version: l.w.version()}}

@@ -134,6 +134,9 @@ var mutants = []struct {
 	{"version_of_the_program", rough(every{faultInstall: 1000}, func(p *Plan) { p.Mixed = true }), 5, []string{"E1"}},
 	{"upgraded_too_early", rough(every{faultInstall: 1000}, func(p *Plan) { p.Mixed = true }), 5, []string{"E1"}},
 	{"older_server_added", rough(every{faultInstall: 200, faultDisk: 600}, func(p *Plan) { p.Mixed = true }), 60, []string{"E1"}},
+	{"sibling_taken_for_own", withLineage(restoreTwice), 20, []string{"I4"}},
+	{"bootstrap_ignores_leases", withLineage(rebuildServers), 20, []string{"I3"}},
+	{"bootstrap_ignores_keeps", withLineage(rebuildServers), 20, []string{"I3"}},
 	// The relay.
 	{"no_relay", slowCutLinks, 5, []string{"A8"}},
 	{"no_early_search", slowCutLinks, 40, []string{"A8"}},

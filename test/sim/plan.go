@@ -40,6 +40,7 @@ type Plan struct {
 	Rules     rules     // of supervision that the clients use
 	Clocks    clockPlan // adds scheduled children
 	Keep      keepPlan
+	Lineage   lineagePlan
 	Rollouts  rolloutPlan
 	Relay     bool // servers relay streams
 	CutLinks  bool // single links of the leader fail

@@ -117,6 +117,7 @@ type World struct {
 	mutant          mutation
 	schedules       schedules
 	deadly          deadly
+	rebuild         rebuild
 	calm            bool  // faults are over
 	struck          int64 // true time at which something failed last
 	oldLeasesEnd    int64 // true time until which leases from before a restore may last
@@ -217,6 +218,7 @@ func (w *World) begin() {
 	w.beginSchedules()
 	w.beginRollouts()
 	w.planShutdown()
+	w.planLineage()
 	w.beginFaults()
 	if w.plan.CutLinks {
 		w.cutLeaderLinks()

@@ -124,6 +124,7 @@ func (t *Tracker) Recovered(successor string) {
 // Run acts on recoveries until ctx is done. An agent joins the new cluster once its session has
 // ended. A server shuts down, because it must never vote with its obsolete log.
 func (t *Tracker) Run(ctx context.Context) {
+	t.running.Store(true)
 	for {
 		var successor string
 		select {
@@ -155,6 +156,7 @@ func (t *Tracker) Run(ctx context.Context) {
 			t.life.Fatal(err)
 			return
 		}
+		t.node.ClusterChanged()
 		t.peers.Port.SetCluster(successor)
 	}
 }
@@ -170,6 +172,10 @@ type Node interface {
 	Replica() *replica.Replica
 	// HasSession reports whether the agent may still be running children.
 	HasSession() bool
+	// HasKeepCommands reports whether the agent runs commands that outlive its lease.
+	HasKeepCommands() bool
+	// ClusterChanged tells the agent that the node has moved to another cluster.
+	ClusterChanged()
 }
 
 // Tracker follows a node's cluster through recoveries.
@@ -185,7 +191,7 @@ type Tracker struct {
 	siblings    chan string
 	lastSibling atomic.Value // string
 	foreign     foreignLease
-	waiting     atomic.Bool
+	running     atomic.Bool // the node has an agent
 }
 
 // New returns a Tracker.

@@ -17,9 +17,11 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-type fakeAgent struct{ session atomic.Bool }
+type fakeAgent struct{ session, moved atomic.Bool }
 
 func (*fakeAgent) Replica() *replica.Replica { return nil }
+func (*fakeAgent) HasKeepCommands() bool     { return false }
+func (a *fakeAgent) ClusterChanged()         { a.moved.Store(true) }
 func (a *fakeAgent) HasSession() bool        { return a.session.Load() }
 
 func TestAgentFollowsOnlyLaterSiblings(t *testing.T) {
@@ -62,6 +64,9 @@ func TestAgentFollowsOnlyLaterSiblings(t *testing.T) {
 		if len(tracker.siblings) > 0 {
 			tracker.followSibling(<-tracker.siblings)
 		}
+		if a.moved.Load() != (c.want != own) {
+			t.Errorf("%s: agent notified: %t", name, a.moved.Load())
+		}
 		if id.Cluster() != c.want || tracker.CameFrom(own) {
 			t.Errorf("%s: in cluster %s, want %s; would retire the old servers: %t", name, id.Cluster(), c.want, tracker.CameFrom(own))
 		}
@@ -75,7 +80,7 @@ func TestBootstrapWaitsForForeignLeases(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			log, start := hclog.NewNullLogger(), time.Now()
 			tracker := &Tracker{life: lifetime.New("n1", log), log: log}
-			tracker.EarlyContact("a1", ttl)
+			tracker.EarlyContact("a1", ttl, false)
 			if tracker.AwaitForeignLeases(t.Context()); time.Since(start) != want {
 				t.Errorf("lease_ttl %s: waited %s, want %s", ttl, time.Since(start), want)
 			}

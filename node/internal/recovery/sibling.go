@@ -77,5 +77,6 @@ func (t *Tracker) followSibling(cluster string) {
 		t.life.Fatal(err)
 		return
 	}
+	t.node.ClusterChanged()
 	t.peers.Port.SetCluster(cluster)
 }
