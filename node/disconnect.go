@@ -12,7 +12,7 @@ import (
 // children restart elsewhere. If the declaration is wrong, they run twice until the node reconnects.
 // For a node that is up, the error is a *supervisor.NodeInUseError.
 func (n *Node) ReleaseNode(ctx context.Context, name sup.NodeName) error {
-	_, err := n.Do(ctx, fsm.Command{ReleaseNode: &fsm.ReleaseNode{Node: name}}, "")
+	_, err := n.Do(ctx, fsm.Command{ReleaseNode: &fsm.ReleaseNode{Node: name}}, idempotencyKey(ctx))
 	return err
 }
 

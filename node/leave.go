@@ -12,7 +12,7 @@ import (
 // committed. Each node gets the status "left" when its children have stopped. Its process keeps
 // running idle, and takes children again after a restart.
 func (n *Node) ShutdownCluster(ctx context.Context) error {
-	_, err := n.Do(ctx, fsm.Command{ShutdownCluster: &fsm.ShutdownCluster{}}, "")
+	_, err := n.Do(ctx, fsm.Command{ShutdownCluster: &fsm.ShutdownCluster{}}, idempotencyKey(ctx))
 	return err
 }
 

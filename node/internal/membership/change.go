@@ -30,7 +30,8 @@ type Change struct {
 // AlreadyApplied reports whether err is the rejection that a retry of a completed change gets.
 func (c Change) AlreadyApplied(err error) bool {
 	p := (*sup.Problem)(nil)
-	return errors.As(err, &p) && (c.Remove != "" && p.Code == sup.CodeNodeNotFound || c.Replace != "" && p.Code == sup.CodeNodeInUse)
+	return errors.As(err, &p) && (c.Remove != "" && p.Code == sup.CodeNodeNotFound ||
+		c.Replace != "" && p.Code == sup.CodeNodeInUse && len(p.Reasons) == 0)
 }
 
 // Apply starts a change on the leader. It is safe to retry, also on another leader.
@@ -88,7 +89,9 @@ func (m *Manager) replace(ctx context.Context, name sup.NodeName) error {
 	var unreleased bool
 	m.replica.FSM.View(func(s *fsm.State) { unreleased = s.NeedsRelease(name) })
 	if unreleased {
-		return fsm.ReleaseRequired(name)
+		p := fsm.ReleaseRequired(name)
+		p.Reasons = []sup.NodeReason{{Node: name, Reason: "it has not been released"}} // see AlreadyApplied
+		return p
 	}
 	return m.admit(ctx, name)
 }
