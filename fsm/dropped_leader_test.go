@@ -148,6 +148,9 @@ func TestLeaderDroppedAtEveryCommit(t *testing.T) {
 
 // TestLeaderDroppedAtEveryCommitOfSimpleOneForOne plays children made from a template: each request makes one, none twice.
 func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive search")
+	}
 	dropEverywhere(t, 14, func(d *dropped) string {
 		child := func(n uint64) sup.Key { return key("jobs", sup.NthChild(n)) }
 		makes := func(name string) {
@@ -177,6 +180,9 @@ func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
 // TestLeaderDroppedAtEveryCommitOfAGroup plays a start in order, group restarts that an added child, a failed init, a terminated
 // child and the loss of a node meet, a restart by hand, and a stop: everything happens once, and in the same order.
 func TestLeaderDroppedAtEveryCommitOfAGroup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive search")
+	}
 	for _, strategy := range []sup.Strategy{sup.OneForAll, sup.RestForOne} {
 		t.Run(string(strategy), func(t *testing.T) {
 			dropEverywhere(t, 29, func(d *dropped) string { return d.groupsLife(strategy) })
@@ -218,6 +224,9 @@ func (d *dropped) groupsLife(strategy sup.Strategy) string {
 // TestLeaderDroppedAtEveryCommitOfAChange plays changes of a manifest that a crash, a failed init, a terminated child, an added
 // child and the loss of a node meet: each child goes and comes once, in the same order, and each request has its effect once.
 func TestLeaderDroppedAtEveryCommitOfAChange(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive search")
+	}
 	for _, strategy := range []sup.Strategy{sup.OneForOne, sup.RestForOne, sup.OneForAll} {
 		t.Run(string(strategy), func(t *testing.T) {
 			dropEverywhere(t, 28, func(d *dropped) string { return d.changingLife(strategy) })
@@ -267,6 +276,9 @@ func (d *dropped) changingLife(strategy sup.Strategy) string {
 // TestLeaderDroppedAtEveryCommitOfATree plays a tree whose sub-supervisor exceeds its intensity, loses a node, is restarted by
 // hand and is stopped with its parent.
 func TestLeaderDroppedAtEveryCommitOfATree(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive search")
+	}
 	dropEverywhere(t, 29, func(d *dropped) string {
 		sp := spec("pool", childOf("w1@n1"), childOf("db{one_for_all,1/5s;d1@n1,d2@n2|least_loaded}"), childOf("w2@n1"))
 		sp.Strategy = sup.RestForOne
