@@ -88,6 +88,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
 				s.edit(sv).Rollout = nil // nothing is left of it
 			}
+			s.clearNestedFailures(sv)
 		}
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
 	}

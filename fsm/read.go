@@ -25,7 +25,9 @@ func (s *State) InfoWithoutHealth(n sup.Name) (sup.Info, bool) {
 	if sv == nil {
 		return sup.Info{}, false
 	}
-	return sv.info(s.clock, s.wall), true
+	info := sv.info(s.clock, s.wall)
+	info.Rollout = s.rolloutInfo(sv)
+	return info, true
 }
 
 // ChildInfo returns the public view of a child.

@@ -38,7 +38,7 @@ func (s *State) addRevision(t *tree, spec *sup.Spec) {
 	changes := []sup.Change{{Action: sup.ChangeCreate}}
 	if last := t.manifest(); last != nil {
 		if r.Number += t.Revisions[len(t.Revisions)-1].Number; last.Strategy == spec.Strategy {
-			changes = last.Diff(*spec)
+			changes = treeDiff(last, spec)
 		}
 	}
 	if len(changes) == 0 { // keep the new spelling, which may add replica sets
@@ -50,6 +50,33 @@ func (s *State) addRevision(t *tree, spec *sup.Spec) {
 	n := min(len(changes), maxRevisionChanges)
 	r.Changes, r.More = slices.Clone(changes[:n]), len(changes)-n
 	t.Revisions = append(slices.Clone(t.Revisions[max(len(t.Revisions)+1-MaxRevisions, 0):]), r)
+}
+
+// treeDiff is like Diff, but lists the changes inside a sub-supervisor instead of its restart.
+func treeDiff(from, to *sup.Spec) (changes []sup.Change) {
+	before, after := subtreeSpecs(from), subtreeSpecs(to)
+	for _, ch := range from.Diff(*to) {
+		a, b := before[ch.Child], after[ch.Child]
+		if a == nil || b == nil || a.Strategy != b.Strategy || !slices.Equal(ch.Fields, []string{"supervisor"}) {
+			changes = append(changes, ch)
+			continue
+		}
+		for _, inner := range treeDiff(a, b) {
+			inner.Child = nestedID(ch.Child, inner.Child)
+			changes = append(changes, inner)
+		}
+	}
+	return changes
+}
+
+func subtreeSpecs(spec *sup.Spec) map[sup.ChildID]*sup.Spec {
+	subtrees := map[sup.ChildID]*sup.Spec{}
+	for i := range spec.Children {
+		if c := &spec.Children[i]; c.Supervisor != nil {
+			subtrees[c.ID] = c.Supervisor
+		}
+	}
+	return subtrees
 }
 
 // reconstructRevision gives a supervisor that was started before state version 3 its first revision.

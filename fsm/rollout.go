@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -211,10 +212,16 @@ func (s *State) finishRollout(sv *supervisor, p *sup.Problem) {
 	switch {
 	case p == nil:
 		r.Status, r.Done = sup.RolloutSucceeded, max(r.Total-r.Skipped, 0)
+		if r.Kind == sup.RolloutApply {
+			s.clearNestedFailures(sv)
+		}
 	case r.Cancelled:
 		r.Status = sup.RolloutCancelled
 	default:
 		r.Status, r.Failed, r.Code = sup.RolloutFailed, p.Child, p.Code
+		if below, nested := strings.CutPrefix(string(p.Supervisor), string(sv.record.Name)+"/"); nested {
+			r.Failed = nestedID(sup.ChildID(below), p.Child)
+		}
 	}
 	for c := range sv.children.all() {
 		if c.inStep(StepNested) { // sv was interrupted and cannot wait
@@ -243,7 +250,7 @@ func (r *Rollout) Info() sup.RolloutInfo {
 	return i
 }
 
-func (sv *supervisor) rolloutInfo() *sup.RolloutInfo {
+func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 	if sv.record.Rollout == nil {
 		return nil
 	}
@@ -252,10 +259,17 @@ func (sv *supervisor) rolloutInfo() *sup.RolloutInfo {
 		return i
 	}
 	for c := range sv.children.all() {
-		if c.Part != 0 || c.inStep(StepActive) || c.inStep(StepNested) {
-			if i.Current = append(i.Current, c.Key.Child); len(i.Current) == maxCurrent {
-				break
+		switch {
+		case c.inStep(StepNested) && s.subtree(c).record.rolling():
+			for _, id := range s.rolloutInfo(s.subtree(c)).Current {
+				i.Current = append(i.Current, nestedID(c.Key.Child, id))
 			}
+		case c.Part != 0 || c.inStep(StepActive):
+			i.Current = append(i.Current, c.Key.Child)
+		}
+		if len(i.Current) >= maxCurrent {
+			i.Current = i.Current[:maxCurrent]
+			break
 		}
 	}
 	return i

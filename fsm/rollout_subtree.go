@@ -90,14 +90,37 @@ func (s *State) withSubtreeChanges(sv *supervisor, next *sup.Spec, changes []sup
 		sub := s.supervisors.get(m.Name)
 		inner, _ := s.changes(sub, m) // a refusal fails the subtree's turn
 		for _, in := range s.withSubtreeChanges(sub, m, inner, s.subtreesToRoll(sub, m, inner)) {
-			if in.Child != "" {
-				in.Child = "/" + in.Child
-			}
-			in.Child = ch.Child + in.Child
+			in.Child = nestedID(ch.Child, in.Child)
 			all = append(all, in)
 		}
 	}
 	return all
+}
+
+// nestedID returns the path of a child of the sub-supervisor sub, or sub itself if id is empty.
+func nestedID(sub, id sup.ChildID) sup.ChildID {
+	if id == "" {
+		return sub
+	}
+	return sub + "/" + id
+}
+
+// clearNestedFailures forgets the failed and cancelled rollouts below sv after a successful apply,
+// which does not enter subtrees that already match the manifest.
+func (s *State) clearNestedFailures(sv *supervisor) {
+	if sv.subs == 0 {
+		return
+	}
+	for c := range sv.children.all() {
+		if !c.IsSupervisor() || c.Phase != Running {
+			continue
+		}
+		sub := s.subtree(c)
+		if r := sub.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded && sub.record.Op == nil {
+			s.edit(sub).Rollout = nil
+		}
+		s.clearNestedFailures(sub)
+	}
 }
 
 // partialSubtrees lists the sub-supervisors whose stored spec matches next although an unfinished

@@ -182,7 +182,6 @@ func (sv *supervisor) info(now, wall int64) sup.Info {
 	i.ChildCount, i.ChildrenByNode = sv.children.len(), make(map[sup.NodeName]int, len(sv.onNode))
 	i.TotalRestarts, i.NodeFailureRestarts, i.CreatedIndex = rec.TotalRestarts, rec.NodeFailureRestarts, rec.Created
 	i.RestartsInWindow, i.RestartsAt = len(window), restartsAt(window, now, wall)
-	i.Rollout = sv.rolloutInfo()
 	for n, k := range sv.onNode { // any order: it becomes a map again
 		i.ChildrenByNode[n] = k
 	}
