@@ -27,9 +27,9 @@ func TestWhatShowsAThingExists(t *testing.T) {
 			}
 		}
 	}
-	_, table, ok := strings.Cut(read(t, proved), "## Which test shows a rule")
+	_, table, ok := strings.Cut(read(t, proved), "## Tests by rule")
 	if !ok {
-		t.Fatal("no table says which test shows a rule")
+		t.Fatal("test/README.md has no table of tests by rule")
 	}
 	for rule := 1; rule <= 45; rule++ {
 		if messages := rule >= 40 && rule <= 43; !messages && !strings.Contains(scripted(table), fmt.Sprintf(" S%d ", rule)) {
