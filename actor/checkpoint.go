@@ -78,12 +78,12 @@ func (c *Context) Restored(state any) bool {
 		return false
 	}
 	if err := json.Unmarshal(b, state); err != nil {
-		panic(fmt.Sprintf("actor: the checkpoint of %s does not fit %T: %v", c.cell.slot.key, state, err))
+		panic(fmt.Sprintf("actor: cannot decode the checkpoint of %s into %T: %v", c.cell.slot.key, state, err))
 	}
 	switch unknown, total := unknownKeys(b, reflect.TypeOf(state)); len(unknown) {
 	case 0:
 	case total:
-		panic(fmt.Sprintf("actor: the checkpoint of %s does not fit %T: no field matches %s; add json tags for renamed fields, or delete the checkpoint",
+		panic(fmt.Sprintf("actor: cannot decode the checkpoint of %s into %T: no field matches %s; add json tags for renamed fields, or delete the checkpoint",
 			c.cell.slot.key, state, clipped(strings.Join(unknown, ", "))))
 	default:
 		c.Logger().Warn("ignoring unknown keys in checkpoint", "keys", clipped(strings.Join(unknown, ", ")))

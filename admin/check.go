@@ -134,7 +134,7 @@ type counting struct {
 
 type signal string
 
-const enough signal = "enough is wrong"
+const enough signal = "too many validation errors"
 
 // SchemaFromRef implements huma.Registry.
 func (c counting) SchemaFromRef(ref string) *huma.Schema {

@@ -126,7 +126,7 @@ func settingsBody(args []string) ([]byte, error) {
 		case !ok || value == "":
 			return nil, usagef("%s has no value; use %s=VALUE", name, name)
 		case twice:
-			return nil, usagef("%s is given twice", name)
+			return nil, usagef("%s is specified more than once", name)
 		}
 		body[name] = value
 		if name == "event_history" || name == "retained_bytes" {

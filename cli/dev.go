@@ -26,7 +26,7 @@ func (c *command) dev() *cobra.Command {
 			"events. Ctrl-C stops everything.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !slices.Contains([]int{1, 3, 5}, o.Nodes) {
-				return usagef("--nodes %d: a cluster has 1, 3 or 5 servers", o.Nodes)
+				return usagef("--nodes %d: must be 1, 3 or 5", o.Nodes)
 			}
 			if o.BasePort < 1 || o.BasePort > maxBasePort {
 				return usagef("--base-port %d: must be between 1 and %d", o.BasePort, maxBasePort)

@@ -48,7 +48,7 @@ func (s *State) Check() error {
 		}
 		if k, isSub := sv.record.Name.Parent(); isSub && sv.record.Status != sup.StatusStopped {
 			if c := s.Child(k); c == nil || !c.IsSupervisor() {
-				return fmt.Errorf("C14: supervisor %q is nobody's child", sv.record.Name)
+				return fmt.Errorf("C14: supervisor %q has no parent", sv.record.Name)
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func (s *State) Check() error {
 	for _, n := range s.stopped {
 		rec := s.Supervisor(n)
 		if rec == nil || rec.Status != sup.StatusStopped || rec.Stopped <= last {
-			return fmt.Errorf("C9: stopped supervisor %q is not there, or out of order", n)
+			return fmt.Errorf("C9: stopped supervisor %q is missing or out of order", n)
 		}
 		last = rec.Stopped
 	}
@@ -89,13 +89,13 @@ func (s *State) checkSlotIndexes(seats int) error {
 	var last uint64
 	for c := range s.wanting.all() {
 		if !c.Wants || s.Child(c.Key) != c || c.Seat <= last {
-			return fmt.Errorf("C3: slot %s is wrongly listed as wanting", c.Key)
+			return fmt.Errorf("C3: slot %s is wrongly queued for placement", c.Key)
 		}
 		last = c.Seat
 		listed++
 	}
 	if listed != s.wanting.len() {
-		return fmt.Errorf("C3: %d slots want a node; counted %d", listed, s.wanting.len())
+		return fmt.Errorf("C3: %d slots await placement; counted %d", listed, s.wanting.len())
 	}
 	for i, m := range s.members {
 		if i > 0 && s.members[i-1].node.Name >= m.node.Name {
@@ -124,7 +124,7 @@ func (s *State) checkSlotIndexes(seats int) error {
 		}
 	}
 	if lost != s.unfreed {
-		return fmt.Errorf("C9: %d slots are held by sessions that are over; counted %d", lost, s.unfreed)
+		return fmt.Errorf("C9: %d slots are held by ended sessions; counted %d", lost, s.unfreed)
 	}
 	if listed != seats {
 		return fmt.Errorf("C3: %d slots have a seat, %d are listed", seats, listed)
@@ -144,7 +144,7 @@ func (m *member) checkLosses() error {
 		listed = append(listed, l.Session)
 	}
 	if !slices.Equal(sessions, listed) {
-		return fmt.Errorf("C2: sessions %v of %s are over and hold slots; listed are %v", sessions, m.node.Name, listed)
+		return fmt.Errorf("C2: sessions %v of %s have ended and hold slots, but %v are listed", sessions, m.node.Name, listed)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (s *State) checkMembers() error {
 		}
 	}
 	if aimed != s.aimed {
-		return fmt.Errorf("C9: %d children are to move; counted %d", aimed, s.aimed)
+		return fmt.Errorf("C9: %d children have a pending move; counted %d", aimed, s.aimed)
 	}
 	for _, m := range s.members {
 		n := m.node
@@ -206,7 +206,7 @@ func (s *State) checkRequests(waits map[string]int) error {
 		born := int64(-1 << 63)
 		for r := range q.all() {
 			if r.Outcome == nil || r.Born < born || r.Born > s.clock {
-				return fmt.Errorf("C6: request %q is wrongly listed as over", r.Key)
+				return fmt.Errorf("C6: request %q is wrongly listed as completed", r.Key)
 			}
 			born = r.Born
 		}

@@ -11,7 +11,7 @@ import (
 func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) error {
 	rec := sv.record
 	if len(rec.Spec.Children) > 0 {
-		return fmt.Errorf("C4: supervisor %q has children in its spec beside those in its records", rec.Name)
+		return fmt.Errorf("C4: supervisor %q has children in both its spec and its records", rec.Name)
 	}
 	var order uint64
 	active, outstanding, wants, dues := 0, 0, 0, 0
@@ -105,47 +105,47 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	case c.Phase == Unplaced && (c.Node != "" || !c.Session.IsZero() || !c.Inc.IsZero()):
 		return bad("a free slot has a holder")
 	case c.Phase != Unplaced && (c.Wants || c.NotBefore != 0 || c.PendingReason != ""):
-		return bad("a held slot wants a node")
+		return bad("a held slot awaits placement")
 	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder() && s.version < 3):
-		return bad("it is due and cannot be")
+		return bad("due to start in a state that forbids it")
 	case !c.Wants && (c.NotBefore != 0 && !c.Due || c.PendingReason != ""):
-		return bad("a slot waits for what it does not want")
+		return bad("delayed or pending without awaiting placement")
 	case c.Halted && (c.Phase != Unplaced || c.Wants || c.Due):
-		return bad("it was stopped by hand, and is to run")
+		return bad("stopped manually but scheduled to run")
 	case c.Now && c.Phase != Stopping:
-		return bad("it is killed, and nobody stops it")
+		return bad("marked for killing but not stopping")
 	case c.Phase == Unplaced && c.Hanging:
-		return bad("it hangs and is nowhere")
+		return bad("hanging but not placed")
 	case c.Phase == Stopping && c.Why == 0:
-		return bad("it stops for no reason")
+		return bad("stopping without a reason")
 	case (c.Phase == Placed || c.Phase == Running) && c.Why != 0:
-		return bad("it is to stop and was not told")
+		return bad("has a stop reason but is not stopping")
 	case c.Phase == Unplaced && c.Why != 0 && (!s.held || c.Wants):
-		return bad("a stop is owed without a hold")
+		return bad("a stop is deferred although the state is not held")
 	case c.IsSupervisor() && (c.Wants || c.Node != "" || !c.Inc.IsZero() || c.Seat != 0):
-		return bad("a supervisor has no node")
+		return bad("a supervisor cannot be placed on a node")
 	case !c.IsSupervisor() && (c.Seat != 0) != (c.Wants || c.Phase != Unplaced) || c.Seat > s.ticket:
-		return bad("its seat is wrong")
+		return bad("invalid seat")
 	case c.Wants && stopping:
-		return bad("it wants to run while its supervisor stops")
+		return bad("awaits placement while its supervisor is stopping")
 	case c.Phase == Stopping && stopping && c.Why != WhyShutdown && c.Why != WhyTerminate:
-		return bad("it is to run again while its supervisor stops")
+		return bad("restarting while its supervisor is stopping")
 	case c.Part == 0 && c.Swap != nil:
-		return bad("it keeps what was in its place for no change")
+		return bad("retains a previous spec outside an apply")
 	case c.Part != 0 && !sv.record.applying():
-		return bad("it has a part in a change that is not made")
+		return bad("belongs to an apply that is not in progress")
 	case c.goesByChange() && (c.Wants || c.Due || c.Phase == Unplaced && c.Part == PartGone && c.Why == 0 || sv.record.Op.Next == nil):
-		return bad("it does not leave")
+		return bad("marked for removal but not being removed")
 	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.singly() && !c.Due && c.Why == 0 && !c.IsSupervisor()):
-		return bad("it does not start")
+		return bad("marked for starting but not being started")
 	case !c.Started() && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && !stopping && c.Part != PartReplaced:
-		return bad("it never ran and never will")
+		return bad("never started and not scheduled to start")
 	case c.Phase == Running && c.LastNode != c.Node:
-		return bad("it runs where it did not start")
+		return bad("running on a node other than its last node")
 	case c.Toward != "" && (c.Phase == Placed || c.Toward == c.Node):
-		return bad("C10: it is to move where it is, or was placed already")
+		return bad("C10: the move targets its current node, or the child is already placed")
 	case len(c.Waiters) > 0 && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && c.Part != PartReplaced:
-		return bad("a request waits for a slot that does nothing")
+		return bad("a request waits for an idle slot")
 	}
 	if c.Disconnected() {
 		if n := s.Node(c.Node); n == nil || n.Status != MemberDown || n.Session != c.Session || !survivesDisconnect(c) {
@@ -234,7 +234,7 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 		}
 	case sup.StatusRunning:
 		if op == nil && len(rec.Queue) > 0 || op != nil && op.Kind != OpApplying && op.Kind != OpRestarting && (op.Kind != OpGroup || !rec.Spec.Strategy.InOrder()) {
-			return bad("it runs, and nothing keeps it from carrying out what it is asked")
+			return bad("running with a stalled queue or an invalid operation")
 		}
 		if rec.applying() {
 			if err := s.checkChange(sv); err != nil {
@@ -243,25 +243,25 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 		}
 	case sup.StatusStopping:
 		if op == nil || op.Kind != OpStopping || len(rec.Queue) > 0 {
-			return bad("it does not stop")
+			return bad("stopping without a stop operation, or with queued requests")
 		}
 		if rec.stopsTogether() {
 			for c := range sv.children.all() {
 				if !s.held && (c.Phase != Stopping || op.Now && !c.Now) {
-					return bad("a child was not told to stop, and all are at once")
+					return bad("a concurrent stop missed a child")
 				}
 			}
 			if !s.held && sv.children.len() == 0 {
-				return bad("it waits for no child")
+				return bad("the stop is not waiting for any child")
 			}
 			break
 		}
 		if last := sv.children.last(); !s.held && (last == nil || last.Phase != Stopping || last.Order != op.Cursor) {
-			return bad("it waits for no child")
+			return bad("the stop is not waiting for any child")
 		}
 	case sup.StatusStopped:
 		if op != nil || len(rec.Queue) > 0 || sv.children.len() > 0 || rec.Stopped == 0 {
-			return bad("something of it is left")
+			return bad("stopped but not cleaned up")
 		}
 	default:
 		return bad("no such status")
@@ -295,19 +295,19 @@ func (s *State) checkOrder(sv *supervisor) error {
 			starting++
 		}
 		if c.Due && c.Order < sv.dueFrom {
-			return bad(fmt.Sprintf("%s is due and not looked for", c.Key))
+			return bad(fmt.Sprintf("%s is due but precedes the scan position", c.Key))
 		}
 	}
 	down := rec.Op != nil && rec.Op.Down != 0
 	switch {
 	case starting > 1:
-		return bad("several children start")
+		return bad("several children are starting")
 	case sv.dues > 0 && sv.busy() == 0 && !down:
-		return bad("nothing starts what is due")
+		return bad("children are due but none is starting")
 	case (rec.Op != nil) != sv.underway():
-		return bad("its operation does not tell what it does")
+		return bad("the operation does not match the children's state")
 	case !down && rec.Op != nil && rec.Op.Cursor != 0 && rec.Op.Next == nil:
-		return bad("a cursor without a group that goes down")
+		return bad("a cursor is set but no group is stopping")
 	case down && rec.Op.Cursor < rec.Op.Down:
 		return bad("the cursor is not in the group")
 	}
@@ -319,7 +319,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 		case c.Order == rec.Op.Cursor && c.Phase != Stopping:
 			return fmt.Errorf("C12: %s is at the cursor of %+v, and %s", c.Key, rec.Op, c.Phase)
 		case c.Wants:
-			return fmt.Errorf("C12: %s wants to run while its group goes down", c.Key)
+			return fmt.Errorf("C12: %s awaits placement while its group is stopping", c.Key)
 		}
 	}
 	return nil
@@ -351,12 +351,12 @@ func (s *State) checkChange(sv *supervisor) error {
 	}
 	switch {
 	case op.Left != starts:
-		return bad(fmt.Sprintf("it starts %d children", starts))
+		return bad(fmt.Sprintf("%d children are starting", starts))
 	case s.held || op.Down != 0 || sv.record.awaitsRollout():
 	case op.Next != nil && leaves == 0 && !(op.Singly && starts > 0):
-		return bad("it waits for no child to go down")
+		return bad("no child is left to stop")
 	case op.Next == nil && starts == 0 && !sv.underway():
-		return bad("it is over")
+		return bad("the operation has no work left")
 	}
 	return nil
 }

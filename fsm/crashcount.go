@@ -52,7 +52,7 @@ func (s *State) count(sv *supervisor, c *Child) (room int64, ok bool) {
 		stamps, room = in.Delay(window, s.clock)
 		ok = true
 		s.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
-			Reason: "it waits until the window has room"})
+			Reason: s.text("the restart is delayed until the restart window allows it")})
 	}
 	if s.version >= 3 && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
 		stamps = slices.Sorted(slices.Values(stamps))

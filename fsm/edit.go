@@ -181,7 +181,7 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 		Incarnation: c.Inc.Token(),
 	}
 	if s.version >= 2 {
-		e.Exit = sup.BareExit(detail)
+		e.Exit = s.bareExit(detail)
 	}
 	if s.version >= 3 {
 		e.Cause = exitCause(c, reason, detail)
@@ -249,7 +249,7 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 		case w.Gone:
 			s.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child})
 		case p == nil:
-			panic("fsm: stop: a request still waits for a child that goes")
+			panic("fsm: stop: a request still waits for a removed child")
 		default:
 			s.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p})
 		}

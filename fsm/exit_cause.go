@@ -45,7 +45,7 @@ func exitCause(c *Child, reason sup.ExitReason, detail string) string {
 		return "node lost"
 	case reason == sup.ExitShutdown:
 		return cmp.Or(stopCauses[c.Why], "shut down")
-	case strings.Contains(detail, sup.WentToBackground):
+	case strings.Contains(detail, sup.HintDaemonized), strings.Contains(detail, sup.WentToBackground):
 		return "exit status 0 after forking into the background"
 	}
 	switch known := knownCause.FindString(detail); {

@@ -1,6 +1,11 @@
 package fsm
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // text formats a message that Apply may store in the state, such as a request's outcome. Replicas
 // must store identical bytes, so a cluster keeps the previous wording until it is upgraded.
@@ -15,9 +20,41 @@ func (s *State) text(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
+// crashText describes a crash in the wording of the state's version.
+func (s *State) crashText(x *sup.Crash) string {
+	if s.version >= 3 {
+		return x.String()
+	}
+	text := "its process ended: " + x.Why
+	switch {
+	case x.Child != sup.Key{}:
+		text += ", by child " + x.Child.String()
+	case x.Behavior != "":
+		text += ", by a child of behavior " + x.Behavior
+	}
+	return text
+}
+
+// bareExit is sup.BareExit as every release that reads the state's version computes it. Earlier
+// releases do not recognize the current hints.
+func (s *State) bareExit(detail string) string {
+	if s.version < 3 && (detail == sup.HintDaemonized || strings.HasPrefix(detail, sup.HintExitedImmediately)) {
+		return ""
+	}
+	return sup.BareExit(detail)
+}
+
 // legacyTexts pairs reworded messages with their wording in state versions 1 and 2, which must
 // never change.
 var legacyTexts = []struct{ current, legacy string }{
+	{
+		"it restarted or its lease expired",
+		"registered anew",
+	},
+	{
+		"the restart is delayed until the restart window allows it",
+		"it waits until the window has room",
+	},
 	{
 		"node %s was lost while delivering the message to child %s; the outcome is unknown and the message is not retried",
 		"node %s, which was to deliver the message to child %s, was gone before it said what came of it; it is not repeated",

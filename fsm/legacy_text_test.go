@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Rewording a message without updating legacyTexts would make replicas of two releases diverge.
@@ -31,6 +33,28 @@ func TestLegacyTextsMatchTheSource(t *testing.T) {
 		}
 		if !slices.Equal(verbs.FindAllString(text.current, -1), verbs.FindAllString(text.legacy, -1)) {
 			t.Errorf("%q and %q take different arguments", text.current, text.legacy)
+		}
+	}
+}
+
+func TestVersion2StoresReleasedExitTexts(t *testing.T) {
+	v2, v3 := &State{version: 2}, &State{version: 3}
+	for current, released := range map[string]string{
+		sup.HintDaemonized:                        sup.WentToBackground,
+		sup.HintExitedImmediately:                 sup.EndedAtOnce,
+		sup.HintExitedImmediately + sup.HintStdin: sup.EndedAtOnce + sup.OrWithStdin,
+	} {
+		got := []string{v2.bareExit(current), v2.bareExit(released), v3.bareExit(current), v3.bareExit(released)}
+		if want := []string{"", released, current, released}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	for want, x := range map[string]*sup.Crash{
+		"its process ended: boom, by child a/b":             {Why: "boom", Child: sup.Key{Supervisor: "a", Child: "b"}},
+		"its process ended: boom, by a child of behavior w": {Why: "boom", Behavior: "w"},
+	} {
+		if got := v2.crashText(x); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -50,6 +50,9 @@ func (s *State) loseNode(m *member, why string, failed bool, x *sup.Crash) {
 	s.undelivered(m.node.Name)
 	if failed {
 		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, MaxReason)}
+		if why == whyReregistered {
+			e.Reason = s.text("it restarted or its lease expired")
+		}
 		if slots := slices.DeleteFunc(s.affected(m), (*Child).Disconnected); len(slots) > 0 {
 			e.AffectedChildren = make([]sup.Key, len(slots))
 			for i, c := range slots {
@@ -91,7 +94,7 @@ func (s *State) freeSome(m *member) {
 		for len(slots) > 0 {
 			sv := s.supervisors.get(slots[0].Key.Supervisor)
 			if sv == nil {
-				panic("fsm: loss: a supervisor went before its children")
+				panic("fsm: loss: a supervisor was removed before its children")
 			}
 			n := inOneSupervisor(slots)
 			s.lost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)

@@ -78,7 +78,7 @@ func (s *State) register(c *Register) Result {
 		s.freeDisconnected(m, whyReregistered)
 		s.suspectLate(c.Crash)
 	case c.Crash != nil:
-		s.loseNode(m, c.Crash.String(), true, c.Crash)
+		s.loseNode(m, s.crashText(c.Crash), true, c.Crash)
 	default:
 		s.loseNode(m, whyReregistered, true, nil)
 	}

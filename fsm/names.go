@@ -291,7 +291,7 @@ func (s *State) releaseStaleNames(c *Child) {
 // checkNames: C15.
 func (s *State) checkNames() error {
 	if len(s.names.of) > MaxNames {
-		return fmt.Errorf("C15: %d names are given", len(s.names.of))
+		return fmt.Errorf("C15: %d names are registered", len(s.names.of))
 	}
 	listed := 0
 	for k, all := range s.names.by { // any order: each by itself
@@ -305,11 +305,11 @@ func (s *State) checkNames() error {
 			}
 		}
 		if s.version >= 3 && !s.canHoldName(k) { // see migrateToV3
-			return fmt.Errorf("C15: child %s has the names %q, and is not there", k, all)
+			return fmt.Errorf("C15: child %s has the names %q but does not exist", k, all)
 		}
 	}
 	if listed != len(s.names.of) {
-		return fmt.Errorf("C15: %d names are given, and children have %d", len(s.names.of), listed)
+		return fmt.Errorf("C15: %d names are registered, but children have %d", len(s.names.of), listed)
 	}
 	return nil
 }

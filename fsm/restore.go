@@ -109,7 +109,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			return err
 		}
 		if rec.Spec == nil || s.supervisors.get(rec.Name) != nil {
-			return fmt.Errorf("supervisor %q has no spec or comes twice", rec.Name)
+			return fmt.Errorf("supervisor %q has no spec or is duplicated", rec.Name)
 		}
 		b.sv = newSupervisor(rec)
 		s.supervisors.add(b.sv)
@@ -119,7 +119,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			return err
 		}
 		if b.sv == nil || c.Spec == nil || c.Key.Supervisor != b.sv.record.Name || b.sv.children.get(c.Key.Child) != nil {
-			return fmt.Errorf("child %s has no spec, comes twice, or belongs elsewhere", c.Key)
+			return fmt.Errorf("child %s has no spec, is duplicated or belongs to another supervisor", c.Key)
 		}
 		b.sv.children.add(c)
 		b.sv.replicas.add(c)
@@ -151,7 +151,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			return err
 		}
 		if s.requests.get(r.Key) != nil {
-			return fmt.Errorf("request %q comes twice", r.Key)
+			return fmt.Errorf("request %q is duplicated", r.Key)
 		}
 		if r.Outcome == nil {
 			s.requests.begin(r)

@@ -68,7 +68,7 @@ func TestWhatIsNotValidNeverReachesTheLog(t *testing.T) {
 				t.Errorf("%s, asked at %s: %v", what, at, err)
 			}
 		}
-		if err := startWith(func(s *sup.Spec) { s.Children[0].Args = sup.Args(func() {}) }); err == nil || !strings.Contains(err.Error(), "has no JSON form: json: unsupported type: func()") {
+		if err := startWith(func(s *sup.Spec) { s.Children[0].Args = sup.Args(func() {}) }); err == nil || !strings.Contains(err.Error(), "cannot encode the value as JSON: json: unsupported type: func()") {
 			t.Errorf("%v", err)
 		}
 		var large *sup.PayloadTooLargeError

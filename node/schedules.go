@@ -137,7 +137,7 @@ var (
 	descOverdue = describe("schedule_overdue_seconds",
 		"How late a schedule's next success is. Leader only; the 1,000 most overdue schedules.", "supervisor", "child")
 	descLastSuccess = describe("schedule_last_success_timestamp_seconds",
-		"End of the last successful run, or 0. Leader only; the same schedules.", "supervisor", "child")
+		"End of the last successful run, or 0. Leader only; the 1,000 most overdue schedules.", "supervisor", "child")
 )
 
 func (s *server) collectSchedules(gauge func(*prometheus.Desc, float64, ...string)) {

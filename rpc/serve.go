@@ -37,7 +37,7 @@ func (p *Port) serveCalls(c *conn, from sup.NodeName) {
 				stop()
 			}
 		default:
-			p.warn("closed a call connection", "node", from, "error", "a frame that is neither a request nor a cancellation")
+			p.warn("closed a call connection", "node", from, "error", "unexpected frame: neither a request nor a cancellation")
 			return
 		}
 	}

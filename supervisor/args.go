@@ -26,7 +26,7 @@ const noJSON = "\x00"
 func argError(arg json.RawMessage) string {
 	switch {
 	case len(arg) > 0 && arg[0] == noJSON[0]:
-		return fmt.Sprintf("this value has no JSON form: %s", arg[1:])
+		return fmt.Sprintf("cannot encode the value as JSON: %s", arg[1:])
 	case !json.Valid(arg):
 		return "this is not JSON"
 	}

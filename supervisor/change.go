@@ -142,7 +142,7 @@ func (s Spec) template() ChildSpec {
 func inJSON(v any) json.RawMessage {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic("supervisor: a setting has no JSON form: " + err.Error()) // it came from JSON, or was validated
+		panic("supervisor: cannot encode a setting as JSON: " + err.Error()) // it came from JSON, or was validated
 	}
 	return b
 }

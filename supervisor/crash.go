@@ -18,12 +18,12 @@ type Crash struct {
 // String returns a one-line description.
 func (c *Crash) String() string {
 	var b strings.Builder
-	b.WriteString("its process ended: " + c.Why)
+	b.WriteString("its process crashed: " + c.Why)
 	switch {
 	case c.Child != Key{}:
-		b.WriteString(", by child " + c.Child.String())
+		b.WriteString(", caused by child " + c.Child.String())
 	case c.Behavior != "":
-		b.WriteString(", by a child of behavior " + c.Behavior)
+		b.WriteString(", caused by a child with behavior " + c.Behavior)
 	}
 	return b.String()
 }

@@ -7,16 +7,27 @@ import (
 
 // Hints that serve as the exit detail when a command unexpectedly exits with status 0.
 const (
+	HintDaemonized = "the command forked into the background, and its remaining processes were killed; " +
+		"keep it in the foreground with an option such as --foreground or --no-daemon"
+	HintExitedImmediately = "the command exited immediately with status 0; if that is expected, set restart: transient"
+	HintStdin             = "; if it exits when stdin is closed, set stdin_open: true"
+)
+
+// The same hints as nodes of earlier releases report them. Stored exits may also contain them.
+const (
 	WentToBackground = "it went into the background: its first process ended with status 0 while others ran, which were ended with it; " +
 		"have it stay in the foreground, by an option like --foreground or --no-daemon"
 	EndedAtOnce = "it ended at once, with status 0: if that is all it has to do, write restart: transient"
 	OrWithStdin = "; if it ends with its stdin, stdin_open: true"
 )
 
-var hints = []string{WentToBackground, EndedAtOnce, EndedAtOnce + OrWithStdin}
+var hints = []string{
+	HintDaemonized, HintExitedImmediately, HintExitedImmediately + HintStdin,
+	WentToBackground, EndedAtOnce, EndedAtOnce + OrWithStdin,
+}
 
 // ForOperators replaces an exit detail that the reader's role is not allowed to see.
-const ForOperators = "what it said is shown to operators"
+const ForOperators = "output redacted (requires the operator role)"
 
 var bare = regexp.MustCompile(`^(exit status \d+|signal: [a-z0-9 ()]+|did not stop within \w+|killed at once[a-z0-9_, ]*)?$`)
 
@@ -24,7 +35,7 @@ var bare = regexp.MustCompile(`^(exit status \d+|signal: [a-z0-9 ()]+|did not st
 func isBare(detail string) bool { return bare.MatchString(detail) || slices.Contains(hints, detail) }
 
 // BareExit returns detail if it is free of program output, as in "exit status 78", and ""
-// otherwise.
+// otherwise. Apply stores the result, so recognizing more details needs a new state version.
 func BareExit(detail string) string {
 	if isBare(detail) {
 		return detail

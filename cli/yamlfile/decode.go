@@ -195,7 +195,7 @@ func (d *decoder) decodeScalar(v *value, to reflect.Value, path string) {
 			d.mismatch(v, path, "a number")
 		}
 	default:
-		panic("yamlfile: no way to decode into " + to.Type().String())
+		panic("yamlfile: cannot decode into " + to.Type().String())
 	}
 }
 

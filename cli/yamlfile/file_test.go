@@ -128,7 +128,7 @@ func TestErrorsNameThePlace(t *testing.T) {
 		{"infinity", "count: .inf\n", `f:1:8: .inf is not a finite number`},
 		{"not text", "name: \xff\n", `f:1:7: this is not UTF-8 text; save the file as UTF-8`},
 		{"a tag", "name: !!str 1\n", `f:1:7: YAML tags are not supported; quote text that begins with !`},
-		{"nested too deeply", "name: " + strings.Repeat("[", 200) + strings.Repeat("]", 200), `f:1:107: this is nested deeper than 100 levels`},
+		{"nested too deeply", "name: " + strings.Repeat("[", 200) + strings.Repeat("]", 200), `f:1:107: the document is nested deeper than 100 levels`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f, err := Parse("f", []byte(c.src))

@@ -76,7 +76,7 @@ func (r *reader) read(n *yaml.Node, depth int) *value {
 	v := &value{at: position(n)}
 	switch {
 	case depth > MaxDepth:
-		r.errorf(v.at, "this is nested deeper than %d levels", MaxDepth)
+		r.errorf(v.at, "the document is nested deeper than %d levels", MaxDepth)
 	case n.Style&yaml.TaggedStyle != 0 || n.Tag == "!":
 		r.errorf(v.at, "YAML tags are not supported; quote text that begins with !")
 	case n.Kind == yaml.SequenceNode:

@@ -46,7 +46,7 @@ func Adopt(dir string) (Adopted, error) {
 		case err != nil:
 			return rec, fmt.Errorf("%s: %w", path, err)
 		case !found:
-			return rec, fmt.Errorf("%s has no identity in it: there is nothing to adopt", path)
+			return rec, fmt.Errorf("%s contains no node identity: there is nothing to adopt", path)
 		}
 		if rec.location, err = locate(path); err != nil {
 			return rec, err

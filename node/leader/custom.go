@@ -85,7 +85,7 @@ func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidat
 	case a.why != "":
 		return refused("chose no node: %s", a.why)
 	case !slices.Contains(a.given, a.node):
-		return refused("chose node %q, which is not among those that it was given", a.node)
+		return refused("chose node %q, which is not eligible", a.node)
 	case !slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == a.node }):
 		return "", nil
 	}

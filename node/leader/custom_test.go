@@ -72,7 +72,7 @@ func TestS29WithoutAChoiceNothingIsPlaced(t *testing.T) {
 		words     string
 	}{
 		{"an error", "gpu", "", "all are busy", sup.CodeNoAvailableNode, `selector "gpu" chose no node: all are busy`},
-		{"no such node", "gpu", "n9", "", sup.CodeNoAvailableNode, `selector "gpu" chose node "n9", which is not among those that it was given`},
+		{"no such node", "gpu", "n9", "", sup.CodeNoAvailableNode, `selector "gpu" chose node "n9", which is not eligible`},
 		{"no node", "gpu", "", "", sup.CodeNoAvailableNode, `selector "gpu" chose node ""`},
 		{"words that are no text", "gpu", "", "all \xff busy", sup.CodeNoAvailableNode, "chose no node: all \uFFFD busy"},
 		{"words without end", "gpu", "", strings.Repeat("é", fsm.MaxDetail), sup.CodeNoAvailableNode, "chose no node: ééé"},

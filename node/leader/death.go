@@ -143,7 +143,7 @@ func (m *Machine) expired(v *member) bool {
 // How a node was lost; a child's last_exit.detail says it after the node's name.
 const (
 	WhyRefused   = "its port refused connections"
-	WhyLeaseOver = "its lease ended without being renewed"
+	WhyLeaseOver = "its lease expired"
 )
 
 // declare stops granting to a session, and then proposes its end (L4).

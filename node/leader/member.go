@@ -243,7 +243,7 @@ func (m *Machine) streamDown(id uint64) {
 	v.stream = nil
 	m.forgetOrders(v)
 	if m.mutant(NoWait) && v.live && !v.down {
-		m.declare(v, "stream broke")
+		m.declare(v, "stream disconnected")
 		return
 	}
 	m.probe(v)

@@ -317,7 +317,7 @@ func unplaceableDetail(k sup.Key, reasons []sup.NodeReason) string {
 	between := ": "
 	for _, r := range reasons {
 		if b.Len() > fsm.MaxDetail/2 {
-			b.WriteString("; and so on")
+			b.WriteString("; further nodes omitted")
 			break
 		}
 		b.WriteString(between + string(r.Node) + ": " + r.Reason)

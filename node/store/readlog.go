@@ -33,7 +33,7 @@ func ReadLog(dir string, from uint64, limit int) ([]Entry, error) {
 	}
 	path := Path(dir)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no Raft log %s: name the node.data_dir of a server; an agent has none", path)
+		return nil, fmt.Errorf("there is no Raft log %s: specify the node.data_dir of a server; agents have no log", path)
 	}
 	temp, err := os.MkdirTemp("", "supnode-raft-log-")
 	if err != nil {

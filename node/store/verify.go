@@ -232,7 +232,7 @@ func (t *tree) bucket(value []byte, name string, depth int) error {
 	if value = value[bucketHeader:]; len(value) < pageHeader || depth > maxTreeDepth {
 		return fmt.Errorf("%s has a truncated bucket", name)
 	}
-	return t.elements(value, name+", a bucket in it", nil, nil, depth+1)
+	return t.elements(value, name+", nested bucket", nil, nil, depth+1)
 }
 
 // freelist checks the list of free pages, where one is kept: a page that is in use would be written over.

@@ -20,7 +20,7 @@ func (c *Cluster) Register(as Node, x *sup.Crash) Answer {
 	n.Server = as.Server
 	if n.Life == "up" {
 		n.Life = "down"
-		why := "registered anew"
+		why := "it restarted or its lease expired"
 		if x != nil {
 			why = x.String()
 		}

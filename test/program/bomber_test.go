@@ -132,7 +132,7 @@ func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 // A panic in a goroutine of a behavior ends the process of its node. It ends no second one while that costs the majority.
 func TestAChildThatEndsItsNodeTakesOneNodeOnly(t *testing.T) {
 	t.Parallel()
-	startBombers(t).costsOneNode(map[string]any{"after": "300ms"}, "panic: boom, by child bombs/b", 30)
+	startBombers(t).costsOneNode(map[string]any{"after": "300ms"}, "panic: boom, caused by child bombs/b", 30)
 }
 
 // S14, A3: where a behavior does not return, its node ends the process when the lease is over, and says why.

@@ -19,7 +19,7 @@ type Allow []string
 func (a Allow) Check() error {
 	for _, glob := range a {
 		if !strings.HasPrefix(glob, "/") {
-			return fmt.Errorf("exec.allow: %q is not absolute; a glob begins with /", glob)
+			return fmt.Errorf("exec.allow: %q is not absolute; a glob must begin with /", glob)
 		}
 		for element := range strings.SplitSeq(glob[1:], "/") {
 			if element != "**" && strings.Contains(element, "**") {

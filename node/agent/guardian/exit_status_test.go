@@ -16,12 +16,12 @@ func TestWhyACommandEndedWithStatusZero(t *testing.T) {
 		mayEnd, stdin bool
 		want          string
 	}{
-		"it left a process in its group":        {"sleep 1000 &", false, false, sup.WentToBackground},
-		"it left one with a session of its own": {"setsid sleep 1000 & until [ \"$(tr -d '\\0' < /proc/$!/cmdline)\" = sleep1000 ]; do :; done", false, false, sup.WentToBackground},
-		"a job that left one":                   {"sleep 1000 &", true, false, sup.WentToBackground},
-		"what it left had ended already":        {"true & while read -r a b s c < /proc/$!/stat && [ \"$s\" != Z ]; do :; done", false, false, sup.EndedAtOnce + sup.OrWithStdin},
-		"it ended with its stdin":               {"exec cat", false, false, sup.EndedAtOnce + sup.OrWithStdin},
-		"whose stdin is open":                   {"exit 0", false, true, sup.EndedAtOnce},
+		"it left a process in its group":        {"sleep 1000 &", false, false, sup.HintDaemonized},
+		"it left one with a session of its own": {"setsid sleep 1000 & until [ \"$(tr -d '\\0' < /proc/$!/cmdline)\" = sleep1000 ]; do :; done", false, false, sup.HintDaemonized},
+		"a job that left one":                   {"sleep 1000 &", true, false, sup.HintDaemonized},
+		"what it left had ended already":        {"true & while read -r a b s c < /proc/$!/stat && [ \"$s\" != Z ]; do :; done", false, false, sup.HintExitedImmediately + sup.HintStdin},
+		"it ended with its stdin":               {"exec cat", false, false, sup.HintExitedImmediately + sup.HintStdin},
+		"whose stdin is open":                   {"exit 0", false, true, sup.HintExitedImmediately},
 		"a job":                                 {"exit 0", true, false, ""},
 		"it worked for a while":                 {"sleep 4", false, false, ""},
 	} {

@@ -39,7 +39,7 @@ func TestWhatACommandBeginsWith(t *testing.T) {
 		t.Errorf("more than the node has: %+v", e)
 	}
 	for open, c := range map[bool]struct{ within, want string }{ // timeout says 124 of what it had to end
-		false: {"180", sup.EndedAtOnce + sup.OrWithStdin}, true: {"0.2", "exit status 124"},
+		false: {"180", sup.HintExitedImmediately + sup.HintStdin}, true: {"0.2", "exit status 124"},
 	} {
 		if e := r.waitEnd(r.start(Program{Command: "/usr/bin/timeout", Args: []string{c.within, "cat"}, StdinOpen: open})); e.Detail != c.want {
 			t.Errorf("stdin_open is %t: %+v", open, e)

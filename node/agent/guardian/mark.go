@@ -48,7 +48,7 @@ func (m nodeMark) put(pid int) error {
 	}
 	limit := m.limitUnder(present.Max)
 	if limit == 0 {
-		return errors.New("the hard limit of file locks (ulimit -H -x) leaves no room for a mark; make it unlimited")
+		return errors.New("the hard limit of file locks (ulimit -H -x) is too low for process tracking; set it to unlimited")
 	}
 	return os.NewSyscallError("prlimit", unix.Prlimit(pid, unix.RLIMIT_LOCKS, &unix.Rlimit{Cur: min(present.Cur, limit), Max: limit}, nil))
 }

@@ -184,7 +184,7 @@ func (r *Runner) onProbeStarted(p *probe, s started) {
 		return
 	}
 	if s.Refused {
-		r.finishProbe(p, "its command is ending")
+		r.finishProbe(p, "the command is stopping")
 		r.stopProbes(p.task)
 		return
 	}

@@ -119,13 +119,13 @@ const shortRun = 2 * time.Second
 func (c *task) hint() string {
 	switch {
 	case c.left:
-		return sup.WentToBackground
+		return sup.HintDaemonized
 	case c.spawn.MayEnd || c.ran >= shortRun || len(c.program.NormalExit) > 0:
 		return ""
 	case c.program.StdinOpen:
-		return sup.EndedAtOnce
+		return sup.HintExitedImmediately
 	}
-	return sup.EndedAtOnce + sup.OrWithStdin
+	return sup.HintExitedImmediately + sup.HintStdin
 }
 
 // applyRequests acts on the requests recorded by touch.

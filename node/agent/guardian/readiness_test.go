@@ -91,7 +91,7 @@ func TestAnEndBeforeItIsReady(t *testing.T) {
 		want   agent.Ended
 	}{
 		"fails":                       {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one; no config"}},
-		"ends well, and may not":      {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.EndedAtOnce + sup.OrWithStdin}},
+		"ends well, and may not":      {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.HintExitedImmediately + sup.HintStdin}},
 		"ends well, and may":          {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal}},
 		"is too slow":                 {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): waiting"}},
 		"is too slow for a probe":     {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): exit status 1"}},

@@ -21,7 +21,7 @@ func (c *Config) complete() error {
 		return errors.New("main must call guardian.RunIfGuardian before anything else")
 	}
 	if c.NodeID == "" || c.DataDir == "" || c.Lock == nil {
-		return errors.New("guardian: NodeID, DataDir and Lock are needed")
+		return errors.New("guardian: NodeID, DataDir and Lock are required")
 	}
 	if c.ping == 0 {
 		c.ping = pingInterval

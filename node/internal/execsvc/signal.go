@@ -27,7 +27,7 @@ func (s *Service) Signal(ctx context.Context, k sup.Key, signal string) error {
 	case err != nil:
 		return err
 	case child.Behavior != sup.ExecBehavior:
-		return notACommand(k, child.Behavior, "takes signals")
+		return notACommand(k, child.Behavior, "can receive signals")
 	case child.Node == "":
 		return notRunning(k, fmt.Sprintf("is %s", child.Status))
 	}
