@@ -100,3 +100,23 @@ func TestRebuildWaitsForKeepCommands(t *testing.T) {
 	c.stop("a1")
 	await.True(t, "the rebuilt cluster starts", func() bool { return rebuilt.Ready().Ready })
 }
+
+func TestIdleAgentFindsNewLeaderAfterShutdown(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, 1, nil)
+	c.start("n1", "n2", "n3", "a1")
+	c.ready()
+	ctx, agent, lead := bounded(t, await.Patience), c.nodes["a1"], c.leader()
+	if err := agent.ShutdownCluster(ctx); err != nil {
+		t.Fatal(err)
+	}
+	await.True(t, "all nodes have left", func() bool {
+		nodes, err := agent.Nodes(ctx)
+		return err == nil && !slices.ContainsFunc(nodes, func(n sup.NodeInfo) bool { return n.Status != "left" })
+	})
+	time.Sleep(c.configs["a1"].LeaseTTL / 6) // lets a1 open a stream to this leader, which nothing reads
+	c.stop(lead)
+	if _, err := agent.Nodes(bounded(t, 5*c.configs["a1"].LeaseTTL)); err != nil {
+		t.Error(err)
+	}
+}

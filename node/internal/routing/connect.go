@@ -48,6 +48,8 @@ func (r *Router) Run(ctx context.Context) {
 		r.stream.Store(s)
 		select {
 		case r.streams <- s:
+		case <-time.After(time.Duration(r.peers.Lease().TTL)):
+			s.Close() // the agent has left, so only a new search reveals a change of leader
 		case <-ctx.Done():
 		}
 		conn = r.watch(s)
