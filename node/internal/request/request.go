@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -158,6 +159,14 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	}
 	if err := CheckDecodable(b); err != nil {
 		return nil, err
+	}
+	// Earlier releases expand count without recording sets, and may have seen this request.
+	if cmd.StartSupervisor != nil || cmd.ApplyManifest != nil {
+		if needs, _ := format.Needs(cmd); needs <= 2 {
+			if b, err = rpc.Encode(format.For(cmd, 2)); err != nil {
+				return nil, fmt.Errorf("encode the request: %w", err)
+			}
+		}
 	}
 	sum := sha256.Sum256(b)
 	r := &fsm.Request{Key: key, Hash: sum[:]}
