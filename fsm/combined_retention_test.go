@@ -110,11 +110,16 @@ func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 			return false
 		}
 		// The stop of its supervisor overwrites the reason of a child that is being terminated.
-		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate || c.Final && c.Why == WhyShutdown) {
+		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate || c.Final && c.awaitsRemoval()) {
 			return false
 		}
 	}
 	return true
+}
+
+// awaitsRemoval reports whether a request waits for the child to stop.
+func (c *Child) awaitsRemoval() bool {
+	return slices.ContainsFunc(c.Waiters, func(w Waiter) bool { return w.Gone })
 }
 
 func findSpec(m *sup.Spec, k sup.Key) *sup.ChildSpec {

@@ -71,6 +71,9 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 				g.s.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder() {
 				continue
 			}
+			if c.Step != nil && c.Step.Urgent && g.s.Supervisor(c.Key.Supervisor).Rollout.ID == g.s.index {
+				continue // a request that was queued before the rollout stopped it
+			}
 			limit := c.Spec.Update.Parallel(0)
 			if c.Step != nil {
 				limit = max(limit, c.Step.Update.Parallel(0))

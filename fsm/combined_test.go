@@ -264,9 +264,12 @@ func (g *scenario) quiesce() {
 
 // unfinished describes an operation that is still in progress, or returns "".
 func (g *scenario) unfinished() string {
+	unplaceable := func(c *Child) bool { // the manifest does not fit two nodes
+		return c.PendingReason != "" && (g.s.unfit(c) != nil || g.s.Selector(c).Kind == sup.SelectCustom)
+	}
 	for c := range g.s.Wanting() {
-		if c.PendingReason != "" && (g.s.unfit(c) != nil || g.s.Selector(c).Kind == sup.SelectCustom) {
-			return "" // the manifest does not fit two nodes, and groups wait for that (S19)
+		if rec := g.s.Supervisor(c.Key.Supervisor); unplaceable(c) && (rec.Spec.Strategy.InOrder() || rec.starting()) {
+			return "" // groups and restarting subtrees wait for it (S19)
 		}
 	}
 	for sv := range g.s.supervisors.all() {
@@ -275,7 +278,10 @@ func (g *scenario) unfinished() string {
 		}
 		for c := range sv.children.all() {
 			idle := func(f feature) bool { return f.idle != nil && f.idle(g, c) }
-			if c.Phase != Running && !slices.ContainsFunc(features, idle) {
+			if c.Turn != nil {
+				return "holds a turn: " + compact(c)
+			}
+			if c.Phase != Running && !unplaceable(c) && !slices.ContainsFunc(features, idle) {
 				return "not running: " + compact(c)
 			}
 		}
