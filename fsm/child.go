@@ -87,7 +87,7 @@ type Child struct {
 	// Part is the child's role in the apply in progress, or 0.
 	Part Part `cbor:"23,keyasint,omitempty"`
 	// Ran marks a child as started although it has no LastNode: a supervisor, a scheduled child, or
-	// one that was stopped manually before it ran.
+	// one that was stopped manually before it ran or was restored by a failed apply.
 	Ran bool `cbor:"24,keyasint,omitempty"`
 	// Halted is set on a child that stays stopped until it is started on request (S47).
 	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`

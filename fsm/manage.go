@@ -194,6 +194,9 @@ func (s *State) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	first := !c.Started()
 	s.drop(sv, c, p)
 	s.deleteCheckpoints(c)
+	if n := sv.record.Name; n == topLevel(n) && !sv.record.simple() {
+		s.markEdited(n) // an earlier export lists the child and would run it again
+	}
 	if first {
 		s.countInitDone(sv)
 	}

@@ -86,6 +86,7 @@ func (s *State) activate(key string, req *Activate) Result {
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: k.Supervisor, Child: k.Child, Node: c.Node, Incarnation: c.Inc.Token()}}
 	case c.passive():
 		c = s.queueStart(sv, c)
+		c.Probation = sv.triesTemplate()
 	case c.OnDemand && c.Why == WhyHalt:
 		c = s.editChild(sv, c)
 		c.Why = WhyRestart
@@ -116,15 +117,23 @@ func (s *State) createOnDemand(sv *supervisor, key string, req *Activate) Result
 	res := s.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
 	if c := sv.children.get(req.Key.Child); c != nil {
 		c = s.editChild(sv, c)
-		c.OnDemand, c.Own = true, len(req.Args)+1
+		c.OnDemand, c.Own, c.Probation = true, len(req.Args)+1, sv.triesTemplate()
 	}
 	return res
 }
 
+// triesTemplate reports whether children are activated with a template that an apply has yet to
+// prove. Their crashes must not stop the supervisor (S54).
+func (sv *supervisor) triesTemplate() bool {
+	return sv.record.simple() && sv.singly() && sv.record.Op.Next != nil
+}
+
 // currentSpec returns the spec that a child starts with. An apply skips passive template children,
-// of which there may be very many; they adopt the template when they stop being passive.
+// of which there may be very many; they adopt the template when they stop being passive. One on
+// probation adopts it at each restart, which takes it off the template of a failed apply.
 func (sv *supervisor) currentSpec(c *Child) *sup.ChildSpec {
-	if !c.passive() || !sv.record.simple() {
+	retries := c.OnDemand && c.Probation && c.Phase == Unplaced && c.Step == nil && c.Part == 0
+	if !c.passive() && !retries || !sv.record.simple() {
 		return c.Spec
 	}
 	return new(sv.record.placing().ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))

@@ -100,18 +100,19 @@ func (s *State) treeApplying(sv *supervisor, spec sup.Spec) {
 
 // treeApplied notes the end of an apply.
 func (s *State) treeApplied(n sup.Name, succeeded bool) {
-	if t := s.editTree(n); t != nil && t.Pending != nil {
+	if t := s.editTree(n); t != nil {
 		s.finishManifest(t, succeeded)
 	}
 }
 
 // finishManifest ends a start or an apply. Only success deletes the checkpoints of omitted children.
 func (s *State) finishManifest(t *tree, succeeded bool) {
-	if succeeded && t.Pending != nil {
+	if succeeded && t.Pending != nil { // nil if the operation began before the upgrade to version 3
 		s.addRevision(t, t.Pending)
-		s.takeUnexpected(t)
-	} else {
-		s.orphanUnexpected(t)
+	}
+	if s.orphanUnexpected(t); succeeded && t.detached.orphanBytes > 0 {
+		declared := keySet{}.add(t.Name, t.Pending) // may include a child whose start_child has failed
+		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && (!declared[d.Key] || s.Child(d.Key) != nil) })
 	}
 	t.Pending = nil
 }

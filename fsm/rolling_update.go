@@ -24,7 +24,7 @@ type Swap struct {
 }
 
 // together is how many children a change may have on their way at a time.
-func (sv *supervisor) together() int { return sup.AtOnce(sv.children.len()) }
+func (sv *supervisor) together() int { return sup.AtOnce(sv.children.len() - sv.scheduled) }
 
 // singly reports whether a change is under way that replaces children one by one.
 func (sv *supervisor) singly() bool { return sv.record.applying() && sv.record.Op.Singly }
@@ -267,7 +267,9 @@ func (s *State) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem
 	}
 	s.drop(sv, c, p)
 	if old != nil {
-		s.inheritTurn(sv, s.addChild(sv, *old.Old), c)
+		restored := s.addChild(sv, *old.Old)
+		restored.Ran = s.version >= 3 // a failed first start would remove it for good
+		s.inheritTurn(sv, restored, c)
 	}
 }
 

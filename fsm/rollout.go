@@ -134,7 +134,10 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 	replaced, policies := map[sup.ChildID]bool{}, map[sup.ChildID]*sup.Update{}
 	for c := range sv.children.all() {
 		id := c.Key.Child
-		if parts[id] == 0 || parts[id] == PartGone && (c.Phase == Unplaced || c.Schedule != nil) {
+		if parts[id] == PartGone && (c.Schedule != nil || c.passive()) {
+			delete(parts, id) // see finishSteps
+		}
+		if parts[id] == 0 || parts[id] == PartGone && c.Phase == Unplaced {
 			continue
 		}
 		c = s.editChild(sv, c)
@@ -155,6 +158,19 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 	for c := range sv.children.all() { // replicas that an earlier rollout left on the target version
 		if set := c.Spec.ReplicaOf; set != "" && replaced[set] && c.Step == nil && sv.named(c.Key.Child) != nil {
 			s.editChild(sv, c).Step = &Step{State: StepDone}
+		}
+	}
+}
+
+// finishSteps runs when every step has succeeded. Only then does an apply remove scheduled and
+// passive children: they are in service even while down, so a failed apply must leave them alone.
+func (s *State) finishSteps(sv *supervisor) {
+	if s.editRollout(sv).Stepping = false; !sv.singly() || sv.record.simple() {
+		return
+	}
+	for _, c := range slices.Collect(sv.children.all()) {
+		if c.Part == 0 && sv.named(c.Key.Child) == nil {
+			s.takePart(sv, c, PartGone)
 		}
 	}
 }

@@ -117,6 +117,9 @@ func (s *State) haltRollout(sv *supervisor, p *sup.Problem) {
 			s.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
 		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && c.Spec.ReplicaOf != "":
 			c.Probation = true
+		case step.State == StepActive && c.Disconnected(): // it still has its old spec, so do not await its node
+			s.finishPart(sv, c, nil)
+			c.Why = WhyRestart
 		}
 	}
 	if parent, _ := s.rolloutParent(sv); parent != nil {

@@ -20,7 +20,7 @@ type rolloutScan struct {
 func (s *State) advanceRollout(sv *supervisor) {
 	r := s.scanRollout(sv)
 	if len(r.queued)+len(r.added)+r.active+r.suspended == 0 {
-		s.editRollout(sv).Stepping = false
+		s.finishSteps(sv)
 		return
 	}
 	ready, added, p := r.passGates()

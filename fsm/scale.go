@@ -33,6 +33,16 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 			return nil, c.conflict("a rollout is in progress; wait for it with `supnode wait %s`, or cancel it", n)
 		}
 	}
+	// The apply makes each subtree on the path match its declaration.
+	for _, sub := s.parent(c.Set.Supervisor); sub != nil; _, sub = s.parent(sub.Key.Supervisor) {
+		sv := s.subtree(sub)
+		declared := keySet{}.add(sv.record.Name, sub.Spec.Supervisor)
+		for child := range sv.children.all() {
+			if !declared[child.Key] && !sv.record.simple() {
+				return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
+			}
+		}
+	}
 	return &ApplyManifest{Spec: s.currentSpec(s.supervisors.get(top)), Home: s.Home(top), IfMatch: s.ETag(top)}, nil
 }
 

@@ -116,7 +116,8 @@ func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
 	if was == nil || !s.simple() && was.spec.ID != ch.Spec.ID {
 		ch.answer(code)
 		if s.remove(ch); was != nil {
-			s.add(was.spec).turn = ch.turn
+			restored := s.add(was.spec)
+			restored.turn, restored.Started = ch.turn, true
 		}
 		return
 	}
