@@ -63,7 +63,7 @@ func (n *Node) readAtServer(ctx context.Context, q Query) (Answer, error) {
 			return a, err
 		}
 	}
-	return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "no server of this agent's cluster was reached"}
+	return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
 }
 
 // readAt queries one server, with a timeout so that a paused server does not block the others.
@@ -159,7 +159,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		info, ok := state.InfoWithoutHealth(q.Supervisor)
 		if !ok {
 			return a, &sup.Problem{Code: sup.CodeSupervisorNotFound, Supervisor: q.Supervisor,
-				Detail: fmt.Sprintf("there is no supervisor %q", q.Supervisor)}
+				Detail: fmt.Sprintf("supervisor %q not found", q.Supervisor)}
 		}
 		info = s.node.uptime(info)
 		a.Supervisor = &info
@@ -206,7 +206,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	case QueryNode:
 		m := state.Node(q.Node)
 		if m == nil {
-			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: fmt.Sprintf("there is no node %q", q.Node)}
+			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: fmt.Sprintf("node %q not found", q.Node)}
 		}
 		info := s.nodeInfo(state, m, leader)
 		info.Staying = state.Staying(m.Name, maxStaying)

@@ -76,7 +76,7 @@ func (r *resolver) endpoints(ctx context.Context) ([]endpoint, error) {
 		e := endpoint{connectRequest{k, sup.IncarnationOf(c.Incarnation), cmp.Or(r.target.Port, c.Port)}, c.Node}
 		switch {
 		case c.Behavior != sup.ExecBehavior:
-			err = notACommand(k, c.Behavior, "has ports of its own")
+			err = notACommand(k, c.Behavior, "supports port forwarding")
 		case e.Port == 0:
 			err = sup.InvalidSpec([]sup.FieldError{{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)}})
 		case c.Status != sup.StatusRunning && c.Status != sup.StatusDisconnected:
