@@ -1,4 +1,4 @@
-// Package await is how tests wait: for what they need, with a bound, and never for a time to pass.
+// Package await polls for conditions in tests, with a timeout.
 package await
 
 import (
@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Patience bounds every wait, on a busy machine too; nothing takes a thirtieth of it on an idle one.
+// Patience is the timeout of every wait. It is generous enough for a heavily loaded machine.
 const Patience = 3 * time.Minute
 
-// The pace of the looks: each pause is twice the one before.
+// The polling interval doubles after each attempt.
 const (
 	firstPause = time.Millisecond
 	maxPause   = 20 * time.Millisecond

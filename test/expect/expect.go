@@ -1,4 +1,4 @@
-// Package expect is how tests say what they want: the words of an error, the text of a file.
+// Package expect provides assertions for error messages and golden files.
 package expect
 
 import (
@@ -26,7 +26,7 @@ func Error(t testing.TB, err error, words ...string) {
 	}
 }
 
-// File fails unless the file has this text; with -update it has it from then on.
+// File compares text with a golden file, or rewrites the file with -update.
 func File(t testing.TB, path, text string) {
 	t.Helper()
 	if *update {
@@ -44,8 +44,8 @@ func File(t testing.TB, path, text string) {
 	}
 }
 
-// Scripts runs a test for each file of a pattern: play answers the script that it finds there together with what it prints
-// now, which the file is to have already.
+// Scripts runs a subtest for each matching file. play returns the script with its current output,
+// which must equal the file.
 func Scripts(t *testing.T, pattern string, play func(t *testing.T, script string) string) {
 	t.Helper()
 	files, err := filepath.Glob(pattern)

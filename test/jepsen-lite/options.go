@@ -101,7 +101,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	return o, o.check(set)
 }
 
-// check refuses what cannot be done, and gives faults that take long their time.
+// check validates the options and allows extra time for slow faults.
 func (o *options) check(set map[string]bool) error {
 	switch {
 	case set["time"] && set["rounds"]:

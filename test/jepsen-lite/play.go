@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
 
-// longest is how long a cluster is played with while there is time for others.
+// longest limits the time spent on one cluster while others remain.
 const longest = 2 * time.Minute
 
 // runner is a run under way.

@@ -1,4 +1,5 @@
-// Package process runs a program beside a test: it is killed when the test ends, and what it says is kept.
+// Package process runs a subprocess for a test, captures its output and kills it when the test
+// ends.
 package process
 
 import (
@@ -25,7 +26,8 @@ type Process struct {
 	done chan struct{} // closed when it has ended
 }
 
-// Start starts cmd in a process group of its own unless it says otherwise, so that what ends the test's does not end it before its time.
+// Start starts cmd, by default in its own process group so that signals to the test do not reach
+// it.
 func Start(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
 	p := &Process{t: t, cmd: cmd, log: filepath.Join(t.TempDir(), "output"), done: make(chan struct{})}
@@ -52,7 +54,7 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 // PID is its process.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Said is all that it has written so far, to both of its outputs.
+// Said returns the combined stdout and stderr so far.
 func (p *Process) Said() string {
 	p.t.Helper()
 	b, err := os.ReadFile(p.log)
@@ -102,7 +104,7 @@ func (p *Process) Ends() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// Leaves sends it a signal, on which it is to end well.
+// Leaves sends a signal and expects a clean exit.
 func (p *Process) Leaves(s os.Signal) {
 	p.t.Helper()
 	p.Signal(s)
@@ -111,7 +113,7 @@ func (p *Process) Leaves(s os.Signal) {
 	}
 }
 
-// Await waits for what the process is to do: until try returns no error. A process that has ended never does it.
+// Await polls until try succeeds, and fails if the process exits first.
 func (p *Process) Await(what string, try func() error) {
 	p.t.Helper()
 	await.Nil(p.t, what, func() error {
@@ -135,7 +137,7 @@ func (p *Process) Says(words string) {
 	})
 }
 
-// Ready waits until the node that it is says, at its admin address, that it is ready.
+// Ready waits until the node reports ready at its admin address.
 func (p *Process) Ready(admin string) {
 	p.t.Helper()
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}

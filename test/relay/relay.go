@@ -1,4 +1,4 @@
-// Package relay has a proxy that tests put before a node: it can be cut, it can swallow, and it keeps what it was told.
+// Package relay provides a test proxy that can cut connections, discard traffic and record it.
 package relay
 
 import (
@@ -86,7 +86,7 @@ func (r *Relay) pass(dst, src net.Conn, swallowed *atomic.Bool, heard func([]byt
 	}
 }
 
-// Said is what those who dialled have said, one piece for each connection.
+// Said returns the bytes that clients sent, per connection.
 func (r *Relay) Said() (said [][]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/node/agent"
 )
 
-// agentShell is the driver of a process's agent machine: its timer, its stream, its hands.
+// agentShell drives a process's agent state machine: its timer, stream and runners.
 type agentShell struct {
 	p       *process
 	machine *agent.Machine
@@ -194,7 +194,7 @@ func (a *agentShell) leave(by int64) {
 	a.step(agent.Leave{By: a.p.h.local() + by})
 }
 
-// believed is a leadership that somebody would name: mostly the newest, sometimes one that is over and does not know it.
+// believed returns a leader hint: usually the newest leader, sometimes a deposed one.
 func (w *World) believed() *leadership {
 	var best *leadership
 	for _, h := range w.hosts {

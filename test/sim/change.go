@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// change applies another manifest to a supervisor of which nothing else is asked meanwhile: some children go, some come, some
-// change, its intensity may, and under one_for_one their order.
+// change applies a new manifest to an idle supervisor. It adds, removes and changes children, and
+// may change the restart intensity and, under one_for_one, the order.
 func (c *client) change(f *family) {
 	w := c.w
 	next := f.spec
@@ -56,7 +56,7 @@ func (ch *change) template(w *World) {
 	ch.spec.ChildTemplate = &t
 }
 
-// children draws who stays, who changes and who comes.
+// children randomly chooses the children to keep, change and add.
 func (ch *change) children(c *client) {
 	w, f := c.w, ch.f
 	for _, k := range f.kids {

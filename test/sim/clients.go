@@ -10,8 +10,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// client asks for things and keeps count of what it was told. It owns its supervisors, so what it was told last of a child
-// is the truth about it; it retries each request across leaders until it is answered.
+// client sends requests and retries them across leaders. It owns its supervisors, so its last
+// response about a child is authoritative.
 type client struct {
 	w    *World
 	i    int
@@ -248,7 +248,7 @@ func (c *client) stopSupervisor(f *family) {
 	}).send()
 }
 
-// ask is one request until its answer; all its retries carry one key.
+// ask is an outstanding request. All its retries use one key.
 type ask struct {
 	c     *client
 	key   string
@@ -262,7 +262,7 @@ type ask struct {
 	reads bool
 }
 
-// newAsk makes a request; without an answer to take it is a linearizable read (R1).
+// newAsk creates a request. Without a result callback it is a linearizable read (R1).
 func newAsk(c *client, cmd fsm.Command, then func(r fsm.Result, at int64)) *ask {
 	w := c.w
 	k := &ask{c: c, cmd: cmd, then: then, since: w.now, reads: then == nil}
@@ -316,7 +316,7 @@ func (k *ask) send() {
 	})
 }
 
-// give asks a leader for the command, or for the next part of its manifest (F1).
+// give sends a leader the command, or the next part of its manifest (F1).
 func (k *ask) give(l *leadership) {
 	w, c := k.c.w, k.cmd
 	if w.plan.Most > 0 && l.p.rep.state.Version() >= 2 {
@@ -367,7 +367,7 @@ func (k *ask) answer(r fsm.Result) {
 	k.then(r, k.since)
 }
 
-// read is the answer to a linearizable read: its state may not be older than what anybody was told before it was asked.
+// read checks that a linearizable read includes everything acknowledged before it began.
 func (k *ask) read(index uint64) {
 	w := k.c.w
 	if k.done {

@@ -2,7 +2,7 @@ package sim
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// deadly is the one child of some histories that ends the process which runs it (S46): a panic in a goroutine of its own.
+// deadly is a child that crashes its node by panicking in a goroutine (S46).
 type deadly struct {
 	key  sup.Key
 	ends int // processes that it has ended
@@ -11,10 +11,10 @@ type deadly struct {
 // allUp is when all hosts have booted and joined.
 const allUp = second
 
-// mostEnds bounds them, so that the child's last wait ends while everything comes to rest.
+// mostEnds limits those crashes, so that the last backoff ends within the convergence period.
 const mostEnds = 4
 
-// mayPanic makes the first Go child of a history the deadly one, and has each of its runs end its process soon.
+// mayPanic makes every run of a history's first Go child crash its node.
 func (w *World) mayPanic(l *life) {
 	d := &w.deadly
 	if !w.plan.Deadly || l.kind != inProcess || d.key != (sup.Key{}) && d.key != l.key {
@@ -34,7 +34,7 @@ func (w *World) mayPanic(l *life) {
 	})
 }
 
-// checkQuorum: whatever a child does, a majority of the servers is up. It holds where nothing else ends them.
+// checkQuorum checks that children alone never take down a majority of the servers.
 func (w *World) checkQuorum() {
 	up, all := 0, 0
 	for _, h := range w.hosts {

@@ -26,7 +26,7 @@ func (w *World) nextFault(k faultKind) {
 	})
 }
 
-// strike does one fault, if there is something to strike.
+// strike injects one fault if it has a target.
 func (w *World) strike(k faultKind) bool {
 	ttl := w.raft.lease().TTL
 	h := w.victim()
@@ -149,7 +149,7 @@ func (w *World) drain(h *host, undo bool) {
 	})
 }
 
-// operate asks for something that concerns the cluster, until there is an answer.
+// operate retries a cluster-level request until it is answered.
 func (w *World) operate(c fsm.Command, then func()) {
 	w.tell("operator: %s", show(c))
 	newAsk(w.people[0], c, func(fsm.Result, int64) {
@@ -169,7 +169,8 @@ func (w *World) drained() (n int) {
 	return n
 }
 
-// victimToForget draws a host, one that is not there or no voter more often: the others are refused.
+// victimToForget picks a host to remove, favoring agents and down nodes because other removals are
+// rejected.
 func (w *World) victimToForget() *host {
 	for range 4 {
 		if h := pick(w, w.hosts); h.proc == nil || !h.disk.runs {
@@ -204,7 +205,7 @@ func (w *World) length(ttl int64) int64 {
 	}
 }
 
-// gone counts the hosts that said goodbye and are not back.
+// gone counts the hosts that have left and not returned.
 func (w *World) gone() (n int) {
 	for _, h := range w.hosts {
 		if !h.gone && (h.away || h.proc == nil && h.on) {
@@ -235,7 +236,7 @@ func (w *World) partition(d int64) {
 	}
 }
 
-// cutFor cuts one direction for a while; streams over it break when a side loses patience.
+// cutFor temporarily cuts one direction. Its streams break when either side times out.
 func (w *World) cutFor(a, b *host, d int64) {
 	w.tell("cut %s -> %s for %.3fs", a.name, b.name, float64(d)/1e9)
 	w.net.block(a, b)

@@ -19,13 +19,13 @@ type guardian struct {
 	fences   int      // fence messages that it has carried out
 }
 
-// tell brings a message over the socket; a stopped guardian hears it when it continues.
+// tell delivers a control message. A paused guardian receives it when it resumes.
 func (g *guardian) tell(d int64, do func()) {
 	g.last = max(g.last+1, g.h.w.now+d)
 	g.turn(g.last, do)
 }
 
-// turn lets the guardian act at a true time, or when it continues.
+// turn schedules a guardian action at a simulation time, or when it resumes.
 func (g *guardian) turn(at int64, do func()) {
 	g.h.w.at(at, tagGuardian, func() {
 		switch {
@@ -58,7 +58,7 @@ func (g *guardian) renew(s sup.Session, deadline int64) (lapsed bool) {
 	return false
 }
 
-// ring is the timer: at the deadline every command is killed, whatever supnode does.
+// ring kills the commands at the deadline, independently of supnode.
 func (g *guardian) ring() {
 	if !g.armed || g.fired || g.h.local() < g.deadline || g.h.w.mutant.is("guardian_no_deadline") {
 		return
@@ -89,7 +89,8 @@ func (g *guardian) open() bool {
 	return g.armed && !g.fired && g.h.local() < g.deadline
 }
 
-// orphan is the end of supnode: the guardian kills until nothing is left, then lets go of port and lock.
+// orphan handles the exit of supnode: the guardian kills all commands and then releases the port
+// and lock.
 func (g *guardian) orphan() {
 	w := g.h.w
 	g.turn(w.now+w.between(100*microsecond, 2*millisecond), func() {
@@ -143,8 +144,8 @@ func (g *guardian) resume() {
 	}
 }
 
-// excuse marks the commands of a host whose guardian is stopped while its supnode is stopped or dead: they run on past the
-// lease, and nothing else is promised (protocol.md, What is not promised).
+// excuse exempts commands from the overlap check while neither supnode nor its guardian can run
+// (protocol.md, What is not promised).
 func (h *host) excuse() {
 	if g := h.guard; g == nil || !g.alive || !g.paused || h.proc == g.p && !h.proc.paused {
 		return
@@ -154,7 +155,7 @@ func (h *host) excuse() {
 	}
 }
 
-// watched is the end of that: what should have been stopped by now must be gone within F.
+// watched ends that exemption. Overdue commands must exit within F.
 func (h *host) watched() {
 	h.w.after(h.w.raft.lease().Fence(), tagGuardian, func() {
 		if g := h.guard; g != nil && g.paused && (h.proc != g.p || h.proc.paused) {

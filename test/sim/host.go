@@ -224,7 +224,7 @@ func newProcess(h *host) *process {
 	return p
 }
 
-// start lets the process listen. One with a data_dir goes on.
+// start opens the process's port, and continues startup if it has a data directory.
 func (p *process) start() {
 	w, h := p.h.w, p.h
 	p.listening = true

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// leadership is one reign of a process: from its election, over the barrier, to the moment when it hears that it is over.
+// leadership is one leader's term, from its election until it learns that it was deposed.
 type leadership struct {
 	w        *World
 	p        *process
@@ -261,7 +261,7 @@ func outcomeOf(o *fsm.Outcome) fsm.Result {
 	return fsm.Result{Status: fsm.OK, Outcome: o}
 }
 
-// hears is the process learning from Raft that it leads no more.
+// hears handles Raft's notification that leadership was lost.
 func (l *leadership) hears() {
 	if l.over {
 		return
@@ -321,7 +321,8 @@ func (l *leadership) down(s *stream) {
 	l.event(leader.StreamDown{Stream: s.id})
 }
 
-// ride hands the renewals that wait to an entry; what it returns grants them, once that is committed (F2).
+// ride attaches queued renewals to an entry, and returns a function that grants them on commit
+// (F2).
 func (l *leadership) ride() (committed func()) {
 	riding := l.renewals.Ride()
 	return func() {

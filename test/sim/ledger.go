@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// ledger is the truth about children: which lives there are and were, and what clients were told. It checks I1–I3 at the
-// instant at which one of them could break.
+// ledger records every run of a child and every acknowledgement. It checks I1–I3 at each point
+// where they could be violated.
 type ledger struct {
 	w     *World
 	facts map[sup.Key]*fact
@@ -85,8 +85,8 @@ func (g *ledger) mark(o *fsm.Outcome) mark {
 	return m
 }
 
-// bornNow checks a birth: nothing else of the child lives (I3a), its incarnation is a new one (I3b), its end is not
-// acknowledged (I2).
+// bornNow checks a start: no other copy is running (I3a), the incarnation is new (I3b) and no
+// termination was acknowledged (I2).
 func (g *ledger) bornNow(l *life) {
 	f := g.fact(l.key)
 	if g.w.tracing() {
@@ -154,7 +154,7 @@ func (g *ledger) died(l *life, why sup.ExitReason) {
 	}
 }
 
-// expired notes how close a session that is declared dead by time-out comes to the end of its last fenced life.
+// expired records the margin between a session's last fenced exit and its timeout.
 func (g *ledger) expired(s sup.Session) {
 	for _, f := range g.order {
 		if f.fenced > 0 && f.session == s {
@@ -183,7 +183,7 @@ func (f *fact) hasRun(token uint64) bool {
 	return false
 }
 
-// holds notes that a child is there from o on, unless its end was asked for meanwhile.
+// holds records that a child exists as of o, unless its termination was requested meanwhile.
 func (g *ledger) holds(k *kid, o *fsm.Outcome) {
 	f := g.fact(k.key)
 	f.kid, f.since = k, g.mark(o)
@@ -195,7 +195,7 @@ func (g *ledger) holds(k *kid, o *fsm.Outcome) {
 	}
 }
 
-// putBack says that a change has failed: a child that had ended normally, and whose new spec could not start, is down as before (S50).
+// putBack records that a failed apply reverted a child to its exited state (S50).
 func (g *ledger) putBack(k *kid) {
 	if f := g.fact(k.key); f.last != nil && f.last.dead && !f.last.inited {
 		f.cleanEnd = f.last.wasDown
@@ -299,8 +299,8 @@ func (g *ledger) stoppedSupervisor(fam *family, r fsm.Result) {
 	}
 }
 
-// stoppedByItself notes a supervisor that is over though nobody asked: only by its restart intensity, and only after more
-// ends than that allows, unless a restore forgot it.
+// stoppedByItself checks that a supervisor stopped without a request only because it exceeded its
+// restart intensity or a restore lost it.
 func (g *ledger) stoppedByItself(fam *family, p *sup.Problem) {
 	if fam.over || p.Supervisor != "" && p.Supervisor != fam.name { // of a supervisor below it, whose start failed
 		return
@@ -345,7 +345,7 @@ func (g *ledger) significantEnded(fam *family) bool {
 	return false
 }
 
-// buried says that nothing of a child may live, now and ever after.
+// buried records that a child must never run again.
 func (g *ledger) buried(k *kid, at mark, why string) {
 	k.belief = absent
 	if k.key.Child == "" { // its start was refused before it had an id
@@ -359,7 +359,7 @@ func (g *ledger) buried(k *kid, at mark, why string) {
 	}
 }
 
-// ends says the same of a child whose client may not know it.
+// ends does the same for a child whose client may not know yet.
 func (g *ledger) ends(f *fact, at mark, why string) {
 	f.gone, f.goneAt = true, at
 	for _, l := range f.live {
@@ -369,8 +369,7 @@ func (g *ledger) ends(f *fact, at mark, why string) {
 	}
 }
 
-// idsBeginAnew notes that a supervisor with a template, which had stopped by itself, was made anew: the ids of the children
-// that it had are given once more, to others (S34).
+// idsBeginAnew records that a template supervisor was recreated, so its child IDs are reused (S34).
 func (g *ledger) idsBeginAnew(fam *family, at uint64) {
 	for _, f := range g.kin[fam.name] {
 		f.gone, f.kid, f.anew = false, nil, at

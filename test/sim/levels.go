@@ -2,10 +2,11 @@ package sim
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// A child that is a supervisor has no life of its own: for its parent's order it begins with the first births of its initial
-// children and ends with the last of their lives.
+// A sub-supervisor has no process. For ordering, it starts with its first initial child and ends
+// with its last child.
 
-// besides are the living children of the supervisors beside a child, below the same parent, with the child that each of these is.
+// besides returns the running children of a child's sibling subtrees, each with the root of its
+// subtree.
 func (g *ledger) besides(parent *family, of sup.Key) (lives []*life, trees []*kid) {
 	for _, k := range parent.kids {
 		if k.spec.Supervisor == nil || k.key == of {
@@ -22,8 +23,8 @@ func (g *ledger) besides(parent *family, of sup.Key) (lives []*life, trees []*ki
 	return lives, trees
 }
 
-// above is the supervisor above a tree as its client knows it, and the child that the tree is; nil when there is none, or when
-// somebody has to do with either.
+// above returns the client's records of a subtree and its parent, or nil if there is no parent or
+// either has a request in progress.
 func (g *ledger) above(tree *family) (parent *family, as *kid) {
 	key, below := tree.name.Parent()
 	if !below {
@@ -36,7 +37,7 @@ func (g *ledger) above(tree *family) (parent *family, as *kid) {
 	return parent, as
 }
 
-// initial reports whether a life belongs to the start of its tree: no one of its child came before it since the tree began.
+// initial reports whether a run is the child's first since its tree started.
 func (g *ledger) initial(l *life) bool {
 	x := g.windows.newestOf(l.key.Supervisor)
 	if x == nil || l.inc.Index < x.created {
@@ -50,8 +51,9 @@ func (g *ledger) initial(l *life) bool {
 	return true
 }
 
-// startsAmongTrees checks a birth beside trees under one_for_all or rest_for_one (I6): no tree there is still starting, none
-// that comes behind it lives while it starts anew, and of its own tree none before it is missing (S10).
+// startsAmongTrees checks start order across subtrees under a group strategy (I6, S10). No sibling
+// subtree may be starting, no later one may be running during a restart, and no earlier sibling may
+// be missing.
 func (g *ledger) startsAmongTrees(l *life) {
 	parent, mine, of := g.family(l.key.Supervisor), g.kid(l.key), l.key
 	check := func() {
@@ -83,8 +85,8 @@ func (g *ledger) startsAmongTrees(l *life) {
 	}
 }
 
-// stopsAmongTrees checks the moment at which a child is asked to stop (I6): when it is with its supervisor's group or stop, the
-// trees behind it are down; when its own tree is taken down by the supervisor above, so is all that comes behind the tree there.
+// stopsAmongTrees checks stop order across subtrees (I6). When a child stops with its group,
+// supervisor or parent, everything after it must have stopped.
 func (g *ledger) stopsAmongTrees(l *life) {
 	f, mine := g.family(l.key.Supervisor), g.kid(l.key)
 	behind := func(parent *family, mine *kid) {

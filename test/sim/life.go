@@ -96,8 +96,8 @@ func (l *life) end(why sup.ExitReason) {
 	}
 }
 
-// resumed wakes a Go child with its process. One that comes back after its lease may finish the handler it was in, which
-// only the register sees; its process fences first, so within a moment it must be told to stop.
+// resumed resumes a Go child with its process. After lease expiry it may finish its current
+// handler, which only the register observes, and must be fenced promptly.
 func (l *life) resumed(late bool) {
 	l.suspended = false
 	if !late {

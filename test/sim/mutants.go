@@ -9,9 +9,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// mutation takes clauses out: in a machine by its own hook, in the core by rewriting entries before every replica applies
-// them, in the world by what a guardian, a host or the network no longer does. Names are joined by "+": a layer of defence
-// can make a clause unnecessary until it is taken out too.
+// mutation disables protocol rules through state machine hooks, by rewriting entries, or by
+// changing the simulated environment. Names can be joined with "+" to remove redundant safeguards
+// together.
 type mutation struct{ names []string }
 
 func newMutation(names string) mutation {
@@ -109,7 +109,7 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 	return e
 }
 
-// loose makes a command name what the state has, whatever it was meant for.
+// loose rewrites a command's preconditions to match the current state.
 func loose(name string, s *fsm.State, c fsm.Command) fsm.Command {
 	switch {
 	case name == "node_down_any_session" && c.NodeDown != nil:
@@ -184,8 +184,8 @@ func children(s *fsm.State, of sup.Name) (all []*fsm.Child) {
 	return all
 }
 
-// emptied takes every window back to its beginning, as if leaders kept them in their memory: an intensity of none, and then
-// the former one again.
+// emptied clears all restart windows, as if they were not replicated, by setting the intensity to
+// zero and back.
 func emptied(s *fsm.State) (do []fsm.Command) {
 	for h := range s.Supervisors() {
 		if h.Status != sup.StatusRunning || h.Op != nil || len(h.Queue) > 0 || len(h.Stamps) == 0 {
@@ -216,7 +216,7 @@ func forgotten(s *fsm.State) (do []fsm.Command) {
 	return do
 }
 
-// presumed takes a report of every slot in a phase for granted, where children start in order.
+// presumed fabricates a report for every slot in a phase, in ordered supervisors.
 func presumed(s *fsm.State, e fsm.Entry, p fsm.Phase, r fsm.Report) fsm.Entry {
 	e.Commands = slices.Clone(e.Commands)
 	for h := range s.Supervisors() {
@@ -265,7 +265,7 @@ func elsewhere(s *fsm.State, e fsm.Entry) fsm.Entry {
 	return e
 }
 
-// levelsAtOnce adds to the stops that a leader sends to the children of a supervisor that stops those of the trees beside them.
+// levelsAtOnce makes a supervisor's stop also stop the children of sibling subtrees immediately.
 func levelsAtOnce(s *fsm.State, stops []lease.Stop) []lease.Stop {
 	for _, stop := range stops {
 		h, asked := s.Supervisor(stop.Key.Supervisor), s.Child(stop.Key)
@@ -286,7 +286,7 @@ func levelsAtOnce(s *fsm.State, stops []lease.Stop) []lease.Stop {
 	return stops
 }
 
-// allAtOnce adds to the stops that a leader sends those of every other child, on the same node, of a supervisor that stops.
+// allAtOnce makes a supervisor's stop signal all its children on a node concurrently.
 func allAtOnce(s *fsm.State, stops []lease.Stop) []lease.Stop {
 	for _, stop := range stops {
 		h, asked := s.Supervisor(stop.Key.Supervisor), s.Child(stop.Key)

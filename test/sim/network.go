@@ -250,8 +250,8 @@ func (s *stream) order(f lease.ToAgent) {
 	}
 }
 
-// strayToAgent delivers a frame once more, to whatever process the host has by now: as from the stream that brought it
-// first, or as from the newest one.
+// strayToAgent redelivers a frame to the host's current process, on the original or the newest
+// stream.
 func (n *network) strayToAgent(h *host, id uint64, f lease.ToAgent) {
 	p := h.proc
 	if p == nil || n.w.calm {

@@ -14,7 +14,7 @@ import (
 // up reports whether the host's process runs and listens.
 func (h *host) up() bool { return h.proc != nil && !h.proc.paused && h.proc.listening }
 
-// empty gives the host another data_dir, in which there is nothing.
+// empty replaces the host's data directory with an empty one.
 func (h *host) empty() {
 	w := h.w
 	w.disks++
@@ -27,7 +27,7 @@ func (h *host) empty() {
 	}
 }
 
-// identity is by what the cluster knows the host's node: its data_dir (B4).
+// identity returns the ID of the host's data directory (B4).
 func (h *host) identity() string {
 	if h.w.mutant.is("new_disk_is_the_former") || h.w.mutant.is("emptied_disk_votes") {
 		return string(h.name)
@@ -35,7 +35,7 @@ func (h *host) identity() string {
 	return h.uuid
 }
 
-// serve has the host run Raft, or end it. One that waited for its part in the cluster begins with it (B1).
+// serve starts or stops Raft on the host, and completes a startup that was waiting for it (B1).
 func (h *host) serve(in bool) {
 	w, p := h.w, h.proc
 	w.tell("%s is a server: %t", h.name, in)
@@ -80,8 +80,9 @@ func (w *World) changeServers() bool {
 	return r.admit(l, h)
 }
 
-// loseDisk is the end of a server's disk, while a majority of the servers keeps theirs, and no change of the servers was cut short. The
-// machine starts again without it; or another one takes its name, and the former runs on where nobody reaches it.
+// loseDisk destroys a server's disk, provided that a majority keep theirs and no membership change
+// was interrupted. The host restarts empty, or a new host takes its name while the old one keeps
+// running in isolation.
 func (w *World) loseDisk(h *host) bool {
 	r := &w.raft
 	told := func(h *host) bool { return len(h.disk.conf) > 0 && len(r.conf) > 0 && &h.disk.conf[0] == &r.conf[0] }
@@ -115,8 +116,8 @@ func (w *World) another(former *host) *host {
 	return h
 }
 
-// letIn is an operator who replaces a server that waits with a new disk (B4), and has the version of the state raised when all read it (E1).
-// Where the former version is in the way of a replacement, the new one is installed on one host after the other.
+// letIn replaces a server that has a new disk (B4), and raises the state version once all support
+// it (E1). If the old version prevents the replacement, it upgrades the hosts one by one.
 func (w *World) letIn() {
 	l := w.raft.changes()
 	if l == nil {

@@ -2,8 +2,8 @@ package sim
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// place is where a child stands in the start order of its supervisor, as its client knows: by the manifest, others
-// by when the log took their start (S6). Zero: not known.
+// place is a child's position in the start order: its manifest position, or the log index of its
+// start (S6). Zero means unknown.
 type place struct {
 	known bool
 	epoch int
@@ -57,8 +57,8 @@ func later(a, b *kid) bool {
 	return a != nil && b != nil && a.place.known && b.place.known && b.place.before(a.place)
 }
 
-// startsInOrder checks a birth under one_for_all or rest_for_one (I6): nothing starts while an init of a sibling has not
-// returned (S10), nor while an earlier one is being stopped; and nothing starts after a later one has.
+// startsInOrder checks a start under a group strategy (I6). No sibling may be in init (S10), no
+// earlier one stopping, and no later one already started.
 func (g *ledger) startsInOrder(l *life) {
 	f := g.family(l.key.Supervisor)
 	if f == nil || !f.spec.Strategy.InOrder() {
@@ -98,7 +98,7 @@ func (g *ledger) anew(f *family, own *fact) bool {
 	return x == nil || g.w.raft.epoch > 0 || x.created > own.newest.Index
 }
 
-// doomed reports whether the end of any child was ever asked for, or may not have been seen.
+// doomed reports whether a child's termination was ever requested or may have gone unobserved.
 func (f *family) doomed() bool {
 	for _, k := range f.kids {
 		if k.doomed || k.belief == unknown && f.changed > 0 || k.spec.Supervisor != nil { // a tree has no life to see
@@ -117,13 +117,14 @@ func (g *ledger) moves(k sup.Key, inc sup.Incarnation) {
 	f.moved[inc] = true
 }
 
-// taken reports whether a life may have been ended by hand, or to move: no matter of its group.
+// taken reports whether a run may have been stopped manually or for a move, outside its group's
+// order.
 func (g *ledger) taken(f *fact, k *kid, l *life) bool {
 	return k.hands > 0 || l.inc.Index <= k.handed || f.moved[l.inc] || l.p.leaving || g.leaving[l.session]
 }
 
-// asksToStop checks the moment at which a child is asked to stop, other than by hand or to move (I6): those behind it are
-// down, and no other one is being stopped (S8, S9, S13).
+// asksToStop checks an ordered stop (I6): later children have exited and no sibling is stopping
+// (S8, S9, S13).
 func (g *ledger) asksToStop(l *life) {
 	f, own, mine := g.family(l.key.Supervisor), g.fact(l.key), g.kid(l.key)
 	if f == nil || f.simple() || f.changing || l.inc.Index <= f.changed || mine == nil || g.taken(own, mine, l) {

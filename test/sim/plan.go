@@ -90,8 +90,8 @@ const (
 	faultKinds
 )
 
-// firstOperation is the first of the kinds that are no faults but what operators do meanwhile, with the faults that came later.
-// They are drawn apart, so that a seed without them keeps its history.
+// firstOperation is the first of the operator actions and later-added faults. They use separate
+// random draws, so that other seeds keep their histories.
 const firstOperation = faultDrain
 
 var faultNames = [faultKinds]string{"break", "pause", "pause_both", "pause_guardian", "kill", "kill_both", "kill_guardian",
@@ -227,7 +227,7 @@ func (p *Plan) drawVersion(seed uint64) {
 	}
 }
 
-// drawMost has entries concern few children (F1), in some histories.
+// drawMost gives some histories a small per-entry budget (F1).
 func (p *Plan) drawMost(seed uint64) {
 	if r := rand.New(rand.NewPCG(seed, 0x6d6f7374)); r.IntN(100) < 30 {
 		p.Most = 1 + r.IntN(4)

@@ -9,8 +9,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// raftLog is not Raft but its contract: terms with one leader each, a log that only grows, commits by a majority, followers
-// that lag, and a deposed leader that may go on believing. What it proposed last may or may not be committed by the next.
+// raftLog models Raft's guarantees: one leader per term, an append-only log and majority commits.
+// Followers can lag, a deposed leader may not know it, and its last proposals may or may not
+// commit.
 type raftLog struct {
 	w       *World
 	epoch   int // of the log: +1 at every restore from a backup
@@ -106,7 +107,7 @@ func (r *raftLog) watch() {
 	r.patient = w.between(r.lease().RaftTimeout(), r.lease().Election())
 }
 
-// electAny lets any process that can lead do so, but not.
+// electAny elects any eligible process other than not.
 func (r *raftLog) electAny(not *process) bool {
 	var can []*process
 	for _, h := range r.w.hosts {
@@ -131,7 +132,7 @@ func (r *raftLog) electTo(name sup.NodeName) {
 	}
 }
 
-// depose ends a leadership in Raft's eyes. Its process hears of it when it hears of it.
+// depose ends a leadership in Raft. Its process finds out later.
 func (r *raftLog) depose(l *leadership) {
 	if l.deposed {
 		return
@@ -205,7 +206,7 @@ func (r *raftLog) hang() bool {
 	return true
 }
 
-// giveWay has a leader whose disk hangs ask the others to lead, again and again until one does.
+// giveWay retries a leadership transfer from a leader with a hung disk until it succeeds.
 func (r *raftLog) giveWay(l *leadership) {
 	half := r.lease().Stall() / 2
 	r.w.after(r.w.between(half, half*5/4), tagRaft, func() {
@@ -232,7 +233,7 @@ func (r *raftLog) pump(l *leadership) {
 	}
 }
 
-// commit makes a proposal part of the log for ever. Ends that continue otherwise are void.
+// commit commits a proposal and discards conflicting uncommitted entries.
 func (r *raftLog) commit(p *proposal) {
 	w := r.w
 	var keep [][]*proposal

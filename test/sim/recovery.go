@@ -9,8 +9,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 )
 
-// recover has one server go on alone, as a new cluster: with what its own disk has, or with a backup (C1, C4). All others are lost with
-// their disks, and join anew.
+// recover creates a new cluster on one server from its disk or a backup (C1, C4). The others lose
+// their disks and rejoin.
 func (r *raftLog) recover(h *host, from *backup) bool {
 	w := r.w
 	if h.gone || h.proc == nil || !votes(r.conf, h.disk.id) || h.disk.epoch != r.epoch || r.joining() {
@@ -60,7 +60,8 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	return true
 }
 
-// backups are those that know the servers by the disks that they have. Others are put back on one server (C4).
+// backups returns the backups that match the servers' current disks. Others must be restored on a
+// single server (C4).
 func (r *raftLog) backups() (fit []backup) {
 	for _, b := range r.snaps {
 		st, err := fsm.Restore(bytes.NewReader(b.data))
@@ -77,7 +78,7 @@ func (r *raftLog) backups() (fit []backup) {
 	return fit
 }
 
-// on is the state as a disk has it, with its newest entries.
+// on returns the state stored on a disk, including its newest entries.
 func (r *raftLog) on(d *disk) backup {
 	st, b := fsm.New(), backup{epoch: r.epoch}
 	for _, s := range r.snaps {
@@ -104,7 +105,7 @@ func (r *raftLog) on(d *disk) backup {
 	return b
 }
 
-// anew begins another log with a state that came of b.
+// anew starts a new log from a state derived from b.
 func (r *raftLog) anew(b backup, index uint64, st *fsm.State) {
 	w := r.w
 	r.epoch++

@@ -63,7 +63,7 @@ func (rep *replica) load(b backup) {
 	rep.state, rep.epoch, rep.pos = s, b.epoch, b.pos
 }
 
-// reads sees that no server is sent what its program cannot read: it would end (E1). A machine that nobody reaches is sent nothing.
+// reads checks that no reachable server receives a format that it cannot read (E1).
 func (rep *replica) reads(version int) {
 	if h := rep.p.h; version > h.reads && !h.gone {
 		rep.w.fail("E1", "%s reads version %d and has to read %d", h.name, h.reads, version)

@@ -10,8 +10,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// rules are how many in a hundred supervisors, children and acts of clients use more of the rules of supervision than
-// one_for_one. All are drawn apart from everything else, so that a seed without them keeps its history.
+// rules holds the percentages of supervisors, children and requests that use features beyond
+// one_for_one. They use separate random draws, so that other seeds keep their histories.
 type rules struct {
 	Groups      int // supervisors with one_for_all or rest_for_one
 	Simple      int // with simple_one_for_one
@@ -46,7 +46,7 @@ func (p *Plan) drawRules(seed uint64) {
 // odds is true p times in a hundred, by the draws of supervision alone.
 func (w *World) odds(p int) bool { return p > 0 && w.style.IntN(100) < p }
 
-// dressSupervisor draws how a supervisor keeps its children.
+// dressSupervisor randomizes a supervisor's settings.
 func (w *World) dressSupervisor(f *family) {
 	r, s := w.plan.Rules, &f.spec
 	switch {
@@ -93,7 +93,7 @@ func (w *World) dressChild(f *family, c *sup.ChildSpec) {
 // simple reports whether the children are made from a template (S34).
 func (f *family) simple() bool { return f.spec.Strategy == sup.SimpleOneForOne }
 
-// idle reports whether nothing is asked of the supervisor or its children that is not answered.
+// idle reports whether the supervisor and its children have no outstanding requests.
 func (f *family) idle() bool {
 	for _, k := range f.kids {
 		if k.busy || k.ending {
@@ -161,7 +161,7 @@ func (k *kid) answered() {
 	k.handed = max(k.handed, k.f.w.raft.index)
 }
 
-// branch makes a child a supervisor. Its client asks nothing of the children there: they come and go with it.
+// branch turns a child into a sub-supervisor. The client sends no requests to its children.
 func (f *family) branch(c *sup.ChildSpec) {
 	w := f.w
 	b := &family{w: w, name: f.name.Sub(c.ID), limit: 1 + w.style.IntN(5)}

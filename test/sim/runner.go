@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// runner is what a process runs its children with: commands through the guardian, Go behaviors by itself. It stands for
-// the agent's real runners; what becomes of a child arrives at the process as an event.
+// runner simulates the agent's runners: commands run through the guardian, and Go behaviors in the
+// process. Results arrive as events.
 type runner struct {
 	p        *process
 	session  sup.Session
@@ -56,8 +56,8 @@ func (r *runner) lapsed() {
 	r.report(r.p.h.w.upTo(millisecond), agent.GuardianLapsed{Session: r.session})
 }
 
-// bereaved is the death of the guardian: supnode kills until no descendant is left, reports them as lost with it, and
-// starts another one.
+// bereaved handles the guardian's death: supnode kills all descendants, reports them lost and
+// starts a new guardian.
 func (r *runner) bereaved(lost []*life) {
 	w := r.p.h.w
 	r.p.post(w.between(10*millisecond, 30*millisecond), tagRunner, sourceRunner, func() {
@@ -162,7 +162,7 @@ func (r *runner) find(k sup.Key, inc sup.Incarnation) *life {
 	return nil
 }
 
-// reach does something to a life by the way its kind is reached: commands through the guardian.
+// reach performs an action on a running child, through the guardian if it is a command.
 func (r *runner) reach(k sup.Key, inc sup.Incarnation, do func(*life)) {
 	w := r.p.h.w
 	l := r.find(k, inc)

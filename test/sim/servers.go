@@ -10,8 +10,8 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// disk is a server's data_dir as Raft has it. Entries are committed in one place, for all; who may lead is decided as Raft does, by what
-// each disk has of the log, and by the servers that it knows.
+// disk is a server's Raft storage. Commits are global, but elections follow Raft's rules, using
+// each disk's log and configuration.
 type disk struct {
 	id    raft.ServerID // the node and its data_dir: an emptied one is another server (B0)
 	runs  bool          // Raft, on it
@@ -21,7 +21,7 @@ type disk struct {
 	slow  int64         // true time until which it lags
 }
 
-// votesFor is Raft's rule: a log that is no older, of a server that votes, as far as is known here.
+// votesFor reports whether a candidate is a known voter with an up-to-date log.
 func (d *disk) votesFor(c *disk) bool {
 	older := c.epoch < d.epoch || c.epoch == d.epoch && c.has < d.has
 	return !older && (d.conf == nil || votes(d.conf, c.id))
@@ -31,7 +31,7 @@ func votes(conf []raft.Server, id raft.ServerID) bool {
 	return slices.ContainsFunc(conf, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
 }
 
-// most reports whether more than half of the voters of a configuration are so.
+// most reports whether a majority of a configuration's voters satisfy a predicate.
 func most(conf []raft.Server, so func(raft.ServerID) bool) bool {
 	n, all := 0, 0
 	for _, s := range conf {
@@ -44,7 +44,7 @@ func most(conf []raft.Server, so func(raft.ServerID) bool) bool {
 	return 2*n > all
 }
 
-// at is the server that a Raft connection from a host reaches: it names the one that it means (B0).
+// at returns the server with the given ID if the host can reach it (B0).
 func (r *raftLog) at(from *host, id raft.ServerID) *host {
 	for _, h := range r.w.hosts {
 		if h.disk.id == id && h.disk.runs && h.up() && r.w.net.joined(from, h) {
@@ -54,7 +54,8 @@ func (r *raftLog) at(from *host, id raft.ServerID) *host {
 	return nil
 }
 
-// beginsNow begins the cluster when all of its first servers are there (B1). It reports whether it has begun.
+// beginsNow bootstraps once all initial servers are up (B1), and reports whether the cluster is
+// bootstrapped.
 func (r *raftLog) beginsNow() bool {
 	founders := r.w.hosts[:r.w.plan.Voters]
 	for _, h := range founders {
@@ -72,7 +73,7 @@ func (r *raftLog) beginsNow() bool {
 	return true
 }
 
-// spread has everybody whom the leader reaches store what is committed.
+// spread replicates committed entries to all servers that the leader reaches.
 func (r *raftLog) spread(from *host) {
 	for _, s := range r.conf {
 		if h := r.at(from, s.ID); h != nil && h.disk.slow <= r.w.now {
@@ -119,14 +120,14 @@ func (r *raftLog) wins(p *process) bool {
 	})
 }
 
-// mayLead sees that nobody leads without what was acknowledged.
+// mayLead checks that a new leader has all acknowledged entries.
 func (r *raftLog) mayLead(h *host) {
 	if d := &h.disk; d.epoch < r.epoch || d.has < len(r.entries) {
 		r.w.fail("I10", "%s (%s) is elected with %d entries of log %d; %d of log %d were acknowledged", h.name, d.id, d.has, d.epoch, len(r.entries), r.epoch)
 	}
 }
 
-// leads is the leader when it can do its work; nil = nobody can.
+// leads returns the leader if it can make progress, or nil.
 func (r *raftLog) leads() *leadership {
 	l := r.chief
 	if l == nil || l.deposed || l.hangs || l.over || l.shell == nil || !r.commits(l.p) {
@@ -135,7 +136,7 @@ func (r *raftLog) leads() *leadership {
 	return l
 }
 
-// changes is the leader when it can change the servers; nil = nobody can.
+// changes returns the leader if it can change the membership, or nil.
 func (r *raftLog) changes() *leadership {
 	l := r.leads()
 	if l == nil || l.p.rep.state.Version() < 2 {
@@ -144,7 +145,7 @@ func (r *raftLog) changes() *leadership {
 	return l
 }
 
-// look is what a leader finds of its servers, when it looks.
+// look returns the leader's view of the servers' health.
 func (r *raftLog) look(l *leadership, blind string) (all []voters.Found) {
 	for _, s := range r.conf {
 		is := voters.Found{Server: s}
@@ -156,8 +157,8 @@ func (r *raftLog) look(l *leadership, blind string) (all []voters.Found) {
 	return all
 }
 
-// tend is what a leader does about the servers: it tells the state who they are, has those run Raft that are counted among them, and no
-// others, and goes on with joins (B3).
+// tend records the membership in the state, runs Raft on exactly those servers and advances joins
+// (B3).
 func (r *raftLog) tend() {
 	l := r.changes()
 	if l == nil {
@@ -192,7 +193,7 @@ func (r *raftLog) without(id raft.ServerID) []raft.Server {
 	return slices.DeleteFunc(slices.Clone(r.conf), func(s raft.Server) bool { return s.ID == id })
 }
 
-// reconfigure changes the servers. Here that is one step; what may come between its halves is played in package voters.
+// reconfigure changes the membership atomically. Package voters tests interrupted changes.
 func (r *raftLog) reconfigure(l *leadership, conf []raft.Server) {
 	w := r.w
 	w.tell("the servers are %v", conf)

@@ -12,8 +12,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// settle waits until the cluster is what it should be (I4): by T after the faults, the set that runs is the set wanted, no
-// request is open, and from then on nothing starts any more.
+// settle waits for convergence (I4). Within T of the last fault, exactly the desired children run,
+// all requests are answered and nothing more starts.
 func (w *World) settle() {
 	l := w.longest()
 	began := w.now
@@ -55,8 +55,8 @@ func (w *World) longest() fsm.Lease {
 	return l
 }
 
-// patience is T of I4: what is down boots (4 s), a leader is elected, leases run out once, after a restore W once more or
-// twice, and the open requests of each client's children are carried out.
+// patience returns T of I4. It covers booting (4 s), an election, a lease expiry, up to two waits
+// of W after a restore, and outstanding requests.
 func (w *World) patience(l fsm.Lease) int64 {
 	t := 4*second + 2*l.Election() + 3*l.Wait() + 6*second
 	if w.plan.Rules != (rules{}) { // children that stop and start one after another
@@ -74,7 +74,7 @@ func (w *World) patience(l fsm.Lease) int64 {
 	return t
 }
 
-// unsettled says what is not yet as it should be; empty when all is.
+// unsettled describes what has not converged, or returns "".
 func (w *World) unsettled() string {
 	if w.schedules.pending != "" {
 		return w.schedules.pending
@@ -169,8 +169,8 @@ func (w *World) unsettled() string {
 	return strings.Join(bad, "; ")
 }
 
-// checkLost looks at a child that is not in the state: one whose start was acknowledged and whose end nobody asked for may
-// only be gone if it ended for good by itself, or its supervisor did (I1).
+// checkLost checks that an acknowledged child is missing only if it was terminated, finished or
+// stopped with its supervisor (I1).
 func (w *World) checkLost(f *fact, st *fsm.State, note func(string, ...any)) {
 	if f.kid == nil || f.kid.belief != present || f.kid.busy || f.kid.ending || f.kid.f.over {
 		return

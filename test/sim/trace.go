@@ -33,7 +33,7 @@ func digest(b []byte) uint64 {
 	return sum
 }
 
-// tracing reports whether the history's text is wanted: formatting it costs more than living it.
+// tracing reports whether to format the trace, which costs more than the simulation itself.
 func (w *World) tracing() bool { return w.trace.out != nil }
 
 // tell writes a line of the history. Callers whose arguments cost something ask tracing first.

@@ -27,8 +27,8 @@ func (h *host) tags() []fsm.Tag {
 	return []fsm.Tag{{Key: zone, Value: z}}
 }
 
-// dressPlaces draws where a child may run. Children that start one after another would wait for each other without end if
-// there were no room for one of them: they have no limit.
+// dressPlaces randomizes a child's placement constraints. Ordered children get no max_per_node,
+// which could block their group forever.
 func (w *World) dressPlaces(f *family, c *sup.ChildSpec) {
 	r := w.plan.Rules
 	if w.odds(r.Bound) {
@@ -71,8 +71,8 @@ func (l *leadership) choose(q leader.Select) {
 	})
 }
 
-// placedRightly checks the host of a birth: it has the tags that the child requires and room for it (S28), and a custom
-// selector has chosen it (S29).
+// placedRightly checks that a child started on a host that satisfies its tags, limit (S28) and
+// custom selector (S29).
 func (g *ledger) placedRightly(l *life) {
 	k, f := g.kid(l.key), g.fact(l.key)
 	if k == nil || g.w.raft.epoch > 0 || k.f.changing || k.f.changed > 0 {

@@ -7,14 +7,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// windows counts restarts as a user could, from what the state tells: the counts of each supervisor, the events, and the
-// cluster time of the entry. It keeps windows of its own, which know nothing of leaders, replicas and snapshots (I5).
+// windows independently tracks restart windows from counters, events and cluster time, regardless
+// of leaders and snapshots (I5).
 type windows struct {
 	all    []*window // by first mention
 	newest uint64    // id of the newest event seen
 }
 
-// window is what one life of a supervisor had of counted restarts.
+// window holds the counted restarts of one run of a supervisor.
 type window struct {
 	name    sup.Name
 	created uint64
@@ -153,7 +153,7 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 	x.over = at
 }
 
-// uncounted checks that a crash counts: the end of a permanent child of one_for_one with which nobody had to do.
+// uncounted checks that an unrequested exit of a permanent one_for_one child is counted.
 func (g *ledger) uncounted(st *fsm.State, h *fsm.Supervisor, was sup.Status, n uint64, events []sup.Event) {
 	f := g.family(h.Name)
 	if n > 0 || f == nil || f.changing || h.Spec.Strategy.InOrder() || was != sup.StatusRunning || h.Status != sup.StatusRunning {

@@ -46,7 +46,7 @@ type Stats struct {
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
-// closer notes how soon after the end of its last fenced life a session was declared dead by time-out.
+// closer records the margin between a session's last fenced exit and its timeout.
 func (s *Stats) closer(gap int64) {
 	if s.Gap == 0 || gap < s.Gap {
 		s.Gap = max(gap, 1)
@@ -198,7 +198,7 @@ func newWorld(seed uint64, o Options) *World {
 	return w
 }
 
-// begin sets the scene: hosts boot, clients arrive, faults are planned, and the end of the faults.
+// begin schedules the hosts, clients, faults and final healing.
 func (w *World) begin() {
 	if w.tracing() {
 		w.tell("plan: %s", w.plan)
@@ -261,7 +261,7 @@ func (w *World) upTo(d int64) int64 {
 // between draws a span in [lo, hi].
 func (w *World) between(lo, hi int64) int64 { return lo + w.upTo(hi-lo) }
 
-// late draws how late a timer rings: often as late as it may.
+// late returns a random timer delay, biased towards the maximum.
 func (w *World) late() int64 {
 	if w.plan.Jitter > 2*millisecond && w.percent(40) {
 		return w.plan.Jitter

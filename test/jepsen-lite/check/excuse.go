@@ -37,7 +37,7 @@ func (x exemptions) late(l history.Life, at history.Instant) (late []history.Ins
 			late = append(late, t)
 		}
 	}
-	// One effect of a command that was stopped on its way to it.
+	// A paused command may complete one operation that was in progress.
 	if len(late) == 1 {
 		for _, f := range x.freezes[l.Node] {
 			if f.To != 0 && l.Start < f.From && late[0] >= f.To {

@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// What a history of calls has to have to prove anything.
+// The minimum coverage for a meaningful history.
 const (
 	minClients  = 5
 	maxKeys     = 8
@@ -61,7 +61,7 @@ func Linear(h *history.History) *Verdict {
 	return v
 }
 
-// firstWrong tells the answers up to the first that no order explains.
+// firstWrong describes the responses up to the first that is not linearizable.
 func firstWrong(calls []history.Call) string {
 	byAnswer := slices.SortedFunc(slices.Values(calls), func(a, b history.Call) int { return cmp.Compare(a.Returned, b.Returned) })
 	wrong := sort.Search(len(byAnswer)-1, func(i int) bool {
@@ -88,8 +88,8 @@ func parts(calls []history.Call) (all []porcupine.Operation) {
 	return all
 }
 
-// part is one instant of a call. A start, a restart and a termination have two, at which others see what they do: it is begun,
-// and it is done.
+// part is one linearization point of a call. Starts, restarts and terminations have two: their
+// beginning and their completion.
 type part struct {
 	do    func(s slot, p part) (slot, bool)
 	id    int

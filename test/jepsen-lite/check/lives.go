@@ -60,7 +60,8 @@ func Lives(h *history.History) *Verdict {
 	return v
 }
 
-// hold checks that after a recovery nothing starts before every lease of the former cluster is over: nobody knows who has one.
+// hold checks that nothing starts after a recovery until all leases of the previous cluster have
+// expired.
 func hold(v *Verdict, h *history.History) {
 	for _, r := range h.Recoveries {
 		over := r.At.Add(history.Timing{TTL: time.Minute}.Wait())

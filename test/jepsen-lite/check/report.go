@@ -44,7 +44,7 @@ type Finding struct {
 // brief is a time as people read it.
 func brief(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
 
-// look says what the findings that follow are about.
+// look sets the subject of subsequent findings.
 func (v *Verdict) look(at history.Instant, key history.Key) { v.here = Finding{At: at, Key: key} }
 
 // OK reports whether the invariant held and was tested.

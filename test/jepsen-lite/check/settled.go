@@ -122,12 +122,12 @@ func unstable(v *Verdict, h *history.History, r history.Round, format string, ar
 	}
 }
 
-// crowded is the share of time in which some process waits for a processor from which on a machine is too busy to be timed.
+// crowded is the CPU pressure above which timing bounds are not enforced.
 const crowded = 0.5
 
-// busy reports whether the machine kept even the harness waiting for half of Raft's time-out, or someone for half of the
-// time. All bounds hold where every process gets its turn; where it does not, leaders lose their followers, each new one
-// waits for W again, and a node that cannot have its commands killed within F ends itself.
+// busy reports whether the harness stalled for half a Raft timeout, or CPU pressure exceeded half.
+// Timing bounds do not hold then: elections repeat, each leader waits W again, and nodes that
+// cannot fence in time exit.
 func busy(h *history.History, r history.Round) bool {
 	return r.Stalled >= h.Timing.RaftTimeout()/2 || r.Waited >= crowded
 }

@@ -55,8 +55,8 @@ func Starts(h *history.History) *Verdict {
 	return v
 }
 
-// missing judges an acknowledged operation that a recovered cluster does not know of: it may be missing when no state that had it is
-// on the disk that was left.
+// missing checks an acknowledged operation that a recovery lost. That is allowed only if the
+// surviving disk never had it.
 func missing(v *Verdict, h *history.History, op history.Op) {
 	v.Checked++
 	for _, r := range h.Recoveries {
@@ -73,13 +73,13 @@ func missing(v *Verdict, h *history.History, op history.Op) {
 	v.violated("the %s of %s is missing, and there was no recovery", op.Kind, op.Key)
 }
 
-// forgotten reports whether a life is one of entries that a recovered cluster does not have.
+// forgotten reports whether a run was placed by an entry that a recovery lost.
 func forgotten(h *history.History, l history.Life) bool {
 	return slices.ContainsFunc(h.Recoveries, func(r history.Recovery) bool { return r.Forgets(l) })
 }
 
-// unheard reports whether a life still ran when the server that a recovery went on with heard nothing any more: what was told of it after
-// that is gone, though its placement is not.
+// unheard reports whether a run was active when the surviving server was cut off, so that its
+// placement survived but later reports did not.
 func unheard(h *history.History, l history.Life) bool {
 	return slices.ContainsFunc(h.Recoveries, func(r history.Recovery) bool {
 		return l.Start < r.At && slices.ContainsFunc(history.Away(h.Actions, r.Node), func(v history.Interval) bool {

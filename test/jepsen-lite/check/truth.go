@@ -7,7 +7,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// moment is how much the two clocks may differ by rounding and by the order of two system calls.
+// moment is the tolerance for comparing wall and monotonic clocks.
 const moment = 2 * time.Millisecond
 
 // Truth checks events against the journals: starts and stops alternate and match real processes, no
@@ -88,7 +88,7 @@ func (t *truth) event(e history.Event) {
 	}
 }
 
-// runs judges a told run against the child's records.
+// runs checks a start event against the child's journal.
 func (t *truth) runs(e history.Event, c *told) {
 	if c.running {
 		t.violated("event %d: %s runs on %s, incarnation %d on %s has no stop event", e.ID, e.Key(), e.Node, c.incarnation, c.node)
@@ -113,8 +113,8 @@ func (t *truth) runs(e history.Event, c *told) {
 	}
 }
 
-// unseen judges a told run without a record. A command runs once it is forked, and writes its first record when its runtime has
-// started: one that is stopped meanwhile ends without a word. One that ends by itself has written some.
+// unseen checks a start event that has no journal. This is valid only if the command was stopped
+// before it could write its first record.
 func (t *truth) unseen(c *told, brief bool) {
 	e := c.unseen
 	c.unseen = history.Event{}
@@ -127,8 +127,8 @@ func (t *truth) unseen(c *told, brief bool) {
 	}
 }
 
-// askedToEnd reports whether a client asked for the end of what ran since then while it may have had no record yet; that it
-// has ended can be told much later, when the leader changes meanwhile.
+// askedToEnd reports whether a client requested a stop before the command could write a record. A
+// leader change can delay the exit event.
 func (t *truth) askedToEnd(k history.Key, since time.Time) bool {
 	at, ok := t.mono(since)
 	return ok && slices.ContainsFunc(t.h.Ops, func(o history.Op) bool {
@@ -136,7 +136,7 @@ func (t *truth) askedToEnd(k history.Key, since time.Time) bool {
 	})
 }
 
-// hurt reports whether the event's node was hurt within a start-up time of the event.
+// hurt reports whether a fault hit the event's node within one startup time of the event.
 func (t *truth) hurt(e history.Event) bool {
 	at, ok := t.mono(e.Time)
 	if !ok {
@@ -150,7 +150,7 @@ func (t *truth) hurt(e history.Event) bool {
 	return false
 }
 
-// stopped judges a told stop against the child's records.
+// stopped checks a stop event against the child's journal.
 func (t *truth) stopped(e history.Event, c *told) {
 	if c.running && e.Node != "" && e.Node != c.node {
 		t.violated("event %d: %s stopped on %s, but it ran on %s", e.ID, e.Key(), e.Node, c.node)
@@ -181,7 +181,7 @@ func (t *truth) stopped(e history.Event, c *told) {
 	}
 }
 
-// nodeFailed judges a told loss of a node: all that was told to run there is affected.
+// nodeFailed checks that a node failure event lists all children reported running there.
 func (t *truth) nodeFailed(e history.Event) {
 	t.Checked++
 	affected := make(map[history.Key]bool)
@@ -199,7 +199,7 @@ func (t *truth) nodeFailed(e history.Event) {
 	}
 }
 
-// untold looks for lives that no event tells of. One that its node had no time to report is ambiguous.
+// untold finds runs without events. A run is ambiguous if its node had no time to report it.
 func (t *truth) untold() {
 	for _, k := range sortedKeys(t.lives) {
 		for _, l := range t.lives[k] {

@@ -7,7 +7,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// edge is how near to the end of a window a crash may be for its stamp, which clients do not see, to fall on either side.
+// edge is the uncertainty of a crash's timestamp at a window boundary.
 const edge = 100 * time.Millisecond
 
 // Windows checks I5 on the crashes that the events report: never more restarts than allowed in any window, the next crash

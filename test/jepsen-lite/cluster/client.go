@@ -210,7 +210,7 @@ func (c *Client) Supervisor(ctx context.Context, name string) (s Supervisor, err
 	return s, err
 }
 
-// Index is that of a state in which everything is that was acknowledged before.
+// Index returns a log index that covers all acknowledged writes.
 func (c *Client) Index(ctx context.Context, supervisor string) (uint64, error) {
 	var s state
 	_, err := c.Do(ctx, "GET", "/v1/supervisors/"+url.PathEscape(supervisor), nil, nil, &s, "")

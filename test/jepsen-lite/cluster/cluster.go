@@ -128,7 +128,7 @@ func (c *Cluster) Close() error {
 	if c.Net != nil {
 		c.Net.Close()
 	}
-	// A guardian that was paused when its supnode was killed would stay; and so would what it guards.
+	// A guardian that was paused when its node was killed would survive with its commands.
 	left, err := proc.Of(c.Dir)
 	for _, p := range left {
 		if proc, err := os.FindProcess(p.PID); err == nil {
@@ -138,8 +138,8 @@ func (c *Cluster) Close() error {
 	return err
 }
 
-// Left lists what the cluster left behind, though all its nodes have ended: processes, ports, temp files. It gives what
-// the kernel is still ending a moment.
+// Left lists processes, ports and temporary files that outlived the nodes, after a short grace
+// period.
 func (c *Cluster) Left() (left []string, err error) {
 	var ports []int
 	for _, n := range c.nodes {
@@ -241,7 +241,7 @@ func (c *Cluster) Actions() []history.Action {
 	return slices.Clone(c.actions)
 }
 
-// Note writes down something that was done to a node by other means.
+// Note records an action performed on a node outside this package.
 func (c *Cluster) Note(node, what, detail string) { c.note(node, what, detail) }
 
 func (c *Cluster) note(node, what, detail string) {

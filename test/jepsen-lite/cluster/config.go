@@ -51,8 +51,8 @@ log: {level: {{.Level}}}
 
 type server struct{ Name, Addr string }
 
-// write writes the node's config file. With links, each node finds its peers where its own links are, and announces itself
-// where the link is that is for anyone.
+// write writes the node's config file. With proxies, the node dials peers through its own links and
+// advertises its shared link.
 func (n *Node) write() error {
 	c, advertise := n.cluster.Config, n.RPC
 	var servers []server

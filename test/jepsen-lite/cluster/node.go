@@ -149,7 +149,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	return err
 }
 
-// StatusError is a node that left, and said with its status that not all was well.
+// StatusError reports that a node left with a nonzero exit status.
 type StatusError struct {
 	Node   string
 	Status int
@@ -175,7 +175,7 @@ func (n *Node) Wait(ctx context.Context) (status int, err error) {
 	}
 }
 
-// quit makes a process that should have ended write down what all its goroutines do, and end.
+// quit makes a hung process dump its goroutines and exit.
 func (n *Node) quit() error {
 	p, err := n.signal(syscall.SIGQUIT, history.Killed, true)
 	if err != nil {

@@ -68,8 +68,8 @@ func (c *Cluster) Leave(ctx context.Context, name string) error {
 	return c.ask(ctx, http.MethodDelete, "/v1/nodes/"+name, nil)
 }
 
-// Replace starts a server that has lost its disk, with a file that lists the present servers, and puts its empty disk in the place of
-// the former.
+// Replace starts a server with an empty disk and the current server list, and replaces its previous
+// identity.
 func (c *Cluster) Replace(ctx context.Context, name string) error {
 	n := c.Node(name)
 	c.Note(name, history.Emptied, "")
@@ -111,7 +111,7 @@ func (c *Cluster) Vote(ctx context.Context) error {
 	})
 }
 
-// ask asks for a change of the members until it is taken: a node may still be starting.
+// ask retries a membership change until it is accepted, since the node may still be starting.
 func (c *Cluster) ask(ctx context.Context, method, path string, body any) error {
 	client := c.Client()
 	defer client.Close()
@@ -124,7 +124,7 @@ func (c *Cluster) ask(ctx context.Context, method, path string, body any) error 
 // ends finds where a log ended, in what `supnode raft recover` says.
 var ends = regexp.MustCompile(`ends at term (\d+), index (\d+)`)
 
-// Recover makes the disk of a server that is stopped the beginning of a new cluster, and returns what its log had.
+// Recover creates a new cluster from a stopped server's disk, and returns the extent of its log.
 func (c *Cluster) Recover(ctx context.Context, name string) (r history.Recovery, err error) {
 	n, lost := c.Node(name), slices.DeleteFunc(slices.Clone(c.servers), func(s string) bool { return s == name })
 	r = history.Recovery{At: history.Now(), Node: name}

@@ -11,7 +11,7 @@ import (
 // poll is how often a condition over HTTP is asked for.
 const poll = 25 * time.Millisecond
 
-// Until polls until ok says yes, and returns why it did not when ctx is over.
+// Until polls until ok succeeds, and returns the last failure if ctx ends first.
 func Until(ctx context.Context, what string, ok func(context.Context) error) error {
 	var why error
 	for {
@@ -30,7 +30,7 @@ func Until(ctx context.Context, what string, ok func(context.Context) error) err
 	}
 }
 
-// Pause waits for no condition but time, unless ctx is over before.
+// Pause sleeps, returning early if ctx ends.
 func Pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -76,7 +76,7 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	return s, err
 }
 
-// Leader waits for a node, none of but, that says it leads, and that most nodes of the cluster call the leader.
+// Leader waits for a node outside but that a majority, including itself, reports as leader.
 func (c *Cluster) Leader(ctx context.Context, but ...string) (leader string, err error) {
 	err = Until(ctx, "a leader", func(ctx context.Context) error {
 		votes := make(map[string]int)

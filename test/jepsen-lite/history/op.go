@@ -31,7 +31,7 @@ type Op struct {
 // Unread is the Index of an operation after which no state could be read.
 const Unread = 1<<64 - 1
 
-// Recovery is a cluster that went on with the disk of one server. What was acknowledged after its last entry may be missing.
+// Recovery records a recovery from one server's disk. Writes after its last entry may be lost.
 type Recovery struct {
 	At    Instant `json:"at"` // no server of the former cluster ran any more
 	Node  string  `json:"node"`

@@ -42,8 +42,8 @@ const Commits = time.Second
 // with a second split vote, the new leader's W (L3), a renewal that was under way, and the commits.
 func (t Timing) Takeover() time.Duration { return 2*t.Election() + t.Wait() + 2*t.H + Commits }
 
-// Recovery is T of I4: from the end of the last fault to the wanted set running and nothing starting any more. It is a
-// takeover that begins with the boot of the processes that were down; a node that lost its lease meanwhile also fences.
+// Recovery is T of I4, the time allowed for convergence after the last fault. It covers process
+// startup, fencing and a takeover.
 func (t Timing) Recovery() time.Duration { return Boot + t.Takeover() + t.Fence() + t.TimerDelay() }
 
 // Quiet is how long nothing may start once T has come: longer than W, so that a takeover under way would show.

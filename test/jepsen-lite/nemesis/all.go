@@ -137,7 +137,7 @@ func killBoth(w who) Fault {
 	})
 }
 
-// pauseWithoutGuardian: SIGSTOP of supnode, then kill -9 of its guardian, so that neither can do what it should.
+// pauseWithoutGuardian pauses supnode and kills its guardian, so that neither can fence.
 func pauseWithoutGuardian(w who) Fault {
 	return one(Fault{Name: "pause-without-guardian", About: "pause %s, and kill its guardian", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
@@ -188,7 +188,8 @@ func withoutNodeLoss(f Fault) Fault {
 	return f
 }
 
-// pause: SIGSTOP of supnode, past its lease. The guardian keeps the promise; what a command has sent arrives late.
+// pause pauses supnode beyond its lease. The guardian fences the commands, and their in-flight
+// writes arrive late.
 func pause(w who) Fault {
 	return one(Fault{Name: "pause", About: "pause %s past its lease and delay its children's writes", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
@@ -201,7 +202,7 @@ func pause(w who) Fault {
 	})
 }
 
-// pauseBoth: SIGSTOP of supnode and of its guardian. Nobody can stop the commands, which go on and write what is stale.
+// pauseBoth pauses supnode and its guardian. The commands keep running and make stale writes.
 func pauseBoth(w who) Fault {
 	return one(Fault{Name: "pause-both", About: "pause %s and its guardian while its commands keep running", Pause: true, Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		node := s.Cluster.Node(n)
@@ -224,7 +225,7 @@ func freeze(w who) Fault {
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
 		}
-		// The guardian first: it would take stopped commands and a paused supnode for its own business.
+		// Pause the guardian first, or it would fence the commands.
 		resume, err := node.PauseGuardian()
 		if err != nil {
 			return nil, err
@@ -240,7 +241,7 @@ func freeze(w who) Fault {
 	})
 }
 
-// linked sees that the node's links are in use: a cut of idle ones shows nothing.
+// linked checks that the node's links are in use, because cutting idle links tests nothing.
 func (s *Target) linked(node string) error {
 	made := 0
 	for _, other := range s.Cluster.Others(node) {
@@ -262,8 +263,7 @@ func (i *isolation) both()   { i.Net.Isolate(i.node) }
 func (i *isolation) mute()   { i.Net.Mute(i.node) }
 func (i *isolation) deafen() { i.Net.Deafen(i.node) }
 
-// partition: the links of a node hold what they are given, both ways or one way; no process dies. At the end all of it
-// arrives, late.
+// partition buffers a node's traffic in one or both directions, and delivers it on healing.
 func partition(name, about string, w who, cut func(*isolation)) Fault {
 	return one(Fault{Name: name, About: about, Links: true, Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.linked(n); err != nil {

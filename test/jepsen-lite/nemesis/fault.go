@@ -47,7 +47,7 @@ type Fault struct {
 
 func (f Fault) String() string { return f.Name }
 
-// Family is the first word of the name: what is done, whoever is hit.
+// Family is the first word of the fault's name, which excludes the target.
 func (f Fault) Family() string {
 	family, _, _ := strings.Cut(f.Name, "-")
 	return family
@@ -89,7 +89,7 @@ func start(s *Target, names ...string) func(context.Context) error {
 	}
 }
 
-// holdWrites keeps the writes of a node's commands on their way, and waits until each has one there.
+// holdWrites delays the writes of a node's commands, and waits until each has one in flight.
 func (s *Target) holdWrites(ctx context.Context, node string) error {
 	if s.Register == nil {
 		return nil

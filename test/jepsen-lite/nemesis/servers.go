@@ -18,7 +18,7 @@ const (
 	many = 5
 )
 
-// replace: a server is killed and loses its disk; its empty one takes the place of the former.
+// replace kills a server, wipes its disk and replaces it.
 func replace() Fault {
 	f := Fault{Name: "replace", About: "wipe the disk of %s and replace it", Takeover: true, Work: 2 * time.Second}
 	return one(f, who{"", "a server", anyone}, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
@@ -73,7 +73,7 @@ func (s *Target) Resize(ctx context.Context, servers int) error {
 // exitRaftStalled is the status with which the released version ends when its disk is so busy that it looks as if it hung.
 const exitRaftStalled = 70
 
-// upgrade: every node in turn is ended and comes back with this version; then what is new may be used.
+// upgrade performs a rolling upgrade to this version and finalizes it.
 func upgrade() Fault {
 	return Fault{Name: "upgrade", About: "upgrade from the last release, one node at a time", Released: true, Work: 5 * time.Second,
 		Hit: func(ctx context.Context, s *Target) (Injection, error) {
@@ -106,7 +106,7 @@ func upgrade() Fault {
 // held is for how long a recovered cluster starts nothing: W of the longest lease that there may be, one of a minute.
 var held = history.Timing{TTL: time.Minute}.Wait()
 
-// recovery: all nodes die while one of them is behind, and only its disk is left. It goes on alone, and the others join it.
+// recovery kills all nodes, recovers from a lagging server's disk and rejoins the others.
 func recovery() Fault {
 	return Fault{Name: "recover", About: "lose the majority and recover from one disk (90 s)", Work: held + 5*time.Second, Held: held,
 		Hit: func(ctx context.Context, s *Target) (Injection, error) {

@@ -47,7 +47,7 @@ type round struct {
 	Broke                      bool
 }
 
-// violation is what one judge found wrong in the time of one fault.
+// violation holds one checker's findings during one fault.
 type violation struct {
 	Number  int
 	Meaning string // what it says to whoever relies on the promise
@@ -56,7 +56,7 @@ type violation struct {
 	Picture *picture // of its child, at that time
 }
 
-// meaning is what a broken invariant says to whoever relies on it.
+// meaning explains the user-visible impact of each violated invariant.
 var meaning = map[string]string{
 	"I1":     "An acknowledged start was lost",
 	"I2":     "A child kept running after its termination was acknowledged",
@@ -108,7 +108,7 @@ func (r *Run) Add(title string, h *history.History, report check.Report, err err
 	}
 }
 
-// wrong are the violations, fault by fault; of one fault what is worst comes first, as in a report.
+// wrong returns the violations by fault, most severe first.
 func wrong(h *history.History, report check.Report) (all []violation) {
 	for before := range len(h.Rounds) + 1 {
 		for _, v := range report {
@@ -141,7 +141,8 @@ func faultsBefore(h *history.History, at history.Instant) (n int) {
 	return n
 }
 
-// extent is the time in which something happened, without the end of the cluster after a last round that went well; ok is false when nothing did.
+// extent returns the time span with activity, excluding a clean final shutdown. ok is false if
+// there was none.
 func extent(h *history.History) (v history.Interval, ok bool) {
 	n := len(h.Rounds)
 	well := n > 0 && h.Rounds[n-1].Quiet.To != 0
@@ -162,7 +163,7 @@ func extent(h *history.History) (v history.Interval, ok bool) {
 // closely is how much time before and after a violation its own picture shows.
 const closely = 400 * time.Millisecond
 
-// closer is the picture of a violation's child around its moment; nil when it is about none.
+// closer draws a close-up of the child involved in a violation, or returns nil.
 func closer(h *history.History, zero history.Instant, w violation) *picture {
 	at, key := w.at(), w.Found[0].Key
 	if at == 0 || key == (history.Key{}) {

@@ -8,8 +8,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 )
 
-// callers tells which node made a connection. The kernel's table of connections is long after a storm of them, so one look at it serves
-// all who came before it.
+// callers maps connections to nodes. Reading the kernel's table is slow, so concurrent lookups
+// share one read.
 type callers struct {
 	nodes func() map[string]int // their processes
 

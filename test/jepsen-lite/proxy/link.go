@@ -193,8 +193,8 @@ type chunk struct {
 	sent  time.Time
 }
 
-// pump copies src to dst through g. The end of src is passed on as bytes are; that dst is gone is news for src, and takes
-// the way back.
+// pump copies src to dst through g. EOF is delayed like data, and a failure of dst travels back
+// through the reverse gate.
 func (p *pair) pump(dst, src net.Conn, g, back *gate) {
 	queue := make(chan chunk, chunks)
 	var reader sync.WaitGroup

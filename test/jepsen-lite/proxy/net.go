@@ -24,9 +24,9 @@ type Net struct {
 	links   map[[2]string]*link // never changed once the first one listens
 }
 
-// New makes a link for each ordered pair of the nodes, given by name and by the address that each really listens on, and a
-// link from Anyone to each. pid tells a node's process, 0 = none now: a node that comes over the latter meets the cuts between it
-// and the other one, as on its own link. Any cut at all holds what others send there.
+// New creates a link for each ordered pair of nodes, and one from Anyone to each. pid returns a
+// node's PID, or 0, so that its cuts also apply on the shared links. Any cut blocks unidentified
+// callers there.
 func New(nodes map[string]string, pid func(node string) int) (*Net, error) {
 	n := &Net{names: slices.Sorted(maps.Keys(nodes)), targets: maps.Clone(nodes), pid: pid, links: make(map[[2]string]*link)}
 	n.callers.nodes = n.processes
@@ -154,10 +154,9 @@ func (n *Net) Join() error {
 	return nil
 }
 
-// Around lists the connections to a node's real address that come neither from here nor from the node itself, and those over a link
-// that is another node's: someone knows a way around. It is a look at one moment; only what is seen twice counts, since a connection
-// may end between two files of /proc. Each look asks for the processes anew, after it has read the connections: a node that was
-// restarted meanwhile is the new one. A connection that no process holds is one of a process that ends.
+// Around lists connections that bypass the proxies or use another node's link. Reading /proc is not
+// atomic, so a connection must be seen twice, and PIDs are looked up after each read. Connections
+// without an owner belong to exiting processes.
 func (n *Net) Around() ([]string, error) {
 	first, err := n.foreign()
 	if err != nil || len(first) == 0 {

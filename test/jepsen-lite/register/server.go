@@ -55,7 +55,7 @@ func (s *Server) Close() error {
 	return err
 }
 
-// Hold keeps every write of a node's children on its way from now on, until Release.
+// Hold delays all writes from a node's children until Release.
 func (s *Server) Hold(node string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,9 +11,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// churn starts children and terminates them again, one operation after another, until told to stop; then it still makes
-// sure that it has done both, and finds out what became of the last one. Children that it has left go on. For held nothing
-// may start after the repair.
+// churn starts and terminates children until told to stop. It then completes at least one of each
+// and resolves the last outcome. held is how long placement is delayed after the repair.
 func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, held time.Duration) {
 	var mine []history.Key
 	for _, k := range s.Wanted() {
@@ -57,8 +56,7 @@ func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, held time.Durat
 // churned reports whether a child is one of the client's own.
 func churned(k history.Key) bool { return k.Supervisor == Pool && strings.HasPrefix(k.Child, "x") }
 
-// awaitLife waits until a child has begun its journal: its init is the start of the command, which a termination could
-// overtake before it has written a word.
+// awaitLife waits for a child's first journal record, which an immediate termination could prevent.
 func (s *Stage) awaitLife(ctx context.Context, child history.Key) {
 	err := cluster.Until(ctx, "the first record of "+child.String(), func(context.Context) error {
 		lives, err := s.Journals.Lives()

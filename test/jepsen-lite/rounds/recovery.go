@@ -25,7 +25,7 @@ func (s *Stage) read(ctx context.Context, held time.Duration) {
 	s.ops[len(s.ops)-1].Index = index
 }
 
-// lost is told when a log is all that is left of the cluster.
+// lost records the log from which the cluster is recovered.
 func (s *Stage) lost(r history.Recovery) {
 	s.recoveries = append(s.recoveries, r)
 	for _, c := range s.consumers {
@@ -33,8 +33,8 @@ func (s *Stage) lost(r history.Recovery) {
 	}
 }
 
-// compare marks the operations that a recovered cluster does not know of, when none is under way any more. Whether it may not
-// know them, the judge says.
+// compare marks the operations that a recovery lost, once none is in progress. The checker decides
+// whether that is allowed.
 func (s *Stage) compare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timing.Recovery())
 	defer cancel()

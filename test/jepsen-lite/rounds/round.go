@@ -12,9 +12,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 )
 
-// Play plays one round and reports whether it went through: the next one needs a cluster that has settled. What it saw is
-// in the history either way. On a busy machine the victims may have lost their leases, and with them their children, just before
-// the fault: such a round shows nothing, and is played again.
+// Play runs one round, records it and reports whether the cluster converged. The round is repeated
+// if its victims had no children, which can happen when leases expire on a busy machine.
 func (s *Stage) Play(ctx context.Context, f nemesis.Fault) bool {
 	for again := 2; ; again-- {
 		r, ok := s.round(ctx, f)
@@ -203,11 +202,12 @@ func (s *Stage) awaitFencedWrite(ctx context.Context, r *history.Round, above ma
 	}
 }
 
-// settled waits until the set wanted runs, and then watches that nothing starts and nothing ends. Until T after the repair
-// that begins the watch anew; what happens later is in the records.
+// settled waits for the desired children and then for a period without starts or exits. Changes
+// within T of the repair restart the wait; later ones are left to the checkers.
 func (s *Stage) settled(ctx context.Context, r *history.Round, above map[history.Key]uint64) error {
 	limit := time.Now().Add(s.Timing.Recovery() + r.Held - history.Now().Sub(r.Heal))
-	// More than the bound: by how much it was missed is worth knowing. After a recovery a new leader begins its wait anew.
+	// Wait beyond the bound to measure the overrun. After a recovery, a new leader restarts its
+	// wait.
 	bounded, cancel := context.WithDeadline(ctx, limit.Add(s.Timing.Recovery()+r.Held))
 	defer cancel()
 	for {

@@ -30,8 +30,8 @@ func (s *Stage) running() (now map[history.Key][]history.Life, newest history.Li
 	return now, newest, err
 }
 
-// exactly says why the set that runs, without what runs on the nodes in but, is not the set wanted; above has the
-// incarnations that are over.
+// exactly describes how the running children, excluding nodes in but, differ from the desired set.
+// above holds the incarnations that have ended.
 func (s *Stage) exactly(wanted []history.Key, above map[history.Key]uint64, but ...string) error {
 	running, _, err := s.running()
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Stage) Settle(ctx context.Context, above map[history.Key]uint64) error 
 	})
 }
 
-// agrees says why the cluster's list is not that the wanted set runs, and nothing else.
+// agrees describes how the cluster's child list differs from the desired set.
 func agrees(dump []history.Running, wanted []history.Key) error {
 	for _, c := range dump {
 		if c.Status != "running" || !slices.Contains(wanted, c.Key) {
@@ -105,7 +105,7 @@ func agrees(dump []history.Running, wanted []history.Key) error {
 	return nil
 }
 
-// answerTime is what a question has that only a leader can answer.
+// answerTime is the timeout of requests that need a leader.
 const answerTime = 10 * time.Second
 
 // dump is the cluster's own linearizable list of all children of supervisors that have not stopped.
@@ -145,8 +145,8 @@ func (s *Stage) down(ctx context.Context) (out []string) {
 	return out
 }
 
-// Spread restarts children by hand until every node has some that stay: what fails over stays where it is (S25), and a fault
-// that hits a node without children shows nothing.
+// Spread restarts children until every node has some. Children do not move back after a failover
+// (S25), and a fault on an empty node tests nothing.
 func (s *Stage) Spread(ctx context.Context) error {
 	least := min(2, PoolSize/len(s.Cluster.Names()))
 	for range 20 * PoolSize {

@@ -275,7 +275,7 @@ func (s *Stage) history() (*history.History, error) {
 	return h, errors.Join(err, err2)
 }
 
-// Keep saves a history and the logs of the nodes, for a red run.
+// Keep saves the history and node logs of a failed run.
 func (s *Stage) Keep(dir string, h *history.History, report string) error {
 	if err := h.Save(dir); err != nil {
 		return err

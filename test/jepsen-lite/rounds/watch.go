@@ -140,7 +140,7 @@ func (s *Stage) reportProgress(ctx context.Context) {
 	}
 }
 
-// watchTime notes how long the machine keeps the harness waiting for a processor: what a node suffered too, perhaps.
+// watchTime measures the harness's scheduling delay, which nodes may also have suffered.
 func (s *Stage) watchTime(ctx context.Context) {
 	const beat = 5 * time.Millisecond
 	for before := time.Now(); ; {
