@@ -9,8 +9,8 @@ import (
 	"github.com/supnode/supnode/node/agent"
 )
 
-// agentShell drives a process's agent state machine: its timer, stream and runners.
-type agentShell struct {
+// agentDriver drives a process's agent state machine: its timer, stream and runners.
+type agentDriver struct {
 	p       *process
 	machine *agent.Machine
 	stream  *stream // nil = none
@@ -22,10 +22,10 @@ type agentShell struct {
 	changedCluster bool
 }
 
-func newAgentShell(p *process) *agentShell { return &agentShell{p: p} }
+func newAgentDriver(p *process) *agentDriver { return &agentDriver{p: p} }
 
 // begin makes the machine of a process that has just started.
-func (a *agentShell) begin() {
+func (a *agentDriver) begin() {
 	h := a.p.h
 	w := h.w
 	a.machine = agent.New(agent.Config{
@@ -38,7 +38,7 @@ func (a *agentShell) begin() {
 }
 
 // step turns the machine.
-func (a *agentShell) step(ev agent.Event) {
+func (a *agentDriver) step(ev agent.Event) {
 	if a.p.dead || a.machine == nil || a.over {
 		return
 	}
@@ -51,17 +51,17 @@ func (a *agentShell) step(ev agent.Event) {
 	}
 	if w.tracing() {
 		if _, tick := ev.(agent.Tick); !tick {
-			w.tell("%s agent <- %s", a.p.h.name, show(ev))
+			w.tracef("%s agent <- %s", a.p.h.name, show(ev))
 		}
 	}
 }
 
-func (a *agentShell) do(act agent.Action) {
+func (a *agentDriver) do(act agent.Action) {
 	h := a.p.h
 	w := h.w
 	if w.tracing() {
 		if _, wake := act.(agent.Wake); !wake {
-			w.tell("%s agent -> %s", h.name, show(act))
+			w.tracef("%s agent -> %s", h.name, show(act))
 		}
 	}
 	switch act := act.(type) {
@@ -91,11 +91,11 @@ func (a *agentShell) do(act agent.Action) {
 		w.checkLapse(h)
 		a.p.runner.fenceAll()
 	case agent.Exit:
-		w.tell("%s exits: %s", h.name, act.Why)
+		w.tracef("%s exits: %s", h.name, act.Why)
 		w.stats.Exits++
 		h.kill(w.between(100*millisecond, 500*millisecond))
 	case agent.Left:
-		w.tell("%s has left, kept %v", h.name, act.Kept)
+		w.tracef("%s has left, kept %v", h.name, act.Kept)
 		if w.plan.Shutdown {
 			a.idleAfterShutdown()
 			return
@@ -129,19 +129,19 @@ func (a *agentShell) do(act agent.Action) {
 	}
 }
 
-func (a *agentShell) hangUp(s *stream) {
+func (a *agentDriver) hangUp(s *stream) {
 	s.agentLearns(0)
 	s.leaderLearns(s.n.delay())
 }
 
 // up takes a stream that was opened.
-func (a *agentShell) up(s *stream) {
+func (a *agentDriver) up(s *stream) {
 	a.stream = s
 	a.step(agent.StreamUp{Stream: s.id})
 }
 
 // down takes the news that a stream is gone.
-func (a *agentShell) down(s *stream) {
+func (a *agentDriver) down(s *stream) {
 	if a.stream == s {
 		a.stream = nil
 	}
@@ -149,7 +149,7 @@ func (a *agentShell) down(s *stream) {
 	a.dial(a.p.h.w.between(millisecond, 20*millisecond))
 }
 
-func (a *agentShell) received(stream uint64, f lease.ToAgent) {
+func (a *agentDriver) received(stream uint64, f lease.ToAgent) {
 	if f.Grant != nil {
 		a.granted = f.Grant.Seq
 	}
@@ -157,14 +157,14 @@ func (a *agentShell) received(stream uint64, f lease.ToAgent) {
 }
 
 // dial looks for a leader until it has one.
-func (a *agentShell) dial(d int64) {
+func (a *agentDriver) dial(d int64) {
 	if a.dialing || a.stream != nil {
 		return
 	}
 	a.dialing = true
 	w := a.p.h.w
 	a.p.post(d, tagStream, sourceTimer, func() {
-		l := w.believed()
+		l := w.leaderHint()
 		via, ok := w.net.route(a.p.h, l)
 		switch {
 		case a.dialsRebuiltCluster() || !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
@@ -189,13 +189,13 @@ func (a *agentShell) dial(d int64) {
 }
 
 // leave begins a goodbye.
-func (a *agentShell) leave(by int64) {
+func (a *agentDriver) leave(by int64) {
 	a.p.leaving = true
 	a.step(agent.Leave{By: a.p.h.local() + by})
 }
 
-// believed returns a leader hint: usually the newest leader, sometimes a deposed one.
-func (w *World) believed() *leadership {
+// leaderHint returns a leader hint: usually the newest leader, sometimes a deposed one.
+func (w *World) leaderHint() *leadership {
 	var best *leadership
 	for _, h := range w.hosts {
 		if h.proc == nil || h.proc.lead == nil || h.proc.lead.shell == nil || h.proc.lead.over {

@@ -10,7 +10,7 @@ import (
 
 // change applies a new manifest to an idle supervisor. It adds, removes and changes children, and
 // may change the restart intensity and, under one_for_one, the order.
-func (c *client) change(f *family) {
+func (c *client) change(f *clientSupervisor) {
 	w := c.w
 	next := f.spec
 	if w.odds(50) {
@@ -29,7 +29,7 @@ func (c *client) change(f *family) {
 	f.limit = min(f.limit, next.Intensity.MaxRestarts)
 	f.busy, f.changing = true, true
 	epoch := w.raft.epoch
-	newAsk(c, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: ch.spec, Home: pick(w, w.hosts).name}}, func(r fsm.Result, at int64) {
+	newRequest(c, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: ch.spec, Home: pick(w, w.hosts).name}}, func(r fsm.Result, at int64) {
 		w.stats.Changes++
 		f.busy, f.changing, f.changed = false, false, max(f.changed, w.raft.index)
 		ch.answered(r, epoch)
@@ -38,11 +38,11 @@ func (c *client) change(f *family) {
 
 // change is a manifest that is applied.
 type change struct {
-	f     *family
+	f     *clientSupervisor
 	spec  sup.Spec
-	named []*kid // in the order of the manifest
-	fresh int    // the last of them, which are new
-	gone  []*kid
+	named []*clientChild // in the order of the manifest
+	fresh int            // the last of them, which are new
+	gone  []*clientChild
 }
 
 // template draws another template.
@@ -66,7 +66,7 @@ func (ch *change) children(c *client) {
 		}
 		ch.named = append(ch.named, k)
 	}
-	slices.SortStableFunc(ch.named, func(a, b *kid) int {
+	slices.SortStableFunc(ch.named, func(a, b *clientChild) int {
 		if a.place.known && b.place.known && a.place.before(b.place) {
 			return -1
 		}
@@ -116,7 +116,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		}
 		for _, k := range ch.named {
 			k.belief, k.place = unknown, place{}
-			w.ledger.putBack(k)
+			w.ledger.markReverted(k)
 		}
 		for _, k := range f.kids {
 			k.belief = unknown
@@ -127,7 +127,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		case sup.CodeInitFailed, sup.CodeNoAvailableNode:
 			for _, k := range ch.gone {
 				if f.spec.Strategy.InOrder() { // else it may not have come to it (S50)
-					w.ledger.buried(k, mark{w.raft.epoch, w.raft.index}, "a manifest without it was applied")
+					w.ledger.markTerminated(k, mark{w.raft.epoch, w.raft.index}, "a manifest without it was applied")
 				}
 			}
 		default:
@@ -137,7 +137,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 	}
 	created := len(r.Outcome.Changes) > 0 && r.Outcome.Changes[0].Action == sup.ChangeCreate
 	if f.simple() && created {
-		w.ledger.idsBeginAnew(f, r.Outcome.Index)
+		w.ledger.resetTemplateIDs(f, r.Outcome.Index)
 	}
 	for _, k := range ch.gone {
 		if created && w.raft.epoch > 0 { // a restore may have forgotten it: then nobody ended it
@@ -146,7 +146,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		if f.spec.Strategy.InOrder() && w.ledger.waitsAgain(k) { // the change may have cut in before it (S19)
 			continue
 		}
-		w.ledger.buried(k, w.ledger.mark(r.Outcome), "a manifest without it was applied")
+		w.ledger.markTerminated(k, w.ledger.mark(r.Outcome), "a manifest without it was applied")
 	}
 	for i, k := range ch.named {
 		k.spec = ch.spec.Children[i]

@@ -15,17 +15,17 @@ import (
 type client struct {
 	w    *World
 	i    int
-	sups []*family
+	sups []*clientSupervisor
 	made int // supervisors so far
 	keys int
 	open int // requests
 }
 
-// family is a supervisor as its client knows it.
-type family struct {
+// clientSupervisor is a supervisor as its client knows it.
+type clientSupervisor struct {
 	name     sup.Name
 	spec     sup.Spec
-	kids     []*kid
+	kids     []*clientChild
 	made     int
 	busy     bool // a request about the supervisor itself is open
 	limit    int  // the smallest max_restarts that it had
@@ -37,9 +37,9 @@ type family struct {
 	changed  uint64 // the newest index when the newest change was answered; 0 = never changed
 }
 
-// kid is a child as its client knows it.
-type kid struct {
-	f      *family
+// clientChild is a child as its client knows it.
+type clientChild struct {
+	f      *clientSupervisor
 	key    sup.Key
 	spec   sup.ChildSpec
 	busy   bool // its start or restart is asked for
@@ -49,14 +49,14 @@ type kid struct {
 	args   []json.RawMessage // what it runs with
 	hands  int               // restarts and ends of it that are asked for
 	handed uint64            // the newest index when one was answered last: what was placed before may have ended by hand
-	belief belief
+	belief expectedState
 }
 
-// belief is what a client may count on.
-type belief uint8
+// expectedState is what a client may count on.
+type expectedState uint8
 
 const (
-	unknown belief = iota // the answer is out, or was lost by a restore
+	unknown expectedState = iota // the answer is out, or was lost by a restore
 	present
 	absent
 )
@@ -83,10 +83,10 @@ func (c *client) later() {
 func (c *client) act() {
 	w := c.w
 	if w.odds(w.plan.Rules.Reads) {
-		newAsk(c, fsm.Command{}, nil).send()
+		newRequest(c, fsm.Command{}, nil).send()
 		return
 	}
-	var live []*family
+	var live []*clientSupervisor
 	for _, f := range c.sups {
 		if !f.over && !f.busy {
 			live = append(live, f)
@@ -103,7 +103,7 @@ func (c *client) act() {
 		c.change(f)
 		return
 	}
-	var free []*kid
+	var free []*clientChild
 	for _, k := range f.kids {
 		if !k.busy && !k.ending && k.belief == present {
 			free = append(free, k)
@@ -113,7 +113,7 @@ func (c *client) act() {
 	case n < 3:
 		c.stopSupervisor(f)
 	case n < 12:
-		newAsk(c, fsm.Command{}, nil).send()
+		newRequest(c, fsm.Command{}, nil).send()
 	case n < 45 && f.made < 12 || len(free) == 0:
 		if f.made < 12 {
 			c.startChild(f)
@@ -128,7 +128,7 @@ func (c *client) act() {
 }
 
 // childSpec draws a child.
-func (c *client) childSpec(f *family) *kid {
+func (c *client) childSpec(f *clientSupervisor) *clientChild {
 	w := c.w
 	f.made++
 	timeout, init := sup.Duration(w.between(20, 400)*millisecond), sup.Duration(5*second)
@@ -154,21 +154,21 @@ func (c *client) childSpec(f *family) *kid {
 	if w.percent(10) {
 		spec.Selector = sup.OnNode(pick(w, w.hosts).name)
 	}
-	w.dressChild(f, &spec)
-	return &kid{f: f, key: sup.Key{Supervisor: f.name, Child: spec.ID}, spec: spec}
+	w.randomizeChild(f, &spec)
+	return &clientChild{f: f, key: sup.Key{Supervisor: f.name, Child: spec.ID}, spec: spec}
 }
 
 func (c *client) startSupervisor() {
 	w := c.w
 	c.made++
-	f := &family{w: w, name: sup.Name(fmt.Sprintf("s%d_%d", c.i, c.made)), busy: true, limit: 1_000_000}
+	f := &clientSupervisor{w: w, name: sup.Name(fmt.Sprintf("s%d_%d", c.i, c.made)), busy: true, limit: 1_000_000}
 	if w.percent(15) {
 		f.limit = w.rng.IntN(4)
 	}
 	f.spec = sup.Spec{Name: f.name, Strategy: sup.OneForOne, AutoShutdown: sup.NeverShutdown,
 		Selector:  pick(w, []*sup.Selector{sup.LocalFirst, sup.RoundRobin, sup.LeastLoaded, sup.Random}),
 		Intensity: &sup.Intensity{MaxRestarts: f.limit, Within: sup.Duration(5 * second)}}
-	w.dressSupervisor(f)
+	w.randomizeSupervisor(f)
 	initial := w.rng.IntN(5)
 	if f.simple() {
 		c.template(f)
@@ -182,8 +182,8 @@ func (c *client) startSupervisor() {
 	}
 	c.sups = append(c.sups, f)
 	w.ledger.families[f.name] = f
-	kids := append([]*kid(nil), f.kids...)
-	newAsk(c, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: f.spec, Home: pick(w, w.hosts).name}}, func(r fsm.Result, at int64) {
+	kids := append([]*clientChild(nil), f.kids...)
+	newRequest(c, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: f.spec, Home: pick(w, w.hosts).name}}, func(r fsm.Result, at int64) {
 		f.busy = false
 		for _, k := range kids {
 			k.busy = false
@@ -197,7 +197,7 @@ func (c *client) startSupervisor() {
 	}).send()
 }
 
-func (c *client) startChild(f *family) {
+func (c *client) startChild(f *clientSupervisor) {
 	if f.simple() {
 		c.startFromTemplate(f)
 		return
@@ -205,7 +205,7 @@ func (c *client) startChild(f *family) {
 	k := c.childSpec(f)
 	k.busy = true
 	f.kids = append(f.kids, k)
-	ask := newAsk(c, fsm.Command{StartChild: &fsm.StartChild{Supervisor: f.name, Spec: &k.spec}}, func(r fsm.Result, at int64) {
+	ask := newRequest(c, fsm.Command{StartChild: &fsm.StartChild{Supervisor: f.name, Spec: &k.spec}}, func(r fsm.Result, at int64) {
 		k.busy = false
 		if r.Problem != nil {
 			c.w.ledger.refusedChild(k, r.Problem)
@@ -217,39 +217,39 @@ func (c *client) startChild(f *family) {
 	ask.send()
 }
 
-func (c *client) terminate(k *kid) {
+func (c *client) terminate(k *clientChild) {
 	if k.ending {
 		return
 	}
 	k.ending, k.doomed, k.belief = true, true, unknown
 	k.hands++
-	newAsk(c, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k.key}}, func(r fsm.Result, at int64) {
+	newRequest(c, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k.key}}, func(r fsm.Result, at int64) {
 		k.ending = false
 		k.answered()
 		c.w.ledger.terminated(k, r)
 	}).send()
 }
 
-func (c *client) restart(k *kid) {
+func (c *client) restart(k *clientChild) {
 	k.busy = true
 	k.hands++
-	newAsk(c, fsm.Command{RestartChild: &fsm.RestartChild{Key: k.key}}, func(r fsm.Result, at int64) {
+	newRequest(c, fsm.Command{RestartChild: &fsm.RestartChild{Key: k.key}}, func(r fsm.Result, at int64) {
 		k.busy = false
 		k.answered()
 		c.w.ledger.restarted(k, r)
 	}).send()
 }
 
-func (c *client) stopSupervisor(f *family) {
+func (c *client) stopSupervisor(f *clientSupervisor) {
 	f.busy, f.over = true, true
-	newAsk(c, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: f.name}}, func(r fsm.Result, at int64) {
+	newRequest(c, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: f.name}}, func(r fsm.Result, at int64) {
 		f.busy, f.finished = false, true
 		c.w.ledger.stoppedSupervisor(f, r)
 	}).send()
 }
 
-// ask is an outstanding request. All its retries use one key.
-type ask struct {
+// clientRequest is an outstanding request. All its retries use one key.
+type clientRequest struct {
 	c     *client
 	key   string
 	cmd   fsm.Command
@@ -262,10 +262,10 @@ type ask struct {
 	reads bool
 }
 
-// newAsk creates a request. Without a result callback it is a linearizable read (R1).
-func newAsk(c *client, cmd fsm.Command, then func(r fsm.Result, at int64)) *ask {
+// newRequest creates a request. Without a result callback it is a linearizable read (R1).
+func newRequest(c *client, cmd fsm.Command, then func(r fsm.Result, at int64)) *clientRequest {
 	w := c.w
-	k := &ask{c: c, cmd: cmd, then: then, since: w.now, reads: then == nil}
+	k := &clientRequest{c: c, cmd: cmd, then: then, since: w.now, reads: then == nil}
 	if k.reads {
 		k.floor, k.epoch = w.ledger.told, w.raft.epoch
 	} else {
@@ -280,7 +280,7 @@ func newAsk(c *client, cmd fsm.Command, then func(r fsm.Result, at int64)) *ask 
 }
 
 // send asks whoever seems to lead; without an answer in time it asks again.
-func (k *ask) send() {
+func (k *clientRequest) send() {
 	w := k.c.w
 	if k.done {
 		return
@@ -292,7 +292,7 @@ func (k *ask) send() {
 			k.send()
 		}
 	})
-	l := w.believed()
+	l := w.leaderHint()
 	if l == nil {
 		return
 	}
@@ -307,7 +307,7 @@ func (k *ask) send() {
 			return
 		}
 		if !k.reads {
-			k.give(l)
+			k.submit(l)
 			return
 		}
 		id := w.id()
@@ -316,8 +316,8 @@ func (k *ask) send() {
 	})
 }
 
-// give sends a leader the command, or the next part of its manifest (F1).
-func (k *ask) give(l *leadership) {
+// submit sends a leader the command, or the next part of its manifest (F1).
+func (k *clientRequest) submit(l *leadership) {
 	w, c := k.c.w, k.cmd
 	if w.plan.Most > 0 && l.p.rep.state.Version() >= 2 {
 		if large := leader.Split(c, w.plan.Most); large != nil {
@@ -334,7 +334,7 @@ func (k *ask) give(l *leadership) {
 }
 
 // lost is an attempt without an outcome.
-func (k *ask) lost() {
+func (k *clientRequest) lost() {
 	k.try++
 	mine := k.try
 	w := k.c.w
@@ -346,7 +346,7 @@ func (k *ask) lost() {
 }
 
 // answer is the instant at which the outcome is released to the client: from here on it counts as acknowledged.
-func (k *ask) answer(r fsm.Result) {
+func (k *clientRequest) answer(r fsm.Result) {
 	w := k.c.w
 	if k.done {
 		return
@@ -359,7 +359,7 @@ func (k *ask) answer(r fsm.Result) {
 	k.c.open--
 	w.stats.Acked++
 	if w.tracing() {
-		w.tell("client: %s %s -> %s", k.key, show(k.cmd), show(r))
+		w.tracef("client: %s %s -> %s", k.key, show(k.cmd), show(r))
 	}
 	if r.Outcome != nil {
 		w.ledger.told = max(w.ledger.told, r.Outcome.Index)
@@ -368,7 +368,7 @@ func (k *ask) answer(r fsm.Result) {
 }
 
 // read checks that a linearizable read includes everything acknowledged before it began.
-func (k *ask) read(index uint64) {
+func (k *clientRequest) read(index uint64) {
 	w := k.c.w
 	if k.done {
 		return

@@ -2,8 +2,8 @@ package sim
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// deadly is a child that crashes its node by panicking in a goroutine (S46).
-type deadly struct {
+// nodeCrasher is a child that crashes its node by panicking in a goroutine (S46).
+type nodeCrasher struct {
 	key  sup.Key
 	ends int // processes that it has ended
 }
@@ -11,8 +11,8 @@ type deadly struct {
 // allUp is when all hosts have booted and joined.
 const allUp = second
 
-// mostEnds limits those crashes, so that the last backoff ends within the convergence period.
-const mostEnds = 4
+// maxNodeCrashes limits those crashes, so that the last backoff ends within the convergence period.
+const maxNodeCrashes = 4
 
 // mayPanic makes every run of a history's first Go child crash its node.
 func (w *World) mayPanic(l *life) {
@@ -22,12 +22,12 @@ func (w *World) mayPanic(l *life) {
 	}
 	d.key = l.key
 	w.at(max(w.now+w.between(10*millisecond, 200*millisecond), allUp), tagRunner, func() {
-		if l.dead || l.suspended || w.calm || d.ends >= mostEnds {
+		if l.dead || l.suspended || w.calm || d.ends >= maxNodeCrashes {
 			return
 		}
 		d.ends++
 		w.stats.Panics++
-		w.tell("%s panics", l.key)
+		w.tracef("%s panics", l.key)
 		l.h.crash = &sup.Crash{Why: "panic: no", Child: l.key, Incarnation: l.inc}
 		l.h.kill(w.between(1500*millisecond, 3*second))
 		w.checkQuorum()

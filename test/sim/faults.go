@@ -19,15 +19,15 @@ func (w *World) nextFault(k faultKind) {
 		if w.calm {
 			return
 		}
-		if w.strike(k) {
+		if w.injectFault(k) {
 			w.stats.Faults[k]++
 		}
 		w.nextFault(k)
 	})
 }
 
-// strike injects one fault if it has a target.
-func (w *World) strike(k faultKind) bool {
+// injectFault injects one fault if it has a target.
+func (w *World) injectFault(k faultKind) bool {
 	ttl := w.raft.lease().TTL
 	h := w.victim()
 	p, g := h.proc, h.guard
@@ -101,7 +101,7 @@ func (w *World) strike(k faultKind) bool {
 		if p == nil || p.paused || h.away || w.gone() > 0 {
 			return false
 		}
-		w.tell("%s is asked to leave", h.name)
+		w.tracef("%s is asked to leave", h.name)
 		p.agent.leave(w.between(500*millisecond, 4*second))
 		w.after(w.between(2*second, 6*second), tagFault, func() {
 			if h.away {
@@ -151,8 +151,8 @@ func (w *World) drain(h *host, undo bool) {
 
 // operate retries a cluster-level request until it is answered.
 func (w *World) operate(c fsm.Command, then func()) {
-	w.tell("operator: %s", show(c))
-	newAsk(w.people[0], c, func(fsm.Result, int64) {
+	w.tracef("operator: %s", show(c))
+	newRequest(w.people[0], c, func(fsm.Result, int64) {
 		if then != nil {
 			then()
 		}
@@ -226,7 +226,7 @@ func (w *World) partition(d int64) {
 	if len(inside) == 0 && !w.plan.Edge {
 		inside[w.victim().i] = true
 	}
-	w.tell("partition %v for %.3fs", inside, float64(d)/1e9)
+	w.tracef("partition %v for %.3fs", inside, float64(d)/1e9)
 	for _, a := range w.hosts {
 		for _, b := range w.hosts {
 			if inside[a.i] != inside[b.i] {
@@ -238,7 +238,7 @@ func (w *World) partition(d int64) {
 
 // cutFor temporarily cuts one direction. Its streams break when either side times out.
 func (w *World) cutFor(a, b *host, d int64) {
-	w.tell("cut %s -> %s for %.3fs", a.name, b.name, float64(d)/1e9)
+	w.tracef("cut %s -> %s for %.3fs", a.name, b.name, float64(d)/1e9)
 	w.net.block(a, b)
 	w.after(d, tagFault, func() { w.net.unblock(a, b) })
 	for _, s := range w.net.streams {
@@ -258,8 +258,8 @@ func (w *World) setTTL() {
 	base := w.plan.Settings
 	factor := pick(w, []int64{10, 10, 15, 20})
 	cmd := fsm.Command{SetTTL: &fsm.SetTTL{HeartbeatInterval: base.HeartbeatInterval, LeaseTTL: base.LeaseTTL * factor / 10}}
-	if l := w.believed(); l != nil && l.shell != nil && !l.over {
-		w.tell("operator: ttl %dms", cmd.SetTTL.LeaseTTL/millisecond)
+	if l := w.leaderHint(); l != nil && l.shell != nil && !l.over {
+		w.tracef("operator: ttl %dms", cmd.SetTTL.LeaseTTL/millisecond)
 		l.p.post(w.net.delay(), tagClient, sourceClient, func() { l.operate(cmd) })
 	}
 }
@@ -270,7 +270,7 @@ func (p *Plan) longestTTL() int64 { return 2 * p.Settings.LeaseTTL }
 // heal ends all faults: everything that was stopped continues, everything that was down boots, nothing breaks any more.
 // From then on only time-outs that are already running may go off.
 func (w *World) heal() {
-	w.tell("faults end")
+	w.tracef("faults end")
 	w.calm = true
 	clear(w.net.blocked)
 	for _, s := range append([]*stream(nil), w.net.streams...) {

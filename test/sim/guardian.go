@@ -19,8 +19,8 @@ type guardian struct {
 	fences   int      // fence messages that it has carried out
 }
 
-// tell delivers a control message. A paused guardian receives it when it resumes.
-func (g *guardian) tell(d int64, do func()) {
+// deliver delivers a control message. A paused guardian receives it when it resumes.
+func (g *guardian) deliver(d int64, do func()) {
 	g.last = max(g.last+1, g.h.w.now+d)
 	g.turn(g.last, do)
 }
@@ -52,20 +52,20 @@ func (g *guardian) renew(s sup.Session, deadline int64) (lapsed bool) {
 	mine := g.timer
 	g.turn(max(w.now, g.h.clock.when(deadline))+w.late(), func() {
 		if g.timer == mine {
-			g.ring()
+			g.onDeadline()
 		}
 	})
 	return false
 }
 
-// ring kills the commands at the deadline, independently of supnode.
-func (g *guardian) ring() {
+// onDeadline kills the commands at the deadline, independently of supnode.
+func (g *guardian) onDeadline() {
 	if !g.armed || g.fired || g.h.local() < g.deadline || g.h.w.mutant.is("guardian_no_deadline") {
 		return
 	}
 	g.fired = true
 	w := g.h.w
-	w.tell("%s guardian: deadline, %d commands", g.h.name, len(g.h.living(command)))
+	w.tracef("%s guardian: deadline, %d commands", g.h.name, len(g.h.living(command)))
 	g.p.runner.lapsed()
 	g.killAll(g.p.runner.fence / 2)
 }
@@ -108,7 +108,7 @@ func (g *guardian) orphan() {
 func (g *guardian) reaped() {
 	if g.orphaned && g.alive && len(g.h.living(command)) == 0 {
 		g.alive = false
-		g.h.w.tell("%s guardian goes", g.h.name)
+		g.h.w.tracef("%s guardian goes", g.h.name)
 		if g.h.guard == g {
 			g.h.guard = nil
 		}
@@ -118,9 +118,9 @@ func (g *guardian) reaped() {
 
 // pause is SIGSTOP of the guardian.
 func (g *guardian) pause() {
-	g.h.w.tell("%s guardian stopped", g.h.name)
+	g.h.w.tracef("%s guardian stopped", g.h.name)
 	g.paused = true
-	g.h.excuse()
+	g.h.exemptCommands()
 }
 
 // resume is CONT: the timer is asked first.
@@ -132,9 +132,9 @@ func (g *guardian) resume() {
 	if !g.alive {
 		return
 	}
-	g.h.w.tell("%s guardian continues", g.h.name)
-	g.h.watched()
-	g.ring()
+	g.h.w.tracef("%s guardian continues", g.h.name)
+	g.h.endExemption()
+	g.onDeadline()
 	held := g.waiting
 	g.waiting = nil
 	for _, do := range held {
@@ -144,9 +144,9 @@ func (g *guardian) resume() {
 	}
 }
 
-// excuse exempts commands from the overlap check while neither supnode nor its guardian can run
+// exemptCommands exempts commands from the overlap check while neither supnode nor its guardian can run
 // (protocol.md, What is not promised).
-func (h *host) excuse() {
+func (h *host) exemptCommands() {
 	if g := h.guard; g == nil || !g.alive || !g.paused || h.proc == g.p && !h.proc.paused {
 		return
 	}
@@ -155,8 +155,8 @@ func (h *host) excuse() {
 	}
 }
 
-// watched ends that exemption. Overdue commands must exit within F.
-func (h *host) watched() {
+// endExemption ends that exemption. Overdue commands must exit within F.
+func (h *host) endExemption() {
 	h.w.after(h.w.raft.lease().Fence(), tagGuardian, func() {
 		if g := h.guard; g != nil && g.paused && (h.proc != g.p || h.proc.paused) {
 			return

@@ -86,7 +86,7 @@ func (h *host) boot() {
 	}
 	h.booting, h.away = false, false
 	h.proc, h.crash = newProcess(h), nil
-	w.tell("%s boots: process %d", h.name, h.proc.id)
+	w.tracef("%s boots: process %d", h.name, h.proc.id)
 	h.proc.start()
 }
 
@@ -97,7 +97,7 @@ func (h *host) kill(back int64) {
 		return
 	}
 	w := h.w
-	w.tell("%s process %d ends", h.name, p.id)
+	w.tracef("%s process %d ends", h.name, p.id)
 	w.struck = w.now
 	p.dead, h.proc = true, nil
 	if p.lead != nil {
@@ -112,7 +112,7 @@ func (h *host) kill(back int64) {
 	}
 	if h.guard != nil {
 		h.guard.orphan()
-		h.excuse()
+		h.exemptCommands()
 	}
 	h.changed()
 	if back >= 0 {
@@ -126,7 +126,7 @@ func (h *host) killGuardian() {
 	if g == nil || !g.alive {
 		return
 	}
-	h.w.tell("%s guardian dies", h.name)
+	h.w.tracef("%s guardian dies", h.name)
 	g.alive = false
 	h.guard = nil
 	lost := h.living(command)
@@ -136,14 +136,14 @@ func (h *host) killGuardian() {
 	}
 	h.changed()
 	if h.proc != nil {
-		h.proc.runner.bereaved(lost)
+		h.proc.runner.onGuardianLost(lost)
 	}
 }
 
 // cut is a power cut: everything ends at once, and the clock starts anew after the reboot.
 func (h *host) cut(back int64) {
 	w := h.w
-	w.tell("%s power cut", h.name)
+	w.tracef("%s power cut", h.name)
 	h.on = false
 	for _, l := range append([]*life(nil), h.lives...) {
 		l.end(sup.ExitKilled)
@@ -177,7 +177,7 @@ func (h *host) changed() {
 	held := h.dials
 	h.dials = nil
 	for _, d := range held {
-		d.again()
+		d.redial()
 	}
 }
 
@@ -188,7 +188,7 @@ type process struct {
 	dead      bool
 	paused    bool
 	listening bool
-	agent     *agentShell
+	agent     *agentDriver
 	runner    *runner
 	rep       *replica    // of a voter
 	lead      *leadership // while it believes that it leads
@@ -217,7 +217,7 @@ const (
 func newProcess(h *host) *process {
 	p := &process{h: h, id: h.w.id()}
 	p.runner = newRunner(p)
-	p.agent = newAgentShell(p)
+	p.agent = newAgentDriver(p)
 	if h.disk.runs {
 		p.rep = newReplica(p)
 	}
@@ -267,13 +267,13 @@ func (p *process) pause() {
 	if p.dead || p.paused {
 		return
 	}
-	p.h.w.tell("%s stopped", p.h.name)
+	p.h.w.tracef("%s stopped", p.h.name)
 	p.h.w.struck = p.h.w.now
 	p.paused, p.stopped = true, p.h.w.now
 	for _, l := range p.h.living(inProcess) {
 		l.suspended = true
 	}
-	p.h.excuse()
+	p.h.exemptCommands()
 }
 
 // resume is SIGCONT: what was held arrives in a burst, in any order between sources.
@@ -282,9 +282,9 @@ func (p *process) resume() {
 		return
 	}
 	w := p.h.w
-	w.tell("%s continues after %.3fs with %d held", p.h.name, float64(w.now-p.stopped)/1e9, len(p.backlog))
+	w.tracef("%s continues after %.3fs with %d held", p.h.name, float64(w.now-p.stopped)/1e9, len(p.backlog))
 	p.paused = false
-	p.h.watched()
+	p.h.endExemption()
 	late := p.h.local() >= p.runner.deadline
 	for _, l := range p.h.living(inProcess) {
 		l.resumed(late)

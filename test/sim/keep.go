@@ -50,7 +50,7 @@ func (w *World) operateKeep(name sup.Name) {
 	case w.percent(15):
 		c = fsm.Command{RestartChild: &fsm.RestartChild{Key: key}}
 	}
-	newAsk(w.people[0], c, func(r fsm.Result, _ int64) {
+	newRequest(w.people[0], c, func(r fsm.Result, _ int64) {
 		if r.Problem == nil && (c.TerminateChild != nil || c.StopSupervisor != nil) && w.raft.epoch == 0 {
 			for _, l := range w.ledger.fact(key).live {
 				if l.counts() && !l.allowsDuplicates() {

@@ -22,9 +22,9 @@ type leadership struct {
 	shell    *leader.Machine // from the barrier on
 	renewals *leader.Renewals
 	streams  map[uint64]*stream
-	asks     map[uint64]*ask // requests not yet answered
-	parts    map[uint64]bool // those of them that are a part of a manifest
-	waits    map[string][]*ask
+	asks     map[uint64]*clientRequest // requests not yet answered
+	parts    map[uint64]bool           // those of them that are a part of a manifest
+	waits    map[string][]*clientRequest
 	queue    []leader.Event // waiting for the driver's next turn
 	turning  bool
 	wake     uint64
@@ -76,14 +76,14 @@ func (l *leadership) establish() {
 		return
 	}
 	w := l.w
-	l.streams, l.asks, l.parts, l.waits, l.choosing = map[uint64]*stream{}, map[uint64]*ask{}, map[uint64]bool{}, map[string][]*ask{}, map[sup.Name]bool{}
+	l.streams, l.asks, l.parts, l.waits, l.choosing = map[uint64]*stream{}, map[uint64]*clientRequest{}, map[uint64]bool{}, map[string][]*clientRequest{}, map[sup.Name]bool{}
 	l.renewals = leader.NewRenewals()
 	l.shell = leader.New(leader.Config{
 		Renewals: l.renewals, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
 		Name: l.p.h.name, Term: l.term, Draw: w.rng.Uint64, MaxTTL: w.plan.longestTTL(), Mutant: leader.Mutant(w.mutant.leader()),
 		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most,
 	}, l.p.h.local(), l.p.rep.state)
-	w.tell("%s leads in term %d", l.p.h.name, l.term)
+	w.tracef("%s leads in term %d", l.p.h.name, l.term)
 	l.event(leader.Tick{})
 	l.sampleClocks()
 }
@@ -124,7 +124,7 @@ func (l *leadership) turn() {
 	if l.w.tracing() {
 		for _, ev := range evs {
 			if _, tick := ev.(leader.Tick); !tick {
-				l.w.tell("%s leader <- %s", l.p.h.name, show(ev))
+				l.w.tracef("%s leader <- %s", l.p.h.name, show(ev))
 			}
 		}
 	}
@@ -140,12 +140,12 @@ func (l *leadership) do(act leader.Action) {
 	w := l.w
 	if w.tracing() {
 		if _, wake := act.(leader.Wake); !wake {
-			w.tell("%s leader -> %s", l.p.h.name, show(act))
+			w.tracef("%s leader -> %s", l.p.h.name, show(act))
 		}
 	}
 	switch act := act.(type) {
 	case leader.Propose:
-		w.raft.append(l, &proposal{data: w.encode(act.Entry, act.Version), by: l, number: act.Proposal, committed: l.ride()})
+		w.raft.append(l, &proposal{data: w.encode(act.Entry, act.Version), by: l, number: act.Proposal, committed: l.attachRenewals()})
 	case leader.Send:
 		if len(act.Frame.Spawns) > lease.MaxBatch || len(act.Frame.Stops) > lease.MaxBatch || len(act.Frame.Acks) > lease.MaxBatch {
 			w.fail("bound", "%s sends too much in a frame", l.p.h.name)
@@ -176,7 +176,7 @@ func (l *leadership) do(act leader.Action) {
 			delete(l.asks, act.ID)
 			switch {
 			case l.parts[act.ID] && act.Result.Status != fsm.Refused:
-				k.give(l)
+				k.submit(l)
 			case act.Result.Status == fsm.Pending:
 				l.await(k)
 			default:
@@ -242,7 +242,7 @@ func (l *leadership) catchUp(act leader.CatchUp, until int64) {
 
 // await keeps a request whose outcome is pending until some entry completes it. It may have been completed meanwhile:
 // the state is ahead of what the machine was told.
-func (l *leadership) await(k *ask) {
+func (l *leadership) await(k *clientRequest) {
 	o, pending, known := l.p.rep.state.Outcome(k.key)
 	switch {
 	case !known:
@@ -261,8 +261,8 @@ func outcomeOf(o *fsm.Outcome) fsm.Result {
 	return fsm.Result{Status: fsm.OK, Outcome: o}
 }
 
-// hears handles Raft's notification that leadership was lost.
-func (l *leadership) hears() {
+// onDeposed handles Raft's notification that leadership was lost.
+func (l *leadership) onDeposed() {
 	if l.over {
 		return
 	}
@@ -280,7 +280,7 @@ func (l *leadership) end(why string) {
 	}
 	w := l.w
 	l.over = true
-	w.tell("%s leads no more (term %d): %s", l.p.h.name, l.term, why)
+	w.tracef("%s leads no more (term %d): %s", l.p.h.name, l.term, why)
 	for _, s := range append([]*stream(nil), w.net.streams...) {
 		if s.leader == l {
 			s.leadSaw = true
@@ -321,9 +321,9 @@ func (l *leadership) down(s *stream) {
 	l.event(leader.StreamDown{Stream: s.id})
 }
 
-// ride attaches queued renewals to an entry, and returns a function that grants them on commit
+// attachRenewals attaches queued renewals to an entry, and returns a function that grants them on commit
 // (F2).
-func (l *leadership) ride() (committed func()) {
+func (l *leadership) attachRenewals() (committed func()) {
 	riding := l.renewals.Ride()
 	return func() {
 		if l.over {
@@ -341,7 +341,7 @@ func (l *leadership) received(stream uint64, f lease.FromAgent) {
 	if f.Renew != nil && l.renewals != nil {
 		l.renewals.Ask(stream, f.Renew, l.p.h.local())
 		if l.w.mutant.is("grant_beside_before_commit") {
-			l.ride()()
+			l.attachRenewals()()
 		}
 	}
 	l.event(leader.Received{Stream: stream, Frame: f})
@@ -360,8 +360,8 @@ func newDial(l *leadership, p leader.Probe) *dial {
 	return d
 }
 
-// again re-dials a held connection after it was reset.
-func (d *dial) again() { d.l.w.after(d.l.w.upTo(millisecond), tagProbe, d.try) }
+// redial re-dials a held connection after it was reset.
+func (d *dial) redial() { d.l.w.after(d.l.w.upTo(millisecond), tagProbe, d.try) }
 
 // try dials: refused if nothing listens, held if something does, no answer otherwise.
 func (d *dial) try() {

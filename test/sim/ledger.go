@@ -17,9 +17,9 @@ type ledger struct {
 	told  uint64  // the newest index that anybody was told, since the newest restore
 
 	kin      map[sup.Name][]*fact // by supervisor
-	branches []*family            // those that are children of others
-	families map[sup.Name]*family
-	starts   map[string]*kid // by the key of the request
+	branches []*clientSupervisor  // those that are children of others
+	families map[sup.Name]*clientSupervisor
+	starts   map[string]*clientChild // by the key of the request
 	windows  windows
 	leaving  map[sup.Session]bool // said goodbye
 }
@@ -46,7 +46,7 @@ type fact struct {
 	gone     bool                     // its end is acknowledged: nothing of it may live
 	goneAt   mark
 	anew     uint64 // the entry that made its supervisor anew, from which on its id is another child's; 0 = none did
-	kid      *kid
+	kid      *clientChild
 	since    mark           // of the acknowledged start
 	chosen   []sup.NodeName // by its custom selector, since its newest birth
 }
@@ -63,7 +63,7 @@ func (m mark) undone(b backup) bool {
 }
 
 func newLedger(w *World) ledger {
-	return ledger{w: w, facts: map[sup.Key]*fact{}, kin: map[sup.Name][]*fact{}, families: map[sup.Name]*family{}, starts: map[string]*kid{}, leaving: map[sup.Session]bool{}}
+	return ledger{w: w, facts: map[sup.Key]*fact{}, kin: map[sup.Name][]*fact{}, families: map[sup.Name]*clientSupervisor{}, starts: map[string]*clientChild{}, leaving: map[sup.Session]bool{}}
 }
 
 func (g *ledger) fact(k sup.Key) *fact {
@@ -85,12 +85,12 @@ func (g *ledger) mark(o *fsm.Outcome) mark {
 	return m
 }
 
-// bornNow checks a start: no other copy is running (I3a), the incarnation is new (I3b) and no
+// checkStart checks a start: no other copy is running (I3a), the incarnation is new (I3b) and no
 // termination was acknowledged (I2).
-func (g *ledger) bornNow(l *life) {
+func (g *ledger) checkStart(l *life) {
 	f := g.fact(l.key)
 	if g.w.tracing() {
-		g.w.tell("%s BIRTH %s %s", l.h.name, l.key, l.inc)
+		g.w.tracef("%s BIRTH %s %s", l.h.name, l.key, l.inc)
 	}
 	if f.gone || g.w.raft.epoch == 0 && l.inc.Index < f.anew {
 		g.w.fail("I2", "%s %s starts on %s after its end was acknowledged", l.key, l.inc, l.h.name)
@@ -106,7 +106,7 @@ func (g *ledger) bornNow(l *life) {
 	g.startsAllowed(l)
 	g.startsInOrder(l)
 	g.startsAmongTrees(l)
-	g.placedRightly(l)
+	g.checkPlacement(l)
 	l.wasDown = f.cleanEnd
 	f.newest, f.cleanEnd, f.born, f.last = l.inc, false, g.w.now, l
 	f.births = append(f.births, l.inc)
@@ -131,7 +131,7 @@ func (g *ledger) inited(l *life) {
 func (g *ledger) died(l *life, why sup.ExitReason) {
 	f := g.fact(l.key)
 	if g.w.tracing() {
-		g.w.tell("%s DEATH %s %s: %s", l.h.name, l.key, l.inc, why)
+		g.w.tracef("%s DEATH %s %s: %s", l.h.name, l.key, l.inc, why)
 	}
 	for i, o := range f.live {
 		if o == l {
@@ -158,7 +158,7 @@ func (g *ledger) died(l *life, why sup.ExitReason) {
 func (g *ledger) expired(s sup.Session) {
 	for _, f := range g.order {
 		if f.fenced > 0 && f.session == s {
-			g.w.stats.closer(g.w.now - f.fenced)
+			g.w.stats.recordMargin(g.w.now - f.fenced)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (f *fact) hasRun(token uint64) bool {
 }
 
 // holds records that a child exists as of o, unless its termination was requested meanwhile.
-func (g *ledger) holds(k *kid, o *fsm.Outcome) {
+func (g *ledger) holds(k *clientChild, o *fsm.Outcome) {
 	f := g.fact(k.key)
 	f.kid, f.since = k, g.mark(o)
 	if k.doomed && g.w.raft.epoch > 0 { // a restore may bring back its end together with the answer to its start
@@ -195,18 +195,20 @@ func (g *ledger) holds(k *kid, o *fsm.Outcome) {
 	}
 }
 
-// putBack records that a failed apply reverted a child to its exited state (S50).
-func (g *ledger) putBack(k *kid) {
+// markReverted records that a failed apply reverted a child to its exited state (S50).
+func (g *ledger) markReverted(k *clientChild) {
 	if f := g.fact(k.key); f.last != nil && f.last.dead && !f.last.inited {
 		f.cleanEnd = f.last.wasDown
 	}
 }
 
 // waitsAgain reports whether the start of a child may wait in a queue that a restore brought back, acknowledged or not.
-func (g *ledger) waitsAgain(k *kid) bool { return g.w.raft.epoch > 0 && g.fact(k.key).since == mark{} }
+func (g *ledger) waitsAgain(k *clientChild) bool {
+	return g.w.raft.epoch > 0 && g.fact(k.key).since == mark{}
+}
 
 // startedChild is an acknowledged start (I1): it ran.
-func (g *ledger) startedChild(k *kid, o *fsm.Outcome) {
+func (g *ledger) startedChild(k *clientChild, o *fsm.Outcome) {
 	f := g.fact(k.key)
 	g.holds(k, o)
 	if k.spec.Supervisor == nil && !f.hasRun(o.Incarnation) {
@@ -215,7 +217,7 @@ func (g *ledger) startedChild(k *kid, o *fsm.Outcome) {
 }
 
 // startedSupervisor is the acknowledged start of a supervisor: every child of it ran.
-func (g *ledger) startedSupervisor(fam *family, kids []*kid, o *fsm.Outcome) {
+func (g *ledger) startedSupervisor(fam *clientSupervisor, kids []*clientChild, o *fsm.Outcome) {
 	for _, k := range kids {
 		f := g.fact(k.key)
 		g.holds(k, o)
@@ -231,20 +233,20 @@ func (g *ledger) startedSupervisor(fam *family, kids []*kid, o *fsm.Outcome) {
 }
 
 // refusedSupervisor is a failed start: nothing stays behind (S12).
-func (g *ledger) refusedSupervisor(fam *family, kids []*kid, p *sup.Problem) {
+func (g *ledger) refusedSupervisor(fam *clientSupervisor, kids []*clientChild, p *sup.Problem) {
 	for _, k := range kids {
-		g.buried(k, mark{g.w.raft.epoch, g.w.raft.index}, "the start of its supervisor failed: "+string(p.Code))
+		g.markTerminated(k, mark{g.w.raft.epoch, g.w.raft.index}, "the start of its supervisor failed: "+string(p.Code))
 	}
 }
 
 // refusedChild is a failed start: nothing is kept (S31).
-func (g *ledger) refusedChild(k *kid, p *sup.Problem) {
+func (g *ledger) refusedChild(k *clientChild, p *sup.Problem) {
 	if p.Code == sup.CodeSupervisorStopped || p.Code == sup.CodeMaxRestartsExceeded || p.Code == sup.CodeSupervisorNotFound {
 		g.stoppedByItself(k.f, p)
 	}
 	// A child that was placed when its supervisor began to stop is stopped with it; the call fails before that.
 	if p.Code == sup.CodeInitFailed || p.Code == sup.CodeNoAvailableNode {
-		g.buried(k, mark{g.w.raft.epoch, g.w.raft.index}, "its start failed")
+		g.markTerminated(k, mark{g.w.raft.epoch, g.w.raft.index}, "its start failed")
 	}
 	if !k.ending {
 		k.belief = absent
@@ -252,7 +254,7 @@ func (g *ledger) refusedChild(k *kid, p *sup.Problem) {
 }
 
 // terminated is an acknowledged termination (I2), or its refusal.
-func (g *ledger) terminated(k *kid, r fsm.Result) {
+func (g *ledger) terminated(k *clientChild, r fsm.Result) {
 	if r.Problem == nil || !k.busy {
 		k.belief = absent
 	}
@@ -264,11 +266,11 @@ func (g *ledger) terminated(k *kid, r fsm.Result) {
 		}
 		return
 	}
-	g.buried(k, g.mark(r.Outcome), "its termination was acknowledged")
+	g.markTerminated(k, g.mark(r.Outcome), "its termination was acknowledged")
 }
 
 // restarted is an acknowledged restart: a later incarnation ran (S33).
-func (g *ledger) restarted(k *kid, r fsm.Result) {
+func (g *ledger) restarted(k *clientChild, r fsm.Result) {
 	if r.Problem == nil {
 		if f := g.fact(k.key); k.spec.Supervisor == nil && !f.hasRun(r.Outcome.Incarnation) {
 			g.w.fail("I1", "the restart of %s was acknowledged with incarnation %d, which never ran", k.key, r.Outcome.Incarnation)
@@ -282,7 +284,7 @@ func (g *ledger) restarted(k *kid, r fsm.Result) {
 }
 
 // stoppedSupervisor is the acknowledged stop of a supervisor: nothing of its children lives.
-func (g *ledger) stoppedSupervisor(fam *family, r fsm.Result) {
+func (g *ledger) stoppedSupervisor(fam *clientSupervisor, r fsm.Result) {
 	if r.Problem != nil && r.Problem.Code != sup.CodeSupervisorStopped && r.Problem.Code != sup.CodeSupervisorNotFound &&
 		r.Problem.Code != sup.CodeMaxRestartsExceeded {
 		return
@@ -292,7 +294,7 @@ func (g *ledger) stoppedSupervisor(fam *family, r fsm.Result) {
 		return
 	}
 	for _, k := range fam.kids {
-		g.buried(k, g.mark(r.Outcome), "the stop of its supervisor was acknowledged")
+		g.markTerminated(k, g.mark(r.Outcome), "the stop of its supervisor was acknowledged")
 	}
 	for _, f := range g.kin[fam.name] { // also those whose start was never answered
 		g.ends(f, g.mark(r.Outcome), "the stop of its supervisor was acknowledged")
@@ -301,7 +303,7 @@ func (g *ledger) stoppedSupervisor(fam *family, r fsm.Result) {
 
 // stoppedByItself checks that a supervisor stopped without a request only because it exceeded its
 // restart intensity or a restore lost it.
-func (g *ledger) stoppedByItself(fam *family, p *sup.Problem) {
+func (g *ledger) stoppedByItself(fam *clientSupervisor, p *sup.Problem) {
 	if fam.over || p.Supervisor != "" && p.Supervisor != fam.name { // of a supervisor below it, whose start failed
 		return
 	}
@@ -334,7 +336,7 @@ func (g *ledger) stoppedByItself(fam *family, p *sup.Problem) {
 }
 
 // significantEnded reports whether a significant child of a supervisor may have ended for good (S38).
-func (g *ledger) significantEnded(fam *family) bool {
+func (g *ledger) significantEnded(fam *clientSupervisor) bool {
 	for _, k := range fam.kids {
 		f := g.fact(k.key)
 		lost := slices.ContainsFunc(f.live, func(l *life) bool { return !l.counts() }) // with its node, whose process stands still
@@ -345,8 +347,8 @@ func (g *ledger) significantEnded(fam *family) bool {
 	return false
 }
 
-// buried records that a child must never run again.
-func (g *ledger) buried(k *kid, at mark, why string) {
+// markTerminated records that a child must never run again.
+func (g *ledger) markTerminated(k *clientChild, at mark, why string) {
 	k.belief = absent
 	if k.key.Child == "" { // its start was refused before it had an id
 		return
@@ -369,8 +371,8 @@ func (g *ledger) ends(f *fact, at mark, why string) {
 	}
 }
 
-// idsBeginAnew records that a template supervisor was recreated, so its child IDs are reused (S34).
-func (g *ledger) idsBeginAnew(fam *family, at uint64) {
+// resetTemplateIDs records that a template supervisor was recreated, so its child IDs are reused (S34).
+func (g *ledger) resetTemplateIDs(fam *clientSupervisor, at uint64) {
 	for _, f := range g.kin[fam.name] {
 		f.gone, f.kid, f.anew = false, nil, at
 	}

@@ -13,14 +13,14 @@ func TestIdsBeginAnew(t *testing.T) {
 		red    bool
 	}{{placed: 19, red: true}, {placed: 21}} {
 		w := newWorld(1, Options{})
-		f := &family{w: w, name: "jobs", spec: sup.Spec{Strategy: sup.SimpleOneForOne}}
-		first := &kid{f: f, key: sup.Key{Supervisor: f.name, Child: "child_1"}}
-		f.kids, w.ledger.families[f.name] = []*kid{first}, f
-		w.ledger.buried(first, mark{index: 10}, "its termination was acknowledged")
-		w.ledger.idsBeginAnew(f, 20)
+		f := &clientSupervisor{w: w, name: "jobs", spec: sup.Spec{Strategy: sup.SimpleOneForOne}}
+		first := &clientChild{f: f, key: sup.Key{Supervisor: f.name, Child: "child_1"}}
+		f.kids, w.ledger.families[f.name] = []*clientChild{first}, f
+		w.ledger.markTerminated(first, mark{index: 10}, "its termination was acknowledged")
+		w.ledger.resetTemplateIDs(f, 20)
 		red := func() (red bool) {
 			defer func() { red = recover() != nil }()
-			w.ledger.bornNow(&life{w: w, h: &host{w: w}, key: first.key, inc: sup.Incarnation{Gen: 1, Index: c.placed}})
+			w.ledger.checkStart(&life{w: w, h: &host{w: w}, key: first.key, inc: sup.Incarnation{Gen: 1, Index: c.placed}})
 			return
 		}()
 		if red != c.red {

@@ -5,9 +5,9 @@ import sup "github.com/supnode/supnode/supervisor"
 // A sub-supervisor has no process. For ordering, it starts with its first initial child and ends
 // with its last child.
 
-// besides returns the running children of a child's sibling subtrees, each with the root of its
+// siblingTreeRuns returns the running children of a child's sibling subtrees, each with the root of its
 // subtree.
-func (g *ledger) besides(parent *family, of sup.Key) (lives []*life, trees []*kid) {
+func (g *ledger) siblingTreeRuns(parent *clientSupervisor, of sup.Key) (lives []*life, trees []*clientChild) {
 	for _, k := range parent.kids {
 		if k.spec.Supervisor == nil || k.key == of {
 			continue
@@ -25,12 +25,12 @@ func (g *ledger) besides(parent *family, of sup.Key) (lives []*life, trees []*ki
 
 // above returns the client's records of a subtree and its parent, or nil if there is no parent or
 // either has a request in progress.
-func (g *ledger) above(tree *family) (parent *family, as *kid) {
+func (g *ledger) above(tree *clientSupervisor) (parent *clientSupervisor, as *clientChild) {
 	key, below := tree.name.Parent()
 	if !below {
 		return nil, nil
 	}
-	parent, as = g.family(key.Supervisor), g.kid(key)
+	parent, as = g.supervisorOf(key.Supervisor), g.childOf(key)
 	if parent == nil || as == nil || parent.changing || parent.changed > 0 || as.hands > 0 || as.handed > 0 || g.w.raft.epoch > 0 {
 		return nil, nil
 	}
@@ -55,9 +55,9 @@ func (g *ledger) initial(l *life) bool {
 // subtree may be starting, no later one may be running during a restart, and no earlier sibling may
 // be missing.
 func (g *ledger) startsAmongTrees(l *life) {
-	parent, mine, of := g.family(l.key.Supervisor), g.kid(l.key), l.key
+	parent, mine, of := g.supervisorOf(l.key.Supervisor), g.childOf(l.key), l.key
 	check := func() {
-		lives, trees := g.besides(parent, of)
+		lives, trees := g.siblingTreeRuns(parent, of)
 		for i, o := range lives {
 			if !o.inited && g.initial(o) {
 				g.w.fail("I6", "%s %s starts on %s while the tree %s starts: the init of %s %s has not returned", l.key, l.inc, l.h.name, trees[i].key, o.key, o.inc)
@@ -88,9 +88,9 @@ func (g *ledger) startsAmongTrees(l *life) {
 // stopsAmongTrees checks stop order across subtrees (I6). When a child stops with its group,
 // supervisor or parent, everything after it must have stopped.
 func (g *ledger) stopsAmongTrees(l *life) {
-	f, mine := g.family(l.key.Supervisor), g.kid(l.key)
-	behind := func(parent *family, mine *kid) {
-		lives, trees := g.besides(parent, mine.key)
+	f, mine := g.supervisorOf(l.key.Supervisor), g.childOf(l.key)
+	behind := func(parent *clientSupervisor, mine *clientChild) {
+		lives, trees := g.siblingTreeRuns(parent, mine.key)
 		for i, o := range lives {
 			if later(trees[i], mine) {
 				g.w.fail("I6", "%s %s is asked to stop on %s while %s %s lives in the tree %s, which comes behind it", l.key, l.inc, l.h.name, o.key, o.inc, trees[i].key)

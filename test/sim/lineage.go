@@ -48,7 +48,7 @@ func (w *World) planLineage() {
 // restoreTwice creates sibling clusters with the same generation. The agent joins the first, and may
 // miss the hold of the second.
 func (w *World) restoreTwice(server, other *host) {
-	b, gen := w.raft.on(&server.disk), server.gen
+	b, gen := w.raft.stateOnDisk(&server.disk), server.gen
 	w.raft.recover(server, &b)
 	w.after(6*second, tagFault, func() {
 		if w.percent(50) {
@@ -72,7 +72,7 @@ func (w *World) rebuildServer(server, other *host) {
 	w.rebuild.cluster = w.clusters
 	wipe(server)
 	server.disk.runs = true
-	w.raft.anew(backup{}, 0, fsm.New())
+	w.raft.restartLog(backup{}, 0, fsm.New())
 	w.raft.conf, w.raft.good, server.disk.epoch = nil, w.now+downtime, w.raft.epoch
 	w.resetTokens()
 	w.oldLeasesEnd = 0
@@ -90,7 +90,7 @@ func (w *World) resetTokens() {
 }
 
 // followRecovery moves the host into the newest cluster (C3, C6).
-func (a *agentShell) followRecovery() {
+func (a *agentDriver) followRecovery() {
 	h := a.p.h
 	if h.cluster != h.w.clusters && !h.w.mutant.is("sibling_taken_for_own") {
 		a.changedCluster = true
@@ -101,7 +101,7 @@ func (a *agentShell) followRecovery() {
 
 // dialsRebuiltCluster reports whether the agent is left over from before a rebuild. Its handshake then
 // only informs the server.
-func (a *agentShell) dialsRebuiltCluster() bool {
+func (a *agentDriver) dialsRebuiltCluster() bool {
 	w := a.p.h.w
 	foreign := a.p.h.cluster < w.rebuild.cluster
 	if foreign && w.hosts[0].up() {

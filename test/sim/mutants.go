@@ -67,14 +67,14 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 		case "exit_applied_twice":
 			e = twice(s, e)
 		case "terminate_without_tombstone":
-			e = hasty(s, e, func(c fsm.Command) *sup.Key {
+			e = freeOnStop(s, e, func(c fsm.Command) *sup.Key {
 				if c.TerminateChild == nil {
 					return nil
 				}
 				return &c.TerminateChild.Key
 			})
 		case "slot_guard_off":
-			e = hasty(s, e, func(c fsm.Command) *sup.Key {
+			e = freeOnStop(s, e, func(c fsm.Command) *sup.Key {
 				if c.RestartChild == nil {
 					return nil
 				}
@@ -87,13 +87,13 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 		case "group_forgotten":
 			e = atEstablish(e, func() []fsm.Command { return forgotten(s) })
 		case "start_before_init":
-			e = presumed(s, e, fsm.Placed, fsm.Report{Kind: fsm.ReportRunning})
+			e = fakeReports(s, e, fsm.Placed, fsm.Report{Kind: fsm.ReportRunning})
 		case "bounds_ignored":
 			e = unbound(e)
 		case "choice_ignored":
 			e = elsewhere(s, e)
 		case "stops_not_awaited":
-			e = presumed(s, e, fsm.Stopping, fsm.Report{Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})
+			e = fakeReports(s, e, fsm.Stopping, fsm.Report{Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})
 		default:
 			if slices.Contains(RolloutMutants, name) {
 				mutateRollouts(name, e)
@@ -102,15 +102,15 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 				e = mutateKeep(name, s, e)
 			}
 			for i, c := range e.Commands {
-				e.Commands[i] = loose(name, s, c)
+				e.Commands[i] = ignorePreconditions(name, s, c)
 			}
 		}
 	}
 	return e
 }
 
-// loose rewrites a command's preconditions to match the current state.
-func loose(name string, s *fsm.State, c fsm.Command) fsm.Command {
+// ignorePreconditions rewrites a command's preconditions to match the current state.
+func ignorePreconditions(name string, s *fsm.State, c fsm.Command) fsm.Command {
 	switch {
 	case name == "node_down_any_session" && c.NodeDown != nil:
 		if n := s.Node(c.NodeDown.Node); n != nil {
@@ -149,8 +149,8 @@ func twice(s *fsm.State, e fsm.Entry) fsm.Entry {
 	return e
 }
 
-// hasty frees a slot as soon as it is asked to stop, without waiting for its agent.
-func hasty(s *fsm.State, e fsm.Entry, stops func(fsm.Command) *sup.Key) fsm.Entry {
+// freeOnStop frees a slot as soon as it is asked to stop, without waiting for its agent.
+func freeOnStop(s *fsm.State, e fsm.Entry, stops func(fsm.Command) *sup.Key) fsm.Entry {
 	out := e.Commands[:0:0]
 	for _, c := range e.Commands {
 		out = append(out, c)
@@ -216,8 +216,8 @@ func forgotten(s *fsm.State) (do []fsm.Command) {
 	return do
 }
 
-// presumed fabricates a report for every slot in a phase, in ordered supervisors.
-func presumed(s *fsm.State, e fsm.Entry, p fsm.Phase, r fsm.Report) fsm.Entry {
+// fakeReports fabricates a report for every slot in a phase, in ordered supervisors.
+func fakeReports(s *fsm.State, e fsm.Entry, p fsm.Phase, r fsm.Report) fsm.Entry {
 	e.Commands = slices.Clone(e.Commands)
 	for h := range s.Supervisors() {
 		if !h.Spec.Strategy.InOrder() {

@@ -38,11 +38,11 @@ func (h *host) identity() string {
 // serve starts or stops Raft on the host, and completes a startup that was waiting for it (B1).
 func (h *host) serve(in bool) {
 	w, p := h.w, h.proc
-	w.tell("%s is a server: %t", h.name, in)
+	w.tracef("%s is a server: %t", h.name, in)
 	h.disk.runs = in
 	if !in {
 		if p.lead != nil {
-			p.lead.hears()
+			p.lead.onDeposed()
 		}
 		if p.rep != nil {
 			w.raft.leave(p.rep)
@@ -62,7 +62,7 @@ func (h *host) serve(in bool) {
 
 // install puts another version of the program on the host.
 func (h *host) install(version int) {
-	h.w.tell("%s gets version %d", h.name, version)
+	h.w.tracef("%s gets version %d", h.name, version)
 	h.reads = version
 	h.kill(h.w.between(100*millisecond, 500*millisecond))
 }
@@ -89,15 +89,15 @@ func (w *World) loseDisk(h *host) bool {
 	switch {
 	case r.leads() == nil || r.joining() || h.gone || !votes(r.conf, h.disk.id) || slices.ContainsFunc(r.heard, func(h *host) bool { return h.disk.runs && !told(h) }):
 		return false
-	case !most(r.conf, func(id raft.ServerID) bool {
+	case !quorumOf(r.conf, func(id raft.ServerID) bool {
 		return id != h.disk.id && slices.ContainsFunc(w.hosts, func(o *host) bool { return !o.gone && o.disk.id == id })
 	}):
 		return false
 	}
-	w.tell("%s loses its disk", h.name)
+	w.tracef("%s loses its disk", h.name)
 	if w.plan.Settings.FastFailover == "off" && w.percent(50) { // else a refusal speaks for the machine that has the address (P2)
 		h.gone = true
-		h = w.another(h)
+		h = w.replacementHost(h)
 	}
 	h.kill(-1)
 	h.empty()
@@ -108,17 +108,17 @@ func (w *World) loseDisk(h *host) bool {
 	return true
 }
 
-// another is a machine that takes the name and address of one that is gone.
-func (w *World) another(former *host) *host {
+// replacementHost is a machine that takes the name and address of one that is gone.
+func (w *World) replacementHost(former *host) *host {
 	h := newHost(w, len(w.hosts))
 	h.name, h.addr, h.reads = former.name, former.addr, former.reads
 	w.hosts = append(w.hosts, h)
 	return h
 }
 
-// letIn replaces a server that has a new disk (B4), and raises the state version once all support
+// replaceAndUpgrade replaces a server that has a new disk (B4), and raises the state version once all support
 // it (E1). If the old version prevents the replacement, it upgrades the hosts one by one.
-func (w *World) letIn() {
+func (w *World) replaceAndUpgrade() {
 	l := w.raft.changes()
 	if l == nil {
 		if w.raft.leads() != nil && slices.ContainsFunc(w.hosts, func(h *host) bool { return h.waits && !h.gone }) {

@@ -22,26 +22,26 @@ func (p place) before(q place) bool {
 	return p.nth < q.nth
 }
 
-// family is the supervisor of a child as its client knows it, or nil.
-func (g *ledger) family(n sup.Name) *family { return g.families[n] }
+// supervisorOf is the supervisor of a child as its client knows it, or nil.
+func (g *ledger) supervisorOf(n sup.Name) *clientSupervisor { return g.families[n] }
 
 // siblings are the living children of a supervisor but one, by first mention, with what their client knows of each.
-func (g *ledger) siblings(l *life) (others []*life, of []*kid) {
+func (g *ledger) siblings(l *life) (others []*life, of []*clientChild) {
 	for _, f := range g.kin[l.key.Supervisor] {
 		if f.key == l.key {
 			continue
 		}
 		for _, o := range f.live {
 			if o.counts() {
-				others, of = append(others, o), append(of, g.kid(f.key))
+				others, of = append(others, o), append(of, g.childOf(f.key))
 			}
 		}
 	}
 	return others, of
 }
 
-// kid is a child as its client knows it, or nil.
-func (g *ledger) kid(k sup.Key) *kid {
+// childOf is a child as its client knows it, or nil.
+func (g *ledger) childOf(k sup.Key) *clientChild {
 	if f := g.families[k.Supervisor]; f != nil {
 		for _, c := range f.kids {
 			if c.key == k {
@@ -53,19 +53,19 @@ func (g *ledger) kid(k sup.Key) *kid {
 }
 
 // later reports whether a comes after b in the start order, for certain.
-func later(a, b *kid) bool {
+func later(a, b *clientChild) bool {
 	return a != nil && b != nil && a.place.known && b.place.known && b.place.before(a.place)
 }
 
 // startsInOrder checks a start under a group strategy (I6). No sibling may be in init (S10), no
 // earlier one stopping, and no later one already started.
 func (g *ledger) startsInOrder(l *life) {
-	f := g.family(l.key.Supervisor)
+	f := g.supervisorOf(l.key.Supervisor)
 	if f == nil || !f.spec.Strategy.InOrder() {
 		return
 	}
 	g.w.stats.Ordered++
-	mine, own := g.kid(l.key), g.fact(l.key)
+	mine, own := g.childOf(l.key), g.fact(l.key)
 	others, kids := g.siblings(l)
 	for i, o := range others {
 		switch {
@@ -79,9 +79,9 @@ func (g *ledger) startsInOrder(l *life) {
 			g.w.fail("I6", "%s %s starts on %s after %s %s on %s, which comes behind it", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
 		}
 	}
-	if own.asked > 0 && own.last != nil && own.last.dead && f.spec.Strategy == sup.RestForOne && !f.doomed() && !f.changing && own.newest.Index > f.changed && !g.anew(f, own) {
+	if own.asked > 0 && own.last != nil && own.last.dead && f.spec.Strategy == sup.RestForOne && !f.mayBeTerminated() && !f.changing && own.newest.Index > f.changed && !g.mayHaveRestarted(f, own) {
 		for _, o := range g.kin[l.key.Supervisor] {
-			if o != own && o.born > own.asked && !later(g.kid(o.key), mine) {
+			if o != own && o.born > own.asked && !later(g.childOf(o.key), mine) {
 				return
 			}
 		}
@@ -89,8 +89,8 @@ func (g *ledger) startsInOrder(l *life) {
 	}
 }
 
-// anew reports whether a supervisor may have been started again, with its parent or by it, since a child was placed last.
-func (g *ledger) anew(f *family, own *fact) bool {
+// mayHaveRestarted reports whether a supervisor may have been started again, with its parent or by it, since a child was placed last.
+func (g *ledger) mayHaveRestarted(f *clientSupervisor, own *fact) bool {
 	if _, below := f.name.Parent(); !below {
 		return false
 	}
@@ -98,8 +98,8 @@ func (g *ledger) anew(f *family, own *fact) bool {
 	return x == nil || g.w.raft.epoch > 0 || x.created > own.newest.Index
 }
 
-// doomed reports whether a child's termination was ever requested or may have gone unobserved.
-func (f *family) doomed() bool {
+// mayBeTerminated reports whether a child's termination was ever requested or may have gone unobserved.
+func (f *clientSupervisor) mayBeTerminated() bool {
 	for _, k := range f.kids {
 		if k.doomed || k.belief == unknown && f.changed > 0 || k.spec.Supervisor != nil { // a tree has no life to see
 			return true
@@ -119,14 +119,14 @@ func (g *ledger) moves(k sup.Key, inc sup.Incarnation) {
 
 // taken reports whether a run may have been stopped manually or for a move, outside its group's
 // order.
-func (g *ledger) taken(f *fact, k *kid, l *life) bool {
+func (g *ledger) taken(f *fact, k *clientChild, l *life) bool {
 	return k.hands > 0 || l.inc.Index <= k.handed || f.moved[l.inc] || l.p.leaving || g.leaving[l.session]
 }
 
 // asksToStop checks an ordered stop (I6): later children have exited and no sibling is stopping
 // (S8, S9, S13).
 func (g *ledger) asksToStop(l *life) {
-	f, own, mine := g.family(l.key.Supervisor), g.fact(l.key), g.kid(l.key)
+	f, own, mine := g.supervisorOf(l.key.Supervisor), g.fact(l.key), g.childOf(l.key)
 	if f == nil || f.simple() || f.changing || l.inc.Index <= f.changed || mine == nil || g.taken(own, mine, l) {
 		return
 	}

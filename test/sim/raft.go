@@ -64,8 +64,8 @@ func (r *raftLog) begin(w *World) {
 	r.w, r.hashes, r.current = w, map[int]uint64{}, w.plan.Settings.Lease()
 	r.patient = 150 * millisecond
 	w.every(20*millisecond, tagRaft, func() bool { r.watch(); return true })
-	w.every(250*millisecond, tagRaft, func() bool { r.tend(); return true })
-	w.every(500*millisecond, tagClient, func() bool { w.letIn(); return true })
+	w.every(250*millisecond, tagRaft, func() bool { r.reconcileServers(); return true })
+	w.every(500*millisecond, tagClient, func() bool { w.replaceAndUpgrade(); return true })
 }
 
 // lease is the arithmetic of the settings in force.
@@ -79,12 +79,12 @@ func (r *raftLog) lease() fsm.Lease {
 // watch is everybody's election time-out.
 func (r *raftLog) watch() {
 	w := r.w
-	if r.conf == nil && !r.beginsNow() {
+	if r.conf == nil && !r.tryBootstrap() {
 		return
 	}
 	if r.chief != nil && !r.chief.deposed && r.majority(r.chief.p) {
 		r.good = w.now
-		r.spread(r.chief.p.h)
+		r.replicate(r.chief.p.h)
 		for _, h := range w.hosts { // who does not hear the leader asks for votes
 			if h.disk.runs && !r.follows(h) && r.wins(h.proc) {
 				r.elect(h.proc)
@@ -147,7 +147,7 @@ func (r *raftLog) depose(l *leadership) {
 	}
 	w := r.w
 	if !l.p.dead {
-		l.p.post(w.upTo(w.plan.Belief), tagRaft, sourceRaft, l.hears)
+		l.p.post(w.upTo(w.plan.Belief), tagRaft, sourceRaft, l.onDeposed)
 	}
 }
 
@@ -158,7 +158,7 @@ func (r *raftLog) elect(p *process) {
 		r.depose(r.chief)
 	}
 	if p.lead != nil {
-		p.lead.hears()
+		p.lead.onDeposed()
 	}
 	r.mayLead(p.h)
 	r.term++
@@ -169,7 +169,7 @@ func (r *raftLog) elect(p *process) {
 			l.tail = append(l.tail, t[:w.rng.IntN(len(t)+1)]...)
 		}
 	}
-	w.tell("%s is elected for term %d, inherits %d", p.h.name, l.term, len(l.tail))
+	w.tracef("%s is elected for term %d, inherits %d", p.h.name, l.term, len(l.tail))
 	for _, q := range l.tail {
 		q.ready = w.now
 	}
@@ -195,23 +195,23 @@ func (r *raftLog) append(l *leadership, p *proposal) {
 // hang lets the leader's disk hang for good. Its followers hear its heartbeats, so it has to hand over by itself (L6).
 func (r *raftLog) hang() bool {
 	l := r.chief
-	if l == nil || l.deposed || l.hangs || l.p.dead || most(r.conf, func(id raft.ServerID) bool { return id == l.p.h.disk.id }) { // alone it has to wait
+	if l == nil || l.deposed || l.hangs || l.p.dead || quorumOf(r.conf, func(id raft.ServerID) bool { return id == l.p.h.disk.id }) { // alone it has to wait
 		return false
 	}
-	r.w.tell("the disk of %s hangs", l.p.h.name)
+	r.w.tracef("the disk of %s hangs", l.p.h.name)
 	l.hangs, r.w.struck = true, r.w.now
 	if !r.w.mutant.is("hung_leader_stays") {
-		r.giveWay(l)
+		r.transferLeadership(l)
 	}
 	return true
 }
 
-// giveWay retries a leadership transfer from a leader with a hung disk until it succeeds.
-func (r *raftLog) giveWay(l *leadership) {
+// transferLeadership retries a leadership transfer from a leader with a hung disk until it succeeds.
+func (r *raftLog) transferLeadership(l *leadership) {
 	half := r.lease().Stall() / 2
 	r.w.after(r.w.between(half, half*5/4), tagRaft, func() {
 		if !l.deposed && !l.p.dead && (l.p.paused || !r.electAny(l.p)) {
-			r.giveWay(l)
+			r.transferLeadership(l)
 		}
 	})
 }
@@ -261,7 +261,7 @@ func (r *raftLog) push(p *proposal) {
 	r.entries = append(r.entries, logEntry{r.index, p.data, p})
 	r.w.stats.Commits++
 	if r.chief != nil {
-		r.spread(r.chief.p.h)
+		r.replicate(r.chief.p.h)
 	}
 	for _, rep := range r.reps {
 		r.catchUp(rep)
@@ -271,7 +271,7 @@ func (r *raftLog) push(p *proposal) {
 // restore replaces the state of all servers by an old backup; the first entry then raises the generation.
 func (r *raftLog) restore(b backup) {
 	w := r.w
-	w.tell("restore of epoch %d index %d", b.epoch, b.index)
+	w.tracef("restore of epoch %d index %d", b.epoch, b.index)
 	w.stats.Restores++
 	if r.chief != nil {
 		r.depose(r.chief)
@@ -281,7 +281,7 @@ func (r *raftLog) restore(b backup) {
 		if p := h.proc; h.disk.runs && p != nil && (restart || p.paused || len(p.backlog) > 0) {
 			h.kill(w.between(100*millisecond, 600*millisecond))
 		} else if h.disk.runs && p != nil && p.lead != nil {
-			p.lead.hears()
+			p.lead.onDeposed()
 		}
 	}
 	index := r.index
@@ -292,7 +292,7 @@ func (r *raftLog) restore(b backup) {
 	if err != nil {
 		w.fail("snapshot", "restore: %v", err)
 	}
-	r.anew(b, index, st)
+	r.restartLog(b, index, st)
 	for _, rep := range r.reps {
 		rep.load(r.snaps[len(r.snaps)-1])
 	}

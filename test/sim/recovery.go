@@ -25,7 +25,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	if from != nil {
 		b = *from
 	} else {
-		b = r.on(&h.disk)
+		b = r.stateOnDisk(&h.disk)
 	}
 	st, err := fsm.Restore(bytes.NewReader(b.data))
 	if err != nil {
@@ -34,7 +34,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	if st.Cluster() == "" || st.Version() < 2 {
 		return false
 	}
-	w.tell("%s is recovered from epoch %d index %d", h.name, b.epoch, b.index)
+	w.tracef("%s is recovered from epoch %d index %d", h.name, b.epoch, b.index)
 	w.stats.Recoveries++
 	for _, o := range w.hosts {
 		if o != h && o.disk.runs && !o.gone {
@@ -54,7 +54,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	if err != nil {
 		w.fail("Check", "recover: %v", err)
 	}
-	r.anew(b, b.index+1, st)
+	r.restartLog(b, b.index+1, st)
 	r.conf, r.heard = []raft.Server{{ID: id, Address: raft.ServerAddress(id)}}, nil
 	h.disk.id, h.disk.epoch, h.disk.has, h.disk.conf = id, r.epoch, 0, r.conf
 	return true
@@ -78,8 +78,8 @@ func (r *raftLog) backups() (fit []backup) {
 	return fit
 }
 
-// on returns the state stored on a disk, including its newest entries.
-func (r *raftLog) on(d *disk) backup {
+// stateOnDisk returns the state stored on a disk, including its newest entries.
+func (r *raftLog) stateOnDisk(d *disk) backup {
 	st, b := fsm.New(), backup{epoch: r.epoch}
 	for _, s := range r.snaps {
 		if s.epoch == d.epoch && s.pos <= d.has {
@@ -105,8 +105,8 @@ func (r *raftLog) on(d *disk) backup {
 	return b
 }
 
-// anew starts a new log from a state derived from b.
-func (r *raftLog) anew(b backup, index uint64, st *fsm.State) {
+// restartLog starts a new log from a state derived from b.
+func (r *raftLog) restartLog(b backup, index uint64, st *fsm.State) {
 	w := r.w
 	r.epoch++
 	r.entries, r.tails, r.chief, r.hashes, r.seen, r.index = nil, nil, nil, map[int]uint64{}, 0, index

@@ -57,7 +57,7 @@ func (p *pipe) passes() bool {
 func (s *stream) watchRelay() {
 	w := s.n.w
 	w.stats.Relayed++
-	w.tell("%s relays the stream of %s", s.via.h.name, s.agent.h.name)
+	w.tracef("%s relays the stream of %s", s.via.h.name, s.agent.h.name)
 	w.every(20*millisecond, tagStream, func() bool {
 		s.toLeader.release()
 		s.toAgent.release()
@@ -78,7 +78,7 @@ func (s *stream) watchRelay() {
 }
 
 // awaitGrant replaces the stream if the renewal goes unanswered and another route exists.
-func (a *agentShell) awaitGrant(s *stream, r *lease.Renew) {
+func (a *agentDriver) awaitGrant(s *stream, r *lease.Renew) {
 	w := a.p.h.w
 	if r == nil || !w.plan.Relay || w.mutant.is("no_early_search") {
 		return
@@ -92,7 +92,7 @@ func (a *agentShell) awaitGrant(s *stream, r *lease.Renew) {
 		if a.stream != s || a.granted >= r.Seq || a.p.dead || a.p.paused {
 			return
 		}
-		if l := w.believed(); l != nil {
+		if l := w.leaderHint(); l != nil {
 			if via, ok := w.net.route(a.p.h, l); ok && (l != s.leader || via != s.via) {
 				a.hangUp(s)
 			}
@@ -110,7 +110,7 @@ func (w *World) cutLeaderLinks() {
 		}
 		a, b := w.raft.chief.p.h, pick(w, w.hosts)
 		for _, link := range pick(w, [][][2]*host{{{a, b}}, {{b, a}}, {{a, b}, {b, a}}}) {
-			w.tell("cut %s -> %s", link[0].name, link[1].name)
+			w.tracef("cut %s -> %s", link[0].name, link[1].name)
 			w.net.block(link[0], link[1])
 			w.after(length, tagFault, func() { w.net.unblock(link[0], link[1]) })
 		}

@@ -185,7 +185,7 @@ func (w *World) witness(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 			if strings.HasSuffix(c.NodeDown.Why, leader.WhyLeaseOver) {
 				w.ledger.expired(c.NodeDown.Session)
 			}
-			w.tell("index %d: %s down, session %s: %s", a.Index, c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Why)
+			w.tracef("index %d: %s down, session %s: %s", a.Index, c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Why)
 		case c.Upgrade != nil:
 			w.stats.Upgrades++
 		case c.CarryOn != nil:
@@ -196,7 +196,7 @@ func (w *World) witness(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 			if c.Register.Resumes {
 				w.stats.Resumes++
 			}
-			w.tell("index %d: %s registered, session %s", a.Index, c.Register.Node, a.Results[i].Session)
+			w.tracef("index %d: %s registered, session %s", a.Index, c.Register.Node, a.Results[i].Session)
 		case c.Move != nil:
 			w.ledger.moves(c.Move.Key, c.Move.Inc)
 		case c.Report != nil: // it may have overtaken its Move
@@ -211,7 +211,7 @@ func (w *World) witness(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 					w.stats.Resumed++
 				}
 			}
-			w.tell("index %d: %s established in term %d", a.Index, c.Establish.Leader, c.Establish.Term)
+			w.tracef("index %d: %s established in term %d", a.Index, c.Establish.Leader, c.Establish.Term)
 		}
 	}
 }

@@ -87,9 +87,9 @@ func (s *service) operate() {
 	}
 	if !static && w.percent(20) {
 		cancel := fsm.Command{CancelRollout: &fsm.CancelRollout{Supervisor: s.name}}
-		w.after(w.upTo(second), tagClient, func() { newAsk(w.people[0], cancel, func(fsm.Result, int64) {}).send() })
+		w.after(w.upTo(second), tagClient, func() { newRequest(w.people[0], cancel, func(fsm.Result, int64) {}).send() })
 	}
-	newAsk(w.people[0], c, func(r fsm.Result, _ int64) {
+	newRequest(w.people[0], c, func(r fsm.Result, _ int64) {
 		if r.Problem == nil {
 			w.stats.Rollouts++
 		}

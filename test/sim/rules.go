@@ -46,8 +46,8 @@ func (p *Plan) drawRules(seed uint64) {
 // odds is true p times in a hundred, by the draws of supervision alone.
 func (w *World) odds(p int) bool { return p > 0 && w.style.IntN(100) < p }
 
-// dressSupervisor randomizes a supervisor's settings.
-func (w *World) dressSupervisor(f *family) {
+// randomizeSupervisor randomizes a supervisor's settings.
+func (w *World) randomizeSupervisor(f *clientSupervisor) {
 	r, s := w.plan.Rules, &f.spec
 	switch {
 	case w.odds(r.Groups):
@@ -72,8 +72,8 @@ func (w *World) intensity(limit int) *sup.Intensity {
 	return &sup.Intensity{MaxRestarts: limit, Within: sup.Duration(300*millisecond + w.style.Int64N(5*second))}
 }
 
-// dressChild draws how a child is kept.
-func (w *World) dressChild(f *family, c *sup.ChildSpec) {
+// randomizeChild draws how a child is kept.
+func (w *World) randomizeChild(f *clientSupervisor, c *sup.ChildSpec) {
 	r := w.plan.Rules
 	if w.odds(r.Gentle) {
 		c.Restart = []sup.Restart{sup.Transient, sup.Temporary}[w.style.IntN(2)]
@@ -87,14 +87,14 @@ func (w *World) dressChild(f *family, c *sup.ChildSpec) {
 		return
 	}
 	c.Significant = f.spec.AutoShutdown != sup.NeverShutdown && w.odds(50)
-	w.dressPlaces(f, c)
+	w.randomizePlacement(f, c)
 }
 
 // simple reports whether the children are made from a template (S34).
-func (f *family) simple() bool { return f.spec.Strategy == sup.SimpleOneForOne }
+func (f *clientSupervisor) simple() bool { return f.spec.Strategy == sup.SimpleOneForOne }
 
 // idle reports whether the supervisor and its children have no outstanding requests.
-func (f *family) idle() bool {
+func (f *clientSupervisor) idle() bool {
 	for _, k := range f.kids {
 		if k.busy || k.ending {
 			return false
@@ -107,7 +107,7 @@ func (f *family) idle() bool {
 func arg(n int) json.RawMessage { return json.RawMessage(fmt.Sprintf("%q", fmt.Sprint("v", n))) }
 
 // template draws what the children of simple_one_for_one are made from.
-func (c *client) template(f *family) {
+func (c *client) template(f *clientSupervisor) {
 	t := c.childSpec(f).spec
 	t.ID, t.Significant, t.Args = "", false, []json.RawMessage{arg(0)}
 	f.spec.ChildTemplate = &t
@@ -117,14 +117,14 @@ func (c *client) template(f *family) {
 }
 
 // startFromTemplate asks for one more child of simple_one_for_one, whose id the answer tells (S34).
-func (c *client) startFromTemplate(f *family) {
+func (c *client) startFromTemplate(f *clientSupervisor) {
 	w := c.w
 	f.made++
 	f.starts++
 	own := arg(f.made)
-	k := &kid{f: f, spec: *f.spec.ChildTemplate, args: append(slices.Clone(f.spec.ChildTemplate.Args), own)}
+	k := &clientChild{f: f, spec: *f.spec.ChildTemplate, args: append(slices.Clone(f.spec.ChildTemplate.Args), own)}
 	epoch := w.raft.epoch
-	newAsk(c, fsm.Command{StartChild: &fsm.StartChild{Supervisor: f.name, Args: [][]byte{own}}}, func(r fsm.Result, at int64) {
+	newRequest(c, fsm.Command{StartChild: &fsm.StartChild{Supervisor: f.name, Args: [][]byte{own}}}, func(r fsm.Result, at int64) {
 		f.starts--
 		if r.Outcome != nil {
 			k.key = sup.Key{Supervisor: f.name, Child: r.Outcome.Child}
@@ -156,22 +156,22 @@ func (c *client) startFromTemplate(f *family) {
 }
 
 // answered notes the answer to a request for the stop of a child.
-func (k *kid) answered() {
+func (k *clientChild) answered() {
 	k.hands--
 	k.handed = max(k.handed, k.f.w.raft.index)
 }
 
 // branch turns a child into a sub-supervisor. The client sends no requests to its children.
-func (f *family) branch(c *sup.ChildSpec) {
+func (f *clientSupervisor) branch(c *sup.ChildSpec) {
 	w := f.w
-	b := &family{w: w, name: f.name.Sub(c.ID), limit: 1 + w.style.IntN(5)}
+	b := &clientSupervisor{w: w, name: f.name.Sub(c.ID), limit: 1 + w.style.IntN(5)}
 	b.spec = sup.Spec{Strategy: []sup.Strategy{sup.OneForOne, sup.OneForAll, sup.RestForOne}[w.style.IntN(3)],
 		AutoShutdown: sup.NeverShutdown, Selector: sup.RoundRobin, Intensity: w.intensity(b.limit)}
 	for i := range 1 + w.style.IntN(3) {
 		leaf := *c
 		leaf.ID, leaf.Restart, leaf.Backoff, leaf.Selector = sup.ChildID(fmt.Sprint("l", i)), sup.Permanent, nil, nil
 		b.spec.Children = append(b.spec.Children, leaf)
-		b.kids = append(b.kids, &kid{f: b, key: sup.Key{Supervisor: b.name, Child: leaf.ID}, spec: leaf, place: place{known: true, nth: i}})
+		b.kids = append(b.kids, &clientChild{f: b, key: sup.Key{Supervisor: b.name, Child: leaf.ID}, spec: leaf, place: place{known: true, nth: i}})
 	}
 	spec := b.spec
 	*c = sup.ChildSpec{ID: c.ID, Restart: c.Restart, Supervisor: &spec}
@@ -180,7 +180,7 @@ func (f *family) branch(c *sup.ChildSpec) {
 }
 
 // below are the children of a child that is a supervisor.
-func (g *ledger) below(k *kid) []*fact {
+func (g *ledger) below(k *clientChild) []*fact {
 	if k.spec.Supervisor == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ func newRunner(p *process) *runner { return &runner{p: p, fence: p.h.w.raft.leas
 func (r *runner) newGuardian() {
 	h := r.p.h
 	h.guard = &guardian{h: h, p: r.p, alive: true}
-	h.w.tell("%s guardian starts", h.name)
+	h.w.tracef("%s guardian starts", h.name)
 	if !r.session.IsZero() {
 		h.guard.renew(r.session, r.deadline)
 	}
@@ -56,9 +56,9 @@ func (r *runner) lapsed() {
 	r.report(r.p.h.w.upTo(millisecond), agent.GuardianLapsed{Session: r.session})
 }
 
-// bereaved handles the guardian's death: supnode kills all descendants, reports them lost and
+// onGuardianLost handles the guardian's death: supnode kills all descendants, reports them lost and
 // starts a new guardian.
-func (r *runner) bereaved(lost []*life) {
+func (r *runner) onGuardianLost(lost []*life) {
 	w := r.p.h.w
 	r.p.post(w.between(10*millisecond, 30*millisecond), tagRunner, sourceRunner, func() {
 		for _, l := range lost {
@@ -103,7 +103,7 @@ func (r *runner) spawn(s agent.Spawn) {
 	if g == nil {
 		return
 	}
-	g.tell(w.between(200*microsecond, 3*millisecond), func() {
+	g.deliver(w.between(200*microsecond, 3*millisecond), func() {
 		switch {
 		case g.orphaned || !r.answered(s.Key, s.Inc):
 		case !g.open() || g.session != s.Session && !w.mutant.is("guardian_no_deadline"):
@@ -125,7 +125,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 	l.stubborn = w.percent(w.plan.Stubborn)
 	l.hung = kind == inProcess && l.stubborn && w.percent(20)
 	r.p.h.lives = append(r.p.h.lives, l)
-	w.ledger.bornNow(l)
+	w.ledger.checkStart(l)
 	w.attemptStarted(l, s.Attempt)
 	fails := !w.calm && w.percent(w.plan.InitFails)
 	w.after(w.between(300*microsecond, 60*millisecond), tagRunner, func() {
@@ -174,7 +174,7 @@ func (r *runner) reach(k sup.Key, inc sup.Incarnation, do func(*life)) {
 			}
 			return
 		}
-		g.tell(w.upTo(millisecond), func() {
+		g.deliver(w.upTo(millisecond), func() {
 			if l := r.find(k, inc); l != nil {
 				do(l)
 			}
@@ -226,7 +226,7 @@ func (r *runner) kill(k agent.Kill) {
 // supnode kills by group; contexts are cancelled, and a Go behavior that does not return ends with the process.
 func (r *runner) fenceAll() {
 	w, h := r.p.h.w, r.p.h
-	w.tell("%s fences", h.name)
+	w.tracef("%s fences", h.name)
 	for _, l := range h.living(inProcess) {
 		l.cancelled, l.stopping = true, true
 		if !l.hung {
@@ -236,7 +236,7 @@ func (r *runner) fenceAll() {
 	r.fences++
 	mine, session, asked := r.fences, r.session, r.own()
 	if asked != nil {
-		asked.tell(w.upTo(2*millisecond), func() {
+		asked.deliver(w.upTo(2*millisecond), func() {
 			asked.fences = mine
 			asked.killAll(r.fence / 3)
 		})

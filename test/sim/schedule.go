@@ -85,7 +85,7 @@ func (w *World) operateSchedules() {
 	if s.afterFaults["tick"] >= 2 && s.afterFaults["hangs"] >= 2 {
 		c = fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: cronSupervisor}}
 	}
-	newAsk(w.people[0], c, func(fsm.Result, int64) {
+	newRequest(w.people[0], c, func(fsm.Result, int64) {
 		if c.StopSupervisor != nil {
 			s.pending = ""
 			return

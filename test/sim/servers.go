@@ -31,8 +31,8 @@ func votes(conf []raft.Server, id raft.ServerID) bool {
 	return slices.ContainsFunc(conf, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
 }
 
-// most reports whether a majority of a configuration's voters satisfy a predicate.
-func most(conf []raft.Server, so func(raft.ServerID) bool) bool {
+// quorumOf reports whether a majority of a configuration's voters satisfy a predicate.
+func quorumOf(conf []raft.Server, so func(raft.ServerID) bool) bool {
 	n, all := 0, 0
 	for _, s := range conf {
 		if s.Suffrage == raft.Voter {
@@ -54,9 +54,9 @@ func (r *raftLog) at(from *host, id raft.ServerID) *host {
 	return nil
 }
 
-// beginsNow bootstraps once all initial servers are up (B1), and reports whether the cluster is
+// tryBootstrap bootstraps once all initial servers are up (B1), and reports whether the cluster is
 // bootstrapped.
-func (r *raftLog) beginsNow() bool {
+func (r *raftLog) tryBootstrap() bool {
 	founders := r.w.hosts[:r.w.plan.Voters]
 	for _, h := range founders {
 		if !h.up() || slices.ContainsFunc(founders, func(o *host) bool { return !r.w.net.joined(h, o) }) {
@@ -73,8 +73,8 @@ func (r *raftLog) beginsNow() bool {
 	return true
 }
 
-// spread replicates committed entries to all servers that the leader reaches.
-func (r *raftLog) spread(from *host) {
+// replicate replicates committed entries to all servers that the leader reaches.
+func (r *raftLog) replicate(from *host) {
 	for _, s := range r.conf {
 		if h := r.at(from, s.ID); h != nil && h.disk.slow <= r.w.now {
 			h.disk.epoch, h.disk.has, h.disk.conf = r.epoch, len(r.entries), r.conf
@@ -92,12 +92,12 @@ func (r *raftLog) counted(d *disk) []raft.Server {
 
 // majority reports whether a process could lead on: it runs, and reaches a majority of the servers both ways.
 func (r *raftLog) majority(p *process) bool {
-	return p != nil && !p.dead && p.h.up() && p.h.disk.runs && most(r.counted(&p.h.disk), func(id raft.ServerID) bool { return r.at(p.h, id) != nil })
+	return p != nil && !p.dead && p.h.up() && p.h.disk.runs && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool { return r.at(p.h, id) != nil })
 }
 
 // commits reports whether a majority takes entries from a leader: it is reached, and does not lag.
 func (r *raftLog) commits(p *process) bool {
-	return r.majority(p) && most(r.counted(&p.h.disk), func(id raft.ServerID) bool {
+	return r.majority(p) && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool {
 		h := r.at(p.h, id)
 		return h != nil && h.disk.slow <= r.w.now
 	})
@@ -114,7 +114,7 @@ func (r *raftLog) wins(p *process) bool {
 	if p == nil || p.dead || !p.h.up() || !p.h.disk.runs || p.rep == nil || !votes(p.h.disk.conf, p.h.disk.id) {
 		return false
 	}
-	return most(p.h.disk.conf, func(id raft.ServerID) bool {
+	return quorumOf(p.h.disk.conf, func(id raft.ServerID) bool {
 		h := r.at(p.h, id)
 		return h != nil && !r.follows(h) && h.disk.votesFor(&p.h.disk)
 	})
@@ -145,8 +145,8 @@ func (r *raftLog) changes() *leadership {
 	return l
 }
 
-// look returns the leader's view of the servers' health.
-func (r *raftLog) look(l *leadership, blind string) (all []voters.Found) {
+// serverHealth returns the leader's view of the servers' health.
+func (r *raftLog) serverHealth(l *leadership, blind string) (all []voters.Found) {
 	for _, s := range r.conf {
 		is := voters.Found{Server: s}
 		if h := r.at(l.p.h, s.ID); (h == nil || h.disk.has < len(r.entries)) && !r.w.mutant.is(blind) {
@@ -157,9 +157,9 @@ func (r *raftLog) look(l *leadership, blind string) (all []voters.Found) {
 	return all
 }
 
-// tend records the membership in the state, runs Raft on exactly those servers and advances joins
+// reconcileServers records the membership in the state, runs Raft on exactly those servers and advances joins
 // (B3).
-func (r *raftLog) tend() {
+func (r *raftLog) reconcileServers() {
 	l := r.changes()
 	if l == nil {
 		return
@@ -178,7 +178,7 @@ func (r *raftLog) tend() {
 			h.serve(in)
 		}
 	}
-	switch m, _ := voters.Next(r.look(l, "vote_at_once")); {
+	switch m, _ := voters.Next(r.serverHealth(l, "vote_at_once")); {
 	case m.Vote != "":
 		r.w.stats.Joins++
 		conf := slices.Clone(r.conf)
@@ -196,7 +196,7 @@ func (r *raftLog) without(id raft.ServerID) []raft.Server {
 // reconfigure changes the membership atomically. Package voters tests interrupted changes.
 func (r *raftLog) reconfigure(l *leadership, conf []raft.Server) {
 	w := r.w
-	w.tell("the servers are %v", conf)
+	w.tracef("the servers are %v", conf)
 	r.conf, l.p.h.disk.conf, r.heard = conf, conf, nil
 	for _, s := range conf {
 		if h := r.at(l.p.h, s.ID); h != nil {
@@ -228,7 +228,7 @@ func (r *raftLog) admit(l *leadership, h *host) bool {
 // remove takes a server out, if it can be spared (B6). A leader first gives way.
 func (r *raftLog) remove(l *leadership, h *host) bool {
 	switch {
-	case voters.MayRemove(r.look(l, "removed_though_needed"), h.disk.id) != "":
+	case voters.MayRemove(r.serverHealth(l, "removed_though_needed"), h.disk.id) != "":
 		return false
 	case h == l.p.h:
 		return r.electAny(l.p)

@@ -17,7 +17,7 @@ import (
 func (w *World) settle() {
 	l := w.longest()
 	began := w.now
-	limit := began + w.patience(l)
+	limit := began + w.convergenceBound(l)
 	quiet := int64(0) // since when all is well
 	var spawns int
 	w.every(50*millisecond, tagWatch, func() bool {
@@ -25,7 +25,7 @@ func (w *World) settle() {
 		switch {
 		case why != "":
 			if quiet > 0 && w.tracing() {
-				w.tell("not settled any more: %s", why)
+				w.tracef("not settled any more: %s", why)
 			}
 			quiet = 0
 			if w.now > limit {
@@ -55,9 +55,9 @@ func (w *World) longest() fsm.Lease {
 	return l
 }
 
-// patience returns T of I4. It covers booting (4 s), an election, a lease expiry, up to two waits
+// convergenceBound returns T of I4. It covers booting (4 s), an election, a lease expiry, up to two waits
 // of W after a restore, and outstanding requests.
-func (w *World) patience(l fsm.Lease) int64 {
+func (w *World) convergenceBound(l fsm.Lease) int64 {
 	t := 4*second + 2*l.Election() + 3*l.Wait() + 6*second
 	if w.plan.Rules != (rules{}) { // children that stop and start one after another
 		t += 12 * second

@@ -27,7 +27,7 @@ func (w *World) planShutdown() {
 }
 
 // idleAfterShutdown keeps the process of a node that has left alive, as a server, until the faults end.
-func (a *agentShell) idleAfterShutdown() {
+func (a *agentDriver) idleAfterShutdown() {
 	w := a.p.h.w
 	if a.over = true; a.stream != nil {
 		a.stream.leaderLearns(w.net.delay())

@@ -36,8 +36,8 @@ func digest(b []byte) uint64 {
 // tracing reports whether to format the trace, which costs more than the simulation itself.
 func (w *World) tracing() bool { return w.trace.out != nil }
 
-// tell writes a line of the history. Callers whose arguments cost something ask tracing first.
-func (w *World) tell(format string, args ...any) {
+// tracef writes a line of the history. Callers whose arguments cost something ask tracing first.
+func (w *World) tracef(format string, args ...any) {
 	if w.trace.out != nil {
 		fmt.Fprintf(w.trace.out, "%12.6f  %s\n", float64(w.now)/1e9, fmt.Sprintf(format, args...))
 	}

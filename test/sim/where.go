@@ -27,9 +27,9 @@ func (h *host) tags() []fsm.Tag {
 	return []fsm.Tag{{Key: zone, Value: z}}
 }
 
-// dressPlaces randomizes a child's placement constraints. Ordered children get no max_per_node,
+// randomizePlacement randomizes a child's placement constraints. Ordered children get no max_per_node,
 // which could block their group forever.
-func (w *World) dressPlaces(f *family, c *sup.ChildSpec) {
+func (w *World) randomizePlacement(f *clientSupervisor, c *sup.ChildSpec) {
 	r := w.plan.Rules
 	if w.odds(r.Bound) {
 		c.Require = map[string]string{zone: []string{"a", "b"}[w.style.IntN(2)]}
@@ -71,10 +71,10 @@ func (l *leadership) choose(q leader.Select) {
 	})
 }
 
-// placedRightly checks that a child started on a host that satisfies its tags, limit (S28) and
+// checkPlacement checks that a child started on a host that satisfies its tags, limit (S28) and
 // custom selector (S29).
-func (g *ledger) placedRightly(l *life) {
-	k, f := g.kid(l.key), g.fact(l.key)
+func (g *ledger) checkPlacement(l *life) {
+	k, f := g.childOf(l.key), g.fact(l.key)
 	if k == nil || g.w.raft.epoch > 0 || k.f.changing || k.f.changed > 0 {
 		return
 	}

@@ -155,7 +155,7 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 
 // uncounted checks that an unrequested exit of a permanent one_for_one child is counted.
 func (g *ledger) uncounted(st *fsm.State, h *fsm.Supervisor, was sup.Status, n uint64, events []sup.Event) {
-	f := g.family(h.Name)
+	f := g.supervisorOf(h.Name)
 	if n > 0 || f == nil || f.changing || h.Spec.Strategy.InOrder() || was != sup.StatusRunning || h.Status != sup.StatusRunning {
 		return
 	}
@@ -164,7 +164,7 @@ func (g *ledger) uncounted(st *fsm.State, h *fsm.Supervisor, was sup.Status, n u
 			continue
 		}
 		key := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
-		k, c, own := g.kid(key), st.Child(key), g.fact(key)
+		k, c, own := g.childOf(key), st.Child(key), g.fact(key)
 		if k == nil || c == nil || c.Spec.Restart != sup.Permanent || c.Probation || k.hands > 0 || own.moved[sup.IncarnationOf(e.Incarnation)] || g.w.operated() {
 			continue
 		}

@@ -46,8 +46,8 @@ type Stats struct {
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
-// closer records the margin between a session's last fenced exit and its timeout.
-func (s *Stats) closer(gap int64) {
+// recordMargin records the margin between a session's last fenced exit and its timeout.
+func (s *Stats) recordMargin(gap int64) {
 	if s.Gap == 0 || gap < s.Gap {
 		s.Gap = max(gap, 1)
 	}
@@ -55,7 +55,7 @@ func (s *Stats) closer(gap int64) {
 
 func (s *Stats) add(t Stats) {
 	if t.Gap > 0 {
-		s.closer(t.Gap)
+		s.recordMargin(t.Gap)
 	}
 	s.Events += t.Events
 	s.Commits += t.Commits
@@ -116,7 +116,7 @@ type World struct {
 
 	mutant          mutation
 	schedules       schedules
-	deadly          deadly
+	deadly          nodeCrasher
 	rebuild         rebuild
 	calm            bool  // faults are over
 	struck          int64 // true time at which something failed last
@@ -128,7 +128,7 @@ type World struct {
 	ledger          ledger
 	people          []*client
 	services        []*service
-	asks            []*ask // every request, for the reports of red runs
+	asks            []*clientRequest // every request, for the reports of red runs
 	ids             uint64
 }
 
@@ -153,7 +153,7 @@ func Run(seed uint64, o Options) (r Result) {
 		}
 		r.Seed, r.Sum, r.Virtual, r.Plan, r.Stats = seed, w.trace.sum, w.now, w.plan, w.stats
 		if r.Violation != nil {
-			w.tell("VIOLATION: %v", r.Violation)
+			w.tracef("VIOLATION: %v", r.Violation)
 		}
 	}()
 	w.begin()
@@ -201,7 +201,7 @@ func newWorld(seed uint64, o Options) *World {
 // begin schedules the hosts, clients, faults and final healing.
 func (w *World) begin() {
 	if w.tracing() {
-		w.tell("plan: %s", w.plan)
+		w.tracef("plan: %s", w.plan)
 	}
 	for i := range w.plan.Voters + w.plan.Plain {
 		w.hosts = append(w.hosts, newHost(w, i))

@@ -13,7 +13,7 @@ func Faults(h *history.History) *Verdict {
 	v := &Verdict{Invariant: "F", About: "faults take effect and no node exits unexpectedly"}
 	for _, r := range h.Rounds {
 		v.Checked++
-		v.look(r.Inject, history.Key{})
+		v.setSubject(r.Inject, history.Key{})
 		name := fmt.Sprintf("%s, seed %d", r.Fault, r.Seed)
 		if r.Trouble != "" {
 			v.violated("%s: aborted: %s", name, r.Trouble)
@@ -40,7 +40,7 @@ func Faults(h *history.History) *Verdict {
 			}
 		}
 	}
-	v.look(0, history.Key{})
+	v.setSubject(0, history.Key{})
 	for _, a := range h.Around {
 		v.violated("a connection bypassed the proxies: %s", a)
 	}
@@ -49,7 +49,7 @@ func Faults(h *history.History) *Verdict {
 	}
 	for _, a := range h.Actions {
 		v.Checked++
-		if v.look(a.At, history.Key{}); a.What == history.Exited {
+		if v.setSubject(a.At, history.Key{}); a.What == history.Exited {
 			if paused(h, a) {
 				v.ambiguous("%s exited unexpectedly after a pause (%s); a service manager would restart it", a.Node, a.Detail)
 			} else if r, ok := roundOf(h, a.At); ok && busy(h, r) {

@@ -9,7 +9,7 @@ func Fence(h *history.History) *Verdict {
 	highest := make(map[history.Key]uint64)
 	for _, w := range h.Writes {
 		v.Checked++
-		v.look(w.At, w.Key)
+		v.setSubject(w.At, w.Key)
 		switch {
 		case w.Accepted && w.Incarnation < highest[w.Key]:
 			v.violated("%s: incarnation %d was accepted after %d", w.Key, w.Incarnation, highest[w.Key])
@@ -23,7 +23,7 @@ func Fence(h *history.History) *Verdict {
 		if !r.Pause || r.Trouble != "" {
 			continue
 		}
-		v.look(r.Inject, history.Key{})
+		v.setSubject(r.Inject, history.Key{})
 		refused := 0
 		for _, w := range h.Writes {
 			if !w.Accepted && w.At >= r.Inject && w.At <= r.Quiet.To {

@@ -26,7 +26,7 @@ func Lives(h *history.History) *Verdict {
 			if i < 0 {
 				i, incs = len(incs), append(incs, &incarnation{number: l.Incarnation, start: l.Start})
 			}
-			v.look(l.Start, key)
+			v.setSubject(l.Start, key)
 			for _, other := range incs[i].lives {
 				if other.Role == l.Role {
 					v.violated("%s and %s: one incarnation was started twice", other, l)
@@ -39,7 +39,7 @@ func Lives(h *history.History) *Verdict {
 		v.Checked += len(incs)
 		for i, old := range incs {
 			for _, young := range incs[i+1:] {
-				v.look(young.start, key)
+				v.setSubject(young.start, key)
 				if young.number < old.number {
 					v.violated("%s: incarnation %d started after %d", key, young.number, old.number)
 				}
@@ -66,7 +66,7 @@ func hold(v *Verdict, h *history.History) {
 	for _, r := range h.Recoveries {
 		over := r.At.Add(history.Timing{TTL: time.Minute}.Wait())
 		for _, l := range h.Lives {
-			if v.look(l.Start, l.Key); l.Start > r.At && l.Start < over {
+			if v.setSubject(l.Start, l.Key); l.Start > r.At && l.Start < over {
 				v.violated("%s started %v after the recovery, while a lease of the previous cluster could still be valid", l, l.Start.Sub(r.At))
 			}
 		}

@@ -44,8 +44,8 @@ type Finding struct {
 // brief is a time as people read it.
 func brief(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
 
-// look sets the subject of subsequent findings.
-func (v *Verdict) look(at history.Instant, key history.Key) { v.here = Finding{At: at, Key: key} }
+// setSubject sets the subject of subsequent findings.
+func (v *Verdict) setSubject(at history.Instant, key history.Key) { v.here = Finding{At: at, Key: key} }
 
 // OK reports whether the invariant held and was tested.
 func (v *Verdict) OK() bool { return v.Violated == 0 && (v.Checked > 0 || v.Optional) }

@@ -19,12 +19,12 @@ func Settled(h *history.History) *Verdict {
 			continue // Faults reports it
 		}
 		name := fmt.Sprintf("%s, seed %d", r.Fault, r.Seed)
-		v.look(r.Inject, history.Key{})
+		v.setSubject(r.Inject, history.Key{})
 		if bound := h.Timing.Takeover() + r.Worked; r.Takeover && (r.Taken == 0 || r.Taken.Sub(r.Inject) > bound) {
 			late(v, h, r, "%s: the expected children did not run without %v in %v", name, r.Victims, bound)
 		}
 		checkFailoverTime(v, h, r, name)
-		v.look(r.Heal, history.Key{})
+		v.setSubject(r.Heal, history.Key{})
 		if r.Converged == 0 {
 			v.violated("%s: the expected children never ran after the repair", name)
 			continue
@@ -37,14 +37,14 @@ func Settled(h *history.History) *Verdict {
 		}
 		for _, key := range r.Wanted {
 			v.Checked++
-			v.look(r.Quiet.From, key)
+			v.setSubject(r.Quiet.From, key)
 			if why := ended(lives[key], r.Quiet); why != "" {
 				unstable(v, h, r, "%s: %s does not run: %s", name, key, why)
 			}
 		}
 		for _, key := range sortedKeys(lives) {
 			running := 0
-			v.look(r.Quiet.From, key)
+			v.setSubject(r.Quiet.From, key)
 			for _, l := range lives[key] {
 				if l.Start > r.Quiet.From && l.Start <= r.Quiet.To {
 					unstable(v, h, r, "%s: %s started in the stability check", name, l)
@@ -59,7 +59,7 @@ func Settled(h *history.History) *Verdict {
 				v.violated("%s: %s runs %d times", name, key, running)
 			}
 		}
-		v.look(r.Quiet.To, history.Key{})
+		v.setSubject(r.Quiet.To, history.Key{})
 		checkChildList(v, h, name, r, lives)
 		undisturbed(v, h, r, name)
 	}
@@ -76,7 +76,7 @@ func undisturbed(v *Verdict, h *history.History, r history.Round, name string) {
 			continue
 		}
 		v.Checked++
-		if v.look(l.Last(), l.Key); l.Last() < r.Quiet.To.Add(-maxTickGap) {
+		if v.setSubject(l.Last(), l.Key); l.Last() < r.Quiet.To.Add(-maxTickGap) {
 			unstable(v, h, r, "%s: %s exited %v after a fault that should be harmless", name, l, l.Last().Sub(r.Inject))
 		}
 	}

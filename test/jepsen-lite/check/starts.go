@@ -28,7 +28,7 @@ func Starts(h *history.History) *Verdict {
 		if op.Kind != history.OpStart {
 			continue
 		}
-		v.look(op.Returned, op.Key)
+		v.setSubject(op.Returned, op.Key)
 		if op.Lost {
 			missing(v, h, op)
 			continue
@@ -102,7 +102,7 @@ func Terminations(h *history.History) *Verdict {
 		if op.Outcome != history.OK {
 			continue
 		}
-		if v.look(op.Returned, op.Key); op.Lost {
+		if v.setSubject(op.Returned, op.Key); op.Lost {
 			missing(v, h, op)
 			continue
 		}

@@ -22,7 +22,7 @@ func Streams(h *history.History) *Verdict {
 	for i, s := range h.Streams {
 		for j, e := range s.Events {
 			v.Checked++
-			v.look(0, e.Key())
+			v.setSubject(0, e.Key())
 			if j > 0 {
 				before := s.Events[j-1]
 				if e.ID != before.ID+1 {
@@ -40,7 +40,7 @@ func Streams(h *history.History) *Verdict {
 				v.violated("event %d: %s saw %+v, %s saw %+v", e.ID, h.Streams[0].Consumer, other, s.Consumer, e)
 			}
 		}
-		v.look(0, history.Key{})
+		v.setSubject(0, history.Key{})
 		if n := len(s.Events); newest > 0 && (n == 0 || s.Events[n-1].ID < newest) {
 			v.violated("%s saw %d events, there are %d", s.Consumer, n, newest)
 		}

@@ -19,26 +19,26 @@ func Truth(h *history.History) *Verdict {
 		v.violated("no consumer")
 		return v
 	}
-	t := truth{Verdict: v, h: h, lives: byChild(h.Lives), excuse: exemptionsOf(h), children: make(map[history.Key]*told)}
+	t := eventChecker{Verdict: v, h: h, lives: byChild(h.Lives), excuse: exemptionsOf(h), children: make(map[history.Key]*reportedRun)}
 	for _, e := range h.Streams[0].Events {
 		at, _ := t.mono(e.Time)
-		t.look(at, e.Key())
+		t.setSubject(at, e.Key())
 		t.event(e)
 	}
-	t.untold()
+	t.checkUnreported()
 	return v
 }
 
-type truth struct {
+type eventChecker struct {
 	*Verdict
 	h        *history.History
 	lives    map[history.Key][]history.Life
 	excuse   exemptions
-	children map[history.Key]*told
+	children map[history.Key]*reportedRun
 }
 
-// told is what the events have said of a child.
-type told struct {
+// reportedRun is what the events have said of a child.
+type reportedRun struct {
 	running     bool
 	node        string // where it runs or ran last
 	incarnation uint64
@@ -48,14 +48,14 @@ type told struct {
 	unseen      history.Event // the run that is told now and has no record; ID 0 = it has
 }
 
-func (t *truth) child(k history.Key) *told {
+func (t *eventChecker) child(k history.Key) *reportedRun {
 	if t.children[k] == nil {
-		t.children[k] = &told{ran: make(map[uint64]bool)}
+		t.children[k] = &reportedRun{ran: make(map[uint64]bool)}
 	}
 	return t.children[k]
 }
 
-func (t *truth) event(e history.Event) {
+func (t *eventChecker) event(e history.Event) {
 	switch e.Type {
 	case history.ChildStarted, history.ChildRestarted, history.ChildMigrated, history.ChildStopped:
 	case history.NodeFailureDetected:
@@ -89,7 +89,7 @@ func (t *truth) event(e history.Event) {
 }
 
 // runs checks a start event against the child's journal.
-func (t *truth) runs(e history.Event, c *told) {
+func (t *eventChecker) runs(e history.Event, c *reportedRun) {
 	if c.running {
 		t.violated("event %d: %s runs on %s, incarnation %d on %s has no stop event", e.ID, e.Key(), e.Node, c.incarnation, c.node)
 	}
@@ -104,7 +104,7 @@ func (t *truth) runs(e history.Event, c *told) {
 	c.unseen = history.Event{}
 	i := slices.IndexFunc(t.lives[e.Key()], func(l history.Life) bool { return l.Incarnation == e.Incarnation })
 	switch {
-	case i < 0 && t.hurt(e):
+	case i < 0 && t.nearFault(e):
 		t.ambiguous("event %d: %s ran as incarnation %d on %s, but has no record of it; a fault hit its node at that time", e.ID, e.Key(), e.Incarnation, e.Node)
 	case i < 0:
 		c.unseen = e // unless it is stopped at once
@@ -115,7 +115,7 @@ func (t *truth) runs(e history.Event, c *told) {
 
 // unseen checks a start event that has no journal. This is valid only if the command was stopped
 // before it could write its first record.
-func (t *truth) unseen(c *told, brief bool) {
+func (t *eventChecker) unseen(c *reportedRun, brief bool) {
 	e := c.unseen
 	c.unseen = history.Event{}
 	switch {
@@ -129,15 +129,15 @@ func (t *truth) unseen(c *told, brief bool) {
 
 // askedToEnd reports whether a client requested a stop before the command could write a record. A
 // leader change can delay the exit event.
-func (t *truth) askedToEnd(k history.Key, since time.Time) bool {
+func (t *eventChecker) askedToEnd(k history.Key, since time.Time) bool {
 	at, ok := t.mono(since)
 	return ok && slices.ContainsFunc(t.h.Ops, func(o history.Op) bool {
 		return o.Key == k && o.Kind != history.OpStart && o.Invoked <= at.Add(maxTickGap) && (o.Returned == 0 || o.Returned >= at)
 	})
 }
 
-// hurt reports whether a fault hit the event's node within one startup time of the event.
-func (t *truth) hurt(e history.Event) bool {
+// nearFault reports whether a fault hit the event's node within one startup time of the event.
+func (t *eventChecker) nearFault(e history.Event) bool {
 	at, ok := t.mono(e.Time)
 	if !ok {
 		return true
@@ -151,7 +151,7 @@ func (t *truth) hurt(e history.Event) bool {
 }
 
 // stopped checks a stop event against the child's journal.
-func (t *truth) stopped(e history.Event, c *told) {
+func (t *eventChecker) stopped(e history.Event, c *reportedRun) {
 	if c.running && e.Node != "" && e.Node != c.node {
 		t.violated("event %d: %s stopped on %s, but it ran on %s", e.ID, e.Key(), e.Node, c.node)
 	}
@@ -182,7 +182,7 @@ func (t *truth) stopped(e history.Event, c *told) {
 }
 
 // nodeFailed checks that a node failure event lists all children reported running there.
-func (t *truth) nodeFailed(e history.Event) {
+func (t *eventChecker) nodeFailed(e history.Event) {
 	t.Checked++
 	affected := make(map[history.Key]bool)
 	for _, k := range e.Affected {
@@ -199,14 +199,14 @@ func (t *truth) nodeFailed(e history.Event) {
 	}
 }
 
-// untold finds runs without events. A run is ambiguous if its node had no time to report it.
-func (t *truth) untold() {
+// checkUnreported finds runs without events. A run is ambiguous if its node had no time to report it.
+func (t *eventChecker) checkUnreported() {
 	for _, k := range sortedKeys(t.lives) {
 		for _, l := range t.lives[k] {
 			if l.Role != history.Main || t.child(k).ran[l.Incarnation] {
 				continue
 			}
-			t.look(l.Start, k)
+			t.setSubject(l.Start, k)
 			if forgotten(t.h, l) || unheard(t.h, l) {
 				t.ambiguous("%s ran, but its events were lost in the recovery", l)
 				continue
@@ -222,7 +222,7 @@ func (t *truth) untold() {
 		}
 	}
 	for _, k := range sortedKeys(t.children) {
-		t.look(0, k)
+		t.setSubject(0, k)
 		t.unseen(t.children[k], false)
 		if c := t.children[k]; c.from != "" {
 			t.violated("%s went from %s to %s without child_migrated", k, c.from, c.node)
@@ -233,7 +233,7 @@ func (t *truth) untold() {
 }
 
 // mono converts a wall time; ok is false when the wall clock did not run evenly.
-func (t *truth) mono(wall time.Time) (at history.Instant, ok bool) {
+func (t *eventChecker) mono(wall time.Time) (at history.Instant, ok bool) {
 	c := t.h.Clocks
 	if len(c) < 2 {
 		return 0, false

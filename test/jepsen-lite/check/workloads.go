@@ -29,7 +29,7 @@ func Keep(h *history.History) *Verdict {
 	}
 	for _, l := range h.Lives {
 		v.Checked++
-		v.look(l.Last(), l.Key)
+		v.setSubject(l.Last(), l.Key)
 		switch {
 		case l.Supervisor != history.Keepers:
 			if l.Start < r.Inject && l.Last() > r.Inject.Add(h.Timing.Stopped()) {
@@ -50,10 +50,10 @@ func Keep(h *history.History) *Verdict {
 func Schedule(h *history.History) *Verdict {
 	v := &Verdict{Invariant: "cron", About: "a scheduled time never runs twice or early", Optional: true}
 	r, runs := workload(h, history.Cron)
-	clock := truth{h: h}
+	clock := eventChecker{h: h}
 	for i, l := range runs { // in the order of their incarnations
 		v.Checked++
-		v.look(l.Start, l.Key)
+		v.setSubject(l.Start, l.Key)
 		if due, ok := clock.mono(l.Scheduled); ok && l.Start.Add(moment) < due {
 			v.violated("%s started %v early", l, brief(due.Sub(l.Start)))
 		}
@@ -93,13 +93,13 @@ func Budget(h *history.History) *Verdict {
 				running++
 			}
 		}
-		if v.look(l.Last(), l.Key); running < history.WebReplicas-1 {
+		if v.setSubject(l.Last(), l.Key); running < history.WebReplicas-1 {
 			report("%s was stopped while only %d of the other %d replicas were running", l, running, history.WebReplicas-1)
 		}
 	}
 	replicas := byChild(lives)
 	for _, key := range sortedKeys(replicas) {
-		if v.look(r.Converged, key); len(replicas[key]) != 2 {
+		if v.setSubject(r.Converged, key); len(replicas[key]) != 2 {
 			report("%s was replaced %d times instead of once", key, len(replicas[key])-1)
 		}
 	}

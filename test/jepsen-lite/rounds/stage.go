@@ -118,7 +118,7 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 		s.watchers.Go(func() { s.reportProgress(watched) })
 	}
 	if o.Proxied {
-		s.watchers.Go(func() { s.watchAround(watched) })
+		s.watchers.Go(func() { s.watchBypasses(watched) })
 	}
 	bounded, cancel := context.WithTimeout(ctx, 2*time.Minute) // nothing is timed yet
 	defer cancel()

@@ -195,8 +195,8 @@ func (s *Stage) takeStalled() time.Duration {
 	return d
 }
 
-// watchAround looks for connections around the links.
-func (s *Stage) watchAround(ctx context.Context) {
+// watchBypasses looks for connections around the links.
+func (s *Stage) watchBypasses(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
