@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -90,11 +89,10 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 			e.Message = "expected array, such as [--port, 8080]"
 		}
 	case validation.MsgUnexpectedProperty:
-		e.Message = fmt.Sprintf("unknown field %q", name)
-		if slices.Contains(execFields, name) {
-			e.Message += "; it is a field of a child"
-		} else if meant := plain.Closest(name, slices.Concat(manifestFields, execFields)); meant != "" {
-			e.Message += fmt.Sprintf("; did you mean %q?", meant)
+		e.Message = fmt.Sprintf("unknown field %q", name) + fieldHint(e.Location)
+	case validation.MsgExpectedObject:
+		if fields := fieldsIn[name]; fields != nil {
+			e.Message = "expected object; its fields are " + strings.Join(fields, ", ")
 		}
 	case validation.MsgExpectedMatchExactlyOneSchema: // only selectors have alternatives
 		e.Message = sup.SelectorForms
@@ -128,38 +126,6 @@ var forms = map[string]string{
 	validation.MsgExpectedBoolean: "true or false",
 	validation.MsgExpectedArray:   "[a, b]",
 	validation.MsgExpectedObject:  "{id: w1}",
-}
-
-// execFields are the names of what a command's args have.
-var execFields = func() (names []string) {
-	for _, f := range reflect.VisibleFields(reflect.TypeFor[sup.ExecArgs]()) {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		names = append(names, name)
-	}
-	return names
-}()
-
-// manifestFields are the names of all of a manifest's fields, durations those that are spans of time, with those of other requests.
-var manifestFields, durations = fieldsOf(reflect.TypeFor[sup.Spec](), nil, []string{"lease_ttl", "heartbeat_interval", "timeout"})
-
-func fieldsOf(t reflect.Type, names, spans []string) ([]string, []string) {
-	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
-		t = t.Elem()
-	}
-	if t.Kind() != reflect.Struct {
-		return names, spans
-	}
-	for i := range t.NumField() {
-		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
-		if name == "" || name == "-" || slices.Contains(names, name) {
-			continue
-		}
-		if f := t.Field(i).Type; f == reflect.TypeFor[sup.Duration]() || f == reflect.TypeFor[*sup.Duration]() {
-			spans = append(spans, name)
-		}
-		names, spans = fieldsOf(t.Field(i).Type, append(names, name), spans)
-	}
-	return names, spans
 }
 
 // invalid returns an invalid_spec error with the fields sorted by location.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ func (c *command) inferOnlyChild(cmds ...*cobra.Command) {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && !strings.Contains(args[0], "/") {
 				child, err := c.onlyChild(cmd.Context(), args[0], cmd.Name() == "logs")
+				if errors.Is(err, errSeveralChildren) && cmd.Name() == "logs" {
+					err = nil // the empty ID selects all of them
+				}
 				if err != nil {
 					return err
 				}
@@ -49,6 +53,8 @@ func (c *command) inferOnlyChild(cmds ...*cobra.Command) {
 		}
 	}
 }
+
+var errSeveralChildren = errors.New("several children")
 
 // onlyChild returns the supervisor's single current or ended child. If sets is true, a replica
 // set counts as one child.
@@ -63,7 +69,7 @@ func (c *command) onlyChild(ctx context.Context, sup string, sets bool) (string,
 		return "", err
 	}
 	if len(page.Children) == 0 {
-		page.Children = c.ended(ctx, sup)
+		page.Children = c.formerChildren(ctx, sup)
 	}
 	var ids []string
 	for _, ch := range page.Children {
@@ -80,5 +86,17 @@ func (c *command) onlyChild(ctx context.Context, sup string, sets bool) (string,
 	case 1:
 		return ids[0], nil
 	}
-	return "", usagef("%s has several children; specify one, such as %s/%s", sup, sup, ids[0])
+	return "", usagef("%s has %w; specify one, such as %s/%s", sup, errSeveralChildren, sup, ids[0])
+}
+
+// formerChildren lists the ended workers and the sub-supervisors of a stopped supervisor.
+func (c *command) formerChildren(ctx context.Context, sup string) []supervisor.ChildInfo {
+	children := c.ended(ctx, sup)
+	all, _ := c.listSupervisors(ctx)
+	for _, s := range all {
+		if k, nested := s.Name.Parent(); nested && string(k.Supervisor) == sup {
+			children = append(children, supervisor.ChildInfo{ID: k.Child, Type: supervisor.TypeSupervisor})
+		}
+	}
+	return children
 }

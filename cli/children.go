@@ -80,6 +80,7 @@ func (c *command) children() *cobra.Command {
 	restart.Long = restart.Short + ".\nA replica set is restarted a few replicas at a time, unless it is stopped or --now is given."
 	c.acceptsSet(stop, &now)
 	c.acceptsSet(restart, &now)
+	c.forEachReplica(signal)
 	acceptChildPath(show, terminate, restart, stop, signal, logs)
 	c.inferOnlyChild(show, logs)
 	call, cast := c.call(aChild), c.cast(aChild)
@@ -130,7 +131,7 @@ func (c *command) ended(ctx context.Context, sup string) []supervisor.ChildInfo 
 	if err != nil {
 		return nil
 	}
-	defer cl.Close()
+	defer cl.HTTP().Close()
 	children, _ := cl.ChildrenWithStatus(ctx, supervisor.Name(sup), supervisor.StatusEnded)
 	return children
 }

@@ -143,6 +143,13 @@ func (f *forwarder) checkTarget(ctx context.Context) error {
 		return f.cluster.Get(ctx, &child, nil, path...)
 	}
 	err := get(f.path...)
+	if problemCode(err) == supervisor.CodeNameNotFound { // it may be the NAME of "supnode run"
+		name := f.path[len(f.path)-1]
+		if only, failed := f.c.onlyChild(ctx, name, true); failed == nil {
+			// Only a hint: a global name that is briefly unassigned must not resolve to another child.
+			return fmt.Errorf("%w; did you mean %s/%s?", err, name, only)
+		}
+	}
 	if last := len(f.path) - 1; problemCode(err) == supervisor.CodeChildNotFound &&
 		get(append(f.path[:last:last], f.path[last]+".1")...) == nil && child.ReplicaOf != "" {
 		err = nil

@@ -13,7 +13,7 @@ import (
 
 const (
 	workloadTimeout = 2 * time.Second // status must stay quick when the cluster is down
-	maxUnhealthy    = 10              // supervisors that status names
+	maxUnhealthy    = 10              // supervisors or nodes that status names
 )
 
 func (c *command) listSupervisors(ctx context.Context) ([]supervisor.Info, error) {
@@ -51,6 +51,38 @@ func describeHealth(h *supervisor.Health) string {
 	add(h.Disconnected, "disconnected")
 	add(h.Stopped, "stopped")
 	return string(h.Status) + when(len(causes) > 0, " ("+strings.Join(causes, ", ")+")")
+}
+
+// describeAbsentNodes names the nodes that accept no children, such as agents that are down. It
+// leaves reporting an unreachable leader to describeWorkloads.
+func (c *command) describeAbsentNodes(ctx context.Context, hasLeader bool) string {
+	if !hasLeader {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.timeout))
+	defer cancel()
+	cl, err := c.connect()
+	if err != nil {
+		return ""
+	}
+	defer cl.HTTP().Close()
+	nodes, _ := cl.Nodes(ctx)
+	var absent []string
+	left := 0
+	for _, n := range nodes {
+		if n.Status != "up" {
+			absent = append(absent, fmt.Sprintf("%s %s", n.Name, n.Status))
+		}
+		if n.Status == "left" {
+			left++
+		}
+	}
+	if len(absent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d up; ", len(nodes)-len(absent), len(nodes)) +
+		strings.Join(absent[:min(len(absent), maxUnhealthy)], ", ") + when(len(absent) > maxUnhealthy, ", …") +
+		when(left == len(nodes), "\nthe cluster is shut down; restart supnode on each node to run children again")
 }
 
 // describeWorkloads summarizes all supervisors and names the unhealthy ones. It reads through the

@@ -25,7 +25,7 @@ func (c *command) logs() *cobra.Command {
 		Long: "Print the last lines of a command's stdout and stderr, from whichever node holds them. With\n" +
 			"-f, follow the log across restarts and moves until the child is removed; restarts, moves and\n" +
 			"gaps are reported on stderr. Requires the operator role, because logs may contain secrets.\n\n" +
-			"For a replica set, the logs of all replicas are printed, each line prefixed with its replica.\n\n" +
+			"For a supervisor or a replica set, all its logs are printed, each line prefixed with its child.\n\n" +
 			"On a terminal, control characters are escaped unless --raw is given. Pipes and files receive\n" +
 			"the original bytes. With -o json, each record is one line.",
 		RunE: func(cmd *cobra.Command, args []string) error {

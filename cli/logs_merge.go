@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,33 +16,50 @@ import (
 )
 
 const (
-	maxFollowed    = 64       // replicas whose logs are followed together
+	maxFollowed    = 64       // commands whose logs are followed together
 	maxPartialLine = 64 << 10 // bytes of an unfinished line that are held back
 	rescanEvery    = 2 * time.Second
 )
 
-// printLogs prints the log of a child or, if no child has that ID, of a replica set.
+// printLogs prints the log of a command, or the logs of a replica set or tree. An empty q.Child
+// selects the whole supervisor.
 func (c *command) printLogs(ctx context.Context, cl *client.Client, q client.LogQuery) error {
-	var replicas []supervisor.ChildInfo
-	stale := map[string][]string{"consistency": {"stale"}} // logs must stay readable without a leader
-	if isNotThere(cl.Get(ctx, &struct{}{}, stale, childPath(q.Supervisor, q.Child)...)) {
-		replicas, _ = c.replicas(ctx, q.Supervisor, q.Child)
-	}
-	if len(replicas) == 0 {
-		return c.printLog(ctx, cl, q, c.printRecord)
+	if q.Child != "" {
+		var ch supervisor.ChildInfo
+		err := cl.Get(ctx, &ch, url.Values{"consistency": {"stale"}}, childPath(q.Supervisor, q.Child)...)
+		if ch.Type == supervisor.TypeSupervisor {
+			q.Supervisor, q.Child = q.Supervisor+"/"+q.Child, ""
+		} else if !isNotThere(err) {
+			return c.printLog(ctx, cl, q, c.printRecord)
+		}
 	}
 	m := &logMerger{command: c, client: cl, query: q}
-	if q.Follow {
-		return m.follow(ctx, replicas)
+	commands, err := m.commands(ctx, q.Supervisor, false)
+	if err == nil && len(commands) == 0 { // logs matter most after the supervisor has failed
+		m.query.Follow = false
+		commands, err = m.commands(ctx, q.Supervisor, true)
+	}
+	switch {
+	case len(commands) == 0 && q.Child != "":
+		return c.printLog(ctx, cl, q, c.printRecord)
+	case err != nil:
+		return err
+	case len(commands) == 0:
+		return fmt.Errorf("%s has no commands, and only commands have logs", q.Supervisor)
+	case m.query.Follow:
+		return m.follow(ctx, commands)
 	}
 	var errs []error
-	for _, ch := range replicas {
-		errs = append(errs, m.print(ctx, ch.ID))
+	for _, k := range commands {
+		if err := m.print(ctx, k); !isNotThere(err) { // it may not have run yet
+			errs = append(errs, err)
+		}
 	}
 	return errors.Join(errs...)
 }
 
-// logMerger prints whole lines from several replicas, each prefixed with its replica's ID.
+// logMerger prints whole lines from several commands, each prefixed with the command's path below
+// the supervisor.
 type logMerger struct {
 	*command
 	client *client.Client
@@ -48,30 +67,57 @@ type logMerger struct {
 	mu     sync.Mutex // serializes output
 }
 
-// follow follows all replicas, including those added later, until the set is gone.
-func (m *logMerger) follow(ctx context.Context, replicas []supervisor.ChildInfo) error {
+// commands lists the selected commands in the tree of sup: the current or the ended ones.
+func (m *logMerger) commands(ctx context.Context, sup string, ended bool) (keys []supervisor.Key, err error) {
+	var children []supervisor.ChildInfo
+	if ended {
+		children = m.formerChildren(ctx, sup)
+	} else {
+		children, err = m.fetchChildren(ctx, url.Values{}, "v1", "supervisors", sup, "children")
+	}
+	seen := map[supervisor.ChildID]bool{} // an ID can have ended more than once
+	for _, ch := range children {
+		named := string(ch.ReplicaOf) == m.query.Child || ch.Type == supervisor.TypeSupervisor && string(ch.ID) == m.query.Child
+		switch {
+		case seen[ch.ID], sup == m.query.Supervisor && m.query.Child != "" && !named:
+		case ch.Type == supervisor.TypeSupervisor:
+			nested, err := m.commands(ctx, sup+"/"+string(ch.ID), ended)
+			if err != nil && !failedWith(err, supervisor.CodeSupervisorNotFound) { // not started yet
+				return nil, err
+			}
+			keys = append(keys, nested...)
+		case ch.Behavior == supervisor.ExecBehavior:
+			keys = append(keys, supervisor.Key{Supervisor: supervisor.Name(sup), Child: ch.ID})
+		}
+		seen[ch.ID] = true
+	}
+	return keys, err
+}
+
+// follow follows all commands, including those added later, until none is left.
+func (m *logMerger) follow(ctx context.Context, commands []supervisor.Key) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	streams, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var following sync.Map
-	for len(replicas) > 0 && streams.Err() == nil {
-		if len(replicas) > maxFollowed {
-			return fmt.Errorf("cannot follow %d replicas; the limit is %d", len(replicas), maxFollowed)
+	for len(commands) > 0 && streams.Err() == nil {
+		if len(commands) > maxFollowed {
+			return fmt.Errorf("cannot follow %d logs; the limit is %d", len(commands), maxFollowed)
 		}
-		for _, ch := range replicas {
-			if _, known := following.LoadOrStore(ch.ID, true); !known {
+		for _, k := range commands {
+			if _, known := following.LoadOrStore(k, true); !known {
 				wg.Go(func() {
-					defer following.Delete(ch.ID)
-					if err := m.print(streams, ch.ID); err != nil && !isNotThere(err) {
+					defer following.Delete(k)
+					if err := m.print(streams, k); err != nil && !isNotThere(err) {
 						cancel(err)
 					}
 				})
 			}
 		}
 		wait(streams, rescanEvery)
-		if now, err := m.replicas(streams, m.query.Supervisor, m.query.Child); err == nil || !client.Passing(err) {
-			replicas = now
+		if now, err := m.commands(streams, m.query.Supervisor, false); err == nil || !client.Passing(err) {
+			commands = now
 		}
 	}
 	if ctx.Err() != nil {
@@ -80,14 +126,15 @@ func (m *logMerger) follow(ctx context.Context, replicas []supervisor.ChildInfo)
 	return context.Cause(streams)
 }
 
-func (m *logMerger) print(ctx context.Context, id supervisor.ChildID) error {
+func (m *logMerger) print(ctx context.Context, k supervisor.Key) error {
+	id := strings.TrimPrefix(k.String(), m.query.Supervisor+"/")
 	var partial []byte
 	emit := func(rec client.LogRecord) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if m.output == "json" {
 			return json.NewEncoder(m.Out).Encode(struct {
-				Child supervisor.ChildID `json:"child"`
+				Child string `json:"child"`
 				client.LogRecord
 			}{id, rec})
 		}
@@ -100,11 +147,11 @@ func (m *logMerger) print(ctx context.Context, id supervisor.ChildID) error {
 				partial = line
 			}
 		}
-		rec.Note = when(rec.Note != "", string(id)+": "+rec.Note)
+		rec.Note = when(rec.Note != "", id+": "+rec.Note)
 		return m.printRecord(rec)
 	}
 	q := m.query
-	q.Child = string(id)
+	q.Supervisor, q.Child = string(k.Supervisor), string(k.Child)
 	err := m.printLog(ctx, m.client, q, emit)
 	if len(partial) > 0 {
 		err = errors.Join(err, emit(client.LogRecord{Data: []byte("\n")}))

@@ -69,6 +69,10 @@ func (c *command) nodes() *cobra.Command {
 		if err := ans.Into(&n); err != nil {
 			return err
 		}
+		if n.Status != "up" {
+			fmt.Fprintf(c.Out, "%s is not drained, but its status is %s; it accepts children once it rejoins\n", n.Name, n.Status)
+			return nil
+		}
 		fmt.Fprintf(c.Out, "%s is %s and accepts children again; to move children back: supnode nodes rebalance\n", n.Name, n.Status)
 		return nil
 	})

@@ -68,9 +68,14 @@ func (c *command) printAllChildren(ctx context.Context, root string, query url.V
 			fmt.Fprintf(c.Err, "warning: %s stopped after too many restarts; see supnode sup show %[1]s\n", s.Name)
 		}
 	}
-	if root != "" && (matches <= 1 || query.Get("status") == string(supervisor.StatusEnded)) {
+	selected := func(ch supervisor.ChildInfo) bool { return inTree(ch.Supervisor) }
+	if k, nested := supervisor.Name(root).Parent(); nested && matches == 0 { // a child or a replica set
+		selected = func(ch supervisor.ChildInfo) bool { return ch.ID == k.Child || ch.ReplicaOf == k.Child }
+		path = []string{"v1", "supervisors", string(k.Supervisor), "children"}
+	} else if root != "" && (matches <= 1 || query.Get("status") == string(supervisor.StatusEnded)) {
 		path = []string{"v1", "supervisors", root, "children"}
 	}
+	mustExist := root != "" && matches == 0 && len(query) == 0
 	all, err := c.pages(ctx, "children", query, path...)
 	if err != nil {
 		return err
@@ -83,9 +88,12 @@ func (c *command) printAllChildren(ctx context.Context, root string, query url.V
 			return fmt.Errorf("decode response: %w", err)
 		}
 		// A running nested supervisor is represented by its children.
-		if inTree(ch.Supervisor) && (ch.Type != supervisor.TypeSupervisor || ch.Status != supervisor.StatusRunning) {
+		if selected(ch) && (ch.Type != supervisor.TypeSupervisor || ch.Status != supervisor.StatusRunning) {
 			listed, rows = append(listed, raw), append(rows, psRow(ch))
 		}
+	}
+	if mustExist && len(listed) == 0 {
+		return fmt.Errorf("there is no supervisor, replica set or child %q", root)
 	}
 	if c.output == "table" {
 		return table(c.Out, rows)
@@ -105,6 +113,16 @@ func psRow(ch supervisor.ChildInfo) []string {
 	return []string{
 		string(ch.Supervisor) + "/" + string(ch.ID), string(ch.Status), string(ch.Node),
 		when(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount),
-		cmp.Or(ch.PendingReason, hanging(ch), when(ch.LastExit != nil, "last exit: "+lastExit(ch))),
+		cmp.Or(ch.PendingReason, hanging(ch), when(ch.LastExit != nil, "last exit: "+elide(lastExit(ch)))),
 	}
+}
+
+// elide shortens an exit detail for a table. The status is at its start, and the program's last
+// output, which usually names the cause, is at its end.
+func elide(detail string) string {
+	const head, tail = 60, 140
+	if r := []rune(detail); len(r) > head+tail {
+		return string(r[:head]) + "…" + string(r[len(r)-tail:])
+	}
+	return detail
 }

@@ -63,6 +63,28 @@ func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
 	}
 }
 
+// forEachReplica makes commands that take SUP CHILD run once per replica if CHILD names a set.
+func (c *command) forEachReplica(cmds ...*cobra.Command) {
+	for _, cmd := range cmds {
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			err := run(cmd, args)
+			if !isNotThere(err) {
+				return err
+			}
+			replicas, _ := c.replicas(cmd.Context(), args[0], args[1])
+			if len(replicas) == 0 {
+				return err
+			}
+			var errs []error
+			for _, ch := range replicas {
+				errs = append(errs, run(cmd, append([]string{args[0], string(ch.ID)}, args[2:]...)))
+			}
+			return errors.Join(errs...)
+		}
+	}
+}
+
 func isDown(ch supervisor.ChildInfo) bool {
 	return ch.Status == supervisor.StatusStopped || ch.Status == supervisor.StatusExited
 }

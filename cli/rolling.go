@@ -17,7 +17,7 @@ func (c *command) restartFromClient(ctx context.Context, sup string, watch time.
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	defer cl.HTTP().Close()
 	info, err := cl.Supervisor(ctx, supervisor.Name(sup))
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,6 +41,10 @@ type command struct {
 	timeout time.Duration
 
 	logsSince time.Time // logs --since; zero if not given
+
+	connectOnce sync.Once
+	api         *api.Client
+	connectErr  error
 }
 
 func (c *command) root() *cobra.Command {
@@ -117,8 +122,15 @@ func (c *command) cluster() (*client.Client, error) {
 	return cl.HTTP(), nil
 }
 
-// connect returns a client for the nodes that the flags or the environment name.
+// connect returns the client that all requests of this invocation share, so that only the first
+// waits for an unresponsive address. Callers may close its transport, which stays usable.
 func (c *command) connect() (*api.Client, error) {
+	c.connectOnce.Do(func() { c.api, c.connectErr = c.newClient() })
+	return c.api, c.connectErr
+}
+
+// newClient returns a client for the nodes that the flags or the environment name.
+func (c *command) newClient() (*api.Client, error) {
 	if c.timeout < 0 || c.timeout > admin.MaxTimeout {
 		return nil, usagef("--timeout %s: must be positive and at most %s", c.timeout, admin.MaxTimeout)
 	}

@@ -40,6 +40,7 @@ func (c *command) schedules() *cobra.Command {
 		c.scheduleAction(supervisor.ScheduleResume, "Resume from now, without making up for the pause", "resumed"),
 		c.scheduleAction(supervisor.ScheduleReset, "Continue from now after clocks were ahead; may repeat times", "reset"),
 	}
+	c.forEachReplica(perChild[1:]...) // the actions
 	acceptChildPath(perChild...)
 	c.inferOnlyChild(perChild...)
 	all := append(perChild, list)

@@ -128,6 +128,8 @@ func hintFor(parent *cobra.Command, word string) string {
 		return use + "children signal SUP/CHILD HUP, or restart SUP/CHILD"
 	case "update", "up", "deploy":
 		return use + "apply FILE"
+	case "rollback", "undo", "history", "rollout":
+		return use + "sup history SUP, sup rollback SUP REVISION, sup cancel SUP, or wait SUP"
 	case "kill", "signal":
 		return use + "children signal SUP/CHILD SIGNAL"
 	case "rm", "remove", "delete", "down":

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -23,7 +24,14 @@ const adminGrace = time.Second
 func (c *command) start() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "start --config FILE", Short: "Run a node in the foreground", Args: takes(),
+		Use: "start --config FILE", Short: "Run a node in the foreground",
+		Args: func(cmd *cobra.Command, args []string) error {
+			err := takes()(cmd, args)
+			if err != nil && !strings.HasSuffix(args[0], ".yaml") {
+				return usagef("%w\nto start a workload instead of a node, use run or apply, or restart if it is stopped", err)
+			}
+			return err
+		},
 		Long: "Run a node in the foreground. On SIGTERM, SIGINT or when its terminal closes, the node moves\n" +
 			"its children to other nodes (for up to node.shutdown_timeout) and exits. A second signal\n" +
 			"stops it immediately.\n\n" +

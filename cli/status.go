@@ -60,6 +60,7 @@ func (c *command) printStatus(ctx context.Context, ans client.Answer) error {
 		{"leader", leader},
 		{"log", log},
 		{"servers", strings.Join(servers, between)},
+		{"nodes", c.describeAbsentNodes(ctx, s.Leader != "")},
 		{"version", s.Version},
 		{"clocks", s.Clocks},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},

@@ -62,7 +62,7 @@ func (c *command) waitReady() *cobra.Command {
 		Use: "wait SUP", Short: "Wait until a supervisor's rollout is over and its children are ready", Args: takes("SUP"),
 		Long: "Wait until no rollout is running and all children in the supervisor's tree are ready, except\n" +
 			"those that were stopped or have finished. The exit status is 1 if the last rollout failed or\n" +
-			"was cancelled, if the supervisor has stopped, or after --timeout.",
+			"was cancelled, if the supervisor or all its children are stopped, or after --timeout.",
 		Example: "  supnode wait shop --timeout 5m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if timeout < 0 {
@@ -72,7 +72,12 @@ func (c *command) waitReady() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.printAnswer(ans, c.printsLine("%s is ready", args[0]))
+			var s supervisor.Info
+			if err := ans.Into(&s); err != nil {
+				return err
+			}
+			caveat := when(s.Health.Crashing+s.Health.Stopped > 0, "; health: "+describeHealth(s.Health))
+			return c.printAnswer(ans, c.printsLine("%s is ready%s", args[0], caveat))
 		},
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait (default: no limit)")
@@ -90,6 +95,8 @@ func notReady(s supervisor.Info) (string, error) {
 		return fmt.Sprintf("%s: %s", s.Name, describeRollout(r)), nil
 	case r != nil && r.Status != supervisor.RolloutSucceeded:
 		return "", fmt.Errorf("%s: %s", s.Name, describeRollout(r))
+	case s.Health.Status == supervisor.HealthStopped:
+		return "", fmt.Errorf("all children of %s are stopped", s.Name)
 	case s.Status != supervisor.StatusRunning || s.Health.Ready < s.Health.Desired:
 		return fmt.Sprintf("%s: %d of %d ready", s.Name, s.Health.Ready, s.Health.Desired), nil
 	}

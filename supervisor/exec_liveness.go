@@ -65,7 +65,9 @@ func (o *object) probe(command []string, tcp, http string) {
 	case o.given("command"):
 		o.probeCommand(command)
 	case o.given("tcp"):
-		if !hostPort(tcp) {
+		if strings.HasSuffix(tcp, ":${PORT}") {
+			o.wrong("tcp", "${PORT} requires the child's port field")
+		} else if !hostPort(tcp) {
 			o.wrong("tcp", `%q is not HOST:PORT, such as "127.0.0.1:8080"`, tcp)
 		}
 	default:

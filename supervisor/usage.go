@@ -35,6 +35,9 @@ func (q UsageQuery) Matches(k Key) bool {
 	if q.Child != "" {
 		return k == Key{Supervisor: q.Supervisor, Child: q.Child}
 	}
+	if number, ok := strings.CutPrefix(k.String(), string(q.Supervisor)+"."); ok && strings.Trim(number, "0123456789") == "" {
+		return true // a replica of the set
+	}
 	return q.Supervisor == "" || strings.HasPrefix(k.String()+"/", string(q.Supervisor)+"/")
 }
 
