@@ -1,10 +1,13 @@
 package cli_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -99,5 +102,15 @@ func TestFailingAddressIsTriedOncePerCommand(t *testing.T) {
 	status := cli.Run(t.Context(), []string{"status", "--addr", bad.URL + "," + good.URL}, cli.IO{Out: io.Discard, Err: t.Output()})
 	if status != 0 || attempts.Load() != 1 {
 		t.Errorf("status %d after %d attempts at the failing address, want 0 and 1", status, attempts.Load())
+	}
+}
+
+func TestCompressedBackupIsNotCalledCorrupt(t *testing.T) {
+	t.Parallel()
+	var backup, errs bytes.Buffer
+	gzip.NewWriter(&backup).Close()
+	status := cli.Run(t.Context(), []string{"snapshot", "inspect", "-"}, cli.IO{In: &backup, Out: io.Discard, Err: &errs})
+	if status != 1 || !strings.HasSuffix(errs.String(), "decompress it first\n") {
+		t.Errorf("status %d: %s", status, &errs)
 	}
 }

@@ -18,6 +18,12 @@ import (
 // maxFrame bounds one frame of a snapshot, in bytes.
 const maxFrame = 1 << 30
 
+// compressedError matches ErrCorrupt, but does not tell the user that an intact backup is corrupt.
+type compressedError struct{}
+
+func (compressedError) Error() string { return "the file is compressed with gzip; decompress it first" }
+func (compressedError) Unwrap() error { return ErrCorrupt }
+
 // Restore reads the state that a snapshot holds. The error is ErrCorrupt, ErrUnknownVersion or the reader's.
 func Restore(r io.Reader) (*State, error) { return restore(r, true) }
 
@@ -32,6 +38,9 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 	magic := make([]byte, len(snapshotMagic)+1)
 	if err := f.read(magic); err != nil {
 		return nil, err
+	}
+	if string(magic[:2]) == "\x1f\x8b" {
+		return nil, compressedError{}
 	}
 	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
 		return nil, fmt.Errorf("not a supnode snapshot: %w", ErrCorrupt)
