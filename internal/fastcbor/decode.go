@@ -1,6 +1,7 @@
 package fastcbor
 
 import (
+	"bytes"
 	"math"
 	"reflect"
 	"sync"
@@ -43,7 +44,7 @@ var readers = sync.Pool{New: func() any { return new(reader) }}
 // tryDecode leaves v unchanged if it returns false.
 func tryDecode(data []byte, v any) bool {
 	ptr := reflect.ValueOf(v)
-	if ptr.Kind() != reflect.Pointer || ptr.IsNil() || !ptr.Elem().IsZero() {
+	if ptr.Kind() != reflect.Pointer || ptr.IsNil() || !pointsToZero(ptr) {
 		return false
 	}
 	r := readers.Get().(*reader)
@@ -55,6 +56,12 @@ func tryDecode(data []byte, v any) bool {
 		ptr.Elem().SetZero()
 	}
 	return ok
+}
+
+// pointsToZero is much faster than IsZero for wide structs. A false negative only selects the library.
+func pointsToZero(ptr reflect.Value) bool {
+	memory := unsafe.Slice((*byte)(ptr.UnsafePointer()), ptr.Type().Elem().Size())
+	return bytes.Count(memory, []byte{0}) == len(memory)
 }
 
 // head reads the argument of an item of the given major type.
