@@ -30,6 +30,7 @@ type bench struct {
 	goals    *regexp.Regexp
 	lease    history.Timing
 	agents   int
+	actors   int
 	profiles string
 	keep     bool
 

@@ -9,10 +9,7 @@ import (
 	"time"
 )
 
-const (
-	actorsPerAgent = 1000
-	largePools     = 100
-)
+const largePools = 100
 
 // largeCluster is an actorCluster with many agents.
 type largeCluster struct {
@@ -31,6 +28,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 		l.agents = append(l.agents, process)
 	}
 	c.count(largeAgents, c.bench.agents)
+	c.count(largeActors, c.bench.actors/largePools*largePools)
 	survivors, lapses := l.agents[2:], map[int]int{}
 	for _, phase := range []struct {
 		name   string
@@ -58,6 +56,9 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+			if lease.Lapses > lapses[i] {
+				log.Printf("%d leases were lost", lease.Lapses-lapses[i])
+			}
 			c.count(phase.lapses, lease.Lapses-lapses[i])
 			lapses[i] = lease.Lapses
 		}
@@ -70,7 +71,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 func (l *largeCluster) startActors(ctx context.Context) (err error) {
 	began := time.Now()
 	for range largePools {
-		pool := l.newPool(l.bench.agents*actorsPerAgent/largePools, noNode)
+		pool := l.newPool(l.bench.actors/largePools, noNode)
 		pool.OnAgents = true
 		if err := l.start(ctx, pool); err != nil {
 			return err

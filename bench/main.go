@@ -37,6 +37,7 @@ func runBenchmark() (err error) {
 	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
 	flag.IntVar(&b.agents, "agents", 1000, "number of agents for G8 and G11, at least 4")
+	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, at most the default")
 	flag.StringVar(&b.profiles, "profiles", "", "existing directory for CPU and heap profiles of G3, G4, G7 and G11")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.Parse()

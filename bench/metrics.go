@@ -63,7 +63,8 @@ var (
 	remoteCall64 = define("G10", "Remote call, 64 callers", "s", ratio(0.25, "protoactor", sum(protoCall64)))
 	remoteCast   = define("G10", "Remote cast", "s", ratio(3, "TCP", sum(tcpCast)))
 
-	largeAgents       = define("G11", "Large cluster: agents, 1,000 actors each", "", nil)
+	largeAgents       = define("G11", "Large cluster: agents", "", nil)
+	largeActors       = define("G11", "Large cluster: actors", "", nil)
 	largeStart        = define("G11", "Start all actors", "s", nil)
 	largeIdle         = define("G11", "Idle leader, share of one core", "%", atMost(20))
 	largeMemory       = define("G11", "Leader memory", "MiB", nil)
