@@ -49,7 +49,7 @@ func (m *Machine) grant(g lease.Grant) {
 		until = m.now + g.TTL
 	}
 	m.pending = slices.Delete(m.pending, 0, i+1) // an older one could only give less
-	m.budget = g.Fence
+	m.budget, m.stagger = g.Fence, g.Stagger
 	m.agree(g.TTL, g.H)
 	if until <= m.deadline || until <= m.now {
 		return

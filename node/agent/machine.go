@@ -52,6 +52,7 @@ type Machine struct {
 	last     sup.Session // the newest one ever held by this process
 	deadline Instant     // 0 = no grant of this session yet
 	budget   int64       // F of the last grant
+	stagger  int64       // of the last grant
 	ttl, h   int64       // of the last grant or welcome
 	pending  []renewal   // oldest first
 	seq      uint64

@@ -238,7 +238,8 @@ func (m *Machine) checkStream() {
 	}
 	at := never
 	if s.askedAt != 0 {
-		at = s.askedAt + m.period() + m.stall()
+		// Reconnecting would only add to the load of a large cluster's busy leader.
+		at = s.askedAt + m.period() + m.stall() + 4*m.stagger
 	}
 	switch {
 	case s.behind:

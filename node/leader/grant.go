@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -56,12 +57,16 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 		return
 	}
 	m.grants.waiting = gather(m.grants.waiting, w)
-	at := m.now
-	if !urgent {
-		at += m.st.Lease().H
+	at := m.now + m.st.Lease().H
+	if urgent {
+		at = m.urgentAt(m.st.Node(s.node))
 	}
 	m.grants.tickAt = min(m.grants.tickAt, at)
 }
+
+// urgentAt returns when to commit an urgent renewal. A large cluster batches even those briefly:
+// overload makes all renewals urgent, and a commit for each would add to it.
+func (m *Machine) urgentAt(n *fsm.Node) Instant { return m.now + m.stagger(n)/20 }
 
 // renewFirst gathers a renewal that came before its stream's Hello: that may be large. The session tells whose it is; what is no
 // live one is left to the Hello.
@@ -69,7 +74,7 @@ func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
 	for n := range m.st.Nodes() {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
 			m.grants.waiting = gather(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, at: m.now})
-			m.grants.tickAt = m.now
+			m.grants.tickAt = min(m.grants.tickAt, m.urgentAt(n))
 			return
 		}
 	}

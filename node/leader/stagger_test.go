@@ -21,6 +21,8 @@ func TestLargeClusterStaggersAgents(t *testing.T) {
 		w.member("n3")
 		w.lead()
 		w.ready("n2", "n3")
+		w.want((len(w.grants(w.acts, "n3")) == 0) == (want > 0), "%d nodes: only a large cluster may batch an urgent renewal", nodes)
+		w.run(want / 20)
 		probes := func(acts []Action) int { return len(of[Probe](acts)) + len(of[Inquiry](acts)) }
 		acts := w.seen()
 		w.want(w.grants(acts, "n2")[0].Stagger == 0, "%d nodes: a server is staggered", nodes)

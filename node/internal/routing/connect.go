@@ -162,7 +162,7 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 		s.router.node.Suspect(s.Peer())
 	}
 	if f.Grant != nil {
-		s.router.stagger.Store(max(f.Grant.Stagger, 0))
+		s.router.stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
 		s.mu.Lock()
 		s.pending = slices.DeleteFunc(s.pending, func(r renewal) bool { return r.seq <= f.Grant.Seq })
 		s.mu.Unlock()

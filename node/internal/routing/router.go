@@ -159,7 +159,7 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 			return ctx.Err()
 		case <-r.life.Closing():
 			return r.life.ClosingErr()
-		case <-time.After(RetryInterval):
+		case <-time.After(RetryInterval + r.jitter()):
 		}
 	}
 }

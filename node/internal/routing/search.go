@@ -50,7 +50,8 @@ func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 	var dials sync.WaitGroup
 	defer dials.Wait()
 	defer cancel()
-	tick := time.NewTicker(searchTick)
+	stagger, opened := time.Duration(r.stagger.Load()), time.Now()
+	tick := time.NewTicker(searchTick + stagger/10)
 	defer tick.Stop()
 	results := make(chan attempt)
 	hint, began := r.LeaderName(), time.Now()
@@ -58,10 +59,10 @@ func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 	for {
 		now, interval := time.Now(), r.redialInterval()
 		for _, rt := range plan.routes(r.directRoutes()) {
-			if now.Before(plan.next[rt]) || hint != "" && rt.to != hint && now.Sub(began) < headStart {
+			if now.Before(plan.next[rt]) || hint != "" && rt.to != hint && now.Sub(began) < headStart+stagger/4 {
 				continue
 			}
-			plan.next[rt] = now.Add(interval)
+			plan.next[rt] = now.Add(interval + r.backoff(now.Sub(opened)))
 			delete(plan.offered, rt)
 			dials.Go(func() { r.dial(ctx, attempt{route: rt, began: now}, interval, results) })
 		}
@@ -80,9 +81,19 @@ func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 				began = time.Time{} // ends the head start
 			}
 			plan.failed(a, r.peers.Name, interval)
-			plan.next[a.route] = plan.next[a.route].Add(r.jitter())
+			plan.next[a.route] = plan.next[a.route].Add(r.jitter() + r.backoff(now.Sub(opened)))
 		}
 	}
+}
+
+// backoff returns an extra pause for an agent that has been searching for longer than a lease. Haste
+// no longer saves its children, and many such agents could keep the servers from recovering.
+func (r *Router) backoff(searching time.Duration) time.Duration {
+	terms := r.peers.Lease()
+	if searching < time.Duration(terms.TTL) || r.node.Replica() != nil {
+		return 0
+	}
+	return rand.N(1 + time.Duration(terms.H+8*r.stagger.Load()))
 }
 
 // dialPlan paces the attempts of one search.
