@@ -2,6 +2,7 @@ package bareraft
 
 import (
 	"io"
+	"math"
 	"path/filepath"
 	"time"
 
@@ -16,9 +17,7 @@ import (
 // The values match supnode's, except maxAppendEntries: supnode batches commands into few entries.
 const (
 	maxAppendEntries = 1024
-	snapshotEvery    = 16384
-	trailingLogs     = 4096
-	raftIOTimeout    = 5 * time.Second
+	ioTimeout        = 5 * time.Second
 )
 
 // raftConfig is Raft's configuration in a supnode cluster of this lease.
@@ -29,8 +28,7 @@ func raftConfig(l fsm.Lease, id string, notify chan<- bool, log hclog.Logger) *r
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = t, t, t
 	rc.CommitTimeout = min(50*time.Millisecond, t/4)
 	rc.MaxAppendEntries = maxAppendEntries
-	rc.SnapshotThreshold, rc.TrailingLogs = snapshotEvery, trailingLogs
-	rc.SnapshotInterval = 30 * time.Second
+	rc.SnapshotThreshold = math.MaxUint64
 	rc.NotifyCh = notify
 	rc.Logger = log
 	rc.NoLegacyTelemetry = true
@@ -41,7 +39,7 @@ func raftConfig(l fsm.Lease, id string, notify chan<- bool, log hclog.Logger) *r
 // transportConfig is that of supnode's Raft transport, over bare TCP.
 func transportConfig(layer raft.StreamLayer, log hclog.Logger) *raft.NetworkTransportConfig {
 	return &raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: raftIOTimeout, Logger: log,
+		Stream: layer, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: ioTimeout, Logger: log,
 	}
 }
 

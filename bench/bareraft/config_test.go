@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// settings reads from a file what it assigns to fields of rc, what it sets in the literals of these types, and the constants
-// that these name; all as it is written.
+// settings returns the source text of a file's assignments to rc, of the fields in literals of the
+// given types, and of the constants that they use.
 func settings(t *testing.T, file string, literals ...string) map[string]string {
 	t.Helper()
 	fset := token.NewFileSet()
@@ -70,16 +70,16 @@ func settings(t *testing.T, file string, literals ...string) map[string]string {
 	return out
 }
 
-// TestConfigMatchesProduct holds that the bare Raft is configured as package node configures its own, setting by setting, so
-// that a comparison of the two is one. Only how many entries a message may hold differs: the product has few under way.
+// TestConfigMatchesProduct compares the settings that affect speed, except the batch size.
 func TestConfigMatchesProduct(t *testing.T) {
 	const transport, bolt = "raft.NetworkTransportConfig", "bbolt.Options"
 	node := filepath.Join("..", "..", "node")
-	product, bare := settings(t, filepath.Join(node, "raft.go"), transport), settings(t, "config.go", transport, bolt)
+	product, bare := settings(t, filepath.Join(node, "internal", "replica", "replica.go"), transport), settings(t, "config.go", transport, bolt)
 	for k, v := range settings(t, filepath.Join(node, "store", "store.go"), bolt) {
 		product[k] = v
 	}
-	for _, own := range []string{"rc.LocalID", "rc.NotifyCh", "rc.Logger", "maxAppendEntries", transport + ".Stream", transport + ".Logger", bolt + ".Timeout", "lockWait"} {
+	for _, own := range []string{"rc.LocalID", "rc.NotifyCh", "rc.Logger", "maxAppendEntries", transport + ".Stream", transport + ".Logger", bolt + ".Timeout", "lockWait",
+		transport + ".Timeout", "IOTimeout", "ioTimeout"} {
 		delete(product, own)
 		delete(bare, own)
 	}
