@@ -93,11 +93,13 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 	} else {
 		mark = w.markPool.get()
 	}
-	mark.inherit()
 	var pid int
 	notify, err := w.openNotifySocket(s)
 	if err == nil {
-		pid, err = w.fork(s, fds[0], cgroup)
+		w.threads[mark.thread()].run(func() {
+			mark.inherit()
+			pid, err = w.fork(s, fds[0], cgroup)
+		})
 	}
 	if err != nil {
 		w.closeNotifySocket(notify)

@@ -41,13 +41,7 @@ func RunIfGuardian() {
 	}
 	unblockSignals()
 	_ = unix.Prctl(unix.PR_SET_NAME, uintptr(unsafe.Pointer(&comm)), 0, 0, 0)
-	// The kernel reparents orphans to the main thread. Forking from another one keeps them in a list
-	// of their own, so the cost of an exit does not depend on the number of commands.
-	go func() {
-		runtime.LockOSThread() // PDEATHSIG fires when the forking thread exits
-		os.Exit(runGuardian(Isolation(isolation)))
-	}()
-	select {}
+	os.Exit(runGuardian(Isolation(isolation)))
 }
 
 // unblockSignals re-executes the process with an empty signal mask if it inherited blocked signals.

@@ -170,8 +170,7 @@ func (w *reaper) followMainPID(c *command) {
 		return
 	}
 	delete(w.leaders, c.pid)
-	w.owners[c.pid], w.demoted[c.pid] = c, true
-	delete(w.demoted, root)
+	w.owners[c.pid] = c
 	c.pid, c.adopted, w.leaders[root] = root, true, c
 	w.pendingNotification(c).PID = root
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"golang.org/x/sys/unix"
 )
 
 // perl starts p as a Perl script in which notify(MESSAGE) calls sd_notify.
@@ -70,5 +71,23 @@ func TestDaemonBelongsToItsCommand(t *testing.T) {
 				t.Errorf("daemon of %s that %s: alive = %v after %s exited", own.Key, name, alive(pid), s.Key)
 			}
 		}
+	}
+}
+
+// CLONE_PARENT makes a child of the guardian that is neither a main process nor an orphan.
+func TestSiblingDiesWithItsCommand(t *testing.T) {
+	r, file := newRig(t), filepath.Join(t.TempDir(), "pid")
+	s := r.perl(Program{}, fmt.Sprintf(`sleep if syscall %d, %d, 0, 0, 0, 0;
+		setsid; open F, ">", %q; print F syscall %d; close F; sleep`,
+		unix.SYS_CLONE, unix.CLONE_PARENT|int(unix.SIGCHLD), file, unix.SYS_GETPID))
+	var pid int
+	await.Nil(t, "the sibling leaves the process group", func() error {
+		text, _ := os.ReadFile(file)
+		_, err := fmt.Sscan(string(text), &pid)
+		return err
+	})
+	r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
+	if r.waitEnd(s); alive(pid) {
+		t.Error("the sibling outlived its command")
 	}
 }

@@ -34,12 +34,12 @@ const (
 	repeatEvery = 500 * time.Millisecond
 )
 
-// reaper is the event loop of the guardian process. It forks, kills and reaps commands on a single
-// thread.
+// reaper is the event loop of the guardian process. It forks, kills and reaps commands, one at a
+// time.
 type reaper struct {
 	epoll   int
-	sigchld int          // an eventfd that SIGCHLD makes readable
-	forked  *ownChildren // children of the forking thread
+	sigchld int // an eventfd that SIGCHLD makes readable
+	threads [forkThreads]*forkThread
 	orphans *ownChildren // children of the main thread
 	score   oomScore
 
@@ -65,7 +65,6 @@ type reaper struct {
 
 	notifyPoll int              // an epoll descriptor for all notify sockets
 	notifiers  map[int]*command // by descriptor
-	demoted    map[int]bool     // main processes replaced through MAINPID; swept like orphans
 
 	out      []report // not sent yet: at most two per command and a few
 	full     bool     // the control socket takes no more for now
@@ -83,7 +82,6 @@ func runGuardian(isolation Isolation) int {
 		ending:    map[*command]bool{},
 		killed:    map[int]agent.Instant{},
 		notifiers: map[int]*command{},
-		demoted:   map[int]bool{},
 		pidfds:    map[int]int{},
 		unwatched: map[int]bool{},
 		buffer:    make([]byte, 2*maxMessage),
@@ -117,8 +115,10 @@ func (w *reaper) prepare(isolation Isolation) (err error) {
 	// Caught and dropped, not ignored: an ignored signal would stay ignored in commands, which are stopped by SIGTERM.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT,
 		unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
-	if w.forked, err = openOwnChildren(unix.Gettid()); err != nil {
-		return err
+	for i := range w.threads {
+		if w.threads[i], err = startForkThread(); err != nil {
+			return err
+		}
 	}
 	if w.orphans, err = openOwnChildren(os.Getpid()); err != nil {
 		return err
@@ -281,7 +281,7 @@ func (w *reaper) handleOrder(o order, fds []int) {
 		w.forget(id)
 	}
 	if o.Ping {
-		w.reap() // reapExited does not see children created with CLONE_PARENT
+		w.reap() // reapExited does not see the CLONE_PARENT siblings of running commands
 		w.oomHistory.record(oomKills())
 		w.report(report{Pong: true})
 	}

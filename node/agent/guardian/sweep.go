@@ -4,7 +4,6 @@ package guardian
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"time"
 	"unsafe"
@@ -77,7 +76,6 @@ func (w *reaper) reapChild(pid int) bool {
 	}
 	w.unwatchExit(pid)
 	delete(w.owners, pid)
-	delete(w.demoted, pid)
 	delete(w.killed, pid)
 	if c != nil {
 		w.dying()
@@ -112,28 +110,40 @@ func deadChild(idType, id int) (int, error) {
 
 // sweep kills the orphans of ended commands and reports the commands that have none left.
 //
-// Once a main process has exited, each of its descendants is at or below an orphan. The list of
-// orphans is exact: the kernel only appends to it, and only reaping removes entries.
+// Once a main process has exited, each of its descendants is at or below an orphan or a sibling.
+// Their lists are exact: the kernel only appends to them, and only reaping removes entries.
 func (w *reaper) sweep() {
 	began := now()
 	if !w.purging && len(w.ending) == 0 || began < w.sweepAt {
 		return
 	}
-	children, err := w.orphans.list()
-	if err == nil && w.purging {
-		var forked []int
-		forked, err = w.forked.list()
-		children = append(children, forked...)
-	}
+	children, err := w.sweepCandidates()
 	if err != nil {
 		return // the next round tries again; nothing is reported on a guess
 	}
 	if w.purging {
 		w.sweepAll(children, began)
 	} else {
-		w.sweepEnded(slices.AppendSeq(children, maps.Keys(w.demoted)), began)
+		w.sweepEnded(children, began)
 	}
 	w.sweepAt = now() + 2*(now()-began)
+}
+
+// sweepCandidates lists the children of the guardian that may have to be killed.
+func (w *reaper) sweepCandidates() ([]int, error) {
+	var affected [forkThreads]bool
+	for c := range w.ending {
+		affected[c.mark.thread()] = true
+	}
+	children, err := w.orphans.list()
+	for i, t := range w.threads {
+		if err == nil && (w.purging || affected[i]) {
+			var forked []int
+			forked, err = t.children.list()
+			children = append(children, forked...)
+		}
+	}
+	return children, err
 }
 
 // sweepAll kills every child that is not spared.
@@ -154,6 +164,7 @@ func (w *reaper) sweepEnded(children []int, t agent.Instant) {
 	for _, pid := range children {
 		if w.leaders[pid] == nil && w.mustKill(pid, busy) {
 			w.killChild(pid, t)
+			w.reapIfExited(pid) // reapExited misses siblings; the command stays busy for this round
 		}
 	}
 	w.conclude(busy)
