@@ -202,7 +202,7 @@ func (c *cell) batches() {
 		}
 		if empty {
 			if m := c.more; m != nil && m.idle != nil {
-				m.idle.since = time.Now()
+				m.idle.restart(spare != nil)
 			}
 			c.in, c.busy = nil, false
 			c.mu.Unlock()

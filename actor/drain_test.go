@@ -188,3 +188,21 @@ func TestPassivationWaitsUntilIdle(t *testing.T) {
 		want(t, "warnings", strings.Count(log.String(), "supervisor=s child=w incarnation=1"), 1)
 	})
 }
+
+func TestPassivationWaitsForFirstMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int32
+		r := newRig(t, func(o *actor.Options) {
+			o.Passivate = func(context.Context, actor.Key, actor.Incarnation) error { requests.Add(1); return nil }
+		})
+		r.spawn("unused", 1, settings{Idle: time.Millisecond})
+		used := r.spawn("used", 1, settings{Idle: time.Millisecond})
+		time.Sleep(500 * time.Millisecond)
+		want(t, "requests before a slow sender arrives", requests.Load(), 0)
+		add.Call(t.Context(), used, 1)
+		time.Sleep(2 * time.Millisecond)
+		want(t, "requests after the first message", requests.Load(), 1)
+		time.Sleep(500 * time.Millisecond)
+		want(t, "requests after a second", requests.Load(), 2)
+	})
+}

@@ -7,10 +7,15 @@ import (
 // passivateRetry is the minimum interval between passivation requests of one incarnation.
 const passivateRetry = time.Second
 
+// firstMessageWait is the minimum idle time of an incarnation that has handled no message. The
+// sender that activated it may be slower than the idle timeout, and would activate it forever.
+const firstMessageWait = time.Second
+
 // PassivateAfter stops the actor gracefully once it has been idle for d. The child becomes passive:
 // it keeps its spec, names and checkpoint but uses no node, and the next call or cast starts it
 // again. Call PassivateAfter in init, and save the state with [Context.Checkpoint] in handlers or
-// in Terminate. A later call replaces the timeout, and a d of zero or less disables it.
+// in Terminate. A later call replaces the timeout, and a d of zero or less disables it. Until its
+// first message, an incarnation stays for at least a second.
 //
 // The actor is idle while it handles no messages and has no deferred replies, event subscriptions
 // or goroutines started with Go. Timers and monitors end with the incarnation and do not
@@ -23,7 +28,7 @@ func (c *Context) PassivateAfter(d time.Duration) {
 	m.idle.stop()
 	m.idle = nil
 	if d > 0 && !cl.ending() && cl.slot.sys.o.Passivate != nil {
-		m.idle = &idleTimer{cell: cl, timeout: d, since: time.Now()}
+		m.idle = &idleTimer{cell: cl, timeout: d, since: time.Now(), unused: cl.is(starting)}
 		m.idle.timer = time.AfterFunc(d, m.idle.fire)
 	}
 }
@@ -35,11 +40,21 @@ type idleTimer struct {
 	since   time.Time // when the mailbox last became empty
 	timer   *time.Timer
 	warned  bool
+	unused  bool // set in init, until the first message
 }
 
 func (t *idleTimer) stop() {
 	if t != nil {
 		t.timer.Stop()
+	}
+}
+
+// restart begins a new idle period. handled reports whether it follows a message.
+func (t *idleTimer) restart(handled bool) {
+	t.since = time.Now()
+	if t.unused && handled {
+		t.unused = false
+		t.timer.Reset(t.timeout)
 	}
 }
 
@@ -57,6 +72,10 @@ func (t *idleTimer) fire() {
 	}
 	if left := t.timeout - time.Since(t.since); left > 0 {
 		t.timer.Reset(left)
+		return
+	}
+	if t.unused && time.Since(t.since) < firstMessageWait {
+		t.timer.Reset(firstMessageWait - time.Since(t.since))
 		return
 	}
 	// The cluster answers with an ordinary graceful stop, so messages that arrive meanwhile are

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/test/await"
@@ -110,6 +111,7 @@ type state struct {
 }
 
 type settings struct {
+	Idle  time.Duration
 	Start int    `json:"start"`
 	Fail  string `json:"fail"`
 }
@@ -148,6 +150,9 @@ type rig struct {
 func newRig(t *testing.T, change ...func(*actor.Options)) *rig {
 	r := &rig{t: t, watch: newWatch(), ends: make(chan actor.Reason, 1000)}
 	b := actor.New("worker", func(c *actor.Context, a settings) (*state, error) {
+		if a.Idle > 0 {
+			c.PassivateAfter(a.Idle)
+		}
 		switch a.Fail {
 		case "error":
 			return nil, errors.New("no such table")
