@@ -52,6 +52,7 @@ type Config struct {
 	// Token is the bearer token, if the cluster requires one.
 	Token string
 	// TLS configures https connections. The default trusts the system's certificate authorities.
+	// If it is set, host:port addresses use https.
 	TLS *tls.Config
 	// LeaderTimeout is how long each node waits for a leader. The default is the node's, 10 seconds.
 	LeaderTimeout time.Duration
@@ -74,12 +75,11 @@ var _ actor.Cluster = (*Client)(nil)
 
 // New returns a Client. It does not contact the cluster; see [Client.WaitReady].
 func New(cfg Config) (*Client, error) {
-	t, err := transport.New(cfg.Addrs, cfg.Token)
+	t, err := transport.NewTLS(cfg.Addrs, cfg.Token, cfg.TLS)
 	if err != nil {
 		return nil, err
 	}
 	t.Timeout = cfg.LeaderTimeout
-	t.SetTLSConfig(cfg.TLS)
 	c := &Client{http: t, retryFor: cmp.Or(cfg.RetryFor, DefaultRetryFor)}
 	c.refs = actor.NewSystem(actor.Options{Node: "client", Router: router{c}, External: true})
 	c.open, c.close = context.WithCancel(context.Background())
@@ -192,17 +192,21 @@ func (c *Client) send(ctx context.Context, r request) (answer transport.Answer, 
 	defer cancel()
 	var firstFailure time.Time
 	uncertain := false
+	// A busy node may reject a retry without looking up its key, which settles nothing.
+	unsettled := func() bool {
+		return transport.Passing(err) || uncertain && errors.As(err, new(*supervisor.BusyError))
+	}
 	_ = poll.Until(ctx, func() (bool, error) {
 		if answer, err = c.http.Do(ctx, req); err == nil {
 			return true, nil
 		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
 		uncertain = uncertain || r.method != http.MethodGet && transport.MayCommit(err)
-		retry := transport.Passing(err) || !r.message && errors.As(err, new(*supervisor.OutcomeUnknownError))
+		retry := unsettled() || !r.message && errors.As(err, new(*supervisor.OutcomeUnknownError))
 		return !retry || time.Since(firstFailure) >= c.retryFor, nil
 	})
 	switch {
-	case err == nil || !transport.Passing(err):
+	case err == nil || !unsettled():
 	case ctx.Err() != nil:
 		if errors.Is(err, context.DeadlineExceeded) {
 			c.http.PreferNext() // the node may be frozen

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -124,5 +125,42 @@ func TestSubscriptionResumesAfterBrokenStreams(t *testing.T) {
 		if got := <-ids; got != want {
 			t.Fatalf("got event %d, want %d", got, want)
 		}
+	}
+}
+
+// ErrBusy would invite the caller to send the message again under a new key.
+func TestBusyNodeDoesNotHideAnEarlierAttempt(t *testing.T) {
+	c := connect(t, client.Config{RetryFor: -1},
+		func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"code": "busy"}`, http.StatusTooManyRequests)
+		})
+	deposit := actor.DefineCall[int, int]("deposit")
+	_, err := deposit.Call(t.Context(), c.Ref("app", "a"), 1)
+	if none, ok := errors.AsType[*actor.NoAnswerError](err); !ok || !none.Begun || errors.Is(err, actor.ErrBusy) {
+		t.Errorf("after a broken attempt: got %v, want an unknown outcome", err)
+	}
+	if _, err := deposit.Call(t.Context(), c.Ref("app", "a"), 1); !errors.Is(err, actor.ErrBusy) {
+		t.Errorf("first attempt: got %v, want ErrBusy", err)
+	}
+}
+
+func TestTLS(t *testing.T) {
+	s := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer s.Close()
+	cfg := client.Config{Addrs: []string{s.Listener.Addr().String()}, RetryFor: -1}
+	cfg.TLS = s.Client().Transport.(*http.Transport).TLSClientConfig
+	if err := connect(t, cfg).DeleteName(t.Context(), "x"); err != nil {
+		t.Errorf("host:port with a TLS config: %v", err)
+	}
+	cfg.Addrs, cfg.TLS = []string{s.URL}, &tls.Config{}
+	if err := connect(t, cfg).DeleteName(t.Context(), "x"); err == nil || errors.As(err, new(*supervisor.OutcomeUnknownError)) {
+		t.Errorf("untrusted certificate: got %v, want a definite failure", err)
+	}
+}
+
+func TestTokenWithNewlineIsRejected(t *testing.T) {
+	if _, err := client.New(client.Config{Addrs: []string{"unix:" + t.TempDir()}, Token: "secret\n"}); err == nil {
+		t.Error("New accepted a token that no request can carry")
 	}
 }

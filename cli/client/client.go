@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unicode"
 )
 
 // Request limits.
@@ -49,10 +50,21 @@ type Client struct {
 // New returns a Client. An address is a URL such as http://127.0.0.1:8101, a host:port pair or
 // unix:/path. Each element of addrs may list several, separated by commas or spaces. token may be
 // empty.
-func New(addrs []string, token string) (*Client, error) {
+func New(addrs []string, token string) (*Client, error) { return NewTLS(addrs, token, nil) }
+
+// NewTLS is like New, but if config is not nil, https connections use it and host:port means https.
+func NewTLS(addrs []string, token string, config *tls.Config) (*Client, error) {
+	if strings.ContainsFunc(token, unicode.IsControl) {
+		return nil, errors.New("invalid token: it contains a newline or another control character")
+	}
+	scheme := "http://"
+	if config != nil {
+		scheme = "https://"
+	}
 	c := &Client{token: token, silence: silence, healthInterval: healthInterval, http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: dial, TLSHandshakeTimeout: dialTimeout, Proxy: proxy, MaxIdleConnsPerHost: maxIdleConns,
+			TLSClientConfig: config.Clone(),
 		},
 		// Nodes never redirect, and following a redirect could apply a write to the wrong target.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -67,7 +79,7 @@ func New(addrs []string, token string) (*Client, error) {
 				continue
 			}
 			if !strings.Contains(a, "://") {
-				a = "http://" + a
+				a = scheme + a
 			}
 			if !isAddr(a) {
 				return nil, fmt.Errorf("invalid node address %q: use a URL such as %s", a, DefaultAddr)
@@ -89,11 +101,6 @@ func isAddr(a string) bool {
 	}
 	port, err := strconv.Atoi(u.Port())
 	return u.Port() == "" || (err == nil && port > 0 && port < 1<<16)
-}
-
-// SetTLSConfig configures https connections. Call it before the first request.
-func (c *Client) SetTLSConfig(config *tls.Config) {
-	c.http.Transport.(*http.Transport).TLSClientConfig = config.Clone()
 }
 
 // Close drops idle connections.
@@ -139,7 +146,7 @@ func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
 		uncertain = uncertain || MayCommit(err)
 		return err
 	})
-	if p := (*Problem)(nil); errors.As(err, &p) && p.Code == "no_leader" && r.Method != http.MethodGet {
+	if p := (*Problem)(nil); errors.As(err, &p) && (p.Code == "no_leader" || p.Code == "busy") && r.Method != http.MethodGet {
 		p.MayCommit = uncertain // each node knows only about its own attempt
 	}
 	return ans, err
@@ -152,6 +159,9 @@ func MayCommit(err error) bool {
 	}
 	if p := (*Problem)(nil); errors.As(err, &p) {
 		return p.MayCommit || p.Code == "" || unknown(err)
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errUnknownAuthority) {
+		return false
 	}
 	var op *net.OpError
 	return !errors.As(err, &op) || op.Op != "dial"
@@ -327,10 +337,12 @@ func element(name string) string {
 	return url.PathEscape(name)
 }
 
+var errUnknownAuthority = errors.New("signed by an unknown authority")
+
 // unreachable describes a connection error and suggests a remedy.
 func unreachable(addr string, err error) error {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		return fmt.Errorf("the certificate of %s is signed by an unknown authority; pass the CA certificate with --ca-cert or SSL_CERT_FILE", addr)
+		return fmt.Errorf("the certificate of %s is %w; pass the CA certificate with --ca-cert or SSL_CERT_FILE", addr, errUnknownAuthority)
 	}
 	var u *url.Error
 	if errors.As(err, &u) {

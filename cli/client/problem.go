@@ -7,9 +7,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/supervisor"
-	"strings"
 )
 
 // Problem is an API error in application/problem+json format.
@@ -23,7 +23,7 @@ type Problem struct {
 	Reasons map[string]string `json:"reasons"`
 	Bound   uint64            `json:"bound"`
 
-	// MayCommit reports that a write which failed with no_leader may still take effect.
+	// MayCommit reports that a write which failed with no_leader or busy may still take effect.
 	MayCommit bool `json:"may_commit"`
 	// Body is the complete response, including fields that this type omits.
 	Body []byte `json:"-"`
