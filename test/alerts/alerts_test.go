@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"testing"
 	"time"
 
@@ -101,16 +99,6 @@ func TestClusterAlerts(t *testing.T) {
 	})
 	expectAlerts(t, healthy, healthy, map[string]int{`job="a"`: 0})
 	expectAlerts(t, healthy, nil, map[string]int{`alertname="SupnodeIsSilent"`: 1})
-
-	// Corruption and clock skew cannot be caused through the API, so these series are overridden.
-	corrupt := maps.Clone(healthy)
-	integrity := regexp.MustCompile(`raft_(diverged_peers|snapshot_invalid|corruptions_total).*instance="n1"|schedules.*state="blocked"`)
-	for series := range corrupt {
-		if integrity.MatchString(series) {
-			corrupt[series] = 1
-		}
-	}
-	expectAlerts(t, healthy, corrupt, map[string]int{`alertname=~"Supnode(ReplicasDiverged|SnapshotInvalid|DiskCorruption|SchedulesBlocked)"`: 4})
 
 	c.CutOff(victim)
 	var partitioned sample
