@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -34,14 +37,15 @@ func TestExitEventsCarryCauseButNoOutput(t *testing.T) {
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "s"}`)
 	const probe = `{"command": ["/bin/sh", "-c", "echo secret; exit 1"], "interval": "100ms", "failures": 1}`
 	cases := map[sup.ChildID]struct{ script, fields, cause string }{
-		"clean":   {"exit 0", "", "exit status 0"},
-		"status":  {"exit 7", "", "exit status 7"},
-		"signal":  {"kill -USR1 $$", "", "signal: user defined signal 1"},
-		"early":   {"exit 3", `, "ready": {"notify": true}`, "ended before it was ready: exit status 3"},
-		"slow":    {"sleep 999", `, "ready": {"notify": true}, "init_timeout": "300ms"`, "within 300ms"},
-		"probe":   {"sleep 999", `, "liveness": ` + probe, "liveness probe failed"},
-		"missing": {"true", `, "dir": "/secret"`, "failed to start"},
-		"removed": {"sleep 999", "", "removal requested"},
+		"clean":    {"exit 0", "", "exit status 0"},
+		"status":   {"exit 7", "", "exit status 7"},
+		"signal":   {"kill -USR1 $$", "", "signal: user defined signal 1"},
+		"early":    {"exit 3", `, "ready": {"notify": true}`, "ended before it was ready: exit status 3"},
+		"slow":     {"sleep 999", `, "ready": {"notify": true}, "init_timeout": "300ms"`, "within 300ms"},
+		"probe":    {"sleep 999", `, "liveness": ` + probe, "liveness probe failed"},
+		"watchdog": {"sleep 999", `, "watchdog": "100ms"`, "watchdog timeout"},
+		"missing":  {"true", `, "dir": "/secret"`, "failed to start"},
+		"removed":  {"sleep 999", "", "removal requested"},
 	}
 	for id, c := range cases {
 		child := shellChild(string(id), "echo secret; "+c.script, c.fields+`, "restart": "temporary"`)
@@ -66,6 +70,38 @@ func TestExitEventsCarryCauseButNoOutput(t *testing.T) {
 	}
 	if events := f.ask(http.MethodGet, "/v1/events", "").Body.String(); strings.Contains(events, "secret") {
 		t.Errorf("the events expose output: %s", events)
+	}
+}
+
+func TestActorExitCauses(t *testing.T) {
+	t.Parallel()
+	causes := map[sup.ChildID]string{"panics": "panic", "idles": "passivated while idle"}
+	b := actor.New("exits", func(c *actor.Context, _ struct{}) (int, error) {
+		c.PassivateAfter(time.Millisecond)
+		if c.Self().Key().Child == "panics" {
+			c.Go(func(context.Context) error { panic("secret") })
+		}
+		return 0, nil
+	})
+	f, _ := startReal(t, 1, func(cfg *node.Config) {
+		cfg.Behaviors = actor.NewRegistry()
+		cfg.Behaviors.Register(b)
+	})
+	f.untilReady()
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "s"}`)
+	for id, want := range causes {
+		f.ask(http.MethodPost, "/v1/supervisors/s/children", fmt.Sprintf(`{"id": %q, "behavior": "exits", "restart": "temporary"}`, id))
+		await.True(t, "the actor to exit", func() bool {
+			for _, e := range getAs[eventList](f, "/v1/events").Events {
+				if e.Type == sup.EventChildStopped && e.Child == id {
+					if e.Cause != want {
+						t.Errorf("%s: cause %q, want %q", id, e.Cause, want)
+					}
+					return true
+				}
+			}
+			return false
+		})
 	}
 }
 

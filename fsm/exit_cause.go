@@ -10,18 +10,19 @@ import (
 
 const exitStatusPattern = `(exit status \d{1,3}|signal: [a-zA-Z/ ]{1,32}\d{0,2}( ?\(core dumped\))?)`
 
+const resourcePattern = `killed by the kernel: it used more memory than its limit of [\d.]+[KMGTiB]*|` +
+	`possibly killed by the kernel because the host ran out of memory|reached its limit of \d+ processes`
+
 // knownCause matches the part of an exit detail that supnode wrote, up to where the output of a
 // program or probe may begin. Events are replicated state, so a change needs a new format version.
 var knownCause = regexp.MustCompile(`^(` + strings.Join([]string{
 	exitStatusPattern + `$`,
 	`exit status \d{1,3}`,
-	`ended before it was ready(: ` + exitStatusPattern + `)?`,
+	`ended before it was ready(: (` + exitStatusPattern + `|` + resourcePattern + `))?`,
 	`(was not ready|was not started|init did not return|did not stop) within [\d.hmsµn]+`,
 	`liveness probe failed( \d+ times in a row)?`,
 	`watchdog (timeout|triggered by the command)`,
-	`killed by the kernel: it used more memory than its limit of [\d.]+[KMGTiB]*`,
-	`possibly killed by the kernel because the host ran out of memory`,
-	`reached its limit of \d+ processes`,
+	resourcePattern,
 	`(node|the node's) lease expired`,
 	`guardian lost`,
 	`killed at once`,
@@ -43,6 +44,8 @@ func exitCause(c *Child, reason sup.ExitReason, detail string) string {
 	switch {
 	case reason == sup.ExitNodeDown:
 		return "node lost"
+	case reason == sup.ExitShutdown && c.OnDemand && c.Why == WhyHalt:
+		return "passivated while idle"
 	case reason == sup.ExitShutdown:
 		return cmp.Or(stopCauses[c.Why], "shut down")
 	case strings.Contains(detail, sup.HintDaemonized), strings.Contains(detail, sup.WentToBackground):

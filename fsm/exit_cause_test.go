@@ -1,0 +1,23 @@
+package fsm
+
+import (
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// The guardian's tests pin these details. Package admin tests the causes that need no cgroups with
+// real children.
+func TestResourceExitCauses(t *testing.T) {
+	for cause, rest := range map[string]string{
+		"killed by the kernel: it used more memory than its limit of 256MiB": " (signal: killed)",
+		"possibly killed by the kernel because the host ran out of memory":   "; see dmesg (signal: killed)",
+		"reached its limit of 100 processes":                                 " (exit status 2)",
+	} {
+		for _, want := range []string{cause, "ended before it was ready: " + cause} {
+			if got := exitCause(&Child{}, sup.ExitError, want+rest+": secret"); got != want {
+				t.Errorf("cause = %q, want %q", got, want)
+			}
+		}
+	}
+}
