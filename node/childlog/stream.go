@@ -287,7 +287,21 @@ func (s *stream) look(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	s.notice(rec)
+	s.notice(s.withMissedRun(ctx, rec))
+}
+
+// withMissedRun fills in the node and incarnation of a run that began and ended on another node
+// between two polls, as short jobs do. Only that node's log still knows the incarnation.
+func (s *stream) withMissedRun(ctx context.Context, rec Record) Record {
+	if rec.Node != "" || rec.Last == "" || rec.Last == s.place.Node || s.q.Node != "" {
+		return rec
+	}
+	later := s.place.Inc
+	later.Index++
+	if p, err := s.from.Read(ctx, rec.Last, guardian.LogRead{Key: s.key, Begin: &later}); err == nil && len(p.Data) > 0 {
+		rec.Node, rec.Inc = rec.Last, p.Incarnation
+	}
+	return rec
 }
 
 // notice compares a child's record with what was known.

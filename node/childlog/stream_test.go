@@ -268,3 +268,22 @@ func TestFollowingALog(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowShowsRunsThatEndBetweenPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &playedLogs{rec: Record{Status: sup.StatusIdle}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
+		s, err := New(l, sup.Key{Supervisor: "cron", Child: "job"}, Query{Follow: true, Lines: 10}, l.rec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out := &told{t: t, stream: s}
+		for i, node := range []sup.NodeName{"n1", "n2", "n2", "n1"} {
+			line := fmt.Sprintf("output %d\n", i)
+			l.write(node, uint64(10+i), line)
+			l.rec.Last = node
+			if got := out.rest(); !strings.Contains(got, line) || strings.Count(got, "output ") != 1 {
+				t.Errorf("run %d on %s: got %q, want only its own output", i, node, got)
+			}
+		}
+	})
+}
