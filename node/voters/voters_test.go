@@ -57,7 +57,7 @@ func TestWhoMayBeRemoved(t *testing.T) {
 	}{
 		{"all are up", "n2/b", "", conf("n1/a", "n2/b", "n3/c")},
 		{"it is down itself", "n2/b", "", conf("n1/a", "n2/b it is gone", "n3/c")},
-		{"one that stays lags", "n2/b", "of the 2 servers that would stay 1 are up", conf("n1/a", "n2/b", "n3/c its log has entry 1 of 200")},
+		{"one that stays lags", "n2/b", "of 2 remaining servers, 1 would be up to date", conf("n1/a", "n2/b", "n3/c its log has entry 1 of 200")},
 		{"a new one has no vote yet", "n2/b", "n3: it is gone", conf("n1/a", "n2/b", "n3/c it is gone", "(n4/d)")},
 		{"the last one", "n1/a", "it is the only server", conf("n1/a")},
 	} {
