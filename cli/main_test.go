@@ -22,6 +22,7 @@ func TestMain(m *testing.M) {
 	if addr := os.Getenv(asEcho); addr != "" {
 		echo(addr)
 	}
+	machine.ExitIfShort()
 	machine.Share()
 	goleak.VerifyTestMain(m)
 }

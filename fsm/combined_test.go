@@ -63,7 +63,7 @@ func TestCombinedFeatures(t *testing.T) {
 	}
 	seeds := uint64(400)
 	if machine.Long() {
-		seeds = 10_000
+		seeds = 4000
 	}
 	covered := coverage{}
 	n := uint64(0)

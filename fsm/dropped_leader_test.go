@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // dropped plays a story with the leader dropped at some of its commits: what it would have placed is not in the entry, the
@@ -19,7 +20,7 @@ type dropped struct {
 	asked   []string
 }
 
-// dropEverywhere plays a story with the leader dropped at each commit, and at each pair of them. What tell answers of it is
+// dropEverywhere plays a story with the leader dropped at each commit, and in long runs at each pair of them. What tell answers of it is
 // the same as without; the story has at least so many commits.
 func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
 	play := func(drops ...int) (string, int) {
@@ -41,7 +42,7 @@ func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
 		t.Fatalf("the story has only %d commits", n)
 	}
 	for first := range n {
-		for second := first; second < n+6; second++ {
+		for second := first; second == first || second < n+6 && machine.Long(); second++ {
 			if got, _ := play(first, second); got != straight {
 				t.Fatalf("leaders dropped at commits %d and %d:\n%s\ninstead of\n%s", first, second, got, straight)
 			}
@@ -148,9 +149,6 @@ func TestLeaderDroppedAtEveryCommit(t *testing.T) {
 
 // TestLeaderDroppedAtEveryCommitOfSimpleOneForOne plays children made from a template: each request makes one, none twice.
 func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
-	if testing.Short() {
-		t.Skip("exhaustive search")
-	}
 	dropEverywhere(t, 14, func(d *dropped) string {
 		child := func(n uint64) sup.Key { return key("jobs", sup.NthChild(n)) }
 		makes := func(name string) {
@@ -180,9 +178,6 @@ func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
 // TestLeaderDroppedAtEveryCommitOfAGroup plays a start in order, group restarts that an added child, a failed init, a terminated
 // child and the loss of a node meet, a restart by hand, and a stop: everything happens once, and in the same order.
 func TestLeaderDroppedAtEveryCommitOfAGroup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("exhaustive search")
-	}
 	for _, strategy := range []sup.Strategy{sup.OneForAll, sup.RestForOne} {
 		t.Run(string(strategy), func(t *testing.T) {
 			dropEverywhere(t, 29, func(d *dropped) string { return d.groupsLife(strategy) })
@@ -224,9 +219,6 @@ func (d *dropped) groupsLife(strategy sup.Strategy) string {
 // TestLeaderDroppedAtEveryCommitOfAChange plays changes of a manifest that a crash, a failed init, a terminated child, an added
 // child and the loss of a node meet: each child goes and comes once, in the same order, and each request has its effect once.
 func TestLeaderDroppedAtEveryCommitOfAChange(t *testing.T) {
-	if testing.Short() {
-		t.Skip("exhaustive search")
-	}
 	for _, strategy := range []sup.Strategy{sup.OneForOne, sup.RestForOne, sup.OneForAll} {
 		t.Run(string(strategy), func(t *testing.T) {
 			dropEverywhere(t, 28, func(d *dropped) string { return d.changingLife(strategy) })
@@ -276,9 +268,6 @@ func (d *dropped) changingLife(strategy sup.Strategy) string {
 // TestLeaderDroppedAtEveryCommitOfATree plays a tree whose sub-supervisor exceeds its intensity, loses a node, is restarted by
 // hand and is stopped with its parent.
 func TestLeaderDroppedAtEveryCommitOfATree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("exhaustive search")
-	}
 	dropEverywhere(t, 29, func(d *dropped) string {
 		sp := spec("pool", childOf("w1@n1"), childOf("db{one_for_all,1/5s;d1@n1,d2@n2|least_loaded}"), childOf("w2@n1"))
 		sp.Strategy = sup.RestForOne

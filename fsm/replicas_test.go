@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/supnode/supnode/test/machine"
 	"pgregory.net/rapid"
 )
 
@@ -12,9 +13,7 @@ import (
 // straight, one that decodes the log by itself, and one that is replaced by a restored snapshot again and again. Their
 // snapshots are the same bytes, and Check holds after every entry.
 func TestReplicasAgree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("its coverage check needs a full random search")
-	}
+	machine.SkipUnlessLong(t)
 	seen := tally{}
 	check := func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: seen}

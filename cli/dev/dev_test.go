@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asSupnode) != "" {
 		os.Exit(cli.Run(context.Background(), os.Args[1:], cli.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
 	}
+	machine.ExitIfShort()
 	machine.Share()
 	goleak.VerifyTestMain(m)
 }

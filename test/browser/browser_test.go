@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 		supnode.Main(actor.New("idle", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil }))
 	}
 	os.Setenv(asSupnode, "1") // for the processes of clusters
+	machine.ExitIfShort()
 	os.Exit(machine.Run(m))
 }
 

@@ -13,7 +13,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
+func TestMain(m *testing.M) {
+	machine.ExitIfShort()
+	os.Exit(machine.Run(m))
+}
 
 // patience bounds a page.
 const patience = 12 * time.Minute

@@ -25,6 +25,7 @@ var program string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
+	machine.ExitIfShort()
 	machine.Share()
 	dir, err := os.MkdirTemp("", "supnode-edges-")
 	if err != nil {

@@ -39,6 +39,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Exit(func() int {
+		machine.ExitIfShort()
 		machine.Share()
 		dir, err := os.MkdirTemp("", "handover-test-")
 		if err == nil {

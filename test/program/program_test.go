@@ -16,7 +16,10 @@ import (
 	"github.com/supnode/supnode/test/process"
 )
 
-func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
+func TestMain(m *testing.M) {
+	machine.ExitIfShort()
+	os.Exit(machine.Run(m))
+}
 
 // greeter is the built program.
 func greeter(t *testing.T) string { return build(t, "./greeter") }

@@ -17,7 +17,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
+func TestMain(m *testing.M) {
+	machine.ExitIfShort()
+	os.Exit(machine.Run(m))
+}
 
 // stage is a cluster of three servers and three agents. n6 stays an agent, and has the children that nothing may disturb.
 type stage struct {

@@ -25,6 +25,7 @@ import (
 var programs struct{ supnode, child string }
 
 func TestMain(m *testing.M) {
+	machine.ExitIfShort()
 	dir, err := os.MkdirTemp("", "stories-")
 	if err == nil {
 		if programs.supnode, err = cluster.Build(dir, false); err == nil {

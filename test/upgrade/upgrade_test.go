@@ -18,7 +18,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
+func TestMain(m *testing.M) {
+	machine.ExitIfShort()
+	os.Exit(machine.Run(m))
+}
 
 // eachRelease runs a parallel subtest for every release.
 func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {

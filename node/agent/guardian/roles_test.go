@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 	role, argument, _ := strings.Cut(os.Getenv("ROLE"), ":")
 	switch role {
 	case "":
+		machine.ExitIfShort()
 		os.Exit(machine.Run(m))
 	case "muffled": // this test binary as started by a program that has blocked all signals
 		var all unix.Sigset_t
