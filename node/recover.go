@@ -194,7 +194,7 @@ func joinNames(names []sup.NodeName) string {
 }
 
 // readDisk replays the snapshot and the whole log, including uncommitted entries. It returns the
-// other voters.
+// servers that the operator must declare lost.
 func (r *Recovery) readDisk() ([]peers.Server, error) {
 	st, err := r.open(r.id.RaftDir())
 	if err != nil {
@@ -255,7 +255,25 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 			others = append(others, peers.Server{Name: rpc.NodeOf(s.ID)})
 		}
 	}
+	// Recovery also releases the keep commands of servers that do not vote yet.
+	r.fsm.View(func(state *fsm.State) {
+		for m := range state.Nodes() {
+			listed := slices.ContainsFunc(others, func(s peers.Server) bool { return s.Name == m.Name })
+			if m.Voter && m.Name != r.Node && !listed && mayRunKeepCommands(state, m.Name) {
+				others = append(others, peers.Server{Name: m.Name})
+			}
+		}
+	})
 	return others, nil
+}
+
+func mayRunKeepCommands(state *fsm.State, n sup.NodeName) bool {
+	for c := range state.On(n) {
+		if c.Spec.SurvivesDisconnect() {
+			return true
+		}
+	}
+	return len(state.Orphans(n)) > 0
 }
 
 // readBackup loads a backup and returns the other servers recorded in it.
