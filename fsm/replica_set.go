@@ -112,6 +112,7 @@ func (s *State) releaseTurns(sv *supervisor) {
 	}
 	slices.SortFunc(holders, func(a, b *Child) int { return cmp.Compare(a.Order, b.Order) })
 	for _, c := range holders {
+		c = s.revertDisconnected(sv, c)
 		switch t := *c.Turn; {
 		case c.inStep(StepNested):
 		case c.isDown(), s.lacksNode(c), s.available(c, t.Healthy) && !c.Spec.IsJob():

@@ -190,3 +190,21 @@ func (s *State) cancelTree(sv *supervisor, p *sup.Problem) {
 		}
 	}
 }
+
+// revertDisconnected lets a cancelled rollout end without the node of a disconnected child: the
+// pending stop becomes a restart with the previous spec. It returns the child's current record.
+func (s *State) revertDisconnected(sv *supervisor, c *Child) *Child {
+	if !c.Disconnected() || c.Part != PartStarts || c.Why != WhyChange || c.Swap == nil || c.Swap.Idle ||
+		!sv.record.rolling() || !sv.record.Rollout.Cancelled {
+		return c
+	}
+	// The spec decides when the slot is freed, so it must remain valid for the running command (K2).
+	old := c.Swap.Old
+	if old.ID != c.Key.Child || !old.SurvivesDisconnect() || (old.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil) {
+		return c
+	}
+	c = s.setSpec(sv, c, old)
+	s.finishPart(sv, c, nil)
+	c.Why = WhyRestart
+	return c
+}

@@ -46,6 +46,7 @@ func TestRolloutRules(t *testing.T) {
 		set      = web + `}`
 		slow     = web + `, "update": {"min_healthy_time": "10s"}}`
 		pair     = `{"id": "web", "command": "/$V", "count": 2, "backoff": {}}`
+		keep     = web + `, "on_disconnect": "keep"}`
 		perNode  = web + `, "max_per_node": 1}`
 		migrated = `{"id": "job", "command": "/$V", "restart": "transient", "ready": {"exit": true}},` + web + `, "after": ["job"]}`
 		withDB   = `{"id": "db", "command": "/db"},` + web + `, "after": ["db"]}`
@@ -58,6 +59,12 @@ func TestRolloutRules(t *testing.T) {
 		"S51 max_parallel":     {web + `, "update": {"max_parallel": 2}}`, "deploy v2 | = v1:stopping v1:stopping v1"},
 		"S51 moves share the turns": {set, "move app/web.3 | move app/web.2 | deploy v2 | = v1 v1 v1:stopping" +
 			" | finish | = v2 v2 v2 | rollout succeeded"},
+		"S51 a pending stop is exempt": {keep, "move app/web.1 | down n1 | move app/web.2 | register n1 resumes=y | move app/web.3" +
+			" | = v1:stopping v1:stopping v1"},
+		"S55 disconnect, then cancel": {keep, "deploy v2" + stopped + " | down n1 | cancel | ended app/web.2 shutdown | rollout cancelled" +
+			" | register n1 resumes=y | = v1:stopping v1:restarting v1 | finish | = v1 v1 v1"},
+		"S55 cancel, then disconnect": {keep, "deploy v2" + stopped + " | cancel | down n1 | rollout cancelled" +
+			" | release n1 | finish | = v1 v1 v1"},
 		"S52 last replica stays": {pair, "ended app/web.1 error | move app/web.2 | = v1:backoff v1" +
 			" | advance 1s | finish | move app/web.2 | = v1 v1:stopping"},
 		"S53 failing replica first": {pair, "ended app/web.2 error | deploy v2 | = v1 v2:restarting"},
