@@ -13,8 +13,17 @@ import (
 // they can change only with the state version.
 const recordOverhead = 128
 
+// childOverhead covers a ChildSpec and the small values it points to. Revisions store one per replica.
+const childOverhead = 384
+
 func childSize(c *sup.ChildSpec) int64 {
-	n := recordOverhead + len(c.ID) + len(c.Behavior)
+	n := childOverhead + len(c.ID) + len(c.ReplicaOf) + len(c.Behavior)
+	for _, name := range c.Names {
+		n += len(name)
+	}
+	for _, id := range c.After {
+		n += len(id)
+	}
 	for _, a := range c.Args {
 		n += len(a)
 	}
