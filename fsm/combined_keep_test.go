@@ -43,7 +43,7 @@ func disconnectOrResume(g *scenario, c *Child) *Command {
 		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError, Unleased: true}}
 	case c.Disconnected() || g.oneIn(4):
 		resume := g.join(c.Node)
-		resume.Register.Resumes = true
+		resume.Register.Resumes, resume.Register.Reconnects = true, g.s.version >= 3
 		return resume
 	}
 	return &Command{NodeDown: &NodeDown{Node: c.Node, Session: c.Session, Proven: g.oneIn(5)}}

@@ -134,6 +134,8 @@ type Register struct {
 	// Resumes says that the process still accounts for the keep commands of its previous session,
 	// whose slots then stay held (K3).
 	Resumes bool `cbor:"120,keyasint,omitempty" since:"3"`
+	// Reconnects says that this process has had a session before.
+	Reconnects bool `cbor:"121,keyasint,omitempty" since:"3,optional"`
 }
 
 // Tag is one of a node's tags.

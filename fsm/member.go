@@ -63,7 +63,7 @@ func (s *State) register(c *Register) Result {
 	m.node = &Node{
 		Name: c.Node, ID: c.ID, Session: sup.Session{Gen: s.gen, Seq: s.session}, Status: MemberUp, Addr: c.Addr, Admin: c.Admin,
 		Voter: voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Drained: drained,
-		Losses: m.node.Losses,
+		Losses: m.node.Losses, Shutdown: m.node.Shutdown,
 	}
 	if drained {
 		m.node.Status = MemberDraining
@@ -86,6 +86,11 @@ func (s *State) register(c *Register) Result {
 	s.emit(sup.Event{Type: sup.EventNodeJoined, Node: c.Node})
 	if drained {
 		s.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
+	}
+	if !c.Reconnects {
+		s.setShutdown(false)
+	} else if m.node.Shutdown { // it missed the shutdown, and would receive every unpinned child
+		s.leave(&Leave{Node: c.Node, Session: m.node.Session, Paced: true})
 	}
 	return Result{Status: OK, Nonce: c.Nonce, Session: m.node.Session}
 }

@@ -29,6 +29,8 @@ type Node struct {
 	Losses []Loss `cbor:"23,keyasint,omitempty" since:"2"`
 	// Heir is the data_dir that was to take over from ID as a server's, and had not when that server was removed (B6).
 	Heir string `cbor:"24,keyasint,omitempty" since:"2"`
+	// Shutdown is set from a ShutdownCluster until a new process registers on any node.
+	Shutdown bool `cbor:"121,keyasint,omitempty" since:"3"`
 }
 
 // stampStatus records the time of a node's status change.

@@ -43,6 +43,7 @@ func (s *State) Recover(r Recovery) error {
 		}
 	}
 	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
+	s.setShutdown(false)
 	was := Former{Cluster: s.cluster}
 	var members []*member
 	for _, m := range s.members {

@@ -14,7 +14,17 @@ func (s *State) shutdownCluster() Result {
 	for _, m := range s.members {
 		s.leave(&Leave{Node: m.node.Name, Session: m.node.Session, Paced: true})
 	}
+	s.setShutdown(true)
 	return Result{Status: OK, Outcome: &Outcome{}}
+}
+
+func (s *State) setShutdown(on bool) {
+	for _, m := range s.members {
+		if m.node.Shutdown != on {
+			m.node = new(*m.node)
+			m.node.Shutdown = on
+		}
+	}
 }
 
 // maxOrderedStop is the largest one_for_one supervisor whose children a shutdown stops one at a

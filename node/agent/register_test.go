@@ -14,7 +14,7 @@ func TestA4_RegistersByNamingTheSessionThatItReplaces(t *testing.T) {
 		t.Fatalf("hello %+v", got)
 	}
 	reg := registers(r.welcome(session(7), true))
-	if len(reg) != 1 || reg[0].Replaces != session(7) || reg[0].Nonce == 0 || !reg[0].Voter || reg[0].Level != 3 || reg[0].Behaviors[0] != "exec" {
+	if len(reg) != 1 || reg[0].Replaces != session(7) || reg[0].Nonce == 0 || reg[0].Reconnects || !reg[0].Voter || reg[0].Level != 3 || reg[0].Behaviors[0] != "exec" {
 		t.Fatalf("register %+v", reg)
 	}
 	r.registered(session(8))
@@ -68,7 +68,7 @@ func TestA4_RegistersOnlyWhenNothingOfTheFormerSessionIsLeft(t *testing.T) {
 	if got := registers(r.got); len(got) != 0 {
 		t.Fatalf("registers with b left: %v", got)
 	}
-	if got := registers(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || got[0].Replaces != session(2) {
+	if got := registers(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || got[0].Replaces != session(2) || !got[0].Reconnects {
 		t.Errorf("registers %v", got)
 	}
 }

@@ -171,6 +171,7 @@ func (m *Machine) register() {
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.current, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
 			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
+			Reconnects: !m.last.IsZero(),
 		}
 		if m.last.IsZero() {
 			r.Crash = c.Crash

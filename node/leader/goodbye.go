@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"cmp"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 )
@@ -16,6 +18,7 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	}
 	if !over && g.Within > 0 { // departures are rescanned every heartbeat, and the Moves must commit
 		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)
+		v.halfwayAt = min(cmp.Or(v.halfwayAt, never), m.now+g.Within/2)
 	}
 	switch {
 	case over && g.Done:

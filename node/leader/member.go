@@ -35,6 +35,7 @@ type member struct {
 	leaving   bool    // its Leave is proposed
 
 	forceAt     Instant                     // from then on its replicas move without a turn; 0 = never
+	halfwayAt   Instant                     // half of its time to leave has passed; 0 = unknown
 	saidGoodbye bool                        // its agent knows that it is leaving
 	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
 

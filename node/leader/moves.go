@@ -62,6 +62,7 @@ type departure struct {
 	rest  Instant          // until which no change brings one about
 	stays int              // children that nothing would move, by the last look
 	waits int              // children that stop, or can't be moved yet
+	jobs  int              // those of waits that are jobs or scheduled runs
 	told  uint64           // the stream on which the node was told to stop in place what stays; 0 = none
 }
 
@@ -165,7 +166,9 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 			case stays:
 				d.stays++
 			case waits:
-				d.waits++
+				if d.waits++; c.Schedule != nil || c.Spec.IsJob() {
+					d.jobs++
+				}
 			}
 		}
 	}
@@ -182,7 +185,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 // listMoves lists what is to move from a node. What a former leader began to move takes its place like the others.
 func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	d.next, d.rest = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-lookFreely)*lookPerChild
-	d.todo, d.stays, d.waits = [lanes][]sup.Key{}, 0, 0
+	d.todo, d.stays, d.waits, d.jobs = [lanes][]sup.Key{}, 0, 0, 0
 	for c := range m.st.On(v.name) {
 		switch {
 		case m.isMoving(c):
@@ -355,13 +358,16 @@ func (m *Machine) rescanMoves() {
 
 // stopInPlace tells a leaving node to stop its unmovable children once all others have moved.
 func (m *Machine) stopInPlace(v *member, d *departure) {
-	if d.stays == 0 || d.waits > 0 || d.open != [lanes]int{} || v.stream == nil || d.told == v.stream.id || !m.st.Node(v.name).Leaving() {
+	if d.stays == 0 || d.waits > d.jobs || d.open != [lanes]int{} || v.stream == nil || d.told == v.stream.id || !m.st.Node(v.name).Leaving() {
 		return
 	}
 	for _, todo := range d.todo {
 		if len(todo) > 0 {
 			return
 		}
+	}
+	if d.jobs > 0 && m.awaitsJobs(v) {
+		return
 	}
 	if m.ordersShutdown() {
 		m.beginStopInPlace(v)

@@ -54,6 +54,23 @@ func (m *Machine) skipsMoves(v *member) bool {
 	return false
 }
 
+// awaitsJobs reports whether a leaving node's jobs may keep running. They get half of its time, and
+// more as long as its children could still be stopped one after another.
+func (m *Machine) awaitsJobs(v *member) bool {
+	if v.halfwayAt == 0 || m.now < v.halfwayAt {
+		return true
+	}
+	left := v.forceAt - m.now
+	for c := range m.st.On(v.name) {
+		timeout := int64(c.StopTimeout())
+		if timeout < 0 || timeout >= left {
+			return false
+		}
+		left -= timeout
+	}
+	return true
+}
+
 func (m *Machine) beginStopInPlace(v *member) {
 	if v.stopped == nil {
 		v.stopped, m.shutdown.repeatAt = map[sup.Key]sup.Incarnation{}, m.now

@@ -1,0 +1,68 @@
+package leader
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestReconnectingNodeJoinsClusterShutdown(t *testing.T) {
+	for _, restarted := range []bool{false, true} {
+		w := commanders(t)
+		w.startSet(3, nil)
+		w.apply(fsm.Entry{Commands: []fsm.Command{
+			{NodeDown: &fsm.NodeDown{Node: "n3", Session: w.session["n3"]}},
+			{ShutdownCluster: &fsm.ShutdownCluster{}},
+			{Left: &fsm.Left{Node: "n1", Session: w.session["n1"]}},
+			{Left: &fsm.Left{Node: "n2", Session: w.session["n2"]}},
+		}})
+		w.lead(func(c *Config) { c.OrderedShutdown = true })
+		if restarted {
+			w.join("n1", "job") // ends the shutdown, but cannot run the set
+		}
+		r := w.registration("n3", "exec")
+		r.Reconnects, w.session["n3"] = true, sup.Session{}
+		w.up("n3")
+		w.from("n3", lease.FromAgent{Register: r})
+		w.settle()
+		w.session["n3"] = w.st.Node("n3").Session
+		w.renew("n3", 0)
+		w.run(second)
+		told := slices.ContainsFunc(w.frames(w.seen(), "n3"), func(f lease.ToAgent) bool { return f.Shutdown != nil })
+		w.want(told != restarted && (w.st.CountOn("n3") > 0) == restarted,
+			"n1 restarted: %t; n3 has %d children, told to leave: %t", restarted, w.st.CountOn("n3"), told)
+	}
+}
+
+func TestLongJobLeavesTimeForOrderedStop(t *testing.T) {
+	for timeout, wantAt := range map[sup.Duration]int{1e9: 16, 60e9: 10, -1: 10} {
+		w := commanders(t)
+		w.m.cfg.OrderedShutdown = true
+		job := []json.RawMessage{[]byte(`{"command":"/job","ready":{"exit":true}}`)}
+		s := sup.Spec{Name: "app", Selector: &sup.Selector{Kind: sup.SelectNode, Node: "n2"}, Children: []sup.ChildSpec{
+			{ID: "db", Behavior: "job", ShutdownTimeout: &timeout},
+			{ID: "web", Behavior: "job", ShutdownTimeout: &timeout},
+			{ID: "job", Behavior: "exec", ShutdownTimeout: &timeout, Restart: sup.Transient, Args: job},
+		}}
+		w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s.WithDefaults()}})
+		w.settle()
+		w.report(key("app", "db"), fsm.ReportRunning, "")
+		w.report(key("app", "web"), fsm.ReportRunning, "")
+		for at := range wantAt {
+			w.want(len(w.stops(w.seen(), "n2")) == 0, "timeout %s: stopped after only %d s", timeout, at)
+			w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Within: int64(20-at) * second}})
+			w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
+			w.run(second)
+		}
+		w.run(second / 2)
+		for _, id := range []string{"job", "web", "db"} {
+			stops := slices.Compact(w.stops(w.seen(), "n2"))
+			w.want(len(stops) == 1 && stops[0].Key == key("app", id), "timeout %s: stops %v, want %s", timeout, stops, id)
+			w.from("n2", lease.FromAgent{Stopped: []lease.Held{{Key: stops[0].Key, Inc: stops[0].Inc}}})
+		}
+	}
+}
