@@ -40,7 +40,7 @@ func admitted(r *http.Request, who *grant) *http.Request {
 	return r.WithContext(node.WithAsker(context.WithValue(r.Context(), grantKey{}, who), who.Name))
 }
 
-// grantKey is the key of a request's context for the token that it was made with.
+// grantKey is the context key for a request's token.
 type grantKey struct{}
 
 // answered logs an attempted write.

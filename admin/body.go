@@ -32,7 +32,7 @@ const unreadTimeout = 2 * time.Second
 // unread body before it responds.
 func boundBody(w http.ResponseWriter, r *http.Request) {
 	if r.Body != nil && r.Body != http.NoBody {
-		// Writers that know no deadlines (in tests) refuse; then there is none to lift.
+		// Test writers do not support deadlines, so the error is ignored.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
 	}
 }
@@ -74,7 +74,7 @@ func readBody(w http.ResponseWriter, r *http.Request, held *share) ([]byte, *sup
 	}
 	switch kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); {
 	case kind == "application/json" || strings.HasSuffix(kind, "+json"):
-	case kind == "" || kind == "application/x-www-form-urlencoded": // what curl -d says unless told otherwise
+	case kind == "" || kind == "application/x-www-form-urlencoded": // curl -d's default
 		r.Header.Set("Content-Type", "application/json")
 	default:
 		return nil, invalidAt("Content-Type", "%s is not supported; use application/json", kind)
@@ -93,7 +93,7 @@ var strictJSON = huma.Format{
 	},
 }
 
-// parse reads JSON in which no key comes twice; its errors name line and column.
+// parse decodes JSON and rejects duplicate keys. Errors include the line and column.
 func parse(data []byte) (v any, err error) {
 	if err := json.Unmarshal(data, &v); err != nil {
 		return nil, explain(data, &v, err)
@@ -125,7 +125,7 @@ func explain(data []byte, v any, err error) error {
 	return fmt.Errorf("invalid JSON: line %d, column %d: %s", line, column, syntax)
 }
 
-// noDuplicates refuses an object that has a key twice: which of the values was meant?
+// noDuplicates rejects an object with a duplicate key.
 func noDuplicates(data []byte) error {
 	at, err := duplicate(json.NewDecoder(bytes.NewReader(data)))
 	if at == nil {

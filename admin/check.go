@@ -23,7 +23,7 @@ const (
 // checkBody validates a body against the operation's schema, stopping after maxWrong errors.
 func (to route) checkBody(ctx context.Context, body []byte, held *share) *sup.Problem {
 	if len(body) == 0 {
-		return nil // huma says that one is needed
+		return nil // huma reports the missing body
 	}
 	if len(body) >= largeBody {
 		if p := held.beginValidation(ctx); p != nil {
@@ -87,7 +87,7 @@ func (to route) rest(body any, known []sup.FieldError) (more []sup.FieldError) {
 	})
 }
 
-// remove takes a value out of JSON; in a list null stands in its place.
+// remove deletes a value from JSON. A list element becomes null.
 func remove(body any, location string) {
 	steps := strings.FieldsFunc(location, func(r rune) bool { return strings.ContainsRune(".[]", r) })
 	for i, step := range steps {

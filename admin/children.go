@@ -161,7 +161,7 @@ func (a *api) childRoutes() {
 	})
 }
 
-// listChildren lists those of a supervisor, or of all when it is empty.
+// listChildren lists the children of one supervisor, or of all if the name is empty.
 func (a *api) listChildren(ctx context.Context, r Reading, of sup.Name, in Choosing) (*read[childList], error) {
 	ans, err := a.read(ctx, r, node.Query{Kind: node.QueryChildren, Supervisor: of,
 		Node: in.Node, Status: in.Status, Limit: in.Limit, After: in.After})
@@ -231,7 +231,7 @@ func (a *api) childAfter(ctx context.Context, done fsm.Outcome, key sup.Key, kno
 	if done.Incarnation != 0 {
 		known.Status = sup.StatusRunning // so it was, whatever became of it
 	}
-	if ok && known.Behavior == "" { // a restart: what it is, it was before
+	if ok && known.Behavior == "" { // a restart keeps the previous spec
 		restarted := *now.Child
 		restarted.Status, restarted.PendingReason, restarted.StartedAt, restarted.LastExit = known.Status, "", nil, nil
 		known = restarted
@@ -251,7 +251,7 @@ func (a *api) childAfter(ctx context.Context, done fsm.Outcome, key sup.Key, kno
 	return childView(known)
 }
 
-// fromTemplate adds to what is known of a child of simple_one_for_one what its template says (S34).
+// fromTemplate fills in a simple_one_for_one child's fields from its template (S34).
 func fromTemplate(known sup.ChildInfo, t sup.ChildSpec) sup.ChildInfo {
 	made := t.Shown()
 	made.Status, made.Supervisor, made.Node, made.Incarnation, made.ID = known.Status, known.Supervisor, known.Node, known.Incarnation, known.ID

@@ -127,7 +127,7 @@ func (s settings) command() (*fsm.Set, error) {
 	return set, nil
 }
 
-// changedSettings are those that differ.
+// changedSettings returns the settings that differ.
 func changedSettings(before, after *sup.ClusterInfo) []settingChange {
 	changes := []settingChange{}
 	for _, c := range []settingChange{

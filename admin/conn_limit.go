@@ -20,7 +20,7 @@ type connLimiter struct {
 // connState tracks whether a connection is idle, and since when.
 type connState struct {
 	served bool      // a request of it is being served
-	since  time.Time // when it came, or was answered last
+	since  time.Time // time of the accept or the last response
 }
 
 func newConnLimiter(limit int) *connLimiter {
@@ -51,7 +51,7 @@ func (c *connLimiter) evict(last net.Conn) {
 		}
 	}
 	delete(c.conns, longest)
-	_ = longest.SetDeadline(time.Unix(1, 0)) // of TLS a Close would wait for the client
+	_ = longest.SetDeadline(time.Unix(1, 0)) // closing a TLS connection would wait for the client
 	_ = socketOf(longest).Close()
 }
 
@@ -66,7 +66,7 @@ func (c *connLimiter) closeIdle() {
 	}
 }
 
-// socketOf is what is beneath TLS.
+// socketOf returns the connection underlying TLS.
 func socketOf(conn net.Conn) net.Conn {
 	if t, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		return t.NetConn()

@@ -58,7 +58,7 @@ func (a *api) eventRoutes() {
 	a.huma.OpenAPI().Paths["/v1/events"].Get.Responses["200"].Content["text/event-stream"] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString}}
 }
 
-// streamInstead answers those who ask for server-sent events.
+// streamInstead serves requests for server-sent events.
 func (a *api) streamInstead(ctx huma.Context, next func(huma.Context)) {
 	if !wantsStream(ctx.Header("Accept")) {
 		next(ctx)

@@ -20,7 +20,8 @@ import (
 const (
 	// MaxFollowers limits concurrent streams and long polls. Further ones fail with busy.
 	MaxFollowers = 96
-	// heartbeatEvery is the longest silence of a stream; a client that hears nothing for several of them has lost it.
+	// heartbeatEvery is the heartbeat interval of an idle stream. Clients reconnect after missing
+	// several.
 	heartbeatEvery = 5 * time.Second
 	// longPoll is how long ?follow=true waits for an event.
 	longPoll = 20 * time.Second
@@ -100,9 +101,9 @@ func (a *api) poll(ctx context.Context, q node.Query) (node.Answer, error) {
 	return ans, err
 }
 
-// stream serves events as they happen, from the one after Last-Event-ID, or else ?since. It answers from what the node
-// asked knows: events come in order and without gaps from each node, also while there is no leader. It ends when the
-// client does not keep up, or with the server; the client then asks again, here or elsewhere.
+// stream sends events after Last-Event-ID or ?since. It reads this node's history, so events are
+// ordered and gapless even without a leader. The stream ends at shutdown or if the client falls
+// behind, and can be resumed at any node.
 func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 	since, p := resumeAfter(r)
 	if p == nil {
@@ -156,10 +157,11 @@ func (a *api) resume(r *http.Request, q *node.Query) (ans node.Answer, gap *sup.
 	return ans, gap, err
 }
 
-// resumes reports whether a client goes on with a stream by itself, as an EventSource does.
+// resumes reports whether the client reconnects automatically, like an EventSource.
 func resumes(r *http.Request) bool { return isBrowser(r) || r.Header.Get("Last-Event-ID") != "" }
 
-// isBrowser reports whether a browser asks: all call themselves so, and none says more before its first event.
+// isBrowser reports whether the User-Agent is a browser's. Nothing else identifies an EventSource
+// before its first event.
 func isBrowser(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "Mozilla/") }
 
 func beginStream(w http.ResponseWriter) {
@@ -197,7 +199,7 @@ func resumeAfter(r *http.Request) (uint64, *sup.Problem) {
 	return since, nil
 }
 
-// eventStream writes server-sent events. It holds one page at most, and the client must take each within its patience.
+// eventStream writes server-sent events, buffering at most one page.
 type eventStream struct {
 	w        http.ResponseWriter
 	control  *http.ResponseController
@@ -233,7 +235,7 @@ func (s *eventStream) write(events []sup.Event) error {
 	return s.flush()
 }
 
-// flush sends the page, which the client must take within its patience.
+// flush sends the page within the write timeout.
 func (s *eventStream) flush() error {
 	if err := s.control.SetWriteDeadline(time.Now().Add(s.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return fmt.Errorf("set write deadline: %w", err)

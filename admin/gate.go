@@ -184,7 +184,7 @@ func bearerOf(r *http.Request) string {
 	return strings.TrimSpace(text)
 }
 
-// onSocket reports whether a request came by the Unix socket, whose mode has decided.
+// onSocket reports whether a request arrived on the Unix socket, whose permissions control access.
 func onSocket(r *http.Request) bool {
 	_, is := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
 	return is
@@ -207,7 +207,7 @@ func (g *gate) checkOrigin(r *http.Request) *sup.Problem {
 		Detail: fmt.Sprintf("host name %q is not allowed without tokens; use the IP address or localhost", r.Host)}
 }
 
-// fromBrowser reports whether a request has what browsers add to those of a page, and other clients do not.
+// fromBrowser reports whether a request has headers that only browsers send.
 func fromBrowser(r *http.Request) bool {
 	for _, name := range []string{"Origin", "Referer", "Sec-Fetch-Site"} {
 		if r.Header.Get(name) != "" {
@@ -262,7 +262,7 @@ type answer struct {
 
 func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
-// begin lifts the deadline that the former answer on this connection left behind.
+// begin clears the write deadline left by the connection's previous response.
 func (a *answer) begin() {
 	_ = http.NewResponseController(a.ResponseWriter).SetWriteDeadline(time.Time{})
 }

@@ -18,8 +18,8 @@ import (
 // ours marks this package's operations.
 const ours = "supnode"
 
-// huma makes its own errors through one function for the whole program. For this package's operations they become
-// problems; for anyone else's they stay what they were. Field names are compared exactly, as the state does.
+// huma creates errors through a process-wide hook. Convert them to problems for this package's
+// operations only. Field names are case-sensitive, as in the state.
 func init() {
 	others := huma.NewErrorWithContext
 	huma.NewErrorWithContext = func(ctx huma.Context, status int, msg string, errs ...error) huma.StatusError {
@@ -50,7 +50,7 @@ func fromHuma(status int, msg string, errs []error) *sup.Problem {
 	return invalid(fields...)
 }
 
-// missing is how huma says that a field is not there; it says so of the object.
+// missing matches huma's error for a missing field, which is located at the parent object.
 var missing = regexp.MustCompile(`^expected required property (\S+) to be present$`)
 
 func fieldError(d *huma.ErrorDetail) sup.FieldError {
@@ -73,7 +73,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 		e.Message = fmt.Sprintf(`%q is not a valid duration, such as "5s" or "500ms"`, text)
 	}
 	switch d.Message {
-	case "invalid integer": // of a parameter, which is text
+	case "invalid integer": // parameters arrive as text
 		e.Message = fmt.Sprintf("expected an integer, got %q", d.Value)
 	case "invalid boolean":
 		e.Message = fmt.Sprintf("expected true or false, got %q", d.Value)
@@ -100,7 +100,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 	return e
 }
 
-// chosen is how huma names the values that there are.
+// chosen matches huma's list of allowed values.
 var chosen = regexp.MustCompile(`^expected value to be one of "(.*)"$`)
 
 // restarts are what other tools call the three restart types.
@@ -108,7 +108,7 @@ var restarts = map[string]sup.Restart{
 	"always": sup.Permanent, "unless-stopped": sup.Permanent, "on-failure": sup.Transient, "unexpected": sup.Transient, "no": sup.Temporary, "never": sup.Temporary,
 }
 
-// meant says which of the known values somebody may have meant.
+// meant suggests the closest known value.
 func meant(text string, known []string) string {
 	if here := string(restarts[strings.ToLower(text)]); slices.Contains(known, here) {
 		return fmt.Sprintf("; the equivalent of %s is %s", text, here)

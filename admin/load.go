@@ -13,26 +13,27 @@ const (
 	// maxLoad is the approximate memory budget of all requests in bytes. Requests beyond it fail with
 	// busy.
 	maxLoad = 192 << 20
-	// bodyWeight is how many bytes a byte of a body takes in the end: as JSON, as a manifest, as an entry of the log.
+	// bodyWeight is the memory cost of one body byte, held as JSON, as a manifest and as a log
+	// entry.
 	bodyWeight = 8
-	// answerWeight is how many bytes a byte of a list takes: as it was read, and as JSON.
+	// answerWeight is the memory cost of one byte of a list, held decoded and as JSON.
 	answerWeight = 3
 )
 
-// load is what requests hold in memory.
+// load tracks the memory held by requests.
 type load struct {
 	held       atomic.Int64
 	validation chan struct{} // taken while a large body is looked at: it takes much memory for a moment
 }
 
-// share is one request's part of the load, used by its goroutine.
+// share is one request's memory reservation. Only the request's goroutine uses it.
 type share struct {
 	of         *load
 	bytes      int64
 	validating bool // holds the validation lock
 }
 
-// take adds to a share, or refuses when there is no room.
+// take grows the reservation, or fails if the budget is exhausted.
 func (s *share) take(bytes int) *sup.Problem {
 	n := int64(bytes)
 	if held := s.of.held.Add(n); held > maxLoad && held > n { // alone, a request has room for whatever it may have

@@ -32,7 +32,7 @@ type readLogs struct {
 	After  string       `query:"after" maxLength:"1024" doc:"Resume from a record's after cursor. Overrides lines."`
 }
 
-// logRecord is a line of a log as records. Exactly one of data, note and alive is there.
+// logRecord is one NDJSON record of a log. Exactly one of data, note and alive is set.
 type logRecord struct {
 	Data        []byte       `json:"data,omitempty" doc:"Base64-encoded output. A chunk may end in the middle of a character."`
 	Note        string       `json:"note,omitempty" doc:"A human-readable notice, such as a restart or a gap."`
@@ -120,7 +120,7 @@ func wantsRecords(accept string) bool {
 	return false
 }
 
-// logWriter writes a log, as text or as records. It holds one piece at most, and the client must take each within its patience.
+// logWriter writes a log as text or records, one chunk at a time with a write timeout.
 type logWriter struct {
 	w         http.ResponseWriter
 	control   *http.ResponseController
@@ -142,7 +142,7 @@ func (l *logWriter) begin() {
 	l.w.WriteHeader(http.StatusOK)
 }
 
-// write writes a piece. Text has output alone; a sign of life is written as often as needed.
+// write writes a chunk, or a heartbeat when one is due. The text format includes only output.
 func (l *logWriter) write(p node.LogPiece) error {
 	text := p.Data
 	if l.records {

@@ -26,7 +26,7 @@ func (a *api) meRoutes() {
 	})
 }
 
-// accessOf is what the client of a request may do. A node without tokens asks the leader, which may have some.
+// accessOf returns the client's permissions. A node without tokens checks with the leader.
 func (a *api) accessOf(ctx context.Context) access {
 	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
 		return access{Role: who.Role, Token: who.Name}

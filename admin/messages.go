@@ -51,7 +51,7 @@ type reply struct {
 	Wire  []byte          `json:"wire,omitempty" doc:"The reply to a message sent in the binary encoding."`
 }
 
-// delivering are the codes of what is delivered, or not, to a child.
+// delivering lists the error codes of message delivery.
 var delivering = []sup.Code{sup.CodeNoLeader, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNotAnActor, sup.CodeCallFailed, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused}
 
 func (a *api) messageRoutes() {

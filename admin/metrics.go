@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/live"
 )
 
-// metrics are those of a node's requests.
+// metrics holds the HTTP request metrics.
 type metrics struct {
 	registry *prometheus.Registry
 	requests *prometheus.CounterVec
@@ -45,7 +45,7 @@ func (m *metrics) handler(of prometheus.Gatherer) http.Handler {
 // answered counts a request; route is the mux's pattern.
 func (m *metrics) answered(route string, a *answer, took time.Duration) {
 	if a.code == 0 {
-		a.code = http.StatusOK // what net/http sends for a handler that says nothing
+		a.code = http.StatusOK // net/http's default status
 	}
 	m.requests.WithLabelValues(route, strconv.Itoa(a.code)).Inc()
 	if a.code != http.StatusSwitchingProtocols && !strings.HasPrefix(a.Header().Get("Content-Type"), "text/event-stream") {

@@ -87,7 +87,7 @@ func (a *api) nameRoutes() {
 	})
 }
 
-// namedMessageRoutes send messages to whoever has a name at the moment.
+// namedMessageRoutes registers the routes that send messages by global name.
 func (a *api) namedMessageRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/names/{name}/call", OperationID: "call-name", Summary: "Call an actor by name", Tags: []string{"messages"},

@@ -20,12 +20,12 @@ import (
 type route struct {
 	role  Role
 	query []string // the parameters there are, sorted
-	text  []string // those of them that may be empty
+	text  []string // parameters that may be empty
 	keyed bool     // it takes an Idempotency-Key
 	own   bool     // it reads only local state
 	raw   bool     // its body is bytes
 
-	schema  *huma.Schema // of its body; nil = it takes none
+	schema  *huma.Schema // request body schema, or nil
 	schemas huma.Registry
 }
 
@@ -89,7 +89,7 @@ func (to route) check(r *http.Request) *sup.Problem {
 	return invalid(wrong...)
 }
 
-// maxUnread is how much is read of a body that a request is not to have, to say what is wrong with it.
+// maxUnread limits how much of an unexpected body is read for the error message.
 const maxUnread = 4 << 10
 
 // unread rejects a body, other than {}, sent to an operation that takes none.

@@ -18,7 +18,7 @@ func schemas() huma.Registry {
 	return r
 }
 
-// describeViews gives the fields of a view that a spec has too what the spec says of them.
+// describeViews copies field descriptions from specs to the matching fields of views.
 func describeViews(schemas map[string]*huma.Schema) {
 	for name, field := range schemas["Command"].Properties { // the flat form of a command
 		if flat := schemas["ChildSpec"].Properties[name]; flat != nil && flat.Description == "" {

@@ -26,7 +26,8 @@ const (
 // maxConnections is how many connections a server has at most: a quarter of the files that this process may open.
 func maxConnections() int { return min(4096, rpc.MaxFiles()/4) }
 
-// maxInFlight is how many requests are served at once. Some more connections are there for those who ask how the node is.
+// maxInFlight returns the limit of concurrent requests, leaving spare connections for health
+// checks.
 func maxInFlight() int { return min(MaxInFlight, maxConnections()*3/4) }
 
 // Server serves a handler on an address.

@@ -30,7 +30,7 @@ func (a *api) statusRoutes() {
 	})
 }
 
-// readyz answers 200 when the node can do its work, else 503, either way with every check for a person to read.
+// readyz responds with 200 if the node is ready and 503 otherwise, and lists all checks.
 func (a *api) readyz(w http.ResponseWriter, _ *http.Request) {
 	r := a.node.Ready()
 	if r.Checks == nil {

@@ -161,7 +161,7 @@ func asStarted(made, now sup.Info, done fsm.Outcome) sup.Info {
 	return made
 }
 
-// reused reports whether a supervisor is another one, that was given the name after a request was done.
+// reused reports whether a new supervisor has taken the name since the request completed.
 func reused(now sup.Info, done fsm.Outcome) bool { return now.CreatedIndex > done.Index }
 
 // after reads the state that a write produced, locally if this replica has caught up. It reports

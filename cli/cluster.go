@@ -58,7 +58,7 @@ func (c *command) clusterGroup() *cobra.Command {
 	return group("cluster", "Manage cluster-wide settings and upgrades", show, set, shutdown, upgrade)
 }
 
-// settings are those that can be changed.
+// settings lists the settings that can be changed.
 var settings = []string{"lease_ttl", "heartbeat_interval", "fast_failover", "event_history", "retained_bytes"}
 
 func (c *command) clusterSet() *cobra.Command {

@@ -76,7 +76,7 @@ type fieldFlag struct {
 
 func (f *fieldFlag) String() string { return strings.Join(f.given, " ") }
 
-// Type is what the help calls the value, and what wrongFlag knows to explain.
+// Type returns the value's name in help and error messages.
 func (f *fieldFlag) Type() string {
 	switch {
 	case f.kind == reflect.TypeFor[supervisor.Duration]():
@@ -153,7 +153,7 @@ func (f *fieldFlag) value(before any, text string) (any, error) {
 	return text, nil
 }
 
-// list adds to a list: numbers with commas between, the words of a command, or one text.
+// list appends comma-separated numbers, the words of a command, or a single string.
 func (f *fieldFlag) list(before any, text string) (any, error) {
 	if f.kind.Elem().Kind() == reflect.Int {
 		all, _ := before.([]int)

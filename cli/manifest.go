@@ -72,7 +72,7 @@ func (c *command) readFile(name string) (called string, src []byte, err error) {
 // name returns the supervisor's name, or explains why the file is not a manifest.
 func (m manifest) name(file string) (string, error) {
 	var named map[string]json.RawMessage
-	_ = json.Unmarshal(m.body(), &named) // what is no object has no name
+	_ = json.Unmarshal(m.body(), &named) // only objects have names
 	var name string
 	kind := m.file.Kind()
 	switch raw, there := named["name"]; {

@@ -16,7 +16,7 @@ import (
 // maxMessage bounds the value of a message, in bytes: what a node takes.
 const maxMessage = 1 << 20
 
-// addressee is how a command names an actor: by its supervisor and id, or by a global name.
+// addressee identifies an actor by supervisor and ID, or by global name.
 type addressee struct {
 	words []string
 	path  func(words []string) []string

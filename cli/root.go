@@ -71,7 +71,7 @@ func (c *command) root() *cobra.Command {
 		}
 		return flagError(cmd, err)
 	})
-	// A command that only has others below it is used with one of them.
+	// A command group requires a subcommand.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
 	root.AddCommand(c.start(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.schedules(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
 	root.AddCommand(append(c.shortcuts(), c.schema(), c.scale(), c.waitReady())...)

@@ -85,7 +85,7 @@ func (f *childFlags) manifest(name string, command []string, job bool) ([]byte, 
 	if f.spec["backoff"] == nil && restart != string(supervisor.Temporary) { // which is never started again
 		f.spec["backoff"] = fields{}
 	}
-	if restart == string(supervisor.Temporary) || restart == string(supervisor.Transient) { // its name is free again when it has come to its end
+	if restart == string(supervisor.Temporary) || restart == string(supervisor.Transient) { // free the name once the command finishes
 		f.spec["significant"], all["auto_shutdown"] = true, supervisor.AnySignificant
 		if f.spec["count"] != nil {
 			all["auto_shutdown"] = supervisor.AllSignificant

@@ -9,28 +9,29 @@ import (
 	"sync"
 )
 
-// Holder is a value that carries others in a form of its own, as JSON. Needs looks at these too; For leaves them alone.
+// Holder is a value that contains other values in encoded form, such as JSON. Needs inspects them;
+// For does not change them.
 type Holder interface {
-	// Held is such a value and the name of its place; nil = none.
+	// Held returns the contained value, or nil, and its location.
 	Held() (place string, v any)
 }
 
-// field is one field of a struct that matters: it came later, or may hold something that did.
+// field is a struct field that was added after version 1 or may contain such a field.
 type field struct {
 	index    int
 	name     string // as people write it; empty where they don't
 	label    string // name, or else that of Go
 	since    int    // 0 = from the beginning
 	optional bool
-	deep     bool // something in it came later
+	deep     bool // contains a versioned field
 	holds    bool // there may be a Holder in it
 }
 
-// What types have is worked out once: plans has the fields that matter of a struct (map[reflect.Type][]field), late and
-// holding whether anything below a type came later, or is a Holder (map[reflect.Type]bool).
+// Per-type caches. plans holds a struct's versioned fields (map[reflect.Type][]field). late and
+// holding record whether a type contains a versioned field or a Holder (map[reflect.Type]bool).
 var plans, late, holding sync.Map
 
-// For is v as a node or a log of that version reads it: v itself, or a copy without what came later.
+// For returns v, or a copy without the fields that are newer than version.
 func For(v any, version int) any {
 	if version >= Version || v == nil || !has(reflect.TypeOf(v), &late, isLate) {
 		return v
@@ -38,8 +39,8 @@ func For(v any, version int) any {
 	return trim(reflect.ValueOf(v), version).Interface()
 }
 
-// Needs is the version that a reader of v needs, and the place of what needs it: 1 and nothing when v has nothing that came
-// later.
+// Needs returns the version required to read v and the location of the field that requires it. The
+// location is empty for version 1.
 func Needs(v any) (version int, place string) {
 	if v == nil {
 		return 1, ""
@@ -47,7 +48,7 @@ func Needs(v any) (version int, place string) {
 	return needs(reflect.ValueOf(v), "")
 }
 
-// plan is what matters of a struct type.
+// plan returns the versioned fields of a struct type.
 func plan(t reflect.Type) []field {
 	if p, ok := plans.Load(t); ok {
 		return p.([]field)
@@ -75,7 +76,7 @@ func plan(t reflect.Type) []field {
 	return all
 }
 
-// name is what a field is called in manifests and answers; empty when it is in neither.
+// name returns a field's name in manifests and responses, or "".
 func name(f reflect.StructField) string {
 	if n, _, _ := strings.Cut(f.Tag.Get("json"), ","); n != "" && n != "-" {
 		return n
@@ -96,7 +97,7 @@ func isHolder(t reflect.Type, f *reflect.StructField) bool {
 	return f == nil && t.Implements(reflect.TypeFor[Holder]())
 }
 
-// has reports whether a type, or anything that its values may have in them, is what is looked for.
+// has reports whether a type or any type nested in it matches.
 func has(t reflect.Type, known *sync.Map, is func(reflect.Type, *reflect.StructField) bool) bool {
 	if found, ok := known.Load(t); ok {
 		return found.(bool)

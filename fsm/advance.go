@@ -51,8 +51,8 @@ func (s *State) advance(sv *supervisor) {
 	}
 }
 
-// stepInOrder does the next step of a supervisor whose children start in order (S10): what is to go down does so first, then
-// nothing starts while anything starts or stops, then the first that is due.
+// stepInOrder advances a supervisor whose children start in order (S10). Pending stops finish
+// first; the next due child starts only when no sibling is starting or stopping.
 func (s *State) stepInOrder(sv *supervisor) {
 	if sv.record.Op != nil && sv.record.Op.Down != 0 {
 		s.downNext(sv)
@@ -87,7 +87,8 @@ func (s *State) stepInOrder(sv *supervisor) {
 	s.changeStuck(sv)
 }
 
-// underway reports whether children that start in order are on their way: one starts or stops, is due, or is to go down.
+// underway reports whether an ordered supervisor has children that are starting, stopping or due to
+// do either.
 func (sv *supervisor) underway() bool {
 	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 ||
 		sv.record.hasUnaddedChildren() || sv.record.awaitsRollout())

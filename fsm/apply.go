@@ -37,13 +37,13 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	}
 	for _, u := range e.Unplaced {
 		s.unplaced(u)
-		s.advanceAll() // what fails with it does not fail a second time
+		s.advanceAll() // propagate the failure now, so that it is handled once
 	}
 	if s.advanceAll(); len(e.Unplaced) > 0 {
 		s.pace()
 	}
 	s.enforceRetention()
-	s.growsNext() // who has stopped meanwhile is forgotten
+	s.growsNext() // drops supervisors that have stopped
 	s.requests.expire(s.clock, MaxKeys)
 	a := s.turn.applied
 	a.LastEvent = s.history.newest
@@ -51,8 +51,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	return a
 }
 
-// command applies one command and answers its result as it stands then; a request that ends later in the entry has its
-// result replaced by complete.
+// command applies one command and returns its result. If the request finishes later in the same
+// entry, complete replaces that result.
 func (s *State) command(i int, c *Command) Result {
 	switch {
 	case c.Bootstrap != nil:
@@ -101,7 +101,8 @@ func (s *State) command(i int, c *Command) Result {
 	return s.ask(i, c)
 }
 
-// request carries out what a client asked for under key. A Pending one waits under its key until complete ends it.
+// request executes a client request. A Pending request stays under its key until complete is
+// called.
 func (s *State) request(key string, c *Command) Result {
 	if c = s.withStaged(c); c == nil {
 		return refused(busy("the upload of this manifest expired before it was complete; try again", 0))

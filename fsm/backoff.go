@@ -19,7 +19,7 @@ func (s *State) applyBackoff(c *Child, b *sup.Backoff) {
 	}
 }
 
-// draw is a number by chance for what this entry does to a child.
+// draw returns a deterministic pseudo-random number for this entry and child.
 func (s *State) draw(c *Child) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(c.Key.String()))

@@ -8,8 +8,8 @@ type Census struct {
 	Supervisors map[sup.Status]int
 	Nodes       map[NodeStatus]int
 	Orphans     int // abandoned commands that may still be running
-	Moving      int // children that are told to stop to run on another node
-	ToMove      int // further children of draining nodes, and those that a Rebalance is to move
+	Moving      int // children stopping in order to move
+	ToMove      int // other children on draining nodes or chosen by a Rebalance
 }
 
 // Census counts everything; it looks at each child once.

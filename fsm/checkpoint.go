@@ -9,8 +9,8 @@ import (
 // Checkpoint saves state for a child's next incarnation, wherever it starts (S60).
 type Checkpoint struct {
 	Key sup.Key `cbor:"1,keyasint"`
-	// Inc is the incarnation that keeps it, Seq its number there: one that was overtaken, by a later one or by the next
-	// incarnation, is stale. Inc zero: somebody else does, whatever runs.
+	// Inc is the saving incarnation and Seq its sequence number. A write superseded by a later one,
+	// or by a newer incarnation, is stale. A zero Inc is an unconditional write by a client.
 	Inc   sup.Incarnation `cbor:"2,keyasint"`
 	Seq   uint64          `cbor:"3,keyasint,omitempty"`
 	State []byte          `cbor:"4,keyasint,omitempty"`

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkTree checks a supervisor and its children; it counts who waits for which request, and the seats that are taken.
+// checkTree checks a supervisor and its children, and counts request waiters and occupied seats.
 func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) error {
 	rec := sv.record
 	if len(rec.Spec.Children) > 0 {
@@ -166,7 +166,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	return nil
 }
 
-// checkSub checks a child that is a supervisor against the record of that.
+// checkSub checks that a sub-supervisor's child record matches its supervisor record.
 func (s *State) checkSub(sv *supervisor, c *Child) error {
 	if !c.IsSupervisor() {
 		return nil
@@ -280,7 +280,8 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 	return nil
 }
 
-// checkOrder checks a supervisor whose children start in order. While the state is Held it does not go on.
+// checkOrder checks a supervisor whose children start in order. No progress is expected while the
+// state is Held.
 func (s *State) checkOrder(sv *supervisor) error {
 	rec := sv.record
 	bad := func(why string) error {
@@ -325,7 +326,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 	return nil
 }
 
-// checkChange checks a supervisor that is made as a manifest says. While the state is Held it does not go on.
+// checkChange checks a supervisor during an apply. No progress is expected while the state is Held.
 func (s *State) checkChange(sv *supervisor) error {
 	op := sv.record.Op
 	bad := func(why string) error {

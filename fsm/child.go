@@ -11,7 +11,7 @@ type Child struct {
 	Key   sup.Key        `cbor:"1,keyasint"`
 	Spec  *sup.ChildSpec `cbor:"2,keyasint"` // with defaults filled in
 	Order uint64         `cbor:"3,keyasint"` // place in the start order (S6); rises within a supervisor
-	// NotBefore is the cluster time before which a wanting slot is not to be placed (S20); 0 = at once.
+	// NotBefore is the earliest cluster time at which the slot may be placed (S20), or 0.
 	NotBefore int64 `cbor:"6,keyasint,omitempty"`
 	// Avoid lists nodes that this decision excludes when another one is eligible (S18, S25).
 	Avoid []sup.NodeName `cbor:"7,keyasint,omitempty"`
@@ -78,7 +78,7 @@ type Child struct {
 	// Why is the reason for the stop of a Stopping child. While the state is Held, an Unplaced child
 	// can have it too, because its stop is not acknowledged before Released.
 	Why Why `cbor:"12,keyasint,omitempty"`
-	// Lost counts the placements that its first start lost to nodes (S12).
+	// Lost counts the node failures during the child's first start (S12).
 	Lost uint8 `cbor:"14,keyasint,omitempty"`
 	// Due is set while an Unplaced child waits for its turn to start (S10).
 	Due bool `cbor:"20,keyasint,omitempty"`
@@ -192,7 +192,8 @@ func (c *Child) Status(now int64) sup.Status {
 	return sup.StatusStarting
 }
 
-// info is the child as users see it, at cluster time now and wall time wall; it shares nothing with c.
+// info returns the child's API view at the given cluster and wall times. It shares no memory with
+// c.
 func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 	i := c.Spec.Shown()
 	i.ID, i.Supervisor, i.Selector = c.Key.Child, c.Key.Supervisor, &selector

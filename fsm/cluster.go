@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// bootstrap begins the cluster's life.
+// bootstrap initializes a new cluster.
 func (s *State) bootstrap(c *Bootstrap) Result {
 	if s.cluster != "" || c.Cluster == "" {
 		return stale()
@@ -17,8 +17,8 @@ func (s *State) bootstrap(c *Bootstrap) Result {
 	return Result{Status: OK}
 }
 
-// upgrade raises the version of the state once all who take part read it. Nodes that are no servers and are away don't count: they
-// are refused when they are back.
+// upgrade raises the state version once all participants support it. Agents that are down are
+// ignored, and rejected on their return if they are too old.
 func (s *State) upgrade(c *Upgrade) Result {
 	if p := s.Upgradable(c); p != nil {
 		return refused(p)
@@ -84,7 +84,8 @@ func (s *State) establish(c *Establish) Result {
 	return Result{Status: OK}
 }
 
-// set changes settings. Whether the servers' Raft is quick enough for a shorter lease the leader has asked them (D1).
+// set changes cluster settings. The leader has already checked that the servers' Raft timeouts
+// allow a shorter lease (D1).
 func (s *State) set(c *Set) Result {
 	now := s.settings.With(c)
 	if wrong := now.Wrong(); len(wrong) > 0 {
@@ -114,8 +115,9 @@ func (s *State) ttlRetired(c *TTLRetired) Result {
 	return Result{Status: OK}
 }
 
-// bump raises the generation: every session is over and every slot free (protocol.md, Restore and recovery). What the state
-// says of the holders may be old, so nothing is placed and no stop acknowledged before Released.
+// bump increments the generation, which ends all sessions (protocol.md, Restore and recovery). The
+// recorded slot holders may be out of date, so nothing is placed and no stop is acknowledged until
+// Released.
 func (s *State) bump(c *Bump) Result {
 	if c.Gen <= s.gen {
 		return stale()
@@ -133,7 +135,7 @@ func (s *State) bump(c *Bump) Result {
 	return Result{Status: OK}
 }
 
-// released ends the hold of a bump: the stops that are owed are done, and slots may be placed again.
+// released ends the hold after a bump: deferred stops complete and placement resumes.
 func (s *State) released(c *Released) Result {
 	if !s.held || c.Gen != s.gen || s.unfreed > 0 {
 		return stale()
@@ -155,7 +157,7 @@ func (s *State) released(c *Released) Result {
 		}
 		s.noteSchedules(sv)
 		s.touch(sv)
-		s.advanceAll() // each supervisor goes on before the next, in the order of their creation
+		s.advanceAll() // advance supervisors in creation order
 	}
 	return Result{Status: OK}
 }

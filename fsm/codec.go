@@ -30,7 +30,7 @@ var (
 	decMode    = fastcbor.Decoder{Library: mustDec()}
 )
 
-// mustDec is strict: what this version does not know is an error, never skipped.
+// mustDec returns a strict decoder, which rejects unknown fields.
 func mustDec() cbor.DecMode {
 	m, err := cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
@@ -53,7 +53,7 @@ func Encode(e Entry, stateVersion ...int) ([]byte, error) {
 		version = stateVersion[0]
 	}
 	for _, c := range e.Commands {
-		switch { // who reads less than the version that begins here takes no part
+		switch { // nodes older than the new version cannot take part
 		case c.Upgrade != nil:
 			version = max(version, c.Upgrade.Version)
 		case c.Bootstrap != nil:

@@ -10,17 +10,17 @@ type Entry struct {
 	Commands   []Command     `cbor:"3,keyasint,omitempty"` // applied in order, each with its own Result
 	Placements []Placement   `cbor:"4,keyasint,omitempty"` // applied after all commands, to slots that then want a node
 	Unplaced   []Unplaceable `cbor:"5,keyasint,omitempty"` // applied last, to slots that still want a node
-	// Term is the proposer's; in the log of another term the entry counts for nothing: a leader of an earlier term knows
-	// nothing of the leases granted since. 0 = any.
+	// Term is the proposer's term, or 0 for any. An entry appended in another term is ignored,
+	// because its proposer does not know of the leases granted since.
 	Term uint64 `cbor:"6,keyasint,omitempty"`
-	// Most is how many children the entry may free of lost sessions, or add to supervisors that start; CarryOn goes on with the
-	// others. 0 = all at once.
+	// Most limits the children that the entry frees from lost sessions or adds to starting
+	// supervisors. CarryOn handles the rest. Zero means no limit.
 	Most int `cbor:"7,keyasint,omitempty" since:"2"`
 }
 
 // Command is a union: exactly one pointer is set.
 type Command struct {
-	Request *Request `cbor:"1,keyasint,omitempty"` // set on what a client asked for (S36)
+	Request *Request `cbor:"1,keyasint,omitempty"` // set on client requests (S36)
 
 	Bootstrap  *Bootstrap  `cbor:"2,keyasint,omitempty"`
 	Establish  *Establish  `cbor:"3,keyasint,omitempty"`
@@ -82,22 +82,23 @@ type Command struct {
 // Request identifies a client request. Each key takes effect once (S36).
 type Request struct {
 	Key  string `cbor:"1,keyasint"`                              // at most 255 bytes
-	Hash []byte `cbor:"2,keyasint"`                              // SHA-256 of what was asked; another hash under the same key is idempotency_key_reused
+	Hash []byte `cbor:"2,keyasint"`                              // SHA-256 of the request, to detect idempotency_key_reused
 	Own  bool   `cbor:"3,keyasint,omitempty"`                    // made by a node for a client that sent none: kept for minutes, not 24 h
-	By   string `cbor:"4,keyasint,omitempty" since:"2,optional"` // who asks, for the event change_requested
+	By   string `cbor:"4,keyasint,omitempty" since:"2,optional"` // the requester, for the change_requested event
 }
 
 // Bootstrap is a cluster's first command. It is stale afterwards.
 type Bootstrap struct {
 	Cluster  string   `cbor:"1,keyasint"` // UUID
 	Settings Settings `cbor:"2,keyasint"`
-	Version  int      `cbor:"3,keyasint,omitempty" since:"2"` // what all servers read; 0 = 1
+	Version  int      `cbor:"3,keyasint,omitempty" since:"2"` // highest version that all servers support; 0 means 1
 }
 
 // Upgrade permanently raises the state version. Nodes that do not support it can no longer join.
 type Upgrade struct {
 	Version int `cbor:"1,keyasint"`
-	// Emptied are servers that have lost their data_dirs, and wait with new ones: what their former programs read is no matter.
+	// Emptied lists servers that lost their data and await replacement. Their recorded versions are
+	// ignored.
 	Emptied []sup.NodeName `cbor:"2,keyasint,omitempty"`
 }
 
@@ -116,8 +117,8 @@ type Establish struct {
 // Tick changes nothing but the clock; its commit proves that a quorum still followed (L1).
 type Tick struct{}
 
-// Register gives a node a new session (A4). It is stale unless Replaces is still the node's session.
-// It ends the former session: every slot of it is freed as by NodeDown (P1).
+// Register gives a node a new session (A4) and ends the previous one, as NodeDown would (P1). It is
+// stale unless Replaces is still the node's session.
 type Register struct {
 	Node      sup.NodeName `cbor:"1,keyasint"`
 	ID        string       `cbor:"2,keyasint"` // UUID of its state.db; another one under a known name is refused (node_in_use)
@@ -129,7 +130,7 @@ type Register struct {
 	Tags      []Tag        `cbor:"8,keyasint,omitempty"` // sorted by key
 	Behaviors []string     `cbor:"9,keyasint,omitempty"` // sorted
 	Level     uint64       `cbor:"10,keyasint"`          // highest feature level its binary understands
-	// Crash says what ended the node's former process (S46); nil = nothing that it ran, as far as is known.
+	// Crash identifies the child code that crashed the node's previous process (S46), if known.
 	Crash *sup.Crash `cbor:"20,keyasint,omitempty" since:"2"`
 	// Resumes says that the process still accounts for the keep commands of its previous session,
 	// whose slots then stay held (K3).
@@ -149,7 +150,7 @@ type NodeDown struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
 	Session sup.Session  `cbor:"2,keyasint"`
 	Why     string       `cbor:"3,keyasint,omitempty"` // in words
-	// Crash says what ended its process (S46); nil = nothing that it ran, as far as is known.
+	// Crash identifies the child code that crashed the node's process (S46), if known.
 	Crash *sup.Crash `cbor:"4,keyasint,omitempty" since:"2"`
 	// Proven says that the node's processes are known to be dead (P2), including keep commands.
 	Proven bool `cbor:"120,keyasint,omitempty" since:"3"`
@@ -182,7 +183,8 @@ type Drain struct {
 // ForgetNode removes an agent that is down or has left, so that its name can be reused.
 type ForgetNode struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
-	// Revoke has every node port refuse the certificates that name the node and were made before; also when it is removed already.
+	// Revoke makes all nodes reject the node's existing certificates, even if it was already
+	// removed.
 	Revoke bool `json:"revoke" cbor:"2,keyasint,omitempty" since:"2"`
 }
 
@@ -216,7 +218,8 @@ type Deliver struct {
 type Delivered struct {
 	Request string `cbor:"1,keyasint"` // the request's key
 	Claim   uint64 `cbor:"2,keyasint"`
-	// Outcome is what came of the message; nil: it was not delivered, and the key may be used again.
+	// Outcome is the delivery result. Nil means that the message was not delivered and the key can
+	// be reused.
 	Outcome *Outcome `cbor:"3,keyasint,omitempty"`
 }
 
@@ -228,10 +231,11 @@ type Report struct {
 	Kind   ReportKind      `cbor:"3,keyasint"`
 	Reason sup.ExitReason  `cbor:"4,keyasint,omitempty"` // of Ended
 	Detail string          `cbor:"5,keyasint,omitempty"` // of Ended; at most MaxDetail bytes
-	// PID is of Running: that of the command's first process, on its node. Output is of Ended: the command's last words, at most MaxWords bytes.
+	// PID is the command's main process, in a Running report. Output is its last output, at most
+	// MaxWords bytes, in an Ended report.
 	PID    int    `cbor:"6,keyasint,omitempty" since:"2,optional"`
 	Output string `cbor:"7,keyasint,omitempty" since:"2,optional"`
-	// Unfit is of InitFailed: its node cannot start it, and nothing of it has run.
+	// Unfit marks an InitFailed report whose node could not start the child at all.
 	Unfit bool `cbor:"8,keyasint,omitempty" since:"2,optional"`
 	// Unleased marks an exit while the node had no lease. Such exits arrive in a burst, so they do
 	// not count towards the restart intensity (K6).
@@ -296,7 +300,7 @@ type StartSupervisor struct {
 	Home sup.NodeName `cbor:"2,keyasint,omitempty"`
 	// Once marks a manifest of the config file: created once in the cluster's life, never again after a stop.
 	Once bool `cbor:"3,keyasint,omitempty"`
-	// Staged is how many children came before, with Stage; Spec has none then.
+	// Staged is the number of children sent ahead with Stage. If it is set, Spec has no children.
 	Staged int `cbor:"4,keyasint,omitempty" since:"2"`
 }
 
@@ -338,7 +342,7 @@ type StopChild struct {
 type ApplyManifest struct {
 	Spec sup.Spec     `cbor:"1,keyasint"`
 	Home sup.NodeName `cbor:"2,keyasint,omitempty"` // of one that it creates
-	// Staged is how many children came before, with Stage; Spec has none then.
+	// Staged is the number of children sent ahead with Stage. If it is set, Spec has no children.
 	Staged int `cbor:"3,keyasint,omitempty" since:"2"`
 	// IfMatch, if set, must equal State.ETag when the operation begins.
 	IfMatch string `json:"If-Match" cbor:"80,keyasint,omitempty" since:"3"`
@@ -346,8 +350,9 @@ type ApplyManifest struct {
 	Scale *Scale `json:"scale" cbor:"100,keyasint,omitempty" since:"3"`
 }
 
-// Placement proposes a node for a slot. Apply takes it when the slot wants a node, the node's live session is Session
-// and the node is eligible (S28); then the entry's index is the incarnation's. Otherwise it is ignored.
+// Placement proposes a node for a slot. Apply ignores it unless the slot awaits placement, Session
+// is the node's live session and the node is eligible (S28). The entry's index becomes the
+// incarnation's.
 type Placement struct {
 	Key     sup.Key      `cbor:"1,keyasint"`
 	Node    sup.NodeName `cbor:"2,keyasint"`
@@ -359,7 +364,8 @@ type Placement struct {
 type Unplaceable struct {
 	Key     sup.Key     `cbor:"1,keyasint"`
 	Problem sup.Problem `cbor:"2,keyasint"` // no_available_node, behavior_not_found or selector_not_registered
-	// Seat is the slot's when the leader looked: a wish that is newer, by another spec perhaps, is not meant. 0 = any.
+	// Seat identifies the placement request that the leader saw, so that a newer one, possibly with
+	// another spec, does not match. Zero matches any.
 	Seat uint64 `cbor:"3,keyasint,omitempty"`
 }
 
@@ -396,9 +402,9 @@ type Outcome struct {
 	Index       uint64       `cbor:"6,keyasint"`            // the entry that completed it
 	Moves       []sup.Move   `cbor:"20,keyasint,omitempty"` // of a Rebalance
 	Changes     []sup.Change `cbor:"21,keyasint,omitempty"` // of an ApplyManifest
-	Reply       []byte       `cbor:"22,keyasint,omitempty"` // of a Deliver: what a call was answered, JSON
+	Reply       []byte       `cbor:"22,keyasint,omitempty"` // for Deliver: the call's JSON reply
 	Unkept      int          `cbor:"23,keyasint,omitempty"` // bytes of a Reply that is not kept
-	Claim       uint64       `cbor:"24,keyasint,omitempty"` // of a Deliver that is pending; never kept
+	Claim       uint64       `cbor:"24,keyasint,omitempty"` // for a pending Deliver; not stored
 	// OrphanNodes may still run a copy of what was stopped. The leader adds them to its reply.
 	OrphanNodes []sup.NodeName `cbor:"120,keyasint,omitempty" since:"3,optional"`
 	Rollout     *Rollout       `cbor:"100,keyasint,omitempty" since:"3"` // of a RollingRestart
@@ -417,9 +423,9 @@ type Completion struct {
 type Applied struct {
 	Index     uint64
 	Results   []Result       // one per command
-	Changed   []sup.Key      // slots whose phase, node or wish to be placed changed, each once, in the order of change
+	Changed   []sup.Key      // slots whose phase, node or need for placement changed, once each and in order
 	Nodes     []sup.NodeName // nodes whose record changed, each once
-	Completed []Completion   // requests that ended by this entry, those in Results too
+	Completed []Completion   // requests completed by this entry, including those in Results
 	LastEvent uint64         // id of the newest event after this entry
 	Restored  bool           // no entry: the whole state was replaced by a snapshot; everything may have changed
 }

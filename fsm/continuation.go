@@ -16,7 +16,7 @@ import (
 // initial children.
 type CarryOn struct{}
 
-// room is how many children an entry may concern; 0 = all.
+// room returns an entry's budget of children. A limit of 0 means unlimited.
 func room(most int) int {
 	if most <= 0 {
 		return math.MaxInt
@@ -27,7 +27,7 @@ func room(most int) int {
 // Unfinished reports whether there is something for CarryOn.
 func (s *State) Unfinished() bool { return s.unfreed > 0 || len(s.growing) > 0 }
 
-// growsNext is the supervisor that is given initial children next; nil = none lacks any.
+// growsNext returns the next supervisor with initial children left to add, or nil.
 func (s *State) growsNext() *supervisor {
 	for len(s.growing) > 0 && !s.growsStill(s.growing[0]) {
 		s.growing = s.growing[1:]
@@ -38,7 +38,7 @@ func (s *State) growsNext() *supervisor {
 	return s.growing[0]
 }
 
-// growsStill reports whether a supervisor is still there, and lacks initial children.
+// growsStill reports whether a supervisor still exists and has initial children left to add.
 func (s *State) growsStill(sv *supervisor) bool {
 	return sv.record.hasUnaddedChildren() && s.supervisors.get(sv.record.Name) == sv
 }
@@ -80,7 +80,7 @@ func (s *State) addInitialChildren(sv *supervisor) {
 	}
 }
 
-// prospectsOfRest are those of a CarryOn.
+// prospectsOfRest predicts the placements for a CarryOn.
 func (s *State) prospectsOfRest(most int) (prospects []Prospect) {
 	left := room(most)
 	for _, m := range s.members {
@@ -94,7 +94,7 @@ func (s *State) prospectsOfRest(most int) (prospects []Prospect) {
 		if left <= 0 {
 			break
 		}
-		if s.growsStill(sv) && !sv.record.Spec.Strategy.InOrder() { // else their turn comes one by one
+		if s.growsStill(sv) && !sv.record.Spec.Strategy.InOrder() { // otherwise they start in order
 			initial := sv.prospectsOfInitial(sv.record.Op.Rest, left)
 			left -= len(initial)
 			prospects = append(prospects, initial...)
@@ -103,7 +103,7 @@ func (s *State) prospectsOfRest(most int) (prospects []Prospect) {
 	return prospects
 }
 
-// isLost reports whether a slot is held by a session that is over.
+// isLost reports whether a slot is held by an ended session.
 func (s *State) isLost(c *Child) bool {
 	if s.unfreed == 0 || c.Node == "" {
 		return false
@@ -112,7 +112,7 @@ func (s *State) isLost(c *Child) bool {
 	return m.holding(c) == &m.lost
 }
 
-// missing is the refusal of what is asked of a child that there is not, or not yet.
+// missing returns the problem for a child that does not exist or has not been added yet.
 func (s *State) missing(sv *supervisor, k sup.Key) *sup.Problem {
 	if sv.record.hasUnaddedChildren() && slices.ContainsFunc(sv.record.Op.Rest, func(c sup.ChildSpec) bool { return c.ID == k.Child }) {
 		return busy(fmt.Sprintf("child %q of supervisor %q has not been added yet because the supervisor is still starting; try again in a moment", k.Child, k.Supervisor), 0)

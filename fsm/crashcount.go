@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// crashed has a child run again that failed, with its group, as long as the restart window has room. avoid are the nodes to leave out
-// while another is eligible.
+// crashed restarts a failed child and its group if the restart intensity allows. The nodes in avoid
+// are used only as a last resort.
 func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	if c.Key == s.turn.unleased {
 		s.queueRestart(sv, c, avoid...)
@@ -41,8 +41,8 @@ func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	}
 }
 
-// count counts a crash in its restart window (S15). When there is no room for a restart, ok is false and the supervisor is to stop; or
-// room is the cluster time at which there is.
+// count records a crash in its restart window (S15). If the window is full, either ok is false and
+// the supervisor must stop, or room is the cluster time of the delayed restart.
 func (s *State) count(sv *supervisor, c *Child) (room int64, ok bool) {
 	rec := s.edit(sv)
 	in := rec.intensity()
@@ -65,8 +65,9 @@ func (s *State) count(sv *supervisor, c *Child) (room int64, ok bool) {
 	return room, ok
 }
 
-// window is the restart window in which a crash of a child counts: its own where a crash too many waits and children don't depend on
-// each other, else its supervisor's. waits is false where a crash too many stops the supervisor.
+// window returns the restart window for a child's crash. Independent children under exceeded: wait
+// have their own; others share the supervisor's. waits is false if exceeding the limit stops the
+// supervisor.
 func (sv *supervisor) window(c *Child) (stamps []int64, own, waits bool) {
 	rec := sv.record
 	waits = rec.intensity().Waits() && !rec.starting() && !c.IsSupervisor()

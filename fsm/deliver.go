@@ -8,15 +8,15 @@ import (
 // is delivered once (S36). A node delivers after its Deliver has committed. If it is lost before
 // its Delivered, the outcome stays unknown.
 
-// deliver lets a message be delivered by the node that asks.
+// deliver grants a node's claim to deliver a message.
 func (s *State) deliver(key string, c *Deliver) Result {
 	if key == "" || c.Claim == 0 {
-		return stale() // nobody could be told what came of it
+		return stale() // the outcome could not be reported
 	}
 	return Result{Status: Pending}
 }
 
-// delivered records what came of a message.
+// delivered records the outcome of a delivery.
 func (s *State) delivered(c *Delivered) Result {
 	r := s.requests.delivering.get(c.Request)
 	switch {
@@ -51,7 +51,7 @@ func (o Outcome) Kept() Outcome {
 	return o
 }
 
-// undelivered ends the messages that a node was to deliver whose session is over.
+// undelivered fails the deliveries claimed by a node whose session has ended.
 func (s *State) undelivered(n sup.NodeName) {
 	var lost []*request
 	for r := range s.requests.delivering.all() {

@@ -23,8 +23,8 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	return s.withSubtreeChanges(sv, spec, changes, s.subtreesToRoll(sv, spec, changes)), p
 }
 
-// changes is what there is to do for the children and settings to be as a manifest says. A child that somebody terminates is
-// not there any more.
+// changes returns the changes needed to match a manifest. A child that is being terminated counts
+// as absent.
 func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	diff, differing := sup.Spec.Diff, sup.ChildSpec.RestartFields
 	if s.version < 3 {
@@ -35,7 +35,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	}
 	now := *sv.record.Spec
 	now.Children = make([]sup.ChildSpec, 0, sv.children.len())
-	var restarts []sup.Change // of children that are made from a template, not all from the same when a change has ended early
+	var restarts []sup.Change // template children, whose templates can differ after a failed apply
 	for c := range sv.children.all() {
 		switch {
 		case c.Why == WhyTerminate:

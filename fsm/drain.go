@@ -6,11 +6,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// byOperator is the reason of a node_draining that somebody asked for; one without a reason is a goodbye.
+// byOperator is the node_draining reason for a requested drain. A leaving node's event has no
+// reason.
 const byOperator = "drained by an operator"
 
-// drainNode has a node take no more children until that is undone. The leader moves what can run elsewhere, level-triggered:
-// what is drained is in the state.
+// drainNode sets or clears a node's drain flag. The leader moves children away while it is set.
 func (s *State) drainNode(c *Drain) Result {
 	m := s.member(c.Node)
 	if m == nil {
@@ -69,8 +69,8 @@ func (s *State) Moves(c *Child) Mobility {
 	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.singly() || sv.record.restarting()}
 }
 
-// move stops a child that is to run elsewhere (S16). One that a Rebalance chose a node for, which can't take it any more,
-// stays where it is, unless its node is draining.
+// move stops a child so that it can run elsewhere (S16). If its rebalance target is no longer
+// eligible, the child stays unless its node is draining.
 func (s *State) move(c *Move) Result {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	if sv == nil {
@@ -142,7 +142,7 @@ func (s *State) unplaceableReason(c *Child) string {
 	return ""
 }
 
-// unfit says why each node cannot take a child; nil = one can.
+// unfit returns the reason why each node is ineligible for a child, or nil if any is eligible.
 func (s *State) unfit(c *Child) *sup.Problem {
 	p := &sup.Problem{Code: sup.CodeNoAvailableNode, Detail: "there is no other node"}
 	for _, m := range s.members {

@@ -36,7 +36,7 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))
 		switch i.Status {
-		case sup.StatusRunning, sup.StatusStarting, sup.StatusPassive, sup.StatusExited: // one that has ended well is to stay so (S2)
+		case sup.StatusRunning, sup.StatusStarting, sup.StatusPassive, sup.StatusExited: // a clean exit is not drift (S2)
 		case sup.StatusPending:
 			words = append(words, fmt.Sprintf("child %s is waiting for a node: %s", c.Key, i.PendingReason))
 		case sup.StatusDisconnected:
@@ -61,8 +61,8 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 	return words
 }
 
-// otherChildren says which children of a supervisor are not there that its manifest names, and which are that it does not name.
-// A temporary one that is not there has come to its end (S3).
+// otherChildren lists the children that are missing or extra relative to a manifest. A missing
+// temporary child has simply finished (S3).
 func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 	if sv.record.simple() {
 		return ""

@@ -12,13 +12,16 @@ import (
 type turn struct {
 	rev     uint64 // number of the Apply; never 0, not replicated
 	applied Applied
-	// open finds the command of this entry whose request is pending, by key, so that its result is the final one.
+	// open maps the keys of this entry's pending requests to their commands, so that results can be
+	// finalized.
 	open map[string]int
-	// gone are the keys of children removed in this turn, whose successors are not noted as changed again.
+	// gone holds the children removed by this entry, so that their replacements are not reported
+	// twice.
 	gone map[sup.Key]bool
 	// touched are the supervisors that changed since they advanced.
 	touched []*supervisor
-	// room is how many children the entry may still free of lost sessions, or add to supervisors that start.
+	// room is the remaining budget of children to free from lost sessions or add to starting
+	// supervisors.
 	room int
 	// pacing is set while pace runs.
 	pacing bool
@@ -29,7 +32,7 @@ type turn struct {
 	unleased sup.Key
 }
 
-// edit is a copy of a supervisor's record that this turn may change.
+// edit returns a copy of a supervisor's record that the current entry may modify.
 func (s *State) edit(sv *supervisor) *Supervisor {
 	if sv.record.rev != s.turn.rev {
 		h := *sv.record
@@ -60,7 +63,7 @@ func (s *State) editChild(sv *supervisor, c *Child) *Child {
 	return &e
 }
 
-// note records that a slot changed; c is this turn's copy.
+// note records that a slot changed. c must be the current entry's copy.
 func (s *State) note(c *Child) {
 	if c.noted == s.turn.rev {
 		return
@@ -158,7 +161,7 @@ func (s *State) assignNode(sv *supervisor, c *Child, m *member) {
 	}
 }
 
-// free takes a slot off its node, → Unplaced, with the end of its incarnation on record: child_stopped (S44).
+// free makes a slot Unplaced, records the exit of its incarnation and emits child_stopped (S44).
 func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail string) *Child {
 	if c.Phase == Unplaced {
 		panic("fsm: slot guard: a free slot is freed")
@@ -198,7 +201,7 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 	return c
 }
 
-// stopSlot asks a held slot to stop: Placed or Running → Stopping; what follows is in why.
+// stopSlot moves a Placed or Running slot to Stopping. why determines what happens after the stop.
 func (s *State) stopSlot(sv *supervisor, c *Child, why Why) {
 	c = s.editChild(sv, c)
 	switch c.Phase {
@@ -216,7 +219,8 @@ func (s *State) stopSlot(sv *supervisor, c *Child, why Why) {
 	}
 }
 
-// drop removes a child's record. Those who wait for it to be gone are answered; those who wait for it to run get p.
+// drop removes a child's record. Requests waiting for its removal succeed; those waiting for it to
+// run fail with p.
 func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Phase != Unplaced {
 		panic("fsm: slot guard: a held slot is removed")
@@ -269,7 +273,7 @@ func (s *State) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Ch
 	return c
 }
 
-// takeWaiters takes those who wait for a child to be gone, or to run, out of its record.
+// takeWaiters removes and returns the requests that wait for a child to be removed, or to run.
 func (s *State) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
 	var rest []Waiter
 	for _, w := range c.Waiters {

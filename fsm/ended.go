@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// keepEnded keeps how a child ended that is no more, as long as its supervisor is there. Its args are not kept, which may be large. A
-// supervisor has a record of its own.
+// keepEnded records the last exit of a removed child, without its args, which may be large.
+// Sub-supervisors have their own records.
 func (s *State) keepEnded(sv *supervisor, c *Child) {
 	rec := sv.record
 	if s.version < 2 || c.LastExit == nil || c.IsSupervisor() {

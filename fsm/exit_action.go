@@ -65,7 +65,7 @@ func (sv *supervisor) exitActionAfterStop(c *Child) exitAction {
 		return exitHalt
 	case c.Schedule != nil:
 		return exitEndAttempt
-	case c.Why == WhyGroup || c.Why == WhyMove && sv.goesDown(c): // on its way off a node that leaves, and then its group fails
+	case c.Why == WhyGroup || c.Why == WhyMove && sv.goesDown(c): // its group failed while it was moving off a leaving node
 		return exitActionInGroup(c)
 	case c.Why == WhyMove && c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return exitRemove

@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// forgotten is what is kept of a node that was removed: its last session. An agent that comes back with it is known to have
-// it from this cluster, not from another life of it.
+// forgotten records a removed node's last session, so that a returning agent is not mistaken for
+// one from before a restore.
 type forgotten struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
 	Session sup.Session  `cbor:"2,keyasint"`
@@ -24,7 +24,7 @@ type Revoked struct {
 // Revoked returns the revocations, sorted by node. The slice must not be modified.
 func (s *State) Revoked() []Revoked { return s.revoked }
 
-// revoke takes back the certificates of a node; false = there are too many such nodes.
+// revoke revokes a node's certificates. It returns false if the revocation list is full.
 func (s *State) revoke(n sup.NodeName) bool {
 	at, was := slices.BinarySearchFunc(s.revoked, n, func(r Revoked, n sup.NodeName) int {
 		return strings.Compare(string(r.Node), string(n))
@@ -90,7 +90,7 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 }
 
-// remember drops the word on a forgotten node: one of its name is a member again.
+// remember deletes the record of a removed node when its name registers again.
 func (s *State) remember(n sup.NodeName) {
 	if at, was := s.forgotAt(n); was {
 		s.forgot = slices.Delete(slices.Clone(s.forgot), at, at+1)

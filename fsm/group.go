@@ -1,8 +1,8 @@
 package fsm
 
-// restartGroup makes those run again that the strategy puts in reach of a child that failed and is to run again (S8, S9).
-// They go down in reverse start order, and start in order when all of them are down. A failure while a group goes down or
-// comes up lets it go down from where the strategy says (S11).
+// restartGroup restarts the siblings that the strategy ties to a failed child (S8, S9). They stop
+// in reverse start order and then start in order. Another failure meanwhile restarts the group
+// again (S11).
 func (s *State) restartGroup(sv *supervisor, failed *Child) {
 	from, alone := sv.record.Spec.Strategy.Reach(failed.Order)
 	if alone {
@@ -16,7 +16,7 @@ func (s *State) restartGroup(sv *supervisor, failed *Child) {
 	if op.Down == 0 {
 		op.Cursor = rec.NextOrder
 	}
-	op.Down = from // who is in reach of one that goes down does not fail
+	op.Down = from // children of a group that is already stopping cannot fail
 	rec.Op = &op
 	for _, c := range sv.from(from - 1) {
 		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.goesByChange() || c.Halted {
@@ -32,12 +32,13 @@ func (s *State) restartGroup(sv *supervisor, failed *Child) {
 	}
 }
 
-// goesDown reports whether a child is in reach of a group that goes down: how it ends makes no difference then.
+// goesDown reports whether a child belongs to a stopping group, in which case its exit reason is
+// ignored.
 func (sv *supervisor) goesDown(c *Child) bool {
 	return sv.record.Op != nil && sv.record.Op.Down != 0 && c.Order >= sv.record.Op.Down
 }
 
-// downNext asks the last child of a group that is not down yet to stop; when none is left the group may come up.
+// downNext stops the last running child of a group. Once none is left, the group may start.
 func (s *State) downNext(sv *supervisor) {
 	op := *sv.record.Op
 	for c := range sv.downTo(op.Down) {

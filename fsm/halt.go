@@ -7,8 +7,8 @@ import (
 // A child that is stopped manually keeps its record and is marked Halted. It runs again only after
 // a manual start, a change of its spec or a new start of its supervisor (S47).
 
-// stopChild stops a child and keeps it. It cuts in on what its supervisor is about, as terminate_child does; one that a change
-// of the manifest takes down is stopped when that is over.
+// stopChild stops a child without removing it. Like terminate_child it bypasses the operation
+// queue, unless an apply is stopping the child.
 func (s *State) stopChild(key string, c *StopChild) Result {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	switch {
@@ -45,7 +45,7 @@ func (s *State) haltChild(sv *supervisor, key string, c *StopChild) Result {
 		if c.Now {
 			s.killChild(c.Key)
 		}
-	case s.held: // what it may still run as is not known
+	case s.held: // it may still be running somewhere
 		child = s.editChild(sv, s.cancelStart(sv, child))
 		s.note(child)
 		child.Why = WhyHalt
@@ -57,7 +57,8 @@ func (s *State) haltChild(sv *supervisor, key string, c *StopChild) Result {
 	return Result{Status: Pending}
 }
 
-// halt keeps a child down whose slot is free. That is no end that S38 counts, and a start of its supervisor goes on without it.
+// halt marks a free slot as manually stopped. This does not trigger auto_shutdown (S38) or block
+// the supervisor's start.
 func (s *State) halt(sv *supervisor, c *Child) {
 	first := !c.Started()
 	s.finishPart(sv, c, nil)
@@ -72,7 +73,7 @@ func (s *State) halt(sv *supervisor, c *Child) {
 	}
 }
 
-// answerStops tells those who wait for a child to be down: it is, whatever follows.
+// answerStops completes the requests that wait for a child to stop.
 func (s *State) answerStops(sv *supervisor, c *Child) *Child {
 	c, waiters := s.takeWaiters(sv, c, true)
 	for _, w := range waiters {
@@ -101,7 +102,7 @@ func (s *State) killChildren(sv *supervisor) {
 		return
 	}
 	op := *sv.record.Op
-	op.Now, op.Cursor = true, 0 // those that it has not come to are asked too
+	op.Now, op.Cursor = true, 0 // also kill the children not yet reached
 	s.edit(sv).Op = &op
 	for c := range sv.children.all() {
 		s.killChild(c.Key)

@@ -60,7 +60,7 @@ func (h *history) oldest() uint64 {
 	return h.chunks[0].First
 }
 
-// after are at most limit events with ids above since.
+// after returns at most limit events with IDs above since.
 func (h *history) after(since uint64, limit int) []sup.Event {
 	if since >= h.newest || limit <= 0 {
 		return nil
@@ -74,7 +74,7 @@ func (h *history) after(since uint64, limit int) []sup.Event {
 	return events
 }
 
-// from yields the events of now with ids above since; the history may go on meanwhile.
+// from iterates over the existing events with IDs above since. Appending meanwhile is safe.
 func (h *history) from(since uint64) iter.Seq[sup.Event] {
 	first := sort.Search(len(h.chunks), func(i int) bool { return h.chunks[i].First+h.chunks[i].Count > since+1 })
 	chunks := slices.Clone(h.chunks[first:])

@@ -1,10 +1,11 @@
 package fsm
 
-// Bounds of the replicated state. What would pass one is refused with quota_exceeded or busy and changes nothing.
+// Limits of the replicated state. A request that would exceed one fails with quota_exceeded or busy
+// and has no effect.
 const (
 	MaxDetail       = 4096      // bytes of an exit's detail
 	MaxWords        = 512       // bytes of a command's last words
-	MaxEnded        = 100       // children of a supervisor that are no more and whose end is kept
+	MaxEnded        = 100       // removed children per supervisor whose last exit is kept
 	MaxReason       = 1024      // bytes of the reason of a stop
 	MaxNodes        = 10_000    // members ever seen
 	MaxSupervisors  = 100_000   // supervisors that are not stopped
@@ -17,7 +18,7 @@ const (
 	MaxPending      = 100_000   // requests that wait for their outcome
 	MaxStaged       = 16        // requests whose parts are staged
 	MaxKey          = 255       // bytes of a request's key
-	MaxReply        = 64 << 10  // bytes of a call's answer that is kept for who repeats the call
+	MaxReply        = 64 << 10  // bytes of a call's reply kept for retries
 	MaxReplies      = 64 << 20  // bytes of all answers that are kept; beyond it the oldest go
 	MaxCheckpoint   = 64 << 10  // bytes of a child's checkpoint
 	MaxCheckpoints  = 64 << 20  // bytes of all checkpoints of a supervisor
@@ -25,10 +26,10 @@ const (
 	MaxMoves        = 1_000     // children that one Rebalance may move
 	MaxLostAtStart  = 3         // placements that a first start may lose to nodes (S12)
 	maxNested       = 128       // levels of CBOR; a manifest takes three for each level of supervisors
-	defaultHistory  = 64 << 20  // bytes of events kept when the settings do not say
+	defaultHistory  = 64 << 20  // default size of the event history
 	keyLife         = 24 * 3600e9
 	ownKeyLife      = 1800e9
-	stagedLife      = 60e9   // of parts that nobody goes on with
-	deliverLife     = 1800e9 // of a Deliver whose node does not say what came of it
+	stagedLife      = 60e9   // idle timeout of staged parts
+	deliverLife     = 1800e9 // timeout of an unreported Deliver
 	maxHistoryChunk = 64 << 10
 )

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// How the state itself comes to know that a session is over.
+// Reasons for which Apply itself ends a session. They are stored in the state and must not change.
 const (
 	whyReregistered  = "registered anew"
 	whyLeft          = "left"
@@ -43,9 +43,9 @@ func (s *State) nodeDown(c *NodeDown) Result {
 	return Result{Status: OK}
 }
 
-// loseNode frees every slot of a member whose session is over: one event first with all affected children, then one
-// decision for each supervisor, in the order of their creation (S23). x says what ended its process; nil = that is not known, or
-// was nothing that it ran.
+// loseNode frees the slots of an ended session. It emits one event with all affected children, and
+// then handles each supervisor in creation order (S23). x identifies the code that crashed the
+// node, if known.
 func (s *State) loseNode(m *member, why string, failed bool, x *sup.Crash) {
 	s.undelivered(m.node.Name)
 	if failed {
@@ -85,7 +85,7 @@ func (s *State) loseSlots(m *member, l Loss) {
 	}
 }
 
-// freeSome frees slots of sessions that are over, as many as the entry has room for, the oldest session first.
+// freeSome frees slots of ended sessions, oldest first, within the entry's budget.
 func (s *State) freeSome(m *member) {
 	for m.lost.len() > 0 && s.turn.room > 0 {
 		loss := m.node.Losses[0]
@@ -98,7 +98,7 @@ func (s *State) freeSome(m *member) {
 			}
 			n := inOneSupervisor(slots)
 			s.lost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)
-			s.advanceAll() // what goes down with it does so before its own decision
+			s.advanceAll() // let ancestors react before this supervisor does
 			slots = slots[n:]
 		}
 		if next := m.lost.first(); next == nil || next.Session != loss.Session {
@@ -107,8 +107,8 @@ func (s *State) freeSome(m *member) {
 	}
 }
 
-// nextLost are the slots of the oldest session among some that are freed next: about limit, longest there first. Where the
-// children of a supervisor depend on each other, all that it lost go together, since that is one decision (S23).
+// nextLost returns about limit slots of the oldest lost session, in placement order. A group's
+// slots are never split, because they are handled in one decision (S23).
 func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 	session := from.first().Session
 	slots := make([]*Child, 0, min(limit, from.len()))
@@ -146,7 +146,8 @@ func inOneSupervisor(slots []*Child) int {
 	return n
 }
 
-// affected are the slots that a member's session holds, by the creation of their supervisors and in start order (S23).
+// affected returns the slots of a member's session, by supervisor creation and then start order
+// (S23).
 func (s *State) affected(m *member) []*Child {
 	slots := make([]*Child, 0, m.slots.len())
 	for c := range m.slots.all() {
@@ -172,14 +173,13 @@ func (s *State) inStartOrder(slots []*Child) {
 	})
 }
 
-// lost frees slots whose incarnations died with their node or guardian: one decision for all of them (S23), not their
-// failure, never counted in the window (S16, S24). failed is false when the node left in peace: that is no node failure
-// restart (S22).
+// lost frees slots whose node or guardian died, in one decision (S23) that does not count towards
+// the restart intensity (S16, S24). failed is false for a graceful leave (S22).
 func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
 	var first *Child // that was to go on and runs again
 	restarts := uint64(0)
 	for _, slot := range slots {
-		c := sv.children.get(slot.Key.Child) // the loss of another one may have changed it: a stop answers who waits for it
+		c := sv.children.get(slot.Key.Child) // handling an earlier loss may have changed the record
 		node, stopped, guilty, f := c.Node, c.Phase == Stopping, s.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
 		if guilty {
 			c = s.suspect(sv, c, c.Inc)
@@ -187,7 +187,7 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 		c = s.free(sv, c, sup.ExitNodeDown, why)
 		switch {
 		case stopped && s.held:
-			// Nothing is acknowledged before Released: the stop stays owed, in Why.
+			// Nothing is acknowledged before Released, so Why keeps the deferred stop.
 		case stopped:
 			s.stoppedSlot(sv, c)
 		case f == exitRestart && !c.Started() && s.lostAtStart(sv, c) > MaxLostAtStart:
@@ -220,8 +220,8 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 	s.restartGroup(sv, first)
 }
 
-// lostAtStart counts the placements that a child's first start has lost in a row. Where nobody waits for the start that is no
-// failure (S16).
+// lostAtStart counts consecutive node failures during a child's first start. They fail the start
+// only if a request is waiting for it (S16).
 func (s *State) lostAtStart(sv *supervisor, c *Child) uint8 {
 	if s.restarts(sv) {
 		c.Lost = 0

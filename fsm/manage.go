@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// askChild carries out start_child or restart_child, or lets it wait for the operation in progress (protocol.md, Group
-// operations).
+// askChild executes start_child or restart_child, or queues it behind the current operation
+// (protocol.md, Group operations).
 func (s *State) askChild(key string, name sup.Name, q Queued) Result {
 	sv := s.supervisors.get(name)
 	switch {
@@ -19,7 +19,7 @@ func (s *State) askChild(key string, name sup.Name, q Queued) Result {
 	return s.enqueue(sv, q)
 }
 
-// enqueue carries a request out, or lets it wait for the operation in progress.
+// enqueue executes a request, or queues it behind the current operation.
 func (s *State) enqueue(sv *supervisor, q Queued) Result {
 	switch {
 	case sv.record.Op == nil && len(sv.record.Queue) == 0 || s.isPending(sv, q):
@@ -36,8 +36,8 @@ func (s *State) enqueue(sv *supervisor, q Queued) Result {
 	return Result{Status: Pending}
 }
 
-// isPending reports whether a request restarts a child that is to start now anyway, or that waits for a node itself: an
-// operation that waits for the child does not make the request wait too.
+// isPending reports whether a request restarts a child that is about to start or awaits a node.
+// Such a request is not queued behind the operation that waits for the child.
 func (s *State) isPending(sv *supervisor, q Queued) bool {
 	op := sv.record.Op
 	if q.RestartChild == nil || op == nil || op.Kind == OpApplying && op.Next != nil {
@@ -121,13 +121,13 @@ func (s *State) restartChild(sv *supervisor, key string, ask *RestartChild) Resu
 	}
 	if c.Crashes != 0 {
 		c = s.editChild(sv, c)
-		c.Crashes = 0 // the waits begin anew (S20)
+		c.Crashes = 0 // reset the backoff (S20)
 	}
 	switch {
 	case c.Wants:
 		c = s.editChild(sv, c)
 		c.NotBefore, c.Avoid = 0, nil
-		c.PendingReason = "" // whoever asks is told anew when there is still no node
+		c.PendingReason = "" // report it again if there is still no node
 		s.note(c)
 	case c.Due: // it starts when its turn comes
 	case c.Phase == Unplaced && c.Why == 0:
@@ -146,7 +146,8 @@ func (s *State) restartChild(sv *supervisor, key string, ask *RestartChild) Resu
 	return Result{Status: Pending}
 }
 
-// terminateChild stops and removes a child (S32). It cuts in on every operation but the stop of the supervisor.
+// terminateChild stops and removes a child (S32). It interrupts any operation except the
+// supervisor's stop.
 func (s *State) terminateChild(key string, c *TerminateChild) Result {
 	sv := s.supervisors.get(c.Key.Supervisor)
 	if sv == nil {
@@ -182,13 +183,14 @@ func (s *State) terminateChild(key string, c *TerminateChild) Result {
 	return done(c.Key.Supervisor, c.Key.Child)
 }
 
-// endForGood removes a child that has ended for good, or that somebody terminated; p is for those who wait for it to run.
+// endForGood removes a child that finished or was terminated. Requests waiting for it to run fail
+// with p.
 func (s *State) endForGood(sv *supervisor, c *Child, p *sup.Problem) {
 	s.remove(sv, c, p)
 	s.significantEnds(sv, c)
 }
 
-// remove drops a child of a supervisor that goes on. When its first init was outstanding in a start, the start goes on
+// remove removes a child from a live supervisor. A start that was waiting for the child continues
 // without it.
 func (s *State) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	first := !c.Started()

@@ -12,7 +12,7 @@ import (
 // independent. Then the manifest is adopted, and new and changed children start. The apply ends
 // when their inits have returned or failed.
 
-// applyManifest makes a supervisor as a manifest says; it creates one that is not there.
+// applyManifest creates a supervisor or updates it to match a manifest.
 func (s *State) applyManifest(key string, c *ApplyManifest) Result {
 	if p := s.checkETag(c); p != nil {
 		return refused(p)
@@ -48,7 +48,7 @@ func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
 		len(t.manifest().Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
 }
 
-// mayApply says why a supervisor that is there can't be made as a manifest says; nil = it can.
+// mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
 func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	rec, had := sv.record, 1 // supervisors, itself among them
 	for c := range sv.children.all() {
@@ -72,8 +72,8 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	return s.mayHave(rec.Name, spec)
 }
 
-// change begins to make a supervisor as a manifest says. Nothing else is under way, but for what waits for a node: it goes on
-// with the change.
+// change begins an apply. No other operation is running, except one blocked on placement, which the
+// apply takes over.
 func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	changes, p := s.changes(sv, &c.Spec)
 	if p = cmp.Or(s.checkETag(c), p); p != nil {
@@ -126,7 +126,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	for _, c := range slices.Collect(sv.children.all()) {
 		part := parts[c.Key.Child]
 		if c.Why == WhyTerminate && !sv.record.simple() {
-			part = PartGone // and started anew, when the manifest names it
+			part = PartGone // recreated if the manifest lists it
 		}
 		if part != 0 {
 			s.takePart(sv, c, part)
@@ -138,7 +138,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	return Result{Status: Pending}
 }
 
-// takePart makes a child one that is to go down.
+// takePart marks a child to be stopped by the apply.
 func (s *State) takePart(sv *supervisor, c *Child, part Part) {
 	s.finishPart(sv, c, nil)
 	c = sv.children.get(c.Key.Child)
@@ -157,10 +157,10 @@ func (s *State) takePart(sv *supervisor, c *Child, part Part) {
 	}
 }
 
-// goesByChange reports whether a change of its supervisor's manifest takes a child down.
+// goesByChange reports whether the current apply stops the child.
 func (c *Child) goesByChange() bool { return c.Part == PartGone || c.Part == PartReplaced }
 
-// wentByChange says that a child that a change takes down is down, however it ended.
+// wentByChange handles the exit, for any reason, of a child that the apply is stopping.
 func (s *State) wentByChange(sv *supervisor, c *Child) {
 	switch {
 	case sv.singly():
@@ -170,8 +170,8 @@ func (s *State) wentByChange(sv *supervisor, c *Child) {
 	}
 }
 
-// changeStep takes a change as far as it can go now; it reports whether the first half is over. The operation's cursor is the
-// Order of the last child that is waited for; those after it are down.
+// changeStep advances an apply and reports whether its stop phase is complete. The cursor is the
+// Order of the last child still awaited; later children have stopped.
 func (s *State) changeStep(sv *supervisor) bool {
 	switch op := sv.record.Op; {
 	case op.Next == nil:
@@ -197,7 +197,7 @@ func (s *State) changeStep(sv *supervisor) bool {
 	return true
 }
 
-// stopReplaced stops the children of simple_one_for_one that a change takes down: all at once (S13).
+// stopReplaced concurrently stops the simple_one_for_one children that an apply replaces (S13).
 func (s *State) stopReplaced(sv *supervisor) {
 	for _, c := range sv.replaced() {
 		if c.Phase == Placed || c.Phase == Running {
@@ -214,7 +214,7 @@ func (s *State) adoptManifest(sv *supervisor) {
 	next := *op.Next
 	op.Next, op.Cursor = nil, 0
 	rec.Op = &op
-	made, selector := rec.Spec.ChildTemplate, rec.selector() // what the children were made from, and placed by
+	made, selector := rec.Spec.ChildTemplate, rec.selector() // the previous template and selector
 	spec := next
 	spec.Children = nil
 	if spec.Name.Depth() > 1 {
@@ -225,7 +225,7 @@ func (s *State) adoptManifest(sv *supervisor) {
 		s.adoptPolicies(sv, next.Children)
 	}
 	in := rec.intensity()
-	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > s.clock { // one that was still to come
+	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > s.clock { // drop delayed restarts
 		rec.Stamps = rec.Stamps[:len(rec.Stamps)-1]
 	}
 	if len(rec.Stamps) > in.MaxRestarts { // the newest count
@@ -242,8 +242,8 @@ func (s *State) adoptManifest(sv *supervisor) {
 	s.rename(sv, &next)
 }
 
-// remake gives the children of simple_one_for_one that a change took down the new template; args is how many of theirs were
-// the old one's.
+// remake rebuilds stopped simple_one_for_one children from the new template. args is the number of
+// arguments that came from the old one.
 func (s *State) remake(sv *supervisor, args int) {
 	for _, c := range sv.replaced() {
 		own := make([][]byte, 0, len(c.Spec.Args)-args)
@@ -255,7 +255,7 @@ func (s *State) remake(sv *supervisor, args int) {
 	}
 }
 
-// arrange gives children the specs and the order of a manifest; those that are not there are added.
+// arrange gives the children the specs and order of a manifest, adding those that are missing.
 func (s *State) arrange(sv *supervisor, specs []sup.ChildSpec) {
 	moved, i := false, 0 // some stand otherwise than in the manifest
 	for c := range sv.children.all() {
@@ -292,7 +292,7 @@ func (s *State) reorder(sv *supervisor, specs []sup.ChildSpec) {
 	sv.children = ordered // no Order is lower than before: dueFrom stands
 }
 
-// replaced are the children that a change took down to start them again.
+// replaced returns the children that an apply stopped in order to restart them.
 func (sv *supervisor) replaced() (children []*Child) {
 	for c := range sv.children.all() {
 		if c.Part == PartReplaced {
@@ -302,12 +302,12 @@ func (sv *supervisor) replaced() (children []*Child) {
 	return children
 }
 
-// replace makes a child that is down run again with another spec, uncounted (S16).
+// replace restarts a stopped child with a new spec, without counting the restart (S16).
 func (s *State) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	s.startsByChange(sv, s.queueRestart(sv, s.setSpec(sv, c, spec)))
 }
 
-// startsByChange notes that a change waits for the init of a child.
+// startsByChange makes the apply wait for a child to start.
 func (s *State) startsByChange(sv *supervisor, c *Child) {
 	s.editChild(sv, c).Part = PartStarts
 	op := *sv.record.Op
@@ -333,7 +333,7 @@ func (s *State) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	s.edit(sv).Op = &op
 }
 
-// dropFromChange takes a child that is gone out of what a change is about: somebody terminated it meanwhile, or it has ended for good.
+// dropFromChange removes a terminated or finished child from the current apply.
 func (s *State) dropFromChange(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		return

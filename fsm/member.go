@@ -95,7 +95,8 @@ func (s *State) register(c *Register) Result {
 	return Result{Status: OK, Nonce: c.Nonce, Session: m.node.Session}
 }
 
-// leave begins a goodbye: the node takes nothing more, and what it has moves, uncounted (P3).
+// leave begins a graceful leave. The node gets no new children, and its children move without
+// counting as restarts (P3).
 func (s *State) leave(c *Leave) Result {
 	m := s.member(c.Node)
 	if m == nil || !m.node.Live() || m.node.Leaving() || m.node.Session != c.Session {
@@ -115,8 +116,8 @@ func (s *State) leave(c *Leave) Result {
 	}
 	for _, slot := range s.affected(m) {
 		sv := s.supervisors.get(slot.Key.Supervisor)
-		// The children of a stopping supervisor, of a group that goes down, or that leave with a change, stop in its order, not in that
-		// of the node.
+		// Children that a supervisor stop, group restart or apply is stopping keep that operation's
+		// order.
 		if slot.Phase != Stopping && sv.record.Status != sup.StatusStopping && !sv.goesDown(slot) && (!slot.goesByChange() || sv.singly()) {
 			s.stopSlot(sv, slot, WhyMove)
 		}
@@ -124,7 +125,8 @@ func (s *State) leave(c *Leave) Result {
 	return Result{Status: OK}
 }
 
-// left ends the session of a process that has stopped everything. What is still on it was not handed over.
+// left ends the session of a node that has stopped all its children. Its remaining slots were not
+// moved.
 func (s *State) left(c *Left) Result {
 	m := s.member(c.Node)
 	if m == nil || !m.node.Live() || m.node.Session != c.Session {

@@ -33,7 +33,7 @@ type names struct {
 
 func newNames() names { return names{of: map[string]sup.Key{}, by: map[sup.Key][]string{}} }
 
-// give makes a name a child's, whoever had it.
+// give gives a name to a child, replacing any previous holder.
 func (t *names) give(name string, k sup.Key) {
 	t.take(name)
 	t.of[name] = k
@@ -42,7 +42,7 @@ func (t *names) give(name string, k sup.Key) {
 	t.by[k] = slices.Insert(slices.Clone(all), at, name)
 }
 
-// take makes a name nobody's.
+// take frees a name.
 func (t *names) take(name string) {
 	k, had := t.of[name]
 	if !had {
@@ -55,7 +55,7 @@ func (t *names) take(name string) {
 	}
 }
 
-// takeAll takes all names of those children that are meant.
+// takeAll releases the names of all matching children.
 func (t *names) takeAll(meant func(sup.Key) bool) {
 	for name, k := range t.of { // any order: each by itself
 		if meant(k) {
@@ -90,7 +90,7 @@ func (s *State) Names(after string, limit int) (list []Named, more bool) {
 	return list, len(behind) > limit
 }
 
-// setName gives or takes a name by hand.
+// setName registers or unregisters a name at a client's request.
 func (s *State) setName(c *SetName) Result {
 	k, had := s.names.of[c.Name]
 	switch child := s.Child(c.Key); {
@@ -126,7 +126,8 @@ func (s *State) nameTaken(name string, k sup.Key) *sup.Problem {
 		Detail: s.text("child %s already has the name %q; choose another name or unregister it first", k, name)}
 }
 
-// mayName refuses children of a supervisor that are to have names of others. Those of own are free: a change of its manifest moves them.
+// mayName rejects children whose names are taken. Names held under own are available, because an
+// apply reassigns them.
 func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup.Problem {
 	more := 0
 	for name := range sup.Named(n, children) {
@@ -143,12 +144,12 @@ func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup
 	return nil
 }
 
-// within reports whether a supervisor is another one, or below it.
+// within reports whether a supervisor equals another or is its descendant.
 func within(n, of sup.Name) bool {
 	return n == of || strings.HasPrefix(string(n), string(of)+"/")
 }
 
-// giveNames gives children of a supervisor, and those below them, the names of their specs that nobody has.
+// giveNames registers the unclaimed names in the specs of children and their descendants.
 func (s *State) giveNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
 		if _, had := s.names.of[name]; !had && len(s.names.of) < MaxNames {
@@ -157,8 +158,8 @@ func (s *State) giveNames(n sup.Name, children ...sup.ChildSpec) {
 	}
 }
 
-// rename has the names of a supervisor's children be as its new manifest says. One that somebody else has taken since the change began is told as
-// what the change could not do.
+// rename updates the children's names to match the new manifest. A name taken since the apply began
+// is reported as a failure.
 func (s *State) rename(sv *supervisor, next *sup.Spec) {
 	if len(s.names.of) == 0 && !hasNames(next.Children) {
 		return
@@ -217,7 +218,7 @@ func (s *State) releaseNames(sv *supervisor, c *Child) {
 	}
 }
 
-// unnameRest takes the names of initial children that a supervisor will not have, because its start has ended before they were added.
+// unnameRest releases the names of initial children that were never added because the start ended.
 func (s *State) unnameRest(n sup.Name, rest []sup.ChildSpec) {
 	if _, sub := n.Parent(); !sub {
 		for name, k := range sup.Named(n, rest) {
@@ -228,8 +229,8 @@ func (s *State) unnameRest(n sup.Name, rest []sup.ChildSpec) {
 	}
 }
 
-// renameTree gives a child that is a supervisor, or is one from now on, the names of its new spec. Other children have theirs when the change
-// is complete.
+// renameTree registers the names in a sub-supervisor's new spec. Workers get theirs when the apply
+// completes.
 func (s *State) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if c.IsSupervisor() || spec.Supervisor != nil {
 		s.releaseNames(sv, c)
@@ -237,7 +238,8 @@ func (s *State) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	}
 }
 
-// keepNames takes the names of children, and of those below them, that a supervisor had in its last run and does not start with now.
+// keepNames releases the names of children, and their descendants, that a restarted supervisor no
+// longer has.
 func (s *State) keepNames(n sup.Name, children []sup.ChildSpec) {
 	var start map[sup.ChildID]bool
 	s.names.takeAll(func(k sup.Key) bool {

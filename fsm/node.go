@@ -21,13 +21,13 @@ type Node struct {
 	Level     uint64       `cbor:"10,keyasint"`
 	// Drained: an operator drained it. It has no live session, or is Draining, until that is undone.
 	Drained bool `cbor:"20,keyasint,omitempty"`
-	// Goodbye says of a Drained node that its process is leaving too.
+	// Goodbye is set if a Drained node is also leaving.
 	Goodbye bool `cbor:"21,keyasint,omitempty"`
 	// Since is the wall time at which it got its status, Unix ns.
 	Since int64 `cbor:"22,keyasint,omitempty" since:"2"`
-	// Losses are its sessions that are over and still hold slots, oldest first: CarryOn frees these.
+	// Losses lists ended sessions that still hold slots, oldest first. CarryOn frees them.
 	Losses []Loss `cbor:"23,keyasint,omitempty" since:"2"`
-	// Heir is the data_dir that was to take over from ID as a server's, and had not when that server was removed (B6).
+	// Heir is the data directory that was replacing ID when the server was removed (B6).
 	Heir string `cbor:"24,keyasint,omitempty" since:"2"`
 	// Shutdown is set from a ShutdownCluster until a new process registers on any node.
 	Shutdown bool `cbor:"121,keyasint,omitempty" since:"3"`
@@ -79,7 +79,7 @@ func (m *member) holding(c *Child) *slotIndex {
 	return &m.lost
 }
 
-// lose makes the slots those of a session that is over.
+// lose assigns the member's slots to an ended session.
 func (m *member) lose(l Loss) {
 	m.lost.join(&m.slots)
 	if last := len(m.node.Losses) - 1; last >= 0 && m.node.Losses[last].Session == l.Session {
@@ -90,7 +90,7 @@ func (m *member) lose(l Loss) {
 	m.node = &n
 }
 
-// cleared says that the oldest loss holds no slots any more.
+// cleared drops the oldest loss once all its slots are free.
 func (m *member) cleared() {
 	n := *m.node
 	if n.Losses = n.Losses[1:]; len(n.Losses) == 0 {

@@ -47,7 +47,7 @@ func (r *orderedMap[K, R]) set(x *R) {
 	r.rows[i] = x
 }
 
-// drop removes the record under k, which is there.
+// drop removes the record under k, which must exist.
 func (r *orderedMap[K, R]) drop(k K) {
 	i, ok := r.at[k]
 	if !ok {

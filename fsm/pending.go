@@ -10,8 +10,8 @@ import (
 // A child without an eligible node is pending (S19). That does not count as a restart, and waiting
 // requests are answered. An ordered start stays blocked, but an apply may interrupt it.
 
-// unplaced takes the leader's word that no node can take a slot: a first start fails with it (S12, S31), any other slot
-// stays pending with it (S19).
+// unplaced records that the leader found no eligible node. A first start fails (S12, S31); any
+// other slot stays pending (S19).
 func (s *State) unplaced(u Unplaceable) {
 	sv := s.supervisors.get(u.Key.Supervisor)
 	if sv == nil || s.held {
@@ -62,9 +62,9 @@ func pendingReason(p *sup.Problem) string {
 	return truncate(text, MaxDetail)
 }
 
-// waitsForNode tells those who wait for a child that no node can take it, or one of its own that restarts; it is pending. A
-// change that waits for it ends without it; where children start in order it goes on when a node can take it, which may be
-// long, and another change may help.
+// waitsForNode notifies waiting requests that a child, or a restarting descendant, is pending. An
+// apply ends without the child, except under a group strategy, where it continues once a node is
+// eligible.
 func (s *State) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	c = s.answerStartWaiters(sv, c, p)
 	failed := 0
@@ -95,9 +95,9 @@ func (s *State) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// stuck is the child for which all that starts in order waits because no node can take it, or one of its children; nil =
-// nothing does. What may help is another manifest, so a change does not wait for it; for another change it does, as long as
-// somebody waits for that.
+// stuck returns the child that blocks an ordered start for lack of a node, or nil. A new manifest
+// may unblock it, so an apply does not queue behind it, unless the blocked operation is an apply
+// that a request still awaits.
 func (s *State) stuck(sv *supervisor) *Child {
 	op := sv.record.Op
 	if s.held || op == nil || !sv.record.Spec.Strategy.InOrder() || op.Down != 0 || sv.busy() != 1 {
@@ -114,7 +114,7 @@ func (s *State) stuck(sv *supervisor) *Child {
 	return nil
 }
 
-// changeStuck lets the changes that wait cut in on what waits for a node.
+// changeStuck lets queued applies take over an operation that is blocked on placement.
 func (s *State) changeStuck(sv *supervisor) {
 	for {
 		i := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.ApplyManifest != nil })
@@ -130,7 +130,8 @@ func (s *State) changeStuck(sv *supervisor) {
 	}
 }
 
-// lacksNode reports whether no node can take a child now or, of a supervisor that starts, one of its children.
+// lacksNode reports whether a child, or a descendant of a starting sub-supervisor, has no eligible
+// node.
 func (s *State) lacksNode(c *Child) bool {
 	if !c.IsSupervisor() || c.Phase != Placed {
 		return c.PendingReason != ""

@@ -42,12 +42,12 @@ type Why uint8
 // The reasons for which a slot is stopped. Zero: nobody asked it to stop.
 const (
 	WhyTerminate Why = 1 // it is removed (S32)
-	WhyRestart   Why = 2 // it is started again, by hand (S33)
+	WhyRestart   Why = 2 // manual restart (S33)
 	WhyMove      Why = 3 // it is started again elsewhere, its node leaves (P3)
 	WhyShutdown  Why = 4 // it is removed, its supervisor stops (S13)
 	WhyGroup     Why = 5 // it is started again in its turn, its group restarts (S8, S9)
-	WhyChange    Why = 6 // what follows is its Part in a change of its supervisor's manifest
-	WhyHalt      Why = 7 // it stays down until somebody starts it (S47)
+	WhyChange    Why = 6 // an apply; the child's Part decides the next step
+	WhyHalt      Why = 7 // manual stop (S47)
 )
 
 func (w Why) String() string {
@@ -75,10 +75,10 @@ func (w Why) String() string {
 // Part is a child's role in an apply.
 type Part uint8
 
-// The parts of children in a change. A Gone or Replaced one is to be down before the change goes on; how it ends makes no
-// difference.
+// The roles of children in an apply. A Gone or Replaced child must exit, for any reason, before the
+// apply continues.
 const (
-	PartGone     Part = 1 // the manifest does not name it, or somebody else terminates it
+	PartGone     Part = 1 // omitted from the manifest, or terminated meanwhile
 	PartReplaced Part = 2 // it is started again, with another spec
-	PartStarts   Part = 3 // it is due by the change, or by the one that this one cut in on, and its init has not returned
+	PartStarts   Part = 3 // being started by this apply or the one that it took over
 )

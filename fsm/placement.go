@@ -54,7 +54,7 @@ func Crowded(c *Child, others int) string {
 	return fmt.Sprintf("it holds %d of the supervisor's children, and max_per_node is %d", others, c.Spec.MaxPerNode)
 }
 
-// place takes a placement when everything it expects holds, else ignores it.
+// place applies a placement if its preconditions hold, and ignores it otherwise.
 func (s *State) place(p Placement) {
 	sv := s.supervisors.get(p.Key.Supervisor)
 	if sv == nil || s.held {

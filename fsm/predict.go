@@ -4,12 +4,13 @@ import sup "github.com/supnode/supnode/supervisor"
 
 // Prospect is a child that is predicted to need a node once a command is applied.
 type Prospect struct {
-	Child    *Child // as it will be when it wants a node: its spec, what it avoids
+	Child    *Child // the record as it will be at placement time
 	Selector sup.Selector
 	Home     sup.NodeName // of its supervisor
 	Cursor   sup.NodeName // of its supervisor
 	Spread   string       // of its supervisor
-	// Nth is the number in the id of a child made from a template, when no other one is made before it; 0 = the id is given.
+	// Nth is the predicted number in a template child's ID, assuming that no other is created
+	// first. It is 0 for an explicit ID.
 	Nth uint64
 }
 
@@ -83,7 +84,7 @@ func (sv *supervisor) prospectOfAdd(c *StartChild) []Prospect {
 	return sv.prospectsOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: c.Spec.ID}, Spec: c.Spec}, nil)
 }
 
-// prospectOfTurn is that of a child whose turn comes; none when it has to wait then (S20).
+// prospectOfTurn predicts the start of the next child in order, unless it is backing off (S20).
 func (sv *supervisor) prospectOfTurn(c *Child, avoid []sup.NodeName) []Prospect {
 	if c.NotBefore != 0 {
 		return nil
@@ -91,7 +92,8 @@ func (sv *supervisor) prospectOfTurn(c *Child, avoid []sup.NodeName) []Prospect 
 	return sv.prospectsOfChild(c, avoid)
 }
 
-// prospectsOfChild are those of a child that starts: of a supervisor, those of its children.
+// prospectsOfChild predicts the placements for a starting child, or for a sub-supervisor's
+// children.
 func (sv *supervisor) prospectsOfChild(c *Child, avoid []sup.NodeName) []Prospect {
 	return sv.someOfChild(c, avoid, 0)
 }
@@ -137,7 +139,8 @@ func (s *State) prospectsOfStart(c *StartSupervisor, most int) []Prospect {
 	return prospectsOfSupervisor(&Supervisor{Name: c.Spec.Name, Spec: &c.Spec, Home: c.Home}, most)
 }
 
-// prospectsOfSupervisor are those of a supervisor that starts, with all its children in its spec.
+// prospectsOfSupervisor predicts the placements for a starting supervisor whose spec includes all
+// children.
 func prospectsOfSupervisor(rec *Supervisor, most int) []Prospect {
 	children := rec.Spec.Children
 	if rec.Spec.Strategy.InOrder() {
@@ -146,7 +149,8 @@ func prospectsOfSupervisor(rec *Supervisor, most int) []Prospect {
 	return (&supervisor{record: rec}).prospectsOfInitial(children, room(most))
 }
 
-// prospectsOfInitial are those of children that a supervisor which starts is given, at most limit.
+// prospectsOfInitial predicts at most limit placements for a starting supervisor's initial
+// children.
 func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []Prospect {
 	prospects := make([]Prospect, 0, min(len(children), limit))
 	selector := sv.record.selector()
@@ -208,7 +212,8 @@ func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
 	return sv.next([]ending{e}, c.Order)
 }
 
-// afterInit are those whose turn comes when the init of a child returns, which may complete the start of its supervisor.
+// afterInit predicts the placements that follow a child's start, which may complete its
+// supervisor's start.
 func (s *State) afterInit(sv *supervisor, c *Child) []Prospect {
 	rec, inOrder := sv.record, sv.record.Spec.Strategy.InOrder()
 	switch {
@@ -230,12 +235,13 @@ func (s *State) afterInit(sv *supervisor, c *Child) []Prospect {
 func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Crash, most int) []Prospect {
 	m := s.member(n)
 	if m == nil || !m.node.Live() || m.node.Session != session || m.slots.len() == 0 || m.lost.len() > 0 {
-		return nil // what it lost before goes first
+		return nil // earlier losses are handled first
 	}
 	return s.prospectsOfSlots(s.nextLost(&m.slots, room(most)), x)
 }
 
-// prospectsOfSlots are those of slots that a lost session holds, by supervisor and in start order.
+// prospectsOfSlots predicts the placements for a lost session's slots, by supervisor and start
+// order.
 func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) (prospects []Prospect) {
 	for len(slots) > 0 {
 		n := inOneSupervisor(slots)
@@ -245,7 +251,7 @@ func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) (prospects []Pros
 	return prospects
 }
 
-// prospectsOfEnds are the prospects of the loss of slots of one supervisor, in start order.
+// prospectsOfEnds predicts the placements for one supervisor's lost slots, in start order.
 func (s *State) prospectsOfEnds(sv *supervisor, slots []*Child, x *sup.Crash) []Prospect {
 	if sv.record.stopping() {
 		return nil
@@ -270,7 +276,7 @@ func (s *State) prospectsOfEnds(sv *supervisor, slots []*Child, x *sup.Crash) []
 	return append(swapped, sv.next(ends, failed)...)
 }
 
-// ending is what a prediction takes as the end of a child that holds a slot.
+// ending is a child exit that a prediction assumes.
 type ending struct {
 	child *Child
 	again bool // it is to run again
@@ -278,8 +284,9 @@ type ending struct {
 	later bool // but not yet: where a suspect may go is known when the loss is applied (S46)
 }
 
-// next are the children that start when others have ended, of which the one at place failed in the start order is the first
-// that failed (0 = none did). Where children start in order it is one at most, and none while others are on their way.
+// next predicts which children start after the given exits. failed is the Order of the first
+// failure, or 0. An ordered supervisor starts at most one, and none while siblings are starting or
+// stopping.
 func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
 	var prospects []Prospect
 	if !sv.record.Spec.Strategy.InOrder() {
@@ -297,7 +304,7 @@ func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
 			busy--
 		}
 	}
-	from := uint64(1 << 63) // of the group that is to be down
+	from := uint64(1 << 63) // first Order of the stopping group
 	if sv.record.Op != nil && sv.record.Op.Down != 0 {
 		from = sv.record.Op.Down
 	}
@@ -332,7 +339,7 @@ func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
 	return nil
 }
 
-// upFrom reports whether a child from an Order on still holds its slot when others have ended.
+// upFrom reports whether any child at or after an Order still holds its slot after the given exits.
 func (sv *supervisor) upFrom(from uint64, ended map[uint64]ending) bool {
 	rows := sv.children.rows[sv.children.head:]
 	for i := len(rows) - 1; i >= 0 && (rows[i] == nil || rows[i].Order >= from); i-- {

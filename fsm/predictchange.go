@@ -2,7 +2,8 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// prospectsOfApply are those of a manifest that takes nothing down, or that creates its supervisor.
+// prospectsOfApply predicts the placements for an apply that creates its supervisor or stops no
+// children.
 func (s *State) prospectsOfApply(c *ApplyManifest, most int) []Prospect {
 	sv := s.supervisors.get(c.Spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
@@ -20,7 +21,7 @@ func (s *State) prospectsOfApply(c *ApplyManifest, most int) []Prospect {
 	return sv.prospectsOf(&c.Spec)
 }
 
-// prospectsOfTakeOver are those of a change whose last child is down with the end of one.
+// prospectsOfTakeOver predicts the placements after the exit that completes an apply's stop phase.
 func (sv *supervisor) prospectsOfTakeOver(ended *Child) []Prospect {
 	op := sv.record.Op
 	if op.Next == nil || op.Down != 0 {
@@ -34,8 +35,8 @@ func (sv *supervisor) prospectsOfTakeOver(ended *Child) []Prospect {
 	return sv.prospectsOf(op.Next)
 }
 
-// prospectsOf are the children that start when a manifest is taken over, all that leave being down: the first of them where
-// children start in order.
+// prospectsOf predicts which children start when a manifest takes effect. An ordered supervisor
+// starts only the first.
 func (sv *supervisor) prospectsOf(next *sup.Spec) []Prospect {
 	var prospects []Prospect
 	add := func(c Child, spec sup.ChildSpec) bool {
@@ -71,7 +72,7 @@ func (sv *supervisor) prospectsOf(next *sup.Spec) []Prospect {
 	return prospects
 }
 
-// prospectsOfSwap are those of what takes the place of a child whose turn it is, and that is down now.
+// prospectsOfSwap predicts the placement of a stopped child's replacement in a rolling update.
 func (s *State) prospectsOfSwap(sv *supervisor, c *Child) []Prospect {
 	if sv.record.Op.Next == nil {
 		return sv.prospectsOfChildAs(c, c.Spec)
@@ -82,7 +83,7 @@ func (s *State) prospectsOfSwap(sv *supervisor, c *Child) []Prospect {
 	return nil
 }
 
-// prospectsOfChildAs are the prospects of a child that starts with another spec, or of another in its place.
+// prospectsOfChildAs predicts the placements for a child with a new spec, or for its replacement.
 func (sv *supervisor) prospectsOfChildAs(c *Child, spec *sup.ChildSpec) []Prospect {
 	other := Child{Key: sup.Key{Supervisor: c.Key.Supervisor, Child: c.Key.Child}, Spec: spec, Order: c.Order, LastNode: c.LastNode, RestartCount: c.RestartCount}
 	if !sv.record.simple() {

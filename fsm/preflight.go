@@ -15,7 +15,7 @@ type Start struct {
 	Spec  *sup.ChildSpec
 	Nodes []*Node
 	Why   []sup.NodeReason // the others can't
-	Waits bool             // it is there and waits for a node: nothing is lost when it goes on with that
+	Waits bool             // already pending, so having no node is not a regression
 }
 
 // Starts returns up to limit of the workers that applying spec would start, given the result of
@@ -54,7 +54,7 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 	return starts[:min(len(starts), limit)]
 }
 
-// sameStart is all of a spec that decides whether and where a child can start.
+// sameStart returns a key for the spec fields that determine whether and where a child can start.
 func sameStart(c *sup.ChildSpec) string {
 	var b strings.Builder
 	b.WriteString(c.Behavior)

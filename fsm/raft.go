@@ -138,7 +138,7 @@ func (f *FSM) answerBroken(logs []*raft.Log, answers []any) {
 	}
 }
 
-// wake tells those who wait for an index to look again; f.mu is held.
+// wake wakes the goroutines that wait for an index. f.mu must be held.
 func (f *FSM) wake() {
 	if f.watched {
 		close(f.moved)
@@ -157,7 +157,8 @@ func (f *FSM) tell(applied ...Applied) {
 	}
 }
 
-// Snapshot implements raft.FSM: it only captures; Persist encodes beside Apply.
+// Snapshot implements raft.FSM. It only captures the state; Persist encodes it concurrently with
+// Apply.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -201,13 +202,13 @@ func (f *FSM) Recover(r Recovery) error {
 	return f.state.Recover(r)
 }
 
-// persister is a captured state on its way to Raft's snapshot store.
+// persister writes a captured state to Raft's snapshot store.
 type persister struct{ image *Image }
 
 // Persist implements raft.FSMSnapshot.
 func (p *persister) Persist(sink raft.SnapshotSink) error {
 	if _, err := p.image.WriteTo(sink); err != nil {
-		_ = sink.Cancel() // the write's error says more
+		_ = sink.Cancel() // the write error is more useful
 		return fmt.Errorf("write a snapshot: %w", err)
 	}
 	return sink.Close()

@@ -83,7 +83,7 @@ func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.Chi
 	return infos, ""
 }
 
-// from are the rows of the children whose Order is above order, holes among them.
+// from returns the rows of the children after order, including holes.
 func (sv *supervisor) from(order uint64) []*Child {
 	rows := sv.children.rows[sv.children.head:]
 	if order == 0 {

@@ -7,10 +7,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// PlanRebalance is which children would have to move so that nodes hold about as many, at most limit of them: first those
-// that their selector would have on another node (S29: a local_first child at home, one with a fallback on its own node),
-// then, from the fullest node to the emptiest, those to whose selector any node is as good, as long as two nodes differ by
-// more than one. Pinned, custom and temporary children stay. It is a function of the state alone.
+// PlanRebalance returns at most limit moves that even out the load. Children first return to the
+// node that their selector prefers (S29). Those without a preference then move from the fullest
+// node to the emptiest, until nodes differ by at most one. Pinned, custom-selector and temporary
+// children stay. The plan depends only on the state.
 func (s *State) PlanRebalance(limit int) []sup.Move {
 	b := s.newBalance()
 	for _, side := range b.sides {
@@ -21,7 +21,7 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 			}
 		}
 	}
-	for _, side := range b.sides { // who is, or goes, where its selector wants it stays there
+	for _, side := range b.sides { // children on or moving to their preferred node stay
 		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return b.preferredNode(c) != nil })
 	}
 	b.spreadSets(limit)
@@ -44,11 +44,11 @@ type side struct {
 	free  []*Child // that may be moved, longest there first; nil = is moved
 	spent bool     // nothing of it can go where there is less, as loads are
 
-	tried map[*side]int // of free, those from this index on can't go there
+	tried map[*side]int // per target: entries of free from this index on are ineligible
 }
 
-// give takes the newest child that can go to another side; nil = none can. What can't go there never can while a plan is made,
-// so that it is looked at once.
+// give takes the newest child that can move to the target, or nil. Eligibility is fixed during
+// planning, so each child is examined once.
 func (x *side) give(s *State, to *side) *Child {
 	if x.tried == nil {
 		x.tried = map[*side]int{}
@@ -108,7 +108,7 @@ func (b *balance) preferredNode(c *Child) *side {
 	return nil
 }
 
-// open is the side of a node if that can take a child.
+// open returns a node's entry in the plan if the node can take the child.
 func (b *balance) open(n sup.NodeName, c *Child) *side {
 	i, ok := slices.BinarySearchFunc(b.sides, n, func(x *side, n sup.NodeName) int { return cmp.Compare(x.node.Name, n) })
 	if !ok || n != c.Node && b.s.Ineligible(c, b.sides[i].node) != "" {
@@ -123,8 +123,8 @@ func (b *balance) shift(c *Child, from, to *side) {
 	b.moves = append(b.moves, sup.Move{Supervisor: c.Key.Supervisor, Child: c.Key.Child, From: from.node.Name, To: to.node.Name, Incarnation: c.Inc})
 }
 
-// even moves one child from the fullest node that can give one to the emptiest that can take it; false when none is to move.
-// A node that can give nothing is asked again when another one has given.
+// even moves one child from the fullest possible node to the emptiest eligible one, and reports
+// whether it did. Skipped nodes are reconsidered after each move.
 func (b *balance) even() bool {
 	for {
 		from := b.fullest()
@@ -159,7 +159,7 @@ func (b *balance) fullest() *side {
 	return best
 }
 
-// rebalance takes the moves of a plan that still hold. The leader carries them out, some at a time.
+// rebalance records the planned moves that are still valid. The leader executes them in batches.
 func (s *State) rebalance(c *Rebalance) Result {
 	o := &Outcome{Moves: []sup.Move{}}
 	for _, m := range c.Moves[:min(len(c.Moves), MaxMoves)] {

@@ -7,13 +7,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxFormer bounds the clusters from which a state knows that it came.
+// maxFormer limits the recorded ancestors of a recovered cluster.
 const maxFormer = 16
 
 // Former is a cluster from which this one was recovered or restored.
 type Former struct {
 	Cluster string `cbor:"1,keyasint"`
-	// Lost are its other servers. Each may be one again, with a new disk.
+	// Lost lists the other servers, which may rejoin with new disks.
 	Lost []sup.NodeName `cbor:"2,keyasint,omitempty"`
 }
 
@@ -22,8 +22,8 @@ type Recovery struct {
 	Cluster string // UUID of the new one
 	Node    sup.NodeName
 	ID      string // of the node's data_dir
-	Raft    string // what tells its Raft ID from the former one
-	Index   uint64 // of the entry that the recovery counts as
+	Raft    string // distinguishes the new Raft ID from the previous one
+	Index   uint64 // log index assigned to the recovery
 	Gen     uint64 // the highest generation that the disk knows of
 	Wall    int64  // Unix ns
 	Other   string // a further cluster that ends with this: that of the disk on which another one's backup is put back

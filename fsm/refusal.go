@@ -36,7 +36,7 @@ func (s *State) NoChild(k sup.Key) *sup.Problem {
 	return s.childNotFound(k)
 }
 
-// terminated is for those who wait for a child that somebody terminates.
+// terminated is returned to requests that wait for a child that is being terminated.
 func (s *State) terminated(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
@@ -44,7 +44,7 @@ func (s *State) terminated(k sup.Key) *sup.Problem {
 	}
 }
 
-// endedProblem is for those who wait for a child to run that ended for good instead.
+// endedProblem is returned to requests that wait for a child that exited and was removed.
 func (s *State) endedProblem(c *Child) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
@@ -78,7 +78,7 @@ func (s *State) wrongStrategy(rec *Supervisor) *sup.Problem {
 	}
 }
 
-// otherStrategy is for a manifest of another strategy than the supervisor's.
+// otherStrategy rejects a manifest that changes the strategy.
 func (s *State) otherStrategy(rec *Supervisor, want sup.Strategy) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
@@ -123,7 +123,7 @@ func explained(p *sup.Problem, more string) *sup.Problem {
 	return &e
 }
 
-// supervisorStopped is for whatever is asked of a supervisor that stops or has stopped (S45).
+// supervisorStopped rejects a request to a stopping or stopped supervisor (S45).
 func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
 	if rec.Exceeded {
 		return s.maxRestartsExceeded(rec)
@@ -137,7 +137,8 @@ func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
 	}
 }
 
-// startAgain says how a supervisor that has stopped is started again: one that is a child, by its parent.
+// startAgain returns advice for restarting a stopped supervisor. A sub-supervisor is restarted
+// through its parent.
 func startAgain(n sup.Name) string {
 	if k, ok := n.Parent(); ok {
 		return fmt.Sprintf("restart child %q of supervisor %q", k.Child, k.Supervisor)
@@ -154,7 +155,7 @@ func (s *State) resumeHint(rec *Supervisor) string {
 	return "resume or start it again"
 }
 
-// cancelled is for the request whose start a stop cut in on.
+// cancelled fails a start that was interrupted by a stop.
 func cancelled(n sup.Name, reason string) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeSupervisorStopped, Supervisor: n, Reason: reason,
@@ -191,7 +192,8 @@ func (s *State) quota(n sup.Name, id sup.ChildID, of string, bound int64) *sup.P
 	}
 }
 
-// mayRun refuses what this version cannot run. Validate says it with a place in the manifest, before it gets here.
+// mayRun rejects a spec that this version cannot run. Validate normally rejects it earlier, with a
+// location.
 func mayRun(spec *sup.Spec) *sup.Problem {
 	var e *sup.FieldError
 	switch {

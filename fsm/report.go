@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// report applies what an agent says of an incarnation. The slot guard takes it only when the slot holds that very
-// incarnation, and its running only once.
+// report applies an agent's report. The slot guard accepts it only from the slot's current
+// incarnation, and accepts Running only once.
 func (s *State) report(r *Report) Result {
 	if o, ok := s.Orphan(r.Key, r.Inc); ok && r.Kind.Final() {
 		s.forgetOrphan(o)
@@ -71,7 +71,7 @@ func (s *State) markRunning(sv *supervisor, c *Child, pid int) {
 		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
 	}
 	s.emit(e)
-	if restarted && from != c.Node && (from != "" || s.version < 2) { // one that was stopped before it ran comes from nowhere
+	if restarted && from != c.Node && (from != "" || s.version < 2) { // a child that never ran has not migrated
 		s.emit(sup.Event{
 			Type: sup.EventChildMigrated, Supervisor: c.Key.Supervisor, Child: c.Key.Child, FromNode: from, ToNode: c.Node,
 			Incarnation: c.Inc.Token(),
@@ -105,12 +105,12 @@ func (s *State) markHanging(sv *supervisor, c *Child) {
 	})
 }
 
-// exited says that nothing of an incarnation is left; said are its last words.
+// exited handles the exit of an incarnation and records its last output.
 func (s *State) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, said string) {
 	if c.Phase == Placed && reason != sup.ExitNodeDown {
-		// Its init returned too: an init that does not is reported as such. The word of it was overtaken.
+		// The exit overtook the Running report. A failed init would have been reported as such.
 		s.markRunning(sv, c, 0)
-		if !c.IsSupervisor() { // whose tree is gone already: nothing may ask it to stop before its record says so
+		if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
 			s.advanceAll() // as between two reports
 		}
 		c = sv.children.get(c.Key.Child)
@@ -132,8 +132,8 @@ func (s *State) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, 
 	}
 }
 
-// initFailed says that an init did not succeed. A first start fails with it (S12, S31); a restart crashed (S18). When it is its node
-// that cannot start it, another one can perhaps; and if none can now, that ends nothing which ran before.
+// initFailed fails a first start (S12, S31) or counts a crash during a restart (S18). If the node
+// is at fault, another is tried, and a child that has run before waits until one can start it.
 func (s *State) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 	switch {
 	case c.Phase == Stopping:
@@ -171,8 +171,8 @@ func (s *State) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail str
 	}
 }
 
-// tried are the nodes to leave out after a start that failed where it was placed, while another is eligible: all that were tried since
-// the child ran last, until all were.
+// tried returns the nodes to avoid after a failed start: those tried since the child last ran,
+// until all have been.
 func (s *State) tried(c *Child) []sup.NodeName {
 	if s.version < 2 || slices.Contains(c.Avoid, c.Node) {
 		return []sup.NodeName{c.Node}
@@ -180,13 +180,13 @@ func (s *State) tried(c *Child) []sup.NodeName {
 	return append(slices.Clone(c.Avoid), c.Node)
 }
 
-// maxUnfit bounds the nodes that a child is placed on in vain before that counts as a failure.
+// maxUnfit limits how many nodes are tried before a start counts as failed.
 const maxUnfit = 16
 
 // unfitWait is how long a child without a backoff waits when no node can start it.
 const unfitWait = int64(2 * time.Second)
 
-// hasAnother reports whether a child that its node cannot start has one left that was not tried.
+// hasAnother reports whether an eligible node remains untried.
 func (s *State) hasAnother(sv *supervisor, c *Child) bool {
 	tried := s.tried(c)
 	if s.version < 2 || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
@@ -203,7 +203,7 @@ func (s *State) hasAnother(sv *supervisor, c *Child) bool {
 	return false
 }
 
-// stoppedSlot goes on after the stop of a slot, which is free now.
+// stoppedSlot performs the action for which a slot was stopped, now that it is free.
 func (s *State) stoppedSlot(sv *supervisor, c *Child) {
 	f, why := sv.exitActionAfterStop(c), c.Why
 	c = s.editChild(sv, c)

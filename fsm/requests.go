@@ -7,14 +7,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// request is what is kept of a client's request under its key (S36). Records are immutable.
+// request is the immutable record of a client request, stored under its key (S36).
 type request struct {
 	Key     string   `cbor:"1,keyasint"`
 	Hash    []byte   `cbor:"2,keyasint"`
 	Own     bool     `cbor:"3,keyasint,omitempty"`
 	Born    int64    `cbor:"4,keyasint"`           // cluster time of its outcome, of a pending one of its beginning
 	Outcome *Outcome `cbor:"5,keyasint,omitempty"` // nil = pending
-	Deliver *Deliver `cbor:"6,keyasint,omitempty"` // of a pending one that is a message
+	Deliver *Deliver `cbor:"6,keyasint,omitempty"` // set for a pending message
 }
 
 // requests is the table of idempotency keys: pending ones, and the outcomes of others in the order in which they ended.
@@ -22,7 +22,7 @@ type request struct {
 type requests struct {
 	pending, delivering orderedMap[string, request] // delivering: the messages
 	own, client         orderedMap[string, request]
-	replying            orderedMap[string, request] // those of client whose outcome has a reply
+	replying            orderedMap[string, request] // client requests with a stored reply
 	replies             int                         // bytes of these
 }
 
@@ -126,8 +126,8 @@ func (q *requests) expire(now int64, limit int) {
 	}
 }
 
-// begin looks a request up. A known one is answered: with its outcome, as pending, or refused when its key was used for
-// something else. An unknown one is to be carried out.
+// begin looks up a request's key. A known key yields its outcome, Pending, or a rejection if the
+// request differs. Otherwise the caller must execute the request.
 func (s *State) begin(r *Request) (Result, bool) {
 	if r == nil || r.Key == "" {
 		return Result{}, false
@@ -156,7 +156,7 @@ func keyReused() *sup.Problem {
 	return &sup.Problem{Code: sup.CodeIdempotencyKeyReused, Detail: "this idempotency key was used for another request; use a new key for a new request"}
 }
 
-// ask carries out a client's request, once (S36). It is pending before anything can end it.
+// ask executes a client request once (S36). It is marked pending before anything can complete it.
 func (s *State) ask(i int, c *Command) Result {
 	if res, known := s.begin(c.Request); known {
 		return res
@@ -238,8 +238,8 @@ func (c *Command) requested() sup.Event {
 	return e
 }
 
-// settle ends a request whose result is known at once. One that is busy or stale had no effect and is forgotten: its key
-// may be used again for the same request.
+// settle records an immediate result. A busy or stale request had no effect, so its key is
+// released.
 func (s *State) settle(key string, res Result) Result {
 	if res.Status == Stale || res.Problem != nil && res.Problem.Code == sup.CodeBusy {
 		if key != "" {
@@ -274,7 +274,7 @@ func (s *State) complete(key string, o *Outcome) {
 	}
 }
 
-// resultOf is the result of a request that is over.
+// resultOf returns the result of a completed request.
 func resultOf(o *Outcome) Result {
 	if o.Problem != nil {
 		return Result{Status: Refused, Outcome: o, Problem: o.Problem}

@@ -29,7 +29,7 @@ func Restore(r io.Reader) (*State, error) { return restore(r, true) }
 
 // restore reads a snapshot. Unless strict is set, it accepts records that violate invariants.
 func restore(r io.Reader, strict bool) (_ *State, err error) {
-	defer func() { // by what no State ever wrote, though its checksum is right
+	defer func() { // a malformed snapshot can panic despite a valid checksum
 		if wrong := recover(); wrong != nil {
 			err = fmt.Errorf("snapshot is inconsistent: %v: %w", wrong, ErrCorrupt)
 		}
@@ -191,7 +191,8 @@ func (b *builder) add(kind frameKind, body []byte) error {
 	return nil
 }
 
-// index derives what is not in a snapshot: who wants a node, who is where, who stopped when.
+// index rebuilds the derived indexes: slots awaiting placement, slots by node and stopped
+// supervisors.
 func (b *builder) index() error {
 	s := b.s
 	slices.SortFunc(b.kids, func(x, y *Child) int { return cmp.Compare(x.Seat, y.Seat) })
@@ -276,7 +277,7 @@ func (f *frameReader) frame() (frameKind, []byte, error) {
 	return frameKind(kind), f.body.Bytes(), nil
 }
 
-// torn makes the early end of a snapshot ErrCorrupt.
+// torn reports a truncated snapshot as ErrCorrupt.
 func torn(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return fmt.Errorf("snapshot is truncated: %w", ErrCorrupt)

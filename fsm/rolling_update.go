@@ -13,23 +13,23 @@ import (
 // Swap holds the data needed to revert a child's replacement, until the replacement runs.
 type Swap struct {
 	Old  *sup.ChildSpec `cbor:"1,keyasint"`           // what was there
-	Idle bool           `cbor:"2,keyasint,omitempty"` // it had ended: it comes back, and does not start
+	Idle bool           `cbor:"2,keyasint,omitempty"` // it had exited, so a revert does not start it
 	Down bool           `cbor:"3,keyasint,omitempty"` // it was to run and did not: nothing is lost when its successor waits for a node
-	// Heir is the new child that takes the place of one that goes; empty = none does.
+	// Heir is the new child that replaces a removed one, if any.
 	Heir sup.ChildID `cbor:"4,keyasint,omitempty"`
-	// Halted: somebody had stopped it by hand (S47).
+	// Halted is set if the child had been stopped manually (S47).
 	Halted bool `cbor:"5,keyasint,omitempty"`
 	// Exit is how an Idle one had ended.
 	Exit *Exit `cbor:"6,keyasint,omitempty"`
 }
 
-// together is how many children a change may have on their way at a time.
+// together returns how many children an apply may replace concurrently.
 func (sv *supervisor) together() int { return sup.AtOnce(sv.children.len() - sv.scheduled) }
 
-// singly reports whether a change is under way that replaces children one by one.
+// singly reports whether a rolling update is in progress.
 func (sv *supervisor) singly() bool { return sv.record.applying() && sv.record.Op.Singly }
 
-// swap notes what a child is that a change takes down.
+// swap saves the state of a child that an apply replaces, so that it can be reverted.
 func (s *State) swap(c *Child) *Swap {
 	if s.version < 2 {
 		return nil
@@ -42,8 +42,8 @@ func (s *State) swap(c *Child) *Swap {
 	return w
 }
 
-// newOnes are the children that a change is to start. Each of the first takes the place of one that goes, so that a manifest in which
-// all have other names is no outage either.
+// newOnes returns the children that an apply adds. They are paired with removed children, so that
+// renaming all children causes no outage.
 func newOnes(changes []sup.Change) (ids []sup.ChildID) {
 	for _, ch := range changes {
 		if ch.Action == sup.ChangeStart {
@@ -53,10 +53,10 @@ func newOnes(changes []sup.Change) (ids []sup.ChildID) {
 	return ids
 }
 
-// takeTurns lets the next children have their turn, as long as few are on their way; it reports whether all have had it and
-// run. The operation's cursor is the Order of the last one whose turn came in order.
+// takeTurns begins replacements up to the parallelism limit, and reports whether all are complete.
+// The cursor is the Order of the last one begun in order.
 func (s *State) takeTurns(sv *supervisor) bool {
-	if sv.record.Op.Cursor == 0 { // what does not run is mended first
+	if sv.record.Op.Cursor == 0 { // children that are not running go first
 		for _, c := range slices.Collect(sv.children.all()) {
 			c = sv.children.get(c.Key.Child) // a turn before may have ended the change
 			if c.goesByChange() && c.Phase != Running && c.Why != WhyTerminate {
@@ -77,7 +77,7 @@ func (s *State) takeTurns(sv *supervisor) bool {
 	return sv.record.Op.Next == nil
 }
 
-// nextTurn is the next child in start order that is to have its turn; nil = none.
+// nextTurn returns the next child to replace, in start order, or nil.
 func (sv *supervisor) nextTurn() *Child {
 	for _, c := range sv.from(sv.record.Op.Cursor) {
 		if c != nil && c.goesByChange() && c.Why != WhyTerminate {
@@ -87,7 +87,7 @@ func (sv *supervisor) nextTurn() *Child {
 	return nil
 }
 
-// anyLeaves reports whether a child is still to go, which somebody terminates.
+// anyLeaves reports whether a child that is being terminated has yet to exit.
 func (sv *supervisor) anyLeaves() bool {
 	for c := range sv.children.all() {
 		if c.goesByChange() {
@@ -97,7 +97,8 @@ func (sv *supervisor) anyLeaves() bool {
 	return false
 }
 
-// turnOf begins to replace a child. One that runs is not stopped when no node could take what follows it.
+// turnOf begins to replace a child. A running child is left alone if its replacement has no
+// eligible node.
 func (s *State) turnOf(sv *supervisor, c *Child) {
 	next := s.successor(sv, c)
 	if c.Phase == Running && next != nil {
@@ -122,7 +123,7 @@ func (s *State) replaceInTurn(sv *supervisor, c *Child) {
 	}
 }
 
-// successor is the spec of what takes the place of a child, by the manifest of the change; nil = nothing does.
+// successor returns the spec of a child's replacement, or nil.
 func (s *State) successor(sv *supervisor, c *Child) *sup.ChildSpec {
 	next := sv.record.Op.Next
 	if sv.record.simple() {
@@ -136,7 +137,7 @@ func (s *State) successor(sv *supervisor, c *Child) *sup.ChildSpec {
 	return sv.named(id)
 }
 
-// named is the spec that the manifest of a change has for a child; nil = it has none.
+// named returns a child's spec in the manifest being applied, or nil.
 func (sv *supervisor) named(id sup.ChildID) *sup.ChildSpec {
 	next := sv.record.Op.Next
 	if sv.namedBy != next {
@@ -222,7 +223,7 @@ func (s *State) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	return c
 }
 
-// ownArgs are the args that a child of simple_one_for_one has beside its template's.
+// ownArgs returns the args that a simple_one_for_one child adds to its template's.
 func (sv *supervisor) ownArgs(c *Child) [][]byte {
 	own := len(c.Spec.Args) - len(sv.record.Spec.ChildTemplate.Args)
 	if c.Own > 0 {
@@ -240,7 +241,7 @@ func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	old := c.Swap
 	s.finishPart(sv, c, nil)
 	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
-	rests, what := old.Idle && len(c.Waiters) == 0, s.text("the child was reverted to its previous spec") // else somebody has asked for its restart meanwhile
+	rests, what := old.Idle && len(c.Waiters) == 0, s.text("the child was reverted to its previous spec") // waiters mean that a restart was requested
 	if rests {
 		what = s.text("the child was reverted and remains stopped")
 	}
@@ -273,7 +274,7 @@ func (s *State) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem
 	}
 }
 
-// leaveOut has a child not come back whose place a change has given to another.
+// leaveOut prevents a replaced child from being restored.
 func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
 	if !sv.singly() {
 		return
@@ -290,8 +291,9 @@ func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
 	}
 }
 
-// endEarly ends a change at its first failure: what it has not begun with stays as it is. Of a group all that differs is down by then: what
-// has not started with its new spec starts with its old one, and what is new is not kept.
+// endEarly aborts an apply at its first failure and leaves untouched children unchanged. In a
+// group, changed children that have not started yet revert to their old specs, and new ones are
+// dropped.
 func (s *State) endEarly(sv *supervisor, p *sup.Problem) {
 	op := *sv.record.Op
 	op.Next, op.Cursor, op.Early = nil, 0, true

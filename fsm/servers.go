@@ -9,10 +9,10 @@ import (
 // Server is one server of Raft's configuration. A server whose disk was emptied is another one, with another ID.
 type Server struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
-	ID   string       `cbor:"2,keyasint,omitempty"` // UUID of its data_dir; empty = the first release told servers by their names
+	ID   string       `cbor:"2,keyasint,omitempty"` // UUID of its data_dir; empty for servers from the first release
 }
 
-// setServers takes over who the servers are.
+// setServers records the Raft membership.
 func (s *State) setServers(c *Servers) Result {
 	if s.version < 2 || len(c.List) == 0 || slices.Equal(s.servers, c.List) {
 		return stale()
@@ -52,7 +52,8 @@ func (s *State) Succeeds(n sup.NodeName, id string) bool {
 	return last != "" && last == id
 }
 
-// newest is the data_dir of a server that came last among those listed; empty = none is, or it is told by its name.
+// newest returns a server's most recently listed data directory ID. It is empty if the server is
+// unlisted or identified by name alone.
 func newest(list []Server, n sup.NodeName) (id string) {
 	for _, l := range list {
 		if l.Node == n {

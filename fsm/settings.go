@@ -9,8 +9,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The bounds of settings: a renewal wants a commit, an election some of Raft's time-outs, and after a restore nothing is placed for
-// the wait of the largest lease that may be out.
+// Bounds of the settings. A renewal needs a commit, an election needs several Raft timeouts, and a
+// restore delays placement for the longest possible lease.
 const (
 	MinHeartbeat    = 10 * time.Millisecond
 	MinLeaseTTL     = 500 * time.Millisecond
@@ -106,10 +106,10 @@ func (l Lease) Wait() int64 {
 	return (sum*10201 + 9999) / 10000
 }
 
-// Outlasts reports whether an election alone fences nobody (L5), raft being the longest time-out of a server's Raft. A lease must
-// outlast E + 2H, or, when that is longer, the time in which an agent finds out by itself that its leader's host is gone, a renewal
-// after the last answer, with H + T_stall of silence, and 2H; and D + 2(RTT + commit). D, the time for agents to find a new leader,
-// is taken as 50 ms; RTT and commit together as 25 ms.
+// Outlasts reports whether the lease survives an election (L5), given the longest Raft timeout of
+// any server. It must exceed max(E + 2H, T_stall + 3H) + D + 2(RTT + commit). The second term
+// covers an agent detecting the loss of the leader's host. D is assumed to be 50 ms, and RTT +
+// commit 25 ms.
 func (l Lease) Outlasts(raft int64) bool { return l.TTL > l.longestGap(raft) }
 
 // Survives returns the duration that the TTL must exceed.

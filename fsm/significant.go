@@ -2,8 +2,8 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// significantEnds stops the supervisor when the end of a child is what its auto_shutdown waits for (S38). How a child goes down with
-// its group is no end.
+// significantEnds stops the supervisor if a child's exit triggers auto_shutdown (S38). Stopping
+// with a group does not.
 func (s *State) significantEnds(sv *supervisor, c *Child) {
 	if !c.Spec.Significant || sv.awaitsApply(c) || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
 		return
@@ -11,8 +11,8 @@ func (s *State) significantEnds(sv *supervisor, c *Child) {
 	s.stop(sv, sup.ReasonShutdown, nil)
 }
 
-// significant reports whether a significant child has not ended: it runs, is on its way up or down, waits, or was stopped by hand. It looks from where
-// it found one last: each end in a supervisor of many children would pass over all that ended before, else.
+// significant reports whether any significant child is unfinished, which includes pending and
+// manually stopped ones. The search resumes at the previous match to avoid quadratic cost.
 func (sv *supervisor) significant() bool {
 	if sv.record.Spec.AutoShutdown != sup.AllSignificant {
 		return false

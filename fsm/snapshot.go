@@ -79,8 +79,8 @@ type imageSupervisor struct {
 	children []*Child // nil = a hole
 }
 
-// Capture takes an image of the state. It copies pointers to immutable records, nothing more, so it is fast enough to run
-// between two entries; WriteTo encodes them later, beside Apply.
+// Capture returns an immutable image of the state. It copies only pointers, so it is fast enough to
+// run between entries. WriteTo can then run concurrently with Apply.
 func (s *State) Capture() *Image {
 	m := &Image{
 		head: snapshotHeader{

@@ -17,11 +17,13 @@ type Stage struct {
 	After    int             `cbor:"1,keyasint,omitempty"`
 	Of       int             `cbor:"4,keyasint,omitempty"` // how many there will be; a hint
 	Children []sup.ChildSpec `cbor:"2,keyasint"`           // in the order of the manifest, supervisors among them without their children
-	// Levels are how deep each is in the manifest: 1 = a child of the last one of level 0 before it. Empty = all are of level 0.
+	// Levels gives each child's depth. A child belongs to the nearest preceding one of the level
+	// above. If it is empty, all are at level 0.
 	Levels []byte `cbor:"3,keyasint,omitempty"`
 }
 
-// staged is what is staged under a key. Records are immutable; their slices are only appended to.
+// staged holds the manifest parts staged under a key. Records are immutable; their slices are only
+// appended to.
 type staged struct {
 	Key      string          `cbor:"1,keyasint"`
 	Hash     []byte          `cbor:"2,keyasint"`
@@ -133,8 +135,8 @@ func (s *State) withStaged(c *Command) *Command {
 	return &w
 }
 
-// nest gives supervisors among children theirs, which follow them a level deeper. It returns those of a level, and how many it
-// has looked at.
+// nest rebuilds a tree from a flattened list. It returns the children of one level and the number
+// of items consumed.
 func nest(all []sup.ChildSpec, levels []byte, level byte) (children []sup.ChildSpec, n int) {
 	for n < len(all) && levels[n] >= level {
 		child := all[n]

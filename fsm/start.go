@@ -24,7 +24,7 @@ func (s *State) startSupervisor(key string, c *StartSupervisor) Result {
 	return Result{Status: Pending}
 }
 
-// madeOnce reports whether a manifest that is created once in the cluster's life was.
+// madeOnce reports whether a create-once manifest has already been created.
 func (s *State) madeOnce(c *StartSupervisor) bool {
 	_, made := slices.BinarySearch(s.once, c.Spec.Name)
 	return c.Once && made
@@ -82,7 +82,7 @@ func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
 	return nil
 }
 
-// addChild appends a child to the start order (S6); it is to start.
+// addChild appends a child to the start order (S6) and queues its start.
 func (s *State) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
 	return s.queueStart(sv, s.newChild(sv, &spec))
 }
@@ -134,8 +134,8 @@ func (s *State) countInitDone(sv *supervisor) {
 	s.edit(sv).Op = &less
 }
 
-// giveUpStart gives up the first start of a child whose slot is free: the start of its supervisor fails with it (S12), or
-// the start_child call does, and nothing is kept (S31).
+// giveUpStart abandons a child's first start. This fails the supervisor's start (S12) or the
+// start_child request (S31).
 func (s *State) giveUpStart(sv *supervisor, c *Child, p *sup.Problem) {
 	switch {
 	case sv.record.starting():
@@ -153,7 +153,8 @@ func (s *State) giveUpStart(sv *supervisor, c *Child, p *sup.Problem) {
 	s.startChildFailed(sv, c)
 }
 
-// undoStart stops what a start has started, in reverse; then nothing is left of the supervisor and its start fails with p.
+// undoStart stops the started children in reverse order, removes the supervisor and fails its start
+// with p.
 func (s *State) undoStart(sv *supervisor, p *sup.Problem) {
 	op := sv.record.Op
 	s.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})

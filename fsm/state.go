@@ -11,7 +11,7 @@ import (
 // State is the replicated state of a cluster. It is not safe for concurrent use; concurrent
 // readers use FSM.View. The records that it returns are immutable and remain valid.
 type State struct {
-	version  int    // what the log may have, and how Apply goes about it (package format)
+	version  int    // selects the log format and Apply's behavior (package format)
 	index    uint64 // of the last entry applied
 	clock    int64  // cluster time, ns
 	wall     int64  // wall clock of the last entry's proposer, Unix ns; for display
@@ -33,8 +33,8 @@ type State struct {
 	wanting     slotIndex
 	aimed       int         // children that have a Toward
 	forgot      []forgotten // nodes that were removed, by name
-	revoked     []Revoked   // nodes whose certificates were taken back, by name
-	servers     []Server    // as Raft's configuration has them; nil = unknown: nodes say themselves whether they are
+	revoked     []Revoked   // certificate revocations, sorted by node
+	servers     []Server    // Raft's configuration; if nil, nodes report their own roles
 	former      []Former    // clusters out of which this one was recovered
 	once        []sup.Name  // manifests created once, sorted
 	names       names
@@ -196,7 +196,7 @@ func (s *State) CountOf(of sup.Name, n sup.NodeName) int {
 // Wanting yields the children that wait for a node, oldest first.
 func (s *State) Wanting() iter.Seq[*Child] { return s.wanting.all() }
 
-// WantingCount is the number of slots that want a node.
+// WantingCount returns the number of slots awaiting placement.
 func (s *State) WantingCount() int { return s.wanting.len() }
 
 // Rebalancing is the number of children that a Rebalance has yet to move.
@@ -265,8 +265,9 @@ func (s *State) Claim(key string) uint64 {
 	return 0
 }
 
-// Events are at most limit events with an id above since, oldest first, and the ids of the oldest and the newest event
-// kept (newest+1 and newest when none is). When since+1 < oldest the answer has a gap: events_compacted.
+// Events returns at most limit events after since, oldest first, and the IDs of the oldest and
+// newest retained events (newest+1 and newest if there are none). The result has a gap if since+1 <
+// oldest.
 func (s *State) Events(since uint64, limit int) (events []sup.Event, oldest, newest uint64) {
 	return s.history.after(since, limit), s.history.oldest(), s.history.newest
 }

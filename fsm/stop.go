@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// stopSupervisor stops a supervisor (S13). It cuts in on a start, which then fails. To stop a sub-supervisor is to terminate
-// that child of its parent.
+// stopSupervisor stops a supervisor (S13), failing any start in progress. Stopping a sub-supervisor
+// terminates that child of its parent.
 func (s *State) stopSupervisor(key string, c *StopSupervisor) Result {
 	sv := s.supervisors.get(c.Name)
 	if sv == nil {
@@ -95,7 +95,7 @@ func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
 	}
 }
 
-// stayDown makes a child of a stopping supervisor not run again.
+// stayDown prevents a child of a stopping supervisor from restarting.
 func (s *State) stayDown(sv *supervisor, c *Child, p *sup.Problem) {
 	c = s.answerStartWaiters(sv, s.cancelStart(sv, s.setTurn(sv, c, nil)), p)
 	if c.Part != 0 {
@@ -107,7 +107,8 @@ func (s *State) stayDown(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// stopNext carries a stop on: it asks the last child left to stop, or all at once, and ends the stop when none is left.
+// stopNext stops the last remaining child, or all concurrently, and completes the operation when
+// none is left.
 func (s *State) stopNext(sv *supervisor) {
 	if sv.record.stopsTogether() && sv.children.len() > 0 {
 		s.stopTogether(sv)
@@ -123,7 +124,7 @@ func (s *State) stopNext(sv *supervisor) {
 	s.endStop(sv)
 }
 
-// takeDown asks the child that an operation waits for to stop; those after it are down.
+// takeDown stops the child at the operation's cursor. Later children have already stopped.
 func (s *State) takeDown(sv *supervisor, c *Child, why Why) {
 	if sv.record.Op.Cursor != c.Order {
 		op := *sv.record.Op
@@ -135,7 +136,7 @@ func (s *State) takeDown(sv *supervisor, c *Child, why Why) {
 	}
 }
 
-// downTo yields the children from the one that the operation waits for, else the last, down to an Order, last first.
+// downTo iterates backwards from the operation's cursor, or the last child, to the given Order.
 func (sv *supervisor) downTo(order uint64) iter.Seq[*Child] {
 	rows := sv.children.rows[sv.children.head:]
 	if cursor := sv.record.Op.Cursor; cursor != 0 {
@@ -175,7 +176,7 @@ func (s *State) endStop(sv *supervisor) {
 	s.subStopped(rec, op)
 }
 
-// forgetBelow removes what a start that failed made below a supervisor (S12): all of it has stopped.
+// forgetBelow removes the stopped sub-supervisors that a failed start created (S12).
 func (s *State) forgetBelow(rec *Supervisor) {
 	for _, n := range slices.Clone(s.stopped) {
 		if sv := s.supervisors.get(n); strings.HasPrefix(string(n), string(rec.Name)+"/") && sv.record.Created >= rec.Created {

@@ -6,11 +6,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child that is a supervisor has a record of its own among the supervisors, SUP/ID, and one among its parent's children,
-// without a node. Each level has its strategy, its window and its operation; what passes between the two is here: startSub and
-// stopSub go down the tree, subStarted and subStopped come back up.
+// A sub-supervisor has two records: a supervisor named SUP/ID, and a child of its parent that has
+// no node. Each level has its own strategy, restart window and operation. startSub and stopSub
+// propagate down the tree; subStarted and subStopped propagate up.
 
-// startSub starts a supervisor that is a child, with its initial children; c is this turn's copy.
+// startSub starts a sub-supervisor with its initial children. c must be the current entry's copy.
 func (s *State) startSub(sv *supervisor, c *Child) {
 	name := c.Key.Supervisor.Sub(c.Key.Child)
 	if old := s.supervisors.get(name); old != nil { // its last run, or that of another child of this name
@@ -26,8 +26,8 @@ func (s *State) startSub(sv *supervisor, c *Child) {
 	s.beginStart(spec, &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
 }
 
-// passSelector has a supervisor's selector, which has changed, hold from now on: for children that wait for a node, and in those
-// that are supervisors and name none.
+// passSelector propagates a changed selector to pending children and to sub-supervisors that
+// inherit it.
 func (s *State) passSelector(sv *supervisor) {
 	sel := sv.record.selector()
 	for c := range sv.children.all() {
@@ -60,8 +60,8 @@ func (s *State) subStarted(sv *supervisor) {
 	}
 }
 
-// subStopped tells the parent of a supervisor that it has stopped: as it was asked to, or because its start failed, or by itself,
-// by its intensity or auto_shutdown, which is an exit `shutdown`.
+// subStopped notifies the parent that a sub-supervisor has stopped. A stop caused by restart
+// intensity or auto_shutdown is an exit with the reason shutdown.
 func (s *State) subStopped(rec *Supervisor, op *Op) {
 	p, c := s.parent(rec.Name)
 	switch {
@@ -75,8 +75,8 @@ func (s *State) subStopped(rec *Supervisor, op *Op) {
 	}
 }
 
-// restarts reports whether a supervisor starts because it, or one that it is part of, is restarted. What a restart cannot place
-// waits for a node, other than in a start by call (S19).
+// restarts reports whether a supervisor is starting because it or an ancestor is restarting.
+// Unplaceable children then wait instead of failing the start (S19).
 func (s *State) restarts(sv *supervisor) bool {
 	for sv.record.starting() {
 		p, c := s.parent(sv.record.Name)
@@ -88,7 +88,7 @@ func (s *State) restarts(sv *supervisor) bool {
 	return false
 }
 
-// parent is the supervisor that a supervisor is a child of, and that child; nil = nobody's child.
+// parent returns a supervisor's parent and its child record there, or nil at the top level.
 func (s *State) parent(n sup.Name) (*supervisor, *Child) {
 	k, ok := n.Parent()
 	if !ok {
@@ -98,7 +98,8 @@ func (s *State) parent(n sup.Name) (*supervisor, *Child) {
 	return sv, sv.children.get(k.Child)
 }
 
-// maySub refuses a child that is no supervisor for its place: Validate says it with a place in the manifest, before.
+// maySub rejects an invalid or too deeply nested sub-supervisor. Validate normally rejects it
+// earlier.
 func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 	if c.Supervisor == nil {
 		return nil

@@ -26,10 +26,10 @@ type Supervisor struct {
 	TotalRestarts       uint64  `cbor:"12,keyasint,omitempty"`
 	NodeFailureRestarts uint64  `cbor:"13,keyasint,omitempty"`
 	NextOrder           uint64  `cbor:"14,keyasint"`           // the Order of the next child (S6)
-	Stopped             uint64  `cbor:"15,keyasint,omitempty"` // of a stopped one: its place in the order of stops (S37)
+	Stopped             uint64  `cbor:"15,keyasint,omitempty"` // position in the order of stopped supervisors (S37)
 	Once                bool    `cbor:"16,keyasint,omitempty"` // its manifest is created once in the cluster's life
 	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // it stops or stopped by restart intensity (S45)
-	// Ended are the last children that are no more, in the order of their ends; at most MaxEnded.
+	// Ended holds the last MaxEnded removed children, in order of removal.
 	Ended []*Child `cbor:"18,keyasint,omitempty" since:"2"`
 	// Rollout is the current or most recent rollout.
 	Rollout *Rollout `cbor:"100,keyasint,omitempty" since:"3"`
@@ -45,9 +45,9 @@ type OpKind uint8
 // The operations of a supervisor.
 const (
 	OpStarting   OpKind = 1 // its initial children start (S12)
-	OpGroup      OpKind = 2 // children stop and start in order (S8–S11): a group, or one by hand
+	OpGroup      OpKind = 2 // an ordered group restart or manual start (S8–S11)
 	OpStopping   OpKind = 3 // its children stop in reverse start order (S13)
-	OpApplying   OpKind = 4 // it is made as a manifest says
+	OpApplying   OpKind = 4 // a manifest is being applied
 	OpRestarting OpKind = 5 // its children restart in turns
 )
 
@@ -57,14 +57,13 @@ type Op struct {
 	// Cursor is the Order of the child whose stop the operation waits for. Later children have
 	// stopped.
 	Cursor uint64 `cbor:"2,keyasint,omitempty"`
-	// Left is the number of children whose first init has not returned, of OpStarting.
-	// OpApplying: of children that the change has started or is to start.
+	// Left counts the children whose start an OpStarting or OpApplying still awaits.
 	Left int `cbor:"3,keyasint,omitempty"`
 	// Starters are the requests that wait for the start. In an OpStopping they fail with Problem when
 	// the stop ends.
 	Starters []string     `cbor:"4,keyasint,omitempty"`
 	Problem  *sup.Problem `cbor:"5,keyasint,omitempty"`
-	// Waiters are the requests for the stop, done when it is over.
+	// Waiters lists the requests that complete with the stop.
 	Waiters []string `cbor:"6,keyasint,omitempty"`
 	// Remove is set if the stop undoes a failed start, which leaves no record (S12).
 	Remove bool `cbor:"7,keyasint,omitempty"`
@@ -78,7 +77,7 @@ type Op struct {
 	Changes []sup.Change `cbor:"10,keyasint,omitempty"`
 	Missed  int          `cbor:"11,keyasint,omitempty"`
 
-	// NotBefore is the cluster time before which a group that is down does not come up (S15).
+	// NotBefore is the earliest cluster time at which a stopped group may start (S15).
 	NotBefore int64 `cbor:"12,keyasint,omitempty" since:"2"`
 	// Now is set if an OpStopping kills all children immediately (S48).
 	Now bool `cbor:"13,keyasint,omitempty" since:"2"`
@@ -95,7 +94,7 @@ type Queued struct {
 	Key          string        `cbor:"1,keyasint,omitempty"` // the request's key
 	StartChild   *StartChild   `cbor:"2,keyasint,omitempty"`
 	RestartChild *RestartChild `cbor:"3,keyasint,omitempty"`
-	// ApplyManifest is of a supervisor that was there when it was asked for.
+	// ApplyManifest targets a supervisor that existed when the request was queued.
 	ApplyManifest *ApplyManifest `cbor:"4,keyasint,omitempty"`
 	// StopChild is of a child that a change takes down.
 	StopChild      *StopChild      `cbor:"5,keyasint,omitempty" since:"2"`
@@ -124,7 +123,7 @@ type supervisor struct {
 	namedBy   *sup.Spec
 	replicas  replicaIndex
 	paced     bool // it is in State.paced
-	touched   bool // it changed in this turn and is to advance
+	touched   bool // changed by this entry and not yet advanced
 }
 
 func newSupervisor(head *Supervisor) *supervisor {
@@ -135,7 +134,7 @@ func newSupervisor(head *Supervisor) *supervisor {
 	}
 }
 
-// hold counts a slot as held by a node (by = 1) or no more (by = -1); a supervisor's is on none.
+// hold adjusts the count of slots held by a node. A sub-supervisor's slot has no node.
 func (sv *supervisor) hold(n sup.NodeName, by int) {
 	sv.held += by
 	if n == "" {
@@ -146,7 +145,7 @@ func (sv *supervisor) hold(n sup.NodeName, by int) {
 	}
 }
 
-// busy is the number of children that are on their way up or down: they want a node, their init runs, or they stop.
+// busy returns the number of children that are awaiting placement, starting or stopping.
 func (sv *supervisor) busy() int { return sv.wants + sv.held - sv.active }
 
 // intensity is the supervisor's restart intensity (S15).
@@ -165,7 +164,8 @@ func (rec *Supervisor) selector() sup.Selector {
 	return *sup.LocalFirst
 }
 
-// placing is the manifest by which children are placed: while a change replaces them one by one, the new one.
+// placing returns the manifest that governs placement, which is the new one during a rolling
+// update.
 func (rec *Supervisor) placing() *sup.Spec {
 	if rec.applying() && rec.Op.Singly && rec.Op.Next != nil {
 		return rec.Op.Next
@@ -194,7 +194,7 @@ func (sv *supervisor) info(now, wall int64) sup.Info {
 	return i
 }
 
-// restartsAt are the times of a window's restarts, for people: cluster time now is wall.
+// restartsAt converts a window's restart times to wall time for display.
 func restartsAt(stamps []int64, now, wall int64) (times []time.Time) {
 	for _, at := range stamps {
 		times = append(times, time.Unix(0, wall+at-now).UTC())

@@ -14,20 +14,20 @@ type Suspect struct {
 	Inc  sup.Incarnation `cbor:"2,keyasint"` // the start that ended the last one
 }
 
-// trialRun is how long a suspect runs to be trusted again. When nobody can say which child it was, those are suspected whose
-// run was shorter.
+// trialRun is how long a suspect must run to be cleared. If a node crash cannot be attributed, all
+// children that ran for less are suspects.
 const trialRun = 30e9
 
-// suspectWaits are how long a suspect waits from the second process on that it ended: any time up to these.
+// suspectWaits bounds a suspect's random restart delay, starting with its second node crash.
 var suspectWaits = sup.Backoff{Initial: 2e9, Max: 120e9, Factor: 2, Jitter: 1}
 
-// onTrial reports whether an incarnation has yet to show that it lets its node live.
+// onTrial reports whether an incarnation is still within its trial period.
 func (s *State) onTrial(c *Child) bool { return c.Phase != Running || s.clock-c.Since < trialRun }
 
-// risky reports whether a child may end the process of a node that it runs on.
+// risky reports whether a child is suspected of crashing nodes.
 func (s *State) risky(c *Child) bool { return c.Suspect != nil && s.onTrial(c) }
 
-// blames reports whether a child that holds a slot on a node is suspected of the end of the node's process.
+// blames reports whether a node crash is attributed to the child.
 func (s *State) blames(x *sup.Crash, c *Child) bool {
 	switch {
 	case x == nil || c.IsSupervisor():
@@ -40,7 +40,7 @@ func (s *State) blames(x *sup.Crash, c *Child) bool {
 	return s.onTrial(c) && (x.Memory || c.Spec.Behavior != sup.ExecBehavior)
 }
 
-// suspect notes that an incarnation of a child ended its node's process.
+// suspect records that a child crashed its node.
 func (s *State) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
 	c = s.editChild(sv, c)
 	ends := uint64(1)
@@ -51,7 +51,7 @@ func (s *State) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
 	return c
 }
 
-// suspectLate takes the word of a node's next process on how the former one ended, when the loss of that is history already.
+// suspectLate handles a crash report that arrives after the node was already declared down.
 func (s *State) suspectLate(x *sup.Crash) {
 	if x == nil {
 		return
@@ -70,8 +70,8 @@ func (s *State) delaySuspect(c *Child) {
 	}
 }
 
-// tooRisky says why a suspect is not to run on a node; "" = it may. Where every loss of a server costs the cluster anyway, a
-// suspect only waits.
+// tooRisky returns why a suspect must not run on a node, or "". In a cluster that cannot spare any
+// server, a suspect is only delayed.
 func (s *State) tooRisky(n *Node) string {
 	if !n.Voter {
 		return ""
@@ -97,7 +97,7 @@ func (s *State) tooRisky(n *Node) string {
 	return ""
 }
 
-// holdsRisk reports whether a node may end with a suspect that it has.
+// holdsRisk reports whether a node runs a suspect.
 func (s *State) holdsRisk(m *member) bool {
 	for c := range m.slots.all() {
 		if s.risky(c) {

@@ -65,8 +65,8 @@ func (s *State) Awaits(n sup.Name, key string) sup.ChildID {
 	return ""
 }
 
-// stopTogether carries on the stop of children that do not depend on each other: all are asked at once (S13), which the
-// operation's cursor says.
+// stopTogether advances a concurrent stop (S13). The cursor records that all children were
+// signaled.
 func (s *State) stopTogether(sv *supervisor) {
 	if sv.record.Op.Cursor != 0 {
 		return

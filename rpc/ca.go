@@ -182,7 +182,7 @@ func (ca *CA) Renew(name sup.NodeName) (path string, until time.Time, err error)
 		blocks = append(blocks, &pem.Block{Type: "CERTIFICATE", Bytes: more.Raw})
 	}
 	next := path + ".new"
-	_ = os.Remove(next) // of a renewal that was interrupted
+	_ = os.Remove(next) // left by an interrupted renewal
 	if err := writeNew(next, 0o644, blocks...); err != nil {
 		return path, until, err
 	}

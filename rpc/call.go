@@ -265,7 +265,7 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 		}
 		return r, nil
 	case <-ctx.Done():
-		// A connection that brought nothing in all that time may be dead: later calls take a fresh one.
+		// A connection that stayed silent this long may be dead, so later calls use a new one.
 		cl.mu.Lock()
 		silent := cl.heard.Before(sent)
 		cl.mu.Unlock()

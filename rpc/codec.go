@@ -19,7 +19,7 @@ var (
 		MaxMapPairs:       maxElements,
 	}
 	decoding = fastcbor.Decoder{Library: decMode(decodingOptions)}
-	// lenient reads the handshake, where a later version may say more than this one knows.
+	// lenient decodes handshakes, in which newer versions may send unknown fields.
 	lenient = decMode(cbor.DecOptions{IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden})
 )
 

@@ -142,7 +142,7 @@ func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 	return true, nil
 }
 
-// because prefers the cause to its symptom: reads and writes on a connection closed here fail with ErrClosed.
+// because returns the cause of the close in place of the ErrClosed that reads and writes report.
 func (f *framed) because(err error) error {
 	select {
 	case <-f.closed:

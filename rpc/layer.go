@@ -217,7 +217,8 @@ func (l *Layer[A]) Wait(ctx context.Context) error {
 	}
 }
 
-// refuses says why a server may not speak Raft here, or not with this one. The first release names nodes alone.
+// refuses returns the reason to reject a Raft connection, if any. The first release sends only node
+// names.
 func (l *Layer[A]) refuses(g greeting) string {
 	as, meant := g.As, g.Server
 	if as == "" {
@@ -292,8 +293,8 @@ func (c *raftConn) Close() error {
 	return c.conn.Close()
 }
 
-// Read makes the end of an accepted connection an io.EOF however it came: Raft's transport logs anything else as an error, and
-// a peer that was killed is none.
+// Read reports any end of an accepted connection as io.EOF, so that Raft does not log a killed peer
+// as an error.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.conn.Read(b)
 	if err != nil && c.accepted && (errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ETIMEDOUT)) {

@@ -174,7 +174,8 @@ func (c *MessageConn) next() ([]byte, error) {
 	return b[:whole], nil
 }
 
-// nextLarge reads a parcel that the reader has no room for. Memory grows as bytes arrive, not as the length promises.
+// nextLarge reads a frame larger than the buffer. It allocates as bytes arrive instead of trusting
+// the declared length.
 func (c *MessageConn) nextLarge(whole int) ([]byte, error) {
 	buf := &c.f.buf
 	buf.Reset()

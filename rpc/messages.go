@@ -16,7 +16,7 @@ type Message struct {
 	Type  string  `cbor:"4,keyasint"`
 	Value []byte  `cbor:"5,keyasint,omitempty"` // JSON
 	Left  int64   `cbor:"6,keyasint,omitempty"` // of a call: ns until its caller gives up; clocks are not compared
-	Chain []Hop   `cbor:"7,keyasint,omitempty"` // who waits for the caller, nearest first, the caller itself included
+	Chain []Hop   `cbor:"7,keyasint,omitempty"` // the caller and the actors waiting for it, nearest first
 }
 
 // Hop is an actor that waits for an answer.

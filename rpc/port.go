@@ -41,7 +41,7 @@ const (
 	DefaultBindWait         = 2 * time.Second
 	// AddressWait is how long Open waits for the listen address to be assigned to the host.
 	AddressWait = 2 * time.Minute
-	// addressAgain is the pause between two looks for it.
+	// addressAgain is the retry interval while the listen address is unavailable.
 	addressAgain = 200 * time.Millisecond
 )
 
@@ -90,11 +90,11 @@ type Port struct {
 	handlers                 chan struct{} // a token per call being handled
 	calls                    chan struct{} // a token per call under way
 
-	mu         sync.Mutex // guards what follows, and memory only
+	mu         sync.Mutex // guards the fields below; never held during I/O
 	closed     bool
 	conns      map[*conn]struct{}
 	accepted   int
-	greeting   []*conn          // accepted and in their handshake, in the order in which they came
+	greeting   []*conn          // connections in their handshake, oldest first
 	peers      map[quotaKey]int // accepted connections of each node
 	cluster    string
 	cameFrom   func(cluster string) bool // see OnRecovery
@@ -221,8 +221,8 @@ func checkAdvertise(addr string) error {
 	return nil
 }
 
-// listen binds, and tries again for a while when the port is in use: a node that was killed keeps it until its last command
-// is gone (P0). At boot the address may be there later than the node: that may take minutes.
+// listen binds with retries. A killed node holds its port until its last command exits (P0), and at
+// boot the address may take minutes to appear.
 func listen(cfg Config, log hclog.Logger) (net.Listener, error) {
 	addr, wait := cfg.Listen, cfg.BindWait
 	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
@@ -332,7 +332,7 @@ func (p *Port) Handle(method string, h Handler) {
 // Close stops listening, breaks every connection and waits for every goroutine of the port. It must not be called from
 // a handler.
 func (p *Port) Close() error {
-	p.cancel() // first: what it cuts off is no warning
+	p.cancel() // first, so that closed connections cause no warnings
 	p.mu.Lock()
 	first := !p.closed
 	p.closed = true

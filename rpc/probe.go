@@ -85,7 +85,7 @@ func probe(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc)
 			return ctx.Err() == nil, x
 		}
 		if time.Since(began) > probeMost {
-			pause = probeFirst // it held: what ended it is news
+			pause = probeFirst // the connection was accepted, so redial promptly
 			continue
 		}
 		select {
@@ -145,7 +145,7 @@ func connectRefused(err error) bool {
 		errors.As(op.Err, &sys) && sys.Syscall == "connect" && sys.Err == syscall.ECONNREFUSED
 }
 
-// resolve makes a name's addresses; dialling a name would tell of one of them only.
+// resolve returns all addresses of a name. Dialing the name would report the error of only one.
 func resolve(ctx context.Context, addr string) ([]string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -34,7 +34,7 @@ func (p *Port) warn(msg string, kv ...any) {
 	}
 }
 
-// due reports whether a kind may be logged now, and how many were not since it was.
+// due reports whether a warning may be logged now, and how many were suppressed.
 func (w *warnings) due(kind string, now time.Time) (suppressed int, due bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 // keepAlive finds a silent peer that is gone in about twenty seconds.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// userTimeout ends a connection whose peer acknowledges nothing for this long. The kernel would go on for a quarter of
-// an hour, and after a partition it would try again only at its own, doubled, intervals.
+// userTimeout closes a connection whose data stays unacknowledged. By default the kernel retries
+// for about 15 minutes, with exponential backoff that delays recovery from a partition.
 const userTimeout = 10 * time.Second
 
 // lingerFor is how long a closing connection waits for the peer to read the final frame. Closing

@@ -52,7 +52,7 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 	if err != nil {
 		return nil, err
 	}
-	var out error // why no CA is in force; a former one may stay in the file beyond its end
+	var out error // why no CA is valid; expired CAs may remain in the file
 	for i, ca := range cas {
 		if !ca.IsCA {
 			return nil, fmt.Errorf("rpc.tls.ca %s: the certificate of %q is not a CA certificate; use the cluster's CA certificate", f.CA, ca.Subject.CommonName)
@@ -186,7 +186,8 @@ type certificateError struct {
 func (e *certificateError) Error() string { return e.message }
 func (e *certificateError) Unwrap() error { return e.cause }
 
-// explainPeer makes a *certificateError of an error that two certificates are the cause of; others stay as they are.
+// explainPeer converts certificate failures to *certificateError and returns other errors
+// unchanged.
 func explainPeer(err error, f TLSFiles) error {
 	var (
 		host    x509.HostnameError

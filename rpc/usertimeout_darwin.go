@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout ends a connection whose peer acknowledges nothing for so long; 0 = as the kernel likes.
+// setUserTimeout closes a connection whose data stays unacknowledged this long. Zero selects the
+// kernel's default.
 func setUserTimeout(fd int, d time.Duration) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_RXT_CONNDROPTIME, int(d.Seconds()))
 }
@@ -14,5 +15,5 @@ func setUserTimeout(fd int, d time.Duration) error {
 // retransmitEarly is only implemented on Linux.
 func retransmitEarly(int) {}
 
-// hungUp is what poll says of a socket whose peer sends nothing any more.
+// hungUp is the poll event for a peer that has closed its sending side.
 const hungUp = unix.POLLHUP

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout ends a connection whose peer acknowledges nothing, or takes nothing, for so long; 0 = as the kernel likes.
+// setUserTimeout closes a connection whose data stays unacknowledged or unread this long. Zero
+// selects the kernel's default.
 func setUserTimeout(fd int, d time.Duration) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 }
@@ -19,5 +20,5 @@ func retransmitEarly(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_RTO_MIN_US, 50_000)
 }
 
-// hungUp is what poll says of a socket whose peer sends nothing any more.
+// hungUp is the poll event for a peer that has closed its sending side.
 const hungUp = unix.POLLRDHUP

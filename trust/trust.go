@@ -29,7 +29,7 @@ func Changeable(path string) string {
 	}
 }
 
-// changeable says who else may write to a file, or put others into a directory in place of those that are there.
+// changeable describes which other users can modify a file or replace a directory's entries.
 func changeable(info os.FileInfo, above bool) string {
 	mode, sticky := info.Mode(), info.Mode()&os.ModeSticky != 0
 	owner, group := ids(info)

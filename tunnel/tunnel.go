@@ -148,9 +148,9 @@ func (e *end) receive() error {
 		case n == markEnd && !theirs:
 			theirs = true
 			if c, ok := e.conn.(interface{ CloseWrite() error }); ok {
-				_ = c.CloseWrite() // one that is gone shows when it is read
+				_ = c.CloseWrite() // a closed connection shows up on the next read
 			}
-			e.others.Go(func() { // what is sent may fill the carrier, and the peer's signs of life are to be read meanwhile
+			e.others.Go(func() { // sending may block, and heartbeats must still be read
 				defer close(told)
 				if err := e.mark(markSeen); err != nil && !e.ended.Load() {
 					e.fail(err)

@@ -69,7 +69,8 @@ func (l *loader) cluster() {
 	l.notZero("cluster.event_history", n.EventHistory, "at least 64KiB")
 }
 
-// rpc settles where the node port listens. A server is reached where cluster.servers says, by every other node.
+// rpc determines the node port's listen address. Other nodes dial a server at its address in
+// cluster.servers.
 func (l *loader) rpc() {
 	in, out := l.in.RPC, &l.out.Node.RPC
 	for _, a := range [][2]string{{"rpc.listen", in.Listen}, {"rpc.advertise", in.Advertise}} {
@@ -254,7 +255,7 @@ func (l *loader) socket() {
 	}
 }
 
-// maxSocketPath is the kernel's, without the zero in the end.
+// maxSocketPath is the kernel's limit, excluding the terminating NUL.
 const maxSocketPath = 107
 
 // others warns about files that other users can modify, and secrets that they can read.
@@ -290,7 +291,7 @@ func (l *loader) others() {
 	if !n.Exec.Enabled {
 		return
 	}
-	for i, glob := range n.Exec.Allow { // of a glob the directory that it begins with
+	for i, glob := range n.Exec.Allow { // check each glob's leading directory
 		path := glob
 		if at := strings.IndexAny(glob, `*?[\`); at >= 0 {
 			path = glob[:strings.LastIndexByte(glob[:at], '/')+1]

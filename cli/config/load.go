@@ -61,7 +61,7 @@ type loader struct {
 
 	errs  yamlfile.Errors
 	wrong map[string]bool // fields that are wrong
-	holes map[string]bool // blocks with something that was not understood: perhaps what seems to be missing
+	holes map[string]bool // blocks with undecodable keys, which may explain missing fields
 }
 
 // undecoded keeps what the decoder refused.
@@ -90,7 +90,7 @@ func (l *loader) missingf(field, format string, args ...any) {
 	l.wrong[field] = true
 }
 
-// isWrong reports whether a field, or what it is part of, is wrong.
+// isWrong reports whether a field or one of its parents has an error.
 func (l *loader) isWrong(field string) bool {
 	for i := range field {
 		if (field[i] == '.' || field[i] == '[') && l.wrong[field[:i]] {
@@ -169,7 +169,7 @@ func checkHost(host string) string {
 	return ""
 }
 
-// meet reports whether two addresses cannot both be listened at.
+// meet reports whether two listen addresses conflict.
 func meet(a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)
 	hostB, portB, errB := net.SplitHostPort(b)

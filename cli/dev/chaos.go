@@ -23,7 +23,7 @@ const (
 	faultyFor = 6 * time.Second // longer than a lease: the others take over
 
 	recoveryPoll     = 500 * time.Millisecond // whether all nodes are back
-	rebalanceTimeout = 2 * time.Second        // the cluster is to even out the nodes
+	rebalanceTimeout = 2 * time.Second        // timeout of a rebalance request
 )
 
 // chaos kills, pauses and partitions one node at a time, while the demo's commands check for
@@ -60,7 +60,8 @@ func (x *chaos) begin(ctx context.Context, all *client.Client) {
 	x.rebalance = func() {
 		ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 		defer cancel()
-		// Without it each node would come back empty, and the next fault would move nothing. It is asked again after that one.
+		// Without a rebalance, restarted nodes stay empty and the next fault moves nothing. It is
+		// retried after that fault.
 		_, _ = all.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}})
 	}
 	x.next.Reset(x.cluster.calm)
@@ -76,7 +77,7 @@ func (x *chaos) see(e sup.Event) {
 	}
 }
 
-// turn ends the fault that there is, or makes one when all nodes are back.
+// turn heals the current fault, or injects one if all nodes are up.
 func (x *chaos) turn() {
 	switch {
 	case x.heal != nil:
@@ -130,10 +131,10 @@ func (x *chaos) cut(m member) {
 	x.next.Reset(faultyFor)
 }
 
-// twice is the file in which a command says that another copy of it runs.
+// twice is the file in which a command reports a duplicate of itself.
 const twice = "twice"
 
-// verdict is what the commands have seen.
+// verdict reports the result of the commands' duplicate check.
 func (x *chaos) verdict() string {
 	starts := 0
 	files, _ := filepath.Glob(filepath.Join(x.witness, "*"))

@@ -32,7 +32,7 @@ type Options struct {
 	calm time.Duration // between the steps of chaos; 0 = calmFor
 
 	Executable string   // the supnode program
-	Env        []string // for its processes, beside this process's own
+	Env        []string // additional environment for the nodes
 	Command    string   // how a person calls the program, for the hints
 	Out        io.Writer
 }
@@ -55,7 +55,7 @@ type cluster struct {
 	lines     *eventline.Writer
 	fresh     bool      // the directory is temporary
 	parent    int       // the process that started this one
-	began     time.Time // when the processes were started; older events are not told again
+	began     time.Time // start time; older events are not printed
 }
 
 // Run runs a cluster until ctx ends, then stops it and removes what it made.
@@ -150,8 +150,7 @@ func (c *cluster) found(from, to member) string {
 	return to.port
 }
 
-// lockDir keeps a second cluster out of a directory: it would write its own config files over those that the first one
-// still starts its nodes from.
+// lockDir prevents a second cluster from overwriting the config files of a running one.
 func lockDir(dir string) (release func() error, err error) {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -250,7 +249,7 @@ func tail(file string) string {
 	return "  " + strings.Join(lines[max(0, len(lines)-tailLines):], "\n  ")
 }
 
-// run starts the demo, then tells what happens and brings back who dies.
+// run starts the demo, prints events and restarts nodes that exit.
 func (c *cluster) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var nodes []*client.Client
@@ -330,7 +329,7 @@ func (c *cluster) supervise(ctx context.Context, all *client.Client) error {
 			}
 			c.note("%s restarted, pid %d", m.name, c.processes[m.name].pid())
 		case <-orphan.C:
-			// go run does not pass a TERM on: when it is gone, nobody is left who could stop this.
+			// go run does not forward SIGTERM, so stop when it exits.
 			if UnderGoRun(c.Executable) && os.Getppid() != c.parent {
 				return nil
 			}

@@ -16,17 +16,17 @@ const (
 	demoChildren = 6
 )
 
-// script is what a demo child does: it says who it is, and lives.
+// script prints a demo child's identity and then runs forever.
 const script = `echo "$SUPNODE_CHILD runs on $SUPNODE_NODE as incarnation $SUPNODE_INCARNATION"; n=0; while :; do n=$((n+1)); echo "tick $n"; sleep 1; done`
 
-// watched goes before the script in chaos: a command that finds another copy of itself says so and ends. The lock ends with the
-// last process that has the file open.
+// watched precedes the script in chaos mode. It takes a lock, and reports a duplicate and exits if
+// the lock is held.
 const watched = `exec 9>> "$WITNESS/$SUPNODE_CHILD"
 flock -n 9 || { echo "$SUPNODE_CHILD on $SUPNODE_NODE found another copy of itself" | tee -a "$WITNESS/` + twice + `" >&2; exit 99; }
 echo "$SUPNODE_INCARNATION on $SUPNODE_NODE" >&9
 `
 
-// startDemo starts the demo supervisor; one that is there already is left alone.
+// startDemo starts the demo supervisor unless it exists.
 func (c *cluster) startDemo(ctx context.Context, cl *api.Client) error {
 	if !c.runsDemo() {
 		return nil

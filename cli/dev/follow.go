@@ -24,8 +24,8 @@ type page struct {
 	LastID uint64      `json:"last_id"`
 }
 
-// follow sends every event after since until ctx ends. It asks one node for what that node knows, and another one when
-// it does not answer.
+// follow sends every event after since until ctx ends, using stale reads and failing over between
+// nodes.
 func follow(ctx context.Context, nodes []*client.Client, since uint64, to chan<- sup.Event) {
 	for asked := 0; ctx.Err() == nil; {
 		p, err := look(ctx, nodes[asked%len(nodes)], since)

@@ -44,7 +44,8 @@ func newLauncher(executable string, env []string) *launcher {
 	return l
 }
 
-// run keeps its thread until close; then the thread ends with it, and with the thread whatever still runs.
+// run holds its OS thread until close. When the thread exits, the kernel kills the remaining
+// processes.
 func (l *launcher) run() {
 	runtime.LockOSThread()
 	defer close(l.done)
@@ -109,7 +110,8 @@ const (
 // stopAll stops processes now, each with its commands, and returns when all have ended.
 func stopAll(ps []*process) {
 	for _, p := range ps {
-		// A stopped process takes no TERM: let it go on first. One that has ended takes nothing, which is as well.
+		// A stopped process must be continued to receive SIGTERM. Errors from exited processes are
+		// harmless.
 		_ = p.cmd.Process.Signal(syscall.SIGCONT)
 		_ = p.cmd.Process.Signal(syscall.SIGTERM)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// anyone stands for whoever dials the address that a node announces.
+// anyone represents any caller of a node's advertised address.
 const anyone = ""
 
 // proxies are the network between the nodes when there is to be chaos: one for each pair and direction, so that a node can be cut
@@ -35,7 +35,7 @@ func newProxies(ms []member) (proxies, error) {
 	return all, nil
 }
 
-// addr is where a node finds another one, or itself is found.
+// addr returns the address at which one node dials another, or a node's advertised address.
 func (ws proxies) addr(from, to string) string {
 	if from == to {
 		from = anyone
@@ -43,8 +43,8 @@ func (ws proxies) addr(from, to string) string {
 	return ws[[2]string{from, to}].addr
 }
 
-// cut holds all that a node and the others send to each other, until join. Who comes on the proxies of anyone is not known, so
-// these are held too.
+// cut blocks a node's traffic until join. The shared proxies are blocked too, because their callers
+// are unknown.
 func (ws proxies) cut(node string) {
 	for ends, w := range ws {
 		if ends[0] == node || ends[1] == node || ends[0] == anyone {
@@ -65,8 +65,8 @@ func (ws proxies) close() {
 	}
 }
 
-// proxy passes connections on to an address. Where nobody listens it does not listen either: that a port refuses is how nodes on
-// one host know that another has ended.
+// proxy forwards connections to an address. It stops listening while the target does, because nodes
+// treat a refused connection as proof of an exit.
 type proxy struct {
 	addr, target string
 	over         chan struct{} // closed by close
@@ -75,13 +75,13 @@ type proxy struct {
 	mu       sync.Mutex // guards what follows
 	listener net.Listener
 	conns    map[net.Conn]bool
-	held     chan struct{} // closed by release; nil = what is sent passes
+	held     chan struct{} // closed by release; nil while traffic flows
 }
 
 const (
 	reachable = time.Second           // how long a node may take to accept a connection
 	lookAgain = 50 * time.Millisecond // for a node that has ended
-	pieces    = 32 << 10              // bytes that are on their way at once
+	pieces    = 32 << 10              // bytes in flight
 )
 
 func newProxy(target string) (*proxy, error) {
@@ -194,7 +194,7 @@ func (w *proxy) drop(c net.Conn) {
 	w.mu.Unlock()
 }
 
-// pump passes on what comes from src, and its end.
+// pump forwards data and EOF from src.
 func (w *proxy) pump(dst, src net.Conn) {
 	defer w.drop(dst)
 	piece := make([]byte, pieces)
@@ -244,7 +244,7 @@ func (w *proxy) listen() bool {
 	}
 	l, err := net.Listen("tcp", w.addr)
 	if err != nil {
-		return false // somebody has the port for a moment
+		return false // the port is briefly in use
 	}
 	w.listener = l
 	w.served.Go(func() { w.accept(l) })

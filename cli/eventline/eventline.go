@@ -85,7 +85,7 @@ func Printable(text string) string {
 	return b.String()
 }
 
-// hidden reports whether a letter does something to a terminal instead of showing there.
+// hidden reports whether a rune controls the terminal instead of being displayed.
 func hidden(r rune) bool {
 	return (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && r != '\n'
 }
@@ -140,7 +140,7 @@ func About(e sup.Event) string {
 	return string(e.Node)
 }
 
-// requested says who asked for what.
+// requested describes a change_requested event.
 func requested(e sup.Event) string {
 	about := fmt.Sprintf("%s by %s", strings.ReplaceAll(e.Reason, "_", " "), e.By)
 	switch {

@@ -38,7 +38,7 @@ func (r *reader) commands(v *value) {
 	}
 }
 
-// texts takes the texts of a struct of package supervisor as typed, but for those that want something else.
+// texts preserves the source spelling of scalars in the string fields of a supervisor struct.
 func (r *reader) texts(v *value, of reflect.Type) {
 	for i := range of.NumField() {
 		f := of.Field(i)

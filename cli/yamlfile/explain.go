@@ -66,7 +66,7 @@ var (
 	blockLine   = regexp.MustCompile(`(?m)^\s*[a-z_]+( "[^"]*")* \{\s*$`)
 )
 
-// others are the files of other tools, by a key at their top.
+// others recognizes other tools' files by a top-level key.
 var others = []struct{ key, what string }{
 	{"services", "a Docker compose file"},
 	{"apps", "a pm2 ecosystem file"},

@@ -184,7 +184,7 @@ func (f *File) at(p place, format string, args ...any) *Error {
 		Excerpt: excerpt(f.src, p.line, p.column)}
 }
 
-// find walks to path as far as the file goes. A value that is missing is found at the key of the one it belongs in.
+// find follows path as far as it exists. A missing value is located at its parent's key.
 func (f *File) find(path string) (at place, found bool) {
 	at = place{1, 1}
 	v := f.root

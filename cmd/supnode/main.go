@@ -1,4 +1,4 @@
-// Command supnode runs nodes and asks clusters; see supnode --help.
+// Command supnode runs nodes and manages clusters; see supnode --help.
 package main
 
 import "github.com/supnode/supnode"

@@ -25,9 +25,9 @@ type child struct {
 	session  sup.Session
 	phase    phase
 	inited   bool    // its init has returned
-	pid      int     // of a command's first process, then
+	pid      int     // a running command's main process
 	shutdown int64   // its ShutdownTimeout, ns; -1 = infinity
-	killAt   Instant // of a stopping one: when the runner kills it; never = infinity
+	killAt   Instant // kill deadline while stopping, or never
 	moving   bool    // stopped for a move that may not be committed yet
 	own      bool    // stopped by this node alone (P3): its slot is freed by Left, its end is no exit to report
 	keep     bool    // survives a lapse
@@ -76,7 +76,7 @@ func (m *Machine) spawn(sp lease.Spawn) {
 		if c.inited && c.phase == running {
 			m.report(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
 		}
-	case c != nil: // a lower one, or one that comes before the end of its predecessor was reported
+	case c != nil: // an older incarnation, or its predecessor's exit is still unreported
 		m.refused++
 	case !m.marks.below(sp.Key, sp.Inc):
 		if !m.reports.repeat(sp.Key, sp.Inc) {
@@ -105,8 +105,8 @@ func (m *Machine) start(sp lease.Spawn) {
 	m.emit(Spawn{sp})
 }
 
-// stop raises the mark to e, so that e never starts here again, and answers that it has ended when nothing of it runs
-// (A5). Stopping needs no lease.
+// stop raises the mark to e, so that e never starts here again, and reports its exit once nothing
+// of it is running (A5). Stopping needs no lease.
 func (m *Machine) stop(st lease.Stop) {
 	if m.session.IsZero() || st.Session != m.session {
 		return
@@ -189,7 +189,7 @@ func (m *Machine) ended(ev Ended) {
 	switch {
 	case c.moving:
 		kind = fsm.ReportMoved
-	case c.phase == starting && ev.Reason != sup.ExitNodeDown: // what was lost with its guardian did not fail (A6)
+	case c.phase == starting && ev.Reason != sup.ExitNodeDown: // losing the guardian is not an init failure (A6)
 		kind = fsm.ReportInitFailed
 	}
 	m.reports.add(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),

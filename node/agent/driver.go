@@ -210,7 +210,7 @@ func (d *Driver) Status() Status {
 	return s
 }
 
-// loop turns the machine until it is over.
+// loop runs the state machine until it stops.
 func (d *Driver) loop(ctx context.Context) {
 	d.step(Tick{})
 	for !d.status.Over && d.err == nil {
@@ -241,7 +241,7 @@ func (d *Driver) loop(ctx context.Context) {
 	}
 }
 
-// The bounds of one turn, so that a lease is renewed between two (F2).
+// Limits per loop iteration, so that renewals are not delayed (F2).
 const (
 	maxTurn   = 512 // events
 	maxOrders = 64  // of a frame
@@ -290,7 +290,7 @@ func inParts(ev Event) (parts []Event) {
 	return parts
 }
 
-// step turns the machine once. The clock is read before anything is sent: s of A1.
+// step runs the state machine once. The clock is read before anything is sent, as A1 requires.
 func (d *Driver) step(evs ...Event) {
 	for _, ev := range evs {
 		if e, ok := ev.(Ended); ok && e.Reason == sup.ExitError { // the log outlives the child's record
@@ -379,7 +379,7 @@ func (d *Driver) do(a Action) {
 	}
 }
 
-// spawn starts an incarnation, or answers for one that can't be.
+// spawn starts an incarnation or reports that it cannot start.
 func (d *Driver) spawn(sp Spawn) {
 	r := d.behaviors[sp.Behavior]
 	switch {

@@ -23,9 +23,9 @@ type gate struct {
 	deadline Instant
 	budget   int64
 	closed   bool    // the lease of session is over, or none was ever given
-	exitAt   Instant // of a closed gate: what is held then ends with the process
+	exitAt   Instant // once closed: exit the process if children remain at this time
 
-	heldMu sync.Mutex // guards held; taken last, since runners say within a call what ended
+	heldMu sync.Mutex // guards held; locked last, because runners report exits synchronously
 	held   map[heldID]struct{}
 }
 
@@ -38,8 +38,8 @@ func newGate(c clock.Clock, sink func(Event), exit func(string)) *gate {
 	return &gate{clock: c, sink: sink, exit: exit, kick: make(chan struct{}, 1), closed: true, held: map[heldID]struct{}{}}
 }
 
-// lease opens the gate until the deadline. It reports false when the lease that is to be renewed is over already: that
-// is a lapse, whatever the leader granted.
+// lease opens the gate until the deadline. It returns false if the lease has already expired,
+// regardless of the grant.
 func (g *gate) lease(l Lease) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

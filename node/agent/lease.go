@@ -25,7 +25,7 @@ func (m *Machine) renew() {
 	m.due(m.renewAt)
 }
 
-// renewal notes now as the instant from which the lease counts that it asks for.
+// renewal creates a renewal and records now as the start of the requested lease.
 func (m *Machine) renewal() lease.FromAgent {
 	m.seq++
 	if len(m.pending) == maxPending {
@@ -35,7 +35,8 @@ func (m *Machine) renewal() lease.FromAgent {
 	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.seq, Left: m.left()}}
 }
 
-// grant raises the deadline to s + TTL of the renewal that it answers, never by when it came (A1).
+// grant extends the deadline to TTL after the renewal was sent, regardless of when the grant
+// arrived (A1).
 func (m *Machine) grant(g lease.Grant) {
 	if m.session.IsZero() || g.Session != m.session || g.TTL <= 0 || g.Fence < 0 {
 		return
@@ -88,7 +89,7 @@ func (m *Machine) live() bool {
 // period is H.
 func (m *Machine) period() int64 { return max(m.h, 1e6) }
 
-// fence is the first thing of every turn: a lease that is over stops everything (A3).
+// fence stops the children if the lease has expired (A3). It runs before every event.
 func (m *Machine) fence() {
 	if m.deadline != 0 && m.now >= m.deadline && !m.mutant(NoSelfFence) {
 		m.lapse("the lease was not renewed in time")

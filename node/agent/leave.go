@@ -19,7 +19,7 @@ type leave struct {
 	why     string  // why they are
 	killed  bool
 
-	stream uint64 // on which Goodbye was said last; 0 = never
+	stream uint64 // stream of the last Goodbye, or 0
 	sent   Instant
 	done   bool // what it said
 
@@ -57,8 +57,9 @@ func (m *Machine) longest() int64 {
 	return d
 }
 
-// leaving goes on with a goodbye: the leader moves the children away; when it can't, or time is short, they are stopped
-// here. It is over when nothing is held and the leader says so or can't be asked, and in any case at By.
+// leaving advances a graceful leave. The leader moves the children; they stop in place if it cannot
+// or time runs short. The leave ends when no children remain and the leader confirms or is
+// unreachable, and at By at the latest.
 func (m *Machine) leaving() {
 	l := &m.leave
 	if !l.on {
@@ -86,7 +87,7 @@ func (m *Machine) leaving() {
 	m.goodbye()
 }
 
-// settle stops the children here when time is short, or when the lease is about to end since nobody renews it.
+// settle stops the children in place if the shutdown deadline or lease expiry is near.
 func (m *Machine) settle() {
 	l := &m.leave
 	if len(m.children) == 0 || m.session.IsZero() && m.keeps == 0 {
@@ -147,8 +148,8 @@ func (m *Machine) stopHere(why string) {
 	}
 }
 
-// leaveNotice is what tells the leader, once every H, that we leave; nil = it is told. It goes with the reports: what has stopped to be
-// moved is not placed here again.
+// leaveNotice returns the leave notice if it is due, once every H. It accompanies the reports, so
+// that moved children are not placed on this node again.
 func (m *Machine) leaveNotice() *lease.Goodbye {
 	l := &m.leave
 	if !l.on || l.stream == m.stream.id && m.now < l.sent+m.period() {

@@ -49,7 +49,7 @@ type link struct {
 	once sync.Once
 }
 
-// close gives the stream up. Its reader notices and says so.
+// close closes the stream. Its reader reports the disconnect.
 func (l *link) close() {
 	l.once.Do(func() {
 		close(l.done)
@@ -57,7 +57,7 @@ func (l *link) close() {
 	})
 }
 
-// send queues a frame; a stream that does not take them in time is given up.
+// send queues a frame, and closes the stream if it falls behind.
 func (l *link) send(f lease.FromAgent) {
 	select {
 	case l.out <- f:
@@ -100,7 +100,7 @@ func (d *Driver) links(ctx context.Context) {
 	}
 }
 
-// serve brings what comes on a stream to the machine, until the stream ends.
+// serve passes a stream's frames to the state machine until the stream ends.
 func (d *Driver) serve(ctx context.Context, l *link) {
 	defer context.AfterFunc(ctx, l.close)()
 	defer l.close()
@@ -128,7 +128,7 @@ func (d *Driver) serve(ctx context.Context, l *link) {
 	tell(ctx, d.turns, turn{l, StreamDown{Stream: l.id}})
 }
 
-// holds reports whether the machine knows a session as its own: a grant of it may then overtake what came before.
+// holds reports whether a session is the current one, whose grants may overtake earlier frames.
 func (d *Driver) holds(s sup.Session) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

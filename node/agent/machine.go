@@ -165,7 +165,7 @@ func (m *Machine) handle(ev Event) {
 	}
 }
 
-// act does whatever is due now, and finds when the next thing will be.
+// act performs the work that is due and computes the next wake-up time.
 func (m *Machine) act() {
 	if m.deadline != 0 && !m.mutant(NoSelfFence) {
 		m.due(m.deadline)

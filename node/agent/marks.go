@@ -40,7 +40,8 @@ func (m *marks) raise(k sup.Key, inc sup.Incarnation) {
 	}
 }
 
-// prune forgets the lower half. A child that runs on has its own record, and whatever comes for it is compared with that.
+// prune drops the lower half of the marks. Orders for a running child are checked against its own
+// record.
 func (m *marks) prune() {
 	all := make([]sup.Incarnation, 0, len(m.high))
 	for _, inc := range m.high { // any order: sorted below

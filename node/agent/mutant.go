@@ -1,7 +1,7 @@
 package agent
 
-// Mutant names one clause of the protocol that the machine is to break, so that the simulation can prove that it would
-// notice. It is for that proof only: in production it is empty, and the machine breaks none.
+// Mutant names a protocol rule to disable, so that the simulation can verify its own checks. It is
+// empty in production.
 type Mutant string
 
 // The mutants of the agent.
@@ -10,8 +10,8 @@ const (
 	LeaseFromAnswer         Mutant = "lease_from_answer"               // A1: counted from when the answer came
 	SpawnWithoutSession     Mutant = "spawn_without_session_check"     // A5: σ of a spawn is not looked at
 	SpawnWithoutIncarnation Mutant = "spawn_without_incarnation_check" // A5: a lower or ended e is started
-	StopWithoutMark         Mutant = "stop_does_not_raise_mark"        // A5: a stop of what does not run leaves no trace
-	RegisterBeforeStopped   Mutant = "register_before_stopped"         // A4: while something of the former session is left
+	StopWithoutMark         Mutant = "stop_does_not_raise_mark"        // A5: stopping a child that is not running sets no mark
+	RegisterBeforeStopped   Mutant = "register_before_stopped"         // A4: children of the previous session still run
 	FenceNotFirst           Mutant = "fence_not_first_on_resume"       // A3: only the timer fences, other turns go before it
 	RegisterAnyNonce        Mutant = "register_any_nonce"              // A4: the answer to any attempt is taken
 	RegisterWithSession     Mutant = "register_with_session"           // A4: registers while it holds a session
@@ -19,5 +19,5 @@ const (
 	LapseClearsReports      Mutant = "lapse_clears_reports"            // K4: a resumed session forgets its reports
 )
 
-// mutant reports whether this machine is to break x.
+// mutant reports whether mutant x is enabled.
 func (m *Machine) mutant(x Mutant) bool { return m.cfg.Mutant == x }

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// reports are those that no leader has acknowledged yet, in the order in which things happened (A5).
+// reports holds unacknowledged reports in event order (A5).
 type reports struct {
 	queue []*report // acknowledged ones stay until they are in front
 	open  map[reportID]*report
@@ -22,7 +22,7 @@ type report struct {
 	keep   bool // the exit of a keep command, which must survive a lapse
 }
 
-// reportID: an incarnation begins once, is told once to hang, and ends once.
+// reportID identifies a report. An incarnation sends each kind at most once.
 type reportID struct {
 	key  sup.Key
 	inc  sup.Incarnation
@@ -62,7 +62,7 @@ func (r *reports) repeat(k sup.Key, inc sup.Incarnation) bool {
 	return true
 }
 
-// ack drops what is committed or stale. With the end of an incarnation its beginning is of no interest either.
+// ack drops an acknowledged report. Acknowledging an exit also drops the start report.
 func (r *reports) ack(a lease.Ack) {
 	r.remove(idOf(a.Key, a.Inc, a.Kind))
 	if a.Kind.Final() {

@@ -13,7 +13,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// pauseFor is the pause after a look that found nothing and did not wait.
+// pauseFor is the delay after a poll that returned immediately without data.
 const pauseFor = 250 * time.Millisecond
 
 // stream reads a child's log where the child runs, or ran last. It holds no more than a page: a slow reader only delays itself.
@@ -231,7 +231,7 @@ func (s *stream) tellOthers(ctx context.Context) {
 	}
 }
 
-// began tells that what is read now is the output of another incarnation.
+// began announces that the following output is from another incarnation.
 func (s *stream) began(ctx context.Context, inc sup.Incarnation) {
 	if !s.place.Inc.Less(inc) {
 		return
@@ -247,7 +247,7 @@ func (s *stream) began(ctx context.Context, inc sup.Incarnation) {
 	s.note("%s restarted on node %s, incarnation %d%s", s.key, s.place.Node, inc.Token(), exit)
 }
 
-// unreachable is what to do while the node does not answer: its child will run elsewhere soon.
+// unreachable handles an unresponsive node, whose child will soon run elsewhere.
 func (s *stream) unreachable(ctx context.Context, err error) {
 	if !s.lost {
 		s.lost = true
@@ -325,7 +325,7 @@ func (s *stream) notice(rec Record) {
 	}
 }
 
-// move goes on where the child runs now.
+// move switches to the child's current node.
 func (s *stream) move() {
 	if s.place.Node != "" {
 		s.note("%s moved from node %s to node %s, incarnation %d%s", s.key, s.place.Node, s.next.Node, s.next.Inc.Token(), s.next.lastExit())

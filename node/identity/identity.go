@@ -237,7 +237,7 @@ func (i *Identity) update(change func(*record) error) error {
 	}
 	var refused error
 	err := i.db.Update(func(tx *bbolt.Tx) error {
-		stored, _, err := read(tx) // another update may have come between
+		stored, _, err := read(tx) // there may have been a concurrent update
 		if err != nil {
 			return err
 		}

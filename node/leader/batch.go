@@ -6,20 +6,20 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// item is a command on its way to a commit.
+// item is a queued or proposed command.
 type item struct {
 	cmd    fsm.Command
 	size   int
 	asked  bool // a client's request, answered under id
 	id     uint64
-	stream uint64 // where its answer goes, of an agent's
+	stream uint64 // reply stream, for an agent's command
 }
 
 func newItem(c fsm.Command, stream uint64) *item {
 	return &item{cmd: c, size: sizeOf(&c), stream: stream}
 }
 
-// queues are the commands that wait to be proposed, in the order of their coming.
+// queues holds the commands waiting to be proposed, in arrival order.
 type queues struct {
 	own      []*item // the leader's: NodeDown, Bump, …; one of each kind and node
 	agents   []*item // the agents': at most MaxReports, and a Register, Leave or Left a node
@@ -27,7 +27,7 @@ type queues struct {
 	reported map[reportID]*item
 }
 
-// reportID names a report that waits or is proposed: it is not proposed again meanwhile.
+// reportID identifies a queued or proposed report, for deduplication.
 type reportID struct {
 	key  sup.Key
 	inc  sup.Incarnation
@@ -38,8 +38,8 @@ func newQueues() queues { return queues{reported: map[reportID]*item{}} }
 
 func idOf(r *fsm.Report) reportID { return reportID{r.Key, r.Inc, r.Kind} }
 
-// take removes what the next entry is to hold: the leader's own commands first, then the agents', then the clients'.
-// While clients wait, agents get at most three quarters of an entry.
+// take dequeues the next entry's commands: the leader's, then the agents', then the clients'. While
+// clients wait, agents get at most three quarters of an entry.
 func (q *queues) take() (items []*item, size int) {
 	pull := func(from *[]*item, limit int) {
 		for len(*from) > 0 && limit > 0 && len(items) < MaxCommands {
@@ -85,7 +85,7 @@ func (m *Machine) asked(ev Asked) {
 	}
 }
 
-// guess is what the mutant answer_before_commit says of a request.
+// guess returns the premature result that the answer_before_commit mutant sends.
 func guess(c fsm.Command) *fsm.Outcome {
 	o := &fsm.Outcome{}
 	switch {
@@ -108,7 +108,7 @@ func guess(c fsm.Command) *fsm.Outcome {
 	return o
 }
 
-// reports queues what an agent says of its incarnations, unless it waits or is proposed already.
+// reports queues an agent's reports, skipping duplicates.
 func (m *Machine) reports(s *stream, rs []fsm.Report) {
 	for i := range rs {
 		r := rs[i]
@@ -163,7 +163,7 @@ func (m *Machine) sendAcks(a *acks) {
 	}
 }
 
-// sizeOf estimates a command's encoded size from above its variable parts.
+// sizeOf returns an upper estimate of a command's encoded size.
 func sizeOf(c *fsm.Command) int {
 	n := 96
 	switch {

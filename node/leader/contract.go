@@ -21,7 +21,7 @@ type (
 	// Received carries a frame from an agent.
 	Received struct {
 		Stream uint64
-		Peer   sup.NodeName // who the other side has proven to be; empty = nobody asked
+		Peer   sup.NodeName // authenticated peer; empty if unverified
 		Frame  lease.FromAgent
 	}
 	// Asked carries a client request. The machine responds with Answer once the request commits.
@@ -83,7 +83,7 @@ type (
 	Propose struct {
 		Proposal uint64
 		Entry    fsm.Entry
-		Version  int // of the state: what the entry may have
+		Version  int // state version, which limits the entry's format
 	}
 	// Send a frame on an agent's stream; dropped when the stream is gone.
 	Send struct {

@@ -11,12 +11,12 @@ import (
 const (
 	// MaxSelecting bounds the custom selectors that are asked at the same time, each for another supervisor.
 	MaxSelecting = 64
-	// selectAgain is how long after a custom selector's refusal it is asked again for a child that waits.
+	// selectAgain is the retry delay after a custom selector finds no node.
 	selectAgain = int64(5 * sup.Duration(1e9))
 )
 
-// selectorCalls is what the placer knows of the custom selectors that it asked (S29). They are programs' own code and run beside the
-// machine, which goes on meanwhile; for one supervisor one is asked at a time, so that it sees where the former child went.
+// selectorCalls tracks custom selector calls (S29), which run concurrently with the state machine.
+// Calls for one supervisor are sequential, so that each sees the previous placement.
 type selectorCalls struct {
 	last   uint64 // the number of the last question
 	asking map[sup.Name]question
@@ -24,7 +24,7 @@ type selectorCalls struct {
 	behind bool                       // others wait until a question is answered
 }
 
-// question is one that is asked, about a child in the seat in which it wanted a node then.
+// question is a custom selector call for a child at a particular seat.
 type question struct {
 	id    uint64
 	key   sup.Key
@@ -72,7 +72,8 @@ func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *s
 	return "", nil
 }
 
-// takeChoice makes a node or a problem of an answer; neither when it was overtaken by what has happened since.
+// takeChoice converts a selector's result to a node or a problem. It returns neither if the result
+// is stale.
 func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	refused := func(format string, args ...any) (sup.NodeName, *sup.Problem) {
 		m.placer.againAt = min(m.placer.againAt, m.now+selectAgain)

@@ -9,12 +9,12 @@ import (
 // execDelay is how long a refusal waits before it proves the death of a node that runs commands (P2).
 const execDelay = 100e6
 
-// death is when somebody may have to be declared dead, and when a probe is to be asked for again.
+// death tracks when sessions must next be checked for expiry and when probes are retried.
 type death struct{ next, probeAt Instant }
 
 func newDeath() death { return death{next: never, probeAt: never} }
 
-// look makes sure that the sessions are looked at by at.
+// look schedules a session check no later than at.
 func (d *death) look(at Instant) { d.next = min(d.next, at) }
 
 // probeSilent probes every live node, because a new leader has heard from none yet (P2). The agents
@@ -30,7 +30,7 @@ func (m *Machine) probeSilent() {
 	}
 }
 
-// probe asks whether anything listens where a silent live node did, and how its process ended.
+// probe checks whether a silent node's port is still open, and why its process exited.
 func (m *Machine) probe(v *member) {
 	if v.name == m.cfg.Name || !v.live || v.down || v.stream != nil || v.probing {
 		return
@@ -44,7 +44,8 @@ func (m *Machine) probe(v *member) {
 	}
 }
 
-// provesDeath reports whether the settings say that a refusal at an address can be trusted: only then is it a proof.
+// provesDeath reports whether fast_failover accepts a refused connection at this address as proof
+// of death.
 func (m *Machine) provesDeath(addr string) bool {
 	switch m.st.Settings().FastFailover {
 	case "refused":
@@ -55,7 +56,7 @@ func (m *Machine) provesDeath(addr string) bool {
 	return false
 }
 
-// stopProbe ends a probe because the session was heard of.
+// stopProbe cancels a probe because the session has responded.
 func (m *Machine) stopProbe(v *member) {
 	if v.probing {
 		m.do(ProbeStop{Node: v.name, Session: v.session})
@@ -140,7 +141,7 @@ func (m *Machine) expired(v *member) bool {
 	return m.now > v.expiry
 }
 
-// How a node was lost; a child's last_exit.detail says it after the node's name.
+// Causes of a node's loss, as shown in a child's last_exit.detail.
 const (
 	WhyRefused   = "its port refused connections"
 	WhyLeaseOver = "its lease expired"

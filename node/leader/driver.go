@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxInputs bounds what waits for the machine; those who bring more wait.
+	// maxInputs bounds the state machine's input queue. Senders block when it is full.
 	maxInputs = 1024
 	// maxTurn bounds the events of one turn, so that Apply is not kept waiting.
 	maxTurn = 256
@@ -28,8 +28,8 @@ var ErrOver = errors.New("the leadership ended before the outcome was known")
 
 // Future is the outcome of a proposal.
 type Future interface {
-	// Committed returns when the entry is in the log for good, and in which term; it may be applied much later. Any error means
-	// that the outcome is unknown.
+	// Committed waits for the entry's commit and returns its term. The entry may be applied much
+	// later. Any error means that the outcome is unknown.
 	Committed(ctx context.Context) (term uint64, err error)
 	// Wait returns what the entry did, once it is applied to the state that Options.View shows. Any error, ctx's too,
 	// means that the outcome is unknown.
@@ -48,9 +48,9 @@ type Options struct {
 	Transfer func(ctx context.Context) error
 	// Propose appends an encoded entry to the log, in the order of the calls, without waiting for the log to take it.
 	Propose func(entry []byte) Future
-	// Probe dials addr and reports whether the connection was refused. When the dial succeeds it holds the connection until
-	// the other side ends it, or ctx ends; that, a time-out and any other error are no refusal (P2).
-	// Crash is what the guardian there said of the end of its node's process.
+	// Probe dials addr and reports whether the connection was refused. An accepted connection is
+	// held until the peer closes it or ctx ends. No other result counts as a refusal (P2). The
+	// Crash is the guardian's report of why the node exited.
 	Probe func(ctx context.Context, addr string) (refused bool, x *sup.Crash)
 	// HandOver offers leadership to a server; it returns when that is done or failed, or ctx ends.
 	HandOver func(ctx context.Context, to sup.NodeName) error
@@ -58,7 +58,8 @@ type Options struct {
 	CatchUp func(ctx context.Context, index uint64, servers []sup.NodeName)
 	// CheckStarts reports for each start whether all its nodes refuse the command. It may be nil.
 	CheckStarts func(context.Context, []fsm.Start) (unfit []bool)
-	// Selectors are the custom selectors of this program; nil = none. Those of Machine are made of them.
+	// Selectors holds the program's custom selectors, if any. The Machine's selector settings are
+	// derived from it.
 	Selectors *sup.Selectors
 	Logger    hclog.Logger
 }
@@ -75,7 +76,7 @@ type Driver struct {
 
 	entries   chan Propose // proposed, not yet handed to the log; MaxInFlight have room
 	futures   chan pending // handed to the log
-	committed chan pending // of the machine's, not yet known to be applied
+	committed chan pending // the Machine's committed entries, until they are applied
 	renewals  *Renewals
 	asked     chan struct{} // has a value when renewals began to wait
 
@@ -100,7 +101,7 @@ type Driver struct {
 	running   bool
 }
 
-// input is what the machine's goroutine is given: an event, with what the driver keeps for its answer.
+// input is an event for the state machine, with the driver's data for replying to it.
 type input struct {
 	ev     Event
 	out    *outbox           // of StreamUp
@@ -108,7 +109,7 @@ type input struct {
 	index  chan<- uint64     // of ReadAsked
 }
 
-// pending is an entry on its way, and the renewals that its commit answers.
+// pending is an in-flight entry and the renewals that its commit grants.
 type pending struct {
 	proposal uint64 // 0 = the driver's own
 	future   Future
@@ -166,7 +167,8 @@ func (d *Driver) end() {
 	d.tasks.Wait()
 }
 
-// enter has the end wait for a task until tasks.Done; false when the end has come.
+// enter registers a task that shutdown waits for until tasks.Done. It returns false after shutdown
+// has begun.
 func (d *Driver) enter() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -317,8 +319,8 @@ func (d *Driver) put(in input) bool {
 	}
 }
 
-// propose encodes entries and hands them to the log, in order. When the machine has none in time for renewals that wait, a
-// Tick goes to the log for them (F2).
+// propose encodes entries and appends them in order. If renewals are due and the state machine has
+// no entry ready, it proposes a Tick (F2).
 func (d *Driver) propose() {
 	var late <-chan struct{}
 	release := func() {}
@@ -354,7 +356,7 @@ func (d *Driver) propose() {
 	}
 }
 
-// await waits for the commits of proposals, in order, and grants what rode with them.
+// await waits for proposals to commit, in order, and grants their attached renewals.
 func (d *Driver) await() {
 	for {
 		select {

@@ -5,8 +5,8 @@ import "context"
 // probePause is the least time between two dials of a probe, in ns.
 const probePause = 10e6
 
-// probe dials until the port refuses, or the machine stops asking. A connection that is held ends when the process at the
-// other end does, or its guardian: then the next dial tells (P0, P2).
+// probe dials until the connection is refused or the probe is canceled. An accepted connection is
+// held until the node or its guardian exits, and then redialed (P0, P2).
 func (d *Driver) probe(p Probe) {
 	if stop := d.probes[p.Node]; stop != nil {
 		stop()

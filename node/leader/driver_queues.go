@@ -1,6 +1,6 @@
 package leader
 
-// Queues are the lengths of a driver's queues, for people.
+// Queues holds the driver's queue lengths, for monitoring.
 type Queues struct {
 	Inputs   int // events that wait for the machine; at most 1,024
 	Entries  int // proposed, not yet handed to the log; at most MaxInFlight

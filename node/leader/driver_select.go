@@ -9,10 +9,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxSelectors bounds the calls of custom selectors that have not returned, those that were given up among them.
+// maxSelectors limits running custom selector calls, including those that have timed out.
 const maxSelectors = 2 * MaxSelecting
 
-// selectNode calls a custom selector beside the loop; Selected follows within its time limit (S29).
+// selectNode calls a custom selector in the background. Selected follows within the time limit
+// (S29).
 func (d *Driver) selectNode(a Select) {
 	select {
 	case d.selecting <- struct{}{}:
@@ -23,7 +24,7 @@ func (d *Driver) selectNode(a Select) {
 		return
 	}
 	called, answer := make(chan struct{}), make(chan Selected, 1)
-	go func() { // no task: a selector that hangs never returns, and the leadership is to end all the same
+	go func() { // untracked, so that a hung selector cannot block shutdown
 		defer func() { <-d.selecting }()
 		close(called)
 		answer <- d.callSelector(a)
@@ -47,7 +48,7 @@ func (d *Driver) selectNode(a Select) {
 	})
 }
 
-// callSelector calls a custom selector; a panic is its answer.
+// callSelector calls a custom selector and converts a panic to a failure.
 func (d *Driver) callSelector(a Select) (s Selected) {
 	s = Selected{ID: a.ID, Key: a.Key}
 	defer func() {

@@ -13,7 +13,8 @@ const (
 	maxOutbox = 512
 	// maxGrants bounds the grants that wait; an agent asks again.
 	maxGrants = 4
-	// inputPatience is how long what an agent repeats anyway waits for the machine, in ns. What comes behind it may be a renewal.
+	// inputPatience is how long, in ns, a frame that the agent will resend may block its stream. A
+	// renewal may be queued behind it.
 	inputPatience = 20e6
 )
 
@@ -23,10 +24,10 @@ type Conn interface {
 	Recv() (lease.FromAgent, error)
 	Send(lease.ToAgent) error
 	Close() error
-	Peer() sup.NodeName // who the other side has proven to be; empty = nobody asked
+	Peer() sup.NodeName // authenticated peer; empty if unverified
 }
 
-// outbox is what the machine's goroutine has for a stream: it puts frames in, the stream's writer takes them out.
+// outbox queues frames from the state machine for a stream's writer.
 type outbox struct {
 	frames chan lease.ToAgent
 	grants chan lease.ToAgent // go before frames
@@ -69,7 +70,7 @@ func (d *Driver) publish(stream uint64) {
 	}
 }
 
-// grant sends what was granted beside the machine, before everything else that waits.
+// grant sends a fast-path grant ahead of other queued frames.
 func (d *Driver) grant(grants []Granted) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,7 +108,7 @@ func (d *Driver) ServeSync(c Conn) {
 	writer.Wait()
 }
 
-// lane registers the outbox of a stream, or ends that.
+// lane registers or unregisters a stream's outbox.
 func (d *Driver) lane(id uint64, out *outbox) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -116,8 +117,8 @@ func (d *Driver) lane(id uint64, out *outbox) {
 	}
 }
 
-// read brings the agent's frames to the machine until the stream breaks. A frame that speaks for another node than the
-// connection has proven to be ends it.
+// read passes the agent's frames to the state machine. A frame that names a node other than the
+// authenticated one closes the stream.
 func (d *Driver) read(id uint64, c Conn) {
 	for {
 		f, err := c.Recv()
@@ -144,7 +145,8 @@ func (d *Driver) read(id uint64, c Conn) {
 	}
 }
 
-// offer gives the loop an input that comes again, unless the loop takes none for a while; false when the leadership is over.
+// offer queues an input that the agent will resend, and drops it if the loop stays busy. It returns
+// false once leadership has ended.
 func (d *Driver) offer(in input) bool {
 	select {
 	case d.in <- in:

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// generation is what the leader keeps of g (Restore and recovery).
+// generation is the leader's state for generation changes (protocol.md, Restore and recovery).
 type generation struct {
 	seen     uint64 // the state's, as last looked at
 	since    Instant
@@ -17,15 +17,14 @@ type generation struct {
 	proposed bool                  // a Released is on its way
 }
 
-// demandGeneration proposes a new generation when an agent has seen one that this state cannot have given it: the state
-// was restored from a backup, or recovered from a server that lagged, and incarnations of its generation may exist that it
-// knows nothing of.
+// demandGeneration proposes a Bump if an agent has seen a generation that this state cannot have
+// issued. The state was then restored or recovered from an older copy, and unknown incarnations may
+// exist.
 //
-// An equal generation alone says nothing, it is everyday life. It is foreign in two cases. The agent holds a session that
-// this state never gave: sessions are told only after their commit, so a leader after its barrier knows every one. Or the
-// state is Held: then nobody learned the generation but by a leader since the Bump, so an agent that neither registered in
-// it nor heard of it from this leader has it from another life of the cluster. A mistake there (told by this leader's
-// predecessor) costs one more wait in which nothing runs anyway.
+// An equal generation is foreign in two cases. Either the agent holds a session that this state
+// never issued (sessions are announced only after they commit, so the leader knows them all), or
+// the state is Held and the agent neither registered in this generation nor learned it from this
+// leader. If it learned it from a previous leader, the mistake only extends the hold.
 func (m *Machine) demandGeneration(h *lease.Hello) {
 	g, want := m.st.Gen(), uint64(0)
 	n := m.st.Node(h.Node)
@@ -51,7 +50,7 @@ func (m *Machine) forgotten(h *lease.Hello) bool {
 	return was && !last.Less(h.Session)
 }
 
-// noteGeneration brings everything up to date when the state's generation has changed: every session is over.
+// noteGeneration resets the leader's caches after a generation change, which ends all sessions.
 func (m *Machine) noteGeneration() {
 	if m.st.Gen() == m.gen.seen {
 		return
@@ -84,8 +83,8 @@ func (m *Machine) waitingHellos() []uint64 {
 	return ids
 }
 
-// releaseHold ends the hold of a Bump once every lease that anyone may hold is over, whatever proof of death comes before:
-// a proof would speak for the holder in the backup, not the true one.
+// releaseHold ends the hold after a Bump once all possible leases have expired. Proofs of death do
+// not shorten it, because the restored state may name the wrong slot holders.
 func (m *Machine) releaseHold() {
 	if m.st.Held() && !m.gen.proposed && m.now >= m.releaseAt() {
 		m.gen.proposed = true
@@ -93,9 +92,9 @@ func (m *Machine) releaseHold() {
 	}
 }
 
-// releaseAt is W after the Bump, in cluster time, so that the wait goes on over leaders. That time passes no faster than a leader's
-// clock may run, and stands still without one: after a recovery it begins with the first leader, when the former servers are gone.
-// Nobody has a lease that was asked for after the Bump was proposed, but by a session of the new generation.
+// releaseAt returns the time W after the Bump. It uses cluster time, so the wait continues across
+// leaders and, after a recovery, begins only with the first leader. Only sessions of the new
+// generation can hold a lease requested after the Bump was proposed.
 func (m *Machine) releaseAt() Instant {
 	if !m.st.Held() || m.gen.proposed {
 		return never
@@ -112,7 +111,8 @@ func (m *Machine) releaseAt() Instant {
 	return since + l.Wait() + 1
 }
 
-// lowering is the watch over a lowered TTL: the former one counts until a leader has waited its W (protocol.md, Names).
+// lowering tracks a TTL reduction. The previous TTL applies until a leader has waited its W
+// (protocol.md, Names).
 type lowering struct {
 	retiring, ttl int64
 	since         Instant
@@ -121,7 +121,7 @@ type lowering struct {
 
 func (m *Machine) noteLowering() {
 	if r, ttl := m.st.Retiring(), m.st.Lease().TTL; r != m.lowering.retiring || ttl != m.lowering.ttl {
-		m.recallAll() // from here on nobody is granted a lease of the former TTL
+		m.recallAll() // no more grants with the previous TTL
 		m.lowering = lowering{retiring: r, ttl: ttl, since: m.now}
 	}
 }
@@ -133,7 +133,7 @@ func (m *Machine) retireAt() Instant {
 	return m.lowering.since + m.st.WaitLease().Wait() + 1
 }
 
-// retireTTL proposes that the former TTL counts no more.
+// retireTTL proposes dropping the previous TTL.
 func (m *Machine) retireTTL() {
 	if m.now >= m.retireAt() {
 		m.lowering.proposed = true

@@ -7,8 +7,8 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// goodbye hears that a node leaves (P3): first its children are moved, then, with everything stopped and reported, its
-// session ends. Agents repeat it until it is answered.
+// goodbye handles a node's request to leave (P3). Its children move first, and its session ends
+// once all exits are reported. Agents resend the request until it is answered.
 func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	v := m.current(s.node)
 	over := v == nil || !v.live || v.session != g.Session
@@ -30,10 +30,10 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 		m.recall(v)
 		m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Left: &fsm.Left{Node: v.name, Session: v.session, Why: g.Why}}, s.id))
 	case g.Done, v.down, v.leaving:
-		// it is on its way
+		// already in progress
 	case m.st.Node(v.name).Leaving():
 		if d := m.moves.of[v.name]; d != nil {
-			d.told = 0 // it asks again: it is told again
+			d.told = 0 // answer a repeated request again
 		}
 		m.moves.lookAt = m.now
 	default:
@@ -51,7 +51,8 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	}
 }
 
-// others reports whether a node other than v may take children, and whether one may that is silent at the moment.
+// others reports whether a node other than v can take children, and whether a currently silent one
+// could.
 func (m *Machine) others(v *member) (other, silent bool) {
 	for n := range m.st.Nodes() {
 		if n.Name == v.name || n.Status != fsm.MemberUp {
@@ -64,7 +65,7 @@ func (m *Machine) others(v *member) (other, silent bool) {
 	return other, silent
 }
 
-// left tells the agent that its session has ended and its process may.
+// left tells the agent that its session has ended and it may exit.
 func (m *Machine) left(l *fsm.Left) {
 	if v := m.members[l.Node]; v != nil && v.stream != nil {
 		m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})

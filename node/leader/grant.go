@@ -6,7 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// renewal is an agent's request for a grant, until an entry proposed after it came is committed (L1).
+// renewal is a lease request that waits for a later entry to commit (L1).
 type renewal struct {
 	stream  uint64
 	node    sup.NodeName
@@ -15,7 +15,7 @@ type renewal struct {
 	at      Instant
 }
 
-// grants gathers renewals. At most one of a stream waits: a newer one replaces it, which serves its agent better.
+// grants batches renewals. A stream's newest renewal replaces its previous one.
 type grants struct {
 	waiting []renewal
 	tickAt  Instant // when an entry is to be proposed for them
@@ -23,7 +23,7 @@ type grants struct {
 
 func newGrants() grants { return grants{tickAt: never} }
 
-// due is when the waiting renewals want to be looked at.
+// due returns when the queued renewals must be proposed.
 func (g *grants) due(inFlight int) Instant {
 	if len(g.waiting) == 0 || inFlight >= MaxInFlight {
 		return never // a commit makes room
@@ -31,13 +31,13 @@ func (g *grants) due(inFlight int) Instant {
 	return g.tickAt
 }
 
-// renew gathers a renewal for at most H. It goes at once when it is the first of its session in this term, when less than
-// half of the lease is left, or when it is going to be refused.
+// renew queues a renewal for at most H. It is proposed immediately if it is the session's first in
+// this term, if less than half the lease remains, or if it will be refused.
 func (m *Machine) renew(s *stream, r *lease.Renew) {
 	v, urgent := m.current(s.node), true
 	back := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
 	s.session = r.Session
-	if back { // an old frame had spoken for another session: what changed meanwhile was not ordered
+	if back { // a stale frame named another session, so orders were missed
 		m.hear(v)
 		m.adopt(v)
 		m.placer.rescan = true
@@ -68,8 +68,8 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 // overload makes all renewals urgent, and a commit for each would add to it.
 func (m *Machine) urgentAt(n *fsm.Node) Instant { return m.now + m.stagger(n)/20 }
 
-// renewFirst gathers a renewal that came before its stream's Hello: that may be large. The session tells whose it is; what is no
-// live one is left to the Hello.
+// renewFirst queues a renewal sent ahead of its stream's Hello, which may be large. Renewals for
+// sessions that are not live are left to the Hello.
 func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
 	for n := range m.st.Nodes() {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
@@ -91,15 +91,15 @@ func gather(waiting []renewal, w renewal) []renewal {
 	return append(waiting, w)
 }
 
-// ride hands the waiting renewals to an entry that is about to be proposed: its commit answers them.
+// ride attaches the queued renewals to the next entry, whose commit grants them.
 func (g *grants) ride() []renewal {
 	w := g.waiting
 	g.waiting, g.tickAt = nil, never
 	return w
 }
 
-// answerRenewals grants, now that an entry of this term that was proposed after they came is committed (L1): only to the
-// node's live session in the applied state, and to none whose end is proposed (L4).
+// answerRenewals grants the renewals attached to a committed entry (L1). The session must be live
+// in the applied state, with no NodeDown proposed (L4).
 func (m *Machine) answerRenewals(rs []renewal) {
 	l := m.st.Lease()
 	for _, r := range rs {
@@ -130,7 +130,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 		}
 		g := lease.Grant{Session: r.session, Seq: r.seq, TTL: l.TTL, Fence: l.Fence(), H: l.H, Stagger: m.stagger(n)}
 		if v := m.members[s.node]; v != nil && v.connected() && v.stream == s && v.session == r.session && m.renewals.vouch(s.id, v.name, m.wait(), g) {
-			continue // granted beside the Machine
+			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})
 	}

@@ -11,7 +11,7 @@ type handover struct {
 	once  bool    // it was
 }
 
-// offerAgain is how long a drained leader waits after an offer that came to nothing.
+// offerAgain is how long a drained leader waits after a failed leadership transfer.
 const offerAgain = 15e9
 
 // mayDrain reports whether the children of a draining node may move now. Those of the leader's own node wait until another
@@ -35,7 +35,7 @@ func (m *Machine) mayDrain(n *fsm.Node) bool {
 	return true
 }
 
-// successor is a server that could lead in place of this one: it is up, not drained, and heard of; by name.
+// successor returns the first other server, by name, that is up, undrained and responsive.
 func (m *Machine) successor() sup.NodeName {
 	for n := range m.st.Nodes() {
 		if n.Name != m.cfg.Name && n.Voter && n.Status == fsm.MemberUp && m.candidate(m.know(n)) {

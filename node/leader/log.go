@@ -26,8 +26,8 @@ type inflight struct {
 	open []*proposal
 }
 
-// propose sends entries on their way as long as there is something to decide and room. What comes while MaxInFlight are
-// under way is batched.
+// propose proposes entries while there is work and fewer than MaxInFlight are pending. Further
+// commands are batched.
 func (m *Machine) propose() {
 	for len(m.log.open) < MaxInFlight {
 		p, e := m.gather()
@@ -44,9 +44,9 @@ func (m *Machine) propose() {
 	}
 }
 
-// gather makes the next entry: the commands that wait with the placements for what they will start, then the placements
-// of slots that want a node already. Renewals and reads ride with it; when they are due and there is nothing else, it is a
-// Tick (L1, R1).
+// gather builds the next entry from queued commands, their predicted placements and the placements
+// of pending slots. Renewals and reads are attached; if only they are due, the entry is a Tick (L1,
+// R1).
 func (m *Machine) gather() (*proposal, fsm.Entry) {
 	var items []*item
 	var size int
@@ -120,7 +120,7 @@ func (m *Machine) committed(ev Committed) {
 	}
 }
 
-// planRebalance gives a Rebalance the moves that the state asks for now: whoever asks for one only says how many.
+// planRebalance fills in a Rebalance's moves from the current state. The client gives only a limit.
 func (m *Machine) planRebalance(it *item) {
 	c := it.cmd.Rebalance
 	if c == nil {

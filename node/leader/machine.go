@@ -60,7 +60,7 @@ type Machine struct {
 	cfg   Config
 	start Instant // the establishment (L3)
 	clock int64   // cluster time at the establishment
-	l3    Instant // nobody is declared dead by time-out before (L3)
+	l3    Instant // earliest time at which a session can time out (L3)
 
 	// Of the step in progress.
 	now  Instant
@@ -240,7 +240,8 @@ func (m *Machine) take() []Action {
 	return acts
 }
 
-// resign ends the machine: the outcome of what it proposed is unknown, another leader sees to it (L4).
+// resign stops the state machine after a proposal with an unknown outcome. The next leader resolves
+// it (L4).
 func (m *Machine) resign(r Resign) {
 	m.over = true
 	m.do(r)

@@ -28,7 +28,7 @@ type moves struct {
 	lookAt Instant         // look at the nodes then
 }
 
-// move is one under way: from its Move until the next incarnation runs, or waits for a node, or there is none.
+// move tracks a child from its Move until it is running again, pending or removed.
 type move struct {
 	from sup.NodeName
 	inc  sup.Incarnation // the one that is stopped
@@ -47,14 +47,15 @@ const (
 
 var laneWidth = [lanes]int{laneCommands: MaxCommandMoves, laneOthers: MaxMoves}
 
-// A look at the children of a node that waits for some of them follows each change, while it has no more than lookFreely of
-// them; each further one puts the next look off by lookPerChild. So the looks take a part of the leader's time at most.
+// A departing node's children are rescanned after every change if there are at most lookFreely.
+// Each additional child delays the next scan by lookPerChild, which bounds the leader's time spent
+// scanning.
 const (
 	lookFreely   = 1000
 	lookPerChild = 1e3
 )
 
-// departure is what is known of a node whose children, or some of them, are to move.
+// departure tracks a node whose children are moving away.
 type departure struct {
 	todo  [lanes][]sup.Key // to be moved, as far as the last look knew
 	open  [lanes]int       // moves under way
@@ -63,17 +64,17 @@ type departure struct {
 	stays int              // children that nothing would move, by the last look
 	waits int              // children that stop, or can't be moved yet
 	jobs  int              // those of waits that are jobs or scheduled runs
-	told  uint64           // the stream on which the node was told to stop in place what stays; 0 = none
+	told  uint64           // stream on which the stop-in-place order was sent, or 0
 }
 
 func newMoves() moves {
 	return moves{turns: map[sup.Key]int{}, open: map[sup.Key]*move{}, busy: map[sup.Name]int{}, of: map[sup.NodeName]*departure{}}
 }
 
-// look makes sure that the departures are looked at by at.
+// look schedules a scan of the departures no later than at.
 func (mv *moves) look(at Instant) { mv.lookAt = min(mv.lookAt, at) }
 
-// moveChildren proposes what is to move next.
+// moveChildren proposes the next moves.
 func (m *Machine) moveChildren() {
 	mv := &m.moves
 	if m.now < mv.lookAt {
@@ -127,7 +128,7 @@ func (m *Machine) releaseLane(o *move) {
 	}
 }
 
-// depart goes on with one node. all: every child is to go, else those that a Rebalance chose.
+// depart advances one node's moves: of all its children, or only of those chosen by a Rebalance.
 func (m *Machine) depart(v *member, d *departure, all bool) {
 	if m.now >= d.next {
 		m.listMoves(v, d, all)
@@ -172,8 +173,8 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 			}
 		}
 	}
-	// That the node's children are to move is committed, or its own wish: it is told without waiting for the Moves' commit,
-	// and what it reports then stands for them. Should it not hear, it is told as of any stop.
+	// The decision to move is already committed or came from the node, so the stops are sent before
+	// the Moves commit and the exit reports imply them. A lost stop is resent like any other.
 	for v.connected() && len(stops) > 0 {
 		n := min(len(stops), lease.MaxBatch)
 		m.send(v.stream, lease.ToAgent{Stops: stops[:n:n]})
@@ -182,7 +183,8 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 	m.stopInPlace(v, d)
 }
 
-// listMoves lists what is to move from a node. What a former leader began to move takes its place like the others.
+// listMoves lists the children to move off a node. Moves begun by a previous leader count towards
+// the limit.
 func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	d.next, d.rest = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-lookFreely)*lookPerChild
 	d.todo, d.stays, d.waits, d.jobs = [lanes][]sup.Key{}, 0, 0, 0
@@ -218,7 +220,7 @@ func laneOf(c *fsm.Child) int {
 	return laneOthers
 }
 
-// verdict is what is to become of a child of a departing node.
+// verdict is the decision for one child of a departing node.
 type verdict uint8
 
 const (
@@ -229,8 +231,8 @@ const (
 	unfit // no target can start its command
 )
 
-// mobility says whether a child is to be moved now: when its supervisor lets it, and a node can take it that this leader
-// would place it on. One for which there is none keeps running: a drain ends nothing that it cannot start elsewhere.
+// mobility decides whether a child can move now. Its supervisor must allow it and another node must
+// be eligible, because a drain never stops a child that cannot start elsewhere.
 func (m *Machine) mobility(w *entryPlan, c *fsm.Child, all bool) verdict {
 	switch may := m.st.Moves(c); {
 	case may.Stays != "":
@@ -311,7 +313,7 @@ func (m *Machine) endMove(k sup.Key) {
 	mv.lookAt = m.now
 }
 
-// moved looks how far a move is, since its slot changed.
+// moved updates a move's progress after its slot has changed.
 func (m *Machine) moved(k sup.Key) {
 	o := m.moves.open[k]
 	if o == nil {

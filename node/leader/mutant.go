@@ -16,13 +16,13 @@ const (
 	ProofAfterRestore  Mutant = "proof_after_restore"  // Restore: a refused connection is proof then too
 	AnswerBeforeCommit Mutant = "answer_before_commit" // S36: a client is answered before the commit
 	ReadWithoutIndex   Mutant = "read_without_index"   // R1: a read does not wait for what was proposed before it
-	SpawnsNotResent    Mutant = "spawns_not_resent"    // A5: a new leader does not order again what has not begun
+	SpawnsNotResent    Mutant = "spawns_not_resent"    // A5: a new leader does not resend spawns
 	StopBeforeTurn     Mutant = "stop_before_turn"     // S51: a replica is stopped before its Move commits
 	MoveWithoutTurn    Mutant = "move_without_turn"    // S51, S52: every move is forced
-	LeftoversForgotten Mutant = "leftovers_forgotten"  // F1: what entries have left over does not go on
+	LeftoversForgotten Mutant = "leftovers_forgotten"  // F1: unfinished batches are not continued
 
 	OrphanWaitsForRunning Mutant = "orphan_waits_for_running" // K10: an orphan waits for an unplaced replacement
 )
 
-// mutant reports whether this machine is to break x.
+// mutant reports whether mutant x is enabled.
 func (m *Machine) mutant(x Mutant) bool { return m.cfg.Mutant == x }

@@ -47,7 +47,7 @@ func (m *Machine) partProposed() {
 
 func (p *parts) applied(index uint64) { p.open, p.before, p.last = false, p.last, index }
 
-// serversUp are the other servers that were heard of a moment ago.
+// serversUp returns the other servers that responded recently.
 func (m *Machine) serversUp() (up []sup.NodeName) {
 	for n := range m.st.Nodes() {
 		v := m.know(n)
@@ -58,7 +58,7 @@ func (m *Machine) serversUp() (up []sup.NodeName) {
 	return up
 }
 
-// most is how many children an entry concerns at most.
+// most returns the limit of children per entry.
 func (m *Machine) most() int {
 	if m.cfg.Most > 0 {
 		return m.cfg.Most

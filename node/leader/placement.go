@@ -25,10 +25,11 @@ type entryPlan struct {
 	sharing  map[sup.Name]map[string]int      // children by the values of the tag over which their supervisor spreads them
 }
 
-// class is all that eligibility depends on beside the nodes (S28): children of a class are eligible on the same ones.
+// class holds the child properties that determine eligibility (S28). Children of one class have the
+// same eligible nodes.
 type class struct {
 	behavior string
-	pin      sup.NodeName // of a child that runs nowhere else
+	pin      sup.NodeName // the node of a pinned child
 	require  string       // the tags that a node must have
 	of       sup.Name     // the supervisor of a child with max_per_node
 	max      int
@@ -37,7 +38,7 @@ type class struct {
 	orphans  string   // the nodes with orphans of the child, and whether it tolerates them
 }
 
-// choice is what there is to choose from for a class.
+// choice holds the candidate nodes for a class.
 type choice struct {
 	eligible []sup.Candidate
 	problem  *sup.Problem // when there is none and none may turn up
@@ -68,7 +69,7 @@ func (w *entryPlan) place(t target) {
 	}
 	from := w.choiceFor(t)
 	eligible, problem, words := w.withCapacity(t, from.eligible), from.problem, from.words
-	if len(eligible) == 0 && len(from.eligible) > 0 { // what is on its way there leaves no room; looked at again when it has landed
+	if len(eligible) == 0 && len(from.eligible) > 0 { // in-flight placements fill the nodes; retry once they commit
 		pl.crowded = true
 		return
 	}
@@ -150,7 +151,8 @@ func (w *entryPlan) withCapacity(t target, eligible []sup.Candidate) []sup.Candi
 	})
 }
 
-// agentsFirst leaves out the servers, unless there is no other node: a suspect may end the process that it runs in (S46).
+// agentsFirst excludes servers unless no agent is eligible, because a suspect may crash its node
+// (S46).
 func (m *Machine) agentsFirst(eligible []sup.Candidate) []sup.Candidate {
 	agents := slices.DeleteFunc(slices.Clone(eligible), func(c sup.Candidate) bool { return m.st.Node(c.Name).Voter })
 	if len(agents) == 0 {
@@ -164,7 +166,8 @@ func prefers(sel sup.Selector, eligible []sup.Candidate) bool {
 	return sel.Kind == sup.SelectNode && slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == sel.Node })
 }
 
-// spread leaves the nodes whose value of the supervisor's tag fewest of its children share (S29).
+// spread keeps the nodes whose value of the spread tag has the fewest of the supervisor's children
+// (S29).
 func (w *entryPlan) spread(t target, eligible []sup.Candidate) []sup.Candidate {
 	of := t.child.Key.Supervisor
 	counts := w.sharing[of]
@@ -187,7 +190,7 @@ func (w *entryPlan) spread(t target, eligible []sup.Candidate) []sup.Candidate {
 	return sup.Spread(eligible)
 }
 
-// share counts a slot among those that share a node's value of the tag.
+// share counts a slot towards its node's value of the spread tag.
 func (w *entryPlan) share(t target, n sup.NodeName) {
 	if counts := w.sharing[t.child.Key.Supervisor]; counts != nil {
 		value, _ := w.m.st.Node(n).Tag(t.spread)
@@ -281,7 +284,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		reasons = append(reasons, sup.NodeReason{Node: n.Name, Reason: why})
 	}
 	if settled := m.start + 2*m.st.Lease().H; silent && len(c.eligible) > 0 && k.pin == "" && m.now < settled {
-		// A new leader hears of the nodes one after another: the first that comes is not given everything.
+		// Nodes reconnect to a new leader one by one. Avoid placing everything on the first.
 		m.placer.againAt = min(m.placer.againAt, settled)
 		return &choice{}
 	}

@@ -7,21 +7,21 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// placer finds nodes for the slots that want one. It is level-triggered: todo and ahead only spare it the search; a rescan
-// of all that want a node finds the same.
+// placer finds nodes for pending slots. It is level-triggered: todo and ahead are only
+// optimizations, and a full rescan gives the same result.
 type placer struct {
 	placing       map[sup.Key]bool          // slots whose placement is proposed
 	planned       map[sup.NodeName]int      // how many of them on each node
 	cursors       map[sup.Name]sup.NodeName // where round_robin will be once they are applied
 	ahead         []target                  // slots that a proposed command will make want a node, for which its entry had no room
 	todo          []sup.Key                 // slots that began to want a node
-	told          map[sup.Key]string        // what was proposed as the reason why a slot can't be placed
+	told          map[sup.Key]string        // last proposed pending reason per slot
 	rescan        bool                      // look at all that want a node
 	againAt       Instant                   // rescan then
 	selectorCalls selectorCalls
 
 	siblings map[onNode]int    // how many of placing of one supervisor on each node
-	crowded  bool              // a child waits for what is placing to land (max_per_node)
+	crowded  bool              // a child waits for in-flight placements to commit (max_per_node)
 	full     map[sup.Name]bool // supervisors of which a child found nodes with max_per_node of its siblings
 }
 
@@ -51,9 +51,9 @@ func (m *Machine) targetOf(c *fsm.Child) target {
 	return target{child: c, sel: m.st.Selector(c), home: m.st.Home(c.Key.Supervisor), spread: m.st.Spread(c.Key.Supervisor)}
 }
 
-// predict is what a command will make want a node, by the same rules that Apply runs. Where it is wrong the placement is
-// ignored, and the slot wants one still. most is the Most of the entry; when it has none, nothing is predicted of more than the
-// entries under way could place.
+// predict returns the slots that will need a node after a command, using Apply's rules. A wrong
+// prediction is ignored and the slot is placed later. most is the entry's Most; if it is 0,
+// commands that start more children than the in-flight entries could place are not predicted.
 func (m *Machine) predict(c *fsm.Command, most int) []target {
 	if most == 0 && m.starts(c) > MaxInFlight*MaxPlacements {
 		return nil
@@ -74,7 +74,7 @@ func (m *Machine) predict(c *fsm.Command, most int) []target {
 	return slices.DeleteFunc(ts, func(t target) bool { return !m.placesEarly(c, t) })
 }
 
-// starts is how many children a command may start at most, as far as that may be many.
+// starts returns an upper bound on the children that a bulk command starts.
 func (m *Machine) starts(c *fsm.Command) int {
 	switch {
 	case c.StartSupervisor != nil:
@@ -95,7 +95,7 @@ func (m *Machine) starts(c *fsm.Command) int {
 // need a node, and records why the others cannot be placed (S19).
 func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 	pl := &m.placer
-	if m.st.Held() { // nothing is placed before Released; then all is looked at anew
+	if m.st.Held() { // nothing is placed before Released, which triggers a rescan
 		pl.ahead, pl.todo, pl.rescan = nil, nil, true
 		return
 	}

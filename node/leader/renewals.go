@@ -19,12 +19,13 @@ type Renewals struct {
 	due     Instant // when an entry has to go to the log for them, should the Machine have proposed none
 }
 
-// vouched is a session on a stream that the Machine vouches for, and what it was granted since.
+// vouched is a session that the Machine has approved for fast-path renewals, with the grants made
+// since.
 type vouched struct {
 	node    sup.NodeName
 	session sup.Session
 	wait    int64       // W
-	terms   lease.Grant // what every grant of it says
+	terms   lease.Grant // template of the session's grants
 	expiry  Instant     // it is not declared dead by time-out up to here (L1)
 	lease   Instant     // until when its agent may hold its lease
 	heard   Instant     // when it asked last
@@ -93,8 +94,8 @@ func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	return grants
 }
 
-// vouch has the renewals of a session on a stream granted from now on. It reports whether the one that the Machine is about
-// to grant was granted already.
+// vouch enables fast-path renewals for a session on a stream. It reports whether the renewal that
+// the Machine is about to grant was already granted.
 func (r *Renewals) vouch(stream uint64, n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +108,7 @@ func (r *Renewals) vouch(stream uint64, n sup.NodeName, wait int64, terms lease.
 	return v.seq >= terms.Seq
 }
 
-// look is what the Machine has to know of what was granted on a stream; recall takes its word back too.
+// look returns a stream's fast-path grants. If recall is set, it also disables the fast path.
 func (r *Renewals) look(stream uint64, recall bool) (v vouched) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,10 +121,10 @@ func (r *Renewals) look(stream uint64, recall bool) (v vouched) {
 	return v
 }
 
-// catchUp learns what was granted to a member beside the Machine.
+// catchUp updates a member with its fast-path grants.
 func (m *Machine) catchUp(v *member) { m.granted(v, false) }
 
-// recall takes back the Machine's word for a member: from here on it alone grants to it (L4).
+// recall disables a member's fast path, so that only the Machine grants its renewals (L4).
 func (m *Machine) recall(v *member) { m.granted(v, true) }
 
 func (m *Machine) granted(v *member, recall bool) {

@@ -8,8 +8,8 @@ import (
 // Manifest is a request with a manifest that is too large for one entry.
 type Manifest struct {
 	request  fsm.Command
-	children []sup.ChildSpec // one by one, those of supervisors among them behind these
-	levels   []byte          // of each; nil = all are the supervisor's own
+	children []sup.ChildSpec // flattened in preorder
+	levels   []byte          // depth of each child; nil if all are direct children
 	most     int
 }
 

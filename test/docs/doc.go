@@ -1,3 +1,3 @@
-// Package docs runs what the documentation tells its readers to run: each sh block of a page, line for line, in one shell,
-// and compares what it prints with the output block that follows. The tests that the pages name exist.
+// Package docs tests the documentation. It runs each page's sh blocks in one shell and compares
+// their output with the following output blocks. It also checks links and cited test names.
 package docs

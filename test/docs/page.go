@@ -48,7 +48,8 @@ func script(all []step) string {
 	return b.String()
 }
 
-// notice is what bash says of a job that was killed, whenever it gets to it: in the middle of another command's output.
+// notice matches bash's message about a killed job, which can appear inside another command's
+// output.
 var notice = regexp.MustCompile(`^bash: line \d+: +\d+ Killed `)
 
 // outputs splits what the script printed.

@@ -1,3 +1,3 @@
-// Package handover shows with real processes that a node which leaves or is drained hands its children over one by one:
-// none is missing longer than its own stop and start, nothing is lost, and nothing is counted.
+// Package handover tests drains and graceful leaves with real processes. No child may be lost,
+// count as crashed, or be down for longer than its own stop and start.
 package handover

@@ -163,7 +163,7 @@ func (o *options) choose(list string) error {
 	return nil
 }
 
-// quoted is a word as a shell takes it.
+// quoted quotes a word for the shell.
 func quoted(word string) string {
 	if strings.ContainsAny(word, " *?[]'\"$&|;<>()\\`") {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"

@@ -133,8 +133,8 @@ func (r *runner) runTimed(ctx context.Context) {
 	}
 }
 
-// runQueue plays faults of a faultQueue on one cluster until its turn is over, and reports whether any fitted. One that takes very long may
-// have all the time that there is.
+// runQueue injects queued faults into one cluster for its share of the time, and reports whether
+// any fit. A slow fault may use all the remaining time.
 func (r *runner) runQueue(ctx context.Context, d *faultQueue, turn, end time.Time, failover string) bool {
 	fits := func(f nemesis.Fault) bool {
 		if f.Held > 0 {

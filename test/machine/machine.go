@@ -1,6 +1,6 @@
-// Package machine is how test packages share the machine: `go test ./...` runs as many side by side as there are cores. Those that run
-// real clusters mostly wait, and so run more tests at a time than that; those that keep every core busy step back for them; and
-// whoever measures has the machine alone. It also gives out the addresses that their nodes listen on.
+// Package machine coordinates test packages that run concurrently. Cluster tests mostly wait and
+// get extra parallelism, CPU-bound tests run at low priority, and benchmarks get exclusive use of
+// the machine. It also allocates listen addresses.
 package machine
 
 import (
@@ -16,18 +16,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Parallel is how many of a package's parallel tests run at a time, unless -parallel says it. Where others keep the machine busy their clusters
-// would get too little of it, and be no faster: then it is two.
+// Parallel is the default number of parallel tests per package. It drops to two on a busy machine.
 var Parallel = 8
 
-// busy is the Load of a machine that others keep busy; the tests alone make half of it.
+// busy is the Load that indicates other work on the machine. The tests alone cause about half of
+// it.
 const busy = 6
 
-// Alone waits until no test package and nobody else holds the machine, and holds it until the returned function is called or the
-// process ends.
+// Alone acquires exclusive use of the machine until the returned function is called or the process
+// exits.
 func Alone() (release func()) { return hold(unix.LOCK_EX) }
 
-// Share waits until nobody has the machine alone, and keeps it so until the process ends. It is meant for TestMain.
+// Share acquires shared use of the machine until the process exits. Call it from TestMain.
 func Share() {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
@@ -46,7 +46,7 @@ func Run(m *testing.M) (code int) {
 	return m.Run()
 }
 
-// StepBack gives this process what the other tests leave of the processors. Where others keep the machine busy that would be nothing.
+// StepBack lowers this process's CPU priority, unless the machine is so busy that it would starve.
 func StepBack() {
 	if Load() >= busy {
 		return
@@ -62,8 +62,8 @@ func StepBack() {
 	}
 }
 
-// Load is how many processes there are for each processor, lately or right now, at least 1: what has just begun does not show in the mean
-// of a minute. It is 1 where the kernel does not say it.
+// Load returns the runnable processes per CPU: the larger of the one-minute average and the current
+// value, and at least 1.
 func Load() int {
 	b, err := os.ReadFile("/proc/loadavg")
 	if err != nil {
@@ -72,8 +72,7 @@ func Load() int {
 	return max(1, load(string(b))/runtime.NumCPU())
 }
 
-// Stretch is d on a machine that is free, and longer, up to ten times, where more than four processes wait for each processor. Leases that
-// a node is to renew in time are as long as that.
+// Stretch scales d by up to ten when the Load exceeds four. Use it for leases that must not expire.
 func Stretch(d time.Duration) time.Duration { return d * time.Duration(min(max(4, Load()), 40)) / 4 }
 
 func load(avg string) int {

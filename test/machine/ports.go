@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// The ports that tests are given lie below those that the kernel gives to outgoing connections (ip_local_port_range: from
-// 32768), so nothing takes one while a node that listens on it is down. They come in blocks. A process owns a block while
-// it listens on the block's first port, until it ends: what runs side by side never meets, whatever TMPDIR it has.
+// Test ports lie below the ephemeral range (from 32768), so outgoing connections cannot take one
+// while its node is down. A process reserves a block of ports by listening on the first, which
+// works regardless of TMPDIR.
 const (
 	firstPort = 16_000
 	blocks    = 80
@@ -25,8 +25,8 @@ var ports struct {
 	owned     []net.Listener // on the first ports of this process's blocks
 }
 
-// Base is a base port for `supnode dev` with n nodes: nobody listens on base+1 … base+n, nor on those a thousand higher,
-// and no other call of this or another process is given one of them. It panics when the machine has no more ports.
+// Base reserves a base port for `supnode dev` with n nodes: base+1 to base+n, and the ports 1000
+// higher. It panics if none are free.
 func Base(n int) int {
 	ports.Lock()
 	defer ports.Unlock()
@@ -49,7 +49,7 @@ func Base(n int) int {
 	}
 }
 
-// Addrs are n loopback addresses on which nobody listens. No other call of this or another process is given one of them.
+// Addrs reserves n free loopback addresses that are unique across processes.
 func Addrs(n int) []string {
 	base, addrs := Base(n), make([]string, n)
 	for i := range addrs {
@@ -61,7 +61,8 @@ func Addrs(n int) []string {
 // Addr is one of Addrs.
 func Addr() string { return Addrs(1)[0] }
 
-// own takes a block that no process owns; it begins behind those of the processes before, whose remains may still speak.
+// own reserves a free block. It avoids recently used blocks, which leftover processes may still
+// dial.
 func own() {
 	_, _ = os.FindProcess(os.Getpid()) // so that os tries clone(CLONE_PIDFD) now: it does so once, without syscall.ForkLock
 	for i := range blocks {

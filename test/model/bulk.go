@@ -7,10 +7,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// An entry may be told how many children it may concern (F1): that many slots of a lost node are freed, that many initial children
-// are added. CarryOn goes on with the others.
+// An entry can limit how many lost slots it frees and initial children it adds (F1). CarryOn
+// handles the rest.
 
-// all is the room of an entry that is told no number.
+// all is the budget of an entry without a limit.
 const all = math.MaxInt
 
 // loss is a session that is over, with the children that it still holds, in the order in which they were placed.
@@ -43,8 +43,8 @@ func (c *Cluster) Unfinished() bool {
 		slices.ContainsFunc(c.growing, func(s *Sup) bool { return c.Sup(s.Name) == s && len(s.rest) > 0 })
 }
 
-// free decides about children of a lost session, as many as there is room for: one decision for each supervisor (S23). Of one
-// whose children depend on each other all go together.
+// free handles a lost session's children within the budget, with one decision per supervisor (S23).
+// Groups are never split.
 func (c *Cluster) free(n *Node) {
 	for len(n.losses) > 0 && c.room > 0 {
 		l := n.losses[0]

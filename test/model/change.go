@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// manifest is one that is being applied: first all that goes, or has another spec, goes down; then the manifest is taken over, and
-// what is new or differs starts.
+// manifest is an apply in progress. Removed and changed children stop, the manifest takes effect,
+// and then new and changed children start.
 type manifest struct {
 	next    *sup.Spec // until it is taken over
 	waiters []string
@@ -17,8 +17,8 @@ type manifest struct {
 	stepping, adopted, halted, cancelled, finished bool
 }
 
-// Apply makes a supervisor as a manifest says, or creates it. A change waits for others in order, but for one that waits for a
-// node (S19), which goes on with the change.
+// Apply creates or updates a supervisor. It queues behind other operations, but takes over one that
+// is blocked on placement (S19).
 func (c *Cluster) Apply(key string, spec sup.Spec) Answer {
 	return c.ask(key, func() {
 		s := c.Sup(spec.Name)
@@ -101,7 +101,7 @@ func (s *Sup) apply(key string, spec sup.Spec) {
 	}
 }
 
-// tellAnew: who asks for a change while a tree waits for a node is told so too.
+// tellAnew makes a pending subtree report its lack of a node to a new apply too.
 func (ch *Child) tellAnew() {
 	if ch.own == nil || ch.State != Placed {
 		ch.Unplaceable = false
@@ -112,7 +112,7 @@ func (ch *Child) tellAnew() {
 	}
 }
 
-// takes makes a child one that goes down with the change.
+// takes marks a child to be stopped by the apply.
 func (s *Sup) takes(ch *Child, p part) {
 	ch.part, ch.due, ch.halt, ch.toward = p, false, false, ""
 	if ch.State == Wanted {
@@ -135,8 +135,8 @@ func settings(spec sup.Spec) sup.Spec {
 	return spec
 }
 
-// goesAway takes down what is to go, in reverse order and one at a time, of simple_one_for_one all at once; it reports whether all
-// of it is down, and then the manifest is taken over.
+// goesAway stops the marked children in reverse order, or concurrently for simple_one_for_one. It
+// reports whether all have stopped, at which point the manifest takes effect.
 func (s *Sup) goesAway() bool {
 	if s.change.next == nil {
 		return true
@@ -167,7 +167,7 @@ func (s *Sup) goesAway() bool {
 	return true
 }
 
-// away: a child that was to go down is down, however it ended: no crash, no end in the sense of S38.
+// away handles the exit of a marked child, which is neither a crash nor significant (S38).
 func (s *Sup) away(ch *Child) {
 	if ch.part == gone {
 		s.remove(ch)
@@ -211,7 +211,7 @@ func (s *Sup) takeOver() {
 	s.Children = ordered
 }
 
-// placedAnew: another selector holds for what is placed from now on, also for what waits for a node.
+// placedAnew applies a new selector to future placements, including pending children.
 func (s *Sup) placedAnew() {
 	for _, ch := range s.Children {
 		switch {
@@ -229,7 +229,7 @@ func (s *Sup) anew(ch *Child, spec sup.ChildSpec) {
 	ch.again("")
 }
 
-// doneWith ends what a change waits for of a child; the code says why it could not be started.
+// doneWith ends the apply's wait for a child. A code gives the reason for a failed start.
 func (s *Sup) doneWith(ch *Child, code sup.Code) {
 	if ch.part != begins || s.Op != applying {
 		return
@@ -273,7 +273,7 @@ func (s *Sup) endChange(code sup.Code) {
 	s.change.waiters = nil
 }
 
-// cutIn: the stop of the supervisor ends a change, with its word.
+// cutIn fails an apply because its supervisor is stopping.
 func (s *Sup) cutIn() {
 	if s.change != nil {
 		s.finishRollout(s.refusal())
@@ -282,8 +282,8 @@ func (s *Sup) cutIn() {
 	}
 }
 
-// waitsForNode (S19): a child is pending. A change ends without it; where children start in order it goes on when there is a node,
-// and those who asked are told at once.
+// waitsForNode handles a pending child (S19). An apply ends without it; in a group it continues
+// later, but its requests are answered now.
 func (s *Sup) waitsForNode(ch *Child, code sup.Code) {
 	s.doneWith(ch, code)
 	if s.inOrder() && s.Op == applying {
@@ -299,7 +299,7 @@ func (s *Sup) waitsForNode(ch *Child, code sup.Code) {
 	}
 }
 
-// cutsIn: the oldest change that waits goes on with what waits for a node.
+// cutsIn lets the oldest queued apply take over an operation that is blocked on placement.
 func (s *Sup) cutsIn() bool {
 	i := slices.IndexFunc(s.queue, func(q queued) bool { return q.applies })
 	if i < 0 || !s.stuck() {
@@ -311,7 +311,7 @@ func (s *Sup) cutsIn() bool {
 	return true
 }
 
-// stuck: all that starts in order waits for one child, or one of its tree, that no node can take.
+// stuck detects an ordered start that is blocked by a child without an eligible node.
 func (s *Sup) stuck() bool {
 	if s.c.held || !s.inOrder() || s.Op != working && (s.Op != applying || s.change.next != nil) || s.goesDown() {
 		return false

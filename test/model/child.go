@@ -11,7 +11,7 @@ import (
 // State is where a child is.
 type State string
 
-// Down is a child without a run that does not ask for one: it has exited, or its turn has not come. Wanted asks for a node.
+// A Down child has exited or awaits its turn. A Wanted child awaits placement.
 const (
 	Down     State = "down"
 	Wanted   State = "wanted"
@@ -149,7 +149,7 @@ func (ch *Child) answer(code sup.Code) {
 	ch.runs = nil
 }
 
-// again makes a child that is down run again when its turn comes; every run after its first one is a restart (S22).
+// again marks a stopped child as due. Every run after the first is a restart (S22).
 func (ch *Child) again(avoid sup.NodeName) {
 	ch.due, ch.Avoid, ch.notBefore, ch.byHand, ch.chance = true, avoid, 0, false, false
 	if ch.Started {
@@ -171,7 +171,8 @@ func (ch *Child) backOff(b *sup.Backoff) {
 	ch.notBefore = ch.sup.c.Clock + int64(min(wait, float64(b.Max)))
 }
 
-// tried (S18): those to leave out after an init that failed are all nodes that were tried since the child ran last, until all were.
+// tried returns the nodes to avoid after a failed init: those tried since the child last ran, until
+// all have been (S18).
 func (ch *Child) tried() sup.NodeName {
 	if strings.Contains(string(ch.Avoid), string(ch.Node)) {
 		return ch.Node

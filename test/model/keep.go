@@ -2,8 +2,8 @@ package model
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// StopChild (S47): the child is stopped and stays, down until somebody starts it. It cuts in as terminate_child does; what a change
-// takes down is stopped when that is over.
+// StopChild stops a child without removing it (S47). It bypasses the queue, unless an apply is
+// stopping the child.
 func (c *Cluster) StopChild(key string, k sup.Key) Answer {
 	return c.ask(key, func() {
 		s := c.Sup(k.Supervisor)
@@ -42,14 +42,15 @@ func (s *Sup) keep(key string, id sup.ChildID) {
 	}
 }
 
-// kept: the child is down and stays so. A start, or a change, goes on without it; it is no end in the sense of S38.
+// kept leaves a child stopped. Starts and applies continue without it, and auto_shutdown is not
+// triggered (S38).
 func (s *Sup) kept(ch *Child) {
 	ch.State, ch.due, ch.halt, ch.byHand, ch.Started = Down, false, false, true, true
 	s.doneWith(ch, "")
 	ch.isDown()
 }
 
-// isDown answers those who wait for the child to be down.
+// isDown completes the requests that wait for the child to stop.
 func (ch *Child) isDown() {
 	for _, key := range ch.waiters {
 		ch.sup.c.end(key, "")

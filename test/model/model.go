@@ -190,8 +190,8 @@ func (c *Cluster) Place(k sup.Key, node sup.NodeName, session uint64) {
 	ch.State, ch.Node, ch.Inc, ch.seat, ch.Unplaceable = Placed, node, c.Index, c.seats, false
 }
 
-// Unplaced says that the leader finds no node for a child (S19): a first start by call fails with it, S12 and S31; anything
-// else waits, also in a tree that its parent restarts, and a restart by hand is told so.
+// Unplaced records that a child has no eligible node (S19). A requested first start fails (S12,
+// S31). Other children stay pending, and a manual restart is told why.
 func (c *Cluster) Unplaced(k sup.Key, code sup.Code) {
 	ch := c.Child(k)
 	if c.held || ch == nil || ch.State != Wanted || ch.waits() {

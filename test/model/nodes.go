@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Register gives a node a new session; whatever its former session held is lost (P1). x is what ended its former process, nil = nothing
-// that it ran, as far as is known.
+// Register gives a node a new session and frees the previous one's slots (P1). x identifies the
+// code that crashed the previous process, if known.
 func (c *Cluster) Register(as Node, x *sup.Crash) Answer {
 	name := as.Name
 	n := c.Node(name)
@@ -64,7 +64,7 @@ func (c *Cluster) Bump() Answer {
 	return ok
 }
 
-// Released ends that: the stops that are owed are done.
+// Released ends the hold and completes deferred stops.
 func (c *Cluster) Released() Answer {
 	if !c.held || slices.ContainsFunc(c.Nodes, func(n *Node) bool { return len(n.losses) > 0 }) {
 		return stale
@@ -88,8 +88,8 @@ func (s *Sup) pay(ch *Child) {
 	s.stopped(ch, followed)
 }
 
-// Leave begins a goodbye (P3): the node takes nothing more, what it has is moved, uncounted (S16), all at once or, paced, one
-// by one with Move.
+// Leave begins a graceful leave (P3). Children move without counting (S16), either all at once or,
+// if paced, individually with Move.
 func (c *Cluster) Leave(name sup.NodeName, paced bool) Answer {
 	n := c.Node(name)
 	if n == nil || n.Life != "up" || n.Leaving {
@@ -101,7 +101,7 @@ func (c *Cluster) Leave(name sup.NodeName, paced bool) Answer {
 	}
 	for _, s := range c.Sups {
 		for _, ch := range s.Children {
-			// What is to go down with its supervisor or its group stops in their order, not in that of the node.
+			// Children that stop with their supervisor or group keep that order.
 			if !paced && ch.Node == name && (ch.State == Placed || ch.State == Running) && !ch.lost && s.Op != stopping && !ch.halt && (!ch.leaves() || s.singly()) {
 				s.move(ch)
 			}
@@ -110,7 +110,7 @@ func (c *Cluster) Leave(name sup.NodeName, paced bool) Answer {
 	return ok
 }
 
-// Left ends a goodbye: what is still there runs again elsewhere, and no failure is counted anywhere.
+// Left completes a leave. Remaining children restart elsewhere without counting as failures.
 func (c *Cluster) Left(name sup.NodeName) Answer {
 	n := c.Node(name)
 	if n == nil || n.Life != "up" {
@@ -122,7 +122,7 @@ func (c *Cluster) Left(name sup.NodeName) Answer {
 	return ok
 }
 
-// Drain has a node take nothing more until that is undone; it outlasts its sessions.
+// Drain sets or clears a node's drain flag, which persists across sessions.
 func (c *Cluster) Drain(key string, name sup.NodeName, undo bool) Answer {
 	return c.ask(key, func() {
 		n := c.Node(name)
@@ -143,8 +143,8 @@ func (c *Cluster) Drain(key string, name sup.NodeName, undo bool) Answer {
 	})
 }
 
-// Move stops a child that is to run elsewhere (S16). Nothing is ended that would not run again (S3). Of supervisors whose
-// children start one after another only one moves at a time, when all is quiet (S10), or the one whose start is under way.
+// Move stops a child so that it can run elsewhere (S16), unless it would not restart (S3). An
+// ordered supervisor moves one child at a time, while it is idle or that child is starting (S10).
 func (c *Cluster) Move(k sup.Key, inc uint64) Answer {
 	ch := c.reported(k, inc)
 	if ch == nil || ch.State == Stopping || ch.temporary() && ch.Started {

@@ -155,7 +155,7 @@ func parseSpec(words []string) (sup.Spec, error) {
 	return sp.WithDefaults(), err
 }
 
-// fields are the words of a manifest within braces: what is between commas, but for those within braces of their own.
+// fields splits a manifest at the commas outside nested braces.
 func fields(text string) (words []string) {
 	depth, from := 0, 0
 	for i, r := range text {

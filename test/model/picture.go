@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Picture is all that a reader sees, one line a supervisor and one line a child.
+// Picture renders the visible state, with one line per supervisor and child.
 func (c *Cluster) Picture() []string {
 	lines := []string{}
 	for _, n := range c.Nodes {

@@ -9,7 +9,7 @@ import (
 // home is the node through which all supervisors of a story were started.
 const home = sup.NodeName("n1")
 
-// Rebalance has children move, those of whose moves everything still holds.
+// Rebalance applies the moves that are still valid.
 func (c *Cluster) Rebalance(key string, moves []sup.Move) Answer {
 	return c.ask(key, func() {
 		for _, m := range moves {
@@ -22,7 +22,7 @@ func (c *Cluster) Rebalance(key string, moves []sup.Move) Answer {
 	})
 }
 
-// sensible says what is wrong with a plan (operations.md, Rebalance).
+// sensible validates a plan (operations.md, Rebalance).
 func (c *Cluster) sensible(moves []sup.Move, limit int) error {
 	if len(moves) > limit {
 		return fmt.Errorf("a plan has %d moves, %d are allowed", len(moves), limit)
@@ -83,7 +83,7 @@ func (ch *Child) movable() bool {
 	return !ch.isSup() && ch.sup.Op != stopping && ch.pin() == "" && !ch.temporary() && ch.Spec.MaxPerNode == 0 && ch.sup.Spec.Spread == ""
 }
 
-// rightful is where a child's selector wants it whatever the load, nil = anywhere.
+// rightful returns the node that a child's selector prefers regardless of load, or nil.
 func (c *Cluster) rightful(ch *Child) *Node {
 	n := c.Node(home)
 	if ch.sup.selector() == sup.SelectLocalFirst && n != nil && n.Status() == "up" && (ch.Node == home || c.Eligible(ch, n)) {

@@ -7,10 +7,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A change of children that don't depend on each other replaces each by itself, a quarter of them at a
-// time; and what can't be started makes room again for what was there before, which ends the change.
+// Independent children are replaced individually, a quarter at a time. A failed replacement is
+// reverted and ends the apply.
 
-// place is what was where a change puts something else.
+// place saves a replaced child so that it can be restored.
 type place struct {
 	spec sup.ChildSpec
 	idle bool // it had ended
@@ -28,7 +28,7 @@ func (s *Sup) place(ch *Child) *place {
 // singly reports whether a change is under way that replaces children one by one.
 func (s *Sup) singly() bool { return s.Op == applying && !s.inOrder() }
 
-// succeed puts into the place of a child that is down what follows it; when the change is over, the child itself.
+// succeed installs a stopped child's replacement, or restores the child if the apply has ended.
 func (s *Sup) succeed(ch *Child) {
 	if s.change.cancelled && ch.part == begins {
 		s.restore(ch, ch.was, s.change.failed)
@@ -53,7 +53,7 @@ func (s *Sup) succeed(ch *Child) {
 	}
 }
 
-// halt ends a change early: what it has not begun with stays as it is.
+// halt aborts an apply and leaves untouched children unchanged.
 func (s *Sup) halt(code sup.Code) {
 	s.change.next = nil
 	if s.change.failed == "" {

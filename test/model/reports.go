@@ -27,8 +27,8 @@ func (c *Cluster) ReportRunning(k sup.Key, inc uint64) Answer {
 	return ok
 }
 
-// ReportEnded: nothing of the incarnation is left. One that was never reported as running has run, unless its node's loss
-// of a guardian took it (A6), which is a node loss of one child.
+// ReportEnded handles an exit, which implies a start unless the guardian was lost (A6). That case
+// is handled as a node loss for this child.
 func (c *Cluster) ReportEnded(k sup.Key, inc uint64, reason sup.ExitReason) Answer {
 	ch := c.reported(k, inc)
 	if ch == nil {
@@ -55,7 +55,7 @@ func (c *Cluster) ReportEnded(k sup.Key, inc uint64, reason sup.ExitReason) Answ
 	return ok
 }
 
-// ReportMoved: nothing of the incarnation is left, its node was told to move it; the Move may come later, or was lost.
+// ReportMoved handles an exit for a move. The Move itself may commit later or never.
 func (c *Cluster) ReportMoved(k sup.Key, inc uint64, reason sup.ExitReason) Answer {
 	ch := c.reported(k, inc)
 	if ch == nil {
@@ -237,8 +237,8 @@ func (s *Sup) endedForGood(ch *Child) {
 	s.beginStop(sup.ReasonShutdown, sup.CodeSupervisorStopped)
 }
 
-// lost is one decision for all children of the supervisor that are lost with a node (S12, S23–S25). It is no failure when the
-// node has left in peace; x is what ended its process.
+// lost handles all of a supervisor's children on a lost node in one decision (S12, S23–S25). A
+// graceful leave is not a failure. x identifies the code that crashed the node.
 func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Crash) {
 	guilty := map[*Child]bool{}
 	for _, ch := range children {

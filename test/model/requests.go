@@ -29,7 +29,7 @@ func (c *Cluster) create(key string, spec sup.Spec) {
 	s.advance()
 }
 
-// beginStart begins the start of a supervisor with its initial children; up is the child that it is, nil = nobody's.
+// beginStart starts a supervisor with its initial children. up is its record in the parent, or nil.
 func (c *Cluster) beginStart(spec sup.Spec, up *Child) *Sup {
 	s := &Sup{c: c, up: up, Name: spec.Name, Spec: spec, Op: starting, created: c.Index}
 	n := min(len(spec.Children), c.room)
@@ -55,8 +55,8 @@ func (c *Cluster) beginStart(spec sup.Spec, up *Child) *Sup {
 	return s
 }
 
-// StopSupervisor (S13): a second request waits for the same stop. It cuts in on whatever is going on. To stop one that is a
-// child is to terminate that child.
+// StopSupervisor interrupts any operation (S13). A second request waits for the same stop. Stopping
+// a sub-supervisor terminates that child.
 func (c *Cluster) StopSupervisor(key string, name sup.Name, reason string) Answer {
 	return c.ask(key, func() {
 		s := c.Sup(name)
@@ -144,7 +144,7 @@ func (c *Cluster) TerminateChild(key string, k sup.Key) Answer {
 	return c.ask(key, func() { c.terminate(key, k, "") })
 }
 
-// terminate is told the reason for which a child that is a supervisor stops.
+// terminate removes a child. The reason applies if it is a sub-supervisor.
 func (c *Cluster) terminate(key string, k sup.Key, reason string) {
 	s := c.Sup(k.Supervisor)
 	switch {

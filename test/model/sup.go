@@ -141,7 +141,7 @@ func (s *Sup) count() bool {
 	return false
 }
 
-// cause is why children that are to run again are down.
+// cause is the reason for a restart.
 type cause int
 
 const (
@@ -178,7 +178,8 @@ func (s *Sup) tally(children int, why cause) {
 	}
 }
 
-// restartGroup (S8, S9, S11): what runs, or is on its way, is to be down first; a transient child that had ended starts again.
+// restartGroup stops the group's active children and then starts all, including exited transient
+// ones (S8, S9, S11).
 func (s *Sup) restartGroup(reach []*Child) {
 	for _, ch := range slices.Clone(reach) {
 		switch {
@@ -197,15 +198,15 @@ func (s *Sup) restartGroup(reach []*Child) {
 	}
 }
 
-// work makes what is due an operation of the supervisor, as soon as it can go on.
+// work creates an operation for the due children once the supervisor can proceed.
 func (s *Sup) work() {
 	if s.Op == idle && s.inOrder() && !s.c.held {
 		s.Op = working
 	}
 }
 
-// advance does what the supervisor's operation asks for next, until it has to wait; then so do those above and below that this
-// has touched.
+// advance runs the supervisor's operation until it must wait, and then advances affected ancestors
+// and descendants.
 func (s *Sup) advance() {
 	c := s.c
 	s.touch()
@@ -351,7 +352,8 @@ func (s *Sup) failStart(code sup.Code) {
 	s.beginStop(string(code), code)
 }
 
-// beginStop cuts in on whatever is going on. Requests that wait for a child to run, or for their turn, fail at once.
+// beginStop interrupts any operation. Queued requests and those waiting for a child to run fail
+// immediately.
 func (s *Sup) beginStop(reason string, failed sup.Code) {
 	s.Op, s.Reason, s.failed = stopping, reason, failed
 	for _, q := range s.queue {

@@ -41,7 +41,7 @@ func (ch *Child) trusted() {
 	}
 }
 
-// holdBack: from the second process on that it ended it waits, by chance up to a bound, which doubles.
+// holdBack delays a suspect from its second node crash on, by a random time whose bound doubles.
 func (ch *Child) holdBack() {
 	if ch.ends < 2 {
 		return
@@ -53,7 +53,7 @@ func (ch *Child) holdBack() {
 	ch.notBefore, ch.chance = ch.sup.c.Clock+wait, true
 }
 
-// draws takes over from the state how long children wait by chance, if that is within the bounds.
+// draws copies the FSM's random delays if they are within bounds.
 func (c *Cluster) draws(st *fsm.State) (waited int, err error) {
 	for _, s := range c.Sups {
 		for _, ch := range s.Children {
@@ -71,7 +71,7 @@ func (c *Cluster) draws(st *fsm.State) (waited int, err error) {
 	return waited, nil
 }
 
-// suspectLate: a node tells when it is back what had ended its process.
+// suspectLate handles a crash that a node reports after it restarts.
 func (c *Cluster) suspectLate(x *sup.Crash) {
 	if x == nil {
 		return
@@ -82,7 +82,7 @@ func (c *Cluster) suspectLate(x *sup.Crash) {
 	}
 }
 
-// risks reports whether a node may end with a suspect that it has.
+// risks reports whether a node runs a suspect.
 func (c *Cluster) risks(n *Node) bool {
 	for _, s := range c.Sups {
 		for _, ch := range s.Children {
@@ -94,8 +94,8 @@ func (c *Cluster) risks(n *Node) bool {
 	return false
 }
 
-// mayRisk: a suspect goes to a node that is no server, else to one that does not lead and without which a majority of the servers is sure
-// to be up. Of one or two servers none can be spared anyway.
+// mayRisk reports whether a suspect may run on a node: an agent, or a follower that the quorum can
+// spare. Clusters with one or two servers are unrestricted.
 func (c *Cluster) mayRisk(n *Node) bool {
 	servers, sure := 0, 0
 	for _, s := range c.Nodes {

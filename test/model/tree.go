@@ -44,8 +44,8 @@ func (s *Sup) subStarted() {
 	}
 }
 
-// subStopped tells the parent that a supervisor is down: as it was asked to; or because its start has failed; or by itself, which is
-// an exit `shutdown` and the end of a run, however short.
+// subStopped notifies the parent that a sub-supervisor has stopped. An unrequested stop after a
+// successful start is an exit with the reason shutdown.
 func (s *Sup) subStopped() {
 	if s.up == nil {
 		return
@@ -70,14 +70,14 @@ func (s *Sup) subStopped() {
 	p.advance()
 }
 
-// byParent reports whether the start of a supervisor is a restart of its tree: it is nobody's call, so that there is no start to
-// fail for want of a node (S19) or with a node (S16).
+// byParent reports whether a supervisor is starting because its tree is restarting. No request can
+// then fail because a node is missing (S19) or lost (S16).
 func (s *Sup) byParent() bool {
 	return s.Op == starting && s.up != nil && (s.up.Started || s.up.sup.byParent())
 }
 
-// answerTree ends the requests that wait for a child, or for a tree that is restarted and waits for it, to run. A start by call goes
-// on: nothing of it has failed (S12, S31).
+// answerTree completes the requests that wait for a child, or for a restarting tree that it blocks.
+// A requested start continues (S12, S31).
 func (ch *Child) answerTree(code sup.Code) {
 	ch.answer(code)
 	if s := ch.sup; s.byParent() {

@@ -16,8 +16,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// World plays a story to the model and to two replicas of the FSM: one that keeps its state, and one that is restored from
-// a snapshot after every entry, as a leader that is taken up anew at every commit.
+// World runs a history against the model and two FSM replicas, one of which is restored from a
+// snapshot after every entry.
 type World struct {
 	Model   *Cluster
 	keeps   *fsm.State
@@ -393,7 +393,8 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	return nil
 }
 
-// unfixed brings events into one order where no rule fixes theirs: of the loss of a node, the ends of its children come first.
+// unfixed normalizes the order of events where no rule defines it. After a node loss, child exits
+// come first.
 func unfixed(events []sup.Event) []sup.Event {
 	out := slices.Clone(events)
 	for i, e := range out {
@@ -405,9 +406,9 @@ func unfixed(events []sup.Event) []sup.Event {
 	return out
 }
 
-// strands are, for each supervisor, its events and those of the child that it is, in their order, and the losses of nodes
-// before or behind them; and the events of nodes. Trees beside each other are up when they are, unless they start in order (S10). Where trees
-// are busy in one entry no rule says which of them is first.
+// strands splits events into sequences whose order is defined: one for nodes, and one per
+// supervisor, including its events as a child and node losses. No rule orders sibling subtrees
+// within an entry, unless they start in order (S10).
 func (c *Cluster) strands(events []sup.Event, text func(sup.Event) string) []string {
 	out := []string{}
 	names := []sup.Name{""}

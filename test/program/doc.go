@@ -1,2 +1,3 @@
-// Package program tests what a user's program is that calls supnode.Main: greeter, and the examples, built and run as real processes.
+// Package program tests programs that call supnode.Main, by running greeter and the examples as
+// real processes.
 package program

@@ -1,4 +1,3 @@
-// Package servers changes the servers of a cluster of real processes while clients write to it: it grows, shrinks, and every server
-// is reinstalled, with the leader killed in the midst of each step. No acknowledged start may be lost, and no child of a node that
-// runs on may notice anything.
+// Package servers adds, removes and replaces servers under load, killing the leader during each
+// step. No acknowledged start may be lost, and children on surviving nodes must keep running.
 package servers

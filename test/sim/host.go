@@ -181,7 +181,7 @@ func (h *host) changed() {
 	}
 }
 
-// process is one life of supnode.
+// process is one run of supnode.
 type process struct {
 	h         *host
 	id        uint64

@@ -113,7 +113,7 @@ func (g *ledger) checkStart(l *life) {
 	g.write(l)
 }
 
-// overlap checks that no other life of the child counts.
+// overlap checks that no other copy of the child is running.
 func (g *ledger) overlap(l *life, why string) {
 	for _, o := range g.fact(l.key).live {
 		if o != l && o.counts() && l.counts() && !(o.allowsDuplicates() && l.allowsDuplicates() && o.h != l.h) {

@@ -94,7 +94,7 @@ func (n *network) open(a *process, l *leadership, via *process) {
 	a.agent.up(s)
 }
 
-// send puts arrive on its way, in order.
+// send schedules arrive, preserving order.
 func (p *pipe) send(extra int64, arrive func()) {
 	w := p.s.n.w
 	if p.lost != 0 && p.lost <= w.now {

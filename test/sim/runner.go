@@ -19,7 +19,7 @@ type runner struct {
 
 func newRunner(p *process) *runner { return &runner{p: p, fence: p.h.w.raft.lease().Fence()} }
 
-// newGuardian starts a guardian; only one that finds no command of a former one.
+// newGuardian starts a guardian once the previous one's commands have exited.
 func (r *runner) newGuardian() {
 	h := r.p.h
 	h.guard = &guardian{h: h, p: r.p, alive: true}
@@ -114,7 +114,7 @@ func (r *runner) spawn(s agent.Spawn) {
 	})
 }
 
-// fork begins a life.
+// fork starts a child.
 func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 	w := r.p.h.w
 	if r.p.dead {

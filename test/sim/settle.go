@@ -224,7 +224,7 @@ func slots(st *fsm.State) iter.Seq[*fsm.Child] {
 	}
 }
 
-// about is what the leader's state says of the supervisor that a command is for.
+// about describes the leader's state of a command's supervisor.
 func (w *World) about(c fsm.Command) string {
 	var name sup.Name
 	switch {

@@ -46,7 +46,7 @@ func (v *windows) newestOf(name sup.Name) *window {
 	return newest
 }
 
-// lives is how many lives of a supervisor there were.
+// lives returns how many times a supervisor has started.
 func (v *windows) lives(name sup.Name) (n int) {
 	for _, x := range v.all {
 		if x.name == name {
@@ -177,7 +177,8 @@ func (g *ledger) uncounted(st *fsm.State, h *fsm.Supervisor, was sup.Status, n u
 // operated reports whether operators may move children.
 func (w *World) operated() bool { return w.plan.Every[faultLeave] > 0 }
 
-// startsAllowed checks a birth: nothing of a supervisor that exceeded its intensity is started any more (I5).
+// startsAllowed checks that no child starts after its supervisor exceeded its restart intensity
+// (I5).
 func (g *ledger) startsAllowed(l *life) {
 	x := g.windows.newestOf(l.key.Supervisor)
 	if x != nil && x.over != (mark{}) && x.over.epoch == g.w.raft.epoch && l.inc.Index > x.over.index {

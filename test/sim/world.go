@@ -140,7 +140,7 @@ func (w *World) fail(invariant, format string, args ...any) {
 	panic(violation{fmt.Errorf("%s at %.6fs: %s", invariant, float64(w.now)/1e9, fmt.Sprintf(format, args...))})
 }
 
-// Run lives one history to its end.
+// Run simulates one history.
 func Run(seed uint64, o Options) (r Result) {
 	w := newWorld(seed, o)
 	defer func() {

@@ -1,7 +1,6 @@
-// Package stories plays the rules of supervision (docs/supervision.md) with real processes on three nodes, over HTTP: one
-// story a test, named for its rules. Who started and stopped when is read from the children's own records.
+// Package stories tests the rules of docs/supervision.md over HTTP, with real processes on three
+// nodes. Starts and stops are read from the children's journals.
 //
-// A command's init returns when it has been forked, before the program itself has said anything; so the order of starts is
-// that of the incarnations that the children were given, which are log indexes, and the order of stops that of the instants
-// at which they ended.
+// A command counts as started before it writes anything, so start order is checked by incarnation
+// number, and stop order by exit time.
 package stories

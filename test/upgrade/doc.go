@@ -1,2 +1,3 @@
-// Package upgrade runs clusters of two programs: the released one, built from the project's own history, and this one.
+// Package upgrade tests clusters that mix this version with releases built from the repository's
+// history.
 package upgrade

@@ -36,7 +36,7 @@ func (l *lease) extend(deadline agent.Instant) {
 
 func (l *lease) end() { l.until.Store(0) }
 
-// open reports whether the lease lives.
+// open reports whether the lease is valid.
 func (l *lease) open() bool {
 	now := int64(time.Since(l.start))
 	if now >= l.until.Load() {

@@ -63,10 +63,11 @@ func (a Allow) followed() (real Allow) {
 	return real
 }
 
-// maxLinks is how many links the kernel follows too.
+// maxLinks matches the kernel's symlink limit.
 const maxLinks = 40
 
-// follow resolves a path; false = it has no link, does not exist, or has one that others may change.
+// follow resolves a path. It returns false if the path is missing, has no symlink, or has one that
+// other users can change.
 func follow(path string) (string, bool) {
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil || real == path {

@@ -24,7 +24,8 @@ func newTimer() (int, error) {
 	return fd, os.NewSyscallError("timerfd_create", err)
 }
 
-// setTimer makes the timer fire at an instant; one that has passed, at once. It says whether the timer was still to fire.
+// setTimer arms the timer and reports whether it was still pending. A past instant fires
+// immediately.
 func setTimer(fd int, at agent.Instant) (wasPending bool, err error) {
 	var old unix.ItimerSpec
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(at, 1))} // zero would disarm it

@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	// ownLeaf is the cgroup that supnode itself goes to: one with controllers for its children may hold no process.
+	// ownLeaf is supnode's own cgroup. A cgroup that delegates controllers cannot contain
+	// processes.
 	ownLeaf = "supnode"
-	// cpuPeriod is the span over which processor time is measured out, in µs.
+	// cpuPeriod is the CPU quota period in µs.
 	cpuPeriod = 100_000
 	// clearWithin bounds the removal of cgroups that an earlier process left.
 	clearWithin = 5 * time.Second
@@ -192,7 +193,7 @@ func (g *cgroups) clear() {
 	}
 }
 
-// killAll kills what is in any of the cgroups, until nothing is.
+// killAll kills processes until all the cgroups are empty.
 func (g *cgroups) killAll(quit <-chan struct{}) {
 	for _, c := range g.all() {
 		c.empty(quit)
@@ -280,7 +281,7 @@ type cgroup struct {
 	log    hclog.Logger
 }
 
-// descriptor is what goes with the order to start a command in the cgroup; -1 when there is none.
+// descriptor returns the cgroup's file descriptor for a spawn order, or -1.
 func (c *cgroup) descriptor(s *spawn) int {
 	if c == nil {
 		return -1
@@ -338,7 +339,7 @@ func (c *cgroup) end(quit <-chan struct{}) (note string) {
 	}
 }
 
-// empty kills until no process is there.
+// empty kills processes until the cgroup is empty.
 func (c *cgroup) empty(quit <-chan struct{}) {
 	for c.populated() {
 		if err := write(c.dir, "cgroup.kill", "1"); errors.Is(err, os.ErrNotExist) { // Linux before 5.14

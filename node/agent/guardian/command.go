@@ -56,7 +56,7 @@ const (
 // spawn starts a command, if the lease allows it at this moment (A2, A5).
 func (w *reaper) spawn(s *spawn, fds []int) {
 	if !timerPending(fdTimer) && s.Session == w.session {
-		w.deadline() // it fired, and the turn has not come to it yet
+		w.deadline() // the timer fired but has not been handled yet
 	}
 	if w.purging { // the purge may be complete by now
 		w.sweepAt = 0

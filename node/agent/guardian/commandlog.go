@@ -16,7 +16,7 @@ import (
 const (
 	// maxQueued bounds the pieces of output that wait for a log, of at most pieceSize each.
 	maxQueued, pieceSize = 8, 32 << 10
-	// stallFor is how long a log that takes nothing is waited for before output is dropped. A command is held up no longer.
+	// stallFor is how long a blocked log may delay a command before output is dropped.
 	stallFor = time.Second
 	// warnEvery is the pause between two warnings of one log.
 	warnEvery = time.Minute
@@ -40,7 +40,7 @@ type commandLog struct {
 	progress chan struct{}
 	stalled  bool // nothing was taken for stallFor
 	lost     int64
-	why      error // of what was lost; nil = all is written
+	why      error // why output is being dropped, or nil
 	warned   time.Time
 
 	// Of the goroutine that writes.
@@ -116,7 +116,7 @@ func (c *commandLog) awaitSpace() {
 	}
 }
 
-// drop counts what is lost, and says so when it begins. c.mu is held.
+// drop counts lost output and warns when the loss begins. c.mu must be held.
 func (c *commandLog) drop(n int, why error) {
 	c.lost += int64(n)
 	c.logs.lost.Add(uint64(n))
@@ -246,12 +246,12 @@ func (c *commandLog) add(text []byte, at time.Time) (int, error) {
 		c.inLine = text[n-1] != '\n'
 	}
 	if err != nil {
-		c.close() // opened anew at the next write: the file or its disk may be another by then
+		c.close() // reopen on the next write; the file or disk may have been replaced
 	}
 	return n, err
 }
 
-// noteTime keeps when lines were written. Where that fails they have no time.
+// noteTime records when lines were written. On failure they have no timestamp.
 func (c *commandLog) noteTime(length int, at time.Time) {
 	if c.times == nil {
 		id, err := cursorOf(c.file)
@@ -272,7 +272,7 @@ func (c *commandLog) noteTime(length int, at time.Time) {
 func (c *commandLog) markBegin(inc sup.Incarnation) {
 	at, err := cursorOf(c.file)
 	if err != nil {
-		return // who asks for its begin gets the log's end
+		return // readers of this incarnation start at the end of the log
 	}
 	at.Offset, c.fresh = c.length, inc
 	c.logs.note(c.path, begin{inc: inc, at: at})
@@ -325,7 +325,7 @@ func (c *commandLog) rotate() error {
 	return c.openFile()
 }
 
-// shift makes CHILD.log CHILD.log.1, and so on; what would be one file too many goes.
+// shift renames CHILD.log to CHILD.log.1, and so on, discarding the oldest file.
 func (l *Logs) shift(path string) error {
 	if l.config.MaxFiles == 1 {
 		if err := os.Remove(path); err != nil && !os.IsNotExist(err) {

@@ -28,7 +28,7 @@ const (
 	answerFor = time.Minute
 	// successorPoll is the interval between checks for a new supnode process.
 	successorPoll = 5 * time.Millisecond
-	// endsWithin is how long a process that was killed may take to end after it has closed its files: it gives its memory back.
+	// endsWithin allows a killed process time to release its memory after closing its files.
 	endsWithin = 500 * time.Millisecond
 )
 
@@ -82,7 +82,7 @@ func answer(x *sup.Crash, lock string) {
 	}
 }
 
-// locked reports whether a process holds the guardian's file, or has made it anew.
+// locked reports whether a process holds or has recreated the guardian's lock file.
 func locked(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {

@@ -98,7 +98,7 @@ func parseEnv(text []byte, warn func(line int, problem string)) (env []string, e
 // blank is the white space that is no part of a value.
 const blank = " \t\v\f\r"
 
-// envText is what is left of an environment file.
+// envText is the unparsed remainder of an environment file.
 type envText struct {
 	rest    []byte
 	line    int    // number of the next line
@@ -205,7 +205,7 @@ func (p *envText) quoted(opened []byte) (value, why string) {
 	}
 }
 
-// take takes n bytes off, and gives them without their line's end.
+// take consumes n bytes and returns them without the line ending.
 func (p *envText) take(n int) []byte {
 	line := p.rest[:n]
 	p.rest, p.line = p.rest[n:], p.line+1

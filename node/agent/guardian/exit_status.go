@@ -11,8 +11,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// reasonOf is the exit reason of a command (S5): asked says that it was asked to stop or killed, forced that it was killed. normal are the
-// statuses that are a normal end, none = 0.
+// reasonOf returns a command's exit reason (S5). asked means that it was told to stop, and forced
+// that it was killed. normal lists the normal exit statuses and defaults to 0.
 func reasonOf(status syscall.WaitStatus, asked, forced bool, normal []int) sup.ExitReason {
 	switch {
 	case forced && status.Signaled() && status.Signal() == syscall.SIGKILL:

@@ -40,7 +40,7 @@ func (i Isolation) enter() error {
 	if os.Getpid() != 1 {
 		return fmt.Errorf("the guardian is not the first process of its namespace")
 	}
-	// What the host mounts and unmounts later is seen; what is mounted here is not seen there.
+	// Mounts propagate from the host, but not back to it.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return os.NewSyscallError("mount slave", err)
 	}

@@ -24,7 +24,7 @@ func (r *Runner) Lease(l agent.Lease) {
 		return
 	}
 	r.deadline, r.fence = l.Deadline, l.Fence
-	// The timer first, the session's name after it: else the former session's expiry would end this one.
+	// Set the timer before the session, or the previous session's expiry would end this one.
 	pending, err := setTimer(r.timer, l.Deadline)
 	if another {
 		r.session, r.fenced, r.overdue = l.Session, 0, false
@@ -59,7 +59,7 @@ func (r *Runner) lapse() {
 	r.wakeLoop()
 }
 
-// over ends the session: the timer fires at once, and the guardian does what it does at a deadline.
+// over ends the session by firing the guardian's timer immediately.
 func (r *Runner) over() {
 	if r.fenced == 0 {
 		r.fenced = now()
@@ -83,8 +83,8 @@ func (r *Runner) setAlarm() {
 	}
 }
 
-// secondFenceAt is the instant at which what the guardian has not confirmed is killed by this process: half the fence budget
-// after the lease's end (A3).
+// secondFenceAt returns when supnode kills commands whose exit the guardian has not confirmed: half
+// the fence budget after the lease expires (A3).
 func (r *Runner) secondFenceAt() agent.Instant {
 	end := r.deadline
 	if r.fenced != 0 {
@@ -118,8 +118,8 @@ func (r *Runner) checkFence() {
 	case left == 0 || r.guardian == nil:
 		r.alarmAt, r.overdue = 0, false
 	case !r.overdue:
-		// A process that was stopped and resumes finds reports that it has not read; they have this time before the guardian
-		// is taken for dead.
+		// A resumed process needs time to read pending reports before it treats the guardian as
+		// dead.
 		r.overdue = true
 		r.killGroups()
 		r.alarmAt = now() + max(r.fence/4, int64(leastGrace))

@@ -15,7 +15,7 @@ import (
 type probeSchedule struct {
 	spec     sup.Liveness
 	n        uint64 // the number of the last probe
-	underway bool   // it has not come to its end
+	underway bool   // a probe is running
 	late     bool   // its time is over, and counted
 	until    agent.Instant
 	due      agent.Instant // when the next one is
@@ -58,7 +58,7 @@ func (v *probeSchedule) turn(now agent.Instant) (act probeAction, again agent.In
 	return probeStart, v.until
 }
 
-// postpone says that a probe cannot begin now. It counts as nothing.
+// postpone delays a probe without counting a failure.
 func (v *probeSchedule) postpone(until agent.Instant) { v.underway, v.due = false, until }
 
 // result records the outcome of probe n. An empty why means success.

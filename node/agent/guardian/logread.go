@@ -99,7 +99,7 @@ type listener struct {
 	count int
 }
 
-// listen gives what is closed when something is written to a log; leave is to be called.
+// listen returns a channel that is closed on the next write to a log. The caller must call leave.
 func (l *Logs) listen(path string) (more <-chan struct{}, leave func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,7 +166,8 @@ type logFile struct {
 // logFiles are the files of a log, the oldest first.
 type logFiles []logFile
 
-// openLog opens the files of a log. The newest is opened first: should it be rotated meanwhile it comes twice, and none is missed.
+// openLog opens a log's files, newest first, so that a concurrent rotation can duplicate a file but
+// not hide one.
 func openLog(path string, most int) (files logFiles, err error) {
 	for n := range most {
 		f, err := os.OpenFile(rotated(path, n), os.O_RDONLY|unix.O_NONBLOCK, 0)
@@ -208,7 +209,7 @@ func (files logFiles) close() {
 	}
 }
 
-// last is where the last n lines begin; -1 = all of them. What follows the last line's end is a line too.
+// last returns the position of the last n lines, or of all if n is -1. An unterminated line counts.
 func (files logFiles) last(n int) (LogCursor, error) {
 	buffer := make([]byte, 64<<10)
 	newest := len(files) - 1
@@ -248,7 +249,7 @@ func (f logFile) at(offset int64) LogCursor {
 	return c
 }
 
-// page reads from a cursor on, over the ends of files, to where another incarnation begins.
+// page reads from a cursor, across files, up to the start of the next incarnation.
 func (files logFiles) page(at LogCursor, begins []begin, times bool, p *LogPage) error {
 	p.Next = &at
 	if len(files) == 0 {
@@ -292,7 +293,7 @@ func (files logFiles) page(at LogCursor, begins []begin, times bool, p *LogPage)
 // untilBegin returns the offset in file i at which the page must end: the start of the next
 // incarnation or the end of the file. It sets the incarnation of an empty page.
 func (files logFiles) untilBegin(i int, offset int64, begins []begin, p *LogPage) (end int64) {
-	for _, b := range begins { // in order; those in files that are no more come first
+	for _, b := range begins { // oldest first, starting with those in deleted files
 		in := slices.IndexFunc(files, func(f logFile) bool { return f.id.sameFile(b.at) })
 		switch {
 		case in > i || in == i && b.at.Offset > offset:

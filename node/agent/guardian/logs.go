@@ -93,7 +93,7 @@ func (l *Logs) of(k sup.Key) *commandLog {
 	return c
 }
 
-// clashing is the name of a sub-supervisor's directory that a sibling's log could have too.
+// clashing matches sub-supervisor directory names that could collide with a sibling's log.
 var clashing = regexp.MustCompile(`\.log(\.[0-9]+)?$`)
 
 // path is where a child's log is. The children of the sub-supervisor SUP/ID are in the directory SUP/ID, or in SUP/ID~ when
@@ -138,7 +138,7 @@ func (l *Logs) note(path string, b begin) {
 	l.begins[path] = append(places, b)
 }
 
-// tell wakes those who wait for a log.
+// tell wakes the readers that wait for a log.
 func (l *Logs) tell(path string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

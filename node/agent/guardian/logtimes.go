@@ -42,13 +42,14 @@ func decodeSpan(b []byte) span {
 	return span{from: int64(binary.BigEndian.Uint64(b)), length: uint16(rest), at: int64(rest >> 16)}
 }
 
-// headerOf names a log file. Its device is left out: that has another number after a reboot.
+// headerOf identifies a log file. It omits the device number, which can change at reboot.
 func headerOf(id LogCursor) []byte {
 	b := binary.BigEndian.AppendUint64([]byte(timesMagic), id.Inode)
 	return binary.BigEndian.AppendUint64(b, uint64(id.Born))
 }
 
-// timesPath is where the times of a log are. No child and no supervisor has a name with a dot before it.
+// timesPath returns the path of a log's timestamp file. IDs cannot start with a dot, so it never
+// collides.
 func timesPath(log string) string {
 	return filepath.Join(filepath.Dir(log), "."+filepath.Base(log)+".times")
 }
@@ -63,7 +64,7 @@ type lineTimes struct {
 	all   bool   // they have the last
 }
 
-// openTimes opens a file of times; which log file it is of is in its header.
+// openTimes opens a timestamp file, whose header identifies its log file.
 func openTimes(path string, flags int) (t *lineTimes, header []byte, err error) {
 	f, err := os.OpenFile(path, flags|unix.O_NONBLOCK, 0o640)
 	if err != nil {
@@ -138,7 +139,7 @@ func (t *lineTimes) add(from int64, length int, at time.Time) error {
 	return nil
 }
 
-// size is what the times take on the disk.
+// size returns the size of the timestamp file.
 func (t *lineTimes) size() int64 {
 	if t == nil {
 		return 0
@@ -146,7 +147,7 @@ func (t *lineTimes) size() int64 {
 	return t.count * spanSize
 }
 
-// readTimes finds the times of log files, whatever these are called by now. What cannot be read is as if it were not there.
+// readTimes matches timestamp files to log files, even after renames. Unreadable files are ignored.
 func (files logFiles) readTimes(log string, most int) {
 	for n := range most {
 		t, header, err := openTimes(rotated(timesPath(log), n), os.O_RDONLY)
@@ -162,7 +163,7 @@ func (files logFiles) readTimes(log string, most int) {
 	}
 }
 
-// at is when the byte at an offset was written, as it stands before a line; nothing when that is not known.
+// at returns the timestamp prefix for the byte at an offset, or nothing if it is unknown.
 func (t *lineTimes) at(offset int64) string {
 	if t == nil || !t.load(offset) {
 		return ""
@@ -174,7 +175,7 @@ func (t *lineTimes) at(offset int64) string {
 	return time.UnixMilli(t.known[i].at).UTC().Format(stampForm)
 }
 
-// load sees to it that known has the last span that begins at an offset or before it.
+// load ensures that known includes the last span starting at or before an offset.
 func (t *lineTimes) load(offset int64) bool {
 	if n := len(t.known); n > 0 && offset >= t.known[0].from && (t.all || offset < t.known[n-1].from) {
 		return true
@@ -200,7 +201,7 @@ func (t *lineTimes) load(offset int64) bool {
 	return true
 }
 
-// stamped puts the time before each line of a part of file i, which begins at an offset: as much of it as there is room for.
+// stamped prefixes timestamps to the lines read at an offset of file i, up to the size limit.
 func (files logFiles) stamped(i int, part []byte, offset int64, room int) (text []byte, taken int, err error) {
 	begins, err := files.beginsLine(i, offset)
 	for err == nil && taken < len(part) && len(text) < room {

@@ -33,7 +33,7 @@ type loop struct {
 	swept      chan struct{}
 	relaunch   *time.Timer
 	tries      int
-	busy       bool // launching or sweeping: something will come on launched or swept
+	busy       bool // a result is pending on launched or swept
 	leaving    bool // the guardian was told to exit
 	closeTimer *time.Timer
 	heard      time.Time // time of the guardian's last message

@@ -40,7 +40,7 @@ func (m nodeMark) limitUnder(present uint64) uint64 {
 	return above<<markBits | uint64(m)
 }
 
-// put marks a process, and with it what it starts from now on.
+// put marks a process and its future descendants.
 func (m nodeMark) put(pid int) error {
 	var present unix.Rlimit
 	if err := unix.Prlimit(pid, unix.RLIMIT_LOCKS, nil, &present); err != nil {

@@ -9,7 +9,7 @@ const mutantVariable = "SUPNODE_MUTANT"
 // ignoresDeadline is mutant 15: a guardian that does not kill at the deadline.
 var ignoresDeadline = os.Getenv(mutantVariable) == "guardian_no_deadline"
 
-// mutantEnv is what a guardian's environment has of mutants.
+// mutantEnv returns the guardian's environment variables that enable mutants.
 func mutantEnv() []string {
 	if m := os.Getenv(mutantVariable); m != "" {
 		return []string{mutantVariable + "=" + m}

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// drainFor bounds how long the rest of an ended command's output is waited for. Its processes are dead: only one that it
-// gave its output to, outside its descent, could keep it open.
+// drainFor limits the wait for an exited command's remaining output. Only an unrelated process that
+// received the pipe can keep it open.
 const drainFor = time.Second
 
 // An output is the pipe from a command's stdout and stderr to its log.
@@ -25,7 +25,8 @@ type output struct {
 	ended chan struct{} // closed then
 }
 
-// outputLog is where output goes. Write does not fail, and takes its time only for so long; nothing is written after release.
+// outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
+// called after release.
 type outputLog interface {
 	io.Writer
 	release()
@@ -46,7 +47,7 @@ func newOutput(log outputLog) (*output, error) {
 	return &output{read: os.NewFile(uintptr(ends[0]), "output"), write: ends[1], log: log, ended: make(chan struct{})}, nil
 }
 
-// handedOver closes this process's copy of the command's end.
+// handedOver closes this process's copy of the pipe's write end.
 func (o *output) handedOver() {
 	if o.write >= 0 {
 		unix.Close(o.write)

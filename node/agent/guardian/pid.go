@@ -4,7 +4,7 @@ package guardian
 
 import "slices"
 
-// pidOf is the number of a command's first process as the host has it; 0 = it is gone.
+// pidOf returns the host PID of a command's main process, or 0 if it has exited.
 func (r *Runner) pidOf(c *task) int {
 	if r.config.Isolation == Group || r.guardian == nil {
 		return c.pid

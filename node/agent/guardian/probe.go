@@ -23,7 +23,7 @@ const (
 	probeLater = 50 * time.Millisecond
 )
 
-// A probe is one of liveness or readiness under way.
+// A probe is a running liveness or readiness check.
 type probe struct {
 	n       uint64             // sequence number in the schedule
 	number  uint64             // ID in guardian messages; 0 for a network probe
@@ -143,7 +143,7 @@ func (r *Runner) ended(p *probe, why string) {
 	r.touch(id{s.Key, s.Inc}, func(c *task) { c.probed = append(c.probed, probed{p.n, why}) })
 }
 
-// endProbe ends a probe that takes too long, or is of no use any more.
+// endProbe cancels a probe that timed out or is no longer needed.
 func (r *Runner) endProbe(p *probe) {
 	switch {
 	case p.cancel != nil:

@@ -131,7 +131,7 @@ func appendPIDs(list []int, text []byte) []int {
 	return list
 }
 
-// maxDepth bounds how deep killTree looks; deeper ones come up when those above them die.
+// maxDepth limits killTree's recursion. Deeper processes are reparented when their ancestors die.
 const maxDepth = 64
 
 // killTree kills the descendants of a process that is slow to exit. It may miss some, which are

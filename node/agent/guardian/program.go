@@ -74,7 +74,7 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 		env = append(env, name+"="+p.Env[name])
 		set[name] = true
 	}
-	for _, entry := range slices.Backward(files) { // of two settings the later counts
+	for _, entry := range slices.Backward(files) { // the last setting wins
 		if name, _, _ := strings.Cut(entry, "="); !set[name] {
 			env = append(env, entry)
 			set[name] = true

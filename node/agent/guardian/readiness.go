@@ -27,7 +27,7 @@ type readiness struct {
 // init_timeout.
 const trialTime = time.Second
 
-// ready is how a command is known to have started; nil = as soon as it runs.
+// ready returns the command's readiness condition, or nil.
 func (p Program) ready(a agent.Spawn) *sup.Ready {
 	if p.Ready != nil || !a.Trial {
 		return p.Ready

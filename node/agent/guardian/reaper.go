@@ -20,7 +20,7 @@ const (
 	fdMain                // a pidfd of supnode, or /dev/null before Linux 5.3: then the control socket's end tells its death
 	fdLock                // the locked file, closed second to last (P0)
 	fdListener            // the node's listening socket or /dev/null, closed first of the two (P0)
-	fdCrash               // where the runtime writes what ends supnode, or /dev/null (S46)
+	fdCrash               // supnode's crash output, or /dev/null (S46)
 	fdMemory              // the file with the OOM kill count of supnode's cgroup or host
 	fdEnd
 )

@@ -74,7 +74,7 @@ type Runner struct {
 	deadline   agent.Instant // of the session's lease
 	fence      int64         // F
 	fenced     agent.Instant // since when the session is over; 0 = it isn't
-	lapsed     sup.Session   // whose lapse is to be told to the sink; zero = none
+	lapsed     sup.Session   // expired session to report to the sink, if any
 	alarmAt    agent.Instant // when the second fence is looked at; 0 = not at all
 	overdue    bool          // the first step of the second fence is done
 	closing    bool

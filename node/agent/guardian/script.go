@@ -14,7 +14,8 @@ import (
 // maxFirstLine is what the kernel reads of a script.
 const maxFirstLine = 256
 
-// checkScript says why the kernel would not find a script's interpreter. What it cannot read it leaves to the kernel.
+// checkScript explains why a script's interpreter would not be found. Unreadable scripts are left
+// to the kernel.
 func checkScript(file string) error {
 	f, err := os.Open(file)
 	if err != nil {

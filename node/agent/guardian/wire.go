@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxMessage bounds one message on the control socket; what is larger travels in a memory file beside it.
+	// maxMessage limits a control socket message. Larger ones are passed in a memory file.
 	maxMessage = 64 << 10
 	// maxOrder bounds an order in a memory file. The kernel's own limit on arguments and environment is lower.
 	maxOrder = 8 << 20

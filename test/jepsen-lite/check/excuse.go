@@ -25,7 +25,7 @@ func exemptionsOf(h *history.History) exemptions {
 	return x
 }
 
-// late are the records of l after at, without those that are excused; excused counts these.
+// late returns the records of l after at that are not exempt, and counts the exempt ones.
 func (x exemptions) late(l history.Life, at history.Instant) (late []history.Instant, excused int) {
 	for _, t := range l.Ticks {
 		if t <= at {

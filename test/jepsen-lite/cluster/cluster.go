@@ -212,7 +212,7 @@ func (c *Cluster) Absent() []string {
 	return slices.DeleteFunc(c.All(), func(n string) bool { return slices.Contains(names, n) })
 }
 
-// Revive starts the nodes whose process ended though nobody asked it to, as a service manager does, and names them.
+// Revive restarts nodes that exited unexpectedly, like a service manager, and returns their names.
 func (c *Cluster) Revive() (revived []string, err error) {
 	for _, n := range c.nodes {
 		n.mu.Lock()

@@ -38,16 +38,17 @@ type Recovery struct {
 	Index uint64  `json:"index"` // of the last entry of its log
 }
 
-// entryBits of an incarnation are the log entry that placed it; those above count generations.
+// entryBits is the number of low bits of an incarnation that hold its log index. The rest hold the
+// generation.
 const entryBits = 40
 
-// Forgets reports whether a life is one that the recovered cluster cannot know of: its entry was not on the disk.
+// Forgets reports whether a run was placed by an entry that the recovery lost.
 func (r Recovery) Forgets(l Life) bool {
 	return l.Start < r.At && l.Incarnation&(1<<entryBits-1) > r.Index
 }
 
-// Call is one operation of a client on a child that several clients start, restart and terminate at will: a register whose
-// value is what its start said.
+// Call is one client operation on a shared child, which acts as a register whose value is set at
+// start.
 type Call struct {
 	Op
 	Client      int    `json:"client"`          // one asks for one thing after another

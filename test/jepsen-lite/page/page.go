@@ -129,7 +129,7 @@ func wrong(h *history.History, report check.Report) (all []violation) {
 	return all
 }
 
-// at is when the first of it was; 0 = nobody knows.
+// at returns the time of the first finding, or 0.
 func (v violation) at() history.Instant { return v.Found[0].At }
 
 func faultsBefore(h *history.History, at history.Instant) (n int) {

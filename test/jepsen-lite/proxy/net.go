@@ -44,7 +44,7 @@ func New(nodes map[string]string, pid func(node string) int) (*Net, error) {
 	return n, nil
 }
 
-// gates are those that a connection over a link passes: there, and back.
+// gates returns a link's forward and reverse gates.
 func (n *Net) gates(over *link, c net.Conn) (there, back *gate) {
 	if over.from == Anyone {
 		switch from := n.callers.of(c); from {
@@ -76,7 +76,7 @@ func (n *Net) Close() {
 	}
 }
 
-// Addr is where from is to find to.
+// Addr returns the address that node from dials to reach node to.
 func (n *Net) Addr(from, to string) string { return n.link(from, to).addr }
 
 // Ports are those that the links listen on.

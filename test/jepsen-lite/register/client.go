@@ -10,7 +10,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Client writes to a register over one connection, which it makes anew when it was lost. One write at a time.
+// Client sends one write at a time to a register, reconnecting as needed.
 type Client struct {
 	Addr string
 
@@ -18,8 +18,8 @@ type Client struct {
 	answers *bufio.Reader
 }
 
-// Write writes in the name of an incarnation and reports whether the register accepted it. An error means that nobody
-// knows.
+// Write writes as an incarnation and reports whether the register accepted it. After an error the
+// outcome is unknown.
 func (c *Client) Write(ctx context.Context, key history.Key, node string, incarnation uint64) (accepted bool, err error) {
 	if c.conn == nil {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.Addr)

@@ -174,8 +174,8 @@ func (s *Stage) takeover(ctx context.Context, r *history.Round, above map[histor
 	}
 }
 
-// awaitFencedWrite waits until the new incarnations have written to the register, so that it must refuse a stale write from then
-// on; and where no stale writes are on their way already, until it has.
+// awaitFencedWrite waits until the new incarnations have written to the register. Unless stale
+// writes are already in flight, it also waits for one to be rejected.
 func (s *Stage) awaitFencedWrite(ctx context.Context, r *history.Round, above map[history.Key]uint64) {
 	bounded, cancel := context.WithTimeout(ctx, s.Timing.TTL)
 	defer cancel()
