@@ -44,7 +44,7 @@ func New(n Backend, o Options) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	if guards, ok := n.(interface{ Guard(node.Judge) }); ok && g.guarded() {
+	if guards, ok := n.(interface{ Guard(node.Judge) }); ok && g.requiresTokens() {
 		guards.Guard(g.authorizeForwarded)
 	}
 	return g, nil
@@ -112,7 +112,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	mux.Handle("GET /metrics", m.handler(n.Metrics()))
 	return a, &gate{
 		node: n, mux: mux, origin: http.NewCrossOriginProtection(), slots: make(chan struct{}, maxInFlight()),
-		tokens: o.Live, audit: audit{log: o.Logger}, routes: a.routes, load: load{validation: make(chan struct{}, 1)}, metrics: m,
+		tokens: o.Live, audit: audit{log: o.Logger}, routes: a.routes, load: memoryBudget{validation: make(chan struct{}, 1)}, metrics: m,
 	}, nil
 }
 
@@ -216,15 +216,15 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 	if err != nil {
 		return ans, err
 	}
-	if (ans.Child != nil || len(ans.Children) > 0) && !a.operates(ctx) {
+	if (ans.Child != nil || len(ans.Children) > 0) && !a.isOperator(ctx) {
 		ans.Discreet()
 	}
 	return ans, reserveResponse(ctx, ans)
 }
 
-// operates reports whether the client has the operator role. A node without tokens asks the
+// isOperator reports whether the client has the operator role. A node without tokens asks the
 // leader.
-func (a *api) operates(ctx context.Context) bool {
+func (a *api) isOperator(ctx context.Context) bool {
 	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
 		return who.Role.Includes(Operator)
 	}

@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// guarded reports whether this node has tokens.
-func (g *gate) guarded() bool { return !g.tokens.open }
+// requiresTokens reports whether this node has tokens.
+func (g *gate) requiresTokens() bool { return !g.tokens.open }
 
 // authorizeForwarded checks the client token of a request that another node forwarded.
 func (g *gate) authorizeForwarded(token string, needs sup.Role) *sup.Problem {

@@ -39,7 +39,7 @@ func boundBody(w http.ResponseWriter, r *http.Request) {
 
 // readBody buffers the body so that handlers never wait for the client. It then clears the read
 // deadline, which would otherwise cancel the request later.
-func readBody(w http.ResponseWriter, r *http.Request, held *share) ([]byte, *sup.Problem) {
+func readBody(w http.ResponseWriter, r *http.Request, held *reservation) ([]byte, *sup.Problem) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}

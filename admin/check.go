@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// maxWrong bounds the validation errors collected: one more than sup.InvalidSpec reports.
-	maxWrong = 101
+	// maxFieldErrors bounds the validation errors collected: one more than sup.InvalidSpec reports.
+	maxFieldErrors = 101
 	// largeBody is the size in bytes from which bodies are validated one at a time.
 	largeBody = 64 << 10
 )
 
-// checkBody validates a body against the operation's schema, stopping after maxWrong errors.
-func (to route) checkBody(ctx context.Context, body []byte, held *share) *sup.Problem {
+// checkBody validates a body against the operation's schema, stopping after maxFieldErrors errors.
+func (to route) checkBody(ctx context.Context, body []byte, held *reservation) *sup.Problem {
 	if len(body) == 0 {
 		return nil // huma reports the missing body
 	}
@@ -47,7 +47,7 @@ func (to route) validate(body []byte) *sup.Problem {
 	if len(wrong) == 0 {
 		return nil
 	}
-	if len(wrong) < maxWrong {
+	if len(wrong) < maxFieldErrors {
 		wrong = append(wrong, to.rest(v, wrong)...)
 	}
 	return invalid(wrong...)
@@ -109,37 +109,37 @@ func remove(body any, location string) {
 	}
 }
 
-// wrong returns the first maxWrong schema violations.
+// wrong returns the first maxFieldErrors schema violations.
 func (to route) wrong(body any) []error {
 	found := &huma.ValidateResult{}
 	func() {
 		defer func() {
-			if r := recover(); r != nil && r != any(enough) {
+			if r := recover(); r != nil && r != any(tooManyErrors) {
 				panic(r)
 			}
 		}()
 		at := huma.NewPathBuffer(nil, 0)
 		at.Push("body")
-		huma.Validate(counting{to.schemas, found}, to.schema, at, huma.ModeWriteToServer, body, found)
+		huma.Validate(limitedRegistry{to.schemas, found}, to.schema, at, huma.ModeWriteToServer, body, found)
 	}()
-	return found.Errors[:min(len(found.Errors), maxWrong)]
+	return found.Errors[:min(len(found.Errors), maxFieldErrors)]
 }
 
-// counting aborts a validation by panicking after maxWrong errors. huma has no limit of its own,
+// limitedRegistry aborts a validation by panicking after maxFieldErrors errors. huma has no limit of its own,
 // but consults the registry for every list item.
-type counting struct {
+type limitedRegistry struct {
 	huma.Registry
 	found *huma.ValidateResult
 }
 
 type signal string
 
-const enough signal = "too many validation errors"
+const tooManyErrors signal = "too many validation errors"
 
 // SchemaFromRef implements huma.Registry.
-func (c counting) SchemaFromRef(ref string) *huma.Schema {
-	if len(c.found.Errors) >= maxWrong {
-		panic(enough)
+func (c limitedRegistry) SchemaFromRef(ref string) *huma.Schema {
+	if len(c.found.Errors) >= maxFieldErrors {
+		panic(tooManyErrors)
 	}
 	return c.Registry.SchemaFromRef(ref)
 }

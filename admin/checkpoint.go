@@ -80,7 +80,7 @@ func (a *api) saveCheckpoint(ctx context.Context, w Writing, of OneChild, state 
 }
 
 // readOctets buffers a raw body, ignoring its Content-Type.
-func readOctets(w http.ResponseWriter, r *http.Request, held *share) *sup.Problem {
+func readOctets(w http.ResponseWriter, r *http.Request, held *reservation) *sup.Problem {
 	if p := held.take(2 * fsm.MaxCheckpoint); p != nil {
 		return p
 	}

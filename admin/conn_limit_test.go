@@ -91,10 +91,10 @@ func (c *counted) Read(b []byte) (int, error) {
 // What requests hold in memory has a bound, and is given back.
 func TestTheLoadIsBounded(t *testing.T) {
 	t.Parallel()
-	var l load
-	var all []*share
+	var l memoryBudget
+	var all []*reservation
 	for {
-		s := &share{of: &l}
+		s := &reservation{of: &l}
 		if p := s.take(bodyWeight * MaxBody); p != nil {
 			break
 		}
@@ -109,7 +109,7 @@ func TestTheLoadIsBounded(t *testing.T) {
 	if held := l.held.Load(); held != 0 {
 		t.Errorf("%d bytes are held by nobody", held)
 	}
-	if p := (&share{of: &l}).take(2 * maxLoad); p != nil {
+	if p := (&reservation{of: &l}).take(2 * maxLoad); p != nil {
 		t.Errorf("a request that is alone is refused: %v", p)
 	}
 }

@@ -35,7 +35,7 @@ type gate struct {
 	audit  audit
 	routes map[string]route // by the mux's pattern
 
-	load load
+	load memoryBudget
 
 	metrics *metrics
 }
@@ -78,19 +78,19 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if to, ok := g.routes[pattern]; ok {
-		held := &share{of: &g.load}
+		held := &reservation{of: &g.load}
 		defer held.release()
 		if p := g.admit(out, r, to, held); p != nil {
 			writeProblem(out, p)
 			return
 		}
-		r = r.WithContext(context.WithValue(r.Context(), shareKey{}, held))
+		r = r.WithContext(context.WithValue(r.Context(), reservationKey{}, held))
 	}
 	g.mux.ServeHTTP(out, r)
 }
 
 // admit validates the parameters and buffers the body, if the operation takes one.
-func (g *gate) admit(w http.ResponseWriter, r *http.Request, to route, held *share) *sup.Problem {
+func (g *gate) admit(w http.ResponseWriter, r *http.Request, to route, held *reservation) *sup.Problem {
 	if to.raw {
 		if p := readOctets(w, r, held); p != nil {
 			return p
@@ -193,7 +193,7 @@ func onSocket(r *http.Request) bool {
 // checkOrigin blocks cross-site requests and DNS rebinding on a node without tokens. With tokens,
 // any host name or proxy is allowed.
 func (g *gate) checkOrigin(r *http.Request) *sup.Problem {
-	if g.guarded() || onSocket(r) {
+	if g.requiresTokens() || onSocket(r) {
 		return nil
 	}
 	if err := g.origin.Check(r); err != nil {

@@ -67,7 +67,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 	}
 	text, is := d.Value.(string)
 	if choice := chosen.FindStringSubmatch(d.Message); choice != nil && is {
-		e.Message += meant(text, strings.Split(choice[1], ", "))
+		e.Message += suggestValue(text, strings.Split(choice[1], ", "))
 	}
 	if is && (name == "lease_ttl" || name == "heartbeat_interval") { // which are never infinite
 		e.Message = fmt.Sprintf(`%q is not a valid duration, such as "5s" or "500ms"`, text)
@@ -108,8 +108,8 @@ var restarts = map[string]sup.Restart{
 	"always": sup.Permanent, "unless-stopped": sup.Permanent, "on-failure": sup.Transient, "unexpected": sup.Transient, "no": sup.Temporary, "never": sup.Temporary,
 }
 
-// meant suggests the closest known value.
-func meant(text string, known []string) string {
+// suggestValue suggests the closest known value.
+func suggestValue(text string, known []string) string {
 	if here := string(restarts[strings.ToLower(text)]); slices.Contains(known, here) {
 		return fmt.Sprintf("; the equivalent of %s is %s", text, here)
 	}

@@ -20,21 +20,21 @@ const (
 	answerWeight = 3
 )
 
-// load tracks the memory held by requests.
-type load struct {
+// memoryBudget tracks the memory held by requests.
+type memoryBudget struct {
 	held       atomic.Int64
 	validation chan struct{} // taken while a large body is looked at: it takes much memory for a moment
 }
 
-// share is one request's memory reservation. Only the request's goroutine uses it.
-type share struct {
-	of         *load
+// reservation is one request's memory reservation. Only the request's goroutine uses it.
+type reservation struct {
+	of         *memoryBudget
 	bytes      int64
 	validating bool // holds the validation lock
 }
 
 // take grows the reservation, or fails if the budget is exhausted.
-func (s *share) take(bytes int) *sup.Problem {
+func (s *reservation) take(bytes int) *sup.Problem {
 	n := int64(bytes)
 	if held := s.of.held.Add(n); held > maxLoad && held > n { // alone, a request has room for whatever it may have
 		s.of.held.Add(-n)
@@ -45,7 +45,7 @@ func (s *share) take(bytes int) *sup.Problem {
 }
 
 // beginValidation acquires the lock that serializes the validation of large bodies.
-func (s *share) beginValidation(ctx context.Context) *sup.Problem {
+func (s *reservation) beginValidation(ctx context.Context) *sup.Problem {
 	select {
 	case s.of.validation <- struct{}{}:
 		s.validating = true
@@ -56,7 +56,7 @@ func (s *share) beginValidation(ctx context.Context) *sup.Problem {
 }
 
 // endValidation releases the validation lock.
-func (s *share) endValidation() {
+func (s *reservation) endValidation() {
 	if s.validating {
 		<-s.of.validation
 		s.validating = false
@@ -64,23 +64,23 @@ func (s *share) endValidation() {
 }
 
 // release gives a share back.
-func (s *share) release() {
+func (s *reservation) release() {
 	s.endValidation()
 	s.of.held.Add(-s.bytes)
 }
 
-type shareKey struct{}
+type reservationKey struct{}
 
 // endValidation releases the validation lock once a request's body is known to be valid.
 func endValidation(ctx context.Context) {
-	if s, ok := ctx.Value(shareKey{}).(*share); ok {
+	if s, ok := ctx.Value(reservationKey{}).(*reservation); ok {
 		s.endValidation()
 	}
 }
 
 // reserveResponse reserves memory for a response before it is written.
 func reserveResponse(ctx context.Context, ans node.Answer) error {
-	s, ok := ctx.Value(shareKey{}).(*share)
+	s, ok := ctx.Value(reservationKey{}).(*reservation)
 	if !ok {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (a *api) usageRoutes() {
 		usage, err := n.Usage(ctx, sup.UsageQuery{
 			Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Sort: in.Sort, Limit: in.Limit, History: in.History,
 		})
-		if !a.operates(ctx) { // the status is program output
+		if !a.isOperator(ctx) { // the status is program output
 			for i := range usage.Commands {
 				usage.Commands[i].Status = ""
 			}

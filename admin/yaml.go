@@ -43,7 +43,7 @@ func (a *api) yamlRoutes() {
 }
 
 func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedManifest, err error) {
-	if held := ctx.Value(shareKey{}).(*share); !held.validating { // aliases can make a small source large
+	if held := ctx.Value(reservationKey{}).(*reservation); !held.validating { // aliases can make a small source large
 		if p := held.beginValidation(ctx); p != nil {
 			return parsed, p
 		}
@@ -86,5 +86,5 @@ func (a *api) validateManifest(text []byte) (sup.Name, []sup.FieldError) {
 	if spec.Name == "" {
 		wrong = append(wrong, sup.FieldError{Location: "name", Message: "this field is required"})
 	}
-	return spec.Name, wrong[:min(len(wrong), maxWrong)]
+	return spec.Name, wrong[:min(len(wrong), maxFieldErrors)]
 }

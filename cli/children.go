@@ -24,7 +24,7 @@ func (c *command) children() *cobra.Command {
 		Use: "show SUP CHILD", Short: "Show a child's status, spec and last exit", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: childPath(args[0], args[1])}, c.printChild)
-			if isNotThere(err) {
+			if isChildNotFound(err) {
 				if was, known := c.endedChild(cmd.Context(), args[0], args[1]); known {
 					return errors.Join(c.printAnswer(was, c.printChild), err)
 				}
@@ -147,7 +147,7 @@ func (c *command) endedChild(ctx context.Context, sup, child string) (ans client
 	return ans, false
 }
 
-func isNotThere(err error) bool {
+func isChildNotFound(err error) bool {
 	var p *client.Problem
 	return errors.As(err, &p) && p.Code == string(supervisor.CodeChildNotFound)
 }

@@ -29,7 +29,7 @@ func (c *command) printLogs(ctx context.Context, cl *client.Client, q client.Log
 		err := cl.Get(ctx, &ch, url.Values{"consistency": {"stale"}}, childPath(q.Supervisor, q.Child)...)
 		if ch.Type == supervisor.TypeSupervisor {
 			q.Supervisor, q.Child = q.Supervisor+"/"+q.Child, ""
-		} else if !isNotThere(err) {
+		} else if !isChildNotFound(err) {
 			return c.printLog(ctx, cl, q, c.printRecord)
 		}
 	}
@@ -51,7 +51,7 @@ func (c *command) printLogs(ctx context.Context, cl *client.Client, q client.Log
 	}
 	var errs []error
 	for _, k := range commands {
-		if err := m.print(ctx, k); !isNotThere(err) { // it may not have run yet
+		if err := m.print(ctx, k); !isChildNotFound(err) { // it may not have run yet
 			errs = append(errs, err)
 		}
 	}
@@ -109,7 +109,7 @@ func (m *logMerger) follow(ctx context.Context, commands []supervisor.Key) error
 			if _, known := following.LoadOrStore(k, true); !known {
 				wg.Go(func() {
 					defer following.Delete(k)
-					if err := m.print(streams, k); err != nil && !isNotThere(err) {
+					if err := m.print(streams, k); err != nil && !isChildNotFound(err) {
 						cancel(err)
 					}
 				})

@@ -42,7 +42,7 @@ func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
 	run, verb := cmd.RunE, cmd.Name()
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := run(cmd, args)
-		if !isNotThere(err) {
+		if !isChildNotFound(err) {
 			return err
 		}
 		ctx, sup, set := cmd.Context(), args[0], args[1]
@@ -69,7 +69,7 @@ func (c *command) forEachReplica(cmds ...*cobra.Command) {
 		run := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			err := run(cmd, args)
-			if !isNotThere(err) {
+			if !isChildNotFound(err) {
 				return err
 			}
 			replicas, _ := c.replicas(cmd.Context(), args[0], args[1])

@@ -118,7 +118,7 @@ func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []by
 		return c.printChildren(cmd, name, url.Values{})
 	}
 	ans, err = cl.Do(ctx, client.Request{Method: http.MethodGet, Path: childPath(name, soleChild)})
-	if isNotThere(err) {
+	if isChildNotFound(err) {
 		if was, known := c.endedChild(ctx, name, soleChild); known {
 			ans, err = was, nil
 		}

@@ -42,8 +42,8 @@ func (s *State) advance(sv *supervisor) {
 			s.startDone(sv)
 			s.runQueue(sv)
 		}
-		if rec.applying() && !s.held && s.changeStep(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
-			s.changeDone(sv)
+		if rec.applying() && !s.held && s.stepApply(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
+			s.finishApply(sv)
 			s.runQueue(sv)
 		}
 	case !s.held:
@@ -55,23 +55,23 @@ func (s *State) advance(sv *supervisor) {
 // first; the next due child starts only when no sibling is starting or stopping.
 func (s *State) stepInOrder(sv *supervisor) {
 	if sv.record.Op != nil && sv.record.Op.Down != 0 {
-		s.downNext(sv)
+		s.stopNextInGroup(sv)
 	}
-	if sv.record.applying() && sv.record.Op.Down == 0 && !s.changeStep(sv) {
+	if sv.record.applying() && sv.record.Op.Down == 0 && !s.stepApply(sv) {
 		return
 	}
-	if !sv.underway() {
+	if !sv.inTransition() {
 		switch {
 		case sv.record.starting():
 			s.startDone(sv)
 		case sv.record.applying():
-			s.changeDone(sv)
+			s.finishApply(sv)
 		case sv.record.Op != nil:
 			s.edit(sv).Op = nil
 		}
 		s.runQueue(sv)
 	}
-	if !sv.underway() {
+	if !sv.inTransition() {
 		return
 	}
 	if sv.record.Op == nil {
@@ -84,12 +84,12 @@ func (s *State) stepInOrder(sv *supervisor) {
 			s.edit(sv).Op = &op
 		}
 	}
-	s.changeStuck(sv)
+	s.takeOverBlocked(sv)
 }
 
-// underway reports whether an ordered supervisor has children that are starting, stopping or due to
+// inTransition reports whether an ordered supervisor has children that are starting, stopping or due to
 // do either.
-func (sv *supervisor) underway() bool {
+func (sv *supervisor) inTransition() bool {
 	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 ||
 		sv.record.hasUnaddedChildren() || sv.record.awaitsRollout())
 }

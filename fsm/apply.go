@@ -19,7 +19,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		rev:     s.turn.rev + 1,
 		applied: Applied{Index: index, Results: make([]Result, len(e.Commands))},
 		open:    map[string]int{},
-		room:    room(e.Most),
+		room:    entryBudget(e.Most),
 	}
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
 		s.turn.applied.Changed = make([]sup.Key, 0, n)
@@ -43,7 +43,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		s.pace()
 	}
 	s.enforceRetention()
-	s.growsNext() // drops supervisors that have stopped
+	s.nextIncomplete() // drops supervisors that have stopped
 	s.requests.expire(s.clock, MaxKeys)
 	a := s.turn.applied
 	a.LastEvent = s.history.newest
@@ -98,7 +98,7 @@ func (s *State) command(i int, c *Command) Result {
 	case c.Stage != nil:
 		return s.stage(c.Request, c.Stage)
 	}
-	return s.ask(i, c)
+	return s.executeOnce(i, c)
 }
 
 // request executes a client request. A Pending request stays under its key until complete is
@@ -116,7 +116,7 @@ func (s *State) request(key string, c *Command) Result {
 	case c.StopSupervisor != nil:
 		return s.stopSupervisor(key, c.StopSupervisor)
 	case c.StartChild != nil:
-		return s.askChild(key, c.StartChild.Supervisor, Queued{Key: key, StartChild: c.StartChild})
+		return s.submitChildRequest(key, c.StartChild.Supervisor, Queued{Key: key, StartChild: c.StartChild})
 	case c.TerminateChild != nil:
 		return s.terminateChild(key, c.TerminateChild)
 	case c.ApplyManifest != nil:
@@ -125,7 +125,7 @@ func (s *State) request(key string, c *Command) Result {
 		if c.RestartChild.Now {
 			s.killChild(c.RestartChild.Key)
 		}
-		return s.askChild(key, c.RestartChild.Key.Supervisor, Queued{Key: key, RestartChild: c.RestartChild})
+		return s.submitChildRequest(key, c.RestartChild.Key.Supervisor, Queued{Key: key, RestartChild: c.RestartChild})
 	case c.StopChild != nil:
 		return s.stopChild(key, c.StopChild)
 	case c.ResumeSupervisor != nil:
@@ -139,7 +139,7 @@ func (s *State) request(key string, c *Command) Result {
 	case c.Passivate != nil:
 		return s.passivate(c.Passivate)
 	case c.RollingRestart != nil:
-		return s.askChild(key, c.RollingRestart.Supervisor, Queued{Key: key, RollingRestart: c.RollingRestart})
+		return s.submitChildRequest(key, c.RollingRestart.Supervisor, Queued{Key: key, RollingRestart: c.RollingRestart})
 	case c.CancelRollout != nil:
 		return s.cancelRollout(c.CancelRollout)
 	case c.ControlSchedule != nil:

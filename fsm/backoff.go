@@ -14,13 +14,13 @@ func (s *State) applyBackoff(c *Child, b *sup.Backoff) {
 		return
 	}
 	c.Crashes++
-	if wait := b.Wait(c.Crashes, s.draw(c)); wait > 0 {
+	if wait := b.Wait(c.Crashes, s.jitterSeed(c)); wait > 0 {
 		c.NotBefore = s.clock + int64(wait)
 	}
 }
 
-// draw returns a deterministic pseudo-random number for this entry and child.
-func (s *State) draw(c *Child) uint64 {
+// jitterSeed returns a deterministic pseudo-random number for this entry and child.
+func (s *State) jitterSeed(c *Child) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(c.Key.String()))
 	return (h.Sum64() ^ s.index) * 0x9E3779B97F4A7C15 >> 32 // spreads the index over the high bits

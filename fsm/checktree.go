@@ -64,7 +64,7 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	for _, k := range onNode { // any order: it is a sum
 		held += k
 	}
-	if n := sv.countKept(); n != sv.kept {
+	if n := sv.countCheckpointBytes(); n != sv.kept {
 		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, n, sv.kept)
 	}
 	if n := sv.countSubs(); n != sv.subs {
@@ -134,9 +134,9 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("retains a previous spec outside an apply")
 	case c.Part != 0 && !sv.record.applying():
 		return bad("belongs to an apply that is not in progress")
-	case c.goesByChange() && (c.Wants || c.Due || c.Phase == Unplaced && c.Part == PartGone && c.Why == 0 || sv.record.Op.Next == nil):
+	case c.stoppedByApply() && (c.Wants || c.Due || c.Phase == Unplaced && c.Part == PartGone && c.Why == 0 || sv.record.Op.Next == nil):
 		return bad("marked for removal but not being removed")
-	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.singly() && !c.Due && c.Why == 0 && !c.IsSupervisor()):
+	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.inRollingUpdate() && !c.Due && c.Why == 0 && !c.IsSupervisor()):
 		return bad("marked for starting but not being started")
 	case !c.Started() && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && !stopping && c.Part != PartReplaced:
 		return bad("never started and not scheduled to start")
@@ -193,8 +193,8 @@ func (s *State) checkSub(sv *supervisor, c *Child) error {
 	return nil
 }
 
-// countKept is how many bytes the children's checkpoints have.
-func (sv *supervisor) countKept() (n int) {
+// countCheckpointBytes is how many bytes the children's checkpoints have.
+func (sv *supervisor) countCheckpointBytes() (n int) {
 	for c := range sv.children.all() {
 		n += c.Kept.size()
 	}
@@ -292,7 +292,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 	}
 	starting := 0
 	for c := range sv.children.all() {
-		if c.Wants || c.Phase == Placed && !sv.goesDown(c) {
+		if c.Wants || c.Phase == Placed && !sv.inStoppingGroup(c) {
 			starting++
 		}
 		if c.Due && c.Order < sv.dueFrom {
@@ -305,7 +305,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 		return bad("several children are starting")
 	case sv.dues > 0 && sv.busy() == 0 && !down:
 		return bad("children are due but none is starting")
-	case (rec.Op != nil) != sv.underway():
+	case (rec.Op != nil) != sv.inTransition():
 		return bad("the operation does not match the children's state")
 	case !down && rec.Op != nil && rec.Op.Cursor != 0 && rec.Op.Next == nil:
 		return bad("a cursor is set but no group is stopping")
@@ -314,8 +314,8 @@ func (s *State) checkOrder(sv *supervisor) error {
 	}
 	for c := range sv.children.all() {
 		switch {
-		case !sv.goesDown(c):
-		case c.Order > rec.Op.Cursor && !c.Due && !c.goesByChange() && !c.Halted:
+		case !sv.inStoppingGroup(c):
+		case c.Order > rec.Op.Cursor && !c.Due && !c.stoppedByApply() && !c.Halted:
 			return fmt.Errorf("C12: %s is behind the cursor of %+v, and %s", c.Key, rec.Op, c.Phase)
 		case c.Order == rec.Op.Cursor && c.Phase != Stopping:
 			return fmt.Errorf("C12: %s is at the cursor of %+v, and %s", c.Key, rec.Op, c.Phase)
@@ -337,7 +337,7 @@ func (s *State) checkChange(sv *supervisor) error {
 		switch {
 		case c.Part == PartStarts:
 			starts++
-		case c.goesByChange() && c.Phase != Unplaced:
+		case c.stoppedByApply() && c.Phase != Unplaced:
 			leaves++
 			if op.Singly {
 				continue
@@ -356,7 +356,7 @@ func (s *State) checkChange(sv *supervisor) error {
 	case s.held || op.Down != 0 || sv.record.awaitsRollout():
 	case op.Next != nil && leaves == 0 && !(op.Singly && starts > 0):
 		return bad("no child is left to stop")
-	case op.Next == nil && starts == 0 && !sv.underway():
+	case op.Next == nil && starts == 0 && !sv.inTransition():
 		return bad("the operation has no work left")
 	}
 	return nil

@@ -265,7 +265,7 @@ func (g *scenario) quiesce() {
 // unfinished describes an operation that is still in progress, or returns "".
 func (g *scenario) unfinished() string {
 	unplaceable := func(c *Child) bool { // the manifest does not fit two nodes
-		return c.PendingReason != "" && (g.s.unfit(c) != nil || g.s.Selector(c).Kind == sup.SelectCustom)
+		return c.PendingReason != "" && (g.s.ineligibleReasons(c) != nil || g.s.Selector(c).Kind == sup.SelectCustom)
 	}
 	for c := range g.s.Wanting() {
 		if rec := g.s.Supervisor(c.Key.Supervisor); unplaceable(c) && (rec.Spec.Strategy.InOrder() || rec.starting()) {

@@ -16,8 +16,8 @@ import (
 // initial children.
 type CarryOn struct{}
 
-// room returns an entry's budget of children. A limit of 0 means unlimited.
-func room(most int) int {
+// entryBudget returns an entry's budget of children. A limit of 0 means unlimited.
+func entryBudget(most int) int {
 	if most <= 0 {
 		return math.MaxInt
 	}
@@ -27,9 +27,9 @@ func room(most int) int {
 // Unfinished reports whether there is something for CarryOn.
 func (s *State) Unfinished() bool { return s.unfreed > 0 || len(s.growing) > 0 }
 
-// growsNext returns the next supervisor with initial children left to add, or nil.
-func (s *State) growsNext() *supervisor {
-	for len(s.growing) > 0 && !s.growsStill(s.growing[0]) {
+// nextIncomplete returns the next supervisor with initial children left to add, or nil.
+func (s *State) nextIncomplete() *supervisor {
+	for len(s.growing) > 0 && !s.hasChildrenToAdd(s.growing[0]) {
 		s.growing = s.growing[1:]
 	}
 	if len(s.growing) == 0 {
@@ -38,8 +38,8 @@ func (s *State) growsNext() *supervisor {
 	return s.growing[0]
 }
 
-// growsStill reports whether a supervisor still exists and has initial children left to add.
-func (s *State) growsStill(sv *supervisor) bool {
+// hasChildrenToAdd reports whether a supervisor still exists and has initial children left to add.
+func (s *State) hasChildrenToAdd(sv *supervisor) bool {
 	return sv.record.hasUnaddedChildren() && s.supervisors.get(sv.record.Name) == sv
 }
 
@@ -51,7 +51,7 @@ func (s *State) continueBatch() Result {
 		s.freeSome(m)
 	}
 	for s.turn.room > 0 {
-		sv := s.growsNext() // in the order of their creation
+		sv := s.nextIncomplete() // in the order of their creation
 		if sv == nil {
 			break
 		}
@@ -80,9 +80,9 @@ func (s *State) addInitialChildren(sv *supervisor) {
 	}
 }
 
-// prospectsOfRest predicts the placements for a CarryOn.
-func (s *State) prospectsOfRest(most int) (prospects []Prospect) {
-	left := room(most)
+// prospectsOfContinuation predicts the placements for a CarryOn.
+func (s *State) prospectsOfContinuation(most int) (prospects []Prospect) {
+	left := entryBudget(most)
 	for _, m := range s.members {
 		if m.lost.len() > 0 && left > 0 {
 			slots := s.nextLost(&m.lost, left)
@@ -94,7 +94,7 @@ func (s *State) prospectsOfRest(most int) (prospects []Prospect) {
 		if left <= 0 {
 			break
 		}
-		if s.growsStill(sv) && !sv.record.Spec.Strategy.InOrder() { // otherwise they start in order
+		if s.hasChildrenToAdd(sv) && !sv.record.Spec.Strategy.InOrder() { // otherwise they start in order
 			initial := sv.prospectsOfInitial(sv.record.Op.Rest, left)
 			left -= len(initial)
 			prospects = append(prospects, initial...)

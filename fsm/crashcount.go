@@ -6,9 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// crashed restarts a failed child and its group if the restart intensity allows. The nodes in avoid
+// handleCrash restarts a failed child and its group if the restart intensity allows. The nodes in avoid
 // are used only as a last resort.
-func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
+func (s *State) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	if c.Key == s.turn.unleased {
 		s.queueRestart(sv, c, avoid...)
 		return
@@ -19,7 +19,7 @@ func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		s.avoidFailingNode(c)
 		return
 	}
-	room, ok := s.count(sv, c)
+	room, ok := s.countCrash(sv, c)
 	if !ok {
 		s.exceeded(sv)
 		return
@@ -41,9 +41,9 @@ func (s *State) crashed(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	}
 }
 
-// count records a crash in its restart window (S15). If the window is full, either ok is false and
+// countCrash records a crash in its restart window (S15). If the window is full, either ok is false and
 // the supervisor must stop, or room is the cluster time of the delayed restart.
-func (s *State) count(sv *supervisor, c *Child) (room int64, ok bool) {
+func (s *State) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 	rec := s.edit(sv)
 	in := rec.intensity()
 	window, own, waits := sv.window(c)

@@ -51,8 +51,8 @@ func (o Outcome) Kept() Outcome {
 	return o
 }
 
-// undelivered fails the deliveries claimed by a node whose session has ended.
-func (s *State) undelivered(n sup.NodeName) {
+// failDeliveries fails the deliveries claimed by a node whose session has ended.
+func (s *State) failDeliveries(n sup.NodeName) {
 	var lost []*request
 	for r := range s.requests.delivering.all() {
 		if r.Deliver.Node == n {

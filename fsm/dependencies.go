@@ -124,7 +124,7 @@ func (s *State) gateStarts(sv *supervisor) {
 		}
 		switch wait, p := deps.gate(c); {
 		case c.Due && p != nil:
-			s.giveUpStart(sv, c, p)
+			s.abandonStart(sv, c, p)
 			if sv.record.applying() {
 				s.failRollout(sv, p) // its own dependents must not start without it
 			}

@@ -49,8 +49,8 @@
 //	exitActionOf      exit_action.go  chooses an action from the restart type and the operation
 //	free              edit.go         frees the slot and emits child_stopped
 //	runExitAction     exit_action.go  performs the action
-//	crashed           crashcount.go   handles a counted restart
-//	count             crashcount.go   checks the restart intensity
+//	handleCrash       crashcount.go   handles a counted restart
+//	countCrash        crashcount.go   checks the restart intensity
 //	queueRestart      manage.go       queues the child to start
 //	requestPlacement  edit.go         asks for a node when the child's turn comes
 //	restartGroup      group.go        restarts the siblings that the strategy selects

@@ -64,9 +64,9 @@ func (s *State) Moves(c *Child) Mobility {
 		return Mobility{}
 	case sv.record.Spec.Strategy.InOrder():
 		down := sv.record.Op != nil && sv.record.Op.Down != 0
-		return Mobility{Now: !down && c.Phase == Placed || sv.record.Op == nil && !sv.underway()}
+		return Mobility{Now: !down && c.Phase == Placed || sv.record.Op == nil && !sv.inTransition()}
 	}
-	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.singly() || sv.record.restarting()}
+	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.inRollingUpdate() || sv.record.restarting()}
 }
 
 // move stops a child so that it can run elsewhere (S16). If its rebalance target is no longer
@@ -80,7 +80,7 @@ func (s *State) move(c *Move) Result {
 	if child == nil || c.Inc.IsZero() || child.Inc != c.Inc || !s.Moves(child).Now {
 		return stale()
 	}
-	if child.Toward != "" && (c.Unfit || !s.reachable(child)) {
+	if child.Toward != "" && (c.Unfit || !s.targetEligible(child)) {
 		child = s.editChild(sv, child)
 		s.note(child)
 		s.setMoveTarget(child, "")
@@ -101,8 +101,8 @@ func (s *State) move(c *Move) Result {
 	return Result{Status: OK}
 }
 
-// reachable reports whether the node that a Rebalance chose for a child can take it.
-func (s *State) reachable(c *Child) bool {
+// targetEligible reports whether the node that a Rebalance chose for a child can take it.
+func (s *State) targetEligible(c *Child) bool {
 	n := s.Node(c.Toward)
 	return n != nil && s.Ineligible(c, n) == ""
 }
@@ -136,14 +136,14 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 
 // unplaceableReason explains why no node is eligible for a child, or returns "".
 func (s *State) unplaceableReason(c *Child) string {
-	if p := s.unfit(c); p != nil {
+	if p := s.ineligibleReasons(c); p != nil {
 		return pendingReason(p)
 	}
 	return ""
 }
 
-// unfit returns the reason why each node is ineligible for a child, or nil if any is eligible.
-func (s *State) unfit(c *Child) *sup.Problem {
+// ineligibleReasons returns the reason why each node is ineligible for a child, or nil if any is eligible.
+func (s *State) ineligibleReasons(c *Child) *sup.Problem {
 	p := &sup.Problem{Code: sup.CodeNoAvailableNode, Detail: "there is no other node"}
 	for _, m := range s.members {
 		why := s.Ineligible(c, m.node)

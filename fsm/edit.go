@@ -235,8 +235,8 @@ func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	sv.children.drop(c.Key.Child)
 	sv.replicas.remove(c)
 	s.releaseNames(sv, c)
-	s.keepEnded(sv, c)
-	s.dropFromChange(sv, c)
+	s.recordRemoved(sv, c)
+	s.dropFromApply(sv, c)
 	if c.IsSupervisor() {
 		sv.subs--
 	}

@@ -6,9 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// keepEnded records the last exit of a removed child, without its args, which may be large.
+// recordRemoved records the last exit of a removed child, without its args, which may be large.
 // Sub-supervisors have their own records.
-func (s *State) keepEnded(sv *supervisor, c *Child) {
+func (s *State) recordRemoved(sv *supervisor, c *Child) {
 	rec := sv.record
 	if s.version < 2 || c.LastExit == nil || c.IsSupervisor() {
 		return

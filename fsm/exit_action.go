@@ -28,7 +28,7 @@ func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) e
 		return sv.exitActionAfterStop(c)
 	case sv.record.stopping():
 		return exitWithSupervisor
-	case c.goesByChange():
+	case c.stoppedByApply():
 		return exitReplace
 	case c.Schedule != nil:
 		return exitEndAttempt
@@ -36,7 +36,7 @@ func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) e
 		return exitAbortStart
 	case lost && !c.Started():
 		return exitRestart
-	case sv.goesDown(c):
+	case sv.inStoppingGroup(c):
 		return exitActionInGroup(c)
 	}
 	verdict := c.Spec.Restart.OnExit(reason)
@@ -59,13 +59,13 @@ func (sv *supervisor) exitActionAfterStop(c *Child) exitAction {
 		return exitWithSupervisor
 	case c.Why == WhyTerminate:
 		return exitRemove
-	case c.goesByChange() || c.Why == WhyChange:
+	case c.stoppedByApply() || c.Why == WhyChange:
 		return exitReplace
 	case c.Why == WhyHalt:
 		return exitHalt
 	case c.Schedule != nil:
 		return exitEndAttempt
-	case c.Why == WhyGroup || c.Why == WhyMove && sv.goesDown(c): // its group failed while it was moving off a leaving node
+	case c.Why == WhyGroup || c.Why == WhyMove && sv.inStoppingGroup(c): // its group failed while it was moving off a leaving node
 		return exitActionInGroup(c)
 	case c.Why == WhyMove && c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return exitRemove
@@ -95,8 +95,8 @@ func (s *State) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []su
 	case exitWithSupervisor:
 		s.drop(sv, c, nil)
 	case exitReplace:
-		if c.goesByChange() {
-			s.wentByChange(sv, c)
+		if c.stoppedByApply() {
+			s.handleApplyExit(sv, c)
 		} else {
 			s.startReplacement(sv, c)
 		}
@@ -107,15 +107,15 @@ func (s *State) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []su
 	case exitHalt:
 		s.halt(sv, c)
 	case exitAbortStart:
-		s.giveUpStart(sv, c, p)
+		s.abandonStart(sv, c, p)
 	case exitRemoveFromGroup:
 		s.remove(sv, c, p)
 	case exitRemove:
-		s.endForGood(sv, c, p)
+		s.finishChild(sv, c, p)
 	case exitRestart:
 		s.queueRestart(sv, c)
 	case exitCrash:
-		s.crashed(sv, c, avoid)
+		s.handleCrash(sv, c, avoid)
 		if c = sv.children.get(c.Key.Child); p != nil && c != nil && s.version >= 2 {
 			s.answerStartWaiters(sv, c, explained(p, s.text("; it will be retried like a crashed child")))
 		}

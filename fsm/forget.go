@@ -90,8 +90,8 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 }
 
-// remember deletes the record of a removed node when its name registers again.
-func (s *State) remember(n sup.NodeName) {
+// clearForgotten deletes the record of a removed node when its name registers again.
+func (s *State) clearForgotten(n sup.NodeName) {
 	if at, was := s.forgotAt(n); was {
 		s.forgot = slices.Delete(slices.Clone(s.forgot), at, at+1)
 	}

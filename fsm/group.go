@@ -19,7 +19,7 @@ func (s *State) restartGroup(sv *supervisor, failed *Child) {
 	op.Down = from // children of a group that is already stopping cannot fail
 	rec.Op = &op
 	for _, c := range sv.from(from - 1) {
-		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.goesByChange() || c.Halted {
+		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.stoppedByApply() || c.Halted {
 			continue
 		}
 		if c.Wants {
@@ -32,18 +32,18 @@ func (s *State) restartGroup(sv *supervisor, failed *Child) {
 	}
 }
 
-// goesDown reports whether a child belongs to a stopping group, in which case its exit reason is
+// inStoppingGroup reports whether a child belongs to a stopping group, in which case its exit reason is
 // ignored.
-func (sv *supervisor) goesDown(c *Child) bool {
+func (sv *supervisor) inStoppingGroup(c *Child) bool {
 	return sv.record.Op != nil && sv.record.Op.Down != 0 && c.Order >= sv.record.Op.Down
 }
 
-// downNext stops the last running child of a group. Once none is left, the group may start.
-func (s *State) downNext(sv *supervisor) {
+// stopNextInGroup stops the last running child of a group. Once none is left, the group may start.
+func (s *State) stopNextInGroup(sv *supervisor) {
 	op := *sv.record.Op
 	for c := range sv.downTo(op.Down) {
 		if c.Phase != Unplaced {
-			s.takeDown(sv, c, WhyGroup)
+			s.stopAtCursor(sv, c, WhyGroup)
 			return
 		}
 	}

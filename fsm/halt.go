@@ -20,7 +20,7 @@ func (s *State) stopChild(key string, c *StopChild) Result {
 	if c.Now {
 		s.killChild(c.Key)
 	}
-	if child := sv.children.get(c.Key.Child); child != nil && (child.goesByChange() || child.Why == WhyChange || sv.awaitsApply(child)) {
+	if child := sv.children.get(c.Key.Child); child != nil && (child.stoppedByApply() || child.Why == WhyChange || sv.awaitsApply(child)) {
 		return s.enqueue(sv, Queued{Key: key, StopChild: c})
 	}
 	return s.haltChild(sv, key, c)

@@ -47,7 +47,7 @@ func (s *State) nodeDown(c *NodeDown) Result {
 // then handles each supervisor in creation order (S23). x identifies the code that crashed the
 // node, if known.
 func (s *State) loseNode(m *member, why string, failed bool, x *sup.Crash) {
-	s.undelivered(m.node.Name)
+	s.failDeliveries(m.node.Name)
 	if failed {
 		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, MaxReason)}
 		if why == whyReregistered {
@@ -191,7 +191,7 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 		case stopped:
 			s.stoppedSlot(sv, c)
 		case f == exitRestart && !c.Started() && s.lostAtStart(sv, c) > MaxLostAtStart:
-			s.giveUpStart(sv, c, s.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
+			s.abandonStart(sv, c, s.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
 		case f == exitRestart || f == exitCrash:
 			if c = s.queueRestart(sv, c, node); guilty {
 				s.delaySuspect(c)

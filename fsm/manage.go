@@ -6,9 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// askChild executes start_child or restart_child, or queues it behind the current operation
+// submitChildRequest executes start_child or restart_child, or queues it behind the current operation
 // (protocol.md, Group operations).
-func (s *State) askChild(key string, name sup.Name, q Queued) Result {
+func (s *State) submitChildRequest(key string, name sup.Name, q Queued) Result {
 	sv := s.supervisors.get(name)
 	switch {
 	case sv == nil:
@@ -26,7 +26,7 @@ func (s *State) enqueue(sv *supervisor, q Queued) Result {
 		return s.runQueued(sv, q)
 	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && (q.StartChild != nil || q.RestartChild != nil):
 		return s.runQueued(sv, q)
-	case q.ApplyManifest != nil && s.stuck(sv) != nil:
+	case q.ApplyManifest != nil && s.blockingChild(sv) != nil:
 		return s.runQueued(sv, q)
 	case len(sv.record.Queue) >= MaxQueue:
 		return refused(busy(fmt.Sprintf("%d requests are already queued for supervisor %s; try again later", MaxQueue, sv.record.Name), MaxQueue))
@@ -52,7 +52,7 @@ func (s *State) runQueued(sv *supervisor, q Queued) Result {
 	case q.StartChild != nil:
 		return s.startChild(sv, q.Key, q.StartChild)
 	case q.ApplyManifest != nil:
-		return s.change(sv, q.Key, q.ApplyManifest)
+		return s.beginApply(sv, q.Key, q.ApplyManifest)
 	case q.RollingRestart != nil:
 		return s.beginRestart(sv, q.Key, q.RollingRestart)
 	case q.StopChild != nil:
@@ -179,13 +179,13 @@ func (s *State) terminateChild(key string, c *TerminateChild) Result {
 		s.await(sv, child, key, true)
 		return Result{Status: Pending}
 	}
-	s.endForGood(sv, child, s.terminated(c.Key))
+	s.finishChild(sv, child, s.terminated(c.Key))
 	return done(c.Key.Supervisor, c.Key.Child)
 }
 
-// endForGood removes a child that finished or was terminated. Requests waiting for it to run fail
+// finishChild removes a child that finished or was terminated. Requests waiting for it to run fail
 // with p.
-func (s *State) endForGood(sv *supervisor, c *Child, p *sup.Problem) {
+func (s *State) finishChild(sv *supervisor, c *Child, p *sup.Problem) {
 	s.remove(sv, c, p)
 	s.significantEnds(sv, c)
 }

@@ -62,7 +62,7 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	case rec.Status == sup.StatusStopping:
 		return s.supervisorStopped(rec)
 	case rec.Spec.Strategy != spec.Strategy:
-		return s.otherStrategy(rec, spec.Strategy)
+		return s.strategyChanged(rec, spec.Strategy)
 	case s.running-had+spec.Supervisors() > MaxSupervisors:
 		return s.quota(rec.Name, "", "supervisors", MaxSupervisors)
 	}
@@ -72,9 +72,9 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	return s.mayHave(rec.Name, spec)
 }
 
-// change begins an apply. No other operation is running, except one blocked on placement, which the
+// beginApply begins an apply. No other operation is running, except one blocked on placement, which the
 // apply takes over.
-func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
+func (s *State) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	changes, p := s.changes(sv, &c.Spec)
 	if p = cmp.Or(s.checkETag(c), p); p != nil {
 		return refused(p)
@@ -102,7 +102,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 			parts[ch.Child] = PartReplaced
 		}
 	}
-	next, waits, subtrees := c.Spec, s.stuck(sv), s.subtreesToRoll(sv, &c.Spec, changes)
+	next, waits, subtrees := c.Spec, s.blockingChild(sv), s.subtreesToRoll(sv, &c.Spec, changes)
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: s.version >= 2 && !next.Strategy.InOrder()}
 	s.edit(sv).Op = op
 	for c := range sv.children.all() {
@@ -121,7 +121,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	if s.version >= 3 {
 		s.beginApplyRollout(sv, parts, subtrees)
 	} else if op.Singly {
-		heirs = newOnes(changes)
+		heirs = addedChildren(changes)
 	}
 	for _, c := range slices.Collect(sv.children.all()) {
 		part := parts[c.Key.Child]
@@ -129,7 +129,7 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 			part = PartGone // recreated if the manifest lists it
 		}
 		if part != 0 {
-			s.takePart(sv, c, part)
+			s.assignPart(sv, c, part)
 		}
 		if c = sv.children.get(c.Key.Child); c != nil && c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
 			c.Swap.Heir, heirs = heirs[0], heirs[1:]
@@ -138,8 +138,8 @@ func (s *State) change(sv *supervisor, key string, c *ApplyManifest) Result {
 	return Result{Status: Pending}
 }
 
-// takePart marks a child to be stopped by the apply.
-func (s *State) takePart(sv *supervisor, c *Child, part Part) {
+// assignPart marks a child to be stopped by the apply.
+func (s *State) assignPart(sv *supervisor, c *Child, part Part) {
 	s.finishPart(sv, c, nil)
 	c = sv.children.get(c.Key.Child)
 	swap := s.swap(c)
@@ -157,22 +157,22 @@ func (s *State) takePart(sv *supervisor, c *Child, part Part) {
 	}
 }
 
-// goesByChange reports whether the current apply stops the child.
-func (c *Child) goesByChange() bool { return c.Part == PartGone || c.Part == PartReplaced }
+// stoppedByApply reports whether the current apply stops the child.
+func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == PartReplaced }
 
-// wentByChange handles the exit, for any reason, of a child that the apply is stopping.
-func (s *State) wentByChange(sv *supervisor, c *Child) {
+// handleApplyExit handles the exit, for any reason, of a child that the apply is stopping.
+func (s *State) handleApplyExit(sv *supervisor, c *Child) {
 	switch {
-	case sv.singly():
+	case sv.inRollingUpdate():
 		s.turnOf(sv, c)
 	case c.Part == PartGone:
 		s.drop(sv, c, s.removedByApply(c.Key))
 	}
 }
 
-// changeStep advances an apply and reports whether its stop phase is complete. The cursor is the
+// stepApply advances an apply and reports whether its stop phase is complete. The cursor is the
 // Order of the last child still awaited; later children have stopped.
-func (s *State) changeStep(sv *supervisor) bool {
+func (s *State) stepApply(sv *supervisor) bool {
 	switch op := sv.record.Op; {
 	case op.Next == nil:
 		return true
@@ -188,8 +188,8 @@ func (s *State) changeStep(sv *supervisor) bool {
 		s.stopReplaced(sv)
 	}
 	for c := range sv.downTo(0) {
-		if c.Phase != Unplaced && c.goesByChange() {
-			s.takeDown(sv, c, WhyChange)
+		if c.Phase != Unplaced && c.stoppedByApply() {
+			s.stopAtCursor(sv, c, WhyChange)
 			return false
 		}
 	}
@@ -232,7 +232,7 @@ func (s *State) adoptManifest(sv *supervisor) {
 		rec.Stamps = rec.Stamps[len(rec.Stamps)-in.MaxRestarts:]
 	}
 	if rec.simple() {
-		s.remake(sv, len(made.Args))
+		s.applyTemplate(sv, len(made.Args))
 	} else {
 		s.arrange(sv, next.Children)
 	}
@@ -242,9 +242,9 @@ func (s *State) adoptManifest(sv *supervisor) {
 	s.rename(sv, &next)
 }
 
-// remake rebuilds stopped simple_one_for_one children from the new template. args is the number of
+// applyTemplate rebuilds stopped simple_one_for_one children from the new template. args is the number of
 // arguments that came from the old one.
-func (s *State) remake(sv *supervisor, args int) {
+func (s *State) applyTemplate(sv *supervisor, args int) {
 	for _, c := range sv.replaced() {
 		own := make([][]byte, 0, len(c.Spec.Args)-args)
 		for _, a := range c.Spec.Args[args:] {
@@ -267,7 +267,7 @@ func (s *State) arrange(sv *supervisor, specs []sup.ChildSpec) {
 		case c == nil && specs[i].Schedule != nil:
 			s.addChild(sv, specs[i])
 		case c == nil:
-			s.startsByChange(sv, s.addChild(sv, specs[i]))
+			s.awaitStartInApply(sv, s.addChild(sv, specs[i]))
 		case c.Schedule != nil:
 			s.updateSchedule(sv, c, &specs[i])
 		case c.Part == PartReplaced:
@@ -304,11 +304,11 @@ func (sv *supervisor) replaced() (children []*Child) {
 
 // replace restarts a stopped child with a new spec, without counting the restart (S16).
 func (s *State) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
-	s.startsByChange(sv, s.queueRestart(sv, s.setSpec(sv, c, spec)))
+	s.awaitStartInApply(sv, s.queueRestart(sv, s.setSpec(sv, c, spec)))
 }
 
-// startsByChange makes the apply wait for a child to start.
-func (s *State) startsByChange(sv *supervisor, c *Child) {
+// awaitStartInApply makes the apply wait for a child to start.
+func (s *State) awaitStartInApply(sv *supervisor, c *Child) {
 	s.editChild(sv, c).Part = PartStarts
 	op := *sv.record.Op
 	op.Left++
@@ -333,8 +333,8 @@ func (s *State) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	s.edit(sv).Op = &op
 }
 
-// dropFromChange removes a terminated or finished child from the current apply.
-func (s *State) dropFromChange(sv *supervisor, c *Child) {
+// dropFromApply removes a terminated or finished child from the current apply.
+func (s *State) dropFromApply(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		return
 	}
@@ -350,8 +350,8 @@ func (s *State) dropFromChange(sv *supervisor, c *Child) {
 	s.edit(sv).Op = &op
 }
 
-// changeDone ends a change.
-func (s *State) changeDone(sv *supervisor) {
+// finishApply ends a change.
+func (s *State) finishApply(sv *supervisor) {
 	rec := s.edit(sv)
 	op := rec.Op
 	s.finishRollout(sv, op.Problem)

@@ -47,7 +47,7 @@ func (s *State) register(c *Register) Result {
 		}
 		s.members = slices.Insert(s.members, i, &member{node: &Node{Name: c.Node, Status: MemberLeft}})
 	}
-	s.remember(c.Node)
+	s.clearForgotten(c.Node)
 	voter := c.Voter
 	if s.servers != nil {
 		voter = s.isServer(c.Node)
@@ -70,7 +70,7 @@ func (s *State) register(c *Register) Result {
 	}
 	s.stampStatus(m.node)
 	s.noteNode(c.Node)
-	s.undelivered(c.Node)
+	s.failDeliveries(c.Node)
 	switch {
 	case !live && c.Resumes:
 		s.emitForDisconnected(m, sup.EventChildReconnected)
@@ -118,7 +118,7 @@ func (s *State) leave(c *Leave) Result {
 		sv := s.supervisors.get(slot.Key.Supervisor)
 		// Children that a supervisor stop, group restart or apply is stopping keep that operation's
 		// order.
-		if slot.Phase != Stopping && sv.record.Status != sup.StatusStopping && !sv.goesDown(slot) && (!slot.goesByChange() || sv.singly()) {
+		if slot.Phase != Stopping && sv.record.Status != sup.StatusStopping && !sv.inStoppingGroup(slot) && (!slot.stoppedByApply() || sv.inRollingUpdate()) {
 			s.stopSlot(sv, slot, WhyMove)
 		}
 	}

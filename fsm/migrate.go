@@ -20,5 +20,5 @@ func (s *State) migrateToV3() {
 			s.edit(sv).Stamps = slices.DeleteFunc(stamps, func(at int64) bool { return at > s.clock && !rec.intensity().Waits() })
 		}
 	}
-	s.names.takeAll(func(k sup.Key) bool { return !s.canHoldName(k) })
+	s.names.releaseAll(func(k sup.Key) bool { return !s.canHoldName(k) })
 }

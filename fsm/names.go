@@ -33,17 +33,17 @@ type names struct {
 
 func newNames() names { return names{of: map[string]sup.Key{}, by: map[sup.Key][]string{}} }
 
-// give gives a name to a child, replacing any previous holder.
-func (t *names) give(name string, k sup.Key) {
-	t.take(name)
+// assign gives a name to a child, replacing any previous holder.
+func (t *names) assign(name string, k sup.Key) {
+	t.release(name)
 	t.of[name] = k
 	all := t.by[k]
 	at, _ := slices.BinarySearch(all, name)
 	t.by[k] = slices.Insert(slices.Clone(all), at, name)
 }
 
-// take frees a name.
-func (t *names) take(name string) {
+// release frees a name.
+func (t *names) release(name string) {
 	k, had := t.of[name]
 	if !had {
 		return
@@ -55,11 +55,11 @@ func (t *names) take(name string) {
 	}
 }
 
-// takeAll releases the names of all matching children.
-func (t *names) takeAll(meant func(sup.Key) bool) {
+// releaseAll releases the names of all matching children.
+func (t *names) releaseAll(meant func(sup.Key) bool) {
 	for name, k := range t.of { // any order: each by itself
 		if meant(k) {
-			t.take(name)
+			t.release(name)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (s *State) setName(c *SetName) Result {
 		if !had {
 			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: s.text("name %q is not registered", c.Name)})
 		}
-		s.names.take(c.Name)
+		s.names.release(c.Name)
 		s.markEdited(k.Supervisor)
 		return done(k.Supervisor, k.Child)
 	case child == nil:
@@ -115,7 +115,7 @@ func (s *State) setName(c *SetName) Result {
 	case len(s.names.of) >= MaxNames:
 		return refused(s.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
 	default:
-		s.names.give(c.Name, c.Key)
+		s.names.assign(c.Name, c.Key)
 		s.markEdited(c.Key.Supervisor)
 	}
 	return done(c.Key.Supervisor, c.Key.Child)
@@ -149,11 +149,11 @@ func within(n, of sup.Name) bool {
 	return n == of || strings.HasPrefix(string(n), string(of)+"/")
 }
 
-// giveNames registers the unclaimed names in the specs of children and their descendants.
-func (s *State) giveNames(n sup.Name, children ...sup.ChildSpec) {
+// assignNames registers the unclaimed names in the specs of children and their descendants.
+func (s *State) assignNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
 		if _, had := s.names.of[name]; !had && len(s.names.of) < MaxNames {
-			s.names.give(name, k)
+			s.names.assign(name, k)
 		}
 	}
 }
@@ -168,7 +168,7 @@ func (s *State) rename(sv *supervisor, next *sup.Spec) {
 		k := sup.Key{Supervisor: next.Name, Child: c.ID}
 		for _, name := range s.names.by[k] {
 			if !slices.Contains(c.Names, name) {
-				s.names.take(name)
+				s.names.release(name)
 			}
 		}
 	}
@@ -186,7 +186,7 @@ func (s *State) rename(sv *supervisor, next *sup.Spec) {
 		case !had && len(s.names.of) >= MaxNames:
 			p = s.quota(k.Supervisor, k.Child, "names of children", MaxNames)
 		default:
-			s.names.give(name, k)
+			s.names.assign(name, k)
 			continue
 		}
 		op := *sv.record.Op
@@ -211,19 +211,19 @@ func (s *State) releaseNames(sv *supervisor, c *Child) {
 		return
 	}
 	for _, name := range s.names.by[c.Key] {
-		s.names.take(name)
+		s.names.release(name)
 	}
 	if c.IsSupervisor() {
-		s.names.takeAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
+		s.names.releaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
 	}
 }
 
-// unnameRest releases the names of initial children that were never added because the start ended.
-func (s *State) unnameRest(n sup.Name, rest []sup.ChildSpec) {
+// releaseUnusedNames releases the names of initial children that were never added because the start ended.
+func (s *State) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
 	if _, sub := n.Parent(); !sub {
 		for name, k := range sup.Named(n, rest) {
 			if s.names.of[name] == k {
-				s.names.take(name)
+				s.names.release(name)
 			}
 		}
 	}
@@ -234,15 +234,15 @@ func (s *State) unnameRest(n sup.Name, rest []sup.ChildSpec) {
 func (s *State) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if c.IsSupervisor() || spec.Supervisor != nil {
 		s.releaseNames(sv, c)
-		s.giveNames(sv.record.Name, *spec)
+		s.assignNames(sv.record.Name, *spec)
 	}
 }
 
-// keepNames releases the names of children, and their descendants, that a restarted supervisor no
+// pruneNames releases the names of children, and their descendants, that a restarted supervisor no
 // longer has.
-func (s *State) keepNames(n sup.Name, children []sup.ChildSpec) {
+func (s *State) pruneNames(n sup.Name, children []sup.ChildSpec) {
 	var start map[sup.ChildID]bool
-	s.names.takeAll(func(k sup.Key) bool {
+	s.names.releaseAll(func(k sup.Key) bool {
 		if !within(k.Supervisor, n) {
 			return false
 		}
@@ -285,7 +285,7 @@ func (s *State) canHoldName(k sup.Key) bool {
 func (s *State) releaseStaleNames(c *Child) {
 	if s.version >= 3 && c.IsSupervisor() {
 		for _, name := range s.names.by[c.Key] {
-			s.names.take(name)
+			s.names.release(name)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (s *State) activate(key string, req *Activate) Result {
 	case c.OnDemand && c.Why == WhyHalt:
 		c = s.editChild(sv, c)
 		c.Why = WhyRestart
-	case c.Why != 0 && c.Why != WhyHalt, c.goesByChange(): // whether it returns is known once it has stopped
+	case c.Why != 0 && c.Why != WhyHalt, c.stoppedByApply(): // whether it returns is known once it has stopped
 		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), 0))
 	case c.Why == WhyHalt, c.Phase == Unplaced && !c.Wants && !c.Due:
 		return refused(&sup.Problem{
@@ -125,7 +125,7 @@ func (s *State) createOnDemand(sv *supervisor, key string, req *Activate) Result
 // triesTemplate reports whether children are activated with a template that an apply has yet to
 // prove. Their crashes must not stop the supervisor (S54).
 func (sv *supervisor) triesTemplate() bool {
-	return sv.record.simple() && sv.singly() && sv.record.Op.Next != nil
+	return sv.record.simple() && sv.inRollingUpdate() && sv.record.Op.Next != nil
 }
 
 // currentSpec returns the spec that a child starts with. An apply skips passive template children,

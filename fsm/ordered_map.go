@@ -66,11 +66,11 @@ func (r *orderedMap[K, R]) drop(k K) {
 		r.rows = r.rows[:len(r.rows)-1]
 	}
 	if holes := len(r.rows) - len(r.at); holes > len(r.at) && holes > minHoles {
-		r.squeeze()
+		r.removeHoles()
 	}
 }
 
-func (r *orderedMap[K, R]) squeeze() {
+func (r *orderedMap[K, R]) removeHoles() {
 	rows := make([]*R, 0, len(r.at)+len(r.at)/4)
 	for _, x := range r.rows[r.head:] {
 		if x != nil {

@@ -77,7 +77,7 @@ func (s *State) abandon(a *Abandon) Result {
 	if c == nil || c.Inc != a.Inc || s.held {
 		return stale()
 	}
-	if at, ok := c.ReplaceAt(); !ok || s.clock < at || c.Phase != Stopping && s.unfit(c) != nil {
+	if at, ok := c.ReplaceAt(); !ok || s.clock < at || c.Phase != Stopping && s.ineligibleReasons(c) != nil {
 		return stale()
 	}
 	s.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})

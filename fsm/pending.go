@@ -34,7 +34,7 @@ func (s *State) unplaced(u Unplaceable) {
 	}
 	c = sv.children.get(u.Key.Child)
 	if !c.Started() && !s.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
-		s.giveUpStart(sv, c, &p)
+		s.abandonStart(sv, c, &p)
 		return
 	}
 	p.Detail = truncate(p.Detail, MaxDetail) + s.text("; the child is pending until a node is eligible")
@@ -95,10 +95,10 @@ func (s *State) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// stuck returns the child that blocks an ordered start for lack of a node, or nil. A new manifest
+// blockingChild returns the child that blocks an ordered start for lack of a node, or nil. A new manifest
 // may unblock it, so an apply does not queue behind it, unless the blocked operation is an apply
 // that a request still awaits.
-func (s *State) stuck(sv *supervisor) *Child {
+func (s *State) blockingChild(sv *supervisor) *Child {
 	op := sv.record.Op
 	if s.held || op == nil || !sv.record.Spec.Strategy.InOrder() || op.Down != 0 || sv.busy() != 1 {
 		return nil
@@ -114,11 +114,11 @@ func (s *State) stuck(sv *supervisor) *Child {
 	return nil
 }
 
-// changeStuck lets queued applies take over an operation that is blocked on placement.
-func (s *State) changeStuck(sv *supervisor) {
+// takeOverBlocked lets queued applies take over an operation that is blocked on placement.
+func (s *State) takeOverBlocked(sv *supervisor) {
 	for {
 		i := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.ApplyManifest != nil })
-		if i < 0 || s.stuck(sv) == nil {
+		if i < 0 || s.blockingChild(sv) == nil {
 			return
 		}
 		rec := s.edit(sv)

@@ -31,7 +31,7 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 		return why
 	}
 	if c.Suspect != nil {
-		if why := s.tooRisky(n); why != "" {
+		if why := s.suspectRestriction(n); why != "" {
 			return why
 		}
 	}

@@ -35,7 +35,7 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 			return s.prospectsOfApply(whole.ApplyManifest, most)
 		}
 	case c.CarryOn != nil:
-		return s.prospectsOfRest(most)
+		return s.prospectsOfContinuation(most)
 	case c.StartChild != nil:
 		if sv := s.supervisors.get(c.StartChild.Supervisor); sv.idle() {
 			return sv.prospectOfAdd(c.StartChild)
@@ -146,7 +146,7 @@ func prospectsOfSupervisor(rec *Supervisor, most int) []Prospect {
 	if rec.Spec.Strategy.InOrder() {
 		children = children[:min(len(children), 1)]
 	}
-	return (&supervisor{record: rec}).prospectsOfInitial(children, room(most))
+	return (&supervisor{record: rec}).prospectsOfInitial(children, entryBudget(most))
 }
 
 // prospectsOfInitial predicts at most limit placements for a starting supervisor's initial
@@ -186,15 +186,15 @@ func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
 	}
 	f := sv.exitActionOf(&ends, reason, init)
 	switch {
-	case r.Unfit && init && s.hasAnother(sv, c):
+	case r.Unfit && init && s.hasUntriedNode(sv, c):
 		return sv.next([]ending{{child: c, again: true, avoid: s.tried(c)}}, 0)
 	case r.Unfit && init && s.version >= 2 && c.Phase == Placed && f == exitCrash:
 		return nil // it waits
 	case f == exitWithSupervisor:
 		return nil
-	case (f == exitReplace || c.goesByChange()) && sv.singly():
+	case (f == exitReplace || c.stoppedByApply()) && sv.inRollingUpdate():
 		return s.prospectsOfSwap(sv, c)
-	case c.goesByChange(): // it may be the last that the change waits for
+	case c.stoppedByApply(): // it may be the last that the change waits for
 		return sv.prospectsOfTakeOver(c)
 	case f == exitAbortStart && c.Swap != nil:
 		return sv.prospectsOfChildAs(c, c.Swap.Old)
@@ -237,7 +237,7 @@ func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Cras
 	if m == nil || !m.node.Live() || m.node.Session != session || m.slots.len() == 0 || m.lost.len() > 0 {
 		return nil // earlier losses are handled first
 	}
-	return s.prospectsOfSlots(s.nextLost(&m.slots, room(most)), x)
+	return s.prospectsOfSlots(s.nextLost(&m.slots, entryBudget(most)), x)
 }
 
 // prospectsOfSlots predicts the placements for a lost session's slots, by supervisor and start
@@ -260,7 +260,7 @@ func (s *State) prospectsOfEnds(sv *supervisor, slots []*Child, x *sup.Crash) []
 	var swapped []Prospect
 	for _, c := range slots {
 		f := sv.exitActionOf(c, sup.ExitNodeDown, false)
-		if f == exitReplace && sv.singly() {
+		if f == exitReplace && sv.inRollingUpdate() {
 			swapped = append(swapped, s.prospectsOfSwap(sv, c)...)
 			continue
 		}

@@ -28,7 +28,7 @@ func (sv *supervisor) prospectsOfTakeOver(ended *Child) []Prospect {
 		return nil
 	}
 	for c := range sv.children.all() {
-		if c.goesByChange() && c.Phase != Unplaced && c != ended {
+		if c.stoppedByApply() && c.Phase != Unplaced && c != ended {
 			return nil
 		}
 	}
@@ -62,7 +62,7 @@ func (sv *supervisor) prospectsOf(next *sup.Spec) []Prospect {
 			c = &Child{Key: sup.Key{Supervisor: next.Name, Child: spec.ID}}
 		case c.Due && c.NotBefore != 0: // the others wait with it (S20)
 			return prospects
-		case !c.goesByChange() && !c.Due:
+		case !c.stoppedByApply() && !c.Due:
 			continue
 		}
 		if add(*c, spec) {

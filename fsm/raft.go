@@ -93,7 +93,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	answers := make([]any, len(logs))
 	applied := make([]Applied, 0, len(logs))
 	err := f.applyAll(logs, answers, &applied)
-	f.tell(applied...)
+	f.notifyWatchers(applied...)
 	if err != nil {
 		f.fatal(err)
 	}
@@ -146,7 +146,7 @@ func (f *FSM) wake() {
 	}
 }
 
-func (f *FSM) tell(applied ...Applied) {
+func (f *FSM) notifyWatchers(applied ...Applied) {
 	f.watchMu.RLock()
 	watchers := f.watchers
 	f.watchMu.RUnlock()
@@ -188,7 +188,7 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	a := Applied{Index: state.index, LastEvent: state.history.newest, Restored: true}
 	f.mu.Unlock()
 	f.logger.Info("state restored from a snapshot", "index", a.Index)
-	f.tell(a)
+	f.notifyWatchers(a)
 	return nil
 }
 

@@ -106,7 +106,7 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 		return nil
 	}
 	from := sv.record.Op.Cursor
-	if sv.record.stopsTogether() || sv.singly() {
+	if sv.record.stopsTogether() || sv.inRollingUpdate() {
 		from = 0
 	}
 	for _, c := range sv.from(max(from, 1) - 1) {

@@ -25,7 +25,7 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return b.preferredNode(c) != nil })
 	}
 	b.spreadSets(limit)
-	for len(b.moves) < limit && b.even() {
+	for len(b.moves) < limit && b.moveOne() {
 	}
 	return b.moves
 }
@@ -33,25 +33,25 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 // balance is a plan in the making.
 type balance struct {
 	s     *State
-	sides []*side // the nodes that may take children, by name
+	sides []*nodeLoad // the nodes that may take children, by name
 	moves []sup.Move
 }
 
-// side is a node with its load as it will be.
-type side struct {
+// nodeLoad is a node with its load as it will be.
+type nodeLoad struct {
 	node  *Node
 	load  int
 	free  []*Child // that may be moved, longest there first; nil = is moved
 	spent bool     // nothing of it can go where there is less, as loads are
 
-	tried map[*side]int // per target: entries of free from this index on are ineligible
+	tried map[*nodeLoad]int // per target: entries of free from this index on are ineligible
 }
 
-// give takes the newest child that can move to the target, or nil. Eligibility is fixed during
+// takeMovable takes the newest child that can move to the target, or nil. Eligibility is fixed during
 // planning, so each child is examined once.
-func (x *side) give(s *State, to *side) *Child {
+func (x *nodeLoad) takeMovable(s *State, to *nodeLoad) *Child {
 	if x.tried == nil {
-		x.tried = map[*side]int{}
+		x.tried = map[*nodeLoad]int{}
 	}
 	i, tried := x.tried[to]
 	if !tried {
@@ -72,7 +72,7 @@ func (s *State) newBalance() *balance {
 	toward := map[sup.NodeName]int{}
 	for _, m := range s.members {
 		up := m.node.Status == MemberUp
-		x := &side{node: m.node, load: m.slots.len()}
+		x := &nodeLoad{node: m.node, load: m.slots.len()}
 		for c := range m.slots.all() {
 			if c.Toward != "" {
 				x.load--
@@ -94,7 +94,7 @@ func (s *State) newBalance() *balance {
 }
 
 // preferredNode returns the node that a child's selector prefers regardless of load, or nil.
-func (b *balance) preferredNode(c *Child) *side {
+func (b *balance) preferredNode(c *Child) *nodeLoad {
 	sel := b.s.Selector(c)
 	if sel.Kind == sup.SelectNode {
 		if x := b.open(sel.Node, c); x != nil {
@@ -109,35 +109,35 @@ func (b *balance) preferredNode(c *Child) *side {
 }
 
 // open returns a node's entry in the plan if the node can take the child.
-func (b *balance) open(n sup.NodeName, c *Child) *side {
-	i, ok := slices.BinarySearchFunc(b.sides, n, func(x *side, n sup.NodeName) int { return cmp.Compare(x.node.Name, n) })
+func (b *balance) open(n sup.NodeName, c *Child) *nodeLoad {
+	i, ok := slices.BinarySearchFunc(b.sides, n, func(x *nodeLoad, n sup.NodeName) int { return cmp.Compare(x.node.Name, n) })
 	if !ok || n != c.Node && b.s.Ineligible(c, b.sides[i].node) != "" {
 		return nil
 	}
 	return b.sides[i]
 }
 
-func (b *balance) shift(c *Child, from, to *side) {
+func (b *balance) shift(c *Child, from, to *nodeLoad) {
 	from.load--
 	to.load++
 	b.moves = append(b.moves, sup.Move{Supervisor: c.Key.Supervisor, Child: c.Key.Child, From: from.node.Name, To: to.node.Name, Incarnation: c.Inc})
 }
 
-// even moves one child from the fullest possible node to the emptiest eligible one, and reports
+// moveOne moves one child from the fullest possible node to the emptiest eligible one, and reports
 // whether it did. Skipped nodes are reconsidered after each move.
-func (b *balance) even() bool {
+func (b *balance) moveOne() bool {
 	for {
 		from := b.fullest()
 		if from == nil {
 			return false
 		}
 		emptiest := slices.Clone(b.sides)
-		slices.SortStableFunc(emptiest, func(x, y *side) int { return cmp.Compare(x.load, y.load) })
+		slices.SortStableFunc(emptiest, func(x, y *nodeLoad) int { return cmp.Compare(x.load, y.load) })
 		for _, to := range emptiest {
 			if from.load-to.load < 2 {
 				break
 			}
-			if c := from.give(b.s, to); c != nil {
+			if c := from.takeMovable(b.s, to); c != nil {
 				b.shift(c, from, to)
 				for _, x := range b.sides {
 					x.spent = x.spent && x.load-from.load < 2
@@ -149,8 +149,8 @@ func (b *balance) even() bool {
 	}
 }
 
-func (b *balance) fullest() *side {
-	var best *side
+func (b *balance) fullest() *nodeLoad {
+	var best *nodeLoad
 	for _, x := range b.sides {
 		if !x.spent && (best == nil || x.load > best.load) {
 			best = x

@@ -12,7 +12,7 @@ import (
 func (b *balance) spreadSets(limit int) {
 	var sets []sup.Key
 	movable := map[sup.Key][]*Child{}
-	sides := map[sup.NodeName]*side{}
+	sides := map[sup.NodeName]*nodeLoad{}
 	for _, x := range b.sides {
 		sides[x.node.Name] = x
 		x.free = slices.DeleteFunc(x.free, func(c *Child) bool {
@@ -32,15 +32,15 @@ func (b *balance) spreadSets(limit int) {
 	}
 }
 
-func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeName]*side, limit int) {
+func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeName]*nodeLoad, limit int) {
 	sv, counts := b.s.supervisors.get(set.Supervisor), map[sup.NodeName]int{}
 	for id := range sv.replicas.members[set.Child] { // any order: a count
 		c := sv.children.get(id)
 		counts[cmp.Or(c.Toward, c.Node)]++
 	}
-	fuller := func(x, y *side) int { return cmp.Or(counts[x.node.Name]-counts[y.node.Name], x.load-y.load) }
-	var sources []*side
-	on := map[*side][]*Child{}
+	fuller := func(x, y *nodeLoad) int { return cmp.Or(counts[x.node.Name]-counts[y.node.Name], x.load-y.load) }
+	var sources []*nodeLoad
+	on := map[*nodeLoad][]*Child{}
 	for _, c := range movable {
 		x := sides[c.Node]
 		if on[x] = append(on[x], c); len(on[x]) == 1 {
@@ -62,7 +62,7 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeNam
 		counts[c.Node]--
 		counts[to.node.Name]++
 		if on[from] = on[from][1:]; len(on[from]) == 0 {
-			sources = slices.DeleteFunc(sources, func(x *side) bool { return x == from })
+			sources = slices.DeleteFunc(sources, func(x *nodeLoad) bool { return x == from })
 		}
 	}
 }

@@ -78,8 +78,8 @@ func (s *State) wrongStrategy(rec *Supervisor) *sup.Problem {
 	}
 }
 
-// otherStrategy rejects a manifest that changes the strategy.
-func (s *State) otherStrategy(rec *Supervisor, want sup.Strategy) *sup.Problem {
+// strategyChanged rejects a manifest that changes the strategy.
+func (s *State) strategyChanged(rec *Supervisor, want sup.Strategy) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
 		Detail: s.text("cannot change the strategy of supervisor %q from %s to %s; stop it first or use another name", rec.Name, rec.Spec.Strategy, want),
@@ -137,20 +137,20 @@ func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
 	}
 }
 
-// startAgain returns advice for restarting a stopped supervisor. A sub-supervisor is restarted
+// restartHint returns advice for restarting a stopped supervisor. A sub-supervisor is restarted
 // through its parent.
-func startAgain(n sup.Name) string {
+func restartHint(n sup.Name) string {
 	if k, ok := n.Parent(); ok {
 		return fmt.Sprintf("restart child %q of supervisor %q", k.Child, k.Supervisor)
 	}
 	return "start it again"
 }
 
-// resumeHint is startAgain, but offers resume first where that is possible, because a start discards
+// resumeHint is restartHint, but offers resume first where that is possible, because a start discards
 // dynamic children and may discard checkpoints.
 func (s *State) resumeHint(rec *Supervisor) string {
 	if s.trees.get(rec.Name) == nil || rec.starting() || rec.stopping() && rec.Op.Remove {
-		return startAgain(rec.Name)
+		return restartHint(rec.Name)
 	}
 	return "resume or start it again"
 }
@@ -159,7 +159,7 @@ func (s *State) resumeHint(rec *Supervisor) string {
 func cancelled(n sup.Name, reason string) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeSupervisorStopped, Supervisor: n, Reason: reason,
-		Detail: fmt.Sprintf("supervisor %q was stopped (%s) before its start was complete; %s", n, reason, startAgain(n)),
+		Detail: fmt.Sprintf("supervisor %q was stopped (%s) before its start was complete; %s", n, reason, restartHint(n)),
 	}
 }
 

@@ -139,7 +139,7 @@ func (s *State) initFailed(sv *supervisor, c *Child, detail string, unfit bool) 
 	case c.Phase == Stopping:
 		s.stoppedSlot(sv, s.free(sv, c, sup.ExitError, detail))
 		return
-	case unfit && s.hasAnother(sv, c):
+	case unfit && s.hasUntriedNode(sv, c):
 		avoid, exit := s.tried(c), c.LastExit
 		if c = s.free(sv, c, sup.ExitError, detail); c.Schedule != nil {
 			c = s.retryElsewhere(sv, c)
@@ -186,8 +186,8 @@ const maxUnfit = 16
 // unfitWait is how long a child without a backoff waits when no node can start it.
 const unfitWait = int64(2 * time.Second)
 
-// hasAnother reports whether an eligible node remains untried.
-func (s *State) hasAnother(sv *supervisor, c *Child) bool {
+// hasUntriedNode reports whether an eligible node remains untried.
+func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
 	tried := s.tried(c)
 	if s.version < 2 || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
 		return false

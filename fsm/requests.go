@@ -156,8 +156,8 @@ func keyReused() *sup.Problem {
 	return &sup.Problem{Code: sup.CodeIdempotencyKeyReused, Detail: "this idempotency key was used for another request; use a new key for a new request"}
 }
 
-// ask executes a client request once (S36). It is marked pending before anything can complete it.
-func (s *State) ask(i int, c *Command) Result {
+// executeOnce executes a client request once (S36). It is marked pending before anything can complete it.
+func (s *State) executeOnce(i int, c *Command) Result {
 	if res, known := s.begin(c.Request); known {
 		return res
 	}

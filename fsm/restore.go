@@ -104,7 +104,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			s.orphans.add(o)
 		}
 		for _, n := range h.Names {
-			s.names.give(n.Name, n.Key)
+			s.names.assign(n.Name, n.Key)
 		}
 	case frameNode:
 		n := new(Node)

@@ -23,11 +23,11 @@ type Swap struct {
 	Exit *Exit `cbor:"6,keyasint,omitempty"`
 }
 
-// together returns how many children an apply may replace concurrently.
-func (sv *supervisor) together() int { return sup.AtOnce(sv.children.len() - sv.scheduled) }
+// maxConcurrent returns how many children an apply may replace concurrently.
+func (sv *supervisor) maxConcurrent() int { return sup.AtOnce(sv.children.len() - sv.scheduled) }
 
-// singly reports whether a rolling update is in progress.
-func (sv *supervisor) singly() bool { return sv.record.applying() && sv.record.Op.Singly }
+// inRollingUpdate reports whether a rolling update is in progress.
+func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv.record.Op.Singly }
 
 // swap saves the state of a child that an apply replaces, so that it can be reverted.
 func (s *State) swap(c *Child) *Swap {
@@ -42,9 +42,9 @@ func (s *State) swap(c *Child) *Swap {
 	return w
 }
 
-// newOnes returns the children that an apply adds. They are paired with removed children, so that
+// addedChildren returns the children that an apply adds. They are paired with removed children, so that
 // renaming all children causes no outage.
-func newOnes(changes []sup.Change) (ids []sup.ChildID) {
+func addedChildren(changes []sup.Change) (ids []sup.ChildID) {
 	for _, ch := range changes {
 		if ch.Action == sup.ChangeStart {
 			ids = append(ids, ch.Child)
@@ -59,15 +59,15 @@ func (s *State) takeTurns(sv *supervisor) bool {
 	if sv.record.Op.Cursor == 0 { // children that are not running go first
 		for _, c := range slices.Collect(sv.children.all()) {
 			c = sv.children.get(c.Key.Child) // a turn before may have ended the change
-			if c.goesByChange() && c.Phase != Running && c.Why != WhyTerminate {
+			if c.stoppedByApply() && c.Phase != Running && c.Why != WhyTerminate {
 				s.turnOf(sv, c)
 			}
 		}
 	}
-	for sv.record.Op.Next != nil && sv.record.Op.Left < sv.together() {
+	for sv.record.Op.Next != nil && sv.record.Op.Left < sv.maxConcurrent() {
 		c := sv.nextTurn()
 		if c == nil {
-			return sv.record.Op.Left == 0 && !sv.anyLeaves()
+			return sv.record.Op.Left == 0 && !sv.anyTerminating()
 		}
 		op := *sv.record.Op
 		op.Cursor = c.Order
@@ -80,17 +80,17 @@ func (s *State) takeTurns(sv *supervisor) bool {
 // nextTurn returns the next child to replace, in start order, or nil.
 func (sv *supervisor) nextTurn() *Child {
 	for _, c := range sv.from(sv.record.Op.Cursor) {
-		if c != nil && c.goesByChange() && c.Why != WhyTerminate {
+		if c != nil && c.stoppedByApply() && c.Why != WhyTerminate {
 			return c
 		}
 	}
 	return nil
 }
 
-// anyLeaves reports whether a child that is being terminated has yet to exit.
-func (sv *supervisor) anyLeaves() bool {
+// anyTerminating reports whether a child that is being terminated has yet to exit.
+func (sv *supervisor) anyTerminating() bool {
 	for c := range sv.children.all() {
-		if c.goesByChange() {
+		if c.stoppedByApply() {
 			return true
 		}
 	}
@@ -103,7 +103,7 @@ func (s *State) turnOf(sv *supervisor, c *Child) {
 	next := s.successor(sv, c)
 	if c.Phase == Running && next != nil {
 		if p := s.checkPlaceable(sv, c, next, s.text("with its new spec")); p != nil {
-			s.endEarly(sv, p)
+			s.endApplyEarly(sv, p)
 			return
 		}
 	}
@@ -112,7 +112,7 @@ func (s *State) turnOf(sv *supervisor, c *Child) {
 
 // replaceInTurn stops a child, or starts its successor if it is already down.
 func (s *State) replaceInTurn(sv *supervisor, c *Child) {
-	s.startsByChange(sv, c)
+	s.awaitStartInApply(sv, c)
 	switch c = sv.children.get(c.Key.Child); {
 	case c.Phase == Unplaced && c.Why == 0:
 		s.startReplacement(sv, c)
@@ -160,7 +160,7 @@ func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, ho
 	}
 	successor := *c
 	successor.Spec, successor.Suspect = next, nil
-	p := s.unfit(&successor)
+	p := s.ineligibleReasons(&successor)
 	if p != nil {
 		p.Supervisor, p.Child = c.Key.Supervisor, next.ID
 		p.Detail = s.text("no node is eligible to run child %q of supervisor %q %s, so it was left running: %s", next.ID, c.Key.Supervisor, how, pendingReason(p))
@@ -191,7 +191,7 @@ func (s *State) startReplacement(sv *supervisor, c *Child) {
 	s.drop(sv, c, s.removedByApply(c.Key))
 	if next != nil && sv.children.get(next.ID) == nil {
 		heir := s.addChild(sv, *next)
-		s.startsByChange(sv, heir)
+		s.awaitStartInApply(sv, heir)
 		s.editChild(sv, heir).Swap = swap
 		s.inheritTurn(sv, heir, c)
 	} else {
@@ -245,7 +245,7 @@ func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	if rests {
 		what = s.text("the child was reverted and remains stopped")
 	}
-	s.endEarly(sv, explained(p, "; "+what))
+	s.endApplyEarly(sv, explained(p, "; "+what))
 	s.restoreChild(sv, c, old, p)
 }
 
@@ -276,7 +276,7 @@ func (s *State) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem
 
 // leaveOut prevents a replaced child from being restored.
 func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
-	if !sv.singly() {
+	if !sv.inRollingUpdate() {
 		return
 	}
 	for c := range sv.children.all() {
@@ -291,10 +291,10 @@ func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
 	}
 }
 
-// endEarly aborts an apply at its first failure and leaves untouched children unchanged. In a
+// endApplyEarly aborts an apply at its first failure and leaves untouched children unchanged. In a
 // group, changed children that have not started yet revert to their old specs, and new ones are
 // dropped.
-func (s *State) endEarly(sv *supervisor, p *sup.Problem) {
+func (s *State) endApplyEarly(sv *supervisor, p *sup.Problem) {
 	op := *sv.record.Op
 	op.Next, op.Cursor, op.Early = nil, 0, true
 	if op.Missed++; op.Problem == nil {
@@ -304,7 +304,7 @@ func (s *State) endEarly(sv *supervisor, p *sup.Problem) {
 	s.haltRollout(sv, p)
 	for _, c := range slices.Collect(sv.children.all()) {
 		switch old := c.Swap; {
-		case c.goesByChange():
+		case c.stoppedByApply():
 			c = s.editChild(sv, c)
 			c.Part, c.Swap = 0, nil
 		case c.Part == PartStarts && c.Due && old != nil:

@@ -82,7 +82,7 @@ func (rec *Supervisor) awaitsRollout() bool {
 func (c *Child) inStep(state StepState) bool { return c.Step != nil && c.Step.State == state }
 
 // awaitsApply reports whether an apply has yet to replace or remove c.
-func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.singly() }
+func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.inRollingUpdate() }
 
 func (s *State) editRollout(sv *supervisor) *Rollout {
 	rec := s.edit(sv)
@@ -116,7 +116,7 @@ func (s *State) countProgress(sv *supervisor) {
 func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec) {
 	op := sv.record.Op
 	var heirs []sup.ChildID
-	for _, id := range newOnes(op.Changes) {
+	for _, id := range addedChildren(op.Changes) {
 		if op.Singly && sv.children.get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil {
 			heirs = append(heirs, id)
 		}
@@ -165,12 +165,12 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 // finishSteps runs when every step has succeeded. Only then does an apply remove scheduled and
 // passive children: they are in service even while down, so a failed apply must leave them alone.
 func (s *State) finishSteps(sv *supervisor) {
-	if s.editRollout(sv).Stepping = false; !sv.singly() || sv.record.simple() {
+	if s.editRollout(sv).Stepping = false; !sv.inRollingUpdate() || sv.record.simple() {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.all()) {
 		if c.Part == 0 && sv.named(c.Key.Child) == nil {
-			s.takePart(sv, c, PartGone)
+			s.assignPart(sv, c, PartGone)
 		}
 	}
 }

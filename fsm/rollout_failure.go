@@ -33,7 +33,7 @@ func (s *State) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p
 				r := s.editRollout(sv)
 				r.Done = max(r.Done-1, 0)
 			}
-			s.startsByChange(sv, c)
+			s.awaitStartInApply(sv, c)
 			c.Swap = c.Step.Previous
 			s.revertChild(sv, c, p)
 			return true
@@ -91,7 +91,7 @@ func (s *State) failRollout(sv *supervisor, p *sup.Problem) {
 			s.queueRestart(sv, c)
 		}
 	}
-	s.endEarly(sv, p)
+	s.endApplyEarly(sv, p)
 }
 
 // haltRollout discards the remaining steps, here and at the other levels of the tree.
@@ -172,7 +172,7 @@ func (s *State) cancelTree(sv *supervisor, p *sup.Problem) {
 			case c.inStep(StepActive) && c.Phase == Running && c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob() &&
 				s.awaitedSibling(sv, c) == nil: // ready, but not yet available
 				c = s.editChild(sv, c)
-				s.startsByChange(sv, c)
+				s.awaitStartInApply(sv, c)
 				c.Swap = c.Step.Previous
 			}
 		}

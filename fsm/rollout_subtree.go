@@ -30,7 +30,7 @@ func (s *State) canRollInside(c *Child) bool {
 	if !c.IsSupervisor() || c.Phase != Running || s.subtree(c).record.stopping() {
 		return false
 	}
-	if sub := s.subtree(c); sub.underway() {
+	if sub := s.subtree(c); sub.inTransition() {
 		for c := range sub.children.all() {
 			if c.NotBefore != 0 || s.lacksNode(c) {
 				return false
@@ -52,7 +52,7 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 			inside[ch.Child] = slices.Equal(ch.Fields, []string{"supervisor"})
 		}
 	}
-	if next.Strategy.InOrder() && (affected > 1 || s.stuck(sv) != nil) {
+	if next.Strategy.InOrder() && (affected > 1 || s.blockingChild(sv) != nil) {
 		return nil
 	}
 	subtrees := map[sup.ChildID]*sup.ChildSpec{}
@@ -143,7 +143,7 @@ func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.C
 // beginSubtree continues the rollout inside c, unless c is busy with another operation.
 func (s *State) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	sub := s.subtree(c)
-	if sub.record.Op != nil || sub.underway() {
+	if sub.record.Op != nil || sub.inTransition() {
 		return false
 	}
 	c = s.setTurn(sv, c, t)
@@ -155,7 +155,7 @@ func (s *State) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	}
 	s.edit(sub).Partial = true
 	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
-	if res := s.change(sub, "", &ApplyManifest{Spec: *m}); res.Status != Pending {
+	if res := s.beginApply(sub, "", &ApplyManifest{Spec: *m}); res.Status != Pending {
 		s.finishSubtree(sub, res.Problem)
 	}
 	return true

@@ -30,7 +30,7 @@ func (s *State) advanceRollout(sv *supervisor) {
 	}
 	for _, spec := range added {
 		c := s.addChild(sv, *spec)
-		s.startsByChange(sv, c)
+		s.awaitStartInApply(sv, c)
 		s.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
 	}
 	for _, class := range ready {
@@ -46,7 +46,7 @@ func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 	r := &rolloutScan{dependencies: s.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
 	needed, heirs := map[sup.ChildID]bool{}, map[sup.ChildID]bool{}
 	var next []sup.ChildSpec
-	if sv.singly() {
+	if sv.inRollingUpdate() {
 		next = sv.record.Op.Next.Children
 	}
 	for i := range next {
@@ -151,7 +151,7 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 		return r.active+r.suspended == 0 && !s.isLost(c)
 	case c.isDown(), c.Phase != Running && (c.Step.Urgent || c.Turn != nil):
 		return true
-	case r.active >= max(sv.together(), c.Step.Update.Parallel(0)):
+	case r.active >= max(sv.maxConcurrent(), c.Step.Update.Parallel(0)):
 		return false
 	case c.Spec.ReplicaOf == "":
 		return true
@@ -161,7 +161,7 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 
 // scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
 func (s *State) scalesDown(sv *supervisor, c *Child) bool {
-	return sv.singly() && sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(c.Spec.ReplicaOf+".1") != nil)
+	return sv.inRollingUpdate() && sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(c.Spec.ReplicaOf+".1") != nil)
 }
 
 // stepTarget returns the spec that is to run in the place of a child, or nil if it is removed.
@@ -188,7 +188,7 @@ func (s *State) beginTurn(sv *supervisor, c *Child) bool {
 	switch {
 	case (restart || c.Step.Subtree != nil) && s.canRollInside(c):
 		return s.beginSubtree(sv, c, t)
-	case !restart && !sv.singly():
+	case !restart && !sv.inRollingUpdate():
 		s.failRollout(sv, subtreeInterrupted(c.Key))
 		return false
 	case next != nil && s.available(c, 0):

@@ -80,7 +80,7 @@ func (s *State) endAttempt(sv *supervisor, c *Child) {
 		s.finishRun(c, c.runOutcome(sup.RunTimedOut))
 	case c.LastExit.Reason != sup.ExitNormal && run.Attempts <= c.Spec.Schedule.Retries:
 		s.requestPlacement(sv, c)
-		wait := cmp.Or(c.Spec.Backoff, &retryBackoff).Wait(uint64(run.Attempts), s.draw(c))
+		wait := cmp.Or(c.Spec.Backoff, &retryBackoff).Wait(uint64(run.Attempts), s.jitterSeed(c))
 		c.NotBefore, c.Avoid = s.clock+int64(wait), []sup.NodeName{run.Node}
 		return
 	case c.LastExit.Reason == sup.ExitError:

@@ -47,7 +47,7 @@ func (s *State) Refusal(c *Command) (Result, bool) {
 	switch {
 	case c.Request != nil && s.requests.get(c.Request.Key) != nil:
 	case c.StartSupervisor != nil:
-		if s.madeOnce(c.StartSupervisor) {
+		if s.createdOnce(c.StartSupervisor) {
 			return stale(), true
 		}
 		p = s.mayStart(&c.StartSupervisor.Spec)

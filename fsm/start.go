@@ -10,7 +10,7 @@ import (
 // the last init has returned (S12).
 func (s *State) startSupervisor(key string, c *StartSupervisor) Result {
 	name := c.Spec.Name
-	if s.madeOnce(c) {
+	if s.createdOnce(c) {
 		return stale()
 	}
 	if p := s.mayStart(&c.Spec); p != nil {
@@ -24,8 +24,8 @@ func (s *State) startSupervisor(key string, c *StartSupervisor) Result {
 	return Result{Status: Pending}
 }
 
-// madeOnce reports whether a create-once manifest has already been created.
-func (s *State) madeOnce(c *StartSupervisor) bool {
+// createdOnce reports whether a create-once manifest has already been created.
+func (s *State) createdOnce(c *StartSupervisor) bool {
 	_, made := slices.BinarySearch(s.once, c.Spec.Name)
 	return c.Once && made
 }
@@ -43,8 +43,8 @@ func (s *State) beginStart(spec sup.Spec, rec *Supervisor) {
 	if len(children) > s.turn.room {
 		s.growing = append(s.growing, sv)
 	}
-	s.keepNames(rec.Name, children)
-	s.giveNames(rec.Name, children...)
+	s.pruneNames(rec.Name, children)
+	s.assignNames(rec.Name, children...)
 	s.addInitialChildren(sv)
 }
 
@@ -99,7 +99,7 @@ func (s *State) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 	sv.children.add(c)
 	sv.replicas.add(c)
 	s.releaseStaleNames(c)
-	s.giveNames(rec.Name, *spec)
+	s.assignNames(rec.Name, *spec)
 	if c.IsSupervisor() {
 		sv.subs++
 	}
@@ -134,9 +134,9 @@ func (s *State) countInitDone(sv *supervisor) {
 	s.edit(sv).Op = &less
 }
 
-// giveUpStart abandons a child's first start. This fails the supervisor's start (S12) or the
+// abandonStart abandons a child's first start. This fails the supervisor's start (S12) or the
 // start_child request (S31).
-func (s *State) giveUpStart(sv *supervisor, c *Child, p *sup.Problem) {
+func (s *State) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 	switch {
 	case sv.record.starting():
 		s.undoStart(sv, p)
@@ -162,7 +162,7 @@ func (s *State) undoStart(sv *supervisor, p *sup.Problem) {
 
 // runQueue carries out the requests that waited for an operation, in order, until one of them begins another.
 func (s *State) runQueue(sv *supervisor) {
-	for sv.record.Op == nil && len(sv.record.Queue) > 0 && !sv.underway() {
+	for sv.record.Op == nil && len(sv.record.Queue) > 0 && !sv.inTransition() {
 		rec := s.edit(sv)
 		q := rec.Queue[0]
 		rec.Queue = rec.Queue[1:]

@@ -88,15 +88,15 @@ func (s *State) stopAll(sv *supervisor, reason string, op *Op) {
 	}
 	s.abortApply(sv, before, p)
 	if before != nil {
-		s.unnameRest(rec.Name, before.Rest)
+		s.releaseUnusedNames(rec.Name, before.Rest)
 	}
 	for c := range sv.children.all() {
-		s.stayDown(sv, c, p)
+		s.cancelRestart(sv, c, p)
 	}
 }
 
-// stayDown prevents a child of a stopping supervisor from restarting.
-func (s *State) stayDown(sv *supervisor, c *Child, p *sup.Problem) {
+// cancelRestart prevents a child of a stopping supervisor from restarting.
+func (s *State) cancelRestart(sv *supervisor, c *Child, p *sup.Problem) {
 	c = s.answerStartWaiters(sv, s.cancelStart(sv, s.setTurn(sv, c, nil)), p)
 	if c.Part != 0 {
 		c = s.editChild(sv, c)
@@ -116,7 +116,7 @@ func (s *State) stopNext(sv *supervisor) {
 	}
 	for c := sv.children.last(); c != nil; c = sv.children.last() {
 		if c.Phase != Unplaced {
-			s.takeDown(sv, c, WhyShutdown)
+			s.stopAtCursor(sv, c, WhyShutdown)
 			return
 		}
 		s.drop(sv, c, nil)
@@ -124,8 +124,8 @@ func (s *State) stopNext(sv *supervisor) {
 	s.endStop(sv)
 }
 
-// takeDown stops the child at the operation's cursor. Later children have already stopped.
-func (s *State) takeDown(sv *supervisor, c *Child, why Why) {
+// stopAtCursor stops the child at the operation's cursor. Later children have already stopped.
+func (s *State) stopAtCursor(sv *supervisor, c *Child, why Why) {
 	if sv.record.Op.Cursor != c.Order {
 		op := *sv.record.Op
 		op.Cursor = c.Order

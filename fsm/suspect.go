@@ -66,13 +66,13 @@ func (s *State) suspectLate(x *sup.Crash) {
 // delaySuspect delays the restart of a suspect; c must be editable.
 func (s *State) delaySuspect(c *Child) {
 	if n := c.Suspect.Ends; n > 1 {
-		c.NotBefore = s.clock + int64(suspectWaits.Wait(n-1, s.draw(c)))
+		c.NotBefore = s.clock + int64(suspectWaits.Wait(n-1, s.jitterSeed(c)))
 	}
 }
 
-// tooRisky returns why a suspect must not run on a node, or "". In a cluster that cannot spare any
+// suspectRestriction returns why a suspect must not run on a node, or "". In a cluster that cannot spare any
 // server, a suspect is only delayed.
-func (s *State) tooRisky(n *Node) string {
+func (s *State) suspectRestriction(n *Node) string {
 	if !n.Voter {
 		return ""
 	}
@@ -82,7 +82,7 @@ func (s *State) tooRisky(n *Node) string {
 			continue
 		}
 		servers++
-		if m.node != n && m.node.Live() && !m.node.Leaving() && !s.holdsRisk(m) {
+		if m.node != n && m.node.Live() && !m.node.Leaving() && !s.runsSuspect(m) {
 			safe++
 		}
 	}
@@ -97,8 +97,8 @@ func (s *State) tooRisky(n *Node) string {
 	return ""
 }
 
-// holdsRisk reports whether a node runs a suspect.
-func (s *State) holdsRisk(m *member) bool {
+// runsSuspect reports whether a node runs a suspect.
+func (s *State) runsSuspect(m *member) bool {
 	for c := range m.slots.all() {
 		if s.risky(c) {
 			return true

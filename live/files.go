@@ -44,22 +44,22 @@ func (f *Files) Open() error {
 func (f *Files) Run(ctx context.Context) {
 	t := time.NewTicker(lookEvery)
 	defer t.Stop()
-	f.remind(time.Now())
+	f.warnExpiry(time.Now())
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			f.look(false)
-			f.remind(time.Now())
+			f.poll(false)
+			f.warnExpiry(time.Now())
 		}
 	}
 }
 
 // Look checks the files now and logs any error, even if it was logged before.
-func (f *Files) Look() { f.look(true) }
+func (f *Files) Look() { f.poll(true) }
 
-func (f *Files) look(asked bool) {
+func (f *Files) poll(asked bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := digest(f.Paths)
@@ -82,8 +82,8 @@ func (f *Files) look(asked bool) {
 	f.Log.Info(f.Name + " reloaded")
 }
 
-// remind logs expiry warnings that are due.
-func (f *Files) remind(now time.Time) {
+// warnExpiry logs expiry warnings that are due.
+func (f *Files) warnExpiry(now time.Time) {
 	if f.Certificates == nil {
 		return
 	}

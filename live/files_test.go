@@ -54,7 +54,7 @@ func (k *kept) write(text string) {
 // after looks once and returns what is in force and what was said.
 func (k *kept) after(asked bool) string {
 	k.said.Reset()
-	k.look(asked)
+	k.poll(asked)
 	said := ""
 	for line := range strings.Lines(k.said.String()) {
 		_, text, _ := strings.Cut(line, "the file")

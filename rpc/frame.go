@@ -93,7 +93,7 @@ func (f *framed) read(v any) error {
 	}
 	b, err := readFrame(f.r, &f.buf, f.limit)
 	if err != nil {
-		return f.because(err)
+		return f.closeCause(err)
 	}
 	if err := decoding.Unmarshal(b, v); err != nil {
 		return fmt.Errorf("decode frame: %w", err)
@@ -131,7 +131,7 @@ func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 			_, err = f.conn.Write(frame[:n])
 		}
 		if err != nil {
-			if err = f.because(err); errors.Is(err, os.ErrDeadlineExceeded) {
+			if err = f.closeCause(err); errors.Is(err, os.ErrDeadlineExceeded) {
 				err = fmt.Errorf("peer accepted no data for %v: %w", f.timeout, err)
 			}
 			f.close()
@@ -142,8 +142,8 @@ func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 	return true, nil
 }
 
-// because returns the cause of the close in place of the ErrClosed that reads and writes report.
-func (f *framed) because(err error) error {
+// closeCause returns the cause of the close in place of the ErrClosed that reads and writes report.
+func (f *framed) closeCause(err error) error {
 	select {
 	case <-f.closed:
 		return ErrClosed

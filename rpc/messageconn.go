@@ -132,7 +132,7 @@ func (c *MessageConn) Next() ([]byte, error) {
 	}
 	b, err := c.next()
 	if err != nil {
-		return nil, c.f.because(err)
+		return nil, c.f.closeCause(err)
 	}
 	return b, nil
 }

@@ -41,8 +41,8 @@ const (
 	DefaultBindWait         = 2 * time.Second
 	// AddressWait is how long Open waits for the listen address to be assigned to the host.
 	AddressWait = 2 * time.Minute
-	// addressAgain is the retry interval while the listen address is unavailable.
-	addressAgain = 200 * time.Millisecond
+	// addressRetryDelay is the retry interval while the listen address is unavailable.
+	addressRetryDelay = 200 * time.Millisecond
 )
 
 // Config configures a Port.
@@ -241,7 +241,7 @@ func listen(cfg Config, log hclog.Logger) (net.Listener, error) {
 			select {
 			case <-cfg.Stop:
 				return nil, fmt.Errorf("rpc.listen %q: %w", addr, err)
-			case <-time.After(addressAgain):
+			case <-time.After(addressRetryDelay):
 			}
 			until = time.Now().Add(wait)
 			continue

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// probeFirst and probeMost bound the pause between two dials of a probe.
-	probeFirst = 5 * time.Millisecond
-	probeMost  = 250 * time.Millisecond
+	// probeMinDelay and probeMaxDelay bound the pause between two dials of a probe.
+	probeMinDelay = 5 * time.Millisecond
+	probeMaxDelay = 250 * time.Millisecond
 	// probeDial bounds one dial of a probe.
 	probeDial = 2 * time.Second
 )
@@ -78,21 +78,21 @@ func (p *Port) Inquire(ctx context.Context, addr string) (refused bool, x *sup.C
 }
 
 func probe(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc) (refused bool, x *sup.Crash) {
-	pause := probeFirst
+	pause := probeMinDelay
 	for ctx.Err() == nil {
 		began := time.Now()
 		if refused, x := probeOnce(ctx, addr, dial, resolve); refused {
 			return ctx.Err() == nil, x
 		}
-		if time.Since(began) > probeMost {
-			pause = probeFirst // the connection was accepted, so redial promptly
+		if time.Since(began) > probeMaxDelay {
+			pause = probeMinDelay // the connection was accepted, so redial promptly
 			continue
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
 		}
-		pause = min(2*pause, probeMost)
+		pause = min(2*pause, probeMaxDelay)
 	}
 	return false, nil
 }

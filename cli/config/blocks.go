@@ -201,7 +201,7 @@ func (l *loader) admin() {
 	default:
 		l.warn("admin.insecure: anyone who can reach %s can control this cluster and run any allowed command", listen)
 	}
-	if port := l.out.Node.RPC.Listen; meet(listen, port) {
+	if port := l.out.Node.RPC.Listen; addrsConflict(listen, port) {
 		l.errorf("admin.listen", "admin.listen %s conflicts with the node port %s; choose another port", listen, port)
 	}
 	l.out.Admin.Listen, l.out.Node.Admin = listen, listen
@@ -258,8 +258,8 @@ func (l *loader) socket() {
 // maxSocketPath is the kernel's limit, excluding the terminating NUL.
 const maxSocketPath = 107
 
-// others warns about files that other users can modify, and secrets that they can read.
-func (l *loader) others() {
+// checkPermissions warns about files that other users can modify, and secrets that they can read.
+func (l *loader) checkPermissions() {
 	changeable := func(field, path string) {
 		if path == "" {
 			return
@@ -342,15 +342,15 @@ func (l *loader) exec() {
 		l.warn("exec.allow without exec.enabled: true: no command may run")
 	case in.Enabled && len(in.Allow) == 0:
 		l.warn("exec.enabled without exec.allow: no command may run")
-	case in.Enabled && len(in.DenyEnv) == 0 && slices.ContainsFunc(in.Allow, narrow):
+	case in.Enabled && len(in.DenyEnv) == 0 && slices.ContainsFunc(in.Allow, isLiteral):
 		l.warn("exec.allow without exec.deny_env: a manifest can use variables such as BASH_ENV, LD_PRELOAD or " +
 			"PYTHONPATH to make an allowed command run other code; set exec.deny_env: [BASH_ENV, ENV, LD_*, " +
 			"…]")
 	}
 }
 
-// narrow reports whether a glob names one command.
-func narrow(glob string) bool { return !strings.ContainsAny(glob, `*?[\`) }
+// isLiteral reports whether a glob names one command.
+func isLiteral(glob string) bool { return !strings.ContainsAny(glob, `*?[\`) }
 
 func (l *loader) log() {
 	in := l.in.Log

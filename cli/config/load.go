@@ -42,7 +42,7 @@ func parse(name string, src []byte, dir string) (*Config, error) {
 	if l.wrong[""] { // it is no file of fields
 		return nil, l.errs
 	}
-	for _, check := range []func(){l.node, l.cluster, l.rpc, l.admin, l.exec, l.log, l.supervisors, l.valid, l.others} {
+	for _, check := range []func(){l.node, l.cluster, l.rpc, l.admin, l.exec, l.log, l.supervisors, l.valid, l.checkPermissions} {
 		check()
 	}
 	if len(l.errs) > 0 {
@@ -75,7 +75,7 @@ func (l *loader) undecoded(errs yamlfile.Errors) {
 
 // errorf records an error, unless the field or one of its parents already has one.
 func (l *loader) errorf(field, format string, args ...any) {
-	if l.isWrong(field) {
+	if l.hasError(field) {
 		return
 	}
 	l.errs = append(l.errs, l.file.Errorf(field, format, args...))
@@ -90,8 +90,8 @@ func (l *loader) missingf(field, format string, args ...any) {
 	l.wrong[field] = true
 }
 
-// isWrong reports whether a field or one of its parents has an error.
-func (l *loader) isWrong(field string) bool {
+// hasError reports whether a field or one of its parents has an error.
+func (l *loader) hasError(field string) bool {
 	for i := range field {
 		if (field[i] == '.' || field[i] == '[') && l.wrong[field[:i]] {
 			return true
@@ -114,7 +114,7 @@ func (l *loader) within(field string) bool {
 			return true
 		}
 	}
-	return l.isWrong(field)
+	return l.hasError(field)
 }
 
 // block is the file's block that a field is in.
@@ -169,8 +169,8 @@ func checkHost(host string) string {
 	return ""
 }
 
-// meet reports whether two listen addresses conflict.
-func meet(a, b string) bool {
+// addrsConflict reports whether two listen addresses conflict.
+func addrsConflict(a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)
 	hostB, portB, errB := net.SplitHostPort(b)
 	if errA != nil || errB != nil || portA != portB {

@@ -67,8 +67,8 @@ func (x *chaos) begin(ctx context.Context, all *client.Client) {
 	x.next.Reset(x.cluster.calm)
 }
 
-// see notes which nodes the cluster has lost.
-func (x *chaos) see(e sup.Event) {
+// observe notes which nodes the cluster has lost.
+func (x *chaos) observe(e sup.Event) {
 	switch e.Type {
 	case sup.EventNodeFailureDetected:
 		x.away[e.Node] = true

@@ -312,7 +312,7 @@ func (c *cluster) supervise(ctx context.Context, all *client.Client) error {
 			return nil
 		case e := <-c.events:
 			if c.chaos != nil {
-				c.chaos.see(e)
+				c.chaos.observe(e)
 			}
 			if err := c.lines.Write(e); err != nil {
 				return err

@@ -229,7 +229,7 @@ func (d *Driver) loop(ctx context.Context) {
 			if _, up := t.ev.(StreamUp); up {
 				d.link = t.link
 			}
-			for _, ev := range inParts(t.ev) {
+			for _, ev := range splitOrders(t.ev) {
 				d.drainGrants()
 				d.step(ev)
 				runtime.Gosched() // so that thousands of children never stand before Raft and the lease in the scheduler's queue
@@ -272,8 +272,8 @@ func (d *Driver) drainGrants() {
 	}
 }
 
-// inParts splits a frame with many orders into several events.
-func inParts(ev Event) (parts []Event) {
+// splitOrders splits a frame with many orders into several events.
+func splitOrders(ev Event) (parts []Event) {
 	r, ok := ev.(Received)
 	stops, spawns := r.Frame.Stops, r.Frame.Spawns
 	if !ok || len(stops)+len(spawns) <= maxOrders {

@@ -374,7 +374,7 @@ func TestF2ManyOrdersAreTakenInParts(t *testing.T) {
 			t.Fatalf("%v comes as number %d", i, last)
 		}
 	}
-	for _, ev := range inParts(Received{Stream: 5, Frame: f}) {
+	for _, ev := range splitOrders(Received{Stream: 5, Frame: f}) {
 		part := ev.(Received)
 		if acks += len(part.Frame.Acks); len(part.Frame.Stops)+len(part.Frame.Spawns) > maxOrders || part.Stream != 5 {
 			t.Errorf("%d and %d orders at once, on stream %d", len(part.Frame.Stops), len(part.Frame.Spawns), part.Stream)

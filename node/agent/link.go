@@ -104,7 +104,7 @@ func (d *Driver) links(ctx context.Context) {
 func (d *Driver) serve(ctx context.Context, l *link) {
 	defer context.AfterFunc(ctx, l.close)()
 	defer l.close()
-	if !tell(ctx, d.turns, turn{l, StreamUp{Stream: l.id}}) {
+	if !postEvent(ctx, d.turns, turn{l, StreamUp{Stream: l.id}}) {
 		return
 	}
 	var writer sync.WaitGroup
@@ -119,13 +119,13 @@ func (d *Driver) serve(ctx context.Context, l *link) {
 		if f.Grant != nil && d.holds(f.Grant.Session) {
 			to = d.grants
 		}
-		if !tell(ctx, to, turn{l, Received{Stream: l.id, Frame: f}}) {
+		if !postEvent(ctx, to, turn{l, Received{Stream: l.id, Frame: f}}) {
 			break
 		}
 	}
 	l.close()
 	writer.Wait()
-	tell(ctx, d.turns, turn{l, StreamDown{Stream: l.id}})
+	postEvent(ctx, d.turns, turn{l, StreamDown{Stream: l.id}})
 }
 
 // holds reports whether a session is the current one, whose grants may overtake earlier frames.
@@ -135,7 +135,7 @@ func (d *Driver) holds(s sup.Session) bool {
 	return d.status.Session == s && d.status.Deadline != 0
 }
 
-func tell(ctx context.Context, to chan<- turn, t turn) bool {
+func postEvent(ctx context.Context, to chan<- turn, t turn) bool {
 	select {
 	case to <- t:
 		return true

@@ -113,7 +113,7 @@ func (s *stream) Next(ctx context.Context) (Piece, error) {
 			if !s.q.Follow || s.gone {
 				return Piece{}, io.EOF
 			}
-			s.look(ctx)
+			s.pollChild(ctx)
 			s.pause = s.place.Node == ""
 			if s.pause && len(s.notes) == 0 {
 				return s.piece(Piece{}), nil
@@ -136,7 +136,7 @@ func (s *stream) Next(ctx context.Context) (Piece, error) {
 		if s.take(ctx, page); s.held != nil || page.More || len(s.notes) > 0 {
 			continue
 		}
-		if s.tellOthers(ctx); len(s.notes) > 0 {
+		if s.noteOtherNodes(ctx); len(s.notes) > 0 {
 			continue
 		}
 		if !s.q.Follow {
@@ -149,7 +149,7 @@ func (s *stream) Next(ctx context.Context) (Piece, error) {
 			s.move()
 			continue
 		}
-		if s.look(ctx); len(s.notes) == 0 && !s.drain {
+		if s.pollChild(ctx); len(s.notes) == 0 && !s.drain {
 			return s.piece(Piece{}), nil
 		}
 	}
@@ -220,8 +220,8 @@ func (s *stream) take(ctx context.Context, p guardian.LogPage) {
 	}
 }
 
-// tellOthers adds a one-time note naming other nodes that may hold earlier output.
-func (s *stream) tellOthers(ctx context.Context) {
+// noteOtherNodes adds a one-time note naming other nodes that may hold earlier output.
+func (s *stream) noteOtherNodes(ctx context.Context) {
 	if s.wanted <= 0 {
 		return
 	}
@@ -254,7 +254,7 @@ func (s *stream) unreachable(ctx context.Context, err error) {
 		s.note("%s; waiting for the node to return or the child to move", reason(err))
 	}
 	s.pause = true
-	s.look(ctx)
+	s.pollChild(ctx)
 	switch {
 	case s.gone:
 		s.place.Node = ""
@@ -272,8 +272,8 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// look refreshes the child's record. Errors are ignored because the next poll retries.
-func (s *stream) look(ctx context.Context) {
+// pollChild refreshes the child's record. Errors are ignored because the next poll retries.
+func (s *stream) pollChild(ctx context.Context) {
 	rec, err := s.from.Child(ctx, s.key, true)
 	var p *sup.Problem
 	switch {

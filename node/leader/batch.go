@@ -64,8 +64,8 @@ func (q *queues) take() (items []*item, size int) {
 	return items, size
 }
 
-// asked queues a client's request.
-func (m *Machine) asked(ev Asked) {
+// queueRequest queues a client's request.
+func (m *Machine) queueRequest(ev Asked) {
 	waiting := &m.queues.requests
 	if ev.Command.Stage != nil {
 		waiting = &m.parts.waiting
@@ -81,12 +81,12 @@ func (m *Machine) asked(ev Asked) {
 	*waiting = append(*waiting, it)
 	if m.mutant(AnswerBeforeCommit) {
 		it.asked = false
-		m.do(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: guess(ev.Command)}})
+		m.do(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: prematureResult(ev.Command)}})
 	}
 }
 
-// guess returns the premature result that the answer_before_commit mutant sends.
-func guess(c fsm.Command) *fsm.Outcome {
+// prematureResult returns the premature result that the answer_before_commit mutant sends.
+func prematureResult(c fsm.Command) *fsm.Outcome {
 	o := &fsm.Outcome{}
 	switch {
 	case c.StartSupervisor != nil:

@@ -11,21 +11,21 @@ import (
 const (
 	// MaxSelecting bounds the custom selectors that are asked at the same time, each for another supervisor.
 	MaxSelecting = 64
-	// selectAgain is the retry delay after a custom selector finds no node.
-	selectAgain = int64(5 * sup.Duration(1e9))
+	// selectorRetryDelay is the retry delay after a custom selector finds no node.
+	selectorRetryDelay = int64(5 * sup.Duration(1e9))
 )
 
 // selectorCalls tracks custom selector calls (S29), which run concurrently with the state machine.
 // Calls for one supervisor are sequential, so that each sees the previous placement.
 type selectorCalls struct {
 	last   uint64 // the number of the last question
-	asking map[sup.Name]question
+	asking map[sup.Name]selectorCall
 	chosen map[sup.Key]selectorResult // answers that no entry has taken yet
 	behind bool                       // others wait until a question is answered
 }
 
-// question is a custom selector call for a child at a particular seat.
-type question struct {
+// selectorCall is a custom selector call for a child at a particular seat.
+type selectorCall struct {
 	id    uint64
 	key   sup.Key
 	seat  uint64
@@ -34,13 +34,13 @@ type question struct {
 
 // selectorResult is the answer to a question: a node, or why there is none.
 type selectorResult struct {
-	question
+	selectorCall
 	node sup.NodeName
 	why  string
 }
 
 func newSelectorCalls() selectorCalls {
-	return selectorCalls{asking: map[sup.Name]question{}, chosen: map[sup.Key]selectorResult{}}
+	return selectorCalls{asking: map[sup.Name]selectorCall{}, chosen: map[sup.Key]selectorResult{}}
 }
 
 // hasSelector reports whether this leader's program has the selector.
@@ -76,7 +76,7 @@ func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *s
 // is stale.
 func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	refused := func(format string, args ...any) (sup.NodeName, *sup.Problem) {
-		m.placer.againAt = min(m.placer.againAt, m.now+selectAgain)
+		m.placer.againAt = min(m.placer.againAt, m.now+selectorRetryDelay)
 		return "", &sup.Problem{Code: sup.CodeNoAvailableNode, Selector: t.sel.Custom,
 			Detail: fsm.KeptText(fmt.Sprintf("selector %q "+format, append([]any{t.sel.Custom}, args...)...))}
 	}
@@ -97,7 +97,7 @@ func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidat
 func (m *Machine) askSelector(t target, eligible []sup.Candidate) {
 	cu := &m.placer.selectorCalls
 	cu.last++
-	q := question{id: cu.last, key: t.child.Key, seat: t.child.Seat}
+	q := selectorCall{id: cu.last, key: t.child.Key, seat: t.child.Seat}
 	ask := Select{ID: q.id, Selector: t.sel.Custom, Key: q.key, Child: sup.SelectorChild{
 		Supervisor: q.key.Supervisor, Spec: t.child.Spec.Clone(), LastNode: t.child.LastNode, RestartCount: t.child.RestartCount,
 	}}
@@ -131,6 +131,6 @@ func (m *Machine) selected(ev Selected) {
 	if c := m.st.Child(q.key); c == nil || !c.Wants || c.Seat != q.seat {
 		return
 	}
-	pl.selectorCalls.chosen[q.key] = selectorResult{question: q, node: ev.Node, why: ev.Why}
+	pl.selectorCalls.chosen[q.key] = selectorResult{selectorCall: q, node: ev.Node, why: ev.Why}
 	m.queuePlacement(q.key)
 }

@@ -138,7 +138,7 @@ func TestS29AWaitingChildIsAskedForAgain(t *testing.T) {
 	x := w.st.Child(key("a", "x"))
 	w.want(x.Wants && x.PendingReason == `no_available_node: selector "gpu" chose no node: not now`, "%+v", x)
 	entries := len(w.entries)
-	w.alive(selectAgain)
+	w.alive(selectorRetryDelay)
 	q = w.questions()
 	w.want(len(q) == 1, "asked again: %+v", q)
 	w.answer(q[0], "", "not now")
@@ -147,7 +147,7 @@ func TestS29AWaitingChildIsAskedForAgain(t *testing.T) {
 		said += len(e.Unplaced)
 	}
 	w.want(said == 0, "the same words are proposed once")
-	w.alive(selectAgain)
+	w.alive(selectorRetryDelay)
 	q = w.questions()
 	w.want(len(q) == 1, "and again: %+v", q)
 

@@ -9,13 +9,13 @@ import (
 // execDelay is how long a refusal waits before it proves the death of a node that runs commands (P2).
 const execDelay = 100e6
 
-// death tracks when sessions must next be checked for expiry and when probes are retried.
-type death struct{ next, probeAt Instant }
+// failureDetector tracks when sessions must next be checked for expiry and when probes are retried.
+type failureDetector struct{ next, probeAt Instant }
 
-func newDeath() death { return death{next: never, probeAt: never} }
+func newFailureDetector() failureDetector { return failureDetector{next: never, probeAt: never} }
 
 // look schedules a session check no later than at.
-func (d *death) look(at Instant) { d.next = min(d.next, at) }
+func (d *failureDetector) look(at Instant) { d.next = min(d.next, at) }
 
 // probeSilent probes every live node, because a new leader has heard from none yet (P2). The agents
 // of a large cluster first get time to connect, which makes most probes unnecessary.

@@ -13,9 +13,9 @@ const (
 	maxOutbox = 512
 	// maxGrants bounds the grants that wait; an agent asks again.
 	maxGrants = 4
-	// inputPatience is how long, in ns, a frame that the agent will resend may block its stream. A
+	// inputTimeout is how long, in ns, a frame that the agent will resend may block its stream. A
 	// renewal may be queued behind it.
-	inputPatience = 20e6
+	inputTimeout = 20e6
 )
 
 // Conn is an agent's sync stream. Send has a deadline of its own; Close makes Recv and Send return, and may be called more
@@ -96,8 +96,8 @@ func (d *Driver) ServeSync(c Conn) {
 
 	out := &outbox{frames: make(chan lease.ToAgent, maxOutbox), grants: make(chan lease.ToAgent, maxGrants), conn: c}
 	id := d.serial.Add(1)
-	d.lane(id, out)
-	defer d.lane(id, nil)
+	d.setOutbox(id, out)
+	defer d.setOutbox(id, nil)
 	var writer sync.WaitGroup
 	writer.Go(func() { d.write(out) })
 	if d.put(input{ev: StreamUp{Stream: id}, out: out}) {
@@ -108,8 +108,8 @@ func (d *Driver) ServeSync(c Conn) {
 	writer.Wait()
 }
 
-// lane registers or unregisters a stream's outbox.
-func (d *Driver) lane(id uint64, out *outbox) {
+// setOutbox registers or unregisters a stream's outbox.
+func (d *Driver) setOutbox(id uint64, out *outbox) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.lanes[id] = out; out == nil {
@@ -153,7 +153,7 @@ func (d *Driver) offer(in input) bool {
 		return true
 	default:
 	}
-	rang, release := d.o.Clock.After(d.o.Clock.Now() + inputPatience)
+	rang, release := d.o.Clock.After(d.o.Clock.Now() + inputTimeout)
 	defer release()
 	select {
 	case d.in <- in:

@@ -39,7 +39,7 @@ func (m *Machine) demandGeneration(h *lease.Hello) {
 	}
 	if want > m.gen.wanted {
 		m.gen.wanted = want
-		m.recallAll()
+		m.revokeAllFastPaths()
 		m.queues.own = append(m.queues.own, newItem(fsm.Command{Bump: &fsm.Bump{Gen: want}}, 0))
 	}
 }
@@ -111,18 +111,18 @@ func (m *Machine) releaseAt() Instant {
 	return since + l.Wait() + 1
 }
 
-// lowering tracks a TTL reduction. The previous TTL applies until a leader has waited its W
+// ttlReduction tracks a TTL reduction. The previous TTL applies until a leader has waited its W
 // (protocol.md, Names).
-type lowering struct {
+type ttlReduction struct {
 	retiring, ttl int64
 	since         Instant
 	proposed      bool
 }
 
-func (m *Machine) noteLowering() {
+func (m *Machine) noteTTLReduction() {
 	if r, ttl := m.st.Retiring(), m.st.Lease().TTL; r != m.lowering.retiring || ttl != m.lowering.ttl {
-		m.recallAll() // no more grants with the previous TTL
-		m.lowering = lowering{retiring: r, ttl: ttl, since: m.now}
+		m.revokeAllFastPaths() // no more grants with the previous TTL
+		m.lowering = ttlReduction{retiring: r, ttl: ttl, since: m.now}
 	}
 }
 

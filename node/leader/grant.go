@@ -56,7 +56,7 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 		m.answerRenewals([]renewal{w})
 		return
 	}
-	m.grants.waiting = gather(m.grants.waiting, w)
+	m.grants.waiting = queueRenewal(m.grants.waiting, w)
 	at := m.now + m.st.Lease().H
 	if urgent {
 		at = m.urgentAt(m.st.Node(s.node))
@@ -73,15 +73,15 @@ func (m *Machine) urgentAt(n *fsm.Node) Instant { return m.now + m.stagger(n)/20
 func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
 	for n := range m.st.Nodes() {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
-			m.grants.waiting = gather(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, at: m.now})
+			m.grants.waiting = queueRenewal(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, at: m.now})
 			m.grants.tickAt = min(m.grants.tickAt, m.urgentAt(n))
 			return
 		}
 	}
 }
 
-// gather adds a renewal to those that wait.
-func gather(waiting []renewal, w renewal) []renewal {
+// queueRenewal adds a renewal to those that wait.
+func queueRenewal(waiting []renewal, w renewal) []renewal {
 	for i := range waiting {
 		if waiting[i].stream == w.stream {
 			waiting[i] = w
@@ -91,8 +91,8 @@ func gather(waiting []renewal, w renewal) []renewal {
 	return append(waiting, w)
 }
 
-// ride attaches the queued renewals to the next entry, whose commit grants them.
-func (g *grants) ride() []renewal {
+// attachRenewals attaches the queued renewals to the next entry, whose commit grants them.
+func (g *grants) attachRenewals() []renewal {
 	w := g.waiting
 	g.waiting, g.tickAt = nil, never
 	return w
@@ -129,7 +129,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			}
 		}
 		g := lease.Grant{Session: r.session, Seq: r.seq, TTL: l.TTL, Fence: l.Fence(), H: l.H, Stagger: m.stagger(n)}
-		if v := m.members[s.node]; v != nil && v.connected() && v.stream == s && v.session == r.session && m.renewals.vouch(s.id, v.name, m.wait(), g) {
+		if v := m.members[s.node]; v != nil && v.connected() && v.stream == s && v.session == r.session && m.renewals.enableFastPath(s.id, v.name, m.wait(), g) {
 			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})

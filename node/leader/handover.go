@@ -11,8 +11,8 @@ type handover struct {
 	once  bool    // it was
 }
 
-// offerAgain is how long a drained leader waits after a failed leadership transfer.
-const offerAgain = 15e9
+// transferRetryDelay is how long a drained leader waits after a failed leadership transfer.
+const transferRetryDelay = 15e9
 
 // mayDrain reports whether the children of a draining node may move now. Those of the leader's own node wait until another
 // server leads, as long as that can be expected: a drained node does not lead when another server can.
@@ -22,16 +22,16 @@ func (m *Machine) mayDrain(n *fsm.Node) bool {
 	}
 	h := &m.handover
 	to := m.successor()
-	if to != "" && (!h.once || m.now >= h.asked+offerAgain) {
+	if to != "" && (!h.once || m.now >= h.asked+transferRetryDelay) {
 		*h = handover{asked: m.now, once: true}
 		m.do(HandOver{To: to, Why: "this node is drained"})
 	}
 	patience := h.asked + m.st.Lease().TTL
 	if to != "" && m.now < patience {
-		m.moves.look(patience)
+		m.moves.scheduleScan(patience)
 		return false
 	}
-	m.moves.look(m.now + m.st.Lease().H)
+	m.moves.scheduleScan(m.now + m.st.Lease().H)
 	return true
 }
 

@@ -30,7 +30,7 @@ type inflight struct {
 // commands are batched.
 func (m *Machine) propose() {
 	for len(m.log.open) < MaxInFlight {
-		p, e := m.gather()
+		p, e := m.buildEntry()
 		if p == nil {
 			return
 		}
@@ -44,10 +44,10 @@ func (m *Machine) propose() {
 	}
 }
 
-// gather builds the next entry from queued commands, their predicted placements and the placements
+// buildEntry builds the next entry from queued commands, their predicted placements and the placements
 // of pending slots. Renewals and reads are attached; if only they are due, the entry is a Tick (L1,
 // R1).
-func (m *Machine) gather() (*proposal, fsm.Entry) {
+func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	var items []*item
 	var size int
 	part := m.nextPart()
@@ -58,7 +58,7 @@ func (m *Machine) gather() (*proposal, fsm.Entry) {
 	}
 	e := fsm.Entry{Clock: m.clusterTime()}
 	if len(items) > 0 && m.st.Version() >= 2 {
-		e.Most = m.most()
+		e.Most = m.entryBudget()
 	}
 	e.Commands = slices.Grow(e.Commands, len(items))
 	for _, it := range items {
@@ -73,7 +73,7 @@ func (m *Machine) gather() (*proposal, fsm.Entry) {
 		}
 		e.Commands = []fsm.Command{{Tick: &fsm.Tick{}}}
 	}
-	p.renewals = m.grants.ride()
+	p.renewals = m.grants.attachRenewals()
 	p.reads, m.reads = m.reads, nil
 	return p, e
 }

@@ -81,9 +81,9 @@ type Machine struct {
 	moves     moves
 	handover  handover
 	orders    orders
-	death     death
+	death     failureDetector
 	gen       generation
-	lowering  lowering
+	lowering  ttlReduction
 	parts     parts
 	scheduler scheduler
 
@@ -98,7 +98,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m := &Machine{
 		cfg: cfg, start: now, clock: st.Clock(), wake: never,
 		streams: map[uint64]*stream{}, members: map[sup.NodeName]*member{},
-		queues: newQueues(), grants: newGrants(), placer: newPlacer(), moves: newMoves(), orders: newOrders(), death: newDeath(),
+		queues: newQueues(), grants: newGrants(), placer: newPlacer(), moves: newMoves(), orders: newOrders(), death: newFailureDetector(),
 	}
 	if m.renewals = cfg.Renewals; m.renewals == nil {
 		m.renewals = NewRenewals()
@@ -110,7 +110,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 		m.l3 = now
 	}
 	m.gen = generation{seen: st.Gen(), since: now, told: map[sup.NodeName]bool{}}
-	m.lowering = lowering{retiring: st.Retiring(), ttl: st.Lease().TTL, since: now}
+	m.lowering = ttlReduction{retiring: st.Retiring(), ttl: st.Lease().TTL, since: now}
 	for n := range st.Nodes() {
 		m.know(n)
 	}
@@ -153,7 +153,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 		m.probeSilent()
 	}
 	m.noteGeneration()
-	m.noteLowering()
+	m.noteTTLReduction()
 	for _, ev := range evs {
 		if m.handle(ev); m.over {
 			return m.take()
@@ -180,7 +180,7 @@ func (m *Machine) handle(ev Event) {
 	case Received:
 		m.received(ev)
 	case Asked:
-		m.asked(ev)
+		m.queueRequest(ev)
 	case ReadAsked:
 		if m.mutant(ReadWithoutIndex) {
 			m.do(ReadReady{ID: ev.ID, Index: m.st.Index()})

@@ -47,12 +47,12 @@ const (
 
 var laneWidth = [lanes]int{laneCommands: MaxCommandMoves, laneOthers: MaxMoves}
 
-// A departing node's children are rescanned after every change if there are at most lookFreely.
-// Each additional child delays the next scan by lookPerChild, which bounds the leader's time spent
+// A departing node's children are rescanned after every change if there are at most unthrottledScanSize.
+// Each additional child delays the next scan by scanDelayPerChild, which bounds the leader's time spent
 // scanning.
 const (
-	lookFreely   = 1000
-	lookPerChild = 1e3
+	unthrottledScanSize = 1000
+	scanDelayPerChild   = 1e3
 )
 
 // departure tracks a node whose children are moving away.
@@ -71,8 +71,8 @@ func newMoves() moves {
 	return moves{turns: map[sup.Key]int{}, open: map[sup.Key]*move{}, busy: map[sup.Name]int{}, of: map[sup.NodeName]*departure{}}
 }
 
-// look schedules a scan of the departures no later than at.
-func (mv *moves) look(at Instant) { mv.lookAt = min(mv.lookAt, at) }
+// scheduleScan schedules a scan of the departures no later than at.
+func (mv *moves) scheduleScan(at Instant) { mv.lookAt = min(mv.lookAt, at) }
 
 // moveChildren proposes the next moves.
 func (m *Machine) moveChildren() {
@@ -113,7 +113,7 @@ func (m *Machine) expireMoves() {
 		switch {
 		case o.late, o.at == never:
 		case m.now < o.at+laneHoldTime:
-			m.moves.look(o.at + laneHoldTime)
+			m.moves.scheduleScan(o.at + laneHoldTime)
 		default:
 			m.releaseLane(o)
 			o.late = true
@@ -133,7 +133,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 	if m.now >= d.next {
 		m.listMoves(v, d, all)
 	}
-	m.moves.look(d.next)
+	m.moves.scheduleScan(d.next)
 	w := &entryPlan{m: m, classes: map[class]*choice{}}
 	var stops []lease.Stop
 	for lane := range d.todo {
@@ -144,7 +144,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 			if c == nil || c.Node != v.name || m.isMoving(c) {
 				continue
 			}
-			switch m.mobility(w, c, all) {
+			switch m.decideMove(w, c, all) {
 			case unfit:
 				if d.stays++; (!c.Unmovable || c.Toward != "") && m.st.Version() >= 3 {
 					m.begin(c).Unfit = true
@@ -186,7 +186,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 // listMoves lists the children to move off a node. Moves begun by a previous leader count towards
 // the limit.
 func (m *Machine) listMoves(v *member, d *departure, all bool) {
-	d.next, d.rest = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-lookFreely)*lookPerChild
+	d.next, d.rest = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-unthrottledScanSize)*scanDelayPerChild
 	d.todo, d.stays, d.waits, d.jobs = [lanes][]sup.Key{}, 0, 0, 0
 	for c := range m.st.On(v.name) {
 		switch {
@@ -231,9 +231,9 @@ const (
 	unfit // no target can start its command
 )
 
-// mobility decides whether a child can move now. Its supervisor must allow it and another node must
+// decideMove decides whether a child can move now. Its supervisor must allow it and another node must
 // be eligible, because a drain never stops a child that cannot start elsewhere.
-func (m *Machine) mobility(w *entryPlan, c *fsm.Child, all bool) verdict {
+func (m *Machine) decideMove(w *entryPlan, c *fsm.Child, all bool) verdict {
 	switch may := m.st.Moves(c); {
 	case may.Stays != "":
 		return stays
@@ -292,7 +292,7 @@ func (mv *moves) commit(k sup.Key, at Instant) {
 	if o := mv.open[k]; o != nil && o.at == never {
 		mv.settle(o)
 		o.at = at
-		mv.look(at + laneHoldTime)
+		mv.scheduleScan(at + laneHoldTime)
 	}
 }
 
@@ -345,7 +345,7 @@ func (m *Machine) departuresWait() {
 	for _, d := range m.moves.of { // any order: each is looked at by itself
 		if d.waits > 0 {
 			d.next = min(d.next, max(m.now, d.rest))
-			m.moves.look(d.next)
+			m.moves.scheduleScan(d.next)
 		}
 	}
 }

@@ -494,10 +494,10 @@ func TestRebalanceAimsAtANode(t *testing.T) {
 // A look at all children of a node costs more than a change of one: of very many the next look rests a while.
 func TestDrainOfVeryManyChildrenIsLookedAtNowAndThen(t *testing.T) {
 	w := commanders(t)
-	w.startOn("n2", "pool", "job", lookFreely+500, sup.OneForAll)
+	w.startOn("n2", "pool", "job", unthrottledScanSize+500, sup.OneForAll)
 	w.drain("n2", false)
 	d := w.m.moves.of["n2"]
-	w.want(d.waits == lookFreely+499, "%d wait for the first", d.waits)
+	w.want(d.waits == unthrottledScanSize+499, "%d wait for the first", d.waits)
 	looked := d.rest
 	w.ends("n2", 1)
 	w.settle()

@@ -58,8 +58,8 @@ func (m *Machine) serversUp() (up []sup.NodeName) {
 	return up
 }
 
-// most returns the limit of children per entry.
-func (m *Machine) most() int {
+// entryBudget returns the limit of children per entry.
+func (m *Machine) entryBudget() int {
 	if m.cfg.Most > 0 {
 		return m.cfg.Most
 	}

@@ -46,7 +46,7 @@ type choice struct {
 }
 
 func (w *entryPlan) full() bool {
-	return len(w.e.Placements)+len(w.e.Unplaced) >= w.m.most() || w.size >= MaxEntryBytes
+	return len(w.e.Placements)+len(w.e.Unplaced) >= w.m.entryBudget() || w.size >= MaxEntryBytes
 }
 
 // try places a child that wants a node now.

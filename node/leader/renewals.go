@@ -14,14 +14,14 @@ import (
 // use and deterministic.
 type Renewals struct {
 	mu      sync.Mutex // guards what follows
-	vouched map[uint64]*vouched
+	vouched map[uint64]*fastPathSession
 	waiting []renewal
 	due     Instant // when an entry has to go to the log for them, should the Machine have proposed none
 }
 
-// vouched is a session that the Machine has approved for fast-path renewals, with the grants made
+// fastPathSession is a session that the Machine has approved for fast-path renewals, with the grants made
 // since.
-type vouched struct {
+type fastPathSession struct {
 	node    sup.NodeName
 	session sup.Session
 	wait    int64       // W
@@ -33,7 +33,7 @@ type vouched struct {
 }
 
 // NewRenewals returns the Renewals for one term.
-func NewRenewals() *Renewals { return &Renewals{vouched: map[uint64]*vouched{}} }
+func NewRenewals() *Renewals { return &Renewals{vouched: map[uint64]*fastPathSession{}} }
 
 // Ask queues a renewal, which the Machine also receives. It reports whether the queue was empty.
 func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (first bool) {
@@ -47,7 +47,7 @@ func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (first bool) 
 	if first = len(r.waiting) == 0; first {
 		r.due = now + v.terms.H + v.terms.H/8
 	}
-	r.waiting = gather(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, at: now})
+	r.waiting = queueRenewal(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, at: now})
 	return first
 }
 
@@ -94,22 +94,22 @@ func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	return grants
 }
 
-// vouch enables fast-path renewals for a session on a stream. It reports whether the renewal that
+// enableFastPath enables fast-path renewals for a session on a stream. It reports whether the renewal that
 // the Machine is about to grant was already granted.
-func (r *Renewals) vouch(stream uint64, n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
+func (r *Renewals) enableFastPath(stream uint64, n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.vouched[stream]
 	if v == nil || v.session != terms.Session {
-		v = &vouched{node: n, session: terms.Session}
+		v = &fastPathSession{node: n, session: terms.Session}
 		r.vouched[stream] = v
 	}
 	v.wait, v.terms = wait, terms
 	return v.seq >= terms.Seq
 }
 
-// look returns a stream's fast-path grants. If recall is set, it also disables the fast path.
-func (r *Renewals) look(stream uint64, recall bool) (v vouched) {
+// collectGrants returns a stream's fast-path grants. If recall is set, it also disables the fast path.
+func (r *Renewals) collectGrants(stream uint64, recall bool) (v fastPathSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now := r.vouched[stream]; now != nil {
@@ -131,13 +131,13 @@ func (m *Machine) granted(v *member, recall bool) {
 	if v.stream == nil {
 		return
 	}
-	if was := m.renewals.look(v.stream.id, recall); was.session == v.session && !was.session.IsZero() {
+	if was := m.renewals.collectGrants(v.stream.id, recall); was.session == v.session && !was.session.IsZero() {
 		v.expiry, v.lease, v.heard = max(v.expiry, was.expiry), max(v.lease, was.lease), max(v.heard, was.heard)
 	}
 }
 
-// recallAll takes it back for all members.
-func (m *Machine) recallAll() {
+// revokeAllFastPaths takes it back for all members.
+func (m *Machine) revokeAllFastPaths() {
 	for _, v := range m.members { // any order: each by itself
 		m.recall(v)
 	}

@@ -46,7 +46,7 @@ func (m *Machine) skipsMoves(v *member) bool {
 	if m.now < m.shutdown.holdUntil {
 		for c := range m.st.On(v.name) {
 			if m.st.HasStopOrder(c) {
-				m.moves.look(m.shutdown.holdUntil)
+				m.moves.scheduleScan(m.shutdown.holdUntil)
 				return true
 			}
 		}

@@ -91,7 +91,7 @@ func (s *Sup) grow() bool {
 	return len(s.rest) > 0
 }
 
-// comes reports whether a child is among those that are still to be added.
-func (s *Sup) comes(id sup.ChildID) bool {
+// willBeAdded reports whether a child is among those that are still to be added.
+func (s *Sup) willBeAdded(id sup.ChildID) bool {
 	return slices.ContainsFunc(s.rest, func(spec sup.ChildSpec) bool { return spec.ID == id })
 }

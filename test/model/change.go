@@ -94,26 +94,26 @@ func (s *Sup) apply(key string, spec sup.Spec) {
 		}
 		if p := parts[ch]; p != "" {
 			ch.was = s.place(ch)
-			s.takes(ch, p)
+			s.markForStop(ch, p)
 		} else if stuck && ch.isSup() {
-			ch.tellAnew()
+			ch.reportPendingAgain()
 		}
 	}
 }
 
-// tellAnew makes a pending subtree report its lack of a node to a new apply too.
-func (ch *Child) tellAnew() {
+// reportPendingAgain makes a pending subtree report its lack of a node to a new apply too.
+func (ch *Child) reportPendingAgain() {
 	if ch.own == nil || ch.State != Placed {
 		ch.Unplaceable = false
 		return
 	}
 	for _, x := range ch.own.Children {
-		x.tellAnew()
+		x.reportPendingAgain()
 	}
 }
 
-// takes marks a child to be stopped by the apply.
-func (s *Sup) takes(ch *Child, p part) {
+// markForStop marks a child to be stopped by the apply.
+func (s *Sup) markForStop(ch *Child, p part) {
 	ch.part, ch.due, ch.halt, ch.toward = p, false, false, ""
 	if ch.State == Wanted {
 		ch.State = Down
@@ -135,9 +135,9 @@ func settings(spec sup.Spec) sup.Spec {
 	return spec
 }
 
-// goesAway stops the marked children in reverse order, or concurrently for simple_one_for_one. It
+// stopMarked stops the marked children in reverse order, or concurrently for simple_one_for_one. It
 // reports whether all have stopped, at which point the manifest takes effect.
-func (s *Sup) goesAway() bool {
+func (s *Sup) stopMarked() bool {
 	if s.change.next == nil {
 		return true
 	}
@@ -167,8 +167,8 @@ func (s *Sup) goesAway() bool {
 	return true
 }
 
-// away handles the exit of a marked child, which is neither a crash nor significant (S38).
-func (s *Sup) away(ch *Child) {
+// markedChildExited handles the exit of a marked child, which is neither a crash nor significant (S38).
+func (s *Sup) markedChildExited(ch *Child) {
 	if ch.part == gone {
 		s.remove(ch)
 	}
@@ -181,7 +181,7 @@ func (s *Sup) takeOver() {
 	before := s.selector()
 	s.Spec = next
 	if s.selector() != before {
-		s.placedAnew()
+		s.updateSelector()
 	}
 	if n := len(s.stamps) - next.Intensity.MaxRestarts; n > 0 {
 		s.stamps = s.stamps[n:] // the newest count
@@ -211,22 +211,22 @@ func (s *Sup) takeOver() {
 	s.Children = ordered
 }
 
-// placedAnew applies a new selector to future placements, including pending children.
-func (s *Sup) placedAnew() {
+// updateSelector applies a new selector to future placements, including pending children.
+func (s *Sup) updateSelector() {
 	for _, ch := range s.Children {
 		switch {
 		case !ch.isSup() && ch.Spec.Selector == nil:
 			ch.Unplaceable = false
 		case ch.own != nil && ch.Spec.Supervisor.Selector == nil:
 			ch.own.Spec.Selector = s.Spec.Selector
-			ch.own.placedAnew()
+			ch.own.updateSelector()
 		}
 	}
 }
 
 func (s *Sup) anew(ch *Child, spec sup.ChildSpec) {
 	ch.Spec, ch.part, ch.crashes = spec, begins, 0
-	ch.again("")
+	ch.queueRestart("")
 }
 
 // doneWith ends the apply's wait for a child. A code gives the reason for a failed start.
@@ -240,8 +240,8 @@ func (s *Sup) doneWith(ch *Child, code sup.Code) {
 	}
 }
 
-// forgo takes a child that is gone out of the change.
-func (s *Sup) forgo(ch *Child) {
+// dropFromApply takes a child that is gone out of the change.
+func (s *Sup) dropFromApply(ch *Child) {
 	if s.Op != applying {
 		return
 	}
@@ -273,8 +273,8 @@ func (s *Sup) endChange(code sup.Code) {
 	s.change.waiters = nil
 }
 
-// cutIn fails an apply because its supervisor is stopping.
-func (s *Sup) cutIn() {
+// interruptApply fails an apply because its supervisor is stopping.
+func (s *Sup) interruptApply() {
 	if s.change != nil {
 		s.finishRollout(s.refusal())
 		s.endChange(s.refusal())
@@ -299,8 +299,8 @@ func (s *Sup) waitsForNode(ch *Child, code sup.Code) {
 	}
 }
 
-// cutsIn lets the oldest queued apply take over an operation that is blocked on placement.
-func (s *Sup) cutsIn() bool {
+// takeOverBlocked lets the oldest queued apply take over an operation that is blocked on placement.
+func (s *Sup) takeOverBlocked() bool {
 	i := slices.IndexFunc(s.queue, func(q queued) bool { return q.applies })
 	if i < 0 || !s.stuck() {
 		return false

@@ -149,8 +149,8 @@ func (ch *Child) answer(code sup.Code) {
 	ch.runs = nil
 }
 
-// again marks a stopped child as due. Every run after the first is a restart (S22).
-func (ch *Child) again(avoid sup.NodeName) {
+// queueRestart marks a stopped child as due. Every run after the first is a restart (S22).
+func (ch *Child) queueRestart(avoid sup.NodeName) {
 	ch.due, ch.Avoid, ch.notBefore, ch.byHand, ch.chance = true, avoid, 0, false, false
 	if ch.Started {
 		ch.Restarts++

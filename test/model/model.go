@@ -203,7 +203,7 @@ func (c *Cluster) Unplaced(k sup.Key, code sup.Code) {
 	}
 	switch {
 	case ch.part == begins && ch.was != nil && (!ch.Started && !s.byParent() || !ch.was.down):
-		s.putBack(ch, code)
+		s.revertChild(ch, code)
 	case ch.Started || s.byParent():
 		ch.Unplaceable = true
 		ch.answerTree(code)

@@ -73,7 +73,7 @@ func (c *Cluster) Released() Answer {
 	for _, s := range slices.Clone(c.Sups) {
 		for _, ch := range slices.Clone(s.Children) {
 			if ch.owed && (s.Op != stopping || s.together()) {
-				s.pay(ch)
+				s.completeDeferredStops(ch)
 			}
 		}
 		s.advance()
@@ -81,8 +81,8 @@ func (c *Cluster) Released() Answer {
 	return ok
 }
 
-// pay ends a stop that was owed.
-func (s *Sup) pay(ch *Child) {
+// completeDeferredStops ends a stop that was owed.
+func (s *Sup) completeDeferredStops(ch *Child) {
 	followed := ch.then
 	ch.State, ch.then, ch.owed = Down, "", false
 	s.stopped(ch, followed)

@@ -22,8 +22,8 @@ func (c *Cluster) Rebalance(key string, moves []sup.Move) Answer {
 	})
 }
 
-// sensible validates a plan (operations.md, Rebalance).
-func (c *Cluster) sensible(moves []sup.Move, limit int) error {
+// validatePlan validates a plan (operations.md, Rebalance).
+func (c *Cluster) validatePlan(moves []sup.Move, limit int) error {
 	if len(moves) > limit {
 		return fmt.Errorf("a plan has %d moves, %d are allowed", len(moves), limit)
 	}
@@ -49,7 +49,7 @@ func (c *Cluster) sensible(moves []sup.Move, limit int) error {
 			return fmt.Errorf("a plan moves %v, which stays", m)
 		case from.Status() != "up" || to == nil || !c.Eligible(ch, to):
 			return fmt.Errorf("a plan moves %v, and nothing can go there", m)
-		case c.rightful(ch) != nil && c.rightful(ch) != to:
+		case c.preferredNode(ch) != nil && c.preferredNode(ch) != to:
 			return fmt.Errorf("a plan moves %v away from where its selector wants it", m)
 		}
 		moved[ch] = true
@@ -63,7 +63,7 @@ func (c *Cluster) sensible(moves []sup.Move, limit int) error {
 		if from == nil || ch.State != Running || moved[ch] || ch.toward != "" || !ch.movable() || from.Status() != "up" {
 			continue
 		}
-		if to := c.rightful(ch); to != nil {
+		if to := c.preferredNode(ch); to != nil {
 			if to != from {
 				return fmt.Errorf("a plan leaves %s on %s, its selector wants %s", ch.Key(), from.Name, to.Name)
 			}
@@ -83,8 +83,8 @@ func (ch *Child) movable() bool {
 	return !ch.isSup() && ch.sup.Op != stopping && ch.pin() == "" && !ch.temporary() && ch.Spec.MaxPerNode == 0 && ch.sup.Spec.Spread == ""
 }
 
-// rightful returns the node that a child's selector prefers regardless of load, or nil.
-func (c *Cluster) rightful(ch *Child) *Node {
+// preferredNode returns the node that a child's selector prefers regardless of load, or nil.
+func (c *Cluster) preferredNode(ch *Child) *Node {
 	n := c.Node(home)
 	if ch.sup.selector() == sup.SelectLocalFirst && n != nil && n.Status() == "up" && (ch.Node == home || c.Eligible(ch, n)) {
 		return n

@@ -28,21 +28,21 @@ func (s *Sup) place(ch *Child) *place {
 // singly reports whether a change is under way that replaces children one by one.
 func (s *Sup) singly() bool { return s.Op == applying && !s.inOrder() }
 
-// succeed installs a stopped child's replacement, or restores the child if the apply has ended.
-func (s *Sup) succeed(ch *Child) {
+// installReplacement installs a stopped child's replacement, or restores the child if the apply has ended.
+func (s *Sup) installReplacement(ch *Child) {
 	if s.change.cancelled && ch.part == begins {
 		s.restore(ch, ch.was, s.change.failed)
 		return
 	}
 	if s.change.next == nil {
 		s.doneWith(ch, "")
-		ch.again("")
+		ch.queueRestart("")
 		return
 	}
 	next, was := s.follower(ch, ch.was.heir), ch.was
 	if next != nil && next.ID == ch.Spec.ID {
 		ch.Spec, ch.crashes, ch.probation = *next, 0, false
-		ch.again("")
+		ch.queueRestart("")
 		return
 	}
 	ch.part = gone
@@ -100,8 +100,8 @@ func (ch *Child) cancelStart() {
 	}
 }
 
-// putBack ends an apply at a child that failed, and reverts that child (S50).
-func (s *Sup) putBack(ch *Child, code sup.Code) {
+// revertChild ends an apply at a child that failed, and reverts that child (S50).
+func (s *Sup) revertChild(ch *Child, code sup.Code) {
 	was := ch.was
 	s.doneWith(ch, "")
 	ch.cancelStart()
@@ -123,7 +123,7 @@ func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
 	}
 	ch.Spec, ch.crashes, ch.probation = was.spec, 0, false
 	if !was.idle || len(ch.runs) > 0 {
-		ch.again("")
+		ch.queueRestart("")
 	} else {
 		ch.byHand, ch.Exit = was.hand, was.exit
 	}

@@ -92,7 +92,7 @@ func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 			ch.sup.advance()
 			return ok
 		}
-		ch.again(tried)
+		ch.queueRestart(tried)
 		if ch.backOff(ch.Spec.Backoff); ch.Spec.Backoff == nil {
 			ch.notBefore = c.Clock + int64(2*time.Second)
 		}
@@ -117,7 +117,7 @@ func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 func (s *Sup) initFailed(ch *Child, code sup.Code, node sup.NodeName) {
 	switch {
 	case s.Op != stopping && ch.leaves():
-		s.away(ch)
+		s.markedChildExited(ch)
 	case !ch.Started || s.Op != stopping && ch.part == begins:
 		s.neverStarted(ch, code)
 	case s.revertsOnExit(ch, code):
@@ -144,7 +144,7 @@ func (s *Sup) neverStarted(ch *Child, code sup.Code) {
 	case s.Op == starting:
 		s.failStart(code)
 	case ch.part == begins && ch.was != nil:
-		s.putBack(ch, code)
+		s.revertChild(ch, code)
 	default:
 		ch.answer(code)
 		s.doneWith(ch, code)
@@ -161,7 +161,7 @@ func (s *Sup) stopped(ch *Child, followed then) {
 	}
 	switch {
 	case s.Op != stopping && followed != terminate && ch.leaves():
-		s.away(ch)
+		s.markedChildExited(ch)
 	case followed == terminate:
 		s.remove(ch)
 		if s.Op != stopping {
@@ -172,10 +172,10 @@ func (s *Sup) stopped(ch *Child, followed then) {
 	case followed == keep:
 		s.kept(ch)
 	case followed == change:
-		s.succeed(ch)
+		s.installReplacement(ch)
 	case followed == restart: // what was asked for by hand runs again, be it temporary
 		ch.halt = false
-		ch.again("")
+		ch.queueRestart("")
 		s.work()
 	case followed == group || ch.halt:
 		s.halted(ch, "")
@@ -183,7 +183,7 @@ func (s *Sup) stopped(ch *Child, followed then) {
 		s.remove(ch)
 		s.endedForGood(ch)
 	default: // move
-		ch.again("")
+		ch.queueRestart("")
 		s.work()
 	}
 }
@@ -195,15 +195,15 @@ func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 		s.remove(ch)
 	case s.revertsOnExit(ch, sup.CodeInitFailed):
 	case ch.leaves(): // it was to stop for the change anyway
-		s.away(ch)
+		s.markedChildExited(ch)
 	case ch.halt: // and for the group
 		s.halted(ch, "")
 	case ch.restartedAfter(reason):
 		if !s.inOrder() && !ch.isSup() && (ch.probation || ch.in(stepQueued)) { // S54
-			ch.again(avoid)
+			ch.queueRestart(avoid)
 			ch.backOff(cmp.Or(ch.Spec.Backoff, &sup.DefaultBackoff))
 		} else if s.count() {
-			ch.again(avoid)
+			ch.queueRestart(avoid)
 			ch.backOff(ch.Spec.Backoff)
 			s.restarted([]*Child{ch}, crash)
 		}
@@ -250,7 +250,7 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 		ch.State, ch.then = was, followed // what follows is decided below, for all of them together
 	}
 	again := func(ch *Child) {
-		if ch.again(node); guilty[ch] {
+		if ch.queueRestart(node); guilty[ch] {
 			ch.holdBack()
 		}
 	}
@@ -268,7 +268,7 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 		case s.Op == stopping:
 			s.remove(ch)
 		case ch.leaves():
-			s.away(ch)
+			s.markedChildExited(ch)
 		case !ch.Started: // S12: not the child's failure, at most 3 times
 			ch.halt = false
 			if ch.Lost++; ch.Lost > 3 && !s.byParent() {

@@ -156,7 +156,7 @@ func (c *Cluster) terminate(key string, k sup.Key, reason string) {
 		return
 	}
 	ch := s.child(k.Child)
-	if ch == nil && s.comes(k.Child) {
+	if ch == nil && s.willBeAdded(k.Child) {
 		c.busy(key)
 		return
 	}
@@ -213,7 +213,7 @@ func (c *Cluster) RestartChild(key string, k sup.Key) Answer {
 		case ch.State == Wanted:
 			ch.Avoid, ch.Unplaceable, ch.notBefore, ch.chance = "", false, 0, false
 		case !ch.due:
-			ch.again("")
+			ch.queueRestart("")
 		}
 		s.work()
 	}

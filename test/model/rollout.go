@@ -172,7 +172,7 @@ func (s *Sup) beginTurn(ch *Child) bool {
 	ch.turn, ch.part, ch.toward = t, begins, ""
 	switch ch.cancelStart(); ch.State {
 	case Down:
-		s.succeed(ch)
+		s.installReplacement(ch)
 	case Stopping:
 		ch.then = change
 	default:
@@ -188,7 +188,7 @@ func (s *Sup) revertsOnExit(ch *Child, code sup.Code) bool {
 	if ch.in(stepActive) && (crashed || ch.restartedAfter(ch.Exit)) || ch.in(stepDone) && crashed && ch.Spec.ReplicaOf != "" {
 		if ch.step.previous != nil {
 			ch.part, ch.was = begins, ch.step.previous
-			s.putBack(ch, code)
+			s.revertChild(ch, code)
 			return true
 		}
 		s.failRollout(code)
@@ -203,7 +203,7 @@ func (s *Sup) failRollout(code sup.Code) {
 	}
 	for _, ch := range s.Children {
 		if ch.part == replaced && ch.rests() && (!ch.was.idle || len(ch.runs) > 0) {
-			ch.again("")
+			ch.queueRestart("")
 		}
 	}
 	s.halt(code)

@@ -100,7 +100,7 @@ func (s *Sup) remove(ch *Child) {
 		s.c.end(key, "")
 	}
 	ch.answer(sup.CodeChildNotFound)
-	s.forgo(ch)
+	s.dropFromApply(ch)
 	s.Children = slices.DeleteFunc(s.Children, func(x *Child) bool { return x == ch })
 }
 
@@ -190,7 +190,7 @@ func (s *Sup) restartGroup(reach []*Child) {
 			ch.State, ch.due, ch.Avoid = Down, true, ""
 		case ch.byHand: // it stays down
 		case !ch.due:
-			ch.again("")
+			ch.queueRestart("")
 		}
 	}
 	if s.Op == idle {
@@ -248,7 +248,7 @@ func (s *Sup) step() (again bool) {
 
 // stepAtOnce (S10): the inits of one_for_one and simple_one_for_one may overlap.
 func (s *Sup) stepAtOnce() bool {
-	complete, away := len(s.rest) == 0, s.Op != applying || !s.c.held && s.goesAway()
+	complete, away := len(s.rest) == 0, s.Op != applying || !s.c.held && s.stopMarked()
 	for _, ch := range s.Children {
 		if ch.due {
 			ch.want()
@@ -281,13 +281,13 @@ func (s *Sup) stepInOrder() bool {
 			return false
 		}
 	}
-	if s.Op == applying && !s.goesAway() {
+	if s.Op == applying && !s.stopMarked() {
 		return false
 	}
 	for _, ch := range s.Children {
 		if ch.State == Wanted || ch.State == Placed || ch.State == Stopping {
 			s.work()
-			return s.cutsIn()
+			return s.takeOverBlocked()
 		}
 	}
 	for _, ch := range s.Children {
@@ -316,7 +316,7 @@ func (s *Sup) halted(ch *Child, avoid sup.NodeName) {
 		s.remove(ch)
 		return
 	}
-	ch.again(avoid)
+	ch.queueRestart(avoid)
 }
 
 // opOver: the start or the group restart is complete.
@@ -360,7 +360,7 @@ func (s *Sup) beginStop(reason string, failed sup.Code) {
 		s.c.end(q.key, s.refusal())
 	}
 	s.queue, s.rest = nil, nil
-	s.cutIn()
+	s.interruptApply()
 	for _, ch := range s.Children {
 		ch.halt, ch.due, ch.part, ch.was, ch.turn = false, false, "", nil, nil
 		if ch.State == Wanted {

@@ -306,7 +306,7 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 		}
 		moves := w.keeps.PlanRebalance(limit) // as the leader does, on the state before the entry
 		if w.first {
-			if err := m.sensible(moves, limit); err != nil {
+			if err := m.validatePlan(moves, limit); err != nil {
 				return fsm.Command{}, stale, err
 			}
 		}
@@ -376,9 +376,9 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	events, _, _ := w.keeps.Events(w.events, 10_000)
 	inOrder := texts[sup.Event]
 	if slices.ContainsFunc(w.Model.Sups, func(s *Sup) bool { return s.up != nil }) {
-		inOrder = w.Model.strands
+		inOrder = w.Model.orderedSequences
 	}
-	differ("events", inOrder(unfixed(w.Model.Events), printEvent), inOrder(unfixed(events), printEvent))
+	differ("events", inOrder(normalizeOrder(w.Model.Events), printEvent), inOrder(normalizeOrder(events), printEvent))
 	differ("events after supervisor_stopped (S44)", []string{}, afterTheLast(events, func(n sup.Name) bool {
 		h := w.keeps.Supervisor(n) // nil: the name was used anew and that start has failed
 		s := w.Model.Sup(n)
@@ -393,9 +393,9 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	return nil
 }
 
-// unfixed normalizes the order of events where no rule defines it. After a node loss, child exits
+// normalizeOrder normalizes the order of events where no rule defines it. After a node loss, child exits
 // come first.
-func unfixed(events []sup.Event) []sup.Event {
+func normalizeOrder(events []sup.Event) []sup.Event {
 	out := slices.Clone(events)
 	for i, e := range out {
 		if e.Type == sup.EventNodeFailureDetected || e.Type == sup.EventNodeLeft {
@@ -406,10 +406,10 @@ func unfixed(events []sup.Event) []sup.Event {
 	return out
 }
 
-// strands splits events into sequences whose order is defined: one for nodes, and one per
+// orderedSequences splits events into sequences whose order is defined: one for nodes, and one per
 // supervisor, including its events as a child and node losses. No rule orders sibling subtrees
 // within an entry, unless they start in order (S10).
-func (c *Cluster) strands(events []sup.Event, text func(sup.Event) string) []string {
+func (c *Cluster) orderedSequences(events []sup.Event, text func(sup.Event) string) []string {
 	out := []string{}
 	names := []sup.Name{""}
 	for _, e := range events {

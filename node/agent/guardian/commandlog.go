@@ -154,7 +154,7 @@ func (c *commandLog) write() {
 		close(c.progress)
 		c.progress = make(chan struct{})
 		p.free()
-		c.logs.tell(c.path)
+		c.logs.wakeReaders(c.path)
 	}
 	c.queue, c.writing = nil, false
 	c.closeIfUnused()
@@ -182,7 +182,7 @@ func (p piece) free() {
 // append writes a piece, preceded by a notice of lost output. noticed reports that the notice was
 // written.
 func (c *commandLog) append(p piece, lost int64, why error) (written int, noticed bool, err error) {
-	c.look()
+	c.checkFile()
 	if c.file == nil {
 		if err := c.openFile(); err != nil {
 			return 0, false, err
@@ -217,8 +217,8 @@ func (c *commandLog) append(p piece, lost int64, why error) (written int, notice
 	return 0, noticed, nil
 }
 
-// look detects that the file was removed, renamed or truncated, for example by logrotate.
-func (c *commandLog) look() {
+// checkFile detects that the file was removed, renamed or truncated, for example by logrotate.
+func (c *commandLog) checkFile() {
 	if c.file == nil {
 		return
 	}

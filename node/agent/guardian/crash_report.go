@@ -36,7 +36,7 @@ const (
 func (w *reaper) cause() *sup.Crash {
 	file := os.NewFile(fdCrash, "crash")
 	x := crash.Read(file)
-	if x == nil && w.oomHistory.rose(oomKills()) && ends(fdMain, endsWithin) {
+	if x == nil && w.oomHistory.increased(oomKills()) && ends(fdMain, endsWithin) {
 		x = &sup.Crash{Why: "killed by the OOM killer: no memory left", Memory: true}
 		w.attributeOOM(x)
 		_ = crash.Note(file, x) // for the next process, should this one not live to answer
@@ -50,7 +50,7 @@ type oomHistory [2]uint64
 
 func (t *oomHistory) record(killed uint64) { t[0], t[1] = t[1], killed }
 
-func (t *oomHistory) rose(killed uint64) bool { return killed > t[0] }
+func (t *oomHistory) increased(killed uint64) bool { return killed > t[0] }
 
 // ends reports whether the process behind pidfd exits within the given time.
 func ends(pidfd int, within time.Duration) bool {

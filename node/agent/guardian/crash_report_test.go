@@ -50,11 +50,11 @@ func TestEndsRetriesAfterSignal(t *testing.T) {
 func TestOOMHistory(t *testing.T) {
 	k := oomHistory{3, 3}
 	k.record(4)
-	if !k.rose(4) {
+	if !k.increased(4) {
 		t.Error("the last look took what it found for something of the past")
 	}
 	k.record(4)
-	if k.rose(4) {
+	if k.increased(4) {
 		t.Error("what was killed two looks ago still counts")
 	}
 }

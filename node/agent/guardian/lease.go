@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// leastGrace is the least time between the two steps of the second fence.
-const leastGrace = 20 * time.Millisecond
+// minGrace is the least time between the two steps of the second fence.
+const minGrace = 20 * time.Millisecond
 
 // Lease sets the deadline at which the guardian kills all commands. If the timer has already fired,
 // the lease has lapsed even if the guardian has not noticed: rearming the timer erased the expiry
@@ -45,7 +45,7 @@ func (r *Runner) Fence() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.closing {
-		r.over()
+		r.endSession()
 		r.wakeLoop()
 	}
 }
@@ -55,12 +55,12 @@ func (r *Runner) lapse() {
 	if r.fenced == 0 {
 		r.lapsed = r.session
 	}
-	r.over()
+	r.endSession()
 	r.wakeLoop()
 }
 
-// over ends the session by firing the guardian's timer immediately.
-func (r *Runner) over() {
+// endSession ends the session by firing the guardian's timer immediately.
+func (r *Runner) endSession() {
 	if r.fenced == 0 {
 		r.fenced = now()
 	}
@@ -122,7 +122,7 @@ func (r *Runner) checkFence() {
 		// dead.
 		r.overdue = true
 		r.killGroups()
-		r.alarmAt = now() + max(r.fence/4, int64(leastGrace))
+		r.alarmAt = now() + max(r.fence/4, int64(minGrace))
 		r.alarm.set(r.alarmAt)
 	default:
 		r.config.Logger.Error("guardian missed the fence deadline; killing it", "commands", left)

@@ -138,8 +138,8 @@ func (l *Logs) note(path string, b begin) {
 	l.begins[path] = append(places, b)
 }
 
-// tell wakes the readers that wait for a log.
-func (l *Logs) tell(path string) {
+// wakeReaders wakes the readers that wait for a log.
+func (l *Logs) wakeReaders(path string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if w := l.told[path]; w != nil {

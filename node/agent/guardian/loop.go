@@ -14,9 +14,9 @@ import (
 const (
 	// maxDispatch limits the spawns sent per iteration, so that a bulk start cannot delay stops.
 	maxDispatch = 64
-	// relaunchFirst is the pause before a second try to start a guardian; it doubles up to relaunchMost. A guardian that lived
-	// for relaunchCalm is replaced at once.
-	relaunchFirst, relaunchMost, relaunchCalm = 100 * time.Millisecond, 5 * time.Second, 10 * time.Second
+	// relaunchMinDelay is the pause before a second try to start a guardian; it doubles up to relaunchMaxDelay. A guardian that lived
+	// for relaunchResetAfter is replaced at once.
+	relaunchMinDelay, relaunchMaxDelay, relaunchResetAfter = 100 * time.Millisecond, 5 * time.Second, 10 * time.Second
 	// closeWithin is how long a guardian may take to shut down before it is killed.
 	closeWithin = 2 * time.Second
 )
@@ -248,7 +248,7 @@ func (r *Runner) dispatch() {
 			continue
 		}
 		c.phase, c.ready = sent, spawn{Path: c.ready.Path, Dir: c.ready.Dir}
-		c.output.handedOver()
+		c.output.closeWriteEnd()
 		r.work.Go(c.output.pump)
 	}
 	if len(r.loop.queue) > 0 {

@@ -47,8 +47,8 @@ func newOutput(log outputLog) (*output, error) {
 	return &output{read: os.NewFile(uintptr(ends[0]), "output"), write: ends[1], log: log, ended: make(chan struct{})}, nil
 }
 
-// handedOver closes this process's copy of the pipe's write end.
-func (o *output) handedOver() {
+// closeWriteEnd closes this process's copy of the pipe's write end.
+func (o *output) closeWriteEnd() {
 	if o.write >= 0 {
 		unix.Close(o.write)
 		o.write = -1
@@ -57,7 +57,7 @@ func (o *output) handedOver() {
 
 // discard undoes newOutput for a command that never started.
 func (o *output) discard() {
-	o.handedOver()
+	o.closeWriteEnd()
 	o.read.Close()
 	o.log.release()
 }

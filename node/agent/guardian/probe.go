@@ -171,7 +171,7 @@ func (r *Runner) runProbe(p *probe) {
 	}
 	r.loop.probes[p.number] = p
 	r.probes.Add(1)
-	p.output.handedOver()
+	p.output.closeWriteEnd()
 	r.work.Go(p.output.pump)
 }
 

@@ -33,7 +33,7 @@ func (r *Runner) onDeath() {
 	r.guardian = nil
 	r.mu.Unlock()
 	r.loop.busy = true
-	if time.Since(g.since) >= relaunchCalm {
+	if time.Since(g.since) >= relaunchResetAfter {
 		r.loop.tries = 0
 	}
 	if !r.loop.leaving {
@@ -75,7 +75,7 @@ func (r *Runner) relaunchIn() time.Duration {
 	if tries == 0 {
 		return 0
 	}
-	return min(relaunchFirst<<min(tries-1, 16), relaunchMost)
+	return min(relaunchMinDelay<<min(tries-1, 16), relaunchMaxDelay)
 }
 
 func (r *Runner) launch() {

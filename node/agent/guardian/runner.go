@@ -232,7 +232,7 @@ func (r *Runner) Close() {
 	r.mu.Lock()
 	if !r.closing {
 		r.closing = true
-		r.over()
+		r.endSession()
 		r.wakeLoop()
 	}
 	r.mu.Unlock()

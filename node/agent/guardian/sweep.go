@@ -153,7 +153,7 @@ func (w *reaper) sweepAll(children []int, t agent.Instant) {
 		w.killChild(pid, t)
 	}
 	if !slices.ContainsFunc(children, func(pid int) bool { return w.leaders[pid] == nil }) {
-		w.conclude(nil)
+		w.reportEnded(nil)
 	}
 	w.purging = len(children) > 0
 }
@@ -167,11 +167,11 @@ func (w *reaper) sweepEnded(children []int, t agent.Instant) {
 			w.reapIfExited(pid) // reapExited misses siblings; the command stays busy for this round
 		}
 	}
-	w.conclude(busy)
+	w.reportEnded(busy)
 }
 
-// conclude reports the ended commands that are not busy.
-func (w *reaper) conclude(busy map[*command]bool) {
+// reportEnded reports the ended commands that are not busy.
+func (w *reaper) reportEnded(busy map[*command]bool) {
 	for c := range w.ending {
 		if !busy[c] && c.probe == nil { // else the next round
 			c.state = gone
