@@ -54,7 +54,7 @@ func TestContextIdentity(t *testing.T) {
 	wantErr(t, err, nil)
 }
 
-func TestRule_S5_Ends(t *testing.T) {
+func TestRule_S5_ExitReasons(t *testing.T) {
 	crash := func(*actor.Context, *state) (int, error) { panic("boom") }
 	for _, c := range []struct {
 		name, detail string
@@ -118,7 +118,7 @@ func TestRule_S5_Ends(t *testing.T) {
 	}
 }
 
-func TestRule_S14a_Inits(t *testing.T) {
+func TestRule_S14a_InitOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		fail, detail string
 		ended        string
@@ -148,7 +148,7 @@ func TestRule_S14a_Inits(t *testing.T) {
 	}
 }
 
-func TestArgsReachTheInit(t *testing.T) {
+func TestArgsReachInit(t *testing.T) {
 	for _, c := range []struct {
 		args, detail string
 		n            int
@@ -193,7 +193,7 @@ func TestSpawnIsIdempotentByIncarnation(t *testing.T) {
 	}
 }
 
-func TestRule_S40_ARefFindsTheNextIncarnation(t *testing.T) {
+func TestRule_S40_RefFindsNextIncarnation(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	pin, ok := ref.Pinned()
@@ -226,7 +226,7 @@ func TestRule_S40_CallTimesOutWhenNothingRuns(t *testing.T) {
 	})
 }
 
-func TestRule_S41_ACallThatReachedNoHandlerIsTriedAgain(t *testing.T) {
+func TestRule_S41_UndeliveredCallIsRetried(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	begun, end := make(chan bool), make(chan bool)
@@ -246,7 +246,7 @@ func TestRule_S41_ACallThatReachedNoHandlerIsTriedAgain(t *testing.T) {
 	want(t, "lost casts", r.s.Stats().Lost, 1)
 }
 
-func TestRule_S14_AHangingHandlerIsReported(t *testing.T) {
+func TestRule_S14_HangingHandlerIsReported(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	begun, end := make(chan bool), make(chan bool)
@@ -272,7 +272,7 @@ func TestRule_S14_AHangingHandlerIsReported(t *testing.T) {
 	want(t, "hanging", len(r.s.Hanging(0)), 0)
 }
 
-func TestRule_S14_ATerminateThatHangsIsReportedThoughNobodyAskedForIt(t *testing.T) {
+func TestRule_S14_HangingTerminateIsReportedAfterSelfStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		until := make(chan struct{})
 		b := actor.New("stuck", func(*actor.Context, struct{}) (int, error) { return 0, nil })
@@ -387,7 +387,7 @@ func TestMailboxesAreBounded(t *testing.T) {
 	}
 }
 
-func TestMessagesWithoutAHandler(t *testing.T) {
+func TestMessagesWithoutHandler(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	_, err := alien.Call(r.bounded(), ref, 1)
@@ -475,7 +475,7 @@ func TestRepliesAreEncodedBeforeTheNextMessage(t *testing.T) {
 	}
 }
 
-func TestRefsAreNames(t *testing.T) {
+func TestRefsAreComparableAndEncodable(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	raw, err := json.Marshal(map[string]actor.Ref{"a": ref, "b": ref.PinnedTo(9)})
@@ -492,7 +492,7 @@ func TestRefsAreNames(t *testing.T) {
 	wantErr(t, err, nil)
 }
 
-func TestRule_A2_AClosedGateStopsEverything(t *testing.T) {
+func TestRule_A2_ClosedGateStopsEverything(t *testing.T) {
 	var mu sync.Mutex
 	open := true
 	set := func(v bool) { mu.Lock(); open = v; mu.Unlock() }
@@ -508,7 +508,7 @@ func TestRule_A2_AClosedGateStopsEverything(t *testing.T) {
 }
 
 // A child that dies at once is never a child that runs: its start is told first, and then its end.
-func TestWatchedBeforeItCanReceive(t *testing.T) {
+func TestWatcherIsNotifiedBeforeFirstMessage(t *testing.T) {
 	r := newRig(t)
 	for inc := 1; inc <= 200; inc++ {
 		ref := r.s.Ref("s", "w")
@@ -524,7 +524,7 @@ func TestWatchedBeforeItCanReceive(t *testing.T) {
 	}
 }
 
-func TestAWaitingCallerCanGiveUp(t *testing.T) {
+func TestWaitingCallCanBeCanceled(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
 	begun, end := make(chan bool), make(chan bool)

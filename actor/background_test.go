@@ -150,7 +150,7 @@ func TestTimers(t *testing.T) {
 	})
 }
 
-func TestATimerThatIsDueComesBeforeWhatIsSentLater(t *testing.T) {
+func TestDueTimerPrecedesLaterMessages(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
 	if _, err := r.run(w, func(c *actor.Context, _ *state) (int, error) {
@@ -242,7 +242,7 @@ func TestLaterAnswers(t *testing.T) {
 	}
 }
 
-func TestAFunctionIsABehavior(t *testing.T) {
+func TestFuncBehavior(t *testing.T) {
 	r := newRig(t)
 	type args struct{ Fail, Wait bool }
 	r.registry.Register(actor.Func("job", func(ctx context.Context, a args) error {

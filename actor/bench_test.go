@@ -283,7 +283,7 @@ func BenchmarkGoroutine(b *testing.B) {
 
 // An actor at rest, once it has handled a message, costs about 250 bytes, its key included; the bound is the goal (G7). There
 // is no init timeout here: when the runtime frees a timer that was stopped is its own affair.
-func TestAnIdleActorIsSmall_G7(t *testing.T) {
+func TestIdleActorIsSmall_G7(t *testing.T) {
 	const n, idleBound = 20_000, 300
 	s := benchSystem(t)
 	before := heap()

@@ -38,7 +38,7 @@ func TestEncodedMessages(t *testing.T) {
 }
 
 // A handler that answers with an error and a call without an answer are told apart, also when the handler's error is that of a call of its own.
-func TestAnswersAndNoAnswers(t *testing.T) {
+func TestHandlerAndDeliveryErrors(t *testing.T) {
 	for _, encode := range []bool{false, true} {
 		r := newRig(t, func(o *actor.Options) { o.Encode = encode })
 		b := actor.Plain("plain", func() actor.Server { return sour{} })

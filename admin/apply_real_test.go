@@ -14,7 +14,7 @@ import (
 
 // A manifest is applied to real commands while their leader goes: each goes and comes once, in order, those that the manifest
 // leaves as they are run on, and the request that was asked through another node is answered.
-func TestAChangeOfRealCommandsOutlivesItsLeader(t *testing.T) {
+func TestApplySurvivesLeaderLoss(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
 	f.untilReady()

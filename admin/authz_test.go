@@ -17,7 +17,7 @@ import (
 
 // Who may do what is the same at every door: each route that the API describes, with each role, at the leader, a follower, an
 // agent, and an agent that has no tokens itself.
-func TestEveryRouteIsAsOpenAtEveryNode(t *testing.T) {
+func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	t.Parallel()
 	c := NewTestCluster(t, 3, 2, commands)
 	servers := c.Names()[:3]

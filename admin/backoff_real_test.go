@@ -9,7 +9,7 @@ import (
 )
 
 // S20 on real nodes: a command that keeps failing is started again after ever longer waits, which a new leader keeps.
-func TestS20ARealCommandBacksOff(t *testing.T) {
+func TestS20RealCommandBacksOff(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
 	f.untilReady()

@@ -10,7 +10,7 @@ import (
 )
 
 // Whatever bytes are put are what a GET answers, whatever type they are said to be of.
-func TestACheckpointIsBytes(t *testing.T) {
+func TestCheckpointIsOpaqueBytes(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	const at = "/v1/supervisors/pool/children/w1/checkpoint"

@@ -13,7 +13,7 @@ import (
 )
 
 // Idle connections make way for new ones, those that are served do not.
-func TestACrowdThatWaitsKeepsNobodyOut(t *testing.T) {
+func TestIdleConnectionsDoNotBlockClients(t *testing.T) {
 	t.Parallel()
 	present := newConnLimiter(4)
 	entered, release := make(chan struct{}), make(chan struct{})
@@ -62,7 +62,7 @@ func TestACrowdThatWaitsKeepsNobodyOut(t *testing.T) {
 }
 
 // What a client sends to a request without a body is not taken in.
-func TestBodiesAreReadOnlyWhereARouteTakesOne(t *testing.T) {
+func TestBodiesAreReadOnlyOnRoutesWithBody(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 200, "/v1/nope": 404, "/v1/status": 400, "/v1/supervisors": 400} {
@@ -89,7 +89,7 @@ func (c *counted) Read(b []byte) (int, error) {
 }
 
 // What requests hold in memory has a bound, and is given back.
-func TestTheLoadIsBounded(t *testing.T) {
+func TestRequestMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	var l memoryBudget
 	var all []*reservation
@@ -115,7 +115,7 @@ func TestTheLoadIsBounded(t *testing.T) {
 }
 
 // Of a body in which everything is wrong no more is looked at than what is told.
-func TestErrorsStopAtTheFirstHundred(t *testing.T) {
+func TestErrorsStopAtFirstHundred(t *testing.T) {
 	f := newTestAPI(t)
 	for item, words := range map[string]string{"{}": "a child needs an id", `{"x":1}`: `unknown field \"x\"`, "1": "expected object"} {
 		w := f.ask(http.MethodPost, "/v1/supervisors", `{"name": "x", "children": [`+item+strings.Repeat(","+item, 40_000)+`]}`)

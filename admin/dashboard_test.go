@@ -9,7 +9,7 @@ import (
 )
 
 // The page comes to whoever asks, since it has no word of the cluster in it; what it shows it must ask for with a token.
-func TestTheDashboardIsForEverybodyAndTheClusterIsNot(t *testing.T) {
+func TestDashboardIsPublicButDataRequiresToken(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	h, err := New(m, Options{Tokens: []Token{NewToken("v", Viewer, "v-secret")}})

@@ -108,7 +108,7 @@ func TestEventsAreStreamedInOrderWithoutGaps(t *testing.T) {
 	ids(t, in, start+31, start+31)
 }
 
-func TestASilentStreamBeats(t *testing.T) {
+func TestIdleStreamSendsHeartbeats(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.api.followers.heartbeat = 20 * time.Millisecond
@@ -130,7 +130,7 @@ func TestASilentStreamBeats(t *testing.T) {
 	ids(t, in, f.newest(), f.newest())
 }
 
-func TestAStreamOfEventsThatAreGoneIsRefused(t *testing.T) {
+func TestStreamOfCompactedEventsIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for range 200 {
@@ -144,7 +144,7 @@ func TestAStreamOfEventsThatAreGoneIsRefused(t *testing.T) {
 	}
 }
 
-func TestStreamsEndWithTheServer(t *testing.T) {
+func TestStreamsEndWithServer(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	s, err := Listen("127.0.0.1:0", "", "", f.api.log)
@@ -198,7 +198,7 @@ func (f *testAPI) pollOver(s *Server, since uint64) string {
 	return string(b)
 }
 
-func TestALongPollAnswersWithTheNextEvent(t *testing.T) {
+func TestLongPollAnswersWithNextEvent(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	since := f.newest()
@@ -231,7 +231,7 @@ func (flood) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 	return a, ctx.Err()
 }
 
-func TestAClientThatDoesNotReadIsDropped(t *testing.T) {
+func TestStalledClientIsDropped(t *testing.T) {
 	t.Parallel()
 	a, g, err := newAPI(flood{newMemory(t)}, Options{})
 	if err != nil {
@@ -274,7 +274,7 @@ func TestFollowersAreBounded(t *testing.T) {
 
 // Whoever comes with an id of another cluster, or from before a restore, is told so instead of waiting for ever. A browser, and whoever
 // else resumes by Last-Event-ID, would give up at a refusal: its stream says so and goes on with what there is.
-func TestAnIDOfAnotherHistoryIsTold(t *testing.T) {
+func TestForeignEventIDIsReported(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	newest := f.newest()
@@ -300,7 +300,7 @@ func TestAnIDOfAnotherHistoryIsTold(t *testing.T) {
 }
 
 // An EventSource comes again by itself after a broken connection, but never after a refusal.
-func TestABrowsersStreamSurvivesARestart(t *testing.T) {
+func TestBrowserStreamSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	s := serve(t, Starting())
 	for _, headers := range [][]string{{"Last-Event-ID: 3"}, {"User-Agent: Mozilla/5.0 (X11; Linux x86_64)"}} {

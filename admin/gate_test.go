@@ -16,7 +16,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestABodyMayHaveOneMebibyte(t *testing.T) {
+func TestBodySizeLimit(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	body := func(size int) string {
@@ -37,7 +37,7 @@ func TestABodyMayHaveOneMebibyte(t *testing.T) {
 }
 
 // How deep a value is, and how long its keys are, is the client's choice.
-func TestADeepBodyCostsLittle(t *testing.T) {
+func TestDeeplyNestedBodyIsCheap(t *testing.T) {
 	const depth = 9000
 	step := `{"` + strings.Repeat("k", MaxBody/depth-8) + `":`
 	deep := `{"id": "w", "behavior": "exec", "args": [` + strings.Repeat(step, depth) + "1" + strings.Repeat("}", depth) + `]}`
@@ -53,7 +53,7 @@ func TestADeepBodyCostsLittle(t *testing.T) {
 	}
 }
 
-func TestABodyWithThousandsOfErrorsIsToldOfAHundred(t *testing.T) {
+func TestValidationErrorsAreCapped(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	w := f.ask(http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [1`+strings.Repeat(",1", 9999)+`]}`)
@@ -70,7 +70,7 @@ func TestCurlNeedsNoContentType(t *testing.T) {
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "c"}`, "Content-Type: application/json; charset=utf-8")
 }
 
-func TestAWebPageCannotActForTheBrowser(t *testing.T) {
+func TestCrossSiteRequestsAreRejected(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for _, headers := range [][]string{
@@ -97,7 +97,7 @@ func TestAWebPageCannotActForTheBrowser(t *testing.T) {
 	}
 }
 
-func TestAnswersNameTheLeaderWhenItIsAnotherNode(t *testing.T) {
+func TestFollowerResponsesNameLeader(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for leader, want := range map[sup.NodeName]string{"n1": "", "n3": "n3", "": ""} {
@@ -110,7 +110,7 @@ func TestAnswersNameTheLeaderWhenItIsAnotherNode(t *testing.T) {
 	}
 }
 
-func TestNotReadySaysWhy(t *testing.T) {
+func TestNotReadyReportsReason(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.leader = ""
@@ -176,7 +176,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 	f.must(http.StatusOK, http.MethodGet, "/v1/status", "")
 }
 
-func TestWhatNobodyExpectedIsAnInternalProblem(t *testing.T) {
+func TestUnexpectedErrorIsInternalProblem(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.refuse = errors.New("the sky fell")

@@ -21,7 +21,7 @@ import (
 
 const logPath = "/v1/supervisors/pool/children/w1/logs"
 
-func TestALogIsReadAsTextOrAsRecords(t *testing.T) {
+func TestLogIsReadAsTextOrAsRecords(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
@@ -82,7 +82,7 @@ func followLog(t *testing.T, s *Server, path, accept string) *http.Response {
 	return res
 }
 
-func TestAFollowedLogBeatsUntilTheServerCloses(t *testing.T) {
+func TestFollowedLogSendsHeartbeatsUntilClose(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
@@ -108,7 +108,7 @@ func TestAFollowedLogBeatsUntilTheServerCloses(t *testing.T) {
 	}
 }
 
-func TestAReaderOfALogThatDoesNotReadIsDropped(t *testing.T) {
+func TestStalledLogReaderIsDropped(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
@@ -131,7 +131,7 @@ func TestAReaderOfALogThatDoesNotReadIsDropped(t *testing.T) {
 }
 
 // A log is read through every node, and followed through one while its command is restarted, moved, and terminated.
-func TestTheLogOfARealCommand(t *testing.T) {
+func TestLogOfRealCommand(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
 	f.untilReady()

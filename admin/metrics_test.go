@@ -38,8 +38,8 @@ func TestRequestsAreCounted(t *testing.T) {
 	}
 }
 
-// TestARealNodeHasFigures kills a child's process and looks whether the figures say so.
-func TestARealNodeHasFigures(t *testing.T) {
+// TestRealNodeExportsMetrics kills a child's process and looks whether the figures say so.
+func TestRealNodeExportsMetrics(t *testing.T) {
 	t.Parallel()
 	ca, err := rpc.NewCA(t.TempDir(), 0)
 	if err != nil {

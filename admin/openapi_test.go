@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-func TestTheAPIDescribesItself(t *testing.T) {
+func TestOpenAPIDocument(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	w := f.ask(http.MethodGet, "/openapi.json", "")

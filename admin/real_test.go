@@ -60,8 +60,8 @@ func (f *testAPI) untilReady() {
 	await.True(f.t, "the node to be ready", func() bool { return f.ask(http.MethodGet, "/readyz", "").Code == http.StatusOK })
 }
 
-// TestARealNodeThroughItsFace takes a supervisor with real commands through its life.
-func TestARealNodeThroughItsFace(t *testing.T) {
+// TestAPIWithRealNode takes a supervisor with real commands through its life.
+func TestAPIWithRealNode(t *testing.T) {
 	t.Parallel()
 	f, _ := startReal(t, 1)
 	// A supervisor can be started as soon as there is a leader; a child as soon as the node has its lease.
@@ -117,7 +117,7 @@ func TestARealNodeThroughItsFace(t *testing.T) {
 }
 
 // A minority answers no_leader when the client's patience is over, and reads from what it has.
-func TestWithoutAQuorumTheTimeoutHolds(t *testing.T) {
+func TestTimeoutAppliesWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3, func(cfg *node.Config) { cfg.LeaseTTL = 3 * time.Second })
 	if err := errors.Join(nodes[1].Close(), nodes[2].Close()); err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // docs/http.md is what /openapi.json says, for people.
-func TestTheHTTPReferenceIsTheAPI(t *testing.T) {
+func TestHTTPReferenceMatchesAPI(t *testing.T) {
 	t.Parallel()
 	var d described
 	if err := json.Unmarshal(newTestAPI(t).ask(http.MethodGet, "/openapi.json", "").Body.Bytes(), &d); err != nil {

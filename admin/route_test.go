@@ -8,7 +8,7 @@ import (
 )
 
 // ?dry_run without a value is no dry run for whoever reads it as false: it must not move anything.
-func TestAParameterWithoutAValueIsRefused(t *testing.T) {
+func TestParameterWithoutValueIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
@@ -40,7 +40,7 @@ func TestAParameterWithoutAValueIsRefused(t *testing.T) {
 }
 
 // A path with .. or an empty element in it leads nowhere: a client that followed a redirect from it would stop the supervisor.
-func TestAPathIsTakenAsItIsWritten(t *testing.T) {
+func TestPathIsNotNormalized(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)

@@ -49,7 +49,7 @@ func serve(t *testing.T, h http.Handler) *Server {
 }
 
 // A request that does not heed its end is cut off, which is no fault of the node's own end.
-func TestARequestThatHangsHoldsUpNoEnd(t *testing.T) {
+func TestHangingRequestDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	began, hang := make(chan struct{}), make(chan struct{})
 	defer close(hang)
@@ -71,7 +71,7 @@ func TestARequestThatHangsHoldsUpNoEnd(t *testing.T) {
 	}
 }
 
-func TestALongRequestOutlivesTheDeadlinesOfItsConnection(t *testing.T) {
+func TestLongRequestOutlivesDeadlinesOfItsConnection(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.hanging = true
@@ -106,7 +106,7 @@ func TestALongRequestOutlivesTheDeadlinesOfItsConnection(t *testing.T) {
 	}
 }
 
-func TestConnectionsAreKeptForTheNextRequest(t *testing.T) {
+func TestConnectionsAreReused(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	s := serve(t, f.handler)
@@ -129,7 +129,7 @@ func TestConnectionsAreKeptForTheNextRequest(t *testing.T) {
 	}
 }
 
-func TestATakenAddressIsAnError(t *testing.T) {
+func TestAddressInUse(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -141,7 +141,7 @@ func TestATakenAddressIsAnError(t *testing.T) {
 	}
 }
 
-func TestANodeThatStartsSaysSo(t *testing.T) {
+func TestStartingNodeReportsStatus(t *testing.T) {
 	t.Parallel()
 	s := serve(t, Starting())
 	ask := func(path string) (int, string) {
@@ -172,7 +172,7 @@ func TestANodeThatStartsSaysSo(t *testing.T) {
 	}
 }
 
-func TestItSpeaksTLS(t *testing.T) {
+func TestServeTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 0)
@@ -215,7 +215,7 @@ func TestItSpeaksTLS(t *testing.T) {
 }
 
 // A browser opens connections before it needs them. Nobody waits for those when the node ends.
-func TestAConnectionWithoutARequestHoldsUpNoEnd(t *testing.T) {
+func TestIdleConnectionDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	s, err := Listen("127.0.0.1:0", "", "", hclog.NewNullLogger())
 	if err != nil {

@@ -48,7 +48,7 @@ func (f *testAPI) untilAllUp(nodes int) {
 
 // S34 on real nodes: children made from a template are spread over the cluster, those that end for good are gone, and the
 // ids go on where they were when another node leads.
-func TestS34ChildrenFromATemplateOnRealNodes(t *testing.T) {
+func TestS34ChildrenFromTemplateOnRealNodes(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
 	f.untilReady()

@@ -15,7 +15,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-func TestARenewedCertificateIsServedWithoutARestart(t *testing.T) {
+func TestRenewedCertificateIsServedWithoutRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 0)

@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestTokensDecideWhoMayDoWhat(t *testing.T) {
+func TestTokenRoles(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	_, g, err := newAPI(f.memory, Options{Tokens: []Token{
@@ -59,7 +59,7 @@ func TestTokensDecideWhoMayDoWhat(t *testing.T) {
 }
 
 // Nobody without a token makes a node read a body.
-func TestABodyIsReadForThoseWhoMaySendIt(t *testing.T) {
+func TestBodyIsReadAfterAuthorization(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	_, g, err := newAPI(f.memory, Options{Tokens: []Token{NewToken("hands", Operator, "o-secret")}})
@@ -77,7 +77,7 @@ func TestABodyIsReadForThoseWhoMaySendIt(t *testing.T) {
 }
 
 // A token that was taken away opens nothing more, and ends what it follows; the log names tokens and never tells one.
-func TestTokensChangeWhileTheyAreUsed(t *testing.T) {
+func TestTokensReloadWhileInUse(t *testing.T) {
 	t.Parallel()
 	var said bytes.Buffer
 	f := newTestAPI(t)
@@ -112,7 +112,7 @@ func TestTokensChangeWhileTheyAreUsed(t *testing.T) {
 }
 
 // What a command has said may be a secret: viewers learn how it ended, and no more.
-func TestWhatACommandSaidIsForOperators(t *testing.T) {
+func TestCommandOutputRequiresOperator(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	_, g, err := newAPI(f.memory, Options{Tokens: []Token{NewToken("eyes", Viewer, "v-secret"), NewToken("hands", Operator, "o-secret")}})

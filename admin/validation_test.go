@@ -10,7 +10,7 @@ import (
 )
 
 // All that is wrong with a manifest is told at once: what its description does not know, and what its rules forbid.
-func TestAllMistakesOfAManifestAreToldTogether(t *testing.T) {
+func TestAllManifestErrorsAreReported(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for _, c := range []struct {

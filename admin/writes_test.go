@@ -12,7 +12,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestKeysReachTheNode(t *testing.T) {
+func TestIdempotencyKeysReachNode(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool, "Idempotency-Key: k1")
@@ -30,7 +30,7 @@ func TestKeysReachTheNode(t *testing.T) {
 }
 
 // S36: the answer to a repeated request is the first one, also when what it made is gone again.
-func TestARepeatedStartIsAnsweredAgainAfterTheChildIsGone(t *testing.T) {
+func TestRetriedStartSucceedsAfterChildRemoval(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool"}`)
@@ -47,7 +47,7 @@ func TestARepeatedStartIsAnsweredAgainAfterTheChildIsGone(t *testing.T) {
 }
 
 // S36: the answer to a repeated request is the first one, whatever became of what it made, or of its name.
-func TestARepeatedRequestIsAnsweredWithTheFirstOutcome(t *testing.T) {
+func TestRepeatedRequestIsAnsweredWithFirstOutcome(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	same := func(what string, first, again map[string]any, fields ...string) {
@@ -81,7 +81,7 @@ func TestARepeatedRequestIsAnsweredWithTheFirstOutcome(t *testing.T) {
 }
 
 // The leader may go between the commit and the look at what was done: that is still a success.
-func TestADoneWriteIsNotTurnedIntoAFailureByTheLook(t *testing.T) {
+func TestFailedReadBackDoesNotFailWrite(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	h, err := New(&forgetful{memory: m}, Options{})
@@ -107,7 +107,7 @@ func TestADoneWriteIsNotTurnedIntoAFailureByTheLook(t *testing.T) {
 	}
 }
 
-func TestHomeIsTheNodeThatWasAsked(t *testing.T) {
+func TestHomeIsReceivingNode(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
@@ -116,7 +116,7 @@ func TestHomeIsTheNodeThatWasAsked(t *testing.T) {
 	}
 }
 
-func TestArgsAreKeptAsTheyAreWithoutWhiteSpace(t *testing.T) {
+func TestArgsAreCompacted(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [
@@ -127,7 +127,7 @@ func TestArgsAreKeptAsTheyAreWithoutWhiteSpace(t *testing.T) {
 	}
 }
 
-func TestAMadeNameIsAName(t *testing.T) {
+func TestGeneratedNameIsValid(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	a := f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{}`)
@@ -137,7 +137,7 @@ func TestAMadeNameIsAName(t *testing.T) {
 	}
 }
 
-func TestANameIsEscapedInAPath(t *testing.T) {
+func TestNameIsEscapedInPath(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	w := f.ask(http.MethodGet, "/v1/supervisors/pool%2Fw1/children", "")
@@ -147,7 +147,7 @@ func TestANameIsEscapedInAPath(t *testing.T) {
 	}
 }
 
-func TestOldEventsAreGone(t *testing.T) {
+func TestCompactedEvents(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)

@@ -96,7 +96,7 @@ func play(t *testing.T, script string) string {
 	return strings.TrimRight(out.String(), "\n") + "\n"
 }
 
-func TestJSONIsWhatTheClusterSaid(t *testing.T) {
+func TestJSONOutputMatchesResponse(t *testing.T) {
 	t.Parallel()
 	c := &cluster{answers: map[string]string{"GET /v1/supervisors/pool": `200 {"name":"pool","future":[1.50,"<&>"]}`}}
 	s := httptest.NewServer(c)
@@ -108,7 +108,7 @@ func TestJSONIsWhatTheClusterSaid(t *testing.T) {
 	}
 }
 
-func TestAddrIsAListTriedInTurn(t *testing.T) {
+func TestAddressesAreTriedInOrder(t *testing.T) {
 	t.Parallel()
 	c := &cluster{answers: map[string]string{"GET /v1/status": `200 {"node":"n1","role":"leader","leader":"n1","term":1}`}}
 	s := httptest.NewServer(c)
@@ -124,7 +124,7 @@ func TestAddrIsAListTriedInTurn(t *testing.T) {
 }
 
 // A restart takes as long as its child; who says how long to wait waits no longer.
-func TestARestartEndsWithItsTimeout(t *testing.T) {
+func TestRestartHonorsTimeout(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer s.Close()
@@ -134,7 +134,7 @@ func TestARestartEndsWithItsTimeout(t *testing.T) {
 	}
 }
 
-func TestTheTokenIsSent(t *testing.T) {
+func TestTokenIsSent(t *testing.T) {
 	var got []string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		got = append(got, r.Header.Get("Authorization"))
@@ -186,7 +186,7 @@ func TestConfigCheckStartsNothing(t *testing.T) {
 	}
 }
 
-func TestFollowingGoesOnUntilInterrupted(t *testing.T) {
+func TestFollowContinuesUntilInterrupted(t *testing.T) {
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(context.Background())
 	defer interrupt()
@@ -237,7 +237,7 @@ func (w *watched) Write(b []byte) (int, error) {
 }
 
 // An id of another cluster is beyond the newest event of this one: it is told, and what there is is printed.
-func TestEventsOfAnotherHistory(t *testing.T) {
+func TestForeignEventID(t *testing.T) {
 	t.Parallel()
 	gone := `410 {"title":"Events are no longer retained","status":410,"detail":"event 900 is of another history","code":"events_compacted","bound":3}`
 	c := &cluster{answers: map[string]string{
@@ -251,7 +251,7 @@ func TestEventsOfAnotherHistory(t *testing.T) {
 	}
 }
 
-func TestFollowingEndsWithARefusal(t *testing.T) {
+func TestFollowStopsOnRejection(t *testing.T) {
 	t.Parallel()
 	c := &cluster{answers: map[string]string{"GET /v1/events?since=1": `410 {"title":"Events are no longer retained","status":410,"detail":"begin at since=3","code":"events_compacted","bound":4}`}}
 	s := httptest.NewServer(c)

@@ -16,7 +16,7 @@ import (
 )
 
 // Each field of a command has flags, and the command is then as they say.
-func TestEachFieldOfACommandHasFlags(t *testing.T) {
+func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	t.Parallel()
 	lines := map[string][]string{
 		"env":            {"--env=A=b=c", "--env=D="},
@@ -72,7 +72,7 @@ func TestEachFieldOfACommandHasFlags(t *testing.T) {
 }
 
 // Who types ./app in a directory means that one, and is told when the command will not find a file of it.
-func TestACommandIsTypedInADirectory(t *testing.T) {
+func TestCommandIsRelativeToWorkingDirectory(t *testing.T) {
 	here := t.TempDir()
 	t.Chdir(here)
 	if err := os.WriteFile("app.py", nil, 0o600); err != nil {

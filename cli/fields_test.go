@@ -40,7 +40,7 @@ var childSamples = map[string]sample{
 
 // Whatever a manifest or a flag says of a child is there again in each answer, in words too, and in the reference. A field that
 // is new and missing somewhere is found here.
-func TestAFieldOfAChildIsOnEveryFace(t *testing.T) {
+func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.Ready(s.admin)
@@ -103,7 +103,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 }
 
 // The same of a supervisor.
-func TestAFieldOfASupervisorIsOnEveryFace(t *testing.T) {
+func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.Ready(s.admin)

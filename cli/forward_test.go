@@ -47,7 +47,7 @@ func echo(addr string) {
 }
 
 // A client keeps its address while the command moves: its next connection waits, and none is refused.
-func TestForwardFollowsACommand(t *testing.T) {
+func TestForwardFollowsCommand(t *testing.T) {
 	t.Parallel()
 	program, err := os.Executable()
 	if err != nil {

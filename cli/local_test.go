@@ -11,7 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestTLSInitMakesWhatAConfigNames(t *testing.T) {
+func TestTLSInitCreatesUsableFiles(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "certs")
 	for _, line := range []string{"tls init --dir " + dir + " n1 n2=10.0.0.2,n2.example.com", "tls init --dir " + dir + " n3"} {
@@ -38,7 +38,7 @@ func TestTLSInitMakesWhatAConfigNames(t *testing.T) {
 }
 
 // What config check says of certificates ends with what it says to do.
-func TestCertificatesThatEndSoonAreToldAndRenewed(t *testing.T) {
+func TestExpiringCertificatesAreReportedAndRenewed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 20*24*time.Hour)
@@ -78,7 +78,7 @@ func TestCertificatesThatEndSoonAreToldAndRenewed(t *testing.T) {
 	}
 }
 
-func TestNodeAdoptRefusesWhatIsNoDataDir(t *testing.T) {
+func TestNodeAdoptRejectsInvalidDataDir(t *testing.T) {
 	t.Parallel()
 	if status, _, errs := run(t, "node adopt "+t.TempDir(), ""); status != 1 || !strings.Contains(errs, "not a node's data directory") {
 		t.Errorf("status %d, %q", status, errs)

@@ -11,7 +11,7 @@ import (
 )
 
 // A log that is followed goes on behind what was printed, at the next node, when its node breaks off.
-func TestAFollowedLogGoesOnAtAnotherNode(t *testing.T) {
+func TestFollowedLogResumesOnAnotherNode(t *testing.T) {
 	var asked []string
 	note := func(w http.ResponseWriter, r *http.Request) {
 		asked = append(asked, r.URL.Path+"?"+r.URL.RawQuery+" "+r.Header.Get("Accept"))
@@ -56,7 +56,7 @@ func TestAFollowedLogGoesOnAtAnotherNode(t *testing.T) {
 	}
 }
 
-func TestLogsOfNothing(t *testing.T) {
+func TestLogsErrors(t *testing.T) {
 	t.Parallel()
 	down := httptest.NewServer(nil)
 	down.Close()
@@ -74,7 +74,7 @@ func TestLogsOfNothing(t *testing.T) {
 }
 
 // An interrupt is how following ends.
-func TestAnInterruptEndsAFollowedLog(t *testing.T) {
+func TestInterruptEndsFollowedLog(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	s := httptest.NewServer(logHandler(func(w http.ResponseWriter, r *http.Request) {

@@ -10,7 +10,7 @@ import (
 )
 
 // What a cluster refuses is told in the order of the file's lines.
-func TestMistakesComeInTheOrderOfTheFile(t *testing.T) {
+func TestManifestErrorsAreInFileOrder(t *testing.T) {
 	t.Parallel()
 	f, err := yamlfile.Parse("m.yaml", []byte("strategy: one\nchildren:\n- id: a/\n- idd: b\nautoshutdown: x\n"))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // What a command says is shown, not obeyed.
-func TestATextMovesNothingOnATerminal(t *testing.T) {
+func TestOutputEscapesTerminalControls(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	if err := table(&b, [][]string{{"ID", "LAST EXIT"}, {"a", "error (\x1b[2J\ttab \a\u009b31mü)"}}); err != nil {
@@ -27,7 +27,7 @@ reason  a\x1b]0;title\a
 	}
 }
 
-func TestATextOfSeveralLinesBreaksNoTable(t *testing.T) {
+func TestMultilineTextKeepsTableLayout(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	if err := table(&b, [][]string{{"ID", "LAST EXIT", "NODE"}, {"a", "error (panic: x\nmain.go:1\n)", "n1"}, {"b", "", "n2"}}); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-func TestTheLogLevelIsReadAgain(t *testing.T) {
+func TestLogLevelReloads(t *testing.T) {
 	t.Parallel()
 	looked := 0
 	u := &reloader{manager: &service{log: hclog.NewNullLogger()}, file: filepath.Join(t.TempDir(), "n1.yaml"), log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: io.Discard})}

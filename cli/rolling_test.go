@@ -10,7 +10,7 @@ import (
 )
 
 // A program that was replaced gets into service a few children at a time, and no further than it works.
-func TestTheChildrenOfASupervisorRestartAFewAtATime(t *testing.T) {
+func TestRollingRestartIsBatched(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.Ready(s.admin)

@@ -38,7 +38,7 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 }
 
 // What a program or a client wrote moves nothing on a terminal; a pipe gets the bytes.
-func TestATerminalIsShownControlCharacters(t *testing.T) {
+func TestControlCharactersAreEscapedOnTerminal(t *testing.T) {
 	const said = "\x1b[2Jgone\tü\u202eback\u009b\x9b"
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, "/logs") {

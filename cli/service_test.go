@@ -11,7 +11,7 @@ import (
 )
 
 // A service manager hears that the process is ready, what it is about, and its watchdog as long as the node does its work.
-func TestTheServiceManagerIsTold(t *testing.T) {
+func TestServiceManagerIsNotified(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -54,7 +54,7 @@ func TestTheServiceManagerIsTold(t *testing.T) {
 	end()
 }
 
-func TestTheVersionIsThatOfSupnode(t *testing.T) {
+func TestEmbeddedVersionIsSupnodeVersion(t *testing.T) {
 	t.Parallel()
 	own := func(v string) debug.Module { return debug.Module{Path: module, Version: v} }
 	dep := own("v1.2.0")

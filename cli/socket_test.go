@@ -15,7 +15,7 @@ import (
 )
 
 // People on a host may ask its node over a Unix socket whose mode says who they are; no port is open for it then.
-func TestANodeIsAskedOverItsSocket(t *testing.T) {
+func TestAdminUnixSocket(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, socket, port := filepath.Join(dir, "n1.yaml"), filepath.Join(dir, "admin.sock"), machine.Addr()

@@ -93,7 +93,7 @@ func (s *server) pidOf(file string) int {
 
 func alive(pid int) bool { return syscall.Kill(pid, 0) == nil }
 
-func TestANodeRunsUntilItIsTold(t *testing.T) {
+func TestNodeRunsUntilSignaled(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -167,7 +167,7 @@ func terminal(t *testing.T) (at func(*exec.Cmd), hangUp func() error) {
 	}, screen.Close
 }
 
-func TestASIGHUPIsALeaveOnlyWhenTheTerminalIsGone(t *testing.T) {
+func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 	t.Parallel()
 	caught := make(chan os.Signal, 1) // else a test under nohup would hand on that SIGHUP is ignored
 	signal.Notify(caught, syscall.SIGHUP)
@@ -197,7 +197,7 @@ func TestASIGHUPIsALeaveOnlyWhenTheTerminalIsGone(t *testing.T) {
 }
 
 // A child that does not stop holds a leaving node up; a second signal does not wait for it.
-func TestASecondSignalStopsAtOnce(t *testing.T) {
+func TestSecondSignalStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.Ready(s.admin)
@@ -224,7 +224,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	}
 }
 
-func TestATakenAdminAddressIsToldAndNothingIsLeft(t *testing.T) {
+func TestAdminAddressInUseFailsCleanly(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -241,7 +241,7 @@ func TestATakenAdminAddressIsToldAndNothingIsLeft(t *testing.T) {
 }
 
 // Nodes that are told to stop while they still look for another server do so.
-func TestASignalEndsAStartThatWaits(t *testing.T) {
+func TestSignalAbortsPendingStart(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, machine.Addr(), fmt.Sprintf("[{name: n1, addr: %q}, {name: n2, addr: %q}, {name: n3, addr: %q}]", machine.Addr(), machine.Addr(), machine.Addr()), "")
 	s.Await("the words that it is not ready", func() error {

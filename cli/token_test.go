@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/config"
 )
 
-func TestNewTokensGoIntoTheFile(t *testing.T) {
+func TestNewTokensGoIntoFile(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
 	var want []admin.Token
@@ -61,7 +61,7 @@ func TestNewTokensArePrintedWithTheirEntry(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsNoListOfTokensIsLeftAlone(t *testing.T) {
+func TestInvalidTokensFileIsNotModified(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "n1.yaml")
 	const text = "node: {name: n1}"

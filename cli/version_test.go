@@ -6,7 +6,7 @@ import (
 )
 
 // The version is supnode's, in a program of somebody's own too.
-func TestTheVersionIsSupnodes(t *testing.T) {
+func TestVersionFromBuildInfo(t *testing.T) {
 	t.Parallel()
 	supnode := func(version string) *debug.Module { return &debug.Module{Path: module, Version: version} }
 	replaced := func(by debug.Module) *debug.Module {

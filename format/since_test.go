@@ -35,7 +35,7 @@ func (c child) Held() (string, any) {
 }
 
 // An older reader gets what it knows, and the value that it was made from stays as it is.
-func TestForLeavesOutWhatCameLater(t *testing.T) {
+func TestForOmitsNewerFields(t *testing.T) {
 	full := func() manifest {
 		return manifest{Name: "a", Order: "together", Hint: "x", Children: []child{{ID: "w", Count: 3, Args: "2s"}},
 			By: map[string]*child{"w": {ID: "w", Count: 3}}, Below: &manifest{Name: "b", Order: "together"}}
@@ -80,7 +80,7 @@ func TestNeeds(t *testing.T) {
 }
 
 // What came later is found in the arguments of a command too, which are JSON.
-func TestNeedsOfACommand(t *testing.T) {
+func TestNeedsOfCommand(t *testing.T) {
 	for text, place := range map[string]string{
 		`{"command": "/x", "liveness": {"tcp": "a:1"}}`: "",
 		`{"command": "/x", "ready": {"after": "2s"}}`:   "children[0].args[0].ready",

@@ -50,7 +50,7 @@ func TestHistoryIsBoundedAndGapless(t *testing.T) {
 }
 
 // A node whose data_dir was emptied is told what helps: another of its name is the old one's, unless that is forgotten.
-func TestANameIsKeptForItsDataDirectory(t *testing.T) {
+func TestNodeNameIsBoundToDataDirectory(t *testing.T) {
 	w := newWorld(t)
 	for name, want := range map[sup.NodeName]string{"server": "restore the directory", "agent": "supnode nodes remove agent"} {
 		w.apply(Command{Register: &Register{Node: name, ID: "old", Addr: "127.0.0.1:7101", Level: format.Version, Voter: name == "server"}})
@@ -62,7 +62,7 @@ func TestANameIsKeptForItsDataDirectory(t *testing.T) {
 }
 
 // Where there are as many supervisors as there may be, a manifest may still be changed, as long as it adds none.
-func TestAChangeIsCountedByWhatItAdds(t *testing.T) {
+func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
 	pool := spec("pool", childOf("w1"), childOf("db{;d1}"))

@@ -8,7 +8,7 @@ import (
 )
 
 // The census says what counting the views says, at every level of a tree.
-func TestCensusAgreesWithTheViews(t *testing.T) {
+func TestCensusAgreesWithViews(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1", "exec")
 	tree := childOf("db{;d1,deep{;e1}}").WithDefaults()
@@ -33,7 +33,7 @@ func TestCensusAgreesWithTheViews(t *testing.T) {
 	}
 }
 
-func TestCensusCountsWhatMoves(t *testing.T) {
+func TestCensusCountsMovingChildren(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
 	w.apply(Command{StartSupervisor: &StartSupervisor{Spec: spec("pool", child("w1", sup.Permanent), child("w2", sup.Temporary), child("w3", sup.Permanent)), Home: "n1"}})

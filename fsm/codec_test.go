@@ -110,7 +110,7 @@ func TestDamagedSnapshotsAreDetected(t *testing.T) {
 }
 
 // Two fields with one number would both be left out of the log and of snapshots, without a word.
-func TestFieldsHaveNumbersOfTheirOwn(t *testing.T) {
+func TestCBORKeysAreUnique(t *testing.T) {
 	seen := map[reflect.Type]bool{}
 	var look func(reflect.Type)
 	look = func(typ reflect.Type) {

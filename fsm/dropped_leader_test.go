@@ -175,9 +175,9 @@ func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
 	})
 }
 
-// TestLeaderDroppedAtEveryCommitOfAGroup plays a start in order, group restarts that an added child, a failed init, a terminated
+// TestLeaderDroppedAtEveryCommitOfGroup plays a start in order, group restarts that an added child, a failed init, a terminated
 // child and the loss of a node meet, a restart by hand, and a stop: everything happens once, and in the same order.
-func TestLeaderDroppedAtEveryCommitOfAGroup(t *testing.T) {
+func TestLeaderDroppedAtEveryCommitOfGroup(t *testing.T) {
 	for _, strategy := range []sup.Strategy{sup.OneForAll, sup.RestForOne} {
 		t.Run(string(strategy), func(t *testing.T) {
 			dropEverywhere(t, 29, func(d *dropped) string { return d.groupsLife(strategy) })
@@ -216,9 +216,9 @@ func (d *dropped) groupsLife(strategy sup.Strategy) string {
 	return d.life("w1", "w2", "w3", "w4", "w5", "w6")
 }
 
-// TestLeaderDroppedAtEveryCommitOfAChange plays changes of a manifest that a crash, a failed init, a terminated child, an added
+// TestLeaderDroppedAtEveryCommitOfChange plays changes of a manifest that a crash, a failed init, a terminated child, an added
 // child and the loss of a node meet: each child goes and comes once, in the same order, and each request has its effect once.
-func TestLeaderDroppedAtEveryCommitOfAChange(t *testing.T) {
+func TestLeaderDroppedAtEveryCommitOfChange(t *testing.T) {
 	for _, strategy := range []sup.Strategy{sup.OneForOne, sup.RestForOne, sup.OneForAll} {
 		t.Run(string(strategy), func(t *testing.T) {
 			dropEverywhere(t, 28, func(d *dropped) string { return d.changingLife(strategy) })
@@ -265,9 +265,9 @@ func (d *dropped) changingLife(strategy sup.Strategy) string {
 	return d.life("w1", "w2", "w3", "w4", "w5", "w6", "x")
 }
 
-// TestLeaderDroppedAtEveryCommitOfATree plays a tree whose sub-supervisor exceeds its intensity, loses a node, is restarted by
+// TestLeaderDroppedAtEveryCommitOfTree plays a tree whose sub-supervisor exceeds its intensity, loses a node, is restarted by
 // hand and is stopped with its parent.
-func TestLeaderDroppedAtEveryCommitOfATree(t *testing.T) {
+func TestLeaderDroppedAtEveryCommitOfTree(t *testing.T) {
 	dropEverywhere(t, 29, func(d *dropped) string {
 		sp := spec("pool", childOf("w1@n1"), childOf("db{one_for_all,1/5s;d1@n1,d2@n2|least_loaded}"), childOf("w2@n1"))
 		sp.Strategy = sup.RestForOne

@@ -8,7 +8,7 @@ import (
 )
 
 // Nodes read their events under the lock that Apply waits for: after a burst, a page takes one allocation, not a growing slice.
-func TestAPageOfEventsIsReadIntoItsSize(t *testing.T) {
+func TestEventPageIsAllocatedExactly(t *testing.T) {
 	var h history
 	encoded, err := fastcbor.Append(nil, sup.Event{Type: "child_started"})
 	if err != nil {
@@ -28,7 +28,7 @@ func TestAPageOfEventsIsReadIntoItsSize(t *testing.T) {
 }
 
 // What is read beside Apply is the history of then, whatever comes and goes meanwhile.
-func TestEventsAreReadWhileTheHistoryGoesOn(t *testing.T) {
+func TestEventsAreReadableDuringAppends(t *testing.T) {
 	var h history
 	add := func(n int) {
 		for range n {

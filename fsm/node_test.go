@@ -7,7 +7,7 @@ import (
 )
 
 // Since when a node is up, drained or lost is in its record from version 2 on: events may be gone by the time somebody asks.
-func TestANodeKnowsSinceWhenItIsSo(t *testing.T) {
+func TestNodeStatusTimestamp(t *testing.T) {
 	for version, want := range map[int]bool{1: false, 2: true} {
 		s := New()
 		apply := func(c Command) Result {

@@ -8,7 +8,7 @@ import (
 
 // S28, S30: Apply takes a placement exactly when all that it expects still holds; whether another node would have been the
 // better choice is not looked at again.
-func TestPlacementsAreTakenWhenTheyStillFit(t *testing.T) {
+func TestPlacementPreconditions(t *testing.T) {
 	k := key("pool", "w1")
 	var require map[string]string
 	var most int
@@ -124,7 +124,7 @@ func TestPinnedChildrenAreNotPlacedElsewhere(t *testing.T) {
 }
 
 // An entry places a child at most once, so that an incarnation names one placement.
-func TestAnEntryPlacesAChildOnce(t *testing.T) {
+func TestEntryPlacesChildOnce(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
 	w.register("n2")

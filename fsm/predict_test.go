@@ -7,7 +7,7 @@ import (
 )
 
 // A supervisor that is started under the name of a stopped one has its own selector, not that one's pin.
-func TestProspectsOfAReusedName(t *testing.T) {
+func TestProspectsOfReusedName(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
 	w.register("n2")

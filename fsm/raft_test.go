@@ -53,7 +53,7 @@ func TestFSMAppliesBatches(t *testing.T) {
 
 // What a leader of an earlier term proposed counts for nothing in a later one: it knows nothing of the leases granted since
 // (L1, L3).
-func TestFSMLeavesOutAnEntryOfAFormerTerm(t *testing.T) {
+func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	told := 0
 	f.OnApplied(func(Applied) { told++ })
@@ -82,7 +82,7 @@ func TestFSMLeavesOutAnEntryOfAFormerTerm(t *testing.T) {
 }
 
 // A damaged entry stops the node: fatal is called, nothing is applied any more, whoever waits is told.
-func TestFSMStopsAtADamagedEntry(t *testing.T) {
+func TestFSMStopsAtDamagedEntry(t *testing.T) {
 	var fatal []error
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { fatal = append(fatal, err) })
 	entries := corpus(t)
@@ -198,7 +198,7 @@ func TestFSMUnderRaft(t *testing.T) {
 }
 
 // A snapshot that does not check out replaces nothing and stops the node.
-func TestFSMRefusesADamagedSnapshot(t *testing.T) {
+func TestFSMRefusesDamagedSnapshot(t *testing.T) {
 	var fatal error
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { fatal = err })
 	for _, l := range commandLogs(t, 1, corpus(t)...) {

@@ -10,7 +10,7 @@ import (
 )
 
 // A program that changes what it was answered changes nothing but that: one replica would go on with other specs than the rest.
-func TestWhatIsReadIsTheReadersOwn(t *testing.T) {
+func TestReadsReturnCopies(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1", "job")
 	w.placing = false

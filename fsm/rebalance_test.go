@@ -11,7 +11,7 @@ import (
 
 // A plan names only children that run and nodes that can take them, moves none that is where its selector wants it, and when
 // it is carried out no further plan moves anything: any two nodes that could exchange a child differ by one at most.
-func TestAPlanComesToAnEnd(t *testing.T) {
+func TestRebalancePlanTerminates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its coverage check needs a full random search")
 	}
@@ -116,7 +116,7 @@ func BenchmarkPlanRebalance(b *testing.B) {
 }
 
 // What can't go to a node is looked at once for it, not once for every move: that is the leader's time.
-func TestAPlanLooksAtAChildOnceForEachNode(t *testing.T) {
+func TestRebalanceVisitsChildOncePerNode(t *testing.T) {
 	s := newWorld(t)
 	s.register("n1", "job")
 	sp := sup.Spec{Name: "pool", Selector: sup.LeastLoaded}

@@ -47,7 +47,7 @@ func TestAnythingCanBeRecovered(t *testing.T) {
 }
 
 // C3: the state knows out of which clusters it came, and which servers have yet to be replaced.
-func TestARecoveredStateKnowsItsFormerServers(t *testing.T) {
+func TestRecoveredStateRecordsLostServers(t *testing.T) {
 	w := newWorld(t)
 	for _, n := range []sup.NodeName{"n1", "n2", "n3", "a1"} {
 		w.register(n)
@@ -78,7 +78,7 @@ func TestARecoveredStateKnowsItsFormerServers(t *testing.T) {
 }
 
 // A state of version 1 does not know when it was held: an older server's would differ.
-func TestAHoldIsDatedFromVersion2On(t *testing.T) {
+func TestHoldHasTimestampSinceVersion2(t *testing.T) {
 	for version, want := range map[int]int64{1: 0, 2: testClock + 5} {
 		w := newWorldOf(t, version)
 		w.s.Apply(w.s.Index()+1, Entry{Clock: testClock + 5, Wall: int64(time.Hour), Commands: []Command{{Bump: &Bump{Gen: 2}}}})

@@ -9,11 +9,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestEverythingComesToRest: whatever has happened, once all nodes are there and nothing fails any more every operation ends, every
+// TestStateConverges: whatever has happened, once all nodes are there and nothing fails any more every operation ends, every
 // request is answered, and what is to run runs. Then a manifest is applied to each supervisor, with a crash, the loss of a node or
 // a reboot in the middle of some: it is answered, and the supervisor is as the manifest says, what was to be left alone being
 // left alone.
-func TestEverythingComesToRest(t *testing.T) {
+func TestStateConverges(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its coverage check needs a full random search")
 	}

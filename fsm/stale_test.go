@@ -4,7 +4,7 @@ import "testing"
 
 // What begins a cluster, a term or a generation does so once: a command that comes again, from a leader that did not hear of it, is
 // stale and changes nothing.
-func TestWhatHasBegunIsStale(t *testing.T) {
+func TestOutdatedClusterCommandsAreStale(t *testing.T) {
 	w := newWorld(t)
 	w.apply(Command{Establish: &Establish{Term: 3, Leader: "n2"}})
 	w.apply(Command{Bump: &Bump{Gen: 5}})

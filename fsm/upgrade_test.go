@@ -7,7 +7,7 @@ import (
 )
 
 // E1: what a server reads that has not joined yet nobody knows. The entry alone would end it.
-func TestAnUpgradeWaitsForEveryServer(t *testing.T) {
+func TestUpgradeWaitsForEveryServer(t *testing.T) {
 	w := newWorldOf(t, 1)
 	w.register("n1")
 	if p := w.s.Upgradable(&Upgrade{Version: format.Version}, "n1"); p != nil {

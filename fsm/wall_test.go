@@ -9,7 +9,7 @@ import (
 
 // The wall clock is for display alone: when it steps, by hours and to and fro, every decision stays what it was; only the
 // times that are shown differ.
-func TestAStepOfTheWallClockChangesOnlyTheTimesThatAreShown(t *testing.T) {
+func TestWallClockStepAffectsOnlyDisplayedTimes(t *testing.T) {
 	steps := []int64{0, int64(time.Hour), -int64(240 * time.Hour), 1, -int64(time.Minute), -testWall, int64(87600 * time.Hour)}
 	for _, name := range wallScripts {
 		t.Run(name, func(t *testing.T) {

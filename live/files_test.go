@@ -90,7 +90,7 @@ func TestFailedReloadKeepsPreviousContents(t *testing.T) {
 	}
 }
 
-func TestAPipeIsReadOnce(t *testing.T) {
+func TestPipeIsReadOnce(t *testing.T) {
 	k := keep(t, "one")
 	if err := errors.Join(os.Remove(k.path), syscall.Mkfifo(k.path, 0o600)); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestAPipeIsReadOnce(t *testing.T) {
 	}
 }
 
-func TestACertificatesEndIsToldTwiceBefore(t *testing.T) {
+func TestCertificateExpiryWarnsTwice(t *testing.T) {
 	end := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	const day = 24 * time.Hour
 	told := func(life time.Duration, before ...time.Duration) (texts []string) {

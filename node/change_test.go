@@ -41,7 +41,7 @@ func (c *cluster) servers(ctx context.Context, want ...sup.NodeName) {
 
 // A cluster of one grows, also when the new servers have nobody but its leader to ask about it; its first server leaves while it
 // leads, goes on as an agent, and becomes a server again with the log that it has.
-func TestOneServerBecomesThree(t *testing.T) {
+func TestGrowFromOneToThreeServers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 2, nil)
 	c.start("n1", "a1", "a2")
@@ -99,7 +99,7 @@ func TestServersMoveToNewAddresses(t *testing.T) {
 }
 
 // A plain agent that runs on while all servers move knows old addresses alone: the new leader tells it the new ones.
-func TestAnAgentIsToldWhereItsServersHaveMoved(t *testing.T) {
+func TestAgentLearnsNewServerAddresses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
@@ -120,7 +120,7 @@ func TestAnAgentIsToldWhereItsServersHaveMoved(t *testing.T) {
 }
 
 // B6: what would leave the cluster without a majority is refused in words that say why.
-func TestAServerThatIsNeededStays(t *testing.T) {
+func TestRemovalThatBreaksQuorumIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -145,7 +145,7 @@ func TestAServerThatIsNeededStays(t *testing.T) {
 }
 
 // B6: a server that was removed while it was away hears of it from the others, and goes on as an agent.
-func TestAServerThatWasRemovedWhileItWasAwayIsAnAgent(t *testing.T) {
+func TestServerRemovedWhileDownBecomesAgent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")

@@ -24,7 +24,7 @@ func TestL5ALeaseOutlastsTheSilenceOfALostLeader(t *testing.T) {
 	}
 }
 
-func TestP2AnAddressOfThisHostAloneIsRefusedInAClusterOfManyHosts(t *testing.T) {
+func TestP2MultiHostClusterRejectsLoopbackAddress(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "a1", DataDir: "d", RPC: RPCConfig{Listen: "localhost:7100", Insecure: true}}
 	for _, at := range []struct{ server, wrong string }{{"127.0.0.1:7101", ""}, {"10.0.0.1:7101", "rpc.advertise"}} {

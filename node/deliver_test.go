@@ -50,7 +50,7 @@ func (c *cluster) leaderAndOthers() (leader *node.Node, others []*node.Node) {
 
 // Calls under one key have one effect and one answer, at whatever nodes they are asked, before, during and after it, although
 // the leader changes meanwhile.
-func TestRule_S36_CallsUnderOneKeyAreOneCall(t *testing.T) {
+func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
 	c := o.cluster(t, 3, 1)
@@ -118,7 +118,7 @@ func (c *cluster) lost(but sup.NodeName) (names []sup.NodeName) {
 
 // The node that was asked is lost while the child works on the call: whoever asks again learns that nobody knows, at once,
 // and for good. One whose client alone is gone finishes what it was asked.
-func TestRule_S36_ACallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
+func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
 	c := o.cluster(t, 3, 2)
@@ -160,7 +160,7 @@ func TestRule_S36_ACallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 
 // What came of a message is answered again in its own words; a long answer is given once. A message that could not be tried
 // leaves its key free.
-func TestRule_S36_WhatCameOfAMessageIsAnsweredAgain(t *testing.T) {
+func TestRule_S36_RetryReturnsMessageOutcome(t *testing.T) {
 	t.Parallel()
 	c := newOffice().cluster(t, 1, 0)
 	c.start("n1")

@@ -77,7 +77,7 @@ func atDoor(at, method, path, body string) (text string, status int, err error) 
 
 // A command keeps what its next incarnation finds, wherever that starts; nobody else is heard at its door, which ends with it. Another
 // one that the same entry of the log places there has doors of its own.
-func TestRule_S60_ACommandHasItsOwnDoor(t *testing.T) {
+func TestRule_S60_ChildSocket(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {

@@ -70,7 +70,7 @@ func sleepers(n int) (all []sup.ChildSpec) {
 
 // A drained node hands over what can run elsewhere and keeps the rest, and says why. It stays drained when it starts again,
 // until it is undrained; a rebalance brings children back, and a dry run says which.
-func TestADrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
+func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
@@ -120,7 +120,7 @@ func TestADrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 }
 
 // A server that is drained does not lead when another one can, and votes on.
-func TestADrainedLeaderHandsLeadershipOver(t *testing.T) {
+func TestDrainedLeaderHandsLeadershipOver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -137,7 +137,7 @@ func TestADrainedLeaderHandsLeadershipOver(t *testing.T) {
 }
 
 // What a node that leaves cannot hand over it stops in place, and the event node_left says what and why.
-func TestALeavingNodeSaysWhatItLeft(t *testing.T) {
+func TestLeaveReportsUnmovedChildren(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = time.Minute })
 	c.start("n1", "n2", "n3")
@@ -171,7 +171,7 @@ func TestALeavingNodeSaysWhatItLeft(t *testing.T) {
 }
 
 // Children that take too long to stop are stopped in place when the shutdown timeout is nearly over, and run elsewhere after.
-func TestALeaveIsBoundedByTheShutdownTimeout(t *testing.T) {
+func TestLeaveIsBoundedByShutdownTimeout(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = 3 * time.Second })
 	c.start("n1", "n2", "n3")
@@ -195,7 +195,7 @@ func TestALeaveIsBoundedByTheShutdownTimeout(t *testing.T) {
 }
 
 // The last node has nobody to hand over to: it stops everything in place, at once.
-func TestTheLastNodeStopsInPlace(t *testing.T) {
+func TestLastNodeStopsInPlace(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = time.Minute })
 	c.start("n1")
@@ -216,7 +216,7 @@ func TestTheLastNodeStopsInPlace(t *testing.T) {
 }
 
 // An agent that has left is forgotten, and another node may have its name; a server and a node that is there are in use.
-func TestAForgottenNodesNameMayBeAnothers(t *testing.T) {
+func TestRemovedNodeNameIsReusable(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")

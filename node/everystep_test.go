@@ -53,7 +53,7 @@ func (c *cluster) through(ctx context.Context, change func() error) (kills int) 
 
 // B4: a server is reinstalled while one leads that became a server later: the file of the one does not list the other, and that one's has
 // another list.
-func TestAnEmptiedServerFindsALeaderThatItsFileDoesNotList(t *testing.T) {
+func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) {
 		if cfg.Name == "a1" {

@@ -12,7 +12,7 @@ import (
 )
 
 // An answer that was forwarded is the answer that was given, to the nanosecond.
-func TestAnswerCrossesTheNodePort(t *testing.T) {
+func TestAnswerCrossesNodePort(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 3, 4, 5, 6, 7, 123456789, time.UTC)
 	left, three := sup.Duration(5), 3

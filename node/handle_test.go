@@ -18,7 +18,7 @@ import (
 )
 
 // A handle does all that a program wants of a supervisor, at any node, with typed errors.
-func TestAHandleOnASupervisor(t *testing.T) {
+func TestSupervisorHandle(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex // guards logged
 	var logged bytes.Buffer
@@ -202,7 +202,7 @@ func TestAHandleOnASupervisor(t *testing.T) {
 
 // A program that goes on with a node that has ended is told so at once, whatever it asks, and may start it again; a start
 // heeds its context.
-func TestANodeThatHasEnded(t *testing.T) {
+func TestClosedNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1")

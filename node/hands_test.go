@@ -26,7 +26,7 @@ func shell(id, on, script string) sup.ChildSpec {
 
 // A program that one node of four has is found there, at the first start and after crashes, and nothing counts but those. While that
 // node is away its child waits.
-func TestRule_S18_TheNodeThatCanStartACommandIsFound(t *testing.T) {
+func TestRule_S18_StartFindsCapableNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3, func(cfg *node.Config) {
 		if cfg.Name != "a3" {
@@ -70,7 +70,7 @@ func TestRule_S18_TheNodeThatCanStartACommandIsFound(t *testing.T) {
 }
 
 // A child that was stopped by hand stays down when its node is lost and another one leads, until it is restarted.
-func TestRule_S47_AStoppedChildStaysDown(t *testing.T) {
+func TestRule_S47_StoppedChildStaysDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -109,7 +109,7 @@ func TestRule_S47_AStoppedChildStaysDown(t *testing.T) {
 }
 
 // A signal, asked for at any node, reaches a command's first process on whichever node it runs; under one key it is sent once.
-func TestSignalsReachACommandWhereverItRuns(t *testing.T) {
+func TestSignalsReachCommandWhereverItRuns(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 2, func(cfg *node.Config) { cfg.Behaviors = greeters() })
 	c.start("n1", "a1", "a2")
@@ -160,7 +160,7 @@ func TestSignalsReachACommandWhereverItRuns(t *testing.T) {
 }
 
 // With AtOnce what does not want to stop is killed, also when somebody waits for it already.
-func TestRule_S48_WhatIsBeingStoppedIsKilledAtOnce(t *testing.T) {
+func TestRule_S48_KillDuringGracefulStop(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, nil)
 	c.start("n1")

@@ -56,7 +56,7 @@ func mule(id, where string) *sup.ChildSpec {
 
 // A behavior that does not return holds its child where it is: that is told by event, readyz and metrics, whoever waits for it
 // gets stop_pending, and nothing replaces it before it has returned.
-func TestRule_S14_AHangingBehaviorIsToldAndNotReplaced(t *testing.T) {
+func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 	t.Parallel()
 	letGo, let := context.WithCancel(context.Background())
 	hangs := make(chan string, 100)

@@ -38,7 +38,7 @@ func startAlone(ctx context.Context, t *testing.T, addr string) *Node {
 }
 
 // E2: a node whose program reads less than the cluster's version becomes no server: its log would end it.
-func TestAServerThatReadsLessIsNotAdded(t *testing.T) {
+func TestOlderServerIsNotAdded(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
@@ -102,7 +102,7 @@ func TestADiskIsSummonedWhenTheStateKnowsIt(t *testing.T) {
 }
 
 // C3: a server that is recovered while an agent talks to it has another cluster all at once. The agent does not take it for a foreign one.
-func TestAnAgentOutlivesTheRecoveryOfWhomItAsks(t *testing.T) {
+func TestAgentSurvivesServerRecovery(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "a1")
 	id, err := identity.Open(t.Context(), identity.Options{Dir: dir, Name: "a1"})
@@ -138,7 +138,7 @@ func TestAnAgentOutlivesTheRecoveryOfWhomItAsks(t *testing.T) {
 }
 
 // A node that left before its data_dir named a cluster would be welcome in any other.
-func TestANodeIsNotReadyBeforeItKnowsItsCluster(t *testing.T) {
+func TestNodeIsNotReadyBeforeItKnowsItsCluster(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	port, err := rpc.Open(rpc.Config{Node: "n1", Listen: addrs[0]})

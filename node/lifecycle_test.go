@@ -39,7 +39,7 @@ func (s *seen) has(typ sup.EventType, child sup.ChildID) bool {
 
 // Subscribers of every node are told of what happens from their subscription on, in order, without a gap and each once, also
 // while the leader changes; and one that starts from an id is told what came after it.
-func TestLifecycleEventsComeInOrderWhoeverLeads(t *testing.T) {
+func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "n2", "n3", "a1")
@@ -114,7 +114,7 @@ func TestLifecycleEventsComeInOrderWhoeverLeads(t *testing.T) {
 
 // A subscriber that is slow keeps its own pace, and delays neither the cluster nor others; when the history no longer holds
 // what it has not seen, who follows is told so, and a subscription goes on with what is left.
-func TestASlowSubscriberDelaysOnlyItself(t *testing.T) {
+func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
 		cfg.Exec.Enabled = false
@@ -199,7 +199,7 @@ func TestASlowSubscriberDelaysOnlyItself(t *testing.T) {
 }
 
 // stop returns when the callback is not running; the end of the node ends subscriptions and those who follow.
-func TestTheEndOfASubscription(t *testing.T) {
+func TestSubscriptionStop(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false })
 	c.start("n1")
@@ -249,7 +249,7 @@ func TestTheEndOfASubscription(t *testing.T) {
 
 // An id that is beyond the newest event is of another history: whoever follows from there is told where to go on, at a node without a
 // replica too.
-func TestWhoFollowsAnotherHistoryIsToldSo(t *testing.T) {
+func TestFollowRejectsForeignEventID(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, nil)
 	c.start("n1", "a1")

@@ -18,7 +18,7 @@ func sleeping(command string) sup.Spec {
 
 // A supervisor that is not as the config file says is left alone and told of, with the command that mends it, until somebody does. A
 // change that is known to fail stops nothing.
-func TestWhatDiffersFromTheConfigFileIsToldOf(t *testing.T) {
+func TestConfigDriftIsReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
 		cfg.Manifests, cfg.File = []sup.Spec{sleeping("/bin/sleep")}, "/etc/supnode/n1.yaml"

@@ -234,7 +234,7 @@ func (c *cluster) converse(ctx context.Context, t *testing.T, n *node.Node, to s
 }
 
 // A panic is named to the caller on another node, and its stack is on record.
-func TestAPanicOnAnotherNodeIsNamed(t *testing.T) {
+func TestPanicOnAnotherNodeIsNamed(t *testing.T) {
 	t.Parallel()
 	c := newOffice().cluster(t, 3, 0)
 	c.start("n1", "n2", "n3")
@@ -263,7 +263,7 @@ func TestAPanicOnAnotherNodeIsNamed(t *testing.T) {
 }
 
 // A call waits within its deadline for the child to run, wherever that will be; a cast does not.
-func TestRule_S40_ACallWaitsForItsChild(t *testing.T) {
+func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 	t.Parallel()
 	c := newOffice().cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
@@ -319,7 +319,7 @@ func TestRule_S40_ACallWaitsForItsChild(t *testing.T) {
 }
 
 // The node of a child is lost while it works on a call: the outcome is unknown, and the call is not repeated.
-func TestRule_S41_TheOutcomeOfACallToALostNodeIsUnknown(t *testing.T) {
+func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
 	c := o.cluster(t, 3, 1)
@@ -375,7 +375,7 @@ func TestRule_S41_TheOutcomeOfACallToALostNodeIsUnknown(t *testing.T) {
 }
 
 // Whatever befalls the nodes of its child, a call has its effect at most once, and exactly once when it was answered.
-func TestRule_S41_NoCallIsCarriedOutTwice(t *testing.T) {
+func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
 	c := o.cluster(t, 3, 1)

@@ -10,7 +10,7 @@ import (
 )
 
 // An actor is told once when a child on another node ends, and at once of one that does not run.
-func TestAnActorMonitorsChildrenOnOtherNodes(t *testing.T) {
+func TestActorMonitorsChildrenOnOtherNodes(t *testing.T) {
 	t.Parallel()
 	watch := actor.DefineCall[actor.Ref, bool]("watcher.watch")
 	downs := make(chan actor.Exit, 10)

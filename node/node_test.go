@@ -76,7 +76,7 @@ func TestEveryNodeAnswers(t *testing.T) {
 }
 
 // A log that was removed is written to as before, and gone when the process ends.
-func TestARemovedLogIsTold(t *testing.T) {
+func TestRemovedLogIsReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, nil)
 	c.start("n1")
@@ -287,7 +287,7 @@ func waits(t *testing.T, cfg node.Config, words string) {
 
 // A server that has a log but no leader may lag: that it does not know a node says nothing, and one with an emptied
 // data_dir must not vote on its word.
-func TestEmptiedDataDirIsNotLetInByAServerThatLags(t *testing.T) {
+func TestLaggingServerRejectsWipedDataDir(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -310,7 +310,7 @@ func TestEmptiedDataDirIsNotLetInByAServerThatLags(t *testing.T) {
 }
 
 // Servers whose files name different voters could elect two leaders: they do not begin together, and each says why.
-func TestServersWithDifferentListsDoNotBegin(t *testing.T) {
+func TestDifferentServerListsPreventBootstrap(t *testing.T) {
 	t.Parallel()
 	ctx, enough := context.WithCancel(bounded(t, await.Patience))
 	var told sync.Map
@@ -343,7 +343,7 @@ func TestServersWithDifferentListsDoNotBegin(t *testing.T) {
 }
 
 // A cluster begins when all of its servers have started, and until then each says which does not answer, where, and why.
-func TestAClusterBeginsWithAllItsServers(t *testing.T) {
+func TestBootstrapRequiresAllServers(t *testing.T) {
 	t.Parallel()
 	ctx, enough := context.WithCancel(bounded(t, await.Patience))
 	var want string
@@ -443,7 +443,7 @@ func TestAnotherListOfServersIsAWarning(t *testing.T) {
 }
 
 // A server's address under a name that is none of theirs is refused, and both are named.
-func TestMistakesInServersAreRefused(t *testing.T) {
+func TestInvalidServerListsAreRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")

@@ -12,7 +12,7 @@ import (
 )
 
 // Tags, limits and a program's own selectors decide where children run, also after a node is lost (S28, S29).
-func TestChildrenRunWhereTagsAndSelectorsSay(t *testing.T) {
+func TestPlacementFollowsTagsAndSelectors(t *testing.T) {
 	t.Parallel()
 	zones := map[sup.NodeName]string{"n1": "a", "n2": "a", "n3": "b", "a1": "b"}
 	c := newCluster(t, 3, 1, func(cfg *node.Config) {

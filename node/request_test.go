@@ -17,7 +17,7 @@ import (
 
 // What a program asks for is checked before it reaches the log: a spec that breaks a rule, and text that no replica could read
 // back, are refused as invalid_spec, and the cluster goes on.
-func TestWhatIsNotValidNeverReachesTheLog(t *testing.T) {
+func TestInvalidRequestsNeverReachLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "a1")
@@ -92,7 +92,7 @@ func TestWhatIsNotValidNeverReachesTheLog(t *testing.T) {
 }
 
 // A key makes a repeated request the same one, for handles too (S36).
-func TestRule_S36_HandlesTakeAKey(t *testing.T) {
+func TestRule_S36_HandlesTakeKey(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1")
@@ -120,7 +120,7 @@ func TestRule_S36_HandlesTakeAKey(t *testing.T) {
 }
 
 // Whose patience is over while a request waits for others is told what it waits for.
-func TestARequestThatIsGivenUpSaysWhatItWaitedFor(t *testing.T) {
+func TestTimedOutRequestReportsWaitReason(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "n2", "n3", "a1")

@@ -12,7 +12,7 @@ import (
 )
 
 // Whoever has the certificate of a node that was removed with it is refused, also after the server has started again.
-func TestARemovedNodesCertificateIsRefused(t *testing.T) {
+func TestRemovedNodesCertificateIsRefused(t *testing.T) {
 	t.Parallel()
 	ca, err := rpc.NewCA(t.TempDir(), 0)
 	if err != nil {

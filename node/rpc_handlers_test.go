@@ -11,7 +11,7 @@ import (
 )
 
 // The deepest tree of supervisors crosses the wire to the leader.
-func TestTheDeepestTreeIsForwarded(t *testing.T) {
+func TestDeepestTreeIsForwarded(t *testing.T) {
 	t.Parallel()
 	tree := sup.Spec{Children: []sup.ChildSpec{{ID: "w", Behavior: "exec", Selector: sup.OnNode("n1"), Backoff: &sup.Backoff{Initial: 1}}}}
 	for range sup.MaxDepth - 1 {

@@ -51,7 +51,7 @@ func TestHowFarALeaseIsLowered(t *testing.T) {
 }
 
 // D1: a server that was killed before it heard of a shorter lease comes back with the time-outs of the former one, and says so.
-func TestAServerThatMissedAShorterLease(t *testing.T) {
+func TestServerThatMissedShorterLease(t *testing.T) {
 	t.Parallel()
 	log, dir := &lines{}, ""
 	c := supnodetest.Start(t, 3, supnodetest.Config(func(cfg *node.Config) {

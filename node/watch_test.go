@@ -13,7 +13,7 @@ import (
 )
 
 // Whoever waits for events gets them when they happen, at every node, also at one without a replica.
-func TestEventsAreWaitedForAtEveryNode(t *testing.T) {
+func TestEventWaitWorksOnEveryNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")

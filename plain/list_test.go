@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWordsOfASentence(t *testing.T) {
+func TestListFormatting(t *testing.T) {
 	for text, want := range map[string]string{"": "", "n1": "n1", "n1 n2": "n1 and n2", "n1 n2 n3": "n1, n2 and n3"} {
 		if got := List(strings.Fields(text)); got != want {
 			t.Errorf("%q is %q, want %q", text, got, want)

@@ -18,7 +18,7 @@ func utf16Of(s string, order binary.AppendByteOrder) []byte {
 }
 
 // However a file was saved, its text is the same.
-func TestTextIsTheSameHoweverItWasSaved(t *testing.T) {
+func TestTextEncodingsAreNormalized(t *testing.T) {
 	const want = "name: Zoë 🙂\nkey: \"a\nb\"\n"
 	windows := strings.ReplaceAll(want, "\n", "\r\n")
 	for how, file := range map[string][]byte{
@@ -31,7 +31,7 @@ func TestTextIsTheSameHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoTextIsRefusedWithItsPlace(t *testing.T) {
+func TestInvalidTextIsRejectedWithLocation(t *testing.T) {
 	if _, err := Text(utf16Of("A=1\n", binary.LittleEndian)); !errors.Is(err, ErrUTF16) {
 		t.Errorf("UTF-16 without a mark: %v", err)
 	}

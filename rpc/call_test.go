@@ -19,7 +19,7 @@ import (
 	"github.com/supnode/supnode/test/relay"
 )
 
-func TestProblemsCrossTheWireAsThemselves(t *testing.T) {
+func TestProblemsRoundTrip(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	want := &sup.Problem{Code: sup.CodeMaxRestartsExceeded, Detail: "too often", Supervisor: "pool", MaxRestarts: 3, Within: 5e9,
@@ -69,7 +69,7 @@ func TestTimesKeepTheirNanoseconds(t *testing.T) {
 	}
 }
 
-func TestTheDeadlineTravels(t *testing.T) {
+func TestDeadlinePropagates(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	over := make(chan error, 1)
@@ -100,7 +100,7 @@ func TestTheDeadlineTravels(t *testing.T) {
 	}
 }
 
-func TestACallerThatGivesUpEndsTheHandler(t *testing.T) {
+func TestCancellationReachesHandler(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	echo(p)
@@ -154,7 +154,7 @@ func TestCallsDoNotWaitForEachOther(t *testing.T) {
 	wg.Wait()
 }
 
-func TestOneHandlerTooManyIsBusy(t *testing.T) {
+func TestHandlerLimitReturnsBusy(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	release := make(chan struct{})
@@ -210,7 +210,7 @@ func TestBigBodies(t *testing.T) {
 	mustEcho(t, q, p)
 }
 
-func TestABrokenConnectionLeavesTheOutcomeUnknown(t *testing.T) {
+func TestBrokenConnectionLeavesOutcomeUnknown(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	echo(p)
@@ -238,7 +238,7 @@ func TestABrokenConnectionLeavesTheOutcomeUnknown(t *testing.T) {
 	}
 }
 
-func TestADeadPooledConnectionIsReplaced(t *testing.T) {
+func TestDeadPooledConnectionIsReplaced(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	echo(p)
 	q := open(t, rpc.Config{Node: "n2"})
@@ -260,7 +260,7 @@ func TestADeadPooledConnectionIsReplaced(t *testing.T) {
 	}
 }
 
-func TestASilentConnectionIsNotUsedAgain(t *testing.T) {
+func TestSilentConnectionIsNotUsedAgain(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	echo(p)
 	q := open(t, rpc.Config{Node: "n2"})

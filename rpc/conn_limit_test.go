@@ -8,7 +8,7 @@ import (
 )
 
 // Whoever opens connections and says nothing keeps no node out.
-func TestStrangersMakeWayForNodes(t *testing.T) {
+func TestPendingHandshakesAreEvicted(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	rpc.LimitConnections(p, 64, 8)
 	echo(p)

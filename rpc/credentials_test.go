@@ -39,7 +39,7 @@ func shown(t *testing.T, p *rpc.Port) string {
 	return c.ConnectionState().PeerCertificates[0].SerialNumber.String()
 }
 
-func TestRenewedCertificatesAreTakenUpWhole(t *testing.T) {
+func TestCertificatesReloadAtomically(t *testing.T) {
 	var log lines
 	ca := newCA(t)
 	files, renewed := issue(t, ca, "n1"), issue(t, ca, "n1")
@@ -81,7 +81,7 @@ func served(t *testing.T, cfg rpc.Config) *rpc.Port {
 
 // The CA of a cluster is replaced without a stop: first every node trusts both, then has a certificate of the new one, then the
 // old one goes.
-func TestACAIsReplacedWhileTheNodesRun(t *testing.T) {
+func TestCARotationWithoutRestart(t *testing.T) {
 	old, next := newCA(t), newCA(t)
 	a, b, c := issue(t, old, "n1"), issue(t, old, "n2"), issue(t, old, "n3")
 	a2, b2 := issue(t, next, "n1"), issue(t, next, "n2")
@@ -120,7 +120,7 @@ func TestACAIsReplacedWhileTheNodesRun(t *testing.T) {
 	expect.Error(t, greets(t, stranger, p), "not signed by the CA")
 }
 
-func TestACertificateThatEndsIsToldInTime(t *testing.T) {
+func TestCertificateExpiryWarning(t *testing.T) {
 	ca := newCA(t)
 	for _, c := range []struct {
 		life time.Duration
@@ -147,7 +147,7 @@ func TestACertificateThatEndsIsToldInTime(t *testing.T) {
 }
 
 // Between the first node that has the new ca.pem and the last, all understand each other.
-func TestARenewedCAGoesWithTheFormerOne(t *testing.T) {
+func TestRenewedCAInteroperatesWithPrevious(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 20*24*time.Hour)
 	if err != nil {
@@ -185,7 +185,7 @@ func TestARenewedCAGoesWithTheFormerOne(t *testing.T) {
 	}
 }
 
-func TestARenewedCertificateKeepsItsNamesAndKey(t *testing.T) {
+func TestRenewedCertificateKeepsItsNamesAndKey(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 0)
 	if err != nil {

@@ -170,8 +170,8 @@ func TestSlowHandshakesEndAtTheirDeadline(t *testing.T) {
 	mustEcho(t, q, p)
 }
 
-// TestAPortThatNobodyServesFailsInTime is the backlog that accepts while a guardian cleans up.
-func TestAPortThatNobodyServesFailsInTime(t *testing.T) {
+// TestUnservedPortTimesOut is the backlog that accepts while a guardian cleans up.
+func TestUnservedPortTimesOut(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func TestAPortThatNobodyServesFailsInTime(t *testing.T) {
 	}
 }
 
-func TestAnotherProtocolVersionIsToldSo(t *testing.T) {
+func TestProtocolVersionMismatchIsReported(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1", Version: "1.2.3"})
 	answer := knock(t, p, hello(7, map[int]any{1: 3, 99: "of the future"}))
 	if !bytes.HasPrefix(answer, []byte("SUPN\x01")) || !bytes.Contains(answer, []byte("n1 (supnode 1.2.3) speaks protocol version 1, not 7")) {
@@ -202,7 +202,7 @@ func TestAnotherProtocolVersionIsToldSo(t *testing.T) {
 	}
 }
 
-func TestALaterGreetingMaySayMore(t *testing.T) {
+func TestGreetingAllowsUnknownFields(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	c, err := net.Dial("tcp", p.Addr().String())
 	if err != nil {
@@ -227,7 +227,7 @@ func TestALaterGreetingMaySayMore(t *testing.T) {
 	}
 }
 
-func TestSomethingElseAtTheAddress(t *testing.T) {
+func TestForeignServiceAtAddress(t *testing.T) {
 	for _, c := range []struct{ says, want string }{
 		{"HTTP/1.1 400 Bad Request\r\n\r\n", "not a supnode node port"},
 		{"\x15\x03\x01\x00\x02\x02\x28", "uses TLS but this node uses plain text"},
@@ -259,7 +259,7 @@ func TestSomethingElseAtTheAddress(t *testing.T) {
 	}
 }
 
-func TestAClassThatNobodyServesYetIsRefused(t *testing.T) {
+func TestUnservedClassIsRefused(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	var nl *rpc.NotLeader

@@ -9,7 +9,7 @@ import (
 )
 
 // The end of a stream shows before anybody reads it.
-func TestAMessageStreamThatHasEndedIsOver(t *testing.T) {
+func TestClosedMessageStream(t *testing.T) {
 	at, from := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "n2"})
 	end := make(chan struct{})
 	at.OnMessages(func(c *rpc.MessageConn) { <-end })

@@ -78,7 +78,7 @@ func TestPlainTextServesLoopbackOnly(t *testing.T) {
 	expect.Error(t, err, "192.0.2.1:7101", "not a loopback address")
 }
 
-func TestOpenNamesWhatIsWrong(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	used := open(t, rpc.Config{Node: "n1"})
 	for _, c := range []struct {
 		cfg   rpc.Config
@@ -105,7 +105,7 @@ func TestPortInUseIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestNodeMustBeTheOneMeant(t *testing.T) {
+func TestWrongTargetNodeIsRejected(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	err := q.Call(t.Context(), p.Advertise(), "n3", "echo", "x", nil)
@@ -128,7 +128,7 @@ func TestNodesOfAnotherClusterAreRefused(t *testing.T) {
 	expect.Error(t, r.Call(t.Context(), p.Advertise(), "n1", "echo", "x", nil), "belongs to cluster A, yours is B")
 }
 
-func TestANodeReachedThroughAProxyIsItself(t *testing.T) {
+func TestNodeBehindProxyKeepsIdentity(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	echo(p)
 	q := open(t, rpc.Config{Node: "n2"})
@@ -189,7 +189,7 @@ func TestCloseEndsEverything(t *testing.T) {
 }
 
 // At boot an address may come later than the node. Here it never does, and whoever waits gives up.
-func TestAnAddressThatIsNotThereYetIsWaitedFor(t *testing.T) {
+func TestListenWaitsForAddress(t *testing.T) {
 	var log lines
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go func() {
@@ -228,7 +228,7 @@ func (l *lateListener) Close() error {
 	return l.Listener.Close()
 }
 
-func TestAConnectionAtTheEndIsNoWarning(t *testing.T) {
+func TestConnectionDuringCloseDoesNotWarn(t *testing.T) {
 	real, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

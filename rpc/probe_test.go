@@ -63,8 +63,8 @@ func TestP2_NothingElseIsProof(t *testing.T) {
 	}
 }
 
-// TestP2_AProbeOfANodeIsNoWarning: probes are no junk in the log of the node probed.
-func TestP2_AProbeOfANodeIsNoWarning(t *testing.T) {
+// TestP2_ProbeDoesNotWarn: probes are no junk in the log of the node probed.
+func TestP2_ProbeDoesNotWarn(t *testing.T) {
 	var log lines
 	for _, files := range []*rpc.TLSFiles{nil, issue(t, newCA(t), "n1")} {
 		p := open(t, rpc.Config{Node: "n1", HandshakeTimeout: 50 * time.Millisecond, Logger: log.logger(), TLS: files})
@@ -78,8 +78,8 @@ func TestP2_AProbeOfANodeIsNoWarning(t *testing.T) {
 	}
 }
 
-// TestP0_TheProbeHoldsUntilTheLastListenerCloses: the port is closed, a duplicate keeps it open, as a guardian does.
-func TestP0_TheProbeHoldsUntilTheLastListenerCloses(t *testing.T) {
+// TestP0_ProbeHoldsUntilLastListenerCloses: the port is closed, a duplicate keeps it open, as a guardian does.
+func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	echo(p)
 	q := open(t, rpc.Config{Node: "n2"})
@@ -128,7 +128,7 @@ func backlog(t *testing.T, fd int) int {
 	return int(info.Unacked) // of a listener: the length of its accept queue
 }
 
-func TestAListenerWithoutASocketIsNotShared(t *testing.T) {
+func TestListenerWithoutSocketIsNotShared(t *testing.T) {
 	l := newMemory("n1:1")
 	p := open(t, rpc.Config{Node: "n1", Listener: l, Insecure: true})
 	_, err := p.DupListener()

@@ -99,7 +99,7 @@ func raftCluster(t *testing.T, log hclog.Logger) map[sup.NodeName]*member {
 	return members
 }
 
-func TestRaftRunsOverTheNodePort(t *testing.T) {
+func TestRaftRunsOverNodePort(t *testing.T) {
 	var log lines
 	members := raftCluster(t, hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Error}))
 	leader := func() *member {
@@ -148,7 +148,7 @@ func TestRaftRunsOverTheNodePort(t *testing.T) {
 	}
 }
 
-func TestAPortHasOneRaftLayerAtATime(t *testing.T) {
+func TestPortHasOneRaftLayerAtATime(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	none := func(sup.NodeName) (string, bool) { return "", false }
 	l, err := rpc.RaftLayer[string](p, none)
@@ -172,7 +172,7 @@ func TestAPortHasOneRaftLayerAtATime(t *testing.T) {
 	}
 }
 
-func TestANodeThatIsNoServerDoesNotSpeakRaft(t *testing.T) {
+func TestNonServerCannotOpenRaft(t *testing.T) {
 	p, q := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "a1"})
 	servers := func(n sup.NodeName) (string, bool) { return p.Advertise(), n == "n1" }
 	if _, err := rpc.RaftLayer[string](p, servers); err != nil {
@@ -227,7 +227,7 @@ func TestARaftConnectionMeansOneServer(t *testing.T) {
 	expect.Error(t, err, "n2/emptied is not among the servers")
 }
 
-func TestClosingTheRaftLayerLeavesTheRestAlone(t *testing.T) {
+func TestClosingRaftLayerLeavesRestAlone(t *testing.T) {
 	p, q := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "n2"})
 	echo(p)
 	addrs := func(n sup.NodeName) (string, bool) { return p.Advertise(), n == "n1" || n == "n2" }
@@ -259,7 +259,7 @@ func TestClosingTheRaftLayerLeavesTheRestAlone(t *testing.T) {
 }
 
 // Raft's store is closed after the last handler of a message has ended, which Raft's transport does not wait for.
-func TestAClosedRaftLayerWaitsForItsHandlers(t *testing.T) {
+func TestClosedRaftLayerWaitsForItsHandlers(t *testing.T) {
 	p, q := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "n2"})
 	addrOf := func(n sup.NodeName) (string, bool) {
 		return map[sup.NodeName]string{"n1": p.Advertise(), "n2": q.Advertise()}[n], true

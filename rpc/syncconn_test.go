@@ -81,7 +81,7 @@ func TestSyncFramesArriveInOrderAndWhole(t *testing.T) {
 	}
 }
 
-func TestAgentsAreSentOnToTheLeader(t *testing.T) {
+func TestAgentsAreRedirectedToLeader(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	p.OnSync(func(*rpc.SyncConn) { t.Error("a node that does not lead serves a stream") })
 	q := open(t, rpc.Config{Node: "n2"})
@@ -95,7 +95,7 @@ func TestAgentsAreSentOnToTheLeader(t *testing.T) {
 	}
 }
 
-func TestTheLeaderMayServeItself(t *testing.T) {
+func TestLeaderMayServeItself(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	leads(p)
 	p.OnSync(func(c *rpc.SyncConn) { _ = c.SendToAgent(lease.ToAgent{Welcome: &lease.Welcome{Leader: c.Peer()}}) })
@@ -112,8 +112,8 @@ func TestTheLeaderMayServeItself(t *testing.T) {
 	c.Close()
 }
 
-// TestLastWordsAreRead: closing while the agent still sends must not destroy what the leader said last.
-func TestLastWordsAreRead(t *testing.T) {
+// TestFinalFramesAreDelivered: closing while the agent still sends must not destroy what the leader said last.
+func TestFinalFramesAreDelivered(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	leads(p)
 	p.OnSync(func(c *rpc.SyncConn) {
@@ -149,7 +149,7 @@ func TestLastWordsAreRead(t *testing.T) {
 	}
 }
 
-func TestAPeerThatTakesNothingIsGivenUp(t *testing.T) {
+func TestStalledPeerIsDisconnected(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1", WriteTimeout: 200 * time.Millisecond})
 	leads(p)
 	served := make(chan error, 1)
@@ -176,7 +176,7 @@ func TestAPeerThatTakesNothingIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestDetailsThatAreNoTextArriveRepaired(t *testing.T) {
+func TestInvalidUTF8DetailsAreRepaired(t *testing.T) {
 	agent, leader := stream(t, false)
 	in := []fsm.Report{{Detail: "fine"}, {Detail: "cut in the middle of ä: \xc3"}, {Detail: "ÿ \xff\xfe"}}
 	if err := agent.SendFromAgent(lease.FromAgent{Reports: in}); err != nil {
@@ -196,7 +196,7 @@ func TestDetailsThatAreNoTextArriveRepaired(t *testing.T) {
 	}
 }
 
-func TestSpawnsThatExceedAFrameGoAsSeveral(t *testing.T) {
+func TestOversizedSpawnFrameIsSplit(t *testing.T) {
 	agent, leader := stream(t, false)
 	rpc.LimitStream(leader, 1<<20)
 	arg := json.RawMessage(`"` + strings.Repeat("x", 50_000) + `"`)
@@ -229,7 +229,7 @@ func TestSpawnsThatExceedAFrameGoAsSeveral(t *testing.T) {
 	}
 }
 
-func TestClosingAStreamWakesItsReader(t *testing.T) {
+func TestClosingStreamWakesItsReader(t *testing.T) {
 	agent, leader := stream(t, true)
 	woken := make(chan error, 2)
 	go func() { _, err := leader.RecvFromAgent(); woken <- err }()

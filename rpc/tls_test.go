@@ -42,11 +42,11 @@ func TestMutualTLS(t *testing.T) {
 	}
 }
 
-func TestTLSLetsAPortServeAnyAddress(t *testing.T) {
+func TestTLSLetsPortServeAnyAddress(t *testing.T) {
 	open(t, rpc.Config{Node: "n1", Listen: "0.0.0.0:0", Advertise: "192.0.2.1:7101", TLS: issue(t, newCA(t), "n1")})
 }
 
-func TestACertificateSpeaksForItsNodeAlone(t *testing.T) {
+func TestCertificateAuthenticatesOnlyItsNode(t *testing.T) {
 	ca := newCA(t)
 	p := open(t, rpc.Config{Node: "n1", TLS: issue(t, ca, "n1")})
 	q := open(t, rpc.Config{Node: "n2", TLS: issue(t, ca, "n2")})
@@ -95,7 +95,7 @@ func TestAnotherCAIsRefusedByBothEnds(t *testing.T) {
 	log3.await(t, "not signed by the CA in")
 }
 
-func TestPlainTextAndTLSExplainThemselves(t *testing.T) {
+func TestTLSMismatchIsExplained(t *testing.T) {
 	var log lines
 	withTLS := open(t, rpc.Config{Node: "n1", TLS: issue(t, newCA(t), "n1"), Logger: log.logger()})
 	plain := open(t, rpc.Config{Node: "n2", Logger: log.logger()})
@@ -106,7 +106,7 @@ func TestPlainTextAndTLSExplainThemselves(t *testing.T) {
 	log.await(t, "rpc.tls is not set")
 }
 
-func TestTLSFilesSayWhatIsWrongWithThem(t *testing.T) {
+func TestTLSFileErrors(t *testing.T) {
 	ca := newCA(t)
 	good, other := issue(t, ca, "n1"), issue(t, ca, "n1")
 	garbage := filepath.Join(t.TempDir(), "garbage.pem")
@@ -140,7 +140,7 @@ func TestTLSFilesSayWhatIsWrongWithThem(t *testing.T) {
 	}
 }
 
-func TestCAMakesFilesThatKeepTheirSecrets(t *testing.T) {
+func TestCAFilePermissions(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := rpc.NewCA(dir, 0); err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func TestCAMakesFilesThatKeepTheirSecrets(t *testing.T) {
 }
 
 // A slip in a list of hosts is told, rather than signed.
-func TestACertificateIsForHostNamesAndAddresses(t *testing.T) {
+func TestCertificateIsForHostNamesAndAddresses(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 0)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // A tunnel is its users' own, and known by its ticket. Many of them leave a node its other connections.
-func TestATunnelCarriesWhatItsUsersSay(t *testing.T) {
+func TestTunnelCarriesData(t *testing.T) {
 	a, b := open(t, rpc.Config{Node: "a"}), open(t, rpc.Config{Node: "b"})
 	if _, err := a.DialTunnel(t.Context(), b.Advertise(), "b", "t"); err == nil {
 		t.Error("nobody serves tunnels, and one is opened")

@@ -8,7 +8,7 @@ import (
 )
 
 // S20: the first wait, each further one longer by the factor, none above the longest.
-func TestS20WaitsGrowUpToTheLongest(t *testing.T) {
+func TestS20BackoffGrowsToMax(t *testing.T) {
 	b := Backoff{Initial: 100e6, Max: 1e9, Factor: 2}
 	for i, want := range []string{"100ms", "200ms", "400ms", "800ms", "1s", "1s"} {
 		if got := b.Wait(uint64(i+1), 12345); got.String() != want {
@@ -31,7 +31,7 @@ func TestS20WaitsGrowUpToTheLongest(t *testing.T) {
 }
 
 // Chance shortens a wait by up to jitter of it, and spreads the waits.
-func TestS20ChanceShortensAWait(t *testing.T) {
+func TestS20JitterShortensBackoff(t *testing.T) {
 	b := Backoff{Initial: 10e9, Max: 10e9, Factor: 2, Jitter: 0.2}
 	least, most := Duration(math.MaxInt64), Duration(0)
 	for draw := range uint64(1_000_001) {
@@ -53,7 +53,7 @@ func TestS20ChanceShortensAWait(t *testing.T) {
 	}
 }
 
-func TestS20TheWaitsBeginAnewAfterALongRun(t *testing.T) {
+func TestS20BackoffResetsAfterLongRun(t *testing.T) {
 	b := DefaultBackoff
 	if b.RanLong(59_999e6) || !b.RanLong(60e9) {
 		t.Error("a minute is long, less is not")

@@ -15,7 +15,7 @@ func shown(changes []Change) string {
 	return strings.Join(words, "; ")
 }
 
-func TestChangesAreTheDifferences(t *testing.T) {
+func TestChangesListDifferences(t *testing.T) {
 	const now = `{"name": "pool", "children": [{"id": "a", "behavior": "x", "args": [{"k": 1, "l": [true]}]}, {"id": "b", "behavior": "x"}, {"id": "c", "behavior": "x"}]}`
 	children := func(list string) string { return `{"name": "pool", "children": [` + list + `]}` }
 	a, b, c := `{"id": "a", "behavior": "x", "args": [{"k": 1, "l": [true]}]}`, `{"id": "b", "behavior": "x"}`, `{"id": "c", "behavior": "x"}`
@@ -50,7 +50,7 @@ func TestChangesAreTheDifferences(t *testing.T) {
 	}
 }
 
-func TestChangesOfATemplateConcernEveryChild(t *testing.T) {
+func TestChangesOfTemplateConcernEveryChild(t *testing.T) {
 	now := parse(t, `{"strategy": "simple_one_for_one", "child_template": {"behavior": "x", "args": [1]}}`).WithDefaults()
 	for n := range uint64(2) {
 		now.Children = append(now.Children, now.ChildTemplate.Make(NthChild(n+1), [][]byte{[]byte("7")}))
@@ -75,7 +75,7 @@ func TestCreationStartsAll(t *testing.T) {
 }
 
 // The fields that Changes compares are those of the manifest: each has a name.
-func TestAChangeNamesItsFields(t *testing.T) {
+func TestChangeNamesItsFields(t *testing.T) {
 	for _, f := range differing(ChildSpec{}, ChildSpec{Behavior: "x", Args: []json.RawMessage{nil}, Restart: "r", Selector: LocalFirst, Significant: true}) {
 		if f == "" || f == "-" {
 			t.Errorf("a field without a name")

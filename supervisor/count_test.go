@@ -93,7 +93,7 @@ func TestCountsAreBounded(t *testing.T) {
 }
 
 // However often an order of stops that is the default is said, nothing changes by it.
-func TestStopOrderIsASetting(t *testing.T) {
+func TestStopOrderIsSetting(t *testing.T) {
 	var got []string
 	for _, text := range []string{`{}`, `{"stop_order": "reverse"}`, `{"stop_order": "together"}`} {
 		for _, c := range parse(t, `{}`).WithDefaults().Changes(parse(t, text).WithDefaults()) {

@@ -6,7 +6,7 @@ import (
 )
 
 // A permanent child runs again after each exit, whatever is normal.
-func TestNormalExitOfAPermanentChildIsWarnedOf(t *testing.T) {
+func TestNormalExitOnPermanentChildWarns(t *testing.T) {
 	for restart, want := range map[Restart]int{Permanent: 1, "": 1, Transient: 0} {
 		s := Spec{Children: []ChildSpec{{ID: "job", Behavior: ExecBehavior, Restart: restart, Args: Args(ExecArgs{Command: "/x", NormalExit: []int{0, 3}})}}}
 		if got := s.Warnings(); len(got) != want || want == 1 && !strings.Contains(got[0], `"job"`) {

@@ -7,7 +7,7 @@ import (
 )
 
 // Whoever comes from a tool whose commands are read by a shell is told that these are not.
-func TestWhatOnlyAShellReadsIsWarnedOf(t *testing.T) {
+func TestShellSyntaxWarns(t *testing.T) {
 	for args, want := range map[string]string{
 		`{"command": "app", "args": ["--port", "$PORT"]}`:                         `$PORT in args of "w"`,
 		`{"command": "app", "args": ["--url=http://${host}:80"]}`:                 `${host} in args`,

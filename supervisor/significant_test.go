@@ -21,7 +21,7 @@ func TestAutoShutdown(t *testing.T) { // S38
 	}
 }
 
-func TestS39SignificantWithoutAutoShutdownIsWarnedOf(t *testing.T) {
+func TestS39SignificantWithoutAutoShutdownWarns(t *testing.T) {
 	s := Spec{Children: []ChildSpec{{ID: "a", Significant: true}, {ID: "b"}}}
 	want := []string{`significant has no effect on "a": auto_shutdown is never; use any_significant or all_significant`}
 	if got := s.Warnings(); !slices.Equal(got, want) {

@@ -54,7 +54,7 @@ func TestTreesAreBounded(t *testing.T) {
 }
 
 // What belongs to the children of a sub-supervisor is refused on itself, and each word says where it belongs.
-func TestWhatASubSupervisorHasNot(t *testing.T) {
+func TestSubSupervisorRejectsWorkerFields(t *testing.T) {
 	for _, test := range []struct{ field, at, word string }{
 		{`"restart": "always"`, "restart", "permanent"},
 		{`"behavior": "x"`, "behavior", "mutually exclusive"},
@@ -83,7 +83,7 @@ func TestWhatASubSupervisorHasNot(t *testing.T) {
 }
 
 // A sub-supervisor has the defaults of any supervisor, but its parent's selector and no time-outs of its own.
-func TestDefaultsInATree(t *testing.T) {
+func TestDefaultsInTree(t *testing.T) {
 	s := Spec{Selector: RoundRobin, Children: []ChildSpec{{ID: "db", Supervisor: &Spec{Children: []ChildSpec{{ID: "d1", Behavior: "x"}}}}}}
 	c := s.WithDefaults().Children[0]
 	if c.Restart != Permanent || c.ShutdownTimeout != nil || c.InitTimeout != nil || c.Selector != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // S34: the args of the template come first, those of the call behind them, and the template stays what it is.
-func TestS34AChildIsMadeFromATemplate(t *testing.T) {
+func TestS34ChildIsMadeFromTemplate(t *testing.T) {
 	args := make([]json.RawMessage, 1, 8)
 	args[0] = json.RawMessage(`"a"`)
 	template := ChildSpec{Behavior: "job", Restart: Transient, Args: args}
@@ -28,14 +28,14 @@ func TestS34AChildIsMadeFromATemplate(t *testing.T) {
 	}
 }
 
-func TestATemplateMayLeaveAllArgsToTheCalls(t *testing.T) {
+func TestTemplateWithoutArgs(t *testing.T) {
 	s := parse(t, `{"strategy": "simple_one_for_one", "max_children": 10, "child_template": {"behavior": "exec", "restart": "temporary"}}`)
 	if wrong := s.WithDefaults().Validate(); len(wrong) > 0 {
 		t.Error(wrong)
 	}
 }
 
-func TestArgsAreBoundedWhateverTheBehavior(t *testing.T) {
+func TestArgsAreBoundedWhateverBehavior(t *testing.T) {
 	many := ChildSpec{}.Make("c", make([][]byte, MaxArgs+1))
 	large := ChildSpec{}.Make("c", [][]byte{[]byte(`"` + strings.Repeat("x", MaxArgBytes) + `"`)})
 	junk := ChildSpec{}.Make("c", [][]byte{[]byte(`{`)})

@@ -20,7 +20,7 @@ func parse(t *testing.T, manifest string) Spec {
 }
 
 // A manifest with most of its fields is valid, and the others get their defaults.
-func TestManifestOfTheContract(t *testing.T) {
+func TestReferenceManifest(t *testing.T) {
 	s := parse(t, `{"name": "pool", "strategy": "one_for_one", "selector": "round_robin",
 		"restart_intensity": {"max_restarts": 3, "within": "5s"}, "auto_shutdown": "never",
 		"children": [{"id": "w1", "behavior": "exec",
@@ -252,7 +252,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestFurtherArgumentsOfACommand(t *testing.T) {
+func TestExtraCommandArguments(t *testing.T) {
 	a, errs := ParseExecArgs([]json.RawMessage{[]byte(`{"command": "/x", "args": ["-q"]}`), []byte(`"a b"`), []byte(`3.50`)})
 	if diff := cmp.Diff([]string{"-q", "a b", "3.50"}, a.Args); diff != "" || errs != nil {
 		t.Error(diff, errs)
@@ -357,7 +357,7 @@ func TestDurations(t *testing.T) {
 	}
 }
 
-func TestSelectorsReadAndWriteTheSame(t *testing.T) {
+func TestSelectorsRoundTrip(t *testing.T) {
 	for _, text := range []string{`"local_first"`, `"round_robin"`, `"least_loaded"`, `"random"`, `{"node":"n2"}`, `{"node":"n2","fallback":"least_loaded"}`, `{"custom":"gpu"}`} {
 		var s Selector
 		if err := json.Unmarshal([]byte(text), &s); err != nil {

@@ -35,7 +35,7 @@ func pool(children ...string) supervisor.Options {
 }
 
 // A cluster in a test loses nodes in every way, and has all children back each time.
-func TestAClusterInATest(t *testing.T) {
+func TestInProcessCluster(t *testing.T) {
 	began := time.Now()
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
 	t.Logf("started in %s", time.Since(began))
@@ -130,7 +130,7 @@ func TestRule_S60_CheckpointFollowsTheActor(t *testing.T) {
 }
 
 // A behavior starts others through the cluster that it runs in.
-func TestABehaviorAsksItsCluster(t *testing.T) {
+func TestBehaviorUsesCluster(t *testing.T) {
 	var start = actor.DefineCall[string, string]("start")
 	b := actor.New("parent", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
 	actor.OnCall(b, start, func(c *actor.Context, _ struct{}, name string) (string, error) {

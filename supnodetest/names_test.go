@@ -10,7 +10,7 @@ import (
 )
 
 // A name finds its child from every node, an agent too, also when the child has moved; an apply gives it to another one without a restart.
-func TestRule_S43_ANameFindsItsChild(t *testing.T) {
+func TestRule_S43_NameResolvesToChild(t *testing.T) {
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
 	o := pool("w1", "w2")
 	o.Children[0].Names = []string{"scheduler"}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestWhoMayChangeAFile(t *testing.T) {
+func TestFileWritePermissions(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "app")
 	file, link := filepath.Join(dir, "worker"), filepath.Join(dir, "link")
 	if err := os.Mkdir(dir, 0o755); err != nil {

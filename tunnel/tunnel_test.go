@@ -49,7 +49,7 @@ func through(t *testing.T) (client, server *net.TCPConn, cut func(), ends chan e
 }
 
 // A request that ends before its answer begins arrives whole, and so does the answer; nobody reads more than is asked for.
-func TestEachSideEndsByItself(t *testing.T) {
+func TestHalfClose(t *testing.T) {
 	client, server, _, ends := through(t)
 	request, answer := bytes.Repeat([]byte("question "), 1<<18), bytes.Repeat([]byte("answer "), 1<<18)
 	go func() {
@@ -75,7 +75,7 @@ func TestEachSideEndsByItself(t *testing.T) {
 }
 
 // A break is no end: who has read a part would take it for the whole.
-func TestABreakIsNoEnd(t *testing.T) {
+func TestFailureIsNotEOF(t *testing.T) {
 	client, server, cut, ends := through(t)
 	server.Write([]byte("a part"))
 	b := make([]byte, 6)
@@ -96,7 +96,7 @@ func TestABreakIsNoEnd(t *testing.T) {
 }
 
 // A peer that is gone without a word is given up; one that has nothing to say is not.
-func TestASilentPeerIsGivenUp(t *testing.T) {
+func TestSilentPeerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()
@@ -127,7 +127,7 @@ func TestASilentPeerIsGivenUp(t *testing.T) {
 }
 
 // Whoever has said its last hears that it was seen, however long the other one's words take.
-func TestAnAnswerThatEndsBeforeItsRequest(t *testing.T) {
+func TestResponseEndsBeforeRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()

@@ -52,7 +52,7 @@ func counter() actor.Behavior {
 	return b
 }
 
-func TestHandlersRunBeforeTheTestGoesOn(t *testing.T) {
+func TestHandlersRunSynchronously(t *testing.T) {
 	a := actortest.Start(t, counter(), 5)
 	a.Answer(func(s actortest.Sent) (any, error) {
 		if s.To.Key() != (actor.Key{Supervisor: "boards", Child: "main"}) || s.Value != "most" || !s.Call {

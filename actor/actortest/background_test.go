@@ -73,7 +73,7 @@ func TestAsynchronousMessages(t *testing.T) {
 	})
 }
 
-func TestAFunctionIsAChildInATestToo(t *testing.T) {
+func TestFuncBehavior(t *testing.T) {
 	done := make(chan string, 1)
 	a := actortest.Start(t, actor.Func("job", func(_ context.Context, what string) error {
 		done <- what

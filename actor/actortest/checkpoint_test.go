@@ -24,7 +24,7 @@ func sum() actor.Behavior {
 	return b
 }
 
-func TestACheckpointOutlivesItsIncarnation(t *testing.T) {
+func TestCheckpointOutlivesItsIncarnation(t *testing.T) {
 	a := actortest.Start(t, sum())
 	var kept int
 	if a.Kept(&kept) {

@@ -59,7 +59,7 @@ func foreman() actor.Behavior {
 	return b
 }
 
-func TestABehaviorAsksTheCluster(t *testing.T) {
+func TestBehaviorUsesFakeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := actortest.Start(t, foreman())
 		if n, err := actortest.Call(a, hire, 3); n != 3 || err != nil {

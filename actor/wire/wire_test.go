@@ -81,7 +81,7 @@ func there(v any) (any, error) {
 	return into.Elem().Interface(), err
 }
 
-func TestValuesArriveTheSame(t *testing.T) {
+func TestValuesRoundTrip(t *testing.T) {
 	n := 7
 	p, none := &n, (*int)(nil)
 	at := time.Date(2026, 2, 3, 4, 5, 6, 789, time.FixedZone("", 3600))
@@ -142,7 +142,7 @@ func TestLossyValuesAreRejected(t *testing.T) {
 }
 
 // Programs of two versions differ in their types.
-func TestAnotherVersionOfAType(t *testing.T) {
+func TestTypeVersionSkew(t *testing.T) {
 	type before struct {
 		ID string `json:"id"`
 		N  int32

@@ -29,7 +29,7 @@ func answering(t *testing.T, status int, body string) (*httptest.Server, *[]*htt
 
 const noLeader = `{"title": "The cluster has no leader", "status": 503, "detail": "none was reached", "code": "no_leader"}`
 
-func TestNodesAreAskedInTurnUntilOneAnswers(t *testing.T) {
+func TestFailoverTriesNodesInOrder(t *testing.T) {
 	lonely, first := answering(t, 503, noLeader)
 	broken, second := answering(t, 500, "<html>")
 	good, third := answering(t, 200, `{"ok": true}`)
@@ -53,7 +53,7 @@ func TestNodesAreAskedInTurnUntilOneAnswers(t *testing.T) {
 }
 
 // A paused process takes a connection and says nothing: the next node is asked. One that lives is waited for.
-func TestAPausedNodeIsPassedOver(t *testing.T) {
+func TestPausedNodeIsSkipped(t *testing.T) {
 	paused := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body) // or the end of the connection is not seen
 		<-r.Context().Done()
@@ -84,7 +84,7 @@ func TestAPausedNodeIsPassedOver(t *testing.T) {
 	}
 }
 
-func TestARefusalIsFinal(t *testing.T) {
+func TestRefusalIsFinal(t *testing.T) {
 	no, _ := answering(t, 404, `{"title": "No such child", "status": 404, "detail": "there is none", "code": "child_not_found", "child": "x"}`)
 	other, asked := answering(t, 200, `{}`)
 	c, err := New([]string{no.URL, other.URL}, "")
@@ -123,7 +123,7 @@ func TestMostInformativeErrorIsReported(t *testing.T) {
 	}
 }
 
-func TestWhatIsSent(t *testing.T) {
+func TestRequestEncoding(t *testing.T) {
 	s, asked := answering(t, 200, `{}`)
 	c, err := New([]string{strings.TrimPrefix(s.URL, "http://") + "/"}, "secret")
 	if err != nil {
@@ -174,7 +174,7 @@ func TestAddressesAreChecked(t *testing.T) {
 
 // A message is taken once: the node that broke off may have taken it, so the next one is asked under the same key. One node
 // alone is asked without a key.
-func TestACallIsNotRepeated(t *testing.T) {
+func TestCallIsNotRepeated(t *testing.T) {
 	keys := make(chan string, 9) // by the servers' goroutines
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		keys <- r.Header.Get("Idempotency-Key")

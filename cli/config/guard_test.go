@@ -8,7 +8,7 @@ import (
 )
 
 // What lets in more than one means is refused, or told.
-func TestWhoIsLetIn(t *testing.T) {
+func TestAccessControlSettings(t *testing.T) {
 	dir := t.TempDir()
 	tokens := writeTokens(t, "- {sha256: "+strings.Repeat("ab", 32)+", role: admin}\n")
 	open := filepath.Join(dir, "open")

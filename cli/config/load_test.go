@@ -52,7 +52,7 @@ supervisors:
       - {id: w1, behavior: exec, args: [{command: /bin/sleep, args: ["9"]}]}
 `
 
-func TestAWholeFile(t *testing.T) {
+func TestFullConfig(t *testing.T) {
 	c, err := parse("n1.yaml", []byte(good), "/etc/supnode")
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestAWholeFile(t *testing.T) {
 	}
 }
 
-func TestASmallFileGetsTheDefaults(t *testing.T) {
+func TestMinimalConfigGetsDefaults(t *testing.T) {
 	c, err := parse("n1.yaml", []byte("node: {name: n1, data_dir: /var/n1}\ncluster:\n  servers: [{name: n1, addr: 127.0.0.1:7101}]\n"), "/etc")
 	if err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestASmallFileGetsTheDefaults(t *testing.T) {
 	}
 }
 
-func TestAnAgentIsNotAmongTheServers(t *testing.T) {
+func TestUnlistedNodeIsAgent(t *testing.T) {
 	src := strings.Replace(strings.Replace(good, "name: n1\n", "name: a7\n", 1), "  listen: 127.0.0.1:7101\n  advertise: 127.0.0.1:7101", "  listen: 127.0.0.1:7107", 1)
 	c, err := parse("a7.yaml", []byte(src), "/")
 	if err != nil {
@@ -106,7 +106,7 @@ func TestAnAgentIsNotAmongTheServers(t *testing.T) {
 	}
 }
 
-func TestAnAgentMustSayWhereItIsReached(t *testing.T) {
+func TestAgentRequiresAddress(t *testing.T) {
 	agent := strings.Replace(good, "name: n1\n", "name: a7\n", 1)
 	for _, c := range []struct{ rpc, want string }{
 		{"", "a7.yaml:15:1: rpc.listen is missing: a7 is not in cluster.servers, so it needs a HOST:PORT to listen on\n"},
@@ -119,7 +119,7 @@ func TestAnAgentMustSayWhereItIsReached(t *testing.T) {
 	}
 }
 
-func TestAServerMayListenElsewhereThanItIsReached(t *testing.T) {
+func TestListenAddressMayDifferFromAdvertised(t *testing.T) {
 	src := strings.Replace(good, "  listen: 127.0.0.1:7101\n", "  listen: 127.0.0.1:9999\n", 1)
 	c, err := parse("n1.yaml", []byte(src), "/")
 	if err != nil {
@@ -130,7 +130,7 @@ func TestAServerMayListenElsewhereThanItIsReached(t *testing.T) {
 	}
 }
 
-func TestWhatIsDangerousIsWarnedOf(t *testing.T) {
+func TestUnsafeSettingsWarn(t *testing.T) {
 	src := strings.NewReplacer("insecure: false", "insecure: true", "listen: 127.0.0.1:8101", "listen: 0.0.0.0:8101", "  allow: [/usr/bin/*, /opt/**]\n", "").Replace(good)
 	c, err := parse("n1.yaml", []byte(src), "/")
 	if err != nil {
@@ -150,7 +150,7 @@ func TestWhatIsDangerousIsWarnedOf(t *testing.T) {
 	}
 }
 
-func TestAManifestIsNoConfigFile(t *testing.T) {
+func TestManifestIsRejectedAsConfig(t *testing.T) {
 	_, err := parse("pool.yaml", []byte("name: pool\nchildren: [{id: w1}]\n"), "/")
 	if err == nil || !strings.Contains(err.Error(), "use it with supnode apply pool.yaml") {
 		t.Error(err)
@@ -243,7 +243,7 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 }
 
 // All that is wrong is said at once, each thing once, in the order of the file; what only follows from it is not.
-func TestAllThatIsWrongIsSaidTogether(t *testing.T) {
+func TestAllConfigErrorsAreReported(t *testing.T) {
 	src := `node:
   name: N1
   shutdown_timeout: soon
@@ -299,7 +299,7 @@ supervisors:
 }
 
 // A part of restart_intensity that is left out has its default.
-func TestHalfARestartIntensity(t *testing.T) {
+func TestPartialRestartIntensity(t *testing.T) {
 	for half, want := range map[string]sup.Intensity{
 		"{max_restarts: 7}": {MaxRestarts: 7, Within: 5e9}, "{max_restarts: 0}": {Within: 5e9},
 		"{within: 1m}": {MaxRestarts: 3, Within: 60e9}, "{}": {MaxRestarts: 3, Within: 5e9},
@@ -313,7 +313,7 @@ func TestHalfARestartIntensity(t *testing.T) {
 	}
 }
 
-func TestCertificatesMustFit(t *testing.T) {
+func TestCertificatesAreValidated(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := pair(t, dir, "one")
 	_, other := pair(t, dir, "two")
@@ -341,7 +341,7 @@ func TestCertificatesMustFit(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsNotThere(t *testing.T) {
+func TestMissingConfigFile(t *testing.T) {
 	if _, err := Load(filepath.Join(t.TempDir(), "no.yaml")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)
 	}

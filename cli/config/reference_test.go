@@ -17,7 +17,7 @@ import (
 )
 
 // docs/config.md is what the code says of each field.
-func TestTheReferenceIsTheCode(t *testing.T) {
+func TestReferenceMatchesSchema(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`# The config file
 
@@ -43,7 +43,7 @@ Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`
 }
 
 // The defaults that the reference names are those that a file gets which leaves them out.
-func TestTheDefaultsOfTheReferenceAreTrue(t *testing.T) {
+func TestDocumentedDefaultsAreCorrect(t *testing.T) {
 	const needed = "node: {name: n1, data_dir: /var/n1}\ncluster:\n  servers: [{name: n1, addr: 127.0.0.1:7101}]\n"
 	plain, err := parse("n1.yaml", []byte(needed), "/etc")
 	if err != nil {

@@ -46,7 +46,7 @@ func TestTokensAreGivenPlainOrAsDigests(t *testing.T) {
 	}
 }
 
-func TestAWrongTokensFileSaysWhere(t *testing.T) {
+func TestTokensFileErrorsHaveLocations(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", "1:1: the file has no tokens: expected a list of {sha256, role, name}; create one with `supnode token new`"},
 		{"[]\n", "1:1: the file has no tokens"},
@@ -67,7 +67,7 @@ func TestAWrongTokensFileSaysWhere(t *testing.T) {
 	}
 }
 
-func TestTokensOpenTheAdminAddressToOthers(t *testing.T) {
+func TestTokensAllowNonLoopbackAdmin(t *testing.T) {
 	file := writeTokens(t, "- {token: a-long-enough-secret, role: viewer}\n")
 	src := strings.Replace(good, "  listen: 127.0.0.1:8101\n  insecure: false", "  listen: 0.0.0.0:8101\n  tokens_file: "+file, 1)
 	c, err := parse("n1.yaml", []byte(src), "/")

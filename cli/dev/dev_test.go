@@ -137,7 +137,7 @@ func alive(pid int) bool {
 	return err == nil && !strings.Contains(string(b), ") Z ")
 }
 
-func TestALostNodeIsWatchedAndBroughtBackAndNothingIsLeft(t *testing.T) {
+func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 	t.Parallel()
 	base := machine.Base(3)
 	s := begin(t, dev.Options{Nodes: 3, BasePort: base})
@@ -221,7 +221,7 @@ func readme(t *testing.T) (lines []string) {
 	return lines
 }
 
-func TestAPausedNodeDoesNotKeepItFromStopping(t *testing.T) {
+func TestPausedNodeDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	s := begin(t, dev.Options{Nodes: 3, BasePort: machine.Base(3)})
 	s.await(`supervisor_started +demo`)
@@ -258,7 +258,7 @@ func TestChaosMovesCommandsAndNoneRunsTwice(t *testing.T) {
 	}
 }
 
-func TestADirectoryOfOnesOwnStays(t *testing.T) {
+func TestUserDirectoryIsKept(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "cluster")
 	o := dev.Options{Nodes: 1, BasePort: machine.Base(1), Dir: dir}
@@ -282,7 +282,7 @@ func TestADirectoryOfOnesOwnStays(t *testing.T) {
 	}
 }
 
-func TestASecondClusterIsKeptOutOfTheDirectoryOfAnother(t *testing.T) {
+func TestDirectoryInUseIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := begin(t, dev.Options{Nodes: 1, Dir: dir, BasePort: machine.Base(1)})
@@ -304,7 +304,7 @@ func TestASecondClusterIsKeptOutOfTheDirectoryOfAnother(t *testing.T) {
 	}
 }
 
-func TestATakenPortIsToldBeforeAnythingStarts(t *testing.T) {
+func TestPortConflictIsReportedBeforeStart(t *testing.T) {
 	t.Parallel()
 	base := machine.Base(3)
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+1002))
@@ -318,7 +318,7 @@ func TestATakenPortIsToldBeforeAnythingStarts(t *testing.T) {
 	}
 }
 
-func TestANodeThatCannotStartSaysWhy(t *testing.T) {
+func TestNodeStartFailureIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	// A file where the node wants its directory.

@@ -27,7 +27,7 @@ func TestManyLostChildrenAreCounted(t *testing.T) {
 	}
 }
 
-func TestColourIsForTerminals(t *testing.T) {
+func TestColorOnlyOnTerminals(t *testing.T) {
 	e := sup.Event{Type: sup.EventNodeLeft, Node: "n1", Time: time.Date(2026, 1, 2, 3, 4, 5, 678e6, time.FixedZone("", 3600))}
 	var b bytes.Buffer
 	if err := New(&b).Write(e); err != nil {
@@ -69,7 +69,7 @@ func TestEachDayHasItsDate(t *testing.T) {
 }
 
 // A reason is a client's text: it is one line, and moves nothing on a terminal.
-func TestAReasonIsShownAsItIs(t *testing.T) {
+func TestReasonIsPrintedVerbatim(t *testing.T) {
 	var b bytes.Buffer
 	if err := New(&b).Write(sup.Event{Type: sup.EventSupervisorStopped, Supervisor: "pool", Reason: "a\x1b[2J\nb"}); err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestAReasonIsShownAsItIs(t *testing.T) {
 }
 
 // Every type that there is has a colour, and says something.
-func TestEveryTypeIsTold(t *testing.T) {
+func TestEveryEventTypeIsFormatted(t *testing.T) {
 	limit, within := 3, sup.Duration(5e9)
 	for kind := range colours {
 		e := sup.Event{Type: kind, Supervisor: "pool", Child: "w1", Node: "n1", FromNode: "n1", ToNode: "n2", Leader: "n1", MaxRestarts: &limit, Within: &within}
@@ -91,7 +91,7 @@ func TestEveryTypeIsTold(t *testing.T) {
 }
 
 // A text that a command chose moves nothing on a terminal, and does not read otherwise than it is.
-func TestPrintableShowsWhatIsHidden(t *testing.T) {
+func TestPrintableEscapesControlCharacters(t *testing.T) {
 	if got, want := Printable("a\u202eb\u2066c\u009bd\x1b[2Jé\n"), `a\u202eb\u2066c\u009bd\x1b[2Jé`+"\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

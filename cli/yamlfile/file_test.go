@@ -60,7 +60,7 @@ func TestDecodeReadsYAMLAndJSON(t *testing.T) {
 	}
 }
 
-func TestNumbersMayHaveAFraction(t *testing.T) {
+func TestNumbersMayHaveFraction(t *testing.T) {
 	for src, want := range map[string]float64{"part: 1.5": 1.5, "part: 3": 3, "part: 18446744073709551615": 1 << 64, "part: 1e3": 1000, "part: 99999999999999999999": 1e20, "part: -2": -2} {
 		f, err := Parse("f", []byte(src))
 		if err != nil {
@@ -74,7 +74,7 @@ func TestNumbersMayHaveAFraction(t *testing.T) {
 }
 
 // A JSON file is YAML too, and its numbers reach the cluster as they are written.
-func TestNumbersStayAsTheyAreWritten(t *testing.T) {
+func TestNumbersKeepTheirSpelling(t *testing.T) {
 	const src = `{"args":[1,-7,1.50,1e5,2E-3,99999999999999999999,0.1234567890123456789,"1e5","7"]}`
 	f, err := Parse("f", []byte(src))
 	if err != nil {
@@ -85,7 +85,7 @@ func TestNumbersStayAsTheyAreWritten(t *testing.T) {
 	}
 }
 
-func TestErrorsNameThePlace(t *testing.T) {
+func TestErrorsHaveLocations(t *testing.T) {
 	for _, c := range []struct{ name, src, want string }{
 		{"unknown key with a near one", "name: a\ncuont: 3\n", `f:2:1: unknown key "cuont"; did you mean "count"?`},
 		{"unknown key far from all", "zzzzzz: 1\n", `f:1:1: unknown key "zzzzzz"; known keys: name, count, on, wait, part, tags, nested, list`},
@@ -149,7 +149,7 @@ func TestErrorsNameThePlace(t *testing.T) {
 	}
 }
 
-func TestAllErrorsAreToldInTheOrderOfTheFile(t *testing.T) {
+func TestErrorsAreInFileOrder(t *testing.T) {
 	f, err := Parse("f", []byte("nam: a\ncount: x\nnested: {key: 1}\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +169,7 @@ f:3:15: nested.key must be text, and 1 is the number 1; put it in quotes
 	}
 }
 
-func TestABombOfAliasesIsRefused(t *testing.T) {
+func TestAliasBombIsRejected(t *testing.T) {
 	src := "a0: &a0 [x]\n"
 	for i := 1; i < 20; i++ {
 		p := string(rune('a' + i - 1))
@@ -186,14 +186,14 @@ func TestABombOfAliasesIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnExcerptMovesNothingOnATerminal(t *testing.T) {
+func TestExcerptEscapesTerminalControls(t *testing.T) {
 	_, err := Parse("f", []byte("a: \"\x1b[2J\": b\n"))
 	if err == nil || !strings.Contains(err.Error(), "a: \"\ufffd[2J\"") {
 		t.Errorf("got %q", err)
 	}
 }
 
-func TestErrorfFindsTheNearestPlace(t *testing.T) {
+func TestErrorfFindsNearestLocation(t *testing.T) {
 	f, err := Parse("f", []byte("children:\n  - id: a\n    restart: x\n  -\n    id: b\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +216,7 @@ func TestErrorfFindsTheNearestPlace(t *testing.T) {
 	}
 }
 
-func TestALongLineIsCutAroundThePlace(t *testing.T) {
+func TestLongLineIsTrimmedAroundError(t *testing.T) {
 	f, err := Parse("f", []byte("name: a\ntags: {"+strings.Repeat("k: v, ", 0)+strings.Repeat(" ", 300)+"zone: [1]}\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ func TestALongLineIsCutAroundThePlace(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFileIsEmpty(t *testing.T) {
+func TestEmptyFile(t *testing.T) {
 	for _, src := range []string{"", "# only a comment\n", "---\n"} {
 		f, err := Parse("f", []byte(src))
 		if err != nil {
@@ -265,7 +265,7 @@ func TestColonsInLists(t *testing.T) {
 }
 
 // What parts of a file share is written once.
-func TestPartsAreTakenIn(t *testing.T) {
+func TestAnchorsAndMergeKeys(t *testing.T) {
 	const src = `x-common: &common {a: 1, env: {b: 2}}
 x-more: &more
   c: 3
@@ -287,7 +287,7 @@ list:
 	}
 }
 
-func TestDocumentsAreFilesOfTheirOwn(t *testing.T) {
+func TestMultipleDocuments(t *testing.T) {
 	files, err := ParseAll("f", []byte("%YAML 1.2\n---\na: &x 1\n---\n# none\n--- # again\nb: 2\nc: [d]\n...\n---\n---\n"))
 	if err != nil || len(files) != 2 {
 		t.Fatalf("%d files, %v", len(files), err)
@@ -320,7 +320,7 @@ func FuzzParse(f *testing.F) {
 }
 
 // However people save and type a file, it says the same; or the error names the cause.
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+func TestEncodingsAndLineEndings(t *testing.T) {
 	const clean = `{"name":"pool","children":[{"id":"w","behavior":"exec","args":[{"command":"a","args":["8080","1.10","True","0x1F","x // y"],"env":{"A":"1_000"}},"5"]}]}`
 	yaml := "name: pool\nchildren:\n  - id: w\n    behavior: exec\n    args:\n      - command: a\n        args: [8080, 1.10, True, 0x1F, x // y]\n        env: {A: 1_000}\n      - 5\n"
 	for how, src := range map[string]string{

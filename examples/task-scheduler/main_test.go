@@ -149,7 +149,7 @@ func TestFullSchedulerRejectsTasks(t *testing.T) {
 	}
 }
 
-func TestAPanicIsAFailure(t *testing.T) {
+func TestPanicIsFailure(t *testing.T) {
 	a := actortest.Start(t, executor(func(Run) error { panic("a fault") }))
 	if r, err := actortest.Call(a, Execute, Run{}); r.Failed != "panic: a fault" || err != nil {
 		t.Errorf("%+v %v", r, err)

@@ -24,7 +24,7 @@ func TestA5_SpawnOfAnotherSessionIsRefused(t *testing.T) {
 	}
 }
 
-func TestA5_SpawnOfWhatRunsIsAnsweredWithItsState(t *testing.T) {
+func TestA5_DuplicateSpawnReportsCurrentState(t *testing.T) {
 	r := leased(t, 1)
 	r.spawn("a", 10)
 	r.spawn("a", 10)
@@ -58,7 +58,7 @@ func TestA5_LowerOrEndedIncarnationIsRefused(t *testing.T) {
 	}
 }
 
-func TestA5_NeverTwoIncarnationsOfAChild(t *testing.T) {
+func TestA5_NeverTwoIncarnationsOfChild(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.spawn("a", 12)
@@ -69,7 +69,7 @@ func TestA5_NeverTwoIncarnationsOfAChild(t *testing.T) {
 	}
 }
 
-func TestA5_StopRaisesTheMarkEvenWhenNothingRan(t *testing.T) {
+func TestA5_StopRaisesMarkEvenWhenNothingRan(t *testing.T) {
 	r := leased(t, 1)
 	r.stop("a", 10, sec)
 	r.wantTold("a 10 ended shutdown")
@@ -90,7 +90,7 @@ func TestA5_StopOfAnotherSessionDoesNothing(t *testing.T) {
 	r.wantNothing()
 }
 
-func TestStopAsksOnceAndAgainOnlyForANearerEnd(t *testing.T) {
+func TestStopIsRepeatedOnlyForEarlierDeadline(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	if got := find[Stop](r.stop("a", 10, -1)); len(got) != 1 || got[0].Timeout != -1 {
@@ -132,7 +132,7 @@ func TestA5_ReportsAreRepeatedUntilAcknowledged(t *testing.T) {
 	r.wantTold()
 }
 
-func TestRule_S14_WhatHangsIsToldOnceAndNotOfAnotherSession(t *testing.T) {
+func TestRule_S14_HangIsReportedOnceInItsSession(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.frame(lease.ToAgent{Stops: []lease.Stop{{Session: session(1), Key: key("a"), Inc: inc(10)}}})
@@ -156,7 +156,7 @@ func TestRule_S14_WhatHangsIsToldOnceAndNotOfAnotherSession(t *testing.T) {
 	r.wantTold() // with its end it is of no interest any more
 }
 
-func TestWordsOfAnotherIncarnationChangeNothing(t *testing.T) {
+func TestEventsOfOtherIncarnationsAreIgnored(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	for _, word := range []Event{
@@ -176,7 +176,7 @@ func TestWordsOfAnotherIncarnationChangeNothing(t *testing.T) {
 	r.wantTold("b 11 ended shutdown")
 }
 
-func TestFailedInitIsReportedAsSuch(t *testing.T) {
+func TestFailedInitIsReported(t *testing.T) {
 	r := leased(t, 1)
 	r.spawn("a", 10)
 	r.step(Ended{Key: key("a"), Inc: inc(10), Reason: sup.ExitError, Detail: "no such file\xff", InitFailed: true})
@@ -189,7 +189,7 @@ func TestFailedInitIsReportedAsSuch(t *testing.T) {
 	}
 }
 
-func TestWhatEndsBeforeItsInitReturnedHasFailedInit(t *testing.T) {
+func TestExitDuringInitIsInitFailure(t *testing.T) {
 	r := leased(t, 1)
 	r.spawn("a", 10)
 	r.end("a", 10, sup.ExitKilled)
@@ -203,7 +203,7 @@ func TestWhatEndsBeforeItsInitReturnedHasFailedInit(t *testing.T) {
 	r.wantTold("c 12 ended shutdown")
 }
 
-func TestReportsGoInFramesOfABoundedSizeAndNotAllAtOnce(t *testing.T) {
+func TestReportsAreBatchedAndPaced(t *testing.T) {
 	r := leased(t, 1)
 	r.step(StreamDown{Stream: 1})
 	const n = maxInFlight + 3*lease.MaxBatch
@@ -233,7 +233,7 @@ func TestReportsGoInFramesOfABoundedSizeAndNotAllAtOnce(t *testing.T) {
 	}
 }
 
-func TestMarksAreBoundedAndStillRefuseWhatIsOld(t *testing.T) {
+func TestBoundedMarksRejectOldSpawns(t *testing.T) {
 	const marked = maxMarks + maxMarks/8
 	m := newMarks()
 	for e := range uint64(marked) {
@@ -254,7 +254,7 @@ func TestMarksAreBoundedAndStillRefuseWhatIsOld(t *testing.T) {
 	}
 }
 
-func TestSpawnThatCannotBeToldFromAnOldOneIsAnswered(t *testing.T) {
+func TestSpawnBelowMarkFloorIsAnswered(t *testing.T) {
 	r := leased(t, 1)
 	r.m.marks.floor = inc(100)
 	r.spawn("a", 50)

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestDriverRunsWhatTheLeaderOrders(t *testing.T) {
+func TestDriverExecutesLeaderOrders(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		if s := b.Status(); !s.Live || s.Session != session(1) || s.Leader != "n2" {
@@ -44,7 +44,7 @@ func TestDriverRunsWhatTheLeaderOrders(t *testing.T) {
 	})
 }
 
-func TestDriverAnswersForABehaviorThatItDoesNotHave(t *testing.T) {
+func TestDriverReportsUnknownBehavior(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		c := b.leader.last()
@@ -57,7 +57,7 @@ func TestDriverAnswersForABehaviorThatItDoesNotHave(t *testing.T) {
 	})
 }
 
-func TestDriverFencesInTimeAndRegistersAnew(t *testing.T) {
+func TestDriverFencesInTimeAndReregisters(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		b.leader.last().spawn("a", 10)
@@ -115,7 +115,7 @@ func TestDriverFencesThoughItsMachineHangs(t *testing.T) {
 	})
 }
 
-func TestDriverExitsForAChildThatDoesNotEnd(t *testing.T) {
+func TestDriverExitsIfChildCannotBeStopped(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		b.leader.last().spawn("a", 10)
@@ -134,7 +134,7 @@ func TestDriverExitsForAChildThatDoesNotEnd(t *testing.T) {
 }
 
 // A3: an agent that gets no turn between a fence and its end hears what has ended before it judges.
-func TestDriverHearsWhatEndedBeforeItExits(t *testing.T) {
+func TestDriverProcessesExitsBeforeExiting(t *testing.T) {
 	for range 20 { // two things wait for it then, of which it may take either first
 		bubble(t, func(t *testing.T, b *bench) {
 			turn := make(chan struct{})
@@ -161,7 +161,7 @@ type writer func()
 
 func (w writer) Write(b []byte) (int, error) { w(); return len(b), nil }
 
-func TestDriverResumedAfterASleepFencesFirst(t *testing.T) {
+func TestDriverResumedAfterSleepFencesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clock.NewFake(100 * sec)
 		b := newBench(c)
@@ -184,7 +184,7 @@ func TestDriverResumedAfterASleepFencesFirst(t *testing.T) {
 	})
 }
 
-func TestDriverFindsTheLeaderAgain(t *testing.T) {
+func TestDriverFindsLeaderAgain(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.leader.down = true
 		b.run()
@@ -210,7 +210,7 @@ func TestDriverFindsTheLeaderAgain(t *testing.T) {
 	})
 }
 
-func TestDriverLeavesASilentLeaderInTime(t *testing.T) {
+func TestDriverLeavesSilentLeaderInTime(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		old := b.leader.last()
@@ -227,7 +227,7 @@ func TestDriverLeavesASilentLeaderInTime(t *testing.T) {
 	})
 }
 
-func TestDriverGivesUpAStreamThatTakesNothing(t *testing.T) {
+func TestDriverClosesBlockedStream(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.leader.deaf = true
 		b.run()
@@ -247,7 +247,7 @@ func TestDriverGivesUpAStreamThatTakesNothing(t *testing.T) {
 	})
 }
 
-func TestDriverSaysGoodbye(t *testing.T) {
+func TestDriverLeavesGracefully(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		b.leader.last().spawn("a", 10)
@@ -266,7 +266,7 @@ func TestDriverSaysGoodbye(t *testing.T) {
 	})
 }
 
-func TestDriverSaysWhatItCouldNotHandOver(t *testing.T) {
+func TestDriverReportsUnmovedChildren(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		b.leader.last().spawn("a", 10)
@@ -281,7 +281,7 @@ func TestDriverSaysWhatItCouldNotHandOver(t *testing.T) {
 	})
 }
 
-func TestDriverEndsWhenTheClusterRefusesTheNode(t *testing.T) {
+func TestDriverEndsWhenClusterRefusesNode(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.leader.refuse = "cluster.lease_ttl is 1s in this node's file and 3s in the cluster"
 		b.run()
@@ -296,7 +296,7 @@ func TestDriverEndsWhenTheClusterRefusesTheNode(t *testing.T) {
 	})
 }
 
-func TestDriverEndsWhenTheGenerationCannotBeRemembered(t *testing.T) {
+func TestDriverExitsIfGenerationCannotBeSaved(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.o.Remember = func(Remember) error { return errors.New("no space") }
 		b.run()
@@ -307,7 +307,7 @@ func TestDriverEndsWhenTheGenerationCannotBeRemembered(t *testing.T) {
 	})
 }
 
-func TestDriverClosedWithoutARunClosesItsRunners(t *testing.T) {
+func TestDriverClosedWithoutRunClosesItsRunners(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.Close()
 		b.Close()
@@ -362,7 +362,7 @@ func TestGateStartsNothingWithoutALease(t *testing.T) {
 }
 
 // A frame with many orders is taken in several turns, so that a grant waits for few of them (F2).
-func TestF2ManyOrdersAreTakenInParts(t *testing.T) {
+func TestF2OrdersAreProcessedInBatches(t *testing.T) {
 	f := lease.ToAgent{Acks: make([]lease.Ack, 3)}
 	for i := range uint64(lease.MaxBatch) {
 		f.Stops = append(f.Stops, lease.Stop{Inc: inc(i + 1)})
@@ -405,7 +405,7 @@ func (r *crowd) Spawn(s Spawn) {
 }
 
 // Thousands of children that start together must not stand before Raft and the lease when these want a core (F2).
-func TestF2ManyChildrenDoNotFillTheSchedulersQueue(t *testing.T) {
+func TestF2ManyChildrenDoNotFillSchedulersQueue(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	bubble(t, func(t *testing.T, b *bench) {
 		r := &crowd{testRunner: &testRunner{sink: b.Sink}}

@@ -460,7 +460,7 @@ func TestRulesHoldInManyLongHistories(t *testing.T) {
 }
 
 // A rule whose mutant survives is not checked.
-func TestEveryMutantIsNoticed(t *testing.T) {
+func TestEveryMutantIsDetected(t *testing.T) {
 	for _, mutant := range []Mutant{
 		NoSelfFence, LeaseFromAnswer, SpawnWithoutSession, SpawnWithoutIncarnation, StopWithoutMark, RegisterBeforeStopped,
 		FenceNotFirst, RegisterAnyNonce, RegisterWithSession,

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestA1_LeaseCountsFromWhenTheRenewalWasSent(t *testing.T) {
+func TestA1_LeaseCountsFromWhenRenewalWasSent(t *testing.T) {
 	r := leased(t, 1)
 	r.now += h
 	sentAt := r.now
@@ -47,7 +47,7 @@ func TestA1_AnswerCountsForItsOwnRenewalAndOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestA1_OlderAnswerNeverLowersTheDeadline(t *testing.T) {
+func TestA1_OlderAnswerNeverLowersDeadline(t *testing.T) {
 	r := leased(t, 1)
 	r.pass(h)
 	r.frame(lease.ToAgent{Grant: &lease.Grant{Session: session(1), Seq: 2, TTL: ttl / 3, Fence: ttl / 18, H: h}})
@@ -56,7 +56,7 @@ func TestA1_OlderAnswerNeverLowersTheDeadline(t *testing.T) {
 	}
 }
 
-func TestA5_GrantOfAnotherSessionOrOfNoTimeIsNone(t *testing.T) {
+func TestA5_ForeignOrZeroGrantIsIgnored(t *testing.T) {
 	r := leased(t, 2)
 	r.pass(h)
 	for _, g := range []lease.Grant{
@@ -72,7 +72,7 @@ func TestA5_GrantOfAnotherSessionOrOfNoTimeIsNone(t *testing.T) {
 }
 
 // An agent uses the TTL, F and H of its newest grant, whatever its file says.
-func TestA1_TheSettingsAreThoseOfTheGrant(t *testing.T) {
+func TestA1_SettingsComeFromGrant(t *testing.T) {
 	r := leased(t, 1)
 	r.pass(h)
 	sentAt := r.now
@@ -89,7 +89,7 @@ func TestA1_TheSettingsAreThoseOfTheGrant(t *testing.T) {
 	}
 }
 
-func TestA1_RenewsAtOnceAfterRegistrationAndOnANewStreamAndThenEachH(t *testing.T) {
+func TestA1_RenewalSchedule(t *testing.T) {
 	r := newRig(t)
 	r.step(StreamUp{Stream: 1})
 	r.welcome(sup.Session{}, false)
@@ -112,7 +112,7 @@ func TestA1_RenewsAtOnceAfterRegistrationAndOnANewStreamAndThenEachH(t *testing.
 	}
 }
 
-func TestA3_FencesAtTheDeadlineBeforeAnythingElse(t *testing.T) {
+func TestA3_FencesAtDeadlineBeforeAnythingElse(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	if at := r.m.asked; at > 100*sec+ttl {
@@ -131,7 +131,7 @@ func TestA3_FencesAtTheDeadlineBeforeAnythingElse(t *testing.T) {
 	}
 }
 
-func TestA3_ResumedProcessFencesBeforeWhatWaitedForIt(t *testing.T) {
+func TestA3_ResumedProcessFencesBeforeQueuedEvents(t *testing.T) {
 	waiting := map[string]func(*rig) Event{
 		"a grant": func(r *rig) Event {
 			return Received{1, lease.ToAgent{Grant: &lease.Grant{Session: session(1), Seq: 2, TTL: ttl, Fence: ttl / 6, H: h}}}
@@ -160,7 +160,7 @@ func TestA3_ResumedProcessFencesBeforeWhatWaitedForIt(t *testing.T) {
 	}
 }
 
-func TestA3_WhatHasNotConfirmedByDeadlineAndFenceEndsWithTheProcess(t *testing.T) {
+func TestA3_UnconfirmedFenceExitsProcess(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.run("b", 11)
@@ -178,7 +178,7 @@ func TestA3_WhatHasNotConfirmedByDeadlineAndFenceEndsWithTheProcess(t *testing.T
 	}
 }
 
-func TestA3_WhatEndsInTimeDoesNotEndTheProcess(t *testing.T) {
+func TestA3_TimelyFenceKeepsProcessRunning(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.now = 100*sec + ttl
@@ -190,7 +190,7 @@ func TestA3_WhatEndsInTimeDoesNotEndTheProcess(t *testing.T) {
 	}
 }
 
-func TestA3_LongPauseLeavesHalfOfTheBudgetToHearWhatTheGuardianDid(t *testing.T) {
+func TestA3_LongPauseAllowsTimeForGuardianReports(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.now += 3600 * sec
@@ -224,7 +224,7 @@ func TestA4_LapseIsFinal(t *testing.T) {
 	r.wantTold() // its slot is freed by the next registration
 }
 
-func TestA4_WhatLapsesALease(t *testing.T) {
+func TestA4_LapseCauses(t *testing.T) {
 	for name, ev := range map[string]Event{
 		"refused":                  Received{1, lease.ToAgent{Refused: &lease.Refused{Session: session(3), Gen: 1}}},
 		"a newer generation":       Received{1, lease.ToAgent{Refused: &lease.Refused{Gen: 2}}},
@@ -261,7 +261,7 @@ func TestA4_WhatLapsesALease(t *testing.T) {
 	}
 }
 
-func TestLeaderThatLivesInThePastIsHungUpAndCannotRefuse(t *testing.T) {
+func TestStaleLeaderIsDisconnected(t *testing.T) {
 	r := leased(t, 3)
 	r.step(StreamUp{Stream: 2})
 	r.welcome(session(2), true)
@@ -278,7 +278,7 @@ func TestLeaderThatLivesInThePastIsHungUpAndCannotRefuse(t *testing.T) {
 }
 
 // It is cut off, with a lease or before it was ever granted one, an operator removes it meanwhile, and the process goes on.
-func TestANodeThatWasRemovedWhileItWasAwayJoinsAnew(t *testing.T) {
+func TestRemovedNodeRejoins(t *testing.T) {
 	for name, granted := range map[string]bool{"its lease has lapsed": true, "it never had one": false} {
 		t.Run(name, func(t *testing.T) {
 			r := leased(t, 3)
@@ -334,7 +334,7 @@ func TestLeaderOfAnEarlierTermStopsAndStartsNothing(t *testing.T) {
 	}
 }
 
-func TestSilentStreamIsHungUp(t *testing.T) {
+func TestSilentStreamIsClosed(t *testing.T) {
 	r := leased(t, 1)
 	if acts := r.pass(h + h + ttl/3 - 1); has[Hangup](acts) {
 		t.Fatal("hung up before a leader had to answer")
@@ -348,7 +348,7 @@ func TestSilentStreamIsHungUp(t *testing.T) {
 }
 
 // A new leader that grants and never welcomes is hung up like a silent one, only later.
-func TestStreamWhoseHelloIsNotAnsweredIsHungUp(t *testing.T) {
+func TestUnansweredHelloClosesStream(t *testing.T) {
 	r := leased(t, 1)
 	r.step(StreamDown{Stream: 1})
 	r.step(StreamUp{Stream: 2})

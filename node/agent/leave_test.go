@@ -24,7 +24,7 @@ func (r *rig) wantLeft(kept ...string) {
 	}
 }
 
-func TestP3_LeaderMovesTheChildrenThenTheProcessLeaves(t *testing.T) {
+func TestP3_LeaderMovesChildrenThenProcessLeaves(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	got := goodbyes(r.step(Leave{By: r.now + 30*sec}))
@@ -48,7 +48,7 @@ func TestP3_LeaderMovesTheChildrenThenTheProcessLeaves(t *testing.T) {
 	r.wantLeft()
 }
 
-func TestP3_GoodbyeIsRepeatedAndSaidToEveryLeader(t *testing.T) {
+func TestP3_GoodbyeIsResentToEveryLeader(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.step(Leave{By: r.now + 30*sec})
@@ -64,7 +64,7 @@ func TestP3_GoodbyeIsRepeatedAndSaidToEveryLeader(t *testing.T) {
 }
 
 // A leader that hears of the end first would start the child here again.
-func TestP3_TheNextLeaderHearsOfTheGoodbyeWithTheReports(t *testing.T) {
+func TestP3_NewLeaderGetsGoodbyeWithReports(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.step(Leave{By: r.now + 30*sec})
@@ -79,7 +79,7 @@ func TestP3_TheNextLeaderHearsOfTheGoodbyeWithTheReports(t *testing.T) {
 	t.Errorf("no frame has both: %v", r.got)
 }
 
-func TestP3_NothingHeldLeavesAtOnce(t *testing.T) {
+func TestP3_EmptyNodeLeavesImmediately(t *testing.T) {
 	r := leased(t, 1)
 	if got := goodbyes(r.step(Leave{By: r.now + 30*sec})); len(got) != 2 || got[0].Done || !got[1].Done {
 		t.Fatalf("goodbyes %v", got)
@@ -92,7 +92,7 @@ func TestP3_NothingHeldLeavesAtOnce(t *testing.T) {
 	r.wantLeft()
 }
 
-func TestP3_WithNoOtherNodeTheChildrenStopInPlace(t *testing.T) {
+func TestP3_WithNoOtherNodeChildrenStopInPlace(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.run("b", 11)
@@ -110,7 +110,7 @@ func TestP3_WithNoOtherNodeTheChildrenStopInPlace(t *testing.T) {
 	r.wantLeft("a", "b")
 }
 
-func TestP3_WithoutAQuorumTheChildrenStopBeforeTheirLeaseEnds(t *testing.T) {
+func TestP3_WithoutQuorumChildrenStopBeforeTheirLeaseEnds(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.step(StreamDown{Stream: 1})
@@ -123,7 +123,7 @@ func TestP3_WithoutAQuorumTheChildrenStopBeforeTheirLeaseEnds(t *testing.T) {
 	r.wantLeft("a")
 }
 
-func TestP3_WithoutAQuorumTheLeaseEndsTheGoodbye(t *testing.T) {
+func TestP3_LeaseExpiryEndsLeaveWithoutQuorum(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.step(StreamDown{Stream: 1})
@@ -135,7 +135,7 @@ func TestP3_WithoutAQuorumTheLeaseEndsTheGoodbye(t *testing.T) {
 	r.wantLeft("a")
 }
 
-func TestP3_TheEndComesByTheInstantThatWasSet(t *testing.T) {
+func TestP3_LeaveMeetsDeadline(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.run("b", 11)
@@ -156,7 +156,7 @@ func TestP3_TheEndComesByTheInstantThatWasSet(t *testing.T) {
 	r.wantLeft("a", "b")
 }
 
-func TestP3_ALeaveSaysWhyItStoppedSomethingInPlace(t *testing.T) {
+func TestP3_InPlaceStopHasReason(t *testing.T) {
 	for _, c := range []struct {
 		why    string
 		happen func(r *rig)
@@ -182,7 +182,7 @@ func TestP3_ALeaveSaysWhyItStoppedSomethingInPlace(t *testing.T) {
 	}
 }
 
-func TestP3_WhatIsStoppedForAMoveSaysSo(t *testing.T) {
+func TestP3_MoveIsReportedAsMoved(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.run("b", 11)
@@ -221,7 +221,7 @@ func (r *rig) wantReport(k string, inc uint64, kind fsm.ReportKind) {
 	r.t.Errorf("%s is not reported: %v", k, r.got)
 }
 
-func TestP3_SecondSignalEndsItNow(t *testing.T) {
+func TestP3_SecondSignalExitsImmediately(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.step(Leave{By: r.now + 30*sec})
@@ -229,7 +229,7 @@ func TestP3_SecondSignalEndsItNow(t *testing.T) {
 	r.wantLeft("a")
 }
 
-func TestP3_ALeavingNodeDoesNotRegister(t *testing.T) {
+func TestP3_LeavingNodeDoesNotRegister(t *testing.T) {
 	r := newRig(t)
 	r.step(StreamUp{Stream: 1})
 	r.step(Leave{By: r.now + 30*sec})
@@ -246,7 +246,7 @@ func TestP3_ALeavingNodeDoesNotRegister(t *testing.T) {
 	r.wantLeft("a")
 }
 
-func TestP3_StopOfTheLeaderDuringAStopInPlaceIsAHandOver(t *testing.T) {
+func TestP3_LeaderStopDuringInPlaceStopIsHandover(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.step(Leave{By: r.now + 30*sec})

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestA4_RegistersByNamingTheSessionThatItReplaces(t *testing.T) {
+func TestA4_RegistersByNamingSessionThatItReplaces(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Behaviors, c.Voter, c.Level = []string{"exec"}, true, 3 })
 	got := hellos(r.step(StreamUp{Stream: 1}))
 	if len(got) != 1 || got[0].Node != "n1" || got[0].ID != "u1" || got[0].Gen != 1 || !got[0].Session.IsZero() || got[0].Settings != settings() {
@@ -23,7 +23,7 @@ func TestA4_RegistersByNamingTheSessionThatItReplaces(t *testing.T) {
 	}
 }
 
-func TestA4_BeforeTheFirstGrantNothingRuns(t *testing.T) {
+func TestA4_BeforeFirstGrantNothingRuns(t *testing.T) {
 	r := newRig(t)
 	r.step(StreamUp{Stream: 1})
 	r.welcome(sup.Session{}, false)
@@ -45,7 +45,7 @@ func TestA4_BeforeTheFirstGrantNothingRuns(t *testing.T) {
 	}
 }
 
-func TestA4_GrantThatComesTooLateGivesNothing(t *testing.T) {
+func TestA4_LateGrantIsIgnored(t *testing.T) {
 	r := newRig(t)
 	r.step(StreamUp{Stream: 1})
 	r.welcome(sup.Session{}, false)
@@ -57,7 +57,7 @@ func TestA4_GrantThatComesTooLateGivesNothing(t *testing.T) {
 	}
 }
 
-func TestA4_RegistersOnlyWhenNothingOfTheFormerSessionIsLeft(t *testing.T) {
+func TestA4_RegistersOnlyAfterPreviousSessionStops(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.run("b", 11)
@@ -73,7 +73,7 @@ func TestA4_RegistersOnlyWhenNothingOfTheFormerSessionIsLeft(t *testing.T) {
 	}
 }
 
-func TestA4_RetriesWithANewNonceAndTakesOnlyTheNewestAnswer(t *testing.T) {
+func TestA4_RetriesWithNewNonceAndTakesOnlyNewestAnswer(t *testing.T) {
 	r := newRig(t)
 	r.step(StreamUp{Stream: 1})
 	one := registers(r.welcome(session(1), true))[0].Nonce
@@ -99,7 +99,7 @@ func TestA4_RetriesWithANewNonceAndTakesOnlyTheNewestAnswer(t *testing.T) {
 	}
 }
 
-func TestA4_OnANewStreamItGoesOnWithItsLiveSession(t *testing.T) {
+func TestA4_NewStreamResumesLiveSession(t *testing.T) {
 	r := leased(t, 2)
 	r.run("a", 10)
 	r.spawn("b", 11)

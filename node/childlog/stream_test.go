@@ -131,7 +131,7 @@ func (o *told) rest() string {
 }
 
 // One that has crashed may run on another node now: who asks for more lines than it has written there is told where those before are.
-func TestALogOnAnotherNodeIsTold(t *testing.T) {
+func TestLogOnAnotherNodeIsReported(t *testing.T) {
 	l := &playedLogs{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 	l.write("n2", 3, "long ago\n")
 	l.write("n1", 5, "panic\n")
@@ -158,7 +158,7 @@ func TestALogOnAnotherNodeIsTold(t *testing.T) {
 	}
 }
 
-func TestFollowingALog(t *testing.T) {
+func TestFollowingLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := sup.Key{Supervisor: "pool", Child: "w1"}
 		l := &playedLogs{down: map[sup.NodeName]bool{}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}

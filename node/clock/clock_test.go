@@ -19,7 +19,7 @@ func rung(c <-chan struct{}) bool {
 	}
 }
 
-func TestBootClockRingsAtItsInstantsInAnyOrder(t *testing.T) {
+func TestBootClockFiresAlarmsSetInAnyOrder(t *testing.T) {
 	c, err := Boot()
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestBootClockRingsAtItsInstantsInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestBootClockGoesOnAfterAStoppedAlarm(t *testing.T) {
+func TestBootClockContinuesAfterStoppedAlarm(t *testing.T) {
 	c, err := Boot()
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestBootClockClosesWithAlarmsOutstanding(t *testing.T) {
 	}
 }
 
-func TestFakeClockRingsWhenMoved(t *testing.T) {
+func TestFakeClockFiresWhenAdvanced(t *testing.T) {
 	c := NewFake(100)
 	a, _ := c.After(200)
 	b, stop := c.After(150)
@@ -102,7 +102,7 @@ func TestFakeClockRingsWhenMoved(t *testing.T) {
 	}
 }
 
-func TestTimedClockFollowsABubble(t *testing.T) {
+func TestTimedClockFollowsSynctest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewTimed()
 		start := c.Now()

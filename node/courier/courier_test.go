@@ -238,7 +238,7 @@ func TestRule_S41_ABrokenStreamIsAnUnknownOutcome(t *testing.T) {
 }
 
 // A call that meets a child that has moved is sent after it, and carried out once.
-func TestRule_S40_ACallFollowsItsChild(t *testing.T) {
+func TestRule_S40_CallFollowsItsChild(t *testing.T) {
 	a, b := pair(t)
 	c := newHost(t, "c", a.book, false)
 	b.run("w", 1)

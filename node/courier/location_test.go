@@ -86,7 +86,7 @@ func TestRule_S61_ErrorsAreTheSameNearAndFar(t *testing.T) {
 	}
 }
 
-func TestRule_S61_ValuesAreTheSameNearAndFar(t *testing.T) {
+func TestRule_S61_LocalAndRemoteValuesMatch(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
 	for _, at := range []*host{a, b} {

@@ -101,7 +101,7 @@ func end(init, handler func()) {
 	select {}
 }
 
-func TestWhoseCodeEndedTheProcess(t *testing.T) {
+func TestCrashAttribution(t *testing.T) {
 	for name, way := range ways {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

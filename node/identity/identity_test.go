@@ -86,7 +86,7 @@ func refused(t *testing.T, dir string, words ...string) {
 	expect.Error(t, err, words...)
 }
 
-func TestANodeIsTheSameAfterARestart(t *testing.T) {
+func TestIdentitySurvivesRestart(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "n1")
 	i := open(t, dir)
 	id := i.ID()
@@ -116,7 +116,7 @@ func TestANodeIsTheSameAfterARestart(t *testing.T) {
 	}
 }
 
-func TestUpdatesFromManyGoroutinesKeepTheHighestGeneration(t *testing.T) {
+func TestUpdatesFromManyGoroutinesKeepHighestGeneration(t *testing.T) {
 	dir := t.TempDir()
 	i := open(t, dir)
 	var wg sync.WaitGroup
@@ -134,7 +134,7 @@ func TestUpdatesFromManyGoroutinesKeepTheHighestGeneration(t *testing.T) {
 	}
 }
 
-func TestP1_ASecondProcessIsRefusedByName(t *testing.T) {
+func TestP1_SecondProcessIsRefusedByName(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	first := hold(t, dir)
 	if first.says != "held\n" {
@@ -160,7 +160,7 @@ func TestP1_ASecondProcessIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestAStartWaitsForTheFormerProcess(t *testing.T) {
+func TestStartWaitsForPreviousProcess(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	former := hold(t, dir)
 	time.AfterFunc(200*time.Millisecond, func() { former.stdin.Close() })
@@ -182,7 +182,7 @@ func TestAStartWaitsForTheFormerProcess(t *testing.T) {
 	expect.Error(t, err, "is in use by process "+strconv.Itoa(again.cmd.Process.Pid))
 }
 
-func TestP1_ACopiedDirectoryIsRefusedUntilAdopted(t *testing.T) {
+func TestP1_CopiedDirectoryIsRefusedUntilAdopted(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	i := open(t, dir)
 	id := i.ID()
@@ -210,7 +210,7 @@ func TestP1_ACopiedDirectoryIsRefusedUntilAdopted(t *testing.T) {
 	}
 }
 
-func TestP1_AnotherMachineIsACopyToo(t *testing.T) {
+func TestP1_DirectoryOnAnotherMachineIsRejected(t *testing.T) {
 	here := filepath.Join(t.TempDir(), "machine-id")
 	if err := os.WriteFile(here, []byte("aaaa\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -228,7 +228,7 @@ func TestP1_AnotherMachineIsACopyToo(t *testing.T) {
 	refused(t, dir, "machine aaaa", "machine without id")
 }
 
-func TestADirectoryThatWasRenamedIsItself(t *testing.T) {
+func TestRenamedDirectoryKeepsIdentity(t *testing.T) {
 	root := t.TempDir()
 	open(t, filepath.Join(root, "old")).Close()
 	if err := os.Rename(filepath.Join(root, "old"), filepath.Join(root, "new")); err != nil {
@@ -270,8 +270,8 @@ func raftLog(t *testing.T, i *Identity) string {
 	return path
 }
 
-// TestAWipedLogIsRefused (protocol.md, fact 8): a server that forgot its votes must not come back.
-func TestAWipedLogIsRefused(t *testing.T) {
+// TestWipedLogIsRefused (protocol.md, fact 8): a server that forgot its votes must not come back.
+func TestWipedLogIsRefused(t *testing.T) {
 	for name, wipe := range map[string]func(string) error{"removed": os.Remove, "emptied": func(p string) error { return os.Truncate(p, 0) }} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "n1")
@@ -293,7 +293,7 @@ func TestAWipedLogIsRefused(t *testing.T) {
 	open(t, dir).Close()
 }
 
-func TestALogWithoutItsIdentityIsRefused(t *testing.T) {
+func TestLogWithoutItsIdentityIsRefused(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	i := open(t, dir)
 	raftLog(t, i)
@@ -321,7 +321,7 @@ func TestALogWithoutItsIdentityIsRefused(t *testing.T) {
 	open(t, dir)
 }
 
-func TestAStartThatEndedHalfwayIsBegunAgain(t *testing.T) {
+func TestInterruptedFirstStartIsRetried(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -334,7 +334,7 @@ func TestAStartThatEndedHalfwayIsBegunAgain(t *testing.T) {
 	}
 }
 
-func TestANewerFormatIsNotGuessedAt(t *testing.T) {
+func TestNewerFormatIsRejected(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	i := open(t, dir)
 	set := func(key, value string) {
@@ -350,7 +350,7 @@ func TestANewerFormatIsNotGuessedAt(t *testing.T) {
 	expect.Error(t, err, `format "2"`)
 }
 
-func TestDamageIsRefusedInWords(t *testing.T) {
+func TestCorruptionIsReported(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -369,7 +369,7 @@ func TestDamageIsRefusedInWords(t *testing.T) {
 	refused(t, i.dir, "generation", "is damaged")
 }
 
-func TestDirectoriesThatWillNotDo(t *testing.T) {
+func TestUnusableDirectories(t *testing.T) {
 	root := t.TempDir()
 	file := filepath.Join(root, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {

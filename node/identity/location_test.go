@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-func TestP1_ADiskMayBeRenumberedAndNotCopied(t *testing.T) {
+func TestP1_DiskMayBeRenumberedAndNotCopied(t *testing.T) {
 	made := location{device: 7 << 8, inode: 13, machine: "m", system: "ext4-a", disk: "serial 1"}
 	for _, c := range []struct {
 		name string
@@ -34,7 +34,7 @@ func TestP1_ADiskMayBeRenumberedAndNotCopied(t *testing.T) {
 }
 
 // A record that a former version wrote, or changed, counts as one that says nothing of the file system; it is filled in.
-func TestARecordOfAFormerVersionLearnsItsFileSystem(t *testing.T) {
+func TestOldRecordGainsFileSystemID(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	i := open(t, dir)
 	want := i.get()

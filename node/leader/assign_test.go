@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestOrdersAreRepeatedEveryHUntilTheStateShowsThem(t *testing.T) {
+func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", nil, "x"))
@@ -42,7 +42,7 @@ func TestOrdersAreRepeatedEveryHUntilTheStateShowsThem(t *testing.T) {
 	w.want(len(w.stops(w.seen(), "n1")) == 0 && len(w.m.orders.of) == 0, "not when it is gone")
 }
 
-func TestOrdersFollowTheHelloByComparison(t *testing.T) {
+func TestHelloIsReconciledWithState(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", nil, "runs", "lost", "stopping", "placed"))
@@ -72,7 +72,7 @@ func TestOrdersFollowTheHelloByComparison(t *testing.T) {
 	w.want(len(w.stops(w.seen(), "n1")) == 1, "and no more once it has ended")
 }
 
-func TestOrdersSpawnNothingBeforeTheFirstGrant(t *testing.T) {
+func TestOrdersSpawnNothingBeforeFirstGrant(t *testing.T) {
 	w := newWorld(t)
 	w.lead()
 	w.session["n1"] = sup.Session{}
@@ -144,7 +144,7 @@ func make600k() []byte {
 	return b
 }
 
-func TestOrdersOfALostSessionAreForgotten(t *testing.T) {
+func TestOrdersOfLostSessionAreForgotten(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.OnNode("n2"), "x"))
@@ -157,7 +157,7 @@ func TestOrdersOfALostSessionAreForgotten(t *testing.T) {
 	w.want(len(w.m.orders.of) == 1, "the new session's order alone")
 }
 
-func TestOrdersAreGivenAnewAfterAFrameOfAFormerSession(t *testing.T) {
+func TestOrdersAreResentAfterStaleSessionFrame(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.join("n2")

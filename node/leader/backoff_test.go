@@ -22,7 +22,7 @@ func waiting(t *testing.T) *world {
 }
 
 // S20: the leader places a child as soon as its wait is over, and does nothing about it before.
-func TestS20AChildIsPlacedWhenItsWaitIsOver(t *testing.T) {
+func TestS20ChildIsPlacedAfterBackoff(t *testing.T) {
 	w := waiting(t)
 	x := w.st.Child(key("a", "x"))
 	w.want(x.Wants && x.Status(w.st.Clock()) == sup.StatusBackoff, "%+v", x)
@@ -41,7 +41,7 @@ func TestS20AChildIsPlacedWhenItsWaitIsOver(t *testing.T) {
 }
 
 // A new leader waits for the rest of it.
-func TestS20ANewLeaderWaitsForTheRest(t *testing.T) {
+func TestS20NewLeaderWaitsRemainingBackoff(t *testing.T) {
 	w := waiting(t)
 	at := w.st.Child(key("a", "x")).NotBefore
 	w.run(400 * ms)

@@ -11,7 +11,7 @@ import (
 )
 
 // The bound of an entry holds whatever its commands say.
-func TestTheSizeOfACommandIsEstimatedFromAbove(t *testing.T) {
+func TestCommandSizeEstimateIsUpperBound(t *testing.T) {
 	child := sup.ChildSpec{ID: "c", Behavior: "exec", Args: sup.Args(strings.Repeat("x", 1000)), Require: map[string]string{},
 		Selector: &sup.Selector{Kind: sup.SelectNode, Node: "n1", Fallback: sup.SelectLeastLoaded},
 		Backoff:  &sup.Backoff{Initial: 1e9, Max: 30e9, Factor: 2, Jitter: 0.2, ResetAfter: 60e9}, MaxPerNode: 3, Significant: true}

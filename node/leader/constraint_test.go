@@ -46,7 +46,7 @@ func TestS28MaxPerNodeHoldsWithinOneEntry(t *testing.T) {
 		o.Problem.Reasons[0].Reason == "it holds 1 of the supervisor's children, and max_per_node is 1", "%+v", o)
 }
 
-func TestS28AStartWithMoreThanThereIsRoomForFails(t *testing.T) {
+func TestS28StartBeyondCapacityFails(t *testing.T) {
 	w := zones(t)
 	w.ask(limited(start("a", sup.RoundRobin, "1", "2", "3", "4"), func(c *sup.ChildSpec) { c.MaxPerNode = 1 }))
 	w.want(len(w.log[0].Entry.Placements) == 3, "there is room for three: %+v", w.log[0].Entry.Placements)
@@ -54,7 +54,7 @@ func TestS28AStartWithMoreThanThereIsRoomForFails(t *testing.T) {
 	w.want(w.st.Supervisor("a").Status == sup.StatusStopping && w.st.Child(key("a", "4")) == nil, "the start is undone (S12): %+v", w.st.Supervisor("a"))
 }
 
-func TestS28RoomThatBecomesFreeIsUsed(t *testing.T) {
+func TestS28FreedCapacityIsUsed(t *testing.T) {
 	w := zones(t)
 	w.ask(limited(start("a", nil, "1", "2", "3"), func(c *sup.ChildSpec) { c.MaxPerNode = 1 }))
 	w.settle()
@@ -78,7 +78,7 @@ func TestS28RoomThatBecomesFreeIsUsed(t *testing.T) {
 	w.want(w.st.Child(lost).Phase == fsm.Placed, "placed where there is room now: %+v", w.st.Child(lost))
 }
 
-func TestS28RequiredTagsHaveTheirReasons(t *testing.T) {
+func TestS28UnmetTagsAreExplained(t *testing.T) {
 	w := zones(t)
 	w.ask(limited(start("a", nil, "1", "2"), func(c *sup.ChildSpec) {
 		if c.ID == "1" {
@@ -116,7 +116,7 @@ func TestS29SpreadHoldsWithinOneEntry(t *testing.T) {
 }
 
 // spread comes before the selector, and counts what runs already; a node that a selector names comes before both.
-func TestS29SpreadComesBeforeTheSelector(t *testing.T) {
+func TestS29SpreadComesBeforeSelector(t *testing.T) {
 	w := zones(t)
 	c := start("a", sup.LeastLoaded, "1", "2", "3", "4")
 	c.StartSupervisor.Spec.Spread = "zone"

@@ -35,7 +35,7 @@ func (w *world) answer(q Select, n sup.NodeName, why string) {
 	w.settle()
 }
 
-func TestS29CustomSelectorsAreAskedOneChildAfterTheOther(t *testing.T) {
+func TestS29CustomSelectorCallsAreSequential(t *testing.T) {
 	w := three(t, selectors("gpu"))
 	w.ready("n1", "n2", "n3")
 	w.seen()
@@ -63,7 +63,7 @@ func TestS29CustomSelectorsAreAskedOneChildAfterTheOther(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n2" && len(w.questions()) == 0, "answered once")
 }
 
-func TestS29WithoutAChoiceNothingIsPlaced(t *testing.T) {
+func TestS29WithoutChoiceNothingIsPlaced(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		selector  string
@@ -122,7 +122,7 @@ func itoa(n uint64) string {
 	return itoa(n/10) + digits[n%10:n%10+1]
 }
 
-func TestS29AWaitingChildIsAskedForAgain(t *testing.T) {
+func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 	w := three(t, selectors("gpu"))
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.Custom("gpu"), "x"))
@@ -164,7 +164,7 @@ func TestS29AWaitingChildIsAskedForAgain(t *testing.T) {
 }
 
 // Behaviors of programs hang, panic and are slow; the leader's loop is not concerned.
-func TestS29ADriverCallsSelectorsBesideItsLoop(t *testing.T) {
+func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan struct{})
 		all := sup.NewSelectors()

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestP2ANewLeaderProbesEverySilentNodeAtOnce(t *testing.T) {
+func TestP2NewLeaderProbesEverySilentNodeAtOnce(t *testing.T) {
 	w := three(t)
 	ps := of[Probe](w.seen())
 	w.want(len(ps) == 2 && ps[0].Node == "n2" && ps[1].Node == "n3", "probes %+v", ps)
@@ -18,7 +18,7 @@ func TestP2ANewLeaderProbesEverySilentNodeAtOnce(t *testing.T) {
 	w.want(len(stop) == 1 && stop[0].Node == "n2", "n2 is heard of: its probe ends, %+v", stop)
 }
 
-func TestP2ARefusedConnectionAfterABrokenSessionIsAProof(t *testing.T) {
+func TestP2RefusedConnectionAfterBrokenSessionIsProof(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.seen()
@@ -37,7 +37,7 @@ func TestP2ARefusedConnectionAfterABrokenSessionIsAProof(t *testing.T) {
 	w.want(w.st.Node("n2").Status == fsm.MemberDown, "n2 is down")
 }
 
-func TestP2AProofSpeaksForTheSessionReadBeforeTheDial(t *testing.T) {
+func TestP2ProofAppliesToSessionReadBeforeDial(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	old := w.session["n2"]
@@ -71,7 +71,7 @@ func TestP2CommandsHave100MillisecondsMore(t *testing.T) {
 	w.want(len(w.log) == 0, "it is alive after all")
 }
 
-func TestP2FastFailoverAppliesWhereARefusalCanBeTrusted(t *testing.T) {
+func TestP2FastFailoverAppliesWhereRefusalCanBeTrusted(t *testing.T) {
 	cases := []struct {
 		mode, addr string
 		probes     bool
@@ -92,13 +92,13 @@ func TestP2FastFailoverAppliesWhereARefusalCanBeTrusted(t *testing.T) {
 	}
 }
 
-func TestMutantNoWaitBelievesABrokenStream(t *testing.T) {
+func TestMutantNoWaitTrustsBrokenStream(t *testing.T) {
 	w := three(t, mutant("no_wait"))
 	w.ready("n1", "n2", "n3")
 	w.want(len(downs(w.down("n2"))) == 1, "the mutant declares it dead")
 }
 
-func TestL3ASessionRegisteredInThisTermLivesForW(t *testing.T) {
+func TestL3SessionRegisteredInThisTermLivesForW(t *testing.T) {
 	w := newWorld(t)
 	w.member("n1")
 	w.lead()
@@ -151,7 +151,7 @@ func TestHelloWithOtherSettingsIsToldBothValues(t *testing.T) {
 		"cluster.lease_ttl is 5s in this node's file and 3s in the cluster; cluster.fast_failover is off in this node's file and loopback in the cluster", "%+v", fs[0].Welcome)
 }
 
-func TestANewStreamOfANodeReplacesItsFormerOne(t *testing.T) {
+func TestNewStreamReplacesPrevious(t *testing.T) {
 	w := three(t)
 	w.ready("n2")
 	old := w.stream["n2"]
@@ -190,7 +190,7 @@ func TestRestoreNothingIsPlacedBeforeW(t *testing.T) {
 	}
 }
 
-func TestRestoreTheHoldGoesOnOverLeaders(t *testing.T) {
+func TestRestoreHoldSurvivesLeaderChange(t *testing.T) {
 	w := three(t)
 	w.apply(fsm.Entry{Clock: 7 * second, Commands: []fsm.Command{{Bump: &fsm.Bump{Gen: 2}}}})
 	wait, led := fsm.Lease{TTL: 60 * second}.Wait(), int64(0)
@@ -207,7 +207,7 @@ func TestRestoreTheHoldGoesOnOverLeaders(t *testing.T) {
 	w.want(led >= wait, "released after %d ms of leaders, %d ms are needed", led/ms, wait/ms)
 }
 
-func TestRestoreAnAgentOfAnotherLifeForcesANewGeneration(t *testing.T) {
+func TestRestoreForeignAgentForcesNewGeneration(t *testing.T) {
 	hello := func(w *world, n sup.NodeName, gen uint64, s sup.Session) []Action {
 		w.serial++
 		w.stream[n] = w.serial
@@ -249,7 +249,7 @@ func TestRestoreAnAgentOfAnotherLifeForcesANewGeneration(t *testing.T) {
 	}
 }
 
-func TestRestoreAnEqualGenerationIsForeignWhileTheStateIsHeld(t *testing.T) {
+func TestRestoreEqualGenerationIsForeignWhileStateIsHeld(t *testing.T) {
 	w := three(t)
 	w.apply(fsm.Entry{Commands: []fsm.Command{{Bump: &fsm.Bump{Gen: 2}}}})
 	w.lead()
@@ -271,7 +271,7 @@ func TestRestoreAnEqualGenerationIsForeignWhileTheStateIsHeld(t *testing.T) {
 	w.want(w.st.Gen() == 3, "generation %d", w.st.Gen())
 }
 
-func TestP3GoodbyeMovesTheChildrenAndThenEndsTheSession(t *testing.T) {
+func TestP3GoodbyeMovesChildrenAndThenEndsSession(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.OnNode("n2"), "p"))
@@ -308,7 +308,7 @@ func TestP3GoodbyeMovesTheChildrenAndThenEndsTheSession(t *testing.T) {
 	w.want(len(w.frames(acts, "n2")) == 1 && w.frames(acts, "n2")[0].Farewell.Done, "told again")
 }
 
-func TestP3WithNobodyToTakeTheChildrenTheyStopInPlace(t *testing.T) {
+func TestP3ChildrenStopInPlaceWithoutEligibleNode(t *testing.T) {
 	w := three(t)
 	w.ready("n2")
 	bye := lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}}

@@ -57,7 +57,7 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 	})
 }
 
-func TestDriverMovesTheChildrenOfANodeThatRefuses(t *testing.T) {
+func TestDriverMovesChildrenOfNodeThatRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n3")
 		n2 := r.agent("n2")
@@ -88,7 +88,7 @@ func TestDriverMovesTheChildrenOfANodeThatRefuses(t *testing.T) {
 	})
 }
 
-func TestDriverEndsAHeldProbeWhenTheNodeIsHeardOf(t *testing.T) {
+func TestDriverCancelsProbeWhenNodeResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1")
 		n2 := r.agent("n2")
@@ -121,7 +121,7 @@ func TestDriverEndsAHeldProbeWhenTheNodeIsHeardOf(t *testing.T) {
 	})
 }
 
-func TestDriverResignsWhenAnOutcomeIsUnknown(t *testing.T) {
+func TestDriverResignsWhenOutcomeIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
 		time.Sleep(time.Second)
@@ -138,8 +138,8 @@ func TestDriverResignsWhenAnOutcomeIsUnknown(t *testing.T) {
 	})
 }
 
-// TestDriverEndsAtOnceThoughTheLogHangs: agents are to find the next leader.
-func TestDriverEndsAtOnceThoughTheLogHangs(t *testing.T) {
+// TestDriverClosesWhileLogHangs: agents are to find the next leader.
+func TestDriverClosesWhileLogHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
 		time.Sleep(time.Second)
@@ -165,7 +165,7 @@ func TestDriverEndsAtOnceThoughTheLogHangs(t *testing.T) {
 	})
 }
 
-func TestDriverClosesAStreamThatSpeaksForAnotherNode(t *testing.T) {
+func TestDriverClosesImpersonatingStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := &toyAgent{name: "n2", conn: newToyConn()}
@@ -183,7 +183,7 @@ func TestDriverClosesAStreamThatSpeaksForAnotherNode(t *testing.T) {
 	})
 }
 
-func TestDriverClosesTheStreamOfAnAgentThatTakesNothing(t *testing.T) {
+func TestDriverClosesStalledAgentStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		c := newToyConn()
@@ -241,7 +241,7 @@ func TestDriverUnderLoad(t *testing.T) {
 }
 
 // A lease is renewed while an entry before it takes long to be applied, and the Machine can't see the state (F2).
-func TestF2DriverRenewsLeasesWhileAnEntryIsApplied(t *testing.T) {
+func TestF2DriverRenewsLeasesWhileEntryIsApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := r.agent("n2")

@@ -21,7 +21,7 @@ func three(t testing.TB, opts ...func(*Config)) *world {
 	return w
 }
 
-func TestL1GrantWaitsForACommitProposedAfterTheRenewal(t *testing.T) {
+func TestL1GrantWaitsForCommitProposedAfterRenewal(t *testing.T) {
 	w := three(t)
 	w.up("n2")
 	w.step(ReadAsked{ID: 1}) // an entry is under way
@@ -37,7 +37,7 @@ func TestL1GrantWaitsForACommitProposedAfterTheRenewal(t *testing.T) {
 	w.want(gs[0].TTL == 3*second && gs[0].Fence == second/2 && gs[0].Session == w.session["n2"], "grant %+v", gs[0])
 }
 
-func TestL1AnyEntryServesAsATick(t *testing.T) {
+func TestL1AnyEntryServesAsTick(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.renew("n2", 2*second)
@@ -52,7 +52,7 @@ func TestL1AnyEntryServesAsATick(t *testing.T) {
 	}
 }
 
-func TestL1RenewalsAreGatheredForHAtMost(t *testing.T) {
+func TestL1RenewalsAreBatchedForAtMostH(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.renew("n2", 2*second)
@@ -66,7 +66,7 @@ func TestL1RenewalsAreGatheredForHAtMost(t *testing.T) {
 	w.want(len(w.grants(acts, "n2")) == 1 && len(w.grants(acts, "n3")) == 1, "one commit answers both")
 }
 
-func TestL1UrgentRenewalsGoAtOnce(t *testing.T) {
+func TestL1UrgentRenewalsAreNotBatched(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.renew("n2", 1499*ms)
@@ -74,7 +74,7 @@ func TestL1UrgentRenewalsGoAtOnce(t *testing.T) {
 	w.want(len(w.grants(w.commit(), "n2")) == 1, "and is granted")
 }
 
-func TestL1RenewalOfASessionThatIsOverIsRefused(t *testing.T) {
+func TestL1RenewalOfEndedSessionIsRefused(t *testing.T) {
 	for _, mut := range []string{"", "grant_any_session"} {
 		w := three(t, mutant(mut))
 		w.ready("n2")
@@ -95,7 +95,7 @@ func TestL1MutantGrantBeforeCommit(t *testing.T) {
 	w.want(len(w.grants(w.renew("n2", 0), "n2")) == 1, "the mutant grants at once")
 }
 
-func TestL1GrantExtendsTheExpiry(t *testing.T) {
+func TestL1GrantExtendsExpiry(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.now += second
@@ -107,7 +107,7 @@ func TestL1GrantExtendsTheExpiry(t *testing.T) {
 	w.want(ok && until == w.now-second+3*second, "the lease counts from the renewal's arrival at the latest")
 }
 
-func TestL2L3NobodyIsDeclaredDeadBeforeW(t *testing.T) {
+func TestL2L3NoNodeIsDeclaredDeadBeforeW(t *testing.T) {
 	cases := []struct {
 		mutant string
 		wait   int64
@@ -130,7 +130,7 @@ func TestL2L3NobodyIsDeclaredDeadBeforeW(t *testing.T) {
 	}
 }
 
-func TestL3WaitsForTheLargerTTLUntilItIsRetired(t *testing.T) {
+func TestL3WaitsForLargerTTLUntilItIsRetired(t *testing.T) {
 	for _, mut := range []string{"", "smaller_wait"} {
 		w := newWorld(t)
 		w.member("n1")
@@ -162,7 +162,7 @@ func TestL3WaitsForTheLargerTTLUntilItIsRetired(t *testing.T) {
 	}
 }
 
-func TestL4NoGrantOnceTheEndIsProposed(t *testing.T) {
+func TestL4NoGrantAfterNodeDownIsProposed(t *testing.T) {
 	for _, mut := range []string{"", "no_l4"} {
 		w := three(t, mutant(mut))
 		w.ready("n1", "n2", "n3")
@@ -225,7 +225,7 @@ func TestClockRunsWithTheLeaderAndStandsStillWithoutOne(t *testing.T) {
 }
 
 // What the Machine vouches for is granted by the commit of whatever went to the log after it came, while the Machine is busy.
-func TestF2RenewalsAreGrantedBesideTheMachine(t *testing.T) {
+func TestF2RenewalFastPath(t *testing.T) {
 	w := three(t)
 	r := w.m.renewals
 	ask := func(seq uint64) {
@@ -257,7 +257,7 @@ func TestF2RenewalsAreGrantedBesideTheMachine(t *testing.T) {
 }
 
 // An agent with many children needs long for its Hello, and its lease may not last as long: the session is word enough.
-func TestF2ANewLeaderGrantsBeforeTheHello(t *testing.T) {
+func TestF2NewLeaderGrantsBeforeHello(t *testing.T) {
 	for _, c := range []struct {
 		what    string
 		peer    sup.NodeName

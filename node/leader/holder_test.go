@@ -9,7 +9,7 @@ import (
 )
 
 // What a node says of another node's child counts for nothing.
-func TestANodeSpeaksForItsOwnChildrenAlone(t *testing.T) {
+func TestNodeReportsOnlyItsOwnChildren(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", nil, "x", "y"))

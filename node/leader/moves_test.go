@@ -116,7 +116,7 @@ func TestDrainMovesAFewCommandsAtATime(t *testing.T) {
 	w.want(in.TotalRestarts == 0 && in.RestartsInWindow == 0, "uncounted: %+v", in)
 }
 
-func TestDrainTheNextMoveBeginsWithTheEntryThatSaysTheLastOneRuns(t *testing.T) {
+func TestDrainBatchesNextMoveWithRunningReport(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 12, sup.OneForOne)
 	w.drain("n2", false)
@@ -153,7 +153,7 @@ func TestDrainChildrenThatStopAtOnceMoveTogether(t *testing.T) {
 	w.want(len(w.entries) <= 2 && w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0, "all are placed after %d entries", len(w.entries))
 }
 
-func TestDrainANodeIsToldWithoutWaitingForTheCommit(t *testing.T) {
+func TestDrainNotifiesNodeBeforeCommit(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "job", 600, sup.OneForOne)
 	w.seen()
@@ -176,7 +176,7 @@ func TestDrainANodeIsToldWithoutWaitingForTheCommit(t *testing.T) {
 	w.want(in.TotalRestarts == 0, "uncounted: %+v", in)
 }
 
-func TestDrainAMoveThatIsLostWithItsLeaderIsReportedToTheNext(t *testing.T) {
+func TestDrainReportsLostMoveToNewLeader(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 3, sup.OneForOne)
 	w.seen()
@@ -196,7 +196,7 @@ func TestDrainAMoveThatIsLostWithItsLeaderIsReportedToTheNext(t *testing.T) {
 }
 
 // What a former leader had stopped counts among the few that move at a time.
-func TestDrainAMoveThatIsLostWithItsLeaderKeepsItsPlace(t *testing.T) {
+func TestDrainCountsLostMoveTowardsLimit(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
 	w.seen()
@@ -220,7 +220,7 @@ func TestDrainAMoveThatIsLostWithItsLeaderKeepsItsPlace(t *testing.T) {
 }
 
 // A temporary child may run by the time its Move would be committed: then it stays, so it is not stopped before.
-func TestDrainATemporaryChildIsNotStoppedBeforeItsMoveIsCommitted(t *testing.T) {
+func TestDrainTemporaryChildIsNotStoppedBeforeItsMoveIsCommitted(t *testing.T) {
 	w := commanders(t)
 	s := sup.Spec{Name: "pool", Selector: &sup.Selector{Kind: sup.SelectNode, Node: "n2", Fallback: sup.SelectLeastLoaded},
 		Children: []sup.ChildSpec{{ID: "c", Behavior: "exec", Restart: sup.Temporary}}}
@@ -242,7 +242,7 @@ func TestDrainATemporaryChildIsNotStoppedBeforeItsMoveIsCommitted(t *testing.T) 
 	}
 }
 
-func TestDrainNoMoreIsStoppedWhileTheLogStalls(t *testing.T) {
+func TestDrainPausesWhileLogStalls(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
 	w.seen()
@@ -252,7 +252,7 @@ func TestDrainNoMoreIsStoppedWhileTheLogStalls(t *testing.T) {
 	w.want(len(told) == MaxCommandMoves, "%d are stopped, and none is committed", len(told))
 }
 
-func TestDrainAMoveThatTakesLongKeepsItsPlaceNoLonger(t *testing.T) {
+func TestDrainSlowMoveDoesNotDelayOthers(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
 	w.drain("n2", false)
@@ -268,7 +268,7 @@ func TestDrainAMoveThatTakesLongKeepsItsPlaceNoLonger(t *testing.T) {
 
 // A node that leaves starts nothing: what was just placed there moves on, also in a supervisor that starts its children in
 // order.
-func TestDrainWhatWasJustPlacedMovesOn(t *testing.T) {
+func TestDrainMovesNewlyPlacedChild(t *testing.T) {
 	for _, strategy := range []sup.Strategy{sup.OneForOne, sup.OneForAll} {
 		w := commanders(t)
 		w.startOn("n2", "pool", "exec", 1, strategy)
@@ -324,7 +324,7 @@ func TestDrainChildrenThatStartInOrderMoveOneAfterAnother(t *testing.T) {
 	w.want(in.TotalRestarts == 0, "no group restart: %+v", in)
 }
 
-func TestDrainANewLeaderGoesOn(t *testing.T) {
+func TestDrainContinuesUnderNewLeader(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
 	w.drain("n2", false)
@@ -341,7 +341,7 @@ func TestDrainANewLeaderGoesOn(t *testing.T) {
 	w.want(w.st.CountOn("n1")+w.st.CountOn("n3") == 20, "all are elsewhere")
 }
 
-func TestDrainUndrainedInTheMiddleStops(t *testing.T) {
+func TestDrainStopsOnUndrain(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
 	w.drain("n2", false)
@@ -358,7 +358,7 @@ func TestDrainUndrainedInTheMiddleStops(t *testing.T) {
 	w.want(w.st.CountOn("n2") == 20, "what had been stopped may come back: its selector wants it there")
 }
 
-func TestDrainWhatNobodyCanTakeRunsOnAndMovesWhenSomebodyCan(t *testing.T) {
+func TestDrainKeepsChildUntilNodeIsEligible(t *testing.T) {
 	w := newWorld(t)
 	w.member("n1", "other")
 	w.member("n2", "exec")
@@ -377,7 +377,7 @@ func TestDrainWhatNobodyCanTakeRunsOnAndMovesWhenSomebodyCan(t *testing.T) {
 	w.want(w.stopping("n2") == 3, "somebody has it now: %d move", w.stopping("n2"))
 }
 
-func TestDrainOfTheLeadersOwnNodeHandsLeadershipOverFirst(t *testing.T) {
+func TestDrainOfLeaderTransfersLeadershipFirst(t *testing.T) {
 	w := newWorld(t)
 	for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
 		r := w.registration(n, "exec")
@@ -412,7 +412,7 @@ func TestDrainOfTheLeadersOwnNodeHandsLeadershipOverFirst(t *testing.T) {
 	w.want(len(of[HandOver](w.seen())) == 0, "all servers are drained: it leads on")
 }
 
-func TestRebalanceMovesWithinTheSameBounds(t *testing.T) {
+func TestRebalanceMovesWithinSameBounds(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 1, sup.OneForOne)
 	s := sup.Spec{Name: "even", Selector: sup.LocalFirst}
@@ -448,7 +448,7 @@ func TestRebalanceMovesWithinTheSameBounds(t *testing.T) {
 	w.want(w.node(key("pool", "c0000")) == "n2", "what a client plans does not count")
 }
 
-func TestForgottenAgentThatComesBackIsNoForeigner(t *testing.T) {
+func TestRemovedAgentDoesNotForceNewGeneration(t *testing.T) {
 	w := commanders(t)
 	old := w.session["n3"]
 	w.down("n3")
@@ -473,7 +473,7 @@ func TestForgottenAgentThatComesBackIsNoForeigner(t *testing.T) {
 }
 
 // What a Rebalance moves goes where it was to go, whatever its selector would choose now.
-func TestRebalanceAimsAtANode(t *testing.T) {
+func TestRebalanceUsesTargetNode(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 2, sup.OneForOne)
 	k := key("pool", "c0000")
@@ -492,7 +492,7 @@ func TestRebalanceAimsAtANode(t *testing.T) {
 }
 
 // A look at all children of a node costs more than a change of one: of very many the next look rests a while.
-func TestDrainOfVeryManyChildrenIsLookedAtNowAndThen(t *testing.T) {
+func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "job", unthrottledScanSize+500, sup.OneForAll)
 	w.drain("n2", false)

@@ -11,7 +11,7 @@ import (
 )
 
 // The next part goes when this server has applied the last one, and the other servers the one before.
-func TestF1OnePartIsUnderWayAtATime(t *testing.T) {
+func TestF1OnePartIsInFlight(t *testing.T) {
 	w := newWorld(t)
 	w.member("n1")
 	r := w.registration("n2")
@@ -51,7 +51,7 @@ func TestF1OnePartIsUnderWayAtATime(t *testing.T) {
 }
 
 // A manifest that an entry can't have comes in parts, and one that would be refused does not come at all.
-func TestF1ALargeManifestComesInParts(t *testing.T) {
+func TestF1LargeManifestIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, 2*time.Millisecond, "n1", "n2", "n3")
 		var names []string

@@ -11,7 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestBatchAStartIsOneEntryWithItsPlacements(t *testing.T) {
+func TestBatchStartIsOneEntryWithItsPlacements(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.seen()
@@ -31,7 +31,7 @@ func TestBatchAStartIsOneEntryWithItsPlacements(t *testing.T) {
 	w.want(len(sp) == 2 && sp[0].Key == key("a", "x") && sp[0].Session == w.session["n1"] && sp[0].Inc.Index == w.index, "spawned at the commit: %+v", sp)
 }
 
-func TestBatchACrashIsOneCommit(t *testing.T) {
+func TestBatchCrashIsOneCommit(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.LeastLoaded, "x", "y", "z"))
@@ -53,7 +53,7 @@ func TestBatchACrashIsOneCommit(t *testing.T) {
 	w.want(acked == 1, "the report is acknowledged, %d", acked)
 }
 
-func TestBatchWaitingRequestsShareAnEntry(t *testing.T) {
+func TestBatchWaitingRequestsShareEntry(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", nil))
@@ -92,7 +92,7 @@ func TestBatchQueuesAreBounded(t *testing.T) {
 	w.want(err == nil && len(last.Commands) > 100 && len(last.Commands) <= MaxCommands && len(b) <= MaxEntryBytes, "%d commands in %d bytes", len(last.Commands), len(b))
 }
 
-func TestBatchAReportIsNotProposedTwice(t *testing.T) {
+func TestBatchReportIsNotProposedTwice(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", nil, "x"))
@@ -121,7 +121,7 @@ func TestMutantAnswerBeforeCommit(t *testing.T) {
 	w.want(len(of[Answer](w.seen())) == 0, "only once")
 }
 
-func TestS29LeastLoadedCountsWhatIsBeingPlaced(t *testing.T) {
+func TestS29LeastLoadedCountsPendingPlacements(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.LeastLoaded, "1", "2", "3", "4", "5"))
@@ -134,7 +134,7 @@ func TestS29LeastLoadedCountsWhatIsBeingPlaced(t *testing.T) {
 }
 
 // The cursor is the state's: what this leader or another one chose last, in whichever entry, is where round_robin goes on.
-func TestS29RoundRobinGoesOnFromTheReplicatedCursor(t *testing.T) {
+func TestS29RoundRobinResumesFromReplicatedCursor(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.RoundRobin, "1", "2"))
@@ -152,7 +152,7 @@ func TestS29RoundRobinGoesOnFromTheReplicatedCursor(t *testing.T) {
 	w.want(add("5") == "n2" && add("6") == "n3", "another leader goes on")
 }
 
-func TestS29RandomIsTheLeadersDraw(t *testing.T) {
+func TestS29LeaderChoosesRandomNode(t *testing.T) {
 	draws := []uint64{2, 0, 1}
 	w := three(t, func(c *Config) { c.Draw = func() uint64 { d := draws[0]; draws = draws[1:]; return d } })
 	w.ready("n1", "n2", "n3")
@@ -161,7 +161,7 @@ func TestS29RandomIsTheLeadersDraw(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n3" && w.node(key("a", "y")) == "n1" && w.node(key("a", "z")) == "n2", "the draws decide")
 }
 
-func TestS25ALostNodesChildrenMoveInTheSameEntry(t *testing.T) {
+func TestS25LostNodesChildrenMoveInSameEntry(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.RoundRobin, "1", "2", "3", "4", "5", "6"))
@@ -193,7 +193,7 @@ func TestS28OnlyConnectedNodesTakeChildren(t *testing.T) {
 	w.want(w.st.CountOn("n2") == 1, "n2 was not heard of for a TTL")
 }
 
-func TestS19WithNobodyHeardOfYetTheLeaderWaits(t *testing.T) {
+func TestS19LeaderWaitsForFirstNode(t *testing.T) {
 	w := three(t)
 	id := w.ask(start("a", nil, "x"))
 	w.settle()
@@ -207,7 +207,7 @@ func TestS19WithNobodyHeardOfYetTheLeaderWaits(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n1", "placed as soon as all have turned up: %s", w.node(key("a", "x")))
 }
 
-func TestS19FirstStartWithoutANodeFails(t *testing.T) {
+func TestS19FirstStartWithoutNodeFails(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	c := start("a", nil, "x")
@@ -236,7 +236,7 @@ func TestS19FirstStartWithoutANodeFails(t *testing.T) {
 		strings.HasPrefix(o.Problem.Detail, `no node can take child "x" of supervisor "c" now: n1: the child is pinned to n9; n2: `), "%+v", o)
 }
 
-func TestS19S26APinnedChildWaitsForItsNodeWithReasonsToldOnce(t *testing.T) {
+func TestS19S26PinnedChildWaitsAndReportsReasonOnce(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.OnNode("n2"), "x", "y"))
@@ -274,7 +274,7 @@ func TestS19S26APinnedChildWaitsForItsNodeWithReasonsToldOnce(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n2" && w.node(key("a", "y")) == "n2", "they start when it is back")
 }
 
-func TestS33ARestartOfAPendingChildIsAnsweredWhenNoNodeCanTakeIt(t *testing.T) {
+func TestS33RestartOfPendingChildFailsWithoutNode(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.OnNode("n2"), "x"))
@@ -297,7 +297,7 @@ func TestS33ARestartOfAPendingChildIsAnsweredWhenNoNodeCanTakeIt(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n2", "it starts when its node is back")
 }
 
-func TestS18AfterAFailedInitAnotherNodeIsPreferred(t *testing.T) {
+func TestS18AfterFailedInitAnotherNodeIsPreferred(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", nil, "x"))
@@ -312,7 +312,7 @@ func TestS18AfterAFailedInitAnotherNodeIsPreferred(t *testing.T) {
 	w.want(w.node(key("a", "x")) != "n1" && len(w.entries) == 1, "a failed init elsewhere, in the same entry: %s", w.node(key("a", "x")))
 }
 
-func TestAnIgnoredPlacementIsTriedAgainWithoutASpin(t *testing.T) {
+func TestIgnoredPlacementIsRetriedWithoutSpinning(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.OnNode("n2"), "x"))
@@ -328,7 +328,7 @@ func TestAnIgnoredPlacementIsTriedAgainWithoutASpin(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n2", "placed in the new session")
 }
 
-func TestPlacementsOfALargeLossAreBoundedAndPipelined(t *testing.T) {
+func TestPlacementsOfLargeLossAreBoundedAndPipelined(t *testing.T) {
 	const children = 10000
 	w := loaded(t, 3, children)
 	w.entries = nil
@@ -371,7 +371,7 @@ func loaded(t testing.TB, nodes, children int) *world {
 	return w
 }
 
-func TestS26APinnedChildIsPlacedWhenTheStreamOfItsNodeIsBack(t *testing.T) {
+func TestS26PinnedChildIsPlacedOnReconnect(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.down("n2")

@@ -9,7 +9,7 @@ import (
 )
 
 // S34: the ids of children that several requests make at once are foreseen: all are placed by the entries that make them.
-func TestS34ChildrenMadeAtOnceArePlacedByTheEntriesThatMakeThem(t *testing.T) {
+func TestS34TemplateChildrenArePlacedInSameEntry(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	template := sup.ChildSpec{Behavior: "job"}

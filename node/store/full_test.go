@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAFullDiskStopsTheStoreAndSpaceHealsIt on a small tmpfs (protocol.md, fact 7).
-func TestAFullDiskStopsTheStoreAndSpaceHealsIt(t *testing.T) {
+// TestFullDiskStopsStoreUntilSpaceIsFreed on a small tmpfs (protocol.md, fact 7).
+func TestFullDiskStopsStoreUntilSpaceIsFreed(t *testing.T) {
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=2m"); err != nil {
 		t.Skipf("a file system that can be filled needs root and mount(2): %v", err)

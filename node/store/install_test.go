@@ -98,9 +98,9 @@ type uncleaned struct{ store.Log }
 
 func (uncleaned) DeleteRange(_, _ uint64) error { return errDisk }
 
-// TestAServerThatWasGivenASnapshotStartsAgain: Raft leaves the end of the old log before a gap, and an end of the process may leave
+// TestRestartAfterSnapshotInstall: Raft leaves the end of the old log before a gap, and an end of the process may leave
 // all of it.
-func TestAServerThatWasGivenASnapshotStartsAgain(t *testing.T) {
+func TestRestartAfterSnapshotInstall(t *testing.T) {
 	for name, c := range map[string]struct {
 		see   func(raft.LogStore) raft.LogStore
 		wrap  func(store.Log) store.Log // breaks the clean-up
@@ -157,8 +157,8 @@ func TestAServerThatWasGivenASnapshotStartsAgain(t *testing.T) {
 	}
 }
 
-// TestALogWithAGapThatNoSnapshotCoversIsRefused: entries are lost.
-func TestALogWithAGapThatNoSnapshotCoversIsRefused(t *testing.T) {
+// TestLogWithGapThatNoSnapshotCoversIsRefused: entries are lost.
+func TestLogWithGapThatNoSnapshotCoversIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	var d deaths
 	s := open(t, dir, &d)

@@ -73,7 +73,7 @@ func snapshot(t *testing.T, s *store.Store, index, term uint64) string {
 	return k.ID()
 }
 
-func TestWhatWasWrittenIsThereAfterAReopen(t *testing.T) {
+func TestWritesSurviveReopen(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "raft")
 	var d deaths
 	s := open(t, dir, &d)
@@ -132,7 +132,7 @@ func TestWhatWasWrittenIsThereAfterAReopen(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotThereIsNoFailure(t *testing.T) {
+func TestNotFoundIsNotFatal(t *testing.T) {
 	var d deaths
 	s := open(t, t.TempDir(), &d)
 	defer s.Close()
@@ -191,8 +191,8 @@ func (b *broken) Get(k []byte) ([]byte, error) {
 	return b.Log.Get(k)
 }
 
-// TestAnyFailureOfTheStoreIsFatalOnce (protocol.md, fact 7): after it nothing is written any more, whatever it is.
-func TestAnyFailureOfTheStoreIsFatalOnce(t *testing.T) {
+// TestAnyFailureOfStoreIsFatalOnce (protocol.md, fact 7): after it nothing is written any more, whatever it is.
+func TestAnyFailureOfStoreIsFatalOnce(t *testing.T) {
 	for op, do := range map[string]func(s *store.Store) error{
 		"StoreLogs":   func(s *store.Store) error { return s.Log().StoreLogs(entries(5, 6, 1)) },
 		"DeleteRange": func(s *store.Store) error { return s.Log().DeleteRange(1, 2) },
@@ -247,7 +247,7 @@ func TestAnyFailureOfTheStoreIsFatalOnce(t *testing.T) {
 }
 
 // Who reads a store that is closed is refused; that is no failure of a disk, which would be told as the reason for the node's end.
-func TestAClosedStoreDoesNotFail(t *testing.T) {
+func TestClosedStoreDoesNotFail(t *testing.T) {
 	var d deaths
 	s := open(t, t.TempDir(), &d)
 	if err := errors.Join(s.Log().StoreLogs(entries(1, 4, 1)), s.Close()); err != nil {
@@ -262,7 +262,7 @@ func TestAClosedStoreDoesNotFail(t *testing.T) {
 	}
 }
 
-func TestASnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
+func TestSnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
 	dir := t.TempDir()
 	var d deaths
 	s := open(t, dir, &d)
@@ -287,7 +287,7 @@ func TestASnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
 	}
 }
 
-func TestACancelledSnapshotIsNoFailure(t *testing.T) {
+func TestCanceledSnapshotIsNotFatal(t *testing.T) {
 	var d deaths
 	s := open(t, t.TempDir(), &d)
 	defer s.Close()
@@ -301,7 +301,7 @@ func TestACancelledSnapshotIsNoFailure(t *testing.T) {
 	}
 }
 
-func TestASecondProcessIsKeptOffTheLog(t *testing.T) {
+func TestLogIsLockedAgainstSecondProcess(t *testing.T) {
 	dir := t.TempDir()
 	var d deaths
 	s := open(t, dir, &d)
@@ -310,7 +310,7 @@ func TestASecondProcessIsKeptOffTheLog(t *testing.T) {
 	expect.Error(t, err, store.Path(dir), "locked by another process")
 }
 
-func TestADamagedLogIsRefusedInWords(t *testing.T) {
+func TestDamagedLogIsReported(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(store.Path(dir), []byte(strings.Repeat("junk", 5000)), 0o600); err != nil {
 		t.Fatal(err)
@@ -319,8 +319,8 @@ func TestADamagedLogIsRefusedInWords(t *testing.T) {
 	expect.Error(t, err, store.Path(dir), "is damaged", "supnode servers replace", "do not restore an older copy")
 }
 
-// TestADamagedNewestSnapshotIsRefusedWithTheRemedy: Raft would take the one before, or none, and panic or diverge.
-func TestADamagedNewestSnapshotIsRefusedWithTheRemedy(t *testing.T) {
+// TestDamagedNewestSnapshotIsRefusedWithRemedy: Raft would take the one before, or none, and panic or diverge.
+func TestDamagedNewestSnapshotIsRefusedWithRemedy(t *testing.T) {
 	const goBack, anew = "move it away and start again; the log", "supnode servers replace"
 	flip := func(t *testing.T, path string) {
 		b, err := os.ReadFile(path)
@@ -440,7 +440,7 @@ func (r *reads) GetLog(index uint64, log *raft.Log) error {
 	return r.Log.GetLog(index, log)
 }
 
-func TestTheNewestEntriesAreInMemoryWithinItsBounds(t *testing.T) {
+func TestRecentEntryCacheIsBounded(t *testing.T) {
 	var disk *reads
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Fatal: func(err error) { t.Error(err) },
 		Wrap: func(l store.Log) store.Log { disk = &reads{Log: l}; return disk }})
@@ -486,8 +486,8 @@ func TestTheNewestEntriesAreInMemoryWithinItsBounds(t *testing.T) {
 	}
 }
 
-// TestRaftLivesInTheStore runs a real server on it, through snapshots, compaction and restarts.
-func TestRaftLivesInTheStore(t *testing.T) {
+// TestRaftRunsOnStore runs a real server on it, through snapshots, compaction and restarts.
+func TestRaftRunsOnStore(t *testing.T) {
 	dir := t.TempDir()
 	var d deaths
 	total := 0

@@ -12,7 +12,7 @@ type fullDisk struct{ raft.StableStore }
 func (fullDisk) SetUint64([]byte, uint64) error { return errors.New("no space left on device") }
 
 // A disk that takes no more ends the node, not the program that it is part of: Raft, which would panic, hears of no error.
-func TestATermThatCannotBeSavedDoesNotPanic(t *testing.T) {
+func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 	joined := make(chan struct{})
 	s := terms{fullDisk{}, joined}
 	if err := s.SetUint64(nil, 1); err == nil {

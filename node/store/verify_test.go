@@ -10,7 +10,7 @@ import (
 )
 
 // A log that was cut short is refused in words, wherever it was cut.
-func TestACutLogIsRefused(t *testing.T) {
+func TestTruncatedLogIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }})
 	if err != nil {

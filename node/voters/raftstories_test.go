@@ -146,7 +146,7 @@ func (w *rafts) lagging(l, m *member) {
 }
 
 // B6: Raft ends on a leader that is removed, unless it is told not to.
-func TestARemovedLeadersRaft(t *testing.T) {
+func TestRaftAfterLeaderRemoval(t *testing.T) {
 	for ends, want := range map[bool]raft.RaftState{true: raft.Shutdown, false: raft.Follower} {
 		play(t, func(w *rafts) {
 			m := w.begin("n1/a", "n2/a", "n3/a")
@@ -164,7 +164,7 @@ func TestARemovedLeadersRaft(t *testing.T) {
 }
 
 // B6: a server that is removed while it is down does not hear of it, and asks for votes for ever. So it has to ask the others.
-func TestAServerIsRemovedWhileItIsDown(t *testing.T) {
+func TestServerIsRemovedWhileItIsDown(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		w.stop(m[1])
@@ -225,7 +225,7 @@ func TestRaftsOwnRestoreLosesEntries(t *testing.T) {
 }
 
 // C4: when the leader is cut off in Raft's own restore, it never catches up with the others again, not after a restart either.
-func TestRaftsOwnRestoreLeavesAServerBehind(t *testing.T) {
+func TestNativeRestoreLeavesServerBehind(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		meta, from := w.backup(m[0])

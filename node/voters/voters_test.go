@@ -67,7 +67,7 @@ func TestWhoMayBeRemoved(t *testing.T) {
 	}
 }
 
-func TestWhenAMajorityIsLost(t *testing.T) {
+func TestQuorumLoss(t *testing.T) {
 	all := []raft.ServerID{"n1/a", "n2/a", "n3/a", "n4/a", "n5/a"}
 	for _, c := range []struct {
 		servers, gone int

@@ -221,7 +221,7 @@ func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 	}
 }
 
-func TestAnotherClusterAtTheSameAddress(t *testing.T) {
+func TestAnotherClusterAtSameAddress(t *testing.T) {
 	at := machine.Addr()
 	url, _, end := singleAt(t, at, "former")
 	b := open(t, url)

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 // patience bounds a page.
 const patience = 12 * time.Minute
 
-func TestWhatThePagesSayIsSo(t *testing.T) {
+func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
 	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "deployments.md"} {
@@ -121,7 +121,7 @@ func TestFits(t *testing.T) {
 
 // The cluster of the README: its config file, with the two others made from it as it says, under mutual TLS on the addresses
 // that it names, and its manifest.
-func TestTheClusterOfTheReadmeRuns(t *testing.T) {
+func TestReadmeClusterRuns(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
 	text, err := os.ReadFile(filepath.Join("..", "..", "README.md"))

@@ -11,7 +11,7 @@ import (
 )
 
 // The page about commands tells of every field that a command has.
-func TestThePageAboutCommandsHasEachField(t *testing.T) {
+func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "exec.md"))
 	for _, of := range []reflect.Type{reflect.TypeFor[supervisor.ExecArgs](), reflect.TypeFor[supervisor.Limits](), reflect.TypeFor[supervisor.Ready](), reflect.TypeFor[supervisor.Liveness]()} {

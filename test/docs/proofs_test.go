@@ -12,7 +12,7 @@ import (
 
 // Pages name the tests and scripts that show what they say. All of these exist, every rule of supervision has a script, and no
 // script is left out. The name of a test is the beginning of some, as after -run; that of a script is when … ends it.
-func TestWhatShowsAThingExists(t *testing.T) {
+func TestCitedTestsAndScriptsExist(t *testing.T) {
 	t.Parallel()
 	tests, scripts := proofs(t)
 	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*.md"))
@@ -54,7 +54,7 @@ func TestWhatShowsAThingExists(t *testing.T) {
 }
 
 // The pages that comments in the code name are there, and so are their sections: (protocol.md, Clock).
-func TestPagesThatCommentsNameExist(t *testing.T) {
+func TestPagesCitedInCommentsExist(t *testing.T) {
 	t.Parallel()
 	pages, code := map[string]string{}, map[string]string{}
 	root := filepath.Join("..", "..")

@@ -14,7 +14,7 @@ import (
 )
 
 // A backup is one file that says itself whether it is whole; raft last tells how far a server's disk has come.
-func TestABackupIsOneFileThatIsChecked(t *testing.T) {
+func TestBackupIsVerified(t *testing.T) {
 	t.Parallel()
 	l := newLone(t, "")
 	start(t, l.file)

@@ -47,7 +47,7 @@ supervisors:
 
 // Each field of the config file, wrong in turn: `start` and `config check` say the same, with file, line and column; the
 // status is 2 and nothing is started, not even the data directory is made.
-func TestEachFieldOfTheConfigWrongInTurn(t *testing.T) {
+func TestEachInvalidConfigField(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for field, c := range map[string]struct {
@@ -124,7 +124,7 @@ func TestEachFieldOfTheConfigWrongInTurn(t *testing.T) {
 	}
 }
 
-func TestTheGoodConfigIsGood(t *testing.T) {
+func TestValidConfigIsAccepted(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "n1.yaml")
 	put(t, file, goodConfig)
@@ -137,7 +137,7 @@ func TestTheGoodConfigIsGood(t *testing.T) {
 }
 
 // Errors of several kinds are said together, each with its place.
-func TestAllThatIsWrongWithAConfigIsSaidAtOnce(t *testing.T) {
+func TestAllConfigErrorsAreReported(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "n1.yaml")
 	put(t, file, strings.NewReplacer("name: n1\n", "name: N1\n", "lease_ttl: 3s", "lease_ttl: 3", "exec:\n", "exec:\n  enable: true\n",
@@ -152,7 +152,7 @@ func TestAllThatIsWrongWithAConfigIsSaidAtOnce(t *testing.T) {
 	}
 }
 
-func TestAConfigThatCannotBeRead(t *testing.T) {
+func TestUnreadableConfig(t *testing.T) {
 	t.Parallel()
 	refused(t, filepath.Join(t.TempDir(), "no.yaml"), 2, "read the config file", "no.yaml: no such file or directory")
 	refused(t, t.TempDir(), 2, "read the config file", "is a directory")

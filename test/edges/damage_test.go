@@ -35,7 +35,7 @@ func lived(t *testing.T) lone {
 // A data directory with a file that is cut short, or has some of its bits turned, at many places of it: the server says that it
 // is damaged, which file, and what to do, and ends; or the place was one that holds nothing, and all that it knew is there.
 // Never a fault, never a wrong answer.
-func TestADamagedDataDir(t *testing.T) {
+func TestDamagedDataDir(t *testing.T) {
 	t.Parallel()
 	l := lived(t)
 	whole := filepath.Join(l.dir, "whole")
@@ -140,7 +140,7 @@ func (l lone) tried(t *testing.T) (said string, ended bool) {
 
 // A damaged newest snapshot stops the server, although an older one may be there: Raft would go back to that and miss what the
 // log has dropped since. The words say whether moving it away is enough.
-func TestADamagedSnapshot(t *testing.T) {
+func TestDamagedSnapshot(t *testing.T) {
 	t.Parallel()
 	l := lived(t)
 	snapshot := filepath.Join(l.data, "raft", "snapshots", "2-30-1700000000000")

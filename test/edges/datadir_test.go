@@ -33,7 +33,7 @@ func copyDir(t *testing.T, from, to string) {
 }
 
 // A second process on a data_dir waits for the first to end, as after a kill, then says who has it. The first goes on.
-func TestASecondProcessOnADataDir(t *testing.T) {
+func TestSecondProcessOnDataDir(t *testing.T) {
 	t.Parallel()
 	w := theTown(t)
 	unharmed := w.undisturbed(t)
@@ -50,7 +50,7 @@ func TestASecondProcessOnADataDir(t *testing.T) {
 }
 
 // A data_dir belongs to one cluster: brought to another one, it is refused, naming both.
-func TestADataDirOfAnotherCluster(t *testing.T) {
+func TestDataDirOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	w := theTown(t)
 	unharmed := w.undisturbed(t)
@@ -77,7 +77,7 @@ func TestADataDirOfAnotherCluster(t *testing.T) {
 }
 
 // A data_dir of another node, and one that is no directory, or not one's own.
-func TestADataDirThatIsNotThisNodes(t *testing.T) {
+func TestDataDirOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	l := newLone(t, "")
 	p := start(t, l.file)
@@ -105,7 +105,7 @@ func TestADataDirThatIsNotThisNodes(t *testing.T) {
 }
 
 // A copied data_dir is refused until it is adopted: two nodes with one identity would each hold the other's votes.
-func TestACopiedDataDir(t *testing.T) {
+func TestCopiedDataDir(t *testing.T) {
 	t.Parallel()
 	l := newLone(t, "")
 	p := start(t, l.file)
@@ -140,7 +140,7 @@ func TestACopiedDataDir(t *testing.T) {
 }
 
 // Parts of a data_dir that are lost: the node says which, why that matters and what is left to do, and does not begin anew.
-func TestADataDirWithSomethingMissing(t *testing.T) {
+func TestIncompleteDataDir(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]struct {
 		lose  string

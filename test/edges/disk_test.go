@@ -58,7 +58,7 @@ func ballast(t *testing.T, dir string) (remove func()) {
 
 // A server whose disk is full, or read-only, ends, and says why and what helps; it does not start again before that is mended.
 // The children of the others run on, its own move; with space it is back, and nothing that was acknowledged is lost.
-func TestADiskThatTakesNoMore(t *testing.T) {
+func TestUnwritableDisk(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]struct {
 		spoil   func(t *testing.T, dir string) (mend func())
@@ -161,7 +161,7 @@ func TestADiskThatTakesNoMore(t *testing.T) {
 const dirOf = "DATA_DIR"
 
 // Before the disk is full the node says so: /readyz is not ready, in words.
-func TestADiskThatIsNearlyFull(t *testing.T) {
+func TestNearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	l := newLone(t, "")
 	mount(t, l.data, 40)

@@ -47,7 +47,7 @@ func length(n int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(n))
 
 // Whatever arrives at the node port that no node would send: the connection is closed within its bound, it is logged without
 // flooding, and nothing else happens.
-func TestJunkOnTheNodePort(t *testing.T) {
+func TestJunkOnNodePort(t *testing.T) {
 	t.Parallel()
 	w := theTown(t)
 	unharmed := w.undisturbed(t)
@@ -106,7 +106,7 @@ func TestJunkOnTheNodePort(t *testing.T) {
 
 // What a node has once said to another is worth nothing when it is said again: not its greeting, and not its frames. Here nodes
 // reach each other through relays, and all connections, Raft's and the agents', are recorded and played again.
-func TestAReplayedConnection(t *testing.T) {
+func TestReplayedConnection(t *testing.T) {
 	t.Parallel()
 	relays := map[string]*relay.Relay{} // by the address of a node
 	address := regexp.MustCompile(`(addr: "|advertise: )([0-9.:]+)`)

@@ -12,7 +12,7 @@ import (
 
 // What a client sees of leaders: answers name them, a key is answered again by another one with the first outcome, and without
 // one a request waits as long as it asked to, no longer, while stale reads go on.
-func TestLeadersAsClientsSeeThem(t *testing.T) {
+func TestClientViewOfLeaderChanges(t *testing.T) {
 	t.Parallel()
 	w := startTown(t, nil)
 	ctx := within(t)

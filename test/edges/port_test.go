@@ -14,7 +14,7 @@ import (
 )
 
 // A port that another process has is said to be so, with what to do, in the words of the file. The other one goes on.
-func TestAPortThatIsTaken(t *testing.T) {
+func TestPortInUse(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{"admin.listen", "rpc.listen"} {
 		t.Run(field, func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestAPortThatIsTaken(t *testing.T) {
 }
 
 // An address that this host does not have may be late, as at boot: the start says that it waits, and a signal ends it.
-func TestAnAddressOfAnotherHost(t *testing.T) {
+func TestAddressOfAnotherHost(t *testing.T) {
 	t.Parallel()
 	l := newLone(t, "")
 	file := filepath.Join(l.dir, "elsewhere.yaml")
@@ -63,7 +63,7 @@ func TestAnAddressOfAnotherHost(t *testing.T) {
 
 // A server that has moved is found where it announces itself, though the others' files have its former address. One that announces an
 // address where nobody reaches it says so.
-func TestAServerThatTheLeaderDoesNotReach(t *testing.T) {
+func TestServerUnreachableFromLeader(t *testing.T) {
 	t.Parallel()
 	w := startTown(t, nil)
 	ctx := within(t)

@@ -95,7 +95,7 @@ func (o openapi) wrongs(s schema, at string, wrap func(string) string, depth int
 
 // Each field of each request's body, and each parameter, wrong in turn, as the program's own description lists them: 400 and
 // the place that is wrong, and nothing is done.
-func TestEachFieldOfEachRequestWrongInTurn(t *testing.T) {
+func TestEachInvalidRequestField(t *testing.T) {
 	t.Parallel()
 	w := theTown(t)
 	var doc openapi
@@ -168,7 +168,7 @@ func count(t *testing.T, supervisors answer) (n int) {
 }
 
 // A body of 1 MiB is read, one byte more is refused as what it is: also when the client does not say how much it sends.
-func TestABodyOfOneByteTooMany(t *testing.T) {
+func TestBodyOneByteOverLimit(t *testing.T) {
 	t.Parallel()
 	w := theTown(t)
 	body := func(n int) string {

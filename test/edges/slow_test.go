@@ -147,7 +147,7 @@ func TestSlowClients(t *testing.T) {
 }
 
 // Streams have a bound; whoever comes after is told so, with the bound, and is let in when one goes.
-func TestAFollowerTooMany(t *testing.T) {
+func TestFollowerLimit(t *testing.T) {
 	t.Parallel()
 	w := theTown(t)
 	follow := func() (*http.Response, error) {

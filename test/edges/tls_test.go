@@ -84,7 +84,7 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 
 // A certificate that is not the right one keeps a node out: both sides say why, the one that is kept out in its /readyz too, and
 // the cluster goes on.
-func TestAPeerWithTheWrongCertificate(t *testing.T) {
+func TestPeerWithWrongCertificate(t *testing.T) {
 	t.Parallel()
 	good, strangers := newCertificates(t, "n1", "n2", "n3", "a1", "a2"), newCertificates(t, "a1")
 	w := startTown(t, func(name, text string) string {

@@ -368,7 +368,7 @@ func (s *stage) start(node string) {
 
 // The children of a node that is drained, or whose process gets a TERM, move a few at a time, so that each is missing hardly
 // longer than its own stop and start take: not as long as all of them together.
-func TestAFewChildrenMoveAtATime(t *testing.T) {
+func TestMovesAreBatched(t *testing.T) {
 	s := open(t)
 	s.fill()
 	s.handsOver("drain of a follower", s.follower, s.drain, s.undrain)
@@ -378,7 +378,7 @@ func TestAFewChildrenMoveAtATime(t *testing.T) {
 }
 
 // A rolling restart: every node gets a TERM in turn and is started again. Nothing is lost, nothing is counted.
-func TestARollingRestartLosesAndCountsNothing(t *testing.T) {
+func TestRollingRestartLosesAndCountsNothing(t *testing.T) {
 	s := open(t)
 	s.fill()
 	for _, n := range s.Names() {

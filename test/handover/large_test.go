@@ -22,9 +22,9 @@ const (
 	few   = 30
 )
 
-// TestF1WhatIsLargeGoesUnnoticed has three nodes share one core: a manifest is started, and then the node that has all of its
+// TestF1LargeOperationsDoNotDisturbCluster has three nodes share one core: a manifest is started, and then the node that has all of its
 // children is killed. No lease lapses, nobody else leads, no other child is restarted; and no entry of the log was large.
-func TestF1WhatIsLargeGoesUnnoticed(t *testing.T) {
+func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	check := func(err error) {

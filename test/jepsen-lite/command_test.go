@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
 
-func TestTheCommandLine(t *testing.T) {
+func TestCommandLine(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ line, says string }{
 		{"--faults earthquake", `unknown fault "earthquake"; --help lists them`},
@@ -56,7 +56,7 @@ func TestTheCommandLine(t *testing.T) {
 	}
 }
 
-func TestHelpListsTheFaults(t *testing.T) {
+func TestHelpListsFaults(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	if _, err := parse([]string{"--help"}, &b); err != errHelp {
@@ -69,7 +69,7 @@ func TestHelpListsTheFaults(t *testing.T) {
 	}
 }
 
-func TestEveryFamilyIsDealtBeforeAnyComesAgain(t *testing.T) {
+func TestEveryFaultFamilyRunsBeforeRepeats(t *testing.T) {
 	t.Parallel()
 	any := func(nemesis.Fault) bool { return true }
 	for seed := range uint64(20) {
@@ -93,7 +93,7 @@ func TestEveryFamilyIsDealtBeforeAnyComesAgain(t *testing.T) {
 }
 
 // Where a line cannot be written over, each says what there is to say once.
-func TestProgressInAFile(t *testing.T) {
+func TestProgressInFile(t *testing.T) {
 	t.Parallel()
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	must(t, err)

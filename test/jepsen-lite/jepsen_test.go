@@ -168,7 +168,7 @@ func TestPartitionsWithoutFastFailover(t *testing.T) {
 }
 
 // Servers are replaced, added and removed, and what is left after that still bears the loss of its leader.
-func TestChangesOfTheServers(t *testing.T) {
+func TestMembershipChanges(t *testing.T) {
 	long(t)
 	t.Parallel()
 	runFaults(t, "off", false, "replace", "grow", "shrink", "kill-leader")

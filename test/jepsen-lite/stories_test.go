@@ -69,7 +69,7 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 
 // The same with a command that crashes by itself all the time, while the leader is killed under it: what the events report
 // decides, since a crash whose report died with its node was a loss of the node.
-func TestCrashLoopWhileTheLeaderIsKilled(t *testing.T) {
+func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
 	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
@@ -322,7 +322,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 
 // Many clients start, restart, terminate and read the same few children through all nodes, while leaders are cut off, stopped
 // and killed under them: there is one order that explains what all of them were told.
-func TestTheAPIIsLinearizable(t *testing.T) {
+func TestAPIIsLinearizable(t *testing.T) {
 	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", true)

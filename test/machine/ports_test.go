@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestNoAddressIsGivenTwiceWhileItsOwnerLives(t *testing.T) {
+func TestAddressesAreNotReused(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestNoAddressIsGivenTwiceWhileItsOwnerLives(t *testing.T) {
 	}
 }
 
-func TestAPortThatSomebodyListensOnIsNotGiven(t *testing.T) {
+func TestBusyPortIsSkipped(t *testing.T) {
 	base := Base(1)
 	l, err := net.Listen("tcp", addr(base+2+adminOffset))
 	if err != nil {

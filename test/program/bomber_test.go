@@ -130,13 +130,13 @@ func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 }
 
 // A panic in a goroutine of a behavior ends the process of its node. It ends no second one while that costs the majority.
-func TestAChildThatEndsItsNodeTakesOneNodeOnly(t *testing.T) {
+func TestPanickingChildCrashesOnlyOneNode(t *testing.T) {
 	t.Parallel()
 	startBombers(t).costsOneNode(map[string]any{"after": "300ms"}, "panic: boom, caused by child bombs/b", 30)
 }
 
 // S14, A3: where a behavior does not return, its node ends the process when the lease is over, and says why.
-func TestAProcessThatEndsItselfSaysWhy(t *testing.T) {
+func TestFatalExitReportsCause(t *testing.T) {
 	t.Parallel()
 	b := startBombers(t)
 	b.start(sup.Spec{Name: "deaf", Selector: sup.OnNode("n3"), Children: []sup.ChildSpec{{ID: "d", Behavior: "bomb", Args: sup.Args(map[string]any{"deaf": true})}}})
@@ -153,7 +153,7 @@ func TestAProcessThatEndsItselfSaysWhy(t *testing.T) {
 
 // The kernel kills the process of a node whose memory a behavior has taken. That one writes nothing: its guardian tells. Which of
 // the node's young children it was nobody knows, so all of them wait for a third server.
-func TestAChildThatTakesAllMemoryTakesOneNodeOnly(t *testing.T) {
+func TestOOMChildCrashesOnlyOneNode(t *testing.T) {
 	t.Parallel()
 	startBombers(t, withMemory(t, 256<<20)...).costsOneNode(map[string]any{"after": "300ms", "memory": true}, "no memory left", 20)
 }

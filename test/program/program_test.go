@@ -87,7 +87,7 @@ func starts(t *testing.T, notes string) (all []start) {
 
 // A program that calls Main is a whole supnode: its dev runs three processes of itself, its commands start a supervisor of its
 // behavior, and when the process that runs the actor is killed the actor runs again in another one.
-func TestAProgramOfBehaviorsIsAFullSupnode(t *testing.T) {
+func TestCustomProgramIsFullSupnode(t *testing.T) {
 	t.Parallel()
 	path := greeter(t)
 	base, notes := machine.Base(3), filepath.Join(t.TempDir(), "notes")
@@ -160,7 +160,7 @@ func TestAProgramOfBehaviorsIsAFullSupnode(t *testing.T) {
 }
 
 // A program's own part runs beside its node, holds supervisors, and is over before the node leaves.
-func TestAProgramsOwnPartRunsBesideItsNode(t *testing.T) {
+func TestBesideRunsWithNode(t *testing.T) {
 	t.Parallel()
 	path := greeter(t)
 	base, dir := machine.Base(1), t.TempDir()
@@ -185,7 +185,7 @@ func TestAProgramsOwnPartRunsBesideItsNode(t *testing.T) {
 }
 
 // The examples are full supnodes too: what they say at their head can be typed.
-func TestTheExamplesAreFullSupnodes(t *testing.T) {
+func TestExamplesAreFullSupnodes(t *testing.T) {
 	t.Parallel()
 	for name, says := range map[string]struct {
 		call []string

@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// TestIdsBeginAnew: a supervisor with a template that was made anew gives its ids once more, and none to what was placed before.
-func TestIdsBeginAnew(t *testing.T) {
+// TestTemplateIDsRestart: a supervisor with a template that was made anew gives its ids once more, and none to what was placed before.
+func TestTemplateIDsRestart(t *testing.T) {
 	for _, c := range []struct {
 		placed uint64
 		red    bool

@@ -316,7 +316,7 @@ func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
 
 // A group restart is replicated: the leader dies in the middle of it, while a child takes its time to stop, and the next
 // one finishes it, in order, starting nothing twice and skipping nothing.
-func TestAGroupRestartSurvivesItsLeader(t *testing.T) {
+func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 	s := play(t)
 	d := s.tell(t)
 	leader, err := s.Leader(s.ctx)
@@ -343,7 +343,7 @@ func TestAGroupRestartSurvivesItsLeader(t *testing.T) {
 }
 
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
-func TestRule_S20_BackoffSurvivesTheLeader(t *testing.T) {
+func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
 	s := play(t)
 	d := s.tell(t)
 	leader, err := s.Leader(s.ctx)

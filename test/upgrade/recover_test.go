@@ -16,7 +16,7 @@ import (
 
 // C1, C4, E1: a cluster of the released version that has lost its majority goes on with this program, as it was; its servers can be replaced
 // once it is upgraded. A backup from before the upgrade takes it back to all that.
-func TestAClusterOfTheReleasedVersionIsRecovered(t *testing.T) {
+func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
 	defer cancel()
@@ -62,7 +62,7 @@ func TestAClusterOfTheReleasedVersionIsRecovered(t *testing.T) {
 }
 
 // E1, B4: a server of the released version loses its disk. No server can be replaced before the upgrade, which does not wait for the lost one.
-func TestADiskIsLostBeforeTheUpgrade(t *testing.T) {
+func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
 	defer cancel()

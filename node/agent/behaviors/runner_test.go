@@ -103,7 +103,7 @@ func TestChildrenStartAndStop(t *testing.T) {
 	})
 }
 
-func TestRule_S5_APanicIsAnErrorWithItsStack(t *testing.T) {
+func TestRule_S5_PanicIsErrorWithItsStack(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.spawn(one, "0")
 		r.started(one)
@@ -127,7 +127,7 @@ func TestRule_S14a_InitsThatFail(t *testing.T) {
 	})
 }
 
-func TestRule_S14_AHangingChildEndsWhenItReturns(t *testing.T) {
+func TestRule_S14_HangingChildEndsWhenItReturns(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.spawn(one, "0")
 		r.started(one)
@@ -149,7 +149,7 @@ func TestRule_S14_AHangingChildEndsWhenItReturns(t *testing.T) {
 	})
 }
 
-func TestRule_A2_NothingRunsAfterTheLease(t *testing.T) {
+func TestRule_A2_NothingRunsAfterLease(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.spawn(one, "0")
 		r.started(one)
@@ -169,7 +169,7 @@ func TestRule_A2_NothingRunsAfterTheLease(t *testing.T) {
 	})
 }
 
-func TestRule_A3_TheFenceKillsAndANewLeaseRunsAgain(t *testing.T) {
+func TestRule_A3_FenceKillsAndNewLeaseRunsAgain(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.spawn(one, "0")
 		r.started(one)

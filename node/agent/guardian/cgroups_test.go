@@ -50,7 +50,7 @@ func aCgroup(t *testing.T) string {
 func inCgroup(c *Config, dir string) { c.Cgroup = dir }
 
 // A command and its probes are in a cgroup of their own from their first moment, and it is gone when their end is reported.
-func TestACommandHasACgroupOfItsOwn(t *testing.T) {
+func TestCommandGetsOwnCgroup(t *testing.T) {
 	dir := aCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	if r.cgroups.dir == "" {
@@ -91,7 +91,7 @@ func TestACommandHasACgroupOfItsOwn(t *testing.T) {
 }
 
 // A command without limits is in its guardian's cgroup, by which it is found although nothing else tells whose it is.
-func TestCommandsAreHeldByTheNodesCgroup(t *testing.T) {
+func TestCommandsRunInNodeCgroup(t *testing.T) {
 	dir := aCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	daemon, file := ticker(r.dir, "daemon", "BARE")
@@ -112,7 +112,7 @@ func TestCommandsAreHeldByTheNodesCgroup(t *testing.T) {
 }
 
 // Before systemd 251 only root could read that a cgroup was delegated; others see that it was given to them.
-func TestDelegationIsSeenWithoutRoot(t *testing.T) {
+func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 	needRoot(t)
 	user := nobody()
 	dir := dirOf(t, nil)
@@ -185,7 +185,7 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 }
 
 // Where limits cannot be kept they are refused, with what to do.
-func TestLimitsThatCannotBeKept(t *testing.T) {
+func TestUnenforceableLimits(t *testing.T) {
 	limits := &sup.Limits{Memory: 1 << 28, CPUs: 0.5, PIDs: 100}
 	for where, want := range map[string]string{
 		"off":       "cannot enforce limits on this node: exec.cgroup is off",
@@ -211,7 +211,7 @@ func TestLimitsThatCannotBeKept(t *testing.T) {
 }
 
 // The numbers that the kernel is given, and what is said of the numbers that it gives. (A directory of plain files plays the kernel.)
-func TestLimitsAsTheKernelTakesThem(t *testing.T) {
+func TestLimitFileValues(t *testing.T) {
 	dir := t.TempDir()
 	for file, text := range map[string]string{"memory.max": "", "memory.oom.group": "", "cpu.max": "", "pids.max": "", "memory.events": "low 0\noom 1\noom_kill 2\n", "pids.events": "max 0\n"} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
@@ -246,7 +246,7 @@ func TestLimitsAsTheKernelTakesThem(t *testing.T) {
 }
 
 // The kernel keeps the limits, where it can.
-func TestLimitsAreKept(t *testing.T) {
+func TestLimitsAreEnforced(t *testing.T) {
 	dir := aCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	used := filepath.Join(r.dir, "used")

@@ -88,7 +88,7 @@ func TestGuardianIgnoresSignals(t *testing.T) {
 	}
 }
 
-func TestA6TheLossOfAGuardian(t *testing.T) {
+func TestA6GuardianLoss(t *testing.T) {
 	r := newRig(t)
 	daemon, file := ticker(r.dir, "daemon")
 	bare, bareFile := ticker(r.dir, "daemon", "BARE")
@@ -158,7 +158,7 @@ func TestP1LeftoversDie(t *testing.T) {
 }
 
 // S14a: whoever waits for a start gets an answer, also when the guardian hangs in it.
-func TestAGuardianThatHangsInAStartIsReplaced(t *testing.T) {
+func TestGuardianThatHangsInStartIsReplaced(t *testing.T) {
 	r := newRig(t)
 	before := r.shell("exec sleep 1000")
 	r.waitStarted(before)
@@ -197,7 +197,7 @@ func TestAStoppedGuardianIsReplaced(t *testing.T) {
 	}
 }
 
-func TestCloseWithAStoppedGuardian(t *testing.T) {
+func TestCloseWithStoppedGuardian(t *testing.T) {
 	r := newRig(t)
 	p, file := ticker(r.dir, "daemon")
 	r.start(p)
@@ -214,7 +214,7 @@ func TestCloseWithAStoppedGuardian(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesTheListenerUsable(t *testing.T) {
+func TestCloseLeavesListenerUsable(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -110,7 +110,7 @@ func TestEnvFileIsReadAtEachStart(t *testing.T) {
 	}
 }
 
-func TestEnvFileFailuresSayWhatToDo(t *testing.T) {
+func TestEnvFileErrorsSuggestRemedy(t *testing.T) {
 	r := newRig(t)
 	dir := t.TempDir()
 	write := func(name, text string) string {

@@ -9,7 +9,7 @@ import (
 )
 
 // A command that ended by itself with status 0 says what may be wrong with that, and what to do.
-func TestWhyACommandEndedWithStatusZero(t *testing.T) {
+func TestExitStatusZeroHints(t *testing.T) {
 	r := newRig(t)
 	for name, c := range map[string]struct {
 		script        string

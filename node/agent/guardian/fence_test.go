@@ -20,7 +20,7 @@ import (
 // are logged are those of a machine that is as busy as it happens to be.
 const late = 250 * time.Millisecond
 
-func TestA3EverythingDiesAtTheDeadline(t *testing.T) {
+func TestA3EverythingDiesAtDeadline(t *testing.T) {
 	r := newRig(t)
 	var spawns []agent.Spawn
 	for range 100 {
@@ -84,7 +84,7 @@ func TestA3EverythingDiesAtTheDeadline(t *testing.T) {
 	})
 }
 
-func TestA6ARenewalThatFindsTheTimerExpiredIsALapse(t *testing.T) {
+func TestA6RenewalAfterTimerExpiryLapses(t *testing.T) {
 	r := newRig(t)
 	s := r.shell("exec sleep 1000")
 	r.waitStarted(s)
@@ -175,7 +175,7 @@ func lastDeadline(t *testing.T, dir string) (last int64) {
 	return last
 }
 
-func TestA6CommandsDieAtTheDeadlineOfAStoppedSupnode(t *testing.T) {
+func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon")

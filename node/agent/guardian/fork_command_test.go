@@ -14,7 +14,7 @@ import (
 )
 
 // What a command begins with is what its spec says, and the next one's is not touched by it.
-func TestWhatACommandBeginsWith(t *testing.T) {
+func TestInitialProcessAttributes(t *testing.T) {
 	r := newRig(t)
 	show := func(name string, p Program) string {
 		out := filepath.Join(r.dir, name)
@@ -47,7 +47,7 @@ func TestWhatACommandBeginsWith(t *testing.T) {
 	}
 }
 
-func TestTheStopSignalMayGoToTheFirstProcessAlone(t *testing.T) {
+func TestStopSignalToMainProcess(t *testing.T) {
 	r := newRig(t)
 	for to, want := range map[sup.StopTarget]string{sup.StopMain: "finished", sup.StopGroup: ""} {
 		up, done := filepath.Join(r.dir, "up"+string(to)), filepath.Join(r.dir, "done"+string(to))

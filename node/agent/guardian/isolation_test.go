@@ -42,7 +42,7 @@ func needRoot(t *testing.T) {
 	}
 }
 
-func TestPIDNamespaceKillsAllWithTheGuardian(t *testing.T) {
+func TestPIDNamespaceKillsAllWithGuardian(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
@@ -82,7 +82,7 @@ func TestPIDNamespaceKillsAllWithTheGuardian(t *testing.T) {
 	}
 }
 
-func TestPIDNamespaceIsOtherwiseLikeAGroup(t *testing.T) {
+func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 	before, _ := os.ReadFile("/proc/self/mounts")
 	needRoot(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -162,7 +162,7 @@ func TestPIDNamespaceSeesLaterMounts(t *testing.T) {
 	await.True(t, "the command sees the mount", func() bool { return l.said("exit status 3") == 1 })
 }
 
-func TestIsolationSaysWhatIsWrong(t *testing.T) {
+func TestIsolationErrors(t *testing.T) {
 	if err := Isolation("jail").check(); err == nil || !strings.Contains(err.Error(), "group or pid_namespace") {
 		t.Error(err)
 	}

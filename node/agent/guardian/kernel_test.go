@@ -35,7 +35,7 @@ func becomeOld(role string) {
 	panic(syscall.Exec("/proc/self/exe", os.Args, env))
 }
 
-func TestAKernelWithoutPidfdsAndCloseRange(t *testing.T) {
+func TestKernelWithoutPidfdsAndCloseRange(t *testing.T) {
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon", "BARE")
@@ -68,7 +68,7 @@ func TestAKernelWithoutPidfdsAndCloseRange(t *testing.T) {
 	}
 }
 
-func TestLimitsOfAnOldKernel(t *testing.T) {
+func TestLimitsOfOldKernel(t *testing.T) {
 	l := newPlay(t, playing{Cgroup: aCgroup(t), Old: true, Programs: []Program{{Command: "/bin/sleep", Args: []string{"1000"}}}})
 	await.True(t, "the command is refused", func() bool { return l.said("its limits need Linux 5.7 or later") == 1 })
 }

@@ -163,7 +163,7 @@ func TestRunRecordOutlivesLeftovers(t *testing.T) {
 }
 
 // What a supnode that is killed has outside of its data directory goes with its guardian.
-func TestAKilledNodeLeavesNoFiles(t *testing.T) {
+func TestKilledNodeLeavesNoFiles(t *testing.T) {
 	l := newPlay(t, playing{})
 	found := func() (paths []string) {
 		for _, dir := range runRecordDirs() {
@@ -190,7 +190,7 @@ func TestAKilledNodeLeavesNoFiles(t *testing.T) {
 }
 
 // A process that was killed takes a while to end, thread by thread. Its node is a former one already.
-func TestAProcessThatIsEndingIsAFormerNode(t *testing.T) {
+func TestExitingNodeCountsAsGone(t *testing.T) {
 	dir, id := t.TempDir(), uuid.NewString()
 	c := exec.Command("/proc/self/exe")
 	c.Env = append(os.Environ(), "ROLE=ending:"+dir+" "+id)
@@ -224,7 +224,7 @@ func init() {
 }
 
 // A program that embeds this keeps its children, whatever becomes of the guardian, and gets no other ones.
-func TestTheProcessKeepsItsOwnChildren(t *testing.T) {
+func TestCleanupSparesOwnChildren(t *testing.T) {
 	r := newRig(t)
 	r.waitStarted(r.shell("exec sleep 1000"))
 	orphan := filepath.Join(r.dir, "orphan")

@@ -16,7 +16,7 @@ import (
 )
 
 // Old logs of commands that are gone go by age, then by room; what runs, and what is nobody's log, stays.
-func TestOldLogsGo(t *testing.T) {
+func TestOldLogsAreRemoved(t *testing.T) {
 	now := time.Now()
 	files := map[string]time.Duration{ // age of each, 1,000 bytes
 		"pool/old.log": 40 * time.Hour, "pool/old.log.1": 50 * time.Hour, "pool/.old.log.times": 40 * time.Hour, "pool/.old.log.times.1": 50 * time.Hour,

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestOutputGoesToTheLog(t *testing.T) {
+func TestOutputGoesToLog(t *testing.T) {
 	r := newRig(t)
 	s := r.shell("echo out; echo err >&2")
 	r.waitEnd(s)
@@ -35,7 +35,7 @@ func TestOutputGoesToTheLog(t *testing.T) {
 	await.True(t, "the next incarnation's follows", holds("out\nerr\nagain\n"))
 }
 
-func TestACommandThatWritesWithoutEndIsNotBlocked(t *testing.T) {
+func TestContinuousOutputDoesNotBlockCommand(t *testing.T) {
 	r := newRig(t, func(c *Config) {})
 	done := filepath.Join(r.dir, "done")
 	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `head -c 35000000 /dev/zero; echo > $0; exec sleep 1000`, done}})
@@ -54,7 +54,7 @@ func TestACommandThatWritesWithoutEndIsNotBlocked(t *testing.T) {
 	}
 }
 
-func TestLogsRotateAndOutliveTheirDisk(t *testing.T) {
+func TestLogsRotateAndSurviveDiskErrors(t *testing.T) {
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{MaxSize: 20}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "a/b", Child: "c.d"})
@@ -104,7 +104,7 @@ func TestLogsRotateAndOutliveTheirDisk(t *testing.T) {
 }
 
 // A sub-supervisor may have an id that is the name of its sibling's log.
-func TestEveryChildHasALogOfItsOwn(t *testing.T) {
+func TestLogPathsAreUnique(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())
 	seen := map[string]sup.Key{}
 	for _, k := range []sup.Key{
@@ -136,7 +136,7 @@ func TestEveryChildHasALogOfItsOwn(t *testing.T) {
 }
 
 // What cannot be written is counted, told once in the node's log, seen in its health, and noted in the file when it can be again.
-func TestABlockedLogIsSeen(t *testing.T) {
+func TestBlockedLogIsReported(t *testing.T) {
 	dir := t.TempDir()
 	var said strings.Builder
 	l := NewLogs(dir, LogConfig{}, hclog.New(&hclog.LoggerOptions{Output: &said, Mutex: new(sync.Mutex)}))
@@ -225,7 +225,7 @@ func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 }
 
 // What is read and where it goes on, over rotations and the ends of files.
-func TestReadingALog(t *testing.T) {
+func TestReadingLog(t *testing.T) {
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{MaxSize: 20}, hclog.NewNullLogger())
 	key := sup.Key{Supervisor: "a", Child: "w"}
@@ -329,7 +329,7 @@ func TestReadingALog(t *testing.T) {
 }
 
 // Others remove logs, move them away and empty them, as logrotate does: what comes then is in a file where people look for it.
-func TestALogThatOthersTookIsMadeAnew(t *testing.T) {
+func TestExternallyRotatedLogIsRecreated(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{MaxSize: 30}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "a", Child: "w"})
 	defer c.release()
@@ -366,7 +366,7 @@ func TestALogThatOthersTookIsMadeAnew(t *testing.T) {
 }
 
 // The last words of a command often have no end: what the next run says is not to be taken for theirs.
-func TestARunBeginsOnALineOfItsOwn(t *testing.T) {
+func TestIncarnationStartsOnNewLine(t *testing.T) {
 	dir, key := t.TempDir(), sup.Key{Supervisor: "a", Child: "w"}
 	for i, text := range []string{"half", "whole\n", "", "half again", "end"} {
 		l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger()) // of a supnode process that was started again
@@ -385,7 +385,7 @@ func TestARunBeginsOnALineOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestAReaderWaitsForOutput(t *testing.T) {
+func TestReaderWaitsForOutput(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())
 	key := sup.Key{Supervisor: "a", Child: "w"}
 	pages := make(chan LogPage, 1)

@@ -35,7 +35,7 @@ func readAll(t *testing.T, l *Logs, q LogRead) string {
 }
 
 // Each line has its time, over rotations of ours and of others, pages and pieces; lines that were written without one have none.
-func TestLinesHaveTheirTime(t *testing.T) {
+func TestLogTimestamps(t *testing.T) {
 	dir, key := t.TempDir(), sup.Key{Supervisor: "a", Child: "w"}
 	log := filepath.Join(dir, "a", "w.log")
 	if err := os.MkdirAll(filepath.Dir(log), 0o750); err != nil {
@@ -96,7 +96,7 @@ func TestLinesHaveTheirTime(t *testing.T) {
 }
 
 // Very short lines could take many times their room: the log is rotated when its times are as large as it may be.
-func TestTimesTakeNoMoreRoomThanTheLog(t *testing.T) {
+func TestTimestampFileIsBounded(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{MaxSize: MinLogSize}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "a", Child: "w"})
 	defer c.release()
@@ -113,7 +113,7 @@ func TestTimesTakeNoMoreRoomThanTheLog(t *testing.T) {
 }
 
 // Lines and pieces of any length: with times it is the same text, and each line has one.
-func TestTimesChangeNoText(t *testing.T) {
+func TestTimestampsPreserveText(t *testing.T) {
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		l := NewLogs(t.TempDir(), LogConfig{MaxSize: 300_000, MaxFiles: 20}, hclog.NewNullLogger())

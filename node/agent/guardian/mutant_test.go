@@ -12,7 +12,7 @@ import (
 )
 
 // Mutant 15 lives in a supnode that is stopped: what a test of the deadline sees is that the commands tick on.
-func TestMutant15TicksOnAfterTheDeadline(t *testing.T) {
+func TestMutant15RunsPastDeadline(t *testing.T) {
 	t.Setenv(mutantVariable, "guardian_no_deadline")
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")

@@ -38,7 +38,7 @@ func sleeper(l *sup.Liveness) Program {
 	return Program{Command: "/bin/sleep", Args: []string{"1000"}, Liveness: l}
 }
 
-func TestAHungCommandIsACrash(t *testing.T) {
+func TestHungCommandIsCrash(t *testing.T) {
 	r := newRig(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -167,7 +167,7 @@ func TestNoProbeOutlivesItsCommand(t *testing.T) {
 }
 
 // A command that ends, whatever for, takes its probe along: that is no sign that it hung.
-func TestAProbeThatFailsForItsCommandsEndSaysNothing(t *testing.T) {
+func TestProbeFailureAfterExitIsIgnored(t *testing.T) {
 	r := newRig(t)
 	silent := make(chan struct{})
 	asked := make(chan struct{}, 100)
@@ -222,7 +222,7 @@ func TestExited(t *testing.T) {
 }
 
 // The guardian is lost with the probes that it ran; what is started anew is watched again.
-func TestProbesOfALostGuardian(t *testing.T) {
+func TestProbesOfLostGuardian(t *testing.T) {
 	r := newRig(t)
 	l := often("/bin/sleep", "1000")
 	l.Timeout = 60e9
@@ -245,7 +245,7 @@ func TestProbesOfALostGuardian(t *testing.T) {
 }
 
 // A probe that leaves a daemon behind each time does not fill the machine, and takes nobody else's.
-func TestWhatAProbeLeavesIsKilled(t *testing.T) {
+func TestProbeDescendantsAreKilled(t *testing.T) {
 	r := newRig(t)
 	bystander, still := ticker(r.dir, "daemon", "BARE")
 	other := r.start(bystander)

@@ -48,7 +48,7 @@ func TestAllowGlobs(t *testing.T) {
 	}
 }
 
-func TestALinkDoesNotWidenWhatIsAllowed(t *testing.T) {
+func TestSymlinkDoesNotBypassAllowlist(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestALinkDoesNotWidenWhatIsAllowed(t *testing.T) {
 }
 
 // Operators write the paths that they use: /bin/*, which is /usr/bin today, or what a deployment links as current.
-func TestLinksInWhatIsAllowedAreFollowed(t *testing.T) {
+func TestAllowlistFollowsSymlinks(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func until(r sup.Ready) *sup.Ready {
 	return &r
 }
 
-func TestACommandHasStartedWhenItIsReady(t *testing.T) {
+func TestStartWaitsForReadiness(t *testing.T) {
 	r := newRig(t)
 	file := filepath.Join(r.dir, "ready")
 	addr := machine.Addr()
@@ -79,7 +79,7 @@ func TestACommandHasStartedWhenItIsReady(t *testing.T) {
 	}
 }
 
-func TestAnEndBeforeItIsReady(t *testing.T) {
+func TestExitBeforeReady(t *testing.T) {
 	r := newRig(t)
 	later, short := until(sup.Ready{After: 3600e9}), machine.Stretch(time.Second)
 	for name, c := range map[string]struct {

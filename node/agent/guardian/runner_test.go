@@ -63,7 +63,7 @@ func stopIn(r *rig, d time.Duration) func(agent.Spawn) {
 }
 
 // The signal goes to the whole group; what is left at the shutdown_timeout is killed as ever.
-func TestTheStopSignalIsTheChosenOne(t *testing.T) {
+func TestCustomStopSignal(t *testing.T) {
 	r := newRig(t)
 	for _, name := range append(sup.StopSignals, "") {
 		t.Run(string(name), func(t *testing.T) {
@@ -93,7 +93,7 @@ func TestTheStopSignalIsTheChosenOne(t *testing.T) {
 	}
 }
 
-func TestStartFailuresSayWhatToDo(t *testing.T) {
+func TestStartErrorsSuggestRemedy(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)
@@ -143,7 +143,7 @@ func TestStartFailuresSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestACommandKnowsWhoItIs(t *testing.T) {
+func TestIdentityEnvironmentVariables(t *testing.T) {
 	t.Setenv("SUPNODE_SECRET", "no")
 	t.Setenv("INHERITED", "yes")
 	t.Setenv("LATIN", "caf\xe9") // an environment is bytes
@@ -178,7 +178,7 @@ func TestACommandKnowsWhoItIs(t *testing.T) {
 	}
 }
 
-func TestALongCommandLineArrives(t *testing.T) {
+func TestLongCommandLineArrives(t *testing.T) {
 	r := newRig(t)
 	args := []string{"-c", `exit $(( $# == 20 && ${#1} == 100000 ? 0 : 1 ))`, "sh"}
 	for range 20 {
@@ -252,7 +252,7 @@ func TestStoppedBeforeItStarted(t *testing.T) {
 	}
 }
 
-func TestASpawnIsCarriedOutOnce(t *testing.T) {
+func TestSpawnIsIdempotent(t *testing.T) {
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "out")
 	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `echo x >> $0; exec sleep 1000`, out}})
@@ -283,7 +283,7 @@ func TestShortCommands(t *testing.T) {
 	}
 }
 
-func TestOfTwoStopsTheNearerEndCounts(t *testing.T) {
+func TestEarliestStopDeadlineApplies(t *testing.T) {
 	r := newRig(t)
 	for _, timeouts := range [][]time.Duration{{time.Hour, 50 * time.Millisecond}, {50 * time.Millisecond, time.Hour}, {50 * time.Millisecond, -1}} {
 		up := filepath.Join(t.TempDir(), "up")

@@ -52,7 +52,7 @@ func TestManualSignals(t *testing.T) {
 }
 
 // The pid that is told is one that the host's tools take.
-func TestThePIDIsThatOfTheHost(t *testing.T) {
+func TestReportedPIDIsHostPID(t *testing.T) {
 	for _, isolation := range []Isolation{Group, PIDNamespace} {
 		t.Run(string(isolation), func(t *testing.T) {
 			if isolation == PIDNamespace {
@@ -105,7 +105,7 @@ func TestLastOutput(t *testing.T) {
 }
 
 // A command without a limit that the kernel has killed for want of memory is told so, as far as that can be known.
-func TestAHostWithoutMemory(t *testing.T) {
+func TestHostOutOfMemory(t *testing.T) {
 	r := newRig(t)
 	vmstat := filepath.Join(t.TempDir(), "vmstat")
 	says := func(n int) {

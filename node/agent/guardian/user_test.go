@@ -12,7 +12,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestACommandRunsAsItsUser(t *testing.T) {
+func TestCommandRunsAsItsUser(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
 	says := Program{Command: "/bin/sh", Args: []string{"-c", "echo $(id -un) $USER $HOME > /dev/stdout; exit 3"}, Ready: &sup.Ready{After: 3600e9}}
 	want := "ended before it was ready: exit status 3: nobody nobody /"

@@ -17,7 +17,7 @@ func childKey(i int) sup.Key {
 }
 
 // A child waits for others when many keep something, unless it does so often.
-func TestWhoseCheckpointWaits(t *testing.T) {
+func TestWhichCheckpointsAreDelayed(t *testing.T) {
 	b, at := New(nil, nil), time.Now()
 	for i := range minWriters {
 		if b.shouldBatch(childKey(i), at) {
@@ -37,7 +37,7 @@ func TestWhoseCheckpointWaits(t *testing.T) {
 }
 
 // Checkpoints of many children go together, soon, and each hears how its own went.
-func TestManyCheckpointsGoTogether(t *testing.T) {
+func TestCheckpointsAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		went, odd := make(chan int, 100), errors.New("odd")

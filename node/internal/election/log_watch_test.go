@@ -28,7 +28,7 @@ func watched(t *testing.T, tick func(since time.Duration) logState) (asked time.
 	return asked, lagging
 }
 
-func TestF3AWriteThatHangsCostsTheLeadership(t *testing.T) {
+func TestL6HangingWriteTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	const begins = 100*time.Second + 1
 	asked, lagging := watched(t, func(since time.Duration) logState {
@@ -42,8 +42,8 @@ func TestF3AWriteThatHangsCostsTheLeadership(t *testing.T) {
 	}
 }
 
-// TestL6ToBeSlowIsNoStall: a log that moves at all is not given up, however slowly it does.
-func TestL6ToBeSlowIsNoStall(t *testing.T) {
+// TestL6SlowProgressIsNotStall: a log that moves at all is not given up, however slowly it does.
+func TestL6SlowProgressIsNotStall(t *testing.T) {
 	t.Parallel()
 	const slowly = maxIdle - testStall/8
 	for name, tick := range map[string]func(since time.Duration) logState{
@@ -63,8 +63,8 @@ func TestL6ToBeSlowIsNoStall(t *testing.T) {
 	}
 }
 
-// TestL6APauseOfTheProcessIsNoStall: after it a write seems to have taken as long as the pause.
-func TestL6APauseOfTheProcessIsNoStall(t *testing.T) {
+// TestL6ProcessPauseIsNotStall: after it a write seems to have taken as long as the pause.
+func TestL6ProcessPauseIsNotStall(t *testing.T) {
 	t.Parallel()
 	pauses := 0
 	asked, _ := watched(t, func(since time.Duration) logState {
@@ -79,7 +79,7 @@ func TestL6APauseOfTheProcessIsNoStall(t *testing.T) {
 	}
 }
 
-func TestL6ALogInWhichNothingMovesIsGivenUp(t *testing.T) {
+func TestL6StalledLogEndsLeadership(t *testing.T) {
 	t.Parallel()
 	asked, lagging := watched(t, func(since time.Duration) logState { return logState{committed: uint64(min(since, time.Minute))} })
 	if asked < time.Minute+maxIdle || asked > time.Minute+maxIdle+testStall/4 || !lagging {

@@ -9,7 +9,7 @@ import (
 )
 
 // A server is up when it answers and has the log of a second ago: one that answers and gets no log is not.
-func TestHowAServerIsSeen(t *testing.T) {
+func TestServerHealthStatus(t *testing.T) {
 	t.Parallel()
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	s := updateHealth(sup.ServerInfo{Why: notProbed}, probeResult{WhoReply: peers.WhoReply{Log: 100, Program: "1.2"}}, 90, 105, at(1))

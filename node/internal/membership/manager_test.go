@@ -15,7 +15,7 @@ import (
 )
 
 // Who has just become a server may be asked to lead at once, and needs the votes of servers that its file does not name.
-func TestANewServerFindsTheOthersInTheState(t *testing.T) {
+func TestNewServerFindsOthersInState(t *testing.T) {
 	t.Parallel()
 	f := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	b, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{{Register: &fsm.Register{Node: "n2", ID: "2", Addr: "10.0.0.2:7101", Level: format.Version}}}}, 1)
@@ -33,7 +33,7 @@ func TestANewServerFindsTheOthersInTheState(t *testing.T) {
 }
 
 // A change of the servers is asked for again when its answer got lost: that it was made by then is no failure.
-func TestAChangeThatWasMadeBefore(t *testing.T) {
+func TestRepeatedMembershipChange(t *testing.T) {
 	t.Parallel()
 	gone, has := &sup.Problem{Code: sup.CodeNodeNotFound}, &sup.Problem{Code: sup.CodeNodeInUse}
 	for _, c := range []struct {

@@ -8,7 +8,7 @@ import (
 )
 
 // A node dials a server where it was found last, and sends others to where the server says that it is: its own way may be no way for them.
-func TestOthersAreToldWhatAServerSays(t *testing.T) {
+func TestAdvertisedAddressIsShared(t *testing.T) {
 	t.Parallel()
 	b := NewBook([]Server{{"n1", "localhost:7101"}}, nil, func(map[sup.NodeName]string) error { return nil })
 	if got := b.Advertised("n1"); got != "" {
@@ -24,7 +24,7 @@ func TestOthersAreToldWhatAServerSays(t *testing.T) {
 }
 
 // What one server says of another may be no way from here: an address that answered, the file's and the server's own word come first.
-func TestHearsayIsTriedLast(t *testing.T) {
+func TestSecondHandAddressIsTriedLast(t *testing.T) {
 	t.Parallel()
 	b := NewBook([]Server{{"n1", "gateway:7101"}}, nil, func(map[sup.NodeName]string) error { return nil })
 	b.AddHint("n1", "10.0.0.1:7101")

@@ -5,7 +5,7 @@ import (
 )
 
 // A server that was declared lost and answers ends the recovered one, unless its disk is new.
-func TestWhoMayHaveDecisionsOfAFormerCluster(t *testing.T) {
+func TestPeerMayHavePreviousClusterLog(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string

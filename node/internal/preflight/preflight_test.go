@@ -9,7 +9,7 @@ import (
 )
 
 // What nodes say of a command decides whether a change is refused, or warned of.
-func TestWhatIsKnownOfAStart(t *testing.T) {
+func TestPreflightVerdicts(t *testing.T) {
 	t.Parallel()
 	start := func(behavior string, nodes ...sup.NodeName) fsm.Start {
 		st := fsm.Start{Key: sup.Key{Supervisor: "pool", Child: "w1"}, Spec: &sup.ChildSpec{ID: "w1", Behavior: behavior}}

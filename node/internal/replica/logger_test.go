@@ -11,7 +11,7 @@ import (
 )
 
 // A server that is down for a day must not fill a disk with the words of that.
-func TestRaftSaysTheSameOnceAMinute(t *testing.T) {
+func TestRepeatedRaftMessagesAreRateLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

@@ -14,7 +14,7 @@ import (
 )
 
 // A server that has just been started knows of no entry but those it has: it is not caught up because it applied all of them.
-func TestAServerLagsUntilItKnowsOfItsOwnRegistration(t *testing.T) {
+func TestServerLagsUntilItKnowsOfItsOwnRegistration(t *testing.T) {
 	t.Parallel()
 	r := &Replica{id: "n1", FSM: fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })}
 	index := uint64(0)
@@ -63,7 +63,7 @@ func TestRaftOutlivesItsRemoval(t *testing.T) {
 }
 
 // A batch that times out is retried forever, so a lagging server would never catch up.
-func TestWhatIsSentToAServerThatLagsPassesASlowLink(t *testing.T) {
+func TestCatchUpBatchFitsSlowLink(t *testing.T) {
 	t.Parallel()
 	const largest, perSecond = 1 << 20, 4 << 20 // a request, a link
 	got := raftConfig(time.Second, nil, nil)

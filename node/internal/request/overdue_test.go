@@ -11,7 +11,7 @@ import (
 )
 
 // Many children that stop together may take long on a busy machine. One of them hangs only when none of them ends any more.
-func TestToStopManySlowlyIsNotToHang(t *testing.T) {
+func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 	t.Parallel()
 	s := fsm.New()
 	apply := func(e fsm.Entry) fsm.Applied { return s.Apply(s.Index()+1, e) }

@@ -10,7 +10,7 @@ import (
 )
 
 // A request that waits at a host that is gone without a word goes to the next leader as soon as one is known.
-func TestARequestIsNotLeftWithALeaderOfThePast(t *testing.T) {
+func TestRequestAbandonsDeposedLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()

@@ -121,7 +121,7 @@ func intensity(h *history.History, max int, crashes []float64, told bool) {
 	h.Clocks[1] = history.Sync{Mono: 1e6 * ms, Wall: wall(1e6 * ms)}
 }
 
-func TestAGoodHistoryPasses(t *testing.T) {
+func TestGoodHistoryPasses(t *testing.T) {
 	h := good()
 	intensity(h, 3, []float64{10, 20, 30, 40}, true)
 	if r := All(h); !r.OK() {
@@ -131,7 +131,7 @@ func TestAGoodHistoryPasses(t *testing.T) {
 	}
 }
 
-func TestNothingCheckedHasFailed(t *testing.T) {
+func TestEmptyCheckFails(t *testing.T) {
 	r := All(&history.History{Streams: []history.Stream{{}, {}}})
 	for _, v := range r {
 		if v.OK() && !v.Optional {
@@ -147,7 +147,7 @@ func TestNothingCheckedHasFailed(t *testing.T) {
 }
 
 // every bad history differs from the good one in one thing, and exactly the invariants named must say so.
-func TestABadHistoryIsToldSo(t *testing.T) {
+func TestBadHistoriesFail(t *testing.T) {
 	events := func(h *history.History, change func([]history.Event) []history.Event) {
 		for i := range h.Streams {
 			h.Streams[i].Events = change(h.Streams[i].Events)
@@ -376,7 +376,7 @@ func sorted(words string) string {
 	return strings.Join(f, " ")
 }
 
-func TestWhatNobodyCouldStopIsAmbiguous(t *testing.T) {
+func TestUnfenceableOverlapIsAmbiguous(t *testing.T) {
 	h := good()
 	// The guardian is paused with its supnode: a runs on until the guardian's word can reach it again.
 	h.Actions = append(h.Actions, history.Action{At: 1001 * ms, Node: "n1", What: history.GuardianPaused},
@@ -397,7 +397,7 @@ func TestWhatNobodyCouldStopIsAmbiguous(t *testing.T) {
 }
 
 // A busy cluster may restart children when the consumers have come to the end already.
-func TestWhatRanWhenNobodyListenedIsNotUntold(t *testing.T) {
+func TestUnobservedRunNeedsNoEvent(t *testing.T) {
 	h := good()
 	h.Lives = append(h.Lives, life(history.Key{Supervisor: "pool", Child: "z"}, "n3", 1<<40+15, 7990*ms, 10_000*ms))
 	if Truth(h).OK() {
@@ -410,7 +410,7 @@ func TestWhatRanWhenNobodyListenedIsNotUntold(t *testing.T) {
 }
 
 // What no state on the disk had that a cluster was recovered from may be missing, and so may the word of what ran.
-func TestWhatARecoveryMayLose(t *testing.T) {
+func TestPermittedRecoveryLosses(t *testing.T) {
 	h := good()
 	h.Recoveries = []history.Recovery{{At: 9000 * ms, Node: "n1", Index: 50}}
 	lost := history.Key{Supervisor: "pool", Child: "lost"}
@@ -436,7 +436,7 @@ func TestWhatARecoveryMayLose(t *testing.T) {
 	}
 }
 
-func TestOneLateEffectOfAStoppedCommandIsAmbiguous(t *testing.T) {
+func TestOneLateEffectOfStoppedCommandIsAmbiguous(t *testing.T) {
 	h := good()
 	h.Actions = append(h.Actions, history.Action{At: 1001 * ms, Node: "n1", What: history.Frozen},
 		history.Action{At: 3001 * ms, Node: "n1", What: history.Thawed})
@@ -451,7 +451,7 @@ func TestOneLateEffectOfAStoppedCommandIsAmbiguous(t *testing.T) {
 	}
 }
 
-func TestARunThatWasStoppedAtOnceNeedsNoRecord(t *testing.T) {
+func TestRunThatWasStoppedAtOnceNeedsNoRecord(t *testing.T) {
 	for _, x := range []struct {
 		lasted history.Instant
 		reason string
@@ -487,7 +487,7 @@ func TestUnknownOutcomesAreAmbiguous(t *testing.T) {
 	}
 }
 
-func TestABoundMissedOnABusyMachineIsAmbiguous(t *testing.T) {
+func TestBoundMissedOnBusyMachineIsAmbiguous(t *testing.T) {
 	h := good()
 	h.Rounds[0].Taken, h.Rounds[0].Stalled = 0, 50*time.Millisecond
 	if r := All(h); !r.OK() || r[4].Ambiguous != 1 {
@@ -503,7 +503,7 @@ func TestABoundMissedOnABusyMachineIsAmbiguous(t *testing.T) {
 	}
 }
 
-func TestALeaseThatEndedOnAMachineThatStoodStillIsAmbiguous(t *testing.T) {
+func TestLeaseExpiryOnStalledMachineIsAmbiguous(t *testing.T) {
 	for stalled, ok := range map[time.Duration]bool{time.Second / 3: true, time.Second/3 - 1: false} {
 		h := good()
 		h.Ops, h.Lives[4] = h.Ops[2:], life(b, "n2", 20, 2600*ms, 5000*ms)
@@ -520,7 +520,7 @@ func TestALeaseThatEndedOnAMachineThatStoodStillIsAmbiguous(t *testing.T) {
 	}
 }
 
-func TestAnUntoldLifeOnAMachineThatGaveNoTurnIsAmbiguous(t *testing.T) {
+func TestUnreportedRunOnStarvedMachineIsAmbiguous(t *testing.T) {
 	for waited, ok := range map[float64]bool{0.9: true, 0.89: false} {
 		h := good()
 		h.Lives = append(h.Lives, life(history.Key{Supervisor: "pool", Child: "z"}, "n3", 15, 2600*ms, 5000*ms))

@@ -27,7 +27,7 @@ func refused(code string) func(*history.Call) {
 func gone(c *history.Call)  { c.Code = "child_not_found" }
 func maybe(c *history.Call) { c.Outcome = history.Maybe }
 
-func TestOneOrderExplainsAllCalls(t *testing.T) {
+func TestLinearizability(t *testing.T) {
 	const read, start, restart, terminate = history.OpRead, history.OpStart, history.OpRestart, history.OpTerminate
 	base := []history.Call{
 		call(0, 0, 1, read, "", gone), call(0, 2, 10, start, "x", inc(5)), call(1, 11, 12, read, "x", inc(5)),

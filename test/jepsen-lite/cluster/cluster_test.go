@@ -47,7 +47,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func TestACleanStopLeavesNothing(t *testing.T) {
+func TestCleanStopLeavesNothing(t *testing.T) {
 	c, ctx := start(t, false)
 	check(t, c.Stop(ctx))
 	left, err := c.Left()
@@ -57,7 +57,7 @@ func TestACleanStopLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestWhatIsLeftIsSeen(t *testing.T) {
+func TestLeftoversAreDetected(t *testing.T) {
 	c, ctx := start(t, false)
 	n := c.Node("n2")
 	check(t, os.WriteFile(filepath.Join(n.Temp, "forgotten"), nil, 0o644))
@@ -86,7 +86,7 @@ func mustGet(t *testing.T, pid int) proc.Process {
 	return p
 }
 
-func TestSignalsAndWhatIsWrittenDown(t *testing.T) {
+func TestSignalsAreRecorded(t *testing.T) {
 	c, ctx := start(t, false)
 	n := c.Node("n1")
 	g, err := n.Guardian()
@@ -129,7 +129,7 @@ func TestSignalsAndWhatIsWrittenDown(t *testing.T) {
 	}
 }
 
-func TestAnEndThatNobodyAskedForIsWrittenDownAndRevived(t *testing.T) {
+func TestUnexpectedExitIsRecordedAndRestarted(t *testing.T) {
 	c, ctx := start(t, false)
 	pid, _ := c.Node("n2").PID()
 	p, err := os.FindProcess(pid)
@@ -148,7 +148,7 @@ func TestAnEndThatNobodyAskedForIsWrittenDownAndRevived(t *testing.T) {
 	check(t, c.Ready(ctx, "n2"))
 }
 
-func TestTheLeaderIsWhomMostCallSo(t *testing.T) {
+func TestLeaderIsChosenByMajority(t *testing.T) {
 	c, ctx := start(t, false)
 	leader, err := c.Leader(ctx)
 	check(t, err)
@@ -162,7 +162,7 @@ func TestTheLeaderIsWhomMostCallSo(t *testing.T) {
 	}
 }
 
-func TestOperationsAskUntilTheOutcomeIsKnown(t *testing.T) {
+func TestOperationsRetryUntilOutcomeIsKnown(t *testing.T) {
 	c, ctx := start(t, false)
 	cl := c.Client()
 	defer cl.Close()
@@ -183,7 +183,7 @@ func TestOperationsAskUntilTheOutcomeIsKnown(t *testing.T) {
 	}
 }
 
-func TestPeersAreFoundThroughTheLinks(t *testing.T) {
+func TestPeersAreFoundThroughLinks(t *testing.T) {
 	c, _ := start(t, true)
 	b, err := os.ReadFile(c.Node("n2").File)
 	check(t, err)
@@ -202,7 +202,7 @@ func TestPeersAreFoundThroughTheLinks(t *testing.T) {
 	}
 }
 
-func TestTroubleInALogIsSeen(t *testing.T) {
+func TestLogErrorsAreDetected(t *testing.T) {
 	c, _ := start(t, false)
 	f, err := os.OpenFile(c.Node("n3").LogFile, os.O_APPEND|os.O_WRONLY, 0)
 	check(t, err)

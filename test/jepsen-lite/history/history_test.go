@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestTimingIsTheTableOfTheProtocol(t *testing.T) {
+func TestTimingMatchesProtocol(t *testing.T) {
 	for _, c := range []struct {
 		Timing
 		raft, election, wait time.Duration
@@ -54,7 +54,7 @@ func TestIntervalsThatHaveNotEnded(t *testing.T) {
 	}
 }
 
-func TestHistoriesSurviveTheDisk(t *testing.T) {
+func TestHistoryRoundTrip(t *testing.T) {
 	limit := 3
 	h := &History{
 		Timing: Timing{H: 1, TTL: 2}, Seed: 7, Nodes: []string{"n1"},

@@ -61,7 +61,7 @@ func livesOnce(t *testing.T, dir, what string, want func([]history.Life) bool) (
 	return lives
 }
 
-func TestAKilledChildLeavesItsLife(t *testing.T) {
+func TestJournalSurvivesKill(t *testing.T) {
 	dir := t.TempDir()
 	before := history.Now()
 	cmd := child(t, dir, 9)
@@ -79,7 +79,7 @@ func TestAKilledChildLeavesItsLife(t *testing.T) {
 	}
 }
 
-func TestTermEndsAChildUnlessItIsTold(t *testing.T) {
+func TestTermStopsChildUnlessIgnored(t *testing.T) {
 	dir := t.TempDir()
 	cmd := child(t, dir, 1)
 	livesOnce(t, dir, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
@@ -116,7 +116,7 @@ func TestChildrenCrashWhenTold(t *testing.T) {
 	}
 }
 
-func TestADetachedGrandchildKeepsItsOwnJournal(t *testing.T) {
+func TestDetachedGrandchildKeepsItsOwnJournal(t *testing.T) {
 	dir := t.TempDir()
 	cmd := child(t, dir, 1, "-detach")
 	lives := livesOnce(t, dir, "both of them", func(l []history.Life) bool {
@@ -146,7 +146,7 @@ func TestADetachedGrandchildKeepsItsOwnJournal(t *testing.T) {
 	t.Error("no grandchild among", lives)
 }
 
-func TestChildrenWriteToTheRegister(t *testing.T) {
+func TestChildrenWriteToRegister(t *testing.T) {
 	s, err := register.Listen()
 	if err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestChildrenWriteToTheRegister(t *testing.T) {
 	livesOnce(t, dir, "a refusal of the older one", func(l []history.Life) bool { return len(l) == 2 && l[0].Refused > 0 && l[1].Effects > 0 })
 }
 
-func TestReaderFollowsAndToleratesATornLine(t *testing.T) {
+func TestReaderFollowsAndToleratesTornLine(t *testing.T) {
 	dir := t.TempDir()
 	id := Identity{Key: key, Node: "n2", Incarnation: 3, PID: 77, Role: history.Main}
 	path := filepath.Join(dir, id.file())

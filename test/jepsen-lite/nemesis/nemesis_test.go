@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestFaultsAreWhole(t *testing.T) {
+func TestFaultDefinitionsAreComplete(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, f := range All() {
 		if f.Name == "" || f.Hit == nil || seen[f.Name] {
@@ -30,7 +30,7 @@ func TestFaultsAreWhole(t *testing.T) {
 	}
 }
 
-func TestAnUnknownFaultIsNamed(t *testing.T) {
+func TestUnknownFaultIsNamed(t *testing.T) {
 	defer func() {
 		if text, _ := recover().(string); !strings.Contains(text, "earthquake") || !strings.Contains(text, "kill-leader") {
 			t.Errorf("it says %q", text)

@@ -29,7 +29,7 @@ func written(t *testing.T, h *history.History, report check.Report) string {
 	return b.String()
 }
 
-func TestWhatIsWrongIsMarkedAndExplained(t *testing.T) {
+func TestViolationsAreMarkedAndExplained(t *testing.T) {
 	h := twice(t)
 	html := written(t, h, check.All(h))
 	for _, want := range []string{
@@ -57,7 +57,7 @@ func TestVerdictClaimsOnlyWhatWasChecked(t *testing.T) {
 	}
 }
 
-func TestTextStaysText(t *testing.T) {
+func TestTextIsEscaped(t *testing.T) {
 	const name = `<img src=x onerror=alert(1)>"'`
 	h := twice(t)
 	for i := range h.Lives {
@@ -72,7 +72,7 @@ func TestTextStaysText(t *testing.T) {
 	}
 }
 
-func TestARunThatShowedNothingIsNoSuccess(t *testing.T) {
+func TestEmptyRunFails(t *testing.T) {
 	if r := (&Run{}); r.OK() || r.Verdict() != "Inconclusive: 0 faults, 0 checks" {
 		t.Error(r.Verdict())
 	}

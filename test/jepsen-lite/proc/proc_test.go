@@ -40,7 +40,7 @@ func TestProcessesAreFoundByParentAndByFolder(t *testing.T) {
 	}
 }
 
-func TestAZombieIsGone(t *testing.T) {
+func TestZombieIsGone(t *testing.T) {
 	cmd := exec.Command("true")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -120,7 +120,7 @@ func TestLinksPassBothWays(t *testing.T) {
 	}
 }
 
-func TestACutHoldsBytesAndKeepsThem(t *testing.T) {
+func TestCutHoldsBytesAndKeepsThem(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
 	c.say("one")
@@ -136,7 +136,7 @@ func TestACutHoldsBytesAndKeepsThem(t *testing.T) {
 	c.hear("b three")
 }
 
-func TestACutIsOneWayOnTheConnectionsOfBothEnds(t *testing.T) {
+func TestCutIsOneWayOnConnectionsOfBothEnds(t *testing.T) {
 	n, _ := start(t)
 	ab, ba := dial(t, n.Addr("a", "b")), dial(t, n.Addr("b", "a"))
 	for _, c := range []conn{ab, ba} {
@@ -156,7 +156,7 @@ func TestACutIsOneWayOnTheConnectionsOfBothEnds(t *testing.T) {
 	ba.hear("a y")
 }
 
-func TestIsolationSparesTheOthers(t *testing.T) {
+func TestIsolationSparesOthers(t *testing.T) {
 	n, _ := start(t)
 	bc := dial(t, n.Addr("b", "c"))
 	n.Isolate("a")
@@ -254,7 +254,7 @@ func TestResetAndRefuse(t *testing.T) {
 	again.hear("b back")
 }
 
-func TestTheNewsOfADeadPeerIsHeldToo(t *testing.T) {
+func TestCutDelaysPeerClose(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
 	c.say("x")
@@ -297,7 +297,7 @@ func only(node string, pid int) func(string) int {
 }
 
 // A node whose process is another one when the second look is taken has just been restarted.
-func TestARestartedNodesConnectionToItselfIsNoWayAround(t *testing.T) {
+func TestSelfConnectionIsNotBypass(t *testing.T) {
 	n, addrs := start(t)
 	pid, end := foreign(t, addrs["b"])
 	defer end()
@@ -319,7 +319,7 @@ func TestARestartedNodesConnectionToItselfIsNoWayAround(t *testing.T) {
 	})
 }
 
-func TestAWayAroundIsSeen(t *testing.T) {
+func TestBypassIsDetected(t *testing.T) {
 	n, addrs := start(t)
 	through := dial(t, n.Addr("a", "b"))
 	through.say("x")
@@ -342,7 +342,7 @@ func TestAWayAroundIsSeen(t *testing.T) {
 	}
 }
 
-func TestALinkThatAnotherNodeUsesIsSeen(t *testing.T) {
+func TestForeignLinkUseIsDetected(t *testing.T) {
 	n, _ := start(t)
 	pid, end := foreign(t, n.Addr("c", "b"))
 	defer end()
@@ -358,7 +358,7 @@ func TestALinkThatAnotherNodeUsesIsSeen(t *testing.T) {
 	}
 }
 
-func TestAnyCutHoldsWhatAnyoneSends(t *testing.T) {
+func TestAnyCutBlocksUnknownCallers(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr(Anyone, "b"))
 	c.say("x")
@@ -372,7 +372,7 @@ func TestAnyCutHoldsWhatAnyoneSends(t *testing.T) {
 	c.hear("b y")
 }
 
-func TestANodeMeetsItsOwnCutsOnTheLinkForAnyone(t *testing.T) {
+func TestSharedLinkAppliesCallerCuts(t *testing.T) {
 	n, _ := startFor(t, only("a", os.Getpid()))
 	toB, toA := dial(t, n.Addr(Anyone, "b")), dial(t, n.Addr(Anyone, "a"))
 	toB.say("x")

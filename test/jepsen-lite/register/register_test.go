@@ -48,7 +48,7 @@ func TestOnlyRisingIncarnationsAreAccepted(t *testing.T) {
 	}
 }
 
-func TestAHeldWriteArrivesAfterItsWriterIsGone(t *testing.T) {
+func TestHeldWriteArrivesAfterItsWriterIsGone(t *testing.T) {
 	s, write := start(t)
 	write("n1", 5)
 	s.Hold("n1")

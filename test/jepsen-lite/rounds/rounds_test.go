@@ -33,7 +33,7 @@ func (s *Stage) ticking(t *testing.T, child, node string, incarnation uint64) {
 	}
 }
 
-func TestWantedIsWhatWasStartedAndNotAskedToEnd(t *testing.T) {
+func TestDesiredSet(t *testing.T) {
 	s := stage(t)
 	for _, op := range []history.Op{
 		{Key: key("runs"), Kind: history.OpStart, Outcome: history.OK},
@@ -52,7 +52,7 @@ func TestWantedIsWhatWasStartedAndNotAskedToEnd(t *testing.T) {
 	}
 }
 
-func TestARecoveredClusterKnowsOfAChildThatIsStopping(t *testing.T) {
+func TestRecoveredClusterKnowsOfChildThatIsStopping(t *testing.T) {
 	var ops []history.Op
 	did := func(kind string, children ...string) {
 		for _, c := range children {
@@ -78,7 +78,7 @@ func TestARecoveredClusterKnowsOfAChildThatIsStopping(t *testing.T) {
 	}
 }
 
-func TestTheSetThatRunsMustBeTheSetWanted(t *testing.T) {
+func TestRunningSetMustMatchDesired(t *testing.T) {
 	defer func(was time.Duration) { alive = was }(alive)
 	alive = time.Hour
 	s := stage(t)
@@ -109,7 +109,7 @@ func TestTheSetThatRunsMustBeTheSetWanted(t *testing.T) {
 	}
 }
 
-func TestTheClustersListMustAgree(t *testing.T) {
+func TestClustersListMustAgree(t *testing.T) {
 	wanted := []history.Key{key("a"), key("b")}
 	a, b := history.Running{Key: key("a"), Status: "running"}, history.Running{Key: key("b"), Status: "running"}
 	if err := agrees([]history.Running{a, b}, wanted); err != nil {
@@ -126,7 +126,7 @@ func TestTheClustersListMustAgree(t *testing.T) {
 	}
 }
 
-func TestTheEvidenceOfARedBlockIsTold(t *testing.T) {
+func TestFailedBlockReportsEvidence(t *testing.T) {
 	r := Result{History: &history.History{Seed: 7, Rerun: "go run it"}, Err: os.ErrDeadlineExceeded, Kept: filepath.Join("kept", "here")}
 	for _, want := range []string{"seed 7, rerun with: go run it", "evidence kept in kept/here", "error:"} {
 		if !strings.Contains(r.String(), want) {
