@@ -2,5 +2,5 @@
 // directories, ports, disks, certificates, clocks and clients. Tests check the error message, the
 // exit status, data integrity and that other nodes' children keep running.
 //
-// Each file covers one kind of fault. Non-destructive tests share a cluster (town_test.go).
+// Each file covers one kind of fault. Non-destructive tests share a cluster (shared_cluster_test.go).
 package edges
