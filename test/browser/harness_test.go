@@ -30,8 +30,8 @@ func TestThePageOfJepsenLite(t *testing.T) {
 	b := open(t, "file://"+path)
 	for _, width := range []int64{390, 1280} {
 		b.size(width, 900)
-		b.sees("h1", "BROKEN, 6 violations")
-		b.sees(".violations", "Two copies of a child ran at a time")
+		b.sees("h1", "Found 6 violations")
+		b.sees(".violations", "Two copies of a child ran at the same time")
 		b.until("nothing to be beyond the edge", `document.documentElement.scrollWidth <= innerWidth`)
 		b.until("the mark within the fault, and the fault within the screen", `(() => {
 			const box = s => document.querySelector("section > figure " + s).getBoundingClientRect(), fault = box(".band rect"), mark = box(".mark line");

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var (
@@ -141,7 +142,10 @@ var mutants = []struct {
 	{"no_relay", slowCutLinks, 5, []string{"A8"}},
 	{"no_early_search", slowCutLinks, 40, []string{"A8"}},
 	{"relay_loss_is_proof", rough(every{faultKill: 3000, faultBreak: 200}, withCutLinks), 30, safety},
-	{"relay_grants", rough(every{faultPartition: 1000}, withCutLinks), 100, safety},
+	{"relay_grants", rough(every{faultPartition: 1500}, func(p *Plan) {
+		withCutLinks(p)
+		p.Voters, p.Until, p.Clients = 5, 20*second, 4 // the relay must end up in a minority with its agent
+	}), 100, safety},
 	// The world.
 	{"guardian_no_deadline", rough(every{faultPause: 700}, func(p *Plan) { p.GoShare = 0 }), 30, safety},
 	{"p0_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare, p.Settings.FastFailover = true, 0, "loopback" }), 60, safety},
@@ -167,9 +171,7 @@ func TestS46AChildThatEndsItsNodeLeavesAMajority(t *testing.T) {
 // TestMutantsDie takes one clause of the protocol out at a time: within some seeds an invariant must break, while the same
 // seeds with the clause in place are green.
 func TestMutantsDie(t *testing.T) {
-	if testing.Short() {
-		t.Skip("searches many seeds")
-	}
+	machine.SkipUnlessLong(t)
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
