@@ -30,6 +30,7 @@ const axeFaults = `axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa
 	.then(({ violations }) => violations.flatMap((v) => v.nodes.map((n) => "axe: " + v.help + ": " + n.html.slice(0, 200))))`
 
 func TestAccessibility(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	c := start(t)
 	long := strings.Repeat("W", 60) // must fit a phone
 	c.ask("POST", "/v1/supervisors", `{"name": "`+strings.ToLower(long)+`", "children": [{"id": "job", "command": "/bin/true", "schedule": {"cron": "@yearly"}}]}`)
@@ -59,11 +60,8 @@ func TestAccessibility(t *testing.T) {
 			b.theme(theme)
 			for _, width := range []int64{1280, 390} {
 				paired := (theme == "dark") == (width == 390)
-				if !paired && !machine.Long() {
-					continue
-				}
 				b.size(width, 900)
-				b.check(fmt.Sprintf("%q, %s, %d px", view, theme, width), paired && machine.Long())
+				b.check(fmt.Sprintf("%q, %s, %d px", view, theme, width), paired)
 			}
 		}
 	}

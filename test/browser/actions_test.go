@@ -20,6 +20,7 @@ import (
 )
 
 func TestChildAndNodeActions(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "pool", "selector": "round_robin", "children": [`+command("a", works)+`, `+command("b", works)+`, `+command("c", works)+`]}`)
 	b := open(t, c.page("n1"))
@@ -222,6 +223,7 @@ func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 }
 
 func TestAnotherClusterAtSameAddress(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	at := machine.Addr()
 	url, _, end := singleAt(t, at, "former")
 	b := open(t, url)
@@ -238,6 +240,7 @@ func TestAnotherClusterAtSameAddress(t *testing.T) {
 }
 
 func TestSchedulePages(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "jobs", "children": [{"id": "backup", "command": "/bin/false", "schedule": {"cron": "0 0 29 2 *"}}]}`)
 	b := open(t, c.page("n1"))

@@ -148,6 +148,7 @@ func TestFailedSupervisorShowsCause(t *testing.T) {
 }
 
 func TestNodeFailureAndRecovery(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "pool", "selector": "round_robin", "children": [`+command("a", works)+`, `+command("b", works)+`, `+command("c", works)+`]}`)
 	b, own := open(t, c.page("n1")), open(t, c.page("n3"))

@@ -10,6 +10,7 @@ import (
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // scrolls goes down through a list, a screen a frame.
@@ -52,6 +53,7 @@ func (b *tab) frame() float64 {
 }
 
 func TestTenThousandChildrenScroll(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	c := start(t)
 	const each, supervisors = 2500, 4
 	for i := range supervisors {

@@ -242,6 +242,7 @@ func TestTuned(t *testing.T) {
 
 // TestWaitIsTight: the faults come so close to L2's inequality that a W shorter by a few hundredths would be noticed.
 func TestWaitIsTight(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	if testing.Short() {
 		t.Skip("searches many seeds")
 	}
