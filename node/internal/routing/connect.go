@@ -78,6 +78,13 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			timer.Reset(wait)
 			continue
 		}
+		if pause := time.Duration(r.stagger.Load()) / 2; pause > 0 && s.Via() == "" && -s.untilOverdue() < ttl/4 {
+			// In a large cluster, a late grant usually means a busy leader, and a search by every agent
+			// would overload it. A call on an open connection to a follower is much cheaper.
+			if timer.Reset(pause); !r.leaderReplaced(s, ttl/4) {
+				continue
+			}
+		}
 		// Closing s does not cancel the search: its pending handshakes are then needed most.
 		ctx, cancel := context.WithTimeout(s.parent, ttl)
 		conn := r.search(ctx, func() {
@@ -98,6 +105,18 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 		searched = time.Now()
 		timer.Reset(2 * r.redialInterval()) // more handshakes would only slow a busy leader down
 	}
+}
+
+// leaderReplaced reports whether a random follower names a leader other than the peer of s.
+func (r *Router) leaderReplaced(s *stream, timeout time.Duration) bool {
+	followers := slices.DeleteFunc(slices.Clone(r.peers.Book.Names()), func(n sup.NodeName) bool { return n == s.Peer() })
+	if len(followers) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	defer cancel()
+	who, err := r.peers.Who(ctx, r.peers.Server(followers[rand.IntN(len(followers))]))
+	return err == nil && who.Leader != "" && who.Leader != s.Peer()
 }
 
 // Relay returns the server through which this node reaches the leader, or "".
