@@ -7,29 +7,40 @@ import (
 	"log"
 	"syscall"
 	"time"
+
+	"github.com/supnode/supnode/bench/actors"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
-const largePools = 100
+// agentProcesses host the agents, apart from one agent that has a process of its own.
+const agentProcesses = 9
 
 // largeCluster is an actorCluster with many agents.
 type largeCluster struct {
 	*actorCluster
 	agents []int // the live agent processes
+	names  []sup.NodeName
 }
 
 // largeCluster measures G8 and G11.
 func (c *actorCluster) largeCluster(ctx context.Context) error {
-	l, third := &largeCluster{actorCluster: c}, (c.bench.agents-1)/3
-	for _, n := range []int{1, third, third, c.bench.agents - 1 - 2*third} {
+	l, sizes := &largeCluster{actorCluster: c}, []int{1}
+	for i := range agentProcesses {
+		sizes = append(sizes, (c.bench.agents-1+i)/agentProcesses)
+	}
+	for _, n := range sizes {
 		process, err := c.StartAgents(ctx, n)
 		if err != nil {
 			return err
 		}
 		l.agents = append(l.agents, process)
+		for j := range n {
+			l.names = append(l.names, actors.AgentName(process, j))
+		}
 	}
 	c.count(largeAgents, c.bench.agents)
-	c.count(largeActors, c.bench.actors/largePools*largePools)
-	survivors, lapses := l.agents[2:], map[int]int{}
+	c.count(largeActors, c.bench.actors/c.bench.agents*c.bench.agents)
+	survivors, lapses := l.agents[1+agentProcesses/3:], map[int]int{}
 	for _, phase := range []struct {
 		name   string
 		lapses *metric
@@ -39,8 +50,8 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 		{"idle", largeOtherLapses, l.idle},
 		{"kill-leader", largeLeaderLapses, l.killLeader},
 		{"restart-server", largeOtherLapses, l.restartServer},
-		{"kill-agent", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseOne) }},
-		{"kill-third", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird) }},
+		{"kill-agent", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseOne, 1) }},
+		{"kill-third", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
 	} {
 		log.Print("large cluster: ", phase.name)
 		profiled := serversExcept(noNode)
@@ -70,9 +81,9 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 
 func (l *largeCluster) startActors(ctx context.Context) (err error) {
 	began := time.Now()
-	for range largePools {
-		pool := l.newPool(l.bench.actors/largePools, noNode)
-		pool.OnAgents = true
+	for _, name := range l.names {
+		pool := l.newPool(l.bench.actors/len(l.names), noNode)
+		pool.OnAgents, pool.Pin = true, name
 		if err := l.start(ctx, pool); err != nil {
 			return err
 		}
@@ -100,19 +111,21 @@ func (l *largeCluster) restartServer(ctx context.Context) error {
 	return err
 }
 
-// killAgents kills the first agent process and waits until the others have started its actors.
-func (l *largeCluster) killAgents(ctx context.Context, m *metric) error {
+// killAgents kills the first n agent processes and waits until the others have started their actors.
+func (l *largeCluster) killAgents(ctx context.Context, m *metric, n int) error {
 	want, err := l.AgentStarts(ctx, l.agents...)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	if err := l.Signal(l.agents[0], syscall.SIGKILL); err != nil {
-		return err
+	for _, i := range l.agents[:n] {
+		if err := l.Signal(i, syscall.SIGKILL); err != nil {
+			return err
+		}
 	}
-	l.agents = l.agents[1:]
+	l.agents = l.agents[n:]
 	for started := 0; started < want; {
-		if err := sleep(ctx, 10*time.Millisecond); err != nil {
+		if err := sleep(ctx, 25*time.Millisecond); err != nil {
 			return fmt.Errorf("%d actors have not restarted: %w", want-started, err)
 		}
 		if started, err = l.AgentStarts(ctx, l.agents...); err != nil {

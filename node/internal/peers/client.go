@@ -17,6 +17,8 @@ import (
 
 // Client calls other nodes on behalf of the local one.
 type Client struct {
+	Stagger atomic.Int64 // lease.Grant.Stagger of the last grant
+
 	Name sup.NodeName // the local node
 	Port *rpc.Port
 	Book *Book

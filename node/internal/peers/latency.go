@@ -87,7 +87,7 @@ func (c *Client) WatchLatency(ctx context.Context, log hclog.Logger) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(pause + 40*time.Duration(c.Stagger.Load())): // about 50 pings a second per server
 		}
 	}
 }

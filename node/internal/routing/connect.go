@@ -59,7 +59,7 @@ func (r *Router) Run(ctx context.Context) {
 
 // jitter returns a random delay that keeps the agents of a large cluster from dialing all at once.
 func (r *Router) jitter() time.Duration {
-	return time.Duration(rand.Float64() * float64(r.stagger.Load()))
+	return time.Duration(rand.Float64() * float64(r.peers.Stagger.Load()))
 }
 
 // watch returns a replacement for s, or nil once s is closed. It searches while a grant is overdue,
@@ -78,7 +78,7 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			timer.Reset(wait)
 			continue
 		}
-		if pause := time.Duration(r.stagger.Load()) / 2; pause > 0 && s.Via() == "" && -s.untilOverdue() < ttl/4 {
+		if pause := time.Duration(r.peers.Stagger.Load()) / 2; pause > 0 && s.Via() == "" && -s.untilOverdue() < ttl/4 {
 			// In a large cluster, a late grant usually means a busy leader, and a search by every agent
 			// would overload it. A call on an open connection to a follower is much cheaper.
 			if timer.Reset(pause); !r.leaderReplaced(s, ttl/4) {
@@ -181,7 +181,7 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 		s.router.node.Suspect(s.Peer())
 	}
 	if f.Grant != nil {
-		s.router.stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
+		s.router.peers.Stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
 		s.mu.Lock()
 		s.pending = slices.DeleteFunc(s.pending, func(r renewal) bool { return r.seq <= f.Grant.Seq })
 		s.mu.Unlock()

@@ -38,8 +38,6 @@ type Node interface {
 
 // Router directs a node's requests and its agent's stream to the leader.
 type Router struct {
-	stagger atomic.Int64 // from the last grant
-
 	node  Node
 	peers *peers.Client
 	life  *lifetime.Lifetime

@@ -39,7 +39,7 @@ type attempt struct {
 // redialInterval is how long an attempt may be pending before another one starts on the same route.
 // The first continues, so a slow network connects while a lost SYN costs less than TCP's one second.
 func (r *Router) redialInterval() time.Duration {
-	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + time.Duration(r.stagger.Load())
+	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + time.Duration(r.peers.Stagger.Load())
 }
 
 // search dials all servers until one accepts a sync stream, which only a leader does. If a server
@@ -50,7 +50,7 @@ func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 	var dials sync.WaitGroup
 	defer dials.Wait()
 	defer cancel()
-	stagger, opened := time.Duration(r.stagger.Load()), time.Now()
+	stagger, opened := time.Duration(r.peers.Stagger.Load()), time.Now()
 	tick := time.NewTicker(searchTick + stagger/10)
 	defer tick.Stop()
 	results := make(chan attempt)
@@ -93,7 +93,7 @@ func (r *Router) backoff(searching time.Duration) time.Duration {
 	if searching < time.Duration(terms.TTL) || r.node.Replica() != nil {
 		return 0
 	}
-	return rand.N(1 + time.Duration(terms.H+8*r.stagger.Load()))
+	return rand.N(1 + time.Duration(terms.H+8*r.peers.Stagger.Load()))
 }
 
 // dialPlan paces the attempts of one search.
