@@ -36,6 +36,9 @@ type Hello struct {
 	// Settings come from the node's config file. Differences from the cluster's are returned in
 	// Welcome.Differs; a version 1 cluster refuses the node instead.
 	Settings fsm.Settings `cbor:"6,keyasint"`
+	// Digest replaces Holding in a large cluster. Unless Welcome.Matched confirms it, a second Hello
+	// with Holding follows.
+	Digest Digest `cbor:"190,keyasint,omitempty" since:"3,optional"`
 }
 
 // Held is one incarnation that an agent has: starting, running or stopping.
@@ -90,6 +93,8 @@ type Welcome struct {
 	Refused string `cbor:"8,keyasint,omitempty"`
 	// Differs describes how the node's config file differs from the cluster settings.
 	Differs string `cbor:"9,keyasint,omitempty" since:"2,optional"`
+	// Matched is set if Hello.Digest is that of the node's slots, and all of them are running.
+	Matched bool `cbor:"190,keyasint,omitempty" since:"3,optional"`
 }
 
 // Registered answers Register once it is committed.

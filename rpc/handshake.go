@@ -171,7 +171,10 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	c.peer, c.reads, c.parcels, c.via = g.From, max(g.Reads, 1), g.Parcels, g.Via
 	r := p.checkGreeting(c, g)
 	for until := time.Now().Add(min(g.Wait, time.Until(deadline)/2)); r.electing() && time.Now().Before(until) && ctx.Err() == nil; {
-		time.Sleep(electionPoll)
+		p.mu.Lock()
+		waiting := len(p.greeting)
+		p.mu.Unlock()
+		time.Sleep(electionPoll * time.Duration(1+waiting/50)) // so that polling cannot slow the election
 		r = p.checkGreeting(c, g)
 	}
 	if !r.OK {

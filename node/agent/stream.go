@@ -13,6 +13,7 @@ type stream struct {
 	leader   sup.NodeName
 	gen      uint64      // the leader's generation
 	current  sup.Session // the node's session as that leader knows it: what Register is to name
+	digested bool        // the last Hello carried a digest
 	behind   bool        // a deposed leader: its term or our session there is outdated
 	askedAt  Instant     // when the oldest unanswered request was sent; 0 = none
 }
@@ -41,10 +42,24 @@ func (m *Machine) streamUp(id uint64) {
 	if m.live() { // the Hello of a node with 100,000 children takes its time, and a new leader's first grant must not wait for that (F2)
 		m.send(m.renewal())
 	}
+	m.sendHello(m.stagger > 0)
+}
+
+// sendHello reports what runs here. A digest spares a new leader from reading the children of a
+// large cluster all at once, while every lease is about to expire.
+func (m *Machine) sendHello(digest bool) {
 	h := lease.Hello{Node: m.cfg.Node, ID: m.cfg.ID, Gen: m.gen, Session: m.session, Settings: m.cfg.Settings}
 	if !m.session.IsZero() {
-		h.Holding = m.Holding()
+		if digest {
+			for k, c := range m.children { // any order: it is a sum
+				h.Digest.Add(k, c.inc)
+			}
+		}
+		if h.Digest == 0 {
+			h.Holding = m.Holding()
+		}
 	}
+	m.stream.digested = h.Digest != 0
 	m.ask(lease.FromAgent{Hello: &h})
 }
 
@@ -140,6 +155,9 @@ func (m *Machine) welcome(w lease.Welcome) {
 	}
 	if m.usable() && (w.Current != m.session || !w.Live) {
 		m.lapse("the cluster has another session for this node")
+	}
+	if s.digested && !w.Matched && !m.session.IsZero() && m.usable() {
+		m.sendHello(false)
 	}
 	m.renewAt = m.now
 }

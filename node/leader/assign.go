@@ -69,9 +69,6 @@ func (m *Machine) unsent(v *member) {
 // Stopping, or held and not assigned to it, is stopped.
 func (m *Machine) compare(v *member, holding []lease.Held) {
 	m.forgetOrders(v)
-	if m.runsExactly(v, holding) {
-		return
-	}
 	held := make(map[sup.Key]sup.Incarnation, len(holding))
 	for _, h := range holding {
 		if _, orphan := m.st.Orphan(h.Key, h.Inc); orphan {
@@ -96,13 +93,16 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	}
 }
 
-// runsExactly reports whether an agent holds all its slots and nothing else, and none needs an order.
-// That is the usual case after a leader change, when all agents are compared at once.
-func (m *Machine) runsExactly(v *member, holding []lease.Held) bool {
-	return len(holding) == m.st.CountOn(v.name) && !slices.ContainsFunc(holding, func(h lease.Held) bool {
-		c := m.st.Child(h.Key)
-		return c == nil || c.Phase != fsm.Running || c.Inc != h.Inc || c.Node != v.name || c.Session != v.session
-	})
+// matchesDigest reports whether a node's slots are all running and have the given digest.
+func (m *Machine) matchesDigest(v *member, want lease.Digest) bool {
+	var got lease.Digest
+	for c := range m.st.On(v.name) {
+		if c.Phase != fsm.Running || c.Session != v.session {
+			return false
+		}
+		got.Add(c.Key, c.Inc)
+	}
+	return got == want
 }
 
 // adopt sends a newly registered agent the orders for its slots.

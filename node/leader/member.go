@@ -210,11 +210,16 @@ func (m *Machine) welcome(s *stream) {
 		m.closeStream(old)
 	}
 	v.stream, s.session = s, h.Session
+	w.Matched = h.Digest != 0 && m.matchesDigest(v, h.Digest)
 	m.send(s, lease.ToAgent{Welcome: w})
 	if v.live && s.session == v.session {
 		m.hear(v)
 		m.stopProbe(v)
-		m.compare(v, h.Holding)
+		if h.Digest == 0 {
+			m.compare(v, h.Holding)
+		} else { // nothing needs an order, or the full list follows
+			m.forgetOrders(v)
+		}
 		m.placer.rescan = true // slots that only it can take waited for its stream
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -35,4 +36,31 @@ func TestLargeClusterStaggersAgents(t *testing.T) {
 			w.want(later == nodes-2, "%d nodes: %d later probes, want one per silent agent", nodes, later)
 		}
 	}
+}
+
+func TestDigestMatchesOnlyRunningSlots(t *testing.T) {
+	w := newWorld(t)
+	w.member("n2")
+	w.lead()
+	w.ready("n2")
+	w.ask(start("s", sup.RoundRobin, "a", "b"))
+	w.settle()
+	inc := w.st.Child(key("s", "a")).Inc
+	matches := func(inc sup.Incarnation, children ...string) bool {
+		h := &lease.Hello{Node: "n2", ID: "id-n2", Gen: 1, Session: w.session["n2"], Settings: w.st.Settings()}
+		for _, c := range children {
+			h.Digest.Add(key("s", c), inc)
+		}
+		acts := w.from("n2", lease.FromAgent{Hello: h})
+		w.want(len(w.spawns(acts, "n2")) == 0, "a digest was taken for an empty list")
+		return w.frames(acts, "n2")[0].Welcome.Matched
+	}
+	w.want(!matches(inc, "a", "b"), "matched slots that are still starting")
+	w.want(len(w.spawns(w.up("n2"), "n2")) == 2, "the full list did not restore the orders")
+	w.running()
+	w.settle()
+	w.want(matches(inc, "b", "a"), "equal sets did not match")
+	w.want(!matches(inc, "a") && !matches(inc, "a", "b", "c"), "matched a different set")
+	inc.Index++
+	w.want(!matches(inc, "a", "b"), "matched different incarnations")
 }
