@@ -94,7 +94,7 @@ func (m *Machine) flush() {
 		return
 	}
 	f := lease.FromAgent{Goodbye: m.leaveNotice()}
-	n := 0
+	n, repeat := 0, m.period()+8*m.stagger
 	for _, r := range m.reports.queue {
 		if r.acked {
 			continue
@@ -102,12 +102,12 @@ func (m *Machine) flush() {
 		if n++; n > maxInFlight {
 			break
 		}
-		if r.stream == m.stream.id && m.now < r.sent+m.period() {
-			m.due(r.sent + m.period())
+		if r.stream == m.stream.id && m.now < r.sent+repeat {
+			m.due(r.sent + repeat)
 			continue
 		}
 		r.stream, r.sent = m.stream.id, m.now
-		m.due(m.now + m.period())
+		m.due(m.now + repeat)
 		if f.Reports = append(f.Reports, r.Report); len(f.Reports) == lease.MaxBatch {
 			m.ask(f)
 			f = lease.FromAgent{}

@@ -167,10 +167,9 @@ func (m *Machine) repeatOrders() {
 		return
 	}
 	m.orders.repeatAt = never
-	h := m.st.Lease().H
 	for n := range m.st.Nodes() {
 		v := m.know(n)
-		again := 0
+		again, h := 0, m.st.Lease().H+8*m.stagger(n)
 		for m.now >= v.quiet && again < lease.MaxBatch && len(v.sent) > 0 && (!m.valid(v, v.sent[0]) || v.sent[0].at+h <= m.now) {
 			if o := v.sent[0]; m.valid(v, o) {
 				v.fresh = append(v.fresh, o)

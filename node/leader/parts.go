@@ -21,6 +21,8 @@ func (m *Machine) nextPart() *item {
 	switch {
 	case p.open || p.caught < p.before:
 		return nil
+	case len(m.queues.agents) > MaxReports/8:
+		return nil // more starts would only add to the reports that agents keep repeating
 	case m.st.Unfinished() && !m.mutant(LeftoversForgotten):
 		return newItem(fsm.Command{CarryOn: &fsm.CarryOn{}}, 0)
 	case len(p.waiting) == 0:
