@@ -71,7 +71,7 @@ func (n *Node) Ready() Ready {
 		})
 		s.checkIntegrity(&r)
 		if why := n.recovery.BootstrapDelay(); why != "" {
-			check("bootstrap", false, why)
+			check("bootstrap", false, "%s", why)
 		}
 		writing, _ := s.replica.Store.Writing()
 		free, _, err := store.FreeSpace(n.cfg.DataDir)

@@ -40,7 +40,7 @@ func Once(t time.Time) Calendar { return Calendar{once: t.UnixMilli(), zone: t.L
 // MaxExpression bounds a cron expression, in bytes.
 const MaxExpression = 512
 
-var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
+var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
 	cron.DowOrDom | cron.StepWildcard | cron.LenientSteps | cron.StrictDays)
 
 var fieldNames = []string{"minute", "hour", "day of month", "month", "day of week"}

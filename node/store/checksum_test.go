@@ -106,7 +106,7 @@ func TestEveryBitFlipInSnapshotMetadataIsDetectedOrHarmless(t *testing.T) {
 			} else if err != nil {
 				t.Fatalf("damage in an unused snapshot: %v", err)
 			}
-			//lint:ignore SA1019 Raft writes Peers but ignores it in current snapshots.
+			// Raft writes Peers but ignores it in current snapshots.
 			if got[0].Peers = want[0].Peers; !reflect.DeepEqual(got[0], want[0]) {
 				t.Fatalf("accepted %s", b)
 			}
