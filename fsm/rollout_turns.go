@@ -9,7 +9,8 @@ import (
 // rolloutScan is one pass over the steps of a rollout.
 type rolloutScan struct {
 	dependencies
-	queued     []*Child
+	gated      bool                   // some child has dependencies
+	queued     []*Child               // omits children that cannot get a turn in this pass
 	active     int                    // turns of the rollout, except suspended ones
 	suspended  int                    // turns of disconnected children
 	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
@@ -55,12 +56,20 @@ func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 		}
 	}
 	gated := len(needed)+sv.replicas.dependents > 0
+	r.gated = gated
+	room := max(sv.maxConcurrent(), 1)
 	for c := range sv.children.all() {
 		spec := c.Spec
 		switch {
 		case c.Step == nil || c.inStep(StepDone):
 			continue
 		case c.inStep(StepQueued):
+			// In an apply, each plain running child takes a turn if one is free, so only the first few can.
+			if !gated && next != nil && c.Phase == Running && c.Step.Update == nil && spec.ReplicaOf == "" && !c.IsSupervisor() && !s.unreachable(c) {
+				if room--; room < 0 {
+					continue
+				}
+			}
 			if r.queued = append(r.queued, c); gated {
 				spec, heirs[c.Step.Heir] = s.stepTarget(sv, c), true
 			}
@@ -75,6 +84,9 @@ func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 		if gated && spec != nil && r.unfinished[spec.ManifestID()] == 0 {
 			r.unfinished[spec.ManifestID()] = c.Order
 		}
+	}
+	if !gated {
+		return r
 	}
 	for i := range next {
 		spec := &next[i]
@@ -121,7 +133,7 @@ func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.Chi
 	waiting := map[sup.ChildID]bool{} // a set that waits does not scale down either
 	for _, c := range r.queued {
 		next := c.Spec
-		if !r.sv.record.simple() { // templates have no dependencies, and making their specs is costly
+		if r.gated && !r.sv.record.simple() { // templates have no dependencies, and making their specs is costly
 			next = r.s.stepTarget(r.sv, c)
 		}
 		switch {
