@@ -85,7 +85,7 @@ type Welcome struct {
 	Term    uint64       `cbor:"1,keyasint"`
 	Leader  sup.NodeName `cbor:"2,keyasint"`
 	Gen     uint64       `cbor:"3,keyasint"`
-	Current sup.Session  `cbor:"4,keyasint"` // the node's session in the replicated state: what Register is to name
+	Current sup.Session  `cbor:"4,keyasint"` // the node's session in the state, which Register must name
 	Live    bool         `cbor:"5,keyasint"` // whether Current is live
 	TTL     int64        `cbor:"6,keyasint"`
 	H       int64        `cbor:"7,keyasint"`

@@ -24,7 +24,7 @@ const (
 	preambleLen     = len(magic) + 1
 )
 
-// class is what a connection is for.
+// class identifies a connection's purpose.
 type class uint8
 
 const (
@@ -54,7 +54,7 @@ func (c class) String() string {
 	return fmt.Sprintf("class %d", uint8(c))
 }
 
-// greeting is what the dialer says first.
+// greeting is the dialer's first message.
 type greeting struct {
 	Class   class        `cbor:"1,keyasint"`
 	Version string       `cbor:"2,keyasint,omitempty"` // of the program
@@ -62,12 +62,12 @@ type greeting struct {
 	From    sup.NodeName `cbor:"4,keyasint"`
 	To      sup.NodeName `cbor:"5,keyasint"`           // the node meant
 	Reads   int          `cbor:"6,keyasint,omitempty"` // the format.Version of the program; 0 = 1
-	// Of Raft: the address of the server that is meant, and that of the one that dials; empty = the names of their nodes.
+	// For Raft: the addresses of the target and the calling server. They default to the node names.
 	Server string `cbor:"7,keyasint,omitempty"`
 	As     string `cbor:"8,keyasint,omitempty"`
-	// Of messages: the newest of their forms that the node reads; 0 = Messages and Answers in CBOR.
+	// For messages: the newest supported encoding. Zero means Messages and Answers in CBOR.
 	Parcels int `cbor:"9,keyasint,omitempty"`
-	// Of a tunnel: what it is for, as a call before has agreed on.
+	// For tunnels: the ticket issued by an earlier call.
 	Ticket string `cbor:"10,keyasint,omitempty"`
 	// LeaseTTL is the lease_ttl of the dialer's cluster.
 	LeaseTTL time.Duration `cbor:"70,keyasint,omitempty"`
@@ -85,14 +85,14 @@ type reply struct {
 	OK        bool         `cbor:"1,keyasint"`
 	From      sup.NodeName `cbor:"2,keyasint"` // the node that answers
 	Version   string       `cbor:"3,keyasint,omitempty"`
-	Refused   string       `cbor:"4,keyasint,omitempty"` // why not, and what would be right
+	Refused   string       `cbor:"4,keyasint,omitempty"` // the reason and remedy
 	NotLeader bool         `cbor:"5,keyasint,omitempty"`
 	Leader    sup.NodeName `cbor:"6,keyasint,omitempty"`   // with NotLeader
 	Addr      string       `cbor:"7,keyasint,omitempty"`   // with NotLeader
 	Cluster   string       `cbor:"8,keyasint,omitempty"`   // with Refused, when it is for this cluster's sake
 	Reads     int          `cbor:"9,keyasint,omitempty"`   // as in the greeting
 	Guarded   bool         `cbor:"10,keyasint,omitempty"`  // the node requires client tokens
-	Recovered bool         `cbor:"11,keyasint,omitempty"`  // with Cluster: it was recovered out of the one that the greeting names
+	Recovered bool         `cbor:"11,keyasint,omitempty"`  // Cluster was recovered from the cluster in the greeting
 	Parcels   int          `cbor:"12,keyasint,omitempty"`  // as in the greeting
 	Ancestors []string     `cbor:"70,keyasint,omitempty"`  // with Cluster; see Lineage
 	Relays    bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
@@ -247,7 +247,7 @@ func (p *Port) checkGreeting(c *conn, g greeting) reply {
 	return r
 }
 
-// serves says whether a class has somebody to serve it. p.mu is held.
+// serves reports whether a connection class has a handler. p.mu must be held.
 func (p *Port) serves(c class) bool {
 	switch c {
 	case classRaft:
@@ -262,7 +262,7 @@ func (p *Port) serves(c class) bool {
 	return true
 }
 
-// refuse says why, and closes so that it can be read.
+// refuse sends the reason and closes gracefully, so that the peer can read it.
 func (p *Port) refuse(c *conn, r reply) {
 	r.OK, r.From = false, p.cfg.Node
 	out, err := opening(r)
@@ -295,7 +295,7 @@ func (p *Port) tlsFailed(c *conn, from string, err error) {
 	}
 }
 
-// dial connects to a node for a class. addr is where it is, to is who must answer there.
+// dial opens a connection of the given class to node to at addr.
 func (p *Port) dial(ctx context.Context, addr string, to sup.NodeName, cl class) (*conn, error) {
 	return p.dialWith(ctx, addr, to, greeting{Class: cl})
 }

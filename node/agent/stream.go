@@ -12,7 +12,7 @@ type stream struct {
 	welcomed Instant // when Welcome came; 0 = not yet
 	leader   sup.NodeName
 	gen      uint64      // the leader's generation
-	current  sup.Session // the node's session as that leader knows it: what Register is to name
+	current  sup.Session // the leader's view of the session, which Register must name
 	digested bool        // the last Hello carried a digest
 	behind   bool        // a deposed leader: its term or our session there is outdated
 	askedAt  Instant     // when the oldest unanswered request was sent; 0 = none
@@ -162,7 +162,7 @@ func (m *Machine) welcome(w lease.Welcome) {
 	m.renewAt = m.now
 }
 
-// refusal is a lapse when it speaks of our session or of a newer generation (A4).
+// refusal ends the lease if the refusal names this session or a newer generation (A4).
 func (m *Machine) refusal(r lease.Refused) {
 	m.stream.gen = max(m.stream.gen, r.Gen)
 	m.learn(r.Gen)
@@ -216,7 +216,7 @@ func (m *Machine) registered(r lease.Registered) {
 		m.reject(r.Refused)
 		return
 	}
-	if r.Session.IsZero() { // stale: another session is to be named
+	if r.Session.IsZero() { // stale: retry with the current session
 		m.learn(r.Current.Gen)
 		m.stream.gen = max(m.stream.gen, r.Current.Gen)
 		m.stream.current = r.Current

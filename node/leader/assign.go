@@ -11,7 +11,7 @@ import (
 // maxFrameBytes bounds the orders of one frame, by estimate; a single order may exceed it alone.
 const maxFrameBytes = 1 << 20
 
-// order is a spawn or a stop that an agent has to carry out. It is repeated until the state shows that it was.
+// order is a spawn or stop for an agent. It is resent until the state shows that it was executed.
 type order struct {
 	key  sup.Key
 	inc  sup.Incarnation
@@ -20,7 +20,7 @@ type order struct {
 	at   Instant // when it was sent last
 }
 
-// orders are the outstanding orders of all agents: one a slot.
+// orders holds the outstanding orders of all agents, at most one per slot.
 type orders struct {
 	of       map[sup.Key]*order
 	unsent   []*member // members with orders never sent, each once (member.unsent)
@@ -38,7 +38,7 @@ func (m *Machine) order(k sup.Key) {
 	}
 	stop := c.Phase == fsm.Stopping
 	if stop && m.queues.reported[reportID{k, c.Inc, fsm.ReportMoved}] != nil {
-		return // it was told before the commit, and has said that it is done
+		return // the agent stopped it before the commit and has reported the exit
 	}
 	if old != nil && old.inc == c.Inc && old.stop == stop && old.now == c.Now {
 		return
@@ -57,7 +57,7 @@ func (m *Machine) queueOrder(v *member, c *fsm.Child, stop bool) {
 	m.unsent(v)
 }
 
-// unsent has a member's new orders sent at the end of the step.
+// unsent schedules a member's new orders to be sent at the end of the step.
 func (m *Machine) unsent(v *member) {
 	if !v.unsent {
 		v.unsent = true
@@ -65,8 +65,8 @@ func (m *Machine) unsent(v *member) {
 	}
 }
 
-// compare orders an agent to be as the state has it: what is Placed there, or Running and not held, is spawned; what is
-// Stopping, or held and not assigned to it, is stopped.
+// compare reconciles an agent with the state. It spawns Placed children and missing Running ones,
+// and stops those that are Stopping or not assigned to the agent.
 func (m *Machine) compare(v *member, holding []lease.Held) {
 	m.forgetOrders(v)
 	held := make(map[sup.Key]sup.Incarnation, len(holding))
@@ -108,7 +108,7 @@ func (m *Machine) matchesDigest(v *member, want lease.Digest) bool {
 // adopt sends a newly registered agent the orders for its slots.
 func (m *Machine) adopt(v *member) { m.compare(v, nil) }
 
-// forgetOrders drops what was ordered of a member: its session or its stream is another.
+// forgetOrders drops a member's orders after its session or stream has changed.
 func (m *Machine) forgetOrders(v *member) {
 	for _, o := range v.fresh {
 		m.forget(o)
@@ -132,7 +132,7 @@ func (m *Machine) resend(v *member) {
 	m.unsent(v)
 }
 
-// confirm ends the order to spawn what the state had as Running already, and the agent now says to run.
+// confirm completes the spawn order for a child that the state already listed as Running.
 func (m *Machine) confirm(r *fsm.Report) {
 	o := m.orders.of[r.Key]
 	if o == nil || o.stop || o.inc != r.Inc || r.Kind != fsm.ReportRunning {
@@ -161,7 +161,8 @@ func (m *Machine) sendOrders() {
 	m.orders.unsent = m.orders.unsent[:0]
 }
 
-// repeatOrders sends again what is not confirmed for H: of each agent one frame's worth at a time, longest ago first.
+// repeatOrders resends orders that have been unconfirmed for H, oldest first and one frame per
+// agent.
 func (m *Machine) repeatOrders() {
 	if m.now < m.orders.repeatAt {
 		return
@@ -189,7 +190,7 @@ func (m *Machine) repeatOrders() {
 	}
 }
 
-// valid reports whether an order still says what the state wants of that agent.
+// valid reports whether an order still matches the state.
 func (m *Machine) valid(v *member, o *order) bool {
 	if m.orders.of[o.key] != o {
 		return false

@@ -15,14 +15,14 @@ type stream struct {
 	id          uint64
 	node        sup.NodeName // from its Hello; empty before
 	hello       *lease.Hello // not yet answered: a Bump must be applied first
-	session     sup.Session  // the one that its agent holds, as it last said
+	session     sup.Session  // the session that the agent last reported
 	registering bool         // its Register is proposed or waits to be
 }
 
-// member is what this leader knows of a node beside the replicated state; all of it is a cache that dies with the term.
+// member is the leader's unreplicated state for a node. It lasts for one term.
 type member struct {
 	name    sup.NodeName
-	session sup.Session // the node's session in the state; what follows is about it
+	session sup.Session // the session in the state, to which the fields below refer
 	live    bool
 	stream  *stream // the node's newest one; nil = none
 
@@ -40,9 +40,9 @@ type member struct {
 	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
 
 	probing bool
-	crash   *sup.Crash // what its guardian said of the end of its process; nil = nothing
+	crash   *sup.Crash // the guardian's crash report, or nil
 	proof   Instant    // a refusal becomes a proof of death then (P2); 0 = none
-	redial  Instant    // the probe is to be asked for again then; 0 = no
+	redial  Instant    // when to retry the probe, or 0
 
 	fresh, sent []*order // orders never sent, and those sent, longest ago first
 	unsent      bool     // it is among orders.unsent
@@ -50,7 +50,7 @@ type member struct {
 	quiet       Instant  // nothing is repeated before: a frame's worth was
 }
 
-// know brings the cache of a node up to date with its record.
+// know updates a node's cached state from its record.
 func (m *Machine) know(n *fsm.Node) *member {
 	v := m.members[n.Name]
 	if v == nil {
@@ -89,7 +89,7 @@ func (m *Machine) know(n *fsm.Node) *member {
 	return v
 }
 
-// current is what is known of a node, after a look at the state; nil when neither knows it.
+// current returns a node's refreshed cache entry, or nil if the node is unknown.
 func (m *Machine) current(name sup.NodeName) *member {
 	if n := m.st.Node(name); n != nil {
 		return m.know(n)
@@ -102,13 +102,13 @@ func (v *member) connected() bool {
 	return v.live && v.stream != nil && v.stream.session == v.session && v.heard != 0
 }
 
-// candidate reports whether this leader would place a child on the node, as far as the state does not know better: its
-// agent is connected, has been heard of within a TTL, and is not being declared dead (S28).
+// candidate reports whether the node is connected, has responded within a TTL and is not being
+// declared down (S28). The replicated state may impose further conditions.
 func (m *Machine) candidate(v *member) bool {
 	return v != nil && v.connected() && !v.down && !v.leaving && m.now < v.heard+m.st.Lease().TTL
 }
 
-// hear notes that the agent of v named its live session.
+// hear records contact from v's live session.
 func (m *Machine) hear(v *member) {
 	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newest
 	was := m.candidate(v)
@@ -133,7 +133,7 @@ func (m *Machine) received(ev Received) {
 		m.hello(s, f.Hello)
 	}
 	if s.node == "" || s.hello != nil || m.streams[id] == nil {
-		return // nothing is heard before the Hello is answered; agents repeat what matters
+		return // ignore frames until the Hello is answered; agents resend them
 	}
 	if f.Register != nil {
 		m.register(s, f.Register)
@@ -157,7 +157,7 @@ func (m *Machine) hello(s *stream, h *lease.Hello) {
 		m.closeStream(s)
 		return
 	}
-	if why := differs(h.Settings, m.st.Settings()); why != "" && m.st.Version() < 2 { // as leaders of the former version do
+	if why := differs(h.Settings, m.st.Settings()); why != "" && m.st.Version() < 2 { // as leaders of the previous release do
 		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})
 		m.closeStream(s)
@@ -168,7 +168,7 @@ func (m *Machine) hello(s *stream, h *lease.Hello) {
 	m.welcome(s)
 }
 
-// differs says in which settings a node's file is not as the cluster, naming both values; "" = in none.
+// differs describes how a node's configured settings differ from the cluster's, or returns "".
 func differs(file, cluster fsm.Settings) string {
 	var all []string
 	for _, s := range []struct {
@@ -234,7 +234,7 @@ func (m *Machine) closeStream(s *stream) {
 	}
 }
 
-// streamDown notes that a stream broke: no proof of death, but reason enough to look (P2).
+// streamDown handles a broken stream, which is not proof of death but triggers a probe (P2).
 func (m *Machine) streamDown(id uint64) {
 	s := m.streams[id]
 	if s == nil {
@@ -255,20 +255,20 @@ func (m *Machine) streamDown(id uint64) {
 	m.probe(v)
 }
 
-// register proposes a new session for a node (A4). Apply judges it.
+// register proposes a new session for a node (A4). Apply checks the preconditions.
 func (m *Machine) register(s *stream, r *fsm.Register) {
 	if s.registering || r.Node != s.node {
 		return
 	}
 	if n := m.st.Node(r.Node); n != nil && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID) && (n.Live() || m.st.NeedsRelease(n.Name)) {
-		return // a server's new disk asks again, until the session of its former one is over
+		return // a replacement disk retries until the previous session ends
 	}
 	s.registering = true
 	s.session = sup.Session{} // it registers only while it has none
 	m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Register: r}, s.id))
 }
 
-// registered answers a Register by what its commit came to.
+// registered sends the committed result of a Register to the agent.
 func (m *Machine) registered(it *item, res fsm.Result) {
 	r := it.cmd.Register
 	n := m.st.Node(r.Node)
