@@ -16,7 +16,7 @@ func recovery(s *State) Recovery {
 
 // C1, C4: whatever a cluster was doing, the one that is recovered out of it holds everything until the former leases are over, then
 // comes to rest. A backup may be old.
-func TestAnythingCanBeRecovered(t *testing.T) {
+func TestEveryStateCanBeRecovered(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")

@@ -7,7 +7,7 @@ import (
 )
 
 // L5: with long renewal periods it is the silence of a host that is gone, not the election, that a lease must outlast.
-func TestL5ALeaseOutlastsTheSilenceOfALostLeader(t *testing.T) {
+func TestL5LeaseOutlastsLeaderLoss(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "n1", DataDir: "d", LeaseTTL: 30 * time.Second, RPC: RPCConfig{Listen: "127.0.0.1:7101"},
 		Servers: []Server{{Name: "n1", Addr: "127.0.0.1:7101"}}}

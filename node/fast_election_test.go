@@ -14,7 +14,7 @@ func patient(cfg *node.Config) {
 }
 
 // The kernel says that the leader's process is gone, so no time-out is waited for; nor when its successor goes too.
-func TestALeaderThatIsGoneIsSucceededAtOnce(t *testing.T) {
+func TestFastElectionAfterLeaderExit(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 5, 0, patient)
 	c.start("n1", "n2", "n3", "n4", "n5")

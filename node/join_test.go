@@ -69,7 +69,7 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 }
 
 // B4: neither does the leader ask a node to run Raft before.
-func TestADiskIsSummonedWhenTheStateKnowsIt(t *testing.T) {
+func TestReplacementIsInvitedAfterStateListsIt(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
@@ -171,7 +171,7 @@ func TestNodeIsNotReadyBeforeItKnowsItsCluster(t *testing.T) {
 }
 
 // A server that ended in the midst of the beginning goes on whenever it starts again, without anybody's leave but its own disk's.
-func TestAServerThatMissedTheBeginningGoesOn(t *testing.T) {
+func TestServerResumesMissedBootstrap(t *testing.T) {
 	t.Parallel()
 	dir, configs := t.TempDir(), map[sup.NodeName]Config{}
 	var servers []Server

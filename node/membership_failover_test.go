@@ -85,7 +85,7 @@ func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 
 // B3, B4, B6: a server joins, is reinstalled and leaves while clients write, and the leader is killed at every step. What was
 // acknowledged is there in the end, and the command of a node that runs on has noticed nothing.
-func TestTheLeaderDiesAtEveryStepOfAChange(t *testing.T) {
+func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, node.MaxLeaseTTL) }) // two leaders in a row may go before a lease is renewed
 	c.start("n1", "n2", "n3", "a1", "a2")

@@ -424,7 +424,7 @@ func (l *lines) say(words ...string) bool {
 }
 
 // B2: the voters are Raft's configuration, whatever the file of a server lists: that is told, and the server takes part.
-func TestAnotherListOfServersIsAWarning(t *testing.T) {
+func TestDifferentServerListWarns(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")

@@ -13,7 +13,7 @@ import (
 )
 
 // C3: an agent goes to the cluster that was recovered out of its own, one that ran on and one that was away.
-func TestAnAgentGoesWithItsCluster(t *testing.T) {
+func TestAgentFollowsRecoveredCluster(t *testing.T) {
 	t.Parallel()
 	dirs := map[supervisor.NodeName]string{}
 	c := supnodetest.Start(t, 3, supnodetest.Agents(2), supnodetest.Config(func(cfg *node.Config) { dirs[cfg.Name] = cfg.DataDir }))

@@ -16,7 +16,7 @@ import (
 
 // D1: the cluster's settings count, and a node whose file has others says so. A lease is longer at once, and shorter only as far as elections
 // allow: the refusal names the next step, and who has to restart or does not answer.
-func TestHowFarALeaseIsLowered(t *testing.T) {
+func TestLeaseReductionLimit(t *testing.T) {
 	t.Parallel()
 	log := &lines{}
 	c := supnodetest.Start(t, 3, supnodetest.Agents(1), supnodetest.Config(func(cfg *node.Config) {

@@ -196,7 +196,7 @@ func TestNonServerCannotOpenRaft(t *testing.T) {
 }
 
 // B0: a server whose disk was emptied is another server, at the same address and with the same name and certificate.
-func TestARaftConnectionMeansOneServer(t *testing.T) {
+func TestRaftConnectionNamesTargetServer(t *testing.T) {
 	p, q := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "n2"})
 	serve := func(at *rpc.Port, own string, known ...string) *rpc.Layer[string] {
 		l, err := rpc.ServeRaft(at, rpc.Peers[string]{

@@ -83,7 +83,7 @@ func TestDriverFencesInTimeAndReregisters(t *testing.T) {
 	})
 }
 
-func TestDriverFencesThoughItsMachineHangs(t *testing.T) {
+func TestDriverFencesWhileMachineHangs(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		c := b.leader.last()
@@ -320,7 +320,7 @@ func TestDriverClosedWithoutRunClosesItsRunners(t *testing.T) {
 	})
 }
 
-func TestGateStartsNothingWithoutALease(t *testing.T) {
+func TestGateStartsNothingWithoutLease(t *testing.T) {
 	c := clock.NewFake(100)
 	var events []Event
 	g := newGate(c, func(ev Event) { events = append(events, ev) }, func(string) {})

@@ -311,7 +311,7 @@ func TestRemovedNodeRejoins(t *testing.T) {
 	}
 }
 
-func TestLeaderOfAnEarlierTermStopsAndStartsNothing(t *testing.T) {
+func TestLeaderOfEarlierTermStopsAndStartsNothing(t *testing.T) {
 	r := leased(t, 3)
 	welcome := func(term uint64) {
 		r.frame(lease.ToAgent{Welcome: &lease.Welcome{Term: term, Gen: 1, Current: session(3), Live: true, TTL: ttl, H: h}})

@@ -202,7 +202,7 @@ func bounded(t testing.TB) context.Context {
 }
 
 // What a handler answered does not leave the node once its lease is over: the caller learns that the outcome is unknown.
-func TestRule_A2_NoAnswerLeavesPastTheLease(t *testing.T) {
+func TestRule_A2_NoReplyAfterLeaseExpiry(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
 	failed := make(chan error)
@@ -216,7 +216,7 @@ func TestRule_A2_NoAnswerLeavesPastTheLease(t *testing.T) {
 }
 
 // A stream that breaks while a call is under way makes its outcome unknown; so does word that its node is lost.
-func TestRule_S41_ABrokenStreamIsAnUnknownOutcome(t *testing.T) {
+func TestRule_S41_BrokenStreamIsUnknownOutcome(t *testing.T) {
 	for name, breaks := range map[string]func(a, b *host){
 		"the other node ends":       func(a, b *host) { b.port.Close() },
 		"the other node is lost":    func(a, b *host) { a.courier.Drop("b") },
@@ -295,7 +295,7 @@ func TestCastsKnowTheirIncarnation(t *testing.T) {
 }
 
 // Calls and casts of one sender arrive in the order sent, however many there are, and whatever versions the nodes have.
-func TestRule_S42_OneSendersOrder(t *testing.T) {
+func TestRule_S42_PerSenderOrder(t *testing.T) {
 	for name, old := range map[string][2]bool{"new": {}, "from old": {true, false}, "to old": {false, true}} {
 		t.Run(name, func(t *testing.T) { inOrder(t, old) })
 	}
@@ -326,7 +326,7 @@ func inOrder(t *testing.T, old [2]bool) {
 }
 
 // What the former stream of a node still holds is delivered before anything that came over a newer one.
-func TestRule_S42_OrderOutlivesABrokenStream(t *testing.T) {
+func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
 	untie = make(chan struct{})
 	_, b := pair(t)
 	free := sync.OnceFunc(func() { close(untie) })

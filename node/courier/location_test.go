@@ -51,7 +51,7 @@ func manners(b *actor.Typed[*clerk]) {
 	})
 }
 
-func TestRule_S61_ErrorsAreTheSameNearAndFar(t *testing.T) {
+func TestRule_S61_LocalAndRemoteErrorsMatch(t *testing.T) {
 	for name, old := range map[string][2]bool{"new": {}, "from old": {true, false}, "to old": {false, true}} {
 		t.Run(name, func(t *testing.T) {
 			a, b := pairOf(t, old[0], old[1])
@@ -108,7 +108,7 @@ func TestRule_S61_LocalAndRemoteValuesMatch(t *testing.T) {
 }
 
 // A full mailbox is ErrBusy for senders on every node, and what was queued is handled.
-func TestRule_S61_AFullMailboxIsBusyNearAndFar(t *testing.T) {
+func TestRule_S61_FullMailboxIsBusyLocallyAndRemotely(t *testing.T) {
 	a, b := pair(t)
 	b.run("small", 1)
 	for round, at := range []*host{a, b, a} {

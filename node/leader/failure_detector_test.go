@@ -139,7 +139,7 @@ func TestA4RegisterAnswersStaleAndRefused(t *testing.T) {
 }
 
 // D1: the cluster's settings count, and a node whose file has others is told which.
-func TestHelloWithOtherSettingsIsToldBothValues(t *testing.T) {
+func TestSettingsMismatchReportsBothValues(t *testing.T) {
 	w := three(t)
 	s := settings
 	s.LeaseTTL, s.FastFailover = 5*second, "off"

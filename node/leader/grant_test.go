@@ -191,7 +191,7 @@ func TestL4UnknownOutcomeDropsEverything(t *testing.T) {
 	w.want(w.step(Committed{Proposal: 1}) == nil && w.step(Tick{}) == nil, "and does nothing more")
 }
 
-func TestR1ReadsShareACommitProposedAfterThem(t *testing.T) {
+func TestR1ReadsShareCommitProposedAfterThem(t *testing.T) {
 	w := three(t)
 	w.step(ReadAsked{ID: 1})
 	w.want(len(w.log) == 1, "a read does not wait for H")
@@ -210,7 +210,7 @@ func TestR1ReadsShareACommitProposedAfterThem(t *testing.T) {
 	w.want(len(of[ReadReady](w.seen())) == 1003, "every read is answered once")
 }
 
-func TestClockRunsWithTheLeaderAndStandsStillWithoutOne(t *testing.T) {
+func TestClusterTimePausesWithoutLeader(t *testing.T) {
 	w := three(t)
 	w.now += 5 * second
 	w.step(ReadAsked{ID: 1})

@@ -411,7 +411,7 @@ func (m *memberships) recover() string {
 // However servers lag, reboot, are cut off, emptied, added, replaced and removed: no two lead one term, no leader lacks what was
 // acknowledged, and in the end all are servers again. A change that is cut short and a disk that is lost in the same moment may leave a
 // majority without a leader; what the rules of joining are for is that it takes both.
-func TestServersChangeAndNothingIsLost(t *testing.T) {
+func TestMembershipChangesLoseNoWrites(t *testing.T) {
 	search := func(r rules) (wrong string, joined, stuck int) {
 		for seed := range uint64(1500) {
 			m := memberships{rules: r, rnd: rand.New(rand.NewPCG(seed, 2))}

@@ -14,7 +14,7 @@ import (
 // story that goes another way after an update of Raft means that its rule may be simpler, or is not enough.
 
 // B0: a disk that was emptied has forgotten what it had, and its votes. Under its former ID it takes part all the same.
-func TestAnEmptiedDiskIsAnotherServer(t *testing.T) {
+func TestWipedDiskIsDifferentServer(t *testing.T) {
 	for _, c := range []struct {
 		disk string // of the emptied ones
 		harm bool
@@ -66,7 +66,7 @@ func TestAnEmptiedDiskIsAnotherServer(t *testing.T) {
 }
 
 // C1: a server that was recovered under its former ID is deposed by the former majority, for good.
-func TestARecoveredServerIsAnotherOne(t *testing.T) {
+func TestRecoveredServerGetsNewID(t *testing.T) {
 	for id, stays := range map[raft.ServerID]bool{"n3/a": false, "n3/b": true} {
 		play(t, func(w *rafts) {
 			m := w.begin("n1/a", "n2/a", "n3/a")
@@ -91,7 +91,7 @@ func TestARecoveredServerIsAnotherOne(t *testing.T) {
 }
 
 // B3: a vote that is given while another server is down can leave two of three without a leader.
-func TestAVoteThatIsGivenTooEarly(t *testing.T) {
+func TestPrematurePromotion(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n3/a", "n1/a", "n2/a")
 		n3, n1, n2 := m[0], m[1], m[2]
@@ -116,7 +116,7 @@ func TestAVoteThatIsGivenTooEarly(t *testing.T) {
 }
 
 // B6: a server that is up and lags is no help to those that stay.
-func TestARemovalThatStopsTheLog(t *testing.T) {
+func TestUnsafeRemovalStallsLog(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		w.lagging(m[0], m[2])
@@ -178,7 +178,7 @@ func TestServerIsRemovedWhileItIsDown(t *testing.T) {
 }
 
 // What Raft says of its configuration: no index that could guard a change; one address for each server; who votes keeps the vote.
-func TestWhatRaftSaysOfItsConfiguration(t *testing.T) {
+func TestRaftConfigurationReporting(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a")
 		w.must(m[0].raft.AddNonvoter("n3/a", "n3/a", 0, 0).Error())
@@ -196,7 +196,7 @@ func TestWhatRaftSaysOfItsConfiguration(t *testing.T) {
 }
 
 // C4: when the leader dies in Raft's own restore, its state lacks for good what the others have.
-func TestRaftsOwnRestoreLosesEntries(t *testing.T) {
+func TestNativeRestoreLosesEntries(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		meta, from := w.backup(m[0])
@@ -279,7 +279,7 @@ func (s *store) clone(t *testing.T) *store {
 }
 
 // D1: time-outs are raised while Raft runs, and lowered only as far as the leader's lease, which can't be.
-func TestTimeOutsThatRaftTakesWhileItRuns(t *testing.T) {
+func TestReloadableRaftTimeouts(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a")
 		set := m[0].raft.ReloadableConfig()
@@ -306,7 +306,7 @@ func TestTimeOutsThatRaftTakesWhileItRuns(t *testing.T) {
 }
 
 // L6: while the leader's disk hangs Raft hands nothing over; a follower that is asked beside it leads at once.
-func TestALeaderWhoseDiskHangsCannotHandOver(t *testing.T) {
+func TestNativeTransferFailsWithHungDisk(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		hangs := make(chan struct{})
@@ -347,7 +347,7 @@ func (mute) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowReques
 }
 
 // Handover: after Raft's own transfer to a server that hangs, or lags, the leader takes no entry for long.
-func TestRaftsOwnTransferStopsTheLog(t *testing.T) {
+func TestNativeTransferStallsLog(t *testing.T) {
 	refuses := func(w *rafts, l, to *member) time.Duration {
 		began := time.Now()
 		if l.raft.LeadershipTransferToServer(to.id, raft.ServerAddress(to.id)).Error() == nil {
@@ -379,7 +379,7 @@ func TestRaftsOwnTransferStopsTheLog(t *testing.T) {
 }
 
 // F1: entries are acknowledged as fast as the leader applies them. What the others still have to apply, the next leader's first entry waits for.
-func TestASuccessorAppliesWhatItLacks(t *testing.T) {
+func TestNewLeaderAppliesBacklog(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		play(t, func(w *rafts) {
 			m := w.begin("n1/a", "n2/a", "n3/a")

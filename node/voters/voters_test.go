@@ -23,7 +23,7 @@ func conf(servers ...string) (all []Found) {
 }
 
 // B3, B4: each of these is a moment at which another order of steps loses entries, or leaves a majority that is up without a leader.
-func TestHowAJoinGoesOn(t *testing.T) {
+func TestJoinSteps(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		conf  []Found
@@ -50,7 +50,7 @@ func TestHowAJoinGoesOn(t *testing.T) {
 }
 
 // B6: a server that is up and lags is no help to those that stay.
-func TestWhoMayBeRemoved(t *testing.T) {
+func TestRemovalEligibility(t *testing.T) {
 	for _, c := range []struct {
 		name, id, says string
 		conf           []Found

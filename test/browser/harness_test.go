@@ -11,7 +11,7 @@ import (
 )
 
 // The page that jepsen-lite writes is read from a disk, on any screen: what was broken, when, and by whose doing.
-func TestThePageOfJepsenLite(t *testing.T) {
+func TestChaosReportPage(t *testing.T) {
 	h, err := history.Load(filepath.Join("..", "jepsen-lite", "page", "testdata", "twice"))
 	if err != nil {
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func (w *town) outlast(t *testing.T, through string) {
 }
 
 // A leader whose disk hangs gives way: no child ends anywhere, nor on its own node, which goes on when the disk does.
-func TestALeaderWhoseDiskHangsIsSucceeded(t *testing.T) {
+func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	t.Parallel()
 	var disk string
 	w := startTown(t, func(name, text string) string {
@@ -109,7 +109,7 @@ func TestALeaderWhoseDiskHangsIsSucceeded(t *testing.T) {
 }
 
 // Leadership is not offered to a server that hangs, however often that is asked for.
-func TestLeadershipIsNotOfferedToAServerThatHangs(t *testing.T) {
+func TestLeadershipIsNotOfferedToServerThatHangs(t *testing.T) {
 	t.Parallel()
 	w := startTown(t, nil)
 	leader, err := w.Leader(within(t))

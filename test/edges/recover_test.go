@@ -95,7 +95,7 @@ func (w *town) killAll(t *testing.T, names ...string) {
 
 // C1, C3: a majority is lost. A server that was called lost and is not ends the recovery, which can be taken back; the disks of the
 // former majority are refused for good; emptied servers join.
-func TestAMajorityIsLostForGood(t *testing.T) {
+func TestPermanentQuorumLoss(t *testing.T) {
 	t.Parallel()
 	w := startTown(t, nil)
 	data := w.Node("n1").Data
@@ -164,7 +164,7 @@ func TestAMajorityIsLostForGood(t *testing.T) {
 }
 
 // C4: a backup is put back on one server, whose disk may be new, with what children have kept (S60). One that is damaged changes nothing.
-func TestABackupIsPutBack(t *testing.T) {
+func TestBackupIsRestored(t *testing.T) {
 	t.Parallel()
 	w := startTown(t, nil)
 	file, kept := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "kept")

@@ -191,7 +191,7 @@ func (s *stage) killLeader() {
 
 // B3, B6: three servers become five, and three others again. The leader is killed as soon as each change is asked for, and one of those
 // that leave leads.
-func TestThreeBecomeFiveAndThreeAgain(t *testing.T) {
+func TestGrowToFiveAndShrinkToThree(t *testing.T) {
 	t.Parallel()
 	s := open(t)
 	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n4"})

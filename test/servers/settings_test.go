@@ -27,7 +27,7 @@ func (s *stage) set(settings map[string]any) (again string) {
 
 // D1: the lease is raised at once, and lowered in the steps that the refusals name, with a restart of each server between. No node loses
 // its lease: a command that writes every 200 ms on each of them goes on.
-func TestTheLeaseIsRaisedAndLowered(t *testing.T) {
+func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	t.Parallel()
 	s := open(t)
 	dir := t.TempDir()

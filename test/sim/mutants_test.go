@@ -157,8 +157,8 @@ var mutants = []struct {
 // withADeadlyChild is a plan in which one child ends the processes that run it, and nothing else does.
 var withADeadlyChild = rough(nil, func(p *Plan) { p.Deadly, p.GoShare, p.Settings.FastFailover = true, 100, "loopback" })
 
-// TestS46AChildThatEndsItsNodeLeavesAMajority looks at more histories than the mutant needs to die.
-func TestS46AChildThatEndsItsNodeLeavesAMajority(t *testing.T) {
+// TestS46NodeCrashingChildPreservesQuorum looks at more histories than the mutant needs to die.
+func TestS46NodeCrashingChildPreservesQuorum(t *testing.T) {
 	seeds := make([]uint64, budget(5, 30, 100))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)

@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-func TestP0ThePortIsRefusedOnlyAfterTheLastCommandIsGone(t *testing.T) {
+func TestP0PortIsRefusedOnlyAfterLastCommandIsGone(t *testing.T) {
 	for _, n := range []int{1, 30} {
 		t.Run(fmt.Sprint(n, " commands"), func(t *testing.T) {
 			dir := t.TempDir()
@@ -180,7 +180,7 @@ func TestGuardianThatHangsInStartIsReplaced(t *testing.T) {
 }
 
 // A stopped guardian tells no exit and stops nothing: the crash of a command must not go unseen, nor a stop wait for ever.
-func TestAStoppedGuardianIsReplaced(t *testing.T) {
+func TestStoppedGuardianIsReplaced(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.ping = 250 * time.Millisecond })
 	good := r.guardianPID(0)
 	r.waitEnd(r.shell("sleep 1")) // many looks, all answered

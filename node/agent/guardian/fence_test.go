@@ -140,7 +140,7 @@ func TestFenceKillsEverythingAtOnce(t *testing.T) {
 	}
 }
 
-func TestA3TheSecondFenceDoesWhatTheGuardianDoesNot(t *testing.T) {
+func TestA3SecondFenceBacksUpGuardian(t *testing.T) {
 	r := newRig(t)
 	p, file := ticker(r.dir, "daemon")
 	s := r.start(p)

@@ -87,7 +87,7 @@ func (l *play) killBoth() {
 }
 
 // P1, I1: what supnode and its guardian leave when both are killed is found by their successor, whose user is not root.
-func TestNothingIsLeftBesideASuccessor(t *testing.T) {
+func TestRestartKillsAllLeftovers(t *testing.T) {
 	for _, emptied := range []bool{false, true} {
 		t.Run(fmt.Sprint("data directory emptied ", emptied), func(t *testing.T) {
 			user := nobody()

@@ -199,7 +199,7 @@ func TestLongCommandLineArrives(t *testing.T) {
 	}
 }
 
-func TestDescendantsOfAnEndedCommandAreKilledBeforeItIsReported(t *testing.T) {
+func TestDescendantsAreKilledBeforeExitIsReported(t *testing.T) {
 	r := newRig(t)
 	for _, bare := range [][]string{nil, {"BARE"}} {
 		t.Run(fmt.Sprint("bare", bare), func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 )
 
 // What a server with an empty data_dir does with what it hears.
-func TestWhoMayBegin(t *testing.T) {
+func TestBootstrapDecision(t *testing.T) {
 	t.Parallel()
 	empty := func(id string) answer { return answer{Reply: Reply{Who: peers.WhoReply{New: true}, ID: id}} }
 	down := answer{failure: "connection refused"}
@@ -219,7 +219,7 @@ func (m *begins) play(servers, steps int) string {
 
 // However servers start, crash and are emptied while a cluster begins and after it: no acknowledged write is lost while a majority
 // of the servers keep their disks, and unless a server was emptied all begin in the end.
-func TestAClusterBeginsOnce(t *testing.T) {
+func TestClusterBootstrapsOnce(t *testing.T) {
 	t.Parallel()
 	search := func(decide func(Config, string, map[sup.NodeName]answer) (*Decision, string)) string {
 		for seed := range uint64(4000) {

@@ -7,7 +7,7 @@ import (
 )
 
 // An election is begun early by at most one server, and only if a majority finds the leader gone and nobody doubts it.
-func TestWhoIsNextToLead(t *testing.T) {
+func TestFastElectionCandidate(t *testing.T) {
 	t.Parallel()
 	gone := func(last uint64) GoneReply { return GoneReply{Gone: true, LastIndex: last} }
 	for _, c := range []struct {

@@ -10,7 +10,7 @@ import (
 )
 
 // Leadership is offered to nobody who lags, or whose own disk is slow: Raft would take no entry until it knows better.
-func TestWhoIsFitToLead(t *testing.T) {
+func TestTransferCandidateEligibility(t *testing.T) {
 	t.Parallel()
 	m := &Manager{peers: &peers.Client{}}
 	m.peers.SetLease(fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)})

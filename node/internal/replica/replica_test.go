@@ -73,7 +73,7 @@ func TestCatchUpBatchFitsSlowLink(t *testing.T) {
 }
 
 // B4: a node that runs Raft registers as a server's new disk, and is refused for good when the state knows only the former one.
-func TestADiskBecomesAServerWhenTheStateKnowsIt(t *testing.T) {
+func TestReplacementStartsRaftAfterStateListsIt(t *testing.T) {
 	t.Parallel()
 	former, joins := raft.Server{ID: "n3/former", Suffrage: raft.Voter}, raft.Server{ID: "n3/new", Suffrage: raft.Nonvoter}
 	for why, told := range map[string][]fsm.Server{"just upgraded, it was told nothing": nil, "it was told of the former one": ServerList([]raft.Server{former})} {
