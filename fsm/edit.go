@@ -48,6 +48,9 @@ func (s *State) edit(sv *supervisor) *Supervisor {
 // and free.
 func (s *State) editChild(sv *supervisor, c *Child) *Child {
 	s.touch(sv)
+	if sv.steps != nil {
+		sv.steps.watched[c.Key.Child] = struct{}{}
+	}
 	if c.rev == s.turn.rev {
 		return c
 	}

@@ -346,7 +346,7 @@ func (s *State) dropFromApply(sv *supervisor, c *Child) {
 	rest := *next
 	rest.Children = slices.DeleteFunc(slices.Clone(next.Children), func(spec sup.ChildSpec) bool { return spec.ID == c.Key.Child })
 	op := *sv.record.Op
-	op.Next = &rest
+	op.Next, sv.steps = &rest, nil
 	s.edit(sv).Op = &op
 }
 

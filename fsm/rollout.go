@@ -100,7 +100,7 @@ func (s *State) setStepState(sv *supervisor, c *Child, state StepState) *Step {
 
 func (s *State) beginRollout(sv *supervisor, r Rollout) {
 	r.ID, r.Status, r.StartedAt = s.index, sup.RolloutRunning, s.wall
-	s.edit(sv).Rollout = &r
+	s.edit(sv).Rollout, sv.steps = &r, nil
 }
 
 // countProgress counts one finished child, at every level of the rollout.
@@ -225,6 +225,7 @@ func (s *State) finishRollout(sv *supervisor, p *sup.Problem) {
 	}
 	r := s.editRollout(sv)
 	r.Stepping, r.Key, r.EndedAt = false, "", s.wall
+	sv.steps = nil
 	switch {
 	case p == nil:
 		r.Status, r.Done = sup.RolloutSucceeded, max(r.Total-r.Skipped, 0)

@@ -9,8 +9,8 @@ import (
 // rolloutScan is one pass over the steps of a rollout.
 type rolloutScan struct {
 	dependencies
-	gated      bool                   // some child has dependencies
-	queued     []*Child               // omits children that cannot get a turn in this pass
+	gated      bool // some child has dependencies
+	queued     []*Child
 	active     int                    // turns of the rollout, except suspended ones
 	suspended  int                    // turns of disconnected children
 	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
@@ -19,6 +19,10 @@ type rolloutScan struct {
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
 func (s *State) advanceRollout(sv *supervisor) {
+	if !sv.record.Spec.Strategy.InOrder() && sv.replicas.dependents == 0 && !sv.indexSteps().gated {
+		s.advanceUngated(sv)
+		return
+	}
 	r := s.scanRollout(sv)
 	if len(r.queued)+len(r.added)+r.active+r.suspended == 0 {
 		s.finishSteps(sv)
@@ -35,10 +39,15 @@ func (s *State) advanceRollout(sv *supervisor) {
 		s.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
 	}
 	for _, class := range ready {
-		for _, c := range class {
-			if sv.record.hasSteps() && r.mayBegin(c) && s.beginTurn(sv, c) {
-				r.active++
-			}
+		r.offerTurns(class...)
+	}
+}
+
+// offerTurns begins the turn of each queued child that the limits allow.
+func (r *rolloutScan) offerTurns(queued ...*Child) {
+	for _, c := range queued {
+		if r.sv.record.hasSteps() && r.mayBegin(c) && r.s.beginTurn(r.sv, c) {
+			r.active++
 		}
 	}
 }
@@ -57,19 +66,12 @@ func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 	}
 	gated := len(needed)+sv.replicas.dependents > 0
 	r.gated = gated
-	room := max(sv.maxConcurrent(), 1)
 	for c := range sv.children.all() {
 		spec := c.Spec
 		switch {
 		case c.Step == nil || c.inStep(StepDone):
 			continue
 		case c.inStep(StepQueued):
-			// In an apply, each plain running child takes a turn if one is free, so only the first few can.
-			if !gated && next != nil && c.Phase == Running && c.Step.Update == nil && spec.ReplicaOf == "" && !c.IsSupervisor() && !s.unreachable(c) {
-				if room--; room < 0 {
-					continue
-				}
-			}
 			if r.queued = append(r.queued, c); gated {
 				spec, heirs[c.Step.Heir] = s.stepTarget(sv, c), true
 			}

@@ -122,8 +122,9 @@ type supervisor struct {
 	names     map[sup.ChildID]int  // where the manifest that namedBy points to has its children
 	namedBy   *sup.Spec
 	replicas  replicaIndex
-	paced     bool // it is in State.paced
-	touched   bool // changed by this entry and not yet advanced
+	steps     *stepIndex // of the running rollout, or nil
+	paced     bool       // it is in State.paced
+	touched   bool       // changed by this entry and not yet advanced
 }
 
 func newSupervisor(head *Supervisor) *supervisor {
