@@ -110,7 +110,7 @@ func TestStatusMatchesWhatChildrenRecord(t *testing.T) {
 	f, _ := startReal(t, 1)
 	f.untilReady()
 	journal := filepath.Join(t.TempDir(), "journal")
-	crashTwice := fmt.Sprintf(`echo $$ $SUPNODE_INCARNATION $(date +%%s%%N) >> %s; [ $(wc -l < %[1]s) = 3 ] && exec sleep 999; exit 1`, journal)
+	crashTwice := fmt.Sprintf(`echo $$ $SUPNODE_INCARNATION $(date +%%s%%N) >> %s; [ $(wc -l < %[1]s) -ge 3 ] && exec sleep 999; exit 1`, journal)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "s", "children": [`+
 		shellChild("flaky", crashTwice, "")+`,`+shellChild("job", "true", `, "restart": "transient"`)+`,
 		{"id": "sub", "supervisor": {"children": [`+shellChild("web", "sleep 999", "")+`,`+
