@@ -17,7 +17,7 @@ func testReleasedPrograms(t *testing.T, r cluster.Release) {
 		t.Skip("compiles two modules; set SUPNODE_TEST_LONG=1")
 	}
 	dir := t.TempDir()
-	err := r.Extract(dir, "go.mod", "go.sum", "main_test.go", "example_test.go", "scheduler_example_test.go", "actor/example_test.go",
+	err := r.Extract(dir, "go.mod", "go.sum", "main_test.go", ":(glob)*example_test.go", "actor/example_test.go",
 		"actor/actortest/actortest_test.go", "node/example_test.go", "supervisor/example_test.go", "test/program/greeter")
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
