@@ -309,7 +309,7 @@ func Example_errors() {
 	// no node for w2 - n1 the child is pinned to n9
 	// init of w2 on n1 failed
 	// invalid field id
-	// true - child_not_found: supervisor "pool" has no child "w9"
+	// true - child_not_found: supervisor "pool" has no child "w9"; list its children, or start this one
 }
 
 // Any node can subscribe to the lifecycle events of the whole cluster.

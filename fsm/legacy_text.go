@@ -96,10 +96,6 @@ var legacyTexts = []struct{ current, legacy string }{
 		"there is no supervisor %q; list those there are, or start it",
 	},
 	{
-		"supervisor %q has no child %q",
-		"supervisor %q has no child %q; list its children, or start this one",
-	},
-	{
 		"child %q of supervisor %q is being terminated by another request; start it again after it is removed",
 		"child %q of supervisor %q is terminated by another request; start it again when it is gone",
 	},

@@ -19,7 +19,7 @@ func (s *State) supervisorNotFound(n sup.Name) *sup.Problem {
 func (s *State) childNotFound(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: s.text("supervisor %q has no child %q", k.Supervisor, k.Child),
+		Detail: fmt.Sprintf("supervisor %q has no child %q; list its children, or start this one", k.Supervisor, k.Child),
 	}
 }
 
