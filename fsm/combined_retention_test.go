@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -36,6 +37,7 @@ var _ = addFeature(feature{
 // checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
 // reasons in docs/history.md, and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
+	g.trackTerminations(e)
 	t := g.s.trees.get(appName)
 	if t.manifest() == nil {
 		return nil
@@ -110,16 +112,28 @@ func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 			return false
 		}
 		// The stop of its supervisor overwrites the reason of a child that is being terminated.
-		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate || c.Final && c.awaitsRemoval()) {
+		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate || c.Final && g.terminating[at]) {
 			return false
 		}
 	}
 	return true
 }
 
-// awaitsRemoval reports whether a request waits for the child to stop.
-func (c *Child) awaitsRemoval() bool {
-	return slices.ContainsFunc(c.Waiters, func(w Waiter) bool { return w.Gone })
+// trackTerminations maintains the set of children whose removal was requested and is not complete.
+func (g *scenario) trackTerminations(e Entry) {
+	maps.DeleteFunc(g.terminating, func(k sup.Key, _ bool) bool {
+		c := g.s.Child(k)
+		return c == nil || c.Why != WhyTerminate && !c.Final
+	})
+	for _, c := range e.Commands {
+		if c.TerminateChild != nil {
+			g.terminating[c.TerminateChild.Key] = true
+		} else if c.StopSupervisor != nil {
+			if k, nested := c.StopSupervisor.Name.Parent(); nested {
+				g.terminating[k] = true
+			}
+		}
+	}
 }
 
 func findSpec(m *sup.Spec, k sup.Key) *sup.ChildSpec {

@@ -65,21 +65,34 @@ func TestCombinedFeatures(t *testing.T) {
 	if machine.Long() {
 		seeds = 4000
 	}
-	covered := coverage{}
+	var covered coverage
+	if *combinedSeed == 1 { // other ranges may miss a rare command by chance
+		covered = coverage{}
+	}
+	for _, seed := range regressionSeeds {
+		checkScenario(t, seed, nil)
+	}
 	n := uint64(0)
 	for end := time.Now().Add(*combinedTime); n < seeds || time.Now().Before(end); n++ {
-		if n == seeds {
+		if n == seeds && covered != nil {
 			covered.assert(t)
 			covered = nil
 		}
-		if _, failure := runScenario(*combinedSeed+n, nil, covered); failure != "" {
-			t.Fatalf("-combined.seed=%d\n%s", *combinedSeed+n, minimize(*combinedSeed+n))
-		}
+		checkScenario(t, *combinedSeed+n, covered)
 	}
 	if covered != nil {
 		covered.assert(t)
 	}
 	t.Logf("%d scenarios", n)
+}
+
+// regressionSeeds have failed in long runs.
+var regressionSeeds = []uint64{12239}
+
+func checkScenario(t *testing.T, seed uint64, covered coverage) {
+	if _, failure := runScenario(seed, nil, covered); failure != "" {
+		t.Fatalf("-combined.seed=%d\n%s", seed, minimize(seed))
+	}
 }
 
 const scenarioSteps = 80
@@ -91,6 +104,8 @@ type scenario struct {
 	enabled feature
 	replica *State
 	covered coverage
+
+	terminating keySet // see trackTerminations
 }
 
 // scenarioFailure is the panic value of a failed assertion.
@@ -117,7 +132,7 @@ func subset[T any](g *scenario, from []T) []T {
 
 // runScenario plays a seed without the skipped steps. Each step has its own random stream.
 func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenario, failure string) {
-	g = &scenario{generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))}, covered: covered}
+	g = &scenario{generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))}, covered: covered, terminating: keySet{}}
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
