@@ -13,14 +13,14 @@ import (
 // all is the budget of an entry without a limit.
 const all = math.MaxInt
 
-// loss is a session that is over, with the children that it still holds, in the order in which they were placed.
+// loss is an expired session and its remaining children, in placement order.
 type loss struct {
 	children []*Child
 	failure  bool
 	crash    *sup.Crash
 }
 
-// CarryOn: first the slots of lost nodes, by name and oldest loss first, then children that are to start.
+// CarryOn frees the slots of lost nodes, ordered by name and age, and then adds initial children.
 func (c *Cluster) CarryOn() Answer {
 	if !c.Unfinished() {
 		return stale
@@ -76,7 +76,7 @@ func (c *Cluster) free(n *Node) {
 	}
 }
 
-// grow adds initial children to a supervisor that starts; it reports whether some are still to come.
+// grow adds initial children to a starting supervisor and reports whether more remain.
 func (s *Sup) grow() bool {
 	n := min(len(s.rest), s.c.room)
 	now := s.rest[:n]

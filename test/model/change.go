@@ -9,7 +9,7 @@ import (
 // manifest is an apply in progress. Removed and changed children stop, the manifest takes effect,
 // and then new and changed children start.
 type manifest struct {
-	next    *sup.Spec // until it is taken over
+	next    *sup.Spec // until it takes effect
 	waiters []string
 	failed  sup.Code // of the first child that could not be started
 	text    string   // as requested
@@ -47,12 +47,12 @@ func (s *Sup) differences(spec sup.Spec) (parts map[*Child]part, same bool) {
 	parts = map[*Child]part{}
 	same = slices.Equal(printManifest(settings(s.Spec)), printManifest(settings(spec)))
 	named := 0
-	goes := 0 // which somebody terminates, and nobody names: that is no change
+	goes := 0 // a terminating child that the manifest omits is not a change
 	for _, ch := range s.Children {
 		i := slices.IndexFunc(spec.Children, func(x sup.ChildSpec) bool { return x.ID == ch.Spec.ID })
 		switch {
 		case s.simple():
-			as := *spec.ChildTemplate // not all are made from the same one when a change has ended early
+			as := *spec.ChildTemplate // children can have different templates after an aborted apply
 			as.ID = ch.Spec.ID
 			if ch.then != terminate && printChild(ch.Spec) != printChild(as) {
 				parts[ch] = replaced
@@ -60,7 +60,7 @@ func (s *Sup) differences(spec sup.Spec) (parts map[*Child]part, same bool) {
 		case i < 0 && ch.then == terminate:
 			parts[ch] = gone
 			goes++
-		case i < 0 || ch.then == terminate: // what somebody terminates is not there any more; it starts anew when it is named
+		case i < 0 || ch.then == terminate: // a terminating child counts as absent, and starts again if the manifest lists it
 			parts[ch] = gone
 		case printChild(ch.Spec) != printChild(spec.Children[i]), ch.lagsBehind(&spec):
 			parts[ch] = replaced
@@ -89,7 +89,7 @@ func (s *Sup) apply(key string, spec sup.Spec) {
 	s.Op, s.change = applying, &manifest{next: &spec, waiters: []string{key}, text: printSpec(spec)}
 	s.queueSteps(parts, subtrees)
 	for _, ch := range slices.Clone(s.Children) {
-		if ch.State == Wanted && s.inOrder() { // for which all waited: it goes on with the change
+		if ch.State == Wanted && s.inOrder() { // the child that blocked the operation continues as part of the apply
 			ch.State, ch.due, ch.Unplaceable, ch.Avoid = Down, true, false, ""
 		}
 		if p := parts[ch]; p != "" {
@@ -174,7 +174,7 @@ func (s *Sup) markedChildExited(ch *Child) {
 	}
 }
 
-// takeOver: from here on the manifest holds.
+// takeOver puts the manifest into effect.
 func (s *Sup) takeOver() {
 	next := *s.change.next
 	s.change.next, s.change.adopted = nil, true
@@ -190,7 +190,7 @@ func (s *Sup) takeOver() {
 		if s.simple() && ch.part == replaced {
 			spec := *next.ChildTemplate
 			spec.ID = ch.Spec.ID
-			s.anew(ch, spec)
+			s.recreate(ch, spec)
 		}
 	}
 	if s.simple() {
@@ -204,7 +204,7 @@ func (s *Sup) takeOver() {
 			ch = s.add(spec)
 			ch.part = begins
 		case ch.part == replaced:
-			s.anew(ch, spec)
+			s.recreate(ch, spec)
 		}
 		ordered = append(ordered, ch)
 	}
@@ -224,7 +224,7 @@ func (s *Sup) updateSelector() {
 	}
 }
 
-func (s *Sup) anew(ch *Child, spec sup.ChildSpec) {
+func (s *Sup) recreate(ch *Child, spec sup.ChildSpec) {
 	ch.Spec, ch.part, ch.crashes = spec, begins, 0
 	ch.queueRestart("")
 }
@@ -252,7 +252,7 @@ func (s *Sup) dropFromApply(ch *Child) {
 	}
 }
 
-// stepChange ends the change when nothing of it starts any more.
+// stepChange ends the apply once none of its children is starting.
 func (s *Sup) stepChange() bool {
 	if s.awaitsRollout() || slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.part == begins }) {
 		return false
@@ -317,7 +317,7 @@ func (s *Sup) stuck() bool {
 		return false
 	}
 	if s.Op == applying && s.rolling() {
-		return false // somebody waits for that change
+		return false // a request is waiting for that apply
 	}
 	busy, lacks := 0, false
 	for _, ch := range s.Children {

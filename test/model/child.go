@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// State is where a child is.
+// State is a child's lifecycle state.
 type State string
 
 // A Down child has exited or awaits its turn. A Wanted child awaits placement.
@@ -20,17 +20,17 @@ const (
 	Stopping State = "stopping"
 )
 
-// then is what follows a stop.
+// then is the action that follows a stop.
 type then string
 
 const (
 	terminate then = "terminate" // it is removed (S32)
-	restart   then = "restart"   // by hand, it is to run again (S33)
+	restart   then = "restart"   // a manual restart (S33)
 	move      then = "move"      // its node leaves (P3)
-	change    then = "change"    // by a manifest that does not name it, or has another spec for it
+	change    then = "change"    // a manifest removes or changes it
 	group     then = "group"     // it waits for its turn in a group restart (S8, S9)
 	shutdown  then = "shutdown"  // its supervisor stops (S13)
-	keep      then = "keep"      // by hand, it stays down (S47)
+	keep      then = "keep"      // a manual stop (S47)
 )
 
 // Child is a child's record.
@@ -44,39 +44,39 @@ type Child struct {
 	Inc         uint64       // the entry that placed it
 	seat        int          // how many were placed before it
 	lost        bool         // its node's session is over, and its slot is not freed yet
-	Unplaceable bool         // Wanted, and the leader has said that no node can take it (S19)
-	Avoid       sup.NodeName // the nodes that this decision excludes, one behind the other (S18, S25)
+	Unplaceable bool         // Wanted, and the leader found no eligible node (S19)
+	Avoid       sup.NodeName // the nodes that this placement excludes, concatenated (S18, S25)
 
 	Started  bool         // an init of it has returned once
 	LastNode sup.NodeName // where
 	Restarts uint64       // S22
-	Lost     int          // placements that its first start lost to nodes (S12)
+	Lost     int          // placements of its first start that were lost with their nodes (S12)
 	Exit     sup.ExitReason
 
-	crashes   int   // since its waits began anew (S20)
+	crashes   int   // since its backoff was reset (S20)
 	notBefore int64 // cluster time before which it is not placed
 	since     int64 // cluster time at which its init returned
 
-	ends    int    // processes that it ended, one after the other (S46); 0 = it is no suspect
-	culprit uint64 // the incarnation that ended the last one
-	chance  bool   // notBefore is the latest that it may be
+	ends    int    // consecutive node crashes that it caused (S46); 0 = not a suspect
+	culprit uint64 // the incarnation that caused the last one
+	chance  bool   // notBefore is an upper bound
 
 	then      then
 	step      *step
 	turn      *turn
 	probation bool         // a failed rollout left it on the target version (S54)
-	toward    sup.NodeName // where a rebalance will have it
+	toward    sup.NodeName // the target of a rebalance
 	part      part
 	was       *place // of one with a part
-	owed      bool   // Stopping, and nothing of it is left: its stop is not acknowledged yet
+	owed      bool   // Stopping and exited, but the stop is not acknowledged yet
 	farewell  string // the reason that its supervisor is to be stopped with
 	halt, due bool
-	byHand    bool     // it was stopped by hand, and stays down until somebody starts it (S47)
+	byHand    bool     // stopped manually; it stays down until it is restarted (S47)
 	runs      []string // requests that wait for it to run
 	waiters   []string // requests that wait for it to be gone
 }
 
-// part is what a change of the manifest does to a child.
+// part is the effect of an apply on a child.
 type part string
 
 const (
@@ -113,7 +113,7 @@ func (ch *Child) restartedAfter(reason sup.ExitReason) bool {
 	return true
 }
 
-// Status is what users see.
+// Status returns the user-visible status.
 func (ch *Child) Status() sup.Status {
 	switch ch.State {
 	case Running:
@@ -157,7 +157,7 @@ func (ch *Child) queueRestart(avoid sup.NodeName) {
 	}
 }
 
-// backOff (S20): after a crash the child waits, after each further one longer, up to a bound.
+// backOff delays a restart after a crash. The delay grows with each crash, up to a limit (S20).
 func (ch *Child) backOff(b *sup.Backoff) {
 	if b == nil {
 		return
@@ -191,7 +191,7 @@ func (ch *Child) hasAnother() bool {
 
 func (ch *Child) waits() bool { return ch.notBefore > ch.sup.c.Clock }
 
-// want makes a child that is due ask for a node; one that is a supervisor starts its tree.
+// want requests a node for a due child, or starts its tree if it is a supervisor.
 func (ch *Child) want() {
 	if ch.isSup() {
 		ch.startSub()
@@ -200,7 +200,7 @@ func (ch *Child) want() {
 	ch.State, ch.due, ch.Unplaceable = Wanted, false, false
 }
 
-// stop asks for the end of the child's run.
+// stop requests that the child's run stop.
 func (ch *Child) stop(t then) {
 	ch.State, ch.then = Stopping, t
 	if ch.isSup() {
@@ -216,7 +216,7 @@ func (ch *Child) ran() {
 		e.Type, e.Attempt = sup.EventChildRestarted, ch.Restarts
 	}
 	c.emit(e)
-	if ch.Started && ch.LastNode != ch.Node && ch.LastNode != "" { // one that was stopped before it ran comes from nowhere
+	if ch.Started && ch.LastNode != ch.Node && ch.LastNode != "" { // a child that never ran has no previous node
 		c.emit(sup.Event{
 			Type: sup.EventChildMigrated, Supervisor: k.Supervisor, Child: k.Child,
 			FromNode: ch.LastNode, ToNode: ch.Node, Incarnation: ch.token(),
@@ -228,7 +228,7 @@ func (ch *Child) ran() {
 	ch.sup.doneWith(ch, "")
 }
 
-// ended (S44): the end of every incarnation is child_stopped. What follows is the caller's to say.
+// ended emits child_stopped for an incarnation (S44). The caller decides on the next action.
 func (ch *Child) ended(reason sup.ExitReason) {
 	k := ch.Key()
 	ch.trusted()
@@ -236,7 +236,7 @@ func (ch *Child) ended(reason sup.ExitReason) {
 		Type: sup.EventChildStopped, Supervisor: k.Supervisor, Child: k.Child, Node: ch.Node, Incarnation: ch.token(), Reason: string(reason),
 	})
 	if b := cmp.Or(ch.Spec.Backoff, &sup.DefaultBackoff); ch.since != 0 && ch.sup.c.Clock-ch.since >= int64(b.ResetAfter) {
-		ch.crashes, ch.probation = 0, false // S20: a long run begins anew
+		ch.crashes, ch.probation = 0, false // a long run resets the backoff (S20)
 	}
 	ch.State, ch.Node, ch.Inc, ch.then, ch.Exit, ch.since, ch.toward, ch.lost = Down, "", 0, "", reason, 0, "", false
 }

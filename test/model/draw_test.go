@@ -10,12 +10,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// draw draws stories.
+// draw generates random histories.
 type draw struct {
 	t          *rapid.T
 	strategies []sup.Strategy
 	auto       bool // auto_shutdown is drawn too
-	levels     int  // of supervisors that a tree may have, below 2 no child is one
+	levels     int  // maximum supervisor depth; below 2 there are no sub-supervisors
 	servers    bool // the nodes are the cluster's servers
 	rollouts   bool // applies and moves are frequent
 }
@@ -37,7 +37,7 @@ func (d *draw) chance(name string, percent int) bool {
 	return rapid.IntRange(0, 99).Draw(d.t, name) >= 100-percent
 }
 
-// begin is how every story begins: three nodes, and a supervisor or two.
+// begin starts a history with three nodes and one or two supervisors.
 func (d *draw) begin(w *World) error {
 	d.servers = d.chance("servers", 50)
 	orders := []string{d.register("n1"), d.register("n2"), d.register("n3"), d.start()}
@@ -47,7 +47,7 @@ func (d *draw) begin(w *World) error {
 	return w.Step(0, orders, func(wanting []*Child) (places, unplaced []string) { return d.place(w, wanting) })
 }
 
-// settle lets agents do what they are to do for some entries, and the leader place what it can, without drawing anything.
+// settle runs a few entries of expected reports and placements, without random draws.
 func (d *draw) settle(w *World, entries int) error {
 	for i := range entries {
 		order := "tick"
@@ -89,7 +89,7 @@ func (w *World) eligible(ch *Child) (fit []sup.NodeName) {
 	return fit
 }
 
-// step draws an entry: mostly one order, and placements for most of what wants a node.
+// step generates an entry, usually with one command and placements for most pending children.
 func (d *draw) step(w *World) error {
 	if d.chance("settle", 20) {
 		return d.settle(w, rapid.IntRange(1, 12).Draw(d.t, "entries"))
@@ -102,7 +102,7 @@ func (d *draw) step(w *World) error {
 		orders := []string{"bump", "released"}
 		return w.Step(0, orders[:rapid.IntRange(1, 2).Draw(d.t, "released at once")], func([]*Child) (places, unplaced []string) { return nil, nil })
 	}
-	// The orders of one entry are drawn before any of them happens: the later ones may be overtaken by the earlier.
+	// All commands of an entry are generated before any is applied, so later ones may be stale.
 	orders, bounded := make([]string, 0, n+1), 15
 	for range n {
 		orders = append(orders, d.order(w))
@@ -135,7 +135,7 @@ func (d *draw) place(w *World, wanting []*Child) (places, unplaced []string) {
 	return places, unplaced
 }
 
-// order draws an order: mostly what agents would report next, so that stories get somewhere.
+// order generates a command, usually an agent's next report, so that histories make progress.
 func (d *draw) order(w *World) string {
 	m := w.Model
 	var placed, running, stopping, lost, all []*Child
@@ -266,13 +266,13 @@ func (d *draw) register(n sup.NodeName) string {
 	return "register " + string(n)
 }
 
-// crash draws whose code ended a node's process, mostly nobody's.
+// crash picks the child that crashed a node, usually none.
 func (d *draw) crash(w *World, of []*Child, percent int) string {
 	if len(of) == 0 || !d.chance("crash", percent) {
 		return ""
 	}
 	ch := one(d, "by", of)
-	if incs := w.lastInc[ch.Key()]; len(incs) > 0 && !d.chance("nobody can tell", 25) {
+	if incs := w.lastInc[ch.Key()]; len(incs) > 0 && !d.chance("unattributed crash", 25) {
 		return fmt.Sprintf(" crash=%s#%d", ch.Key(), incs[len(incs)-1])
 	}
 	return " crash=memory"
@@ -323,10 +323,10 @@ func (d *draw) start() string {
 	return "start " + printSpec(sp.WithDefaults())
 }
 
-// changed draws a manifest for a supervisor: the one that it has, with some children gone, changed, moved or new.
+// changed returns a supervisor's manifest with some children removed, changed, moved or added.
 func (d *draw) changed(s *Sup) string {
 	as := d
-	if d.chance("another strategy", 8) { // which no change can give it
+	if d.chance("another strategy", 8) { // an apply cannot change this
 		other := *d
 		other.strategies = slices.DeleteFunc(slices.Clone(implemented), func(x sup.Strategy) bool { return x == s.Spec.Strategy })
 		as = &other
@@ -375,7 +375,7 @@ func (d *draw) changed(s *Sup) string {
 	return printSpec(sp.WithDefaults())
 }
 
-// aimed are those that a rebalance is to move.
+// aimed returns the children that a rebalance will move.
 func (d *draw) aimed(children []*Child) (aimed []*Child) {
 	for _, ch := range children {
 		if ch.toward != "" {
@@ -411,7 +411,7 @@ func (d *draw) manifest(level int) sup.Spec {
 	return sp
 }
 
-// stopOrder (S13): children that depend on each other have no choice, and those of a template no other.
+// stopOrder picks a stop order, unless the strategy determines it (S13).
 func (d *draw) stopOrder(s sup.Strategy) sup.StopOrder {
 	if s == sup.OneForOne && d.chance("stop together", 30) {
 		return sup.StopTogether

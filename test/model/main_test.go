@@ -8,8 +8,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// TestMain plays the same stories each time, so that a red run is about what was changed. A search plays others:
-// go test ./test/model -rapid.seed=N, with -rapid.checks=N more of them.
+// TestMain fixes the seed, so that failures are caused by code changes. Use -rapid.seed=N and
+// -rapid.checks=N to search other histories.
 func TestMain(m *testing.M) {
 	machine.ExitIfShort() // the coverage checks need a full search
 	if f := flag.Lookup("rapid.seed"); f.Value.String() == f.DefValue {

@@ -22,7 +22,7 @@ type Cluster struct {
 	leader   sup.NodeName
 	sessions uint64
 	seats    int
-	room     int    // how many children the entry may still concern
+	room     int    // the entry's remaining budget of children
 	growing  []*Sup // that may lack initial children
 
 	touched   []*Sup // supervisors that are to advance
@@ -35,7 +35,7 @@ type Node struct {
 	Name      sup.NodeName
 	Life      string // up | down | left
 	Drained   bool   // by an operator, until that is undone
-	Leaving   bool   // its process has begun a goodbye
+	Leaving   bool   // its process has begun a graceful leave
 	Session   uint64
 	Gen       uint64 // of the session
 	Behaviors []string
@@ -45,7 +45,7 @@ type Node struct {
 	losses []*loss // sessions that are over and still hold children
 }
 
-// Status is what users see.
+// Status returns the user-visible status.
 func (n *Node) Status() string {
 	if n.Life == "up" && (n.Drained || n.Leaving) {
 		return "draining"
@@ -53,7 +53,7 @@ func (n *Node) Status() string {
 	return n.Life
 }
 
-// Request is what is known of a client's request (S36).
+// Request is the record of a client's request (S36).
 type Request struct {
 	Ended bool
 	Code  sup.Code // empty = done
@@ -66,7 +66,7 @@ type Done struct {
 	Code sup.Code
 }
 
-// Answer is what a command is answered at once.
+// Answer is the immediate response to a command.
 type Answer struct {
 	Status string // ok | stale | pending | refused
 	Code   sup.Code
@@ -78,10 +78,10 @@ var (
 	stale = Answer{Status: "stale"}
 )
 
-// New is an empty cluster.
+// New returns an empty cluster.
 func New() *Cluster { return &Cluster{Gen: 1, leader: "n1", Requests: map[string]*Request{}} }
 
-// Begin opens the next entry. Cluster time never falls.
+// Begin opens the next entry. Cluster time never decreases.
 func (c *Cluster) Begin(index uint64, clock int64) {
 	c.Index, c.Clock = index, max(c.Clock, clock)
 	c.Events, c.Done, c.room = nil, nil, all
@@ -89,7 +89,7 @@ func (c *Cluster) Begin(index uint64, clock int64) {
 
 func (c *Cluster) emit(e sup.Event) { c.Events = append(c.Events, e) }
 
-// Node is a member, or nil.
+// Node returns a member, or nil.
 func (c *Cluster) Node(name sup.NodeName) *Node {
 	for _, n := range c.Nodes {
 		if n.Name == name {
@@ -99,7 +99,7 @@ func (c *Cluster) Node(name sup.NodeName) *Node {
 	return nil
 }
 
-// Sup is a supervisor, a stopped one too (S37), or nil.
+// Sup returns a running or stopped supervisor (S37), or nil.
 func (c *Cluster) Sup(name sup.Name) *Sup {
 	for _, s := range c.Sups {
 		if s.Name == name {
@@ -109,7 +109,7 @@ func (c *Cluster) Sup(name sup.Name) *Sup {
 	return nil
 }
 
-// Child is a child, or nil.
+// Child returns a child, or nil.
 func (c *Cluster) Child(k sup.Key) *Child {
 	if s := c.Sup(k.Supervisor); s != nil {
 		return s.child(k.Child)
@@ -117,7 +117,7 @@ func (c *Cluster) Child(k sup.Key) *Child {
 	return nil
 }
 
-// ask carries out a request once; the same key is answered the first outcome again (S36).
+// ask executes a request once. A repeated key returns the first outcome (S36).
 func (c *Cluster) ask(key string, carryOut func()) Answer {
 	if r := c.Requests[key]; r == nil || r.busy {
 		c.Requests[key] = &Request{}
@@ -141,7 +141,7 @@ func (c *Cluster) busy(key string) {
 	c.Requests[key] = &Request{Ended: true, Code: sup.CodeBusy, busy: true}
 }
 
-// end ends a request; an empty code says that it is done.
+// end completes a request. An empty code means success.
 func (c *Cluster) end(key string, code sup.Code) {
 	r := c.Requests[key]
 	if r == nil || r.Ended {
@@ -151,11 +151,11 @@ func (c *Cluster) end(key string, code sup.Code) {
 	c.Done = append(c.Done, Done{Key: key, Code: code})
 }
 
-// Eligible (S28): up, not draining, has the behavior, is the node that the child is pinned to, has the tag that it requires,
-// holds fewer other children of its supervisor than its limit, and may be risked if the child is a suspect (S46).
+// Eligible reports whether a node can run a child (S28). It must be up, not draining, have the
+// behavior, and satisfy the child's pin, tag, per-node limit and restrictions as a suspect (S46).
 func (c *Cluster) Eligible(ch *Child, n *Node) bool { return c.eligibleAs(ch, ch, n) }
 
-// eligibleAs is Eligible for what takes the place of another child.
+// eligibleAs is Eligible for a child that replaces another.
 func (c *Cluster) eligibleAs(ch, of *Child, n *Node) bool {
 	others := 0
 	for _, x := range ch.sup.Children {
@@ -168,7 +168,7 @@ func (c *Cluster) eligibleAs(ch, of *Child, n *Node) bool {
 		(len(ch.Spec.Require) == 0 || ch.Spec.Require["zone"] == n.Zone) && (ch.Spec.MaxPerNode == 0 || others < ch.Spec.MaxPerNode)
 }
 
-// Wanting are the children that want a node, by supervisor and in start order.
+// Wanting returns the children that await placement, by supervisor and in start order.
 func (c *Cluster) Wanting() (wanting []*Child) {
 	for _, s := range c.Sups {
 		for _, ch := range s.Children {
@@ -180,7 +180,7 @@ func (c *Cluster) Wanting() (wanting []*Child) {
 	return wanting
 }
 
-// Place gives a node to a child (S30): what does not fit any more is ignored.
+// Place assigns a node to a child, and ignores stale placements (S30).
 func (c *Cluster) Place(k sup.Key, node sup.NodeName, session uint64) {
 	ch, n := c.Child(k), c.Node(node)
 	if c.held || ch == nil || n == nil || ch.State != Wanted || ch.waits() || n.Session != session || !c.Eligible(ch, n) {

@@ -10,29 +10,30 @@ import (
 	"pgregory.net/rapid"
 )
 
-// implemented are the strategies that the FSM carries out.
+// implemented lists the strategies that the FSM supports.
 var implemented = []sup.Strategy{sup.OneForOne, sup.SimpleOneForOne, sup.OneForAll, sup.RestForOne}
 
 const autoShutdown = true
 
-// TestModel plays random stories to the model and to the FSM. A difference prints the shortest story that shows it; put it
-// into testdata as NAME.story and it is played for ever. -rapid.checks=N plays more of them, -rapid.steps=N longer ones.
+// TestModel runs random histories against the model and the FSM, and prints the shortest one on
+// which they differ. Save it as testdata/NAME.story to add a regression test. -rapid.checks=N runs
+// more histories and -rapid.steps=N longer ones.
 func TestModel(t *testing.T) {
 	for _, strategy := range implemented {
 		t.Run(string(strategy), func(t *testing.T) {
 			t.Parallel()
 			met := map[string]int{}
 			rapid.Check(t, func(t *rapid.T) { story(t, met, 1, strategy) })
-			// A story in which nothing happens proves nothing: each order has to have had each of its answers.
+			// Check coverage: every command must have produced each of its responses.
 			for _, what := range []string{
 				"start ok", "start refused", "stop ok", "stop pending", "stop refused", "add pending", "add refused",
 				"terminate ok", "terminate pending", "terminate refused", "restart pending", "restart refused", "halt ok", "halt pending", "halt refused", "running ok", "running stale",
 				"ended ok", "ended stale", "initfailed ok", "initfailed stale", "unfit ok", "down ok", "leave ok", "left ok", "register ok", "again ok",
 				"again pending", "again refused", "restart_intensity_exceeded", "child_migrated", "supervisor_stopped", "node_failure_detected",
 				"apply ok", "apply pending", "apply refused", "rebalance ok", "move ok", "moved ok", "bump ok", "released ok", "carryon ok",
-				"a suspect waits", "no node may be risked",
+				"a suspect waits", "no node can run a suspect",
 			} {
-				if what == "carryon ok" && strategy == sup.SimpleOneForOne || what == "no node may be risked" && strategy != sup.OneForOne {
+				if what == "carryon ok" && strategy == sup.SimpleOneForOne || what == "no node can run a suspect" && strategy != sup.OneForOne {
 					continue // too few children run at once in these stories
 				}
 				if met[what] == 0 && !t.Failed() {
@@ -43,7 +44,7 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelMixed has supervisors of all strategies beside each other: one node's loss concerns them all.
+// TestModelMixed runs supervisors of all strategies together, so one node's loss affects them all.
 func TestModelMixed(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { story(t, map[string]int{}, 1, implemented...) })
@@ -98,7 +99,7 @@ func play(t *rapid.T, met map[string]int, d *draw) {
 	}})
 }
 
-// TestStories plays what once showed a difference.
+// TestStories replays the regression cases.
 func TestStories(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.story")
 	if err != nil || len(files) == 0 {

@@ -81,7 +81,7 @@ func (c *Cluster) Released() Answer {
 	return ok
 }
 
-// completeDeferredStops ends a stop that was owed.
+// completeDeferredStops completes stops that the hold deferred.
 func (s *Sup) completeDeferredStops(ch *Child) {
 	followed := ch.then
 	ch.State, ch.then, ch.owed = Down, "", false
@@ -163,7 +163,7 @@ func (c *Cluster) Move(k sup.Key, inc uint64) Answer {
 	}
 	if to := c.Node(ch.toward); ch.toward != "" && (to == nil || !c.Eligible(ch, to)) {
 		ch.toward = ""
-		if c.Node(ch.Node).Status() == "up" { // where it was to go it cannot any more: it stays
+		if c.Node(ch.Node).Status() == "up" { // its target is no longer eligible, so it stays
 			return stale
 		}
 	}

@@ -14,21 +14,22 @@ import (
 //
 //	[+D] ORDER ; ORDER | SUP/ID@NODE … | SUP/ID!CODE …
 //
-// cluster time goes on by D, the orders happen, the leader places children, and it says of others that no node can take them.
+// Cluster time advances by D, the orders are applied, and the leader places children (@) or reports
+// that they have no eligible node (!).
 // Orders:
 //
 //	register N [server] [BEHAVIOR…] [crash=BY] (n2 has the tag zone=b, the others zone=a) · down N [crash=BY] · leave N [paced] · left N · drain N · undrain N · leader N · tick
 //	start SUP STRATEGY [max=1/5s] [auto=any|all] [limit=N] [sel=SELECTOR] [stop=together] CHILD…   CHILD is ID[:RESTART][*][~][%MAX][^ZONE][@NODE][!BEHAVIOR],
 //	                                             * = significant, %MAX = max_per_node, ^ZONE = requires the tag,
-//	                                             ~ = with a backoff of 1s, 2s, 4s, 4s, …, anew after 5s;
+//	                                             ~ = with a backoff of 1s, 2s, 4s, 4s, …, reset after 5s;
 //	                                             or ID[:RESTART][*]{STRATEGY,…,CHILD,…}, a supervisor of its own
 //	apply SUP STRATEGY …, as start · cancel SUP · rebalance [N] · bump · released
 //	add SUP [CHILD] · terminate SUP/ID · restart SUP/ID · halt SUP/ID, which is stop_child · stop SUP [REASON]
 //	running SUP/ID[#INC] · ended SUP/ID[#INC] REASON · moved SUP/ID[#INC] REASON · initfailed SUP/ID[#INC] · unfit SUP/ID[#INC], of a node that cannot start it · move SUP/ID[#INC]   INC is the entry that placed it
-//	                                             BY is whose code ended the node's process: SUP/ID#INC, or memory, where nobody can tell
-//	most N                                       the entry concerns N children at most, and says so first
-//	carryon                                      what is left over goes on
-//	again K                                      the K-th request is asked again under its key
+//	                                             BY is the cause of a node crash: SUP/ID#INC, or memory if no child is known
+//	most N                                       limit the entry to N children; must come first
+//	carryon                                      continue unfinished batches
+//	again K                                      retry the K-th request with its key
 //
 // The child of simple_one_for_one's start is its template. A child SET.N is a replica of SET.
 type Step struct {

@@ -32,7 +32,7 @@ func (c *Cluster) validatePlan(moves []sup.Move, limit int) error {
 		for _, ch := range s.Children {
 			if !ch.isSup() && ch.held() && !ch.lost {
 				at[ch] = c.Node(ch.Node)
-				if to := c.Node(ch.toward); to != nil { // on its way counts as there
+				if to := c.Node(ch.toward); to != nil { // a moving child counts toward its target
 					at[ch] = to
 				}
 				load[at[ch]]++
@@ -46,9 +46,9 @@ func (c *Cluster) validatePlan(moves []sup.Move, limit int) error {
 		case ch == nil || ch.State != Running || ch.Node != m.From || ch.Inc != m.Incarnation.Index || moved[ch] || ch.toward != "":
 			return fmt.Errorf("a plan moves %v, which does not run there", m)
 		case !ch.movable():
-			return fmt.Errorf("a plan moves %v, which stays", m)
+			return fmt.Errorf("a plan moves %v, which is not movable", m)
 		case from.Status() != "up" || to == nil || !c.Eligible(ch, to):
-			return fmt.Errorf("a plan moves %v, and nothing can go there", m)
+			return fmt.Errorf("a plan moves %v to an ineligible node", m)
 		case c.preferredNode(ch) != nil && c.preferredNode(ch) != to:
 			return fmt.Errorf("a plan moves %v away from where its selector wants it", m)
 		}
@@ -59,7 +59,7 @@ func (c *Cluster) validatePlan(moves []sup.Move, limit int) error {
 	if len(moves) == limit {
 		return nil
 	}
-	for ch, from := range at { // any order: one that is wrong is enough
+	for ch, from := range at { // order does not matter: any violation fails
 		if from == nil || ch.State != Running || moved[ch] || ch.toward != "" || !ch.movable() || from.Status() != "up" {
 			continue
 		}
@@ -92,7 +92,8 @@ func (c *Cluster) preferredNode(ch *Child) *Node {
 	return nil
 }
 
-// selector is the supervisor's own, or its parent's; while a change replaces children one by one, that of the new manifest.
+// selector returns the supervisor's own or inherited selector. During a rollout it is the new
+// manifest's.
 func (s *Sup) selector() sup.SelectorKind {
 	own := s.Spec.Selector
 	if s.singly() && s.change.next != nil {

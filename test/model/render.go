@@ -44,7 +44,7 @@ func picture(st *fsm.State) []string {
 		i, _ := st.Info(h.Name)
 		n := st.Counts(h.Name)
 		reason := i.Reason
-		if h.Op != nil && h.Op.Remove { // it undoes a start: nobody is promised a word
+		if h.Op != nil && h.Op.Remove { // the reason is unspecified while a failed start is rolled back
 			reason = ""
 		}
 		lines = append(lines, supLine(i.Name, i.Status, reason, n.Specs, n.Active, n.Supervisors, i.TotalRestarts, i.NodeFailureRestarts, i.RestartsInWindow))

@@ -8,7 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// report finds the child of a report. A report on another incarnation than the one that the slot holds is stale (S32, A5).
+// reported returns the child of a report. A report about any incarnation but the slot's is stale
+// (S32, A5).
 func (c *Cluster) reported(k sup.Key, inc uint64) *Child {
 	if ch := c.Child(k); ch != nil && !ch.isSup() && ch.held() && !ch.owed && !ch.lost && ch.Inc == inc {
 		return ch
@@ -16,7 +17,7 @@ func (c *Cluster) reported(k sup.Key, inc uint64) *Child {
 	return nil
 }
 
-// ReportRunning: the init has returned.
+// ReportRunning handles a successful init.
 func (c *Cluster) ReportRunning(k sup.Key, inc uint64) Answer {
 	ch := c.reported(k, inc)
 	if ch == nil || ch.State != Placed {
@@ -71,8 +72,8 @@ func (c *Cluster) ReportMoved(k sup.Key, inc uint64, reason sup.ExitReason) Answ
 	return ok
 }
 
-// ReportInitFailed: the init failed and nothing of it is left. A first start fails with it (S12, S31); a restart is another
-// crash (S18). A node that is unfit has run nothing of it: another one is tried first.
+// ReportInitFailed handles a failed init. It fails a first start (S12, S31), and counts as a crash
+// during a restart (S18). If the node could not run the child at all, another node is tried first.
 func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 	ch := c.reported(k, inc)
 	if ch == nil {
@@ -113,7 +114,7 @@ func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 	return ok
 }
 
-// initFailed is the end of a start that failed on a node (S12, S18, S31).
+// initFailed handles a start that failed on a node (S12, S18, S31).
 func (s *Sup) initFailed(ch *Child, code sup.Code, node sup.NodeName) {
 	switch {
 	case s.Op != stopping && ch.leaves():
@@ -122,14 +123,14 @@ func (s *Sup) initFailed(ch *Child, code sup.Code, node sup.NodeName) {
 		s.neverStarted(ch, code)
 	case s.revertsOnExit(ch, code):
 	case s.Op != stopping && ch.temporary():
-		bystander := ch.halt // of its group, which goes down
+		bystander := ch.halt // its group is stopping
 		ch.answer(code)
 		s.remove(ch)
 		if !bystander {
-			s.endedForGood(ch)
+			s.exitedPermanently(ch)
 		}
 	default:
-		withGroup := ch.halt // which goes down: it has another start
+		withGroup := ch.halt // the group is stopping, so it will start again
 		if s.exited(ch, sup.ExitError, node); !withGroup {
 			ch.answer(code) // S33
 		}
@@ -154,9 +155,9 @@ func (s *Sup) neverStarted(ch *Child, code sup.Code) {
 	}
 }
 
-// stopped is the end of a child that was asked to stop.
+// stopped handles a requested exit.
 func (s *Sup) stopped(ch *Child, followed then) {
-	if followed != terminate && s.Op != stopping { // who asked for it to be down is told, whatever follows
+	if followed != terminate && s.Op != stopping { // stop requests complete regardless of the next action
 		ch.isDown()
 	}
 	switch {
@@ -165,7 +166,7 @@ func (s *Sup) stopped(ch *Child, followed then) {
 	case followed == terminate:
 		s.remove(ch)
 		if s.Op != stopping {
-			s.endedForGood(ch)
+			s.exitedPermanently(ch)
 		}
 	case s.Op == stopping:
 		s.remove(ch)
@@ -173,7 +174,7 @@ func (s *Sup) stopped(ch *Child, followed then) {
 		s.kept(ch)
 	case followed == change:
 		s.installReplacement(ch)
-	case followed == restart: // what was asked for by hand runs again, be it temporary
+	case followed == restart: // a manual restart applies even to a temporary child
 		ch.halt = false
 		ch.queueRestart("")
 		s.work()
@@ -181,17 +182,17 @@ func (s *Sup) stopped(ch *Child, followed then) {
 		s.halted(ch, "")
 	case followed == move && ch.temporary() && ch.Started:
 		s.remove(ch)
-		s.endedForGood(ch)
+		s.exitedPermanently(ch)
 	default: // move
 		ch.queueRestart("")
 		s.work()
 	}
 }
 
-// exited is the end of a run that nobody asked for (S1–S4, S7–S9).
+// exited handles an unrequested exit (S1–S4, S7–S9).
 func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 	switch {
-	case s.Op == stopping: // S13: whatever ends while its supervisor stops is not started again
+	case s.Op == stopping: // a stopping supervisor restarts nothing (S13)
 		s.remove(ch)
 	case s.revertsOnExit(ch, sup.CodeInitFailed):
 	case ch.leaves(): // it was to stop for the change anyway
@@ -212,14 +213,15 @@ func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 		}
 	case ch.temporary() || s.simple(): // S3, S34
 		s.remove(ch)
-		s.endedForGood(ch)
+		s.exitedPermanently(ch)
 	default: // S2: it stays listed as exited
-		s.endedForGood(ch)
+		s.exitedPermanently(ch)
 	}
 }
 
-// endedForGood (S38): the end of a significant child, when it is not a bystander of a group restart.
-func (s *Sup) endedForGood(ch *Child) {
+// exitedPermanently handles the final exit of a significant child, unless a group restart stopped it
+// (S38).
+func (s *Sup) exitedPermanently(ch *Child) {
 	if !ch.Spec.Significant || ch.awaitsTurn() || s.Op == stopping {
 		return
 	}
@@ -247,7 +249,7 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 			ch.suspected(ch.Inc)
 		}
 		ch.ended(sup.ExitNodeDown)
-		ch.State, ch.then = was, followed // what follows is decided below, for all of them together
+		ch.State, ch.then = was, followed // the next action is decided below, for all of them together
 	}
 	again := func(ch *Child) {
 		if ch.queueRestart(node); guilty[ch] {
@@ -283,13 +285,13 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 			}
 		case ch.temporary(): // S24
 			s.remove(ch)
-			s.endedForGood(ch)
+			s.exitedPermanently(ch)
 		default:
 			again(ch)
 			failed = append(failed, ch)
 		}
 	}
-	if s.Op != stopping { // the end of a significant one of them may have stopped it
+	if s.Op != stopping { // a significant child's exit may have stopped it
 		cause := left
 		if failure {
 			cause = nodeLoss
@@ -298,7 +300,8 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 	}
 }
 
-// lose ends everything that a node holds: node_failure_detected first, once, then one decision for each supervisor (S23).
+// lose handles a node's loss. It emits node_failure_detected once and then makes one decision per
+// supervisor (S23).
 func (c *Cluster) lose(n *Node, failure bool, why string, x *sup.Crash) {
 	var affected []sup.Key
 	l := &loss{failure: failure, crash: x}

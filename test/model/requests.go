@@ -44,7 +44,7 @@ func (c *Cluster) beginStart(spec sup.Spec, up *Child) *Sup {
 	}
 	c.Sups = append(c.Sups, s)
 	before := c.advancing
-	c.advancing = true // whoever is touched goes on when all have begun
+	c.advancing = true // affected supervisors advance after all have begun
 	s.advance()
 	for _, ch := range s.Children {
 		if !s.inOrder() {
@@ -72,7 +72,7 @@ func (c *Cluster) StopSupervisor(key string, name sup.Name, reason string) Answe
 			return
 		}
 		s.stoppers = append(s.stoppers, key)
-		s.undo = false // who asks for a stop is answered with the supervisor, stopped
+		s.undo = false // a stop request returns the stopped supervisor
 		if s.Op != stopping {
 			if reason == "" {
 				reason = sup.ReasonShutdown
@@ -83,7 +83,7 @@ func (c *Cluster) StopSupervisor(key string, name sup.Name, reason string) Answe
 	})
 }
 
-// take carries a request out when the supervisor can, else makes it wait in order (protocol.md, Group operations).
+// take executes a request, or queues it if the supervisor is busy (protocol.md, Group operations).
 func (c *Cluster) take(key string, name sup.Name, carryOut func(s *Sup)) Answer {
 	return c.ask(key, func() {
 		s := c.Sup(name)
@@ -161,12 +161,12 @@ func (c *Cluster) terminate(key string, k sup.Key, reason string) {
 		return
 	}
 	if ch == nil {
-		for _, heir := range s.Children { // in whose place another starts: it does not come back
-			if heir.step != nil && heir.step.previous != nil && heir.step.previous.spec.ID == k.Child {
-				heir.step.previous = nil
+		for _, successor := range s.Children { // the child that is being replaced must not be restored
+			if successor.step != nil && successor.step.previous != nil && successor.step.previous.spec.ID == k.Child {
+				successor.step.previous = nil
 			}
-			if heir.part == begins && heir.was != nil && heir.was.spec.ID == k.Child && s.singly() {
-				heir.was = nil
+			if successor.part == begins && successor.was != nil && successor.was.spec.ID == k.Child && s.singly() {
+				successor.was = nil
 			}
 		}
 		c.end(key, sup.CodeChildNotFound)
@@ -181,11 +181,11 @@ func (c *Cluster) terminate(key string, k sup.Key, reason string) {
 	case ch.held():
 		ch.farewell = reason
 		ch.stop(terminate)
-	case c.held: // what holds it now nobody knows
+	case c.held: // its current holder is unknown
 		ch.State, ch.then, ch.owed, ch.due, ch.halt = Stopping, terminate, true, false, false
 	default:
 		s.remove(ch)
-		s.endedForGood(ch) // S38: by hand whatever its state, also one that had ended before a manifest set auto_shutdown
+		s.exitedPermanently(ch) // S38: a manual termination counts in any state, even if the child exited before auto_shutdown was set
 	}
 	s.advance()
 }
@@ -200,13 +200,13 @@ func (c *Cluster) RestartChild(key string, k sup.Key) Answer {
 			return
 		}
 		as := *ch
-		as.ends = 0 // a run that was long enough has made up for them
+		as.ends = 0 // a long run has reset them
 		if ch.State == Running && !ch.isSup() && !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return c.eligibleAs(&as, ch, n) }) {
 			c.end(key, sup.CodeNoAvailableNode)
 			return
 		}
 		ch.runs = append(ch.runs, key)
-		ch.crashes = 0 // S20: by hand the waits begin anew
+		ch.crashes = 0 // a manual restart resets the backoff (S20)
 		switch {
 		case ch.held():
 			ch.stop(restart)

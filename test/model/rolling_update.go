@@ -12,12 +12,12 @@ import (
 
 // place saves a replaced child so that it can be restored.
 type place struct {
-	spec sup.ChildSpec
-	idle bool // it had ended
-	down bool // it was to run, and did not
-	hand bool // it was stopped by hand
-	exit sup.ExitReason
-	heir sup.ChildID // the new child that takes the place of one that goes
+	spec      sup.ChildSpec
+	idle      bool // it had exited
+	down      bool // it was due but not running
+	hand      bool // it was stopped manually
+	exit      sup.ExitReason
+	successor sup.ChildID // the new child that replaces a removed one
 }
 
 func (s *Sup) place(ch *Child) *place {
@@ -39,7 +39,7 @@ func (s *Sup) installReplacement(ch *Child) {
 		ch.queueRestart("")
 		return
 	}
-	next, was := s.follower(ch, ch.was.heir), ch.was
+	next, was := s.follower(ch, ch.was.successor), ch.was
 	if next != nil && next.ID == ch.Spec.ID {
 		ch.Spec, ch.crashes, ch.probation = *next, 0, false
 		ch.queueRestart("")
@@ -48,8 +48,8 @@ func (s *Sup) installReplacement(ch *Child) {
 	ch.part = gone
 	s.remove(ch)
 	if next != nil && s.child(next.ID) == nil {
-		heir := s.add(*next)
-		heir.part, heir.was, heir.turn, heir.step = begins, was, ch.turn, ch.step
+		successor := s.add(*next)
+		successor.part, successor.was, successor.turn, successor.step = begins, was, ch.turn, ch.step
 	}
 }
 
@@ -76,13 +76,13 @@ func (s *Sup) halt(code sup.Code) {
 }
 
 // follower returns the spec that replaces a child, or nil if the child is only removed.
-func (s *Sup) follower(ch *Child, heir sup.ChildID) *sup.ChildSpec {
+func (s *Sup) follower(ch *Child, successor sup.ChildID) *sup.ChildSpec {
 	if s.simple() {
 		spec := *s.change.next.ChildTemplate
 		spec.ID = ch.Spec.ID
 		return &spec
 	}
-	return s.listed(cmp.Or(heir, ch.Spec.ID))
+	return s.listed(cmp.Or(successor, ch.Spec.ID))
 }
 
 func (s *Sup) listed(id sup.ChildID) *sup.ChildSpec {

@@ -8,11 +8,11 @@ import (
 
 // step is a child's share of a rollout (S49 to S56).
 type step struct {
-	state    stepState
-	urgent   bool           // it was not running when the rollout began
-	heir     sup.ChildID    // the new child that replaces a removed one
-	previous *place         // restored if the replacement crashes
-	subtree  *sup.ChildSpec // the new spec of a sub-supervisor that is updated from within
+	state     stepState
+	urgent    bool           // it was not running when the rollout began
+	successor sup.ChildID    // the new child that replaces a removed one
+	previous  *place         // restored if the replacement crashes
+	subtree   *sup.ChildSpec // the new spec of a sub-supervisor that is updated from within
 }
 
 type stepState int
@@ -43,10 +43,10 @@ func (s *Sup) queueSteps(parts map[*Child]part, subtrees map[*Child]*sup.ChildSp
 	if s.change.stepping = s.singly() || len(subtrees) > 0; !s.change.stepping {
 		return
 	}
-	var heirs []sup.ChildID
+	var successors []sup.ChildID
 	for _, spec := range s.change.next.Children {
 		if s.child(spec.ID) == nil {
-			heirs = append(heirs, spec.ID)
+			successors = append(successors, spec.ID)
 		}
 	}
 	sets := map[sup.ChildID]bool{}
@@ -55,8 +55,8 @@ func (s *Sup) queueSteps(parts map[*Child]part, subtrees map[*Child]*sup.ChildSp
 			continue
 		}
 		ch.step = &step{urgent: ch.State != Running, subtree: subtrees[ch]}
-		if parts[ch] == gone && len(heirs) > 0 {
-			ch.step.heir, heirs = heirs[0], heirs[1:]
+		if parts[ch] == gone && len(successors) > 0 {
+			ch.step.successor, successors = successors[0], successors[1:]
 		}
 		if next := s.target(ch); next != nil && next.ReplicaOf != "" {
 			sets[next.ReplicaOf] = s.singly()
@@ -74,7 +74,7 @@ func (s *Sup) target(ch *Child) *sup.ChildSpec {
 	if ch.step.subtree != nil {
 		return ch.step.subtree
 	}
-	return s.follower(ch, ch.step.heir)
+	return s.follower(ch, ch.step.successor)
 }
 
 // Pace ends and begins turns. It runs after the commands of an entry.
@@ -135,7 +135,7 @@ func (s *Sup) mayBegin(ch *Child, active int) bool {
 	case ch.Spec.ReplicaOf == "":
 		return true
 	}
-	scalesDown := s.listed(ch.Spec.ID) == nil && (ch.step.heir == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
+	scalesDown := s.listed(ch.Spec.ID) == nil && (ch.step.successor == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
 	return ch.hasFreeTurn() && (scalesDown || !ch.isLastAvailable())
 }
 
@@ -168,7 +168,7 @@ func (s *Sup) beginTurn(ch *Child) bool {
 		}
 	}
 	ch.was = s.place(ch)
-	ch.was.heir, ch.step.state, ch.step.previous = ch.step.heir, stepActive, ch.was
+	ch.was.successor, ch.step.state, ch.step.previous = ch.step.successor, stepActive, ch.was
 	ch.turn, ch.part, ch.toward = t, begins, ""
 	switch ch.cancelStart(); ch.State {
 	case Down:

@@ -35,7 +35,7 @@ func (s *Sup) keep(key string, id sup.ChildID) {
 	switch {
 	case ch.held():
 		ch.stop(keep)
-	case s.c.held: // what holds it now nobody knows
+	case s.c.held: // its current holder is unknown
 		ch.State, ch.then, ch.owed, ch.due, ch.halt = Stopping, keep, true, false, false
 	default:
 		s.kept(ch)

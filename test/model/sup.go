@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// op is what a supervisor is busy with.
+// op is a supervisor's current operation.
 type op string
 
 const (
@@ -22,13 +22,13 @@ const (
 // Sup is a supervisor. Children are in start order (S6).
 type Sup struct {
 	c    *Cluster
-	up   *Child // the child that it is of its parent; nil = nobody's
+	up   *Child // its record in the parent; nil for a root
 	Name sup.Name
 	Spec sup.Spec
 
 	previous *Sup   // the stopped supervisor that returns if this one fails to start
 	created  uint64 // the entry
-	returned uint64 // the entry in which a failed start gave the name back
+	returned uint64 // the entry in which a failed start released the name
 
 	Op       op
 	change   *manifest // of applying
@@ -41,9 +41,9 @@ type Sup struct {
 	stamps          []int64 // cluster times of counted restarts (S15)
 
 	exceeded bool            // S45
-	undo     bool            // the stop undoes a failed start: nothing stays behind (S12)
+	undo     bool            // the stop rolls back a failed start (S12)
 	starters []string        // requests for its start
-	failed   sup.Code        // what the starters are told when the stop is over
+	failed   sup.Code        // the response to start requests once the stop completes
 	stoppers []string        // requests for its stop
 	rest     []sup.ChildSpec // initial children that are not there yet
 	queue    []queued        // requests that wait for the operation, in order
@@ -66,7 +66,7 @@ func (s *Sup) inOrder() bool {
 	return s.Spec.Strategy == sup.OneForAll || s.Spec.Strategy == sup.RestForOne
 }
 
-// Status is what users see.
+// Status returns the user-visible status.
 func (s *Sup) Status() sup.Status {
 	switch s.Op {
 	case starting:
@@ -94,7 +94,7 @@ func (s *Sup) add(spec sup.ChildSpec) *Child {
 	return ch
 }
 
-// remove drops a record: nobody waits for it any more.
+// remove deletes a child's record and ends all waits for it.
 func (s *Sup) remove(ch *Child) {
 	for _, key := range ch.waiters {
 		s.c.end(key, "")
@@ -104,7 +104,7 @@ func (s *Sup) remove(ch *Child) {
 	s.Children = slices.DeleteFunc(s.Children, func(x *Child) bool { return x == ch })
 }
 
-// refusal (S45) is what a stopping or stopped supervisor says to all requests.
+// refusal returns a stopping or stopped supervisor's response to all requests (S45).
 func (s *Sup) refusal() sup.Code {
 	if s.exceeded {
 		return sup.CodeMaxRestartsExceeded
@@ -126,7 +126,8 @@ func (s *Sup) InWindow() (n int) {
 	return n
 }
 
-// count (S15, S16): one more crash; false = it was one too many and the supervisor stops.
+// count records a crash (S15, S16). It returns false if the supervisor exceeds its intensity and
+// stops.
 func (s *Sup) count() bool {
 	s.stamps = slices.DeleteFunc(s.stamps, func(at int64) bool { return s.c.Clock-at > int64(s.Spec.Intensity.Within) }) // a wider window does not bring them back
 	if s.InWindow() < s.Spec.Intensity.MaxRestarts {
@@ -183,7 +184,7 @@ func (s *Sup) tally(children int, why cause) {
 func (s *Sup) restartGroup(reach []*Child) {
 	for _, ch := range slices.Clone(reach) {
 		switch {
-		case ch.leaves(): // it goes down with the change
+		case ch.leaves(): // the apply stops it
 		case ch.held():
 			ch.halt = true
 		case ch.State == Wanted:
@@ -264,8 +265,8 @@ func (s *Sup) stepAtOnce() bool {
 	return s.Op == idle && s.next()
 }
 
-// stepInOrder (S8–S11): first what is to be down stops in reverse order; then, while nothing starts or stops, what is due starts
-// in order, one at a time.
+// stepInOrder stops the marked children in reverse order, and then starts the due ones in order,
+// one at a time (S8–S11).
 func (s *Sup) stepInOrder() bool {
 	for _, ch := range slices.Backward(s.Children) {
 		switch {
@@ -335,7 +336,7 @@ func (s *Sup) opOver() bool {
 	return true
 }
 
-// next carries out the oldest request that waits.
+// next executes the oldest queued request.
 func (s *Sup) next() bool {
 	if len(s.queue) == 0 {
 		return false
@@ -346,7 +347,7 @@ func (s *Sup) next() bool {
 	return true
 }
 
-// failStart (S12): those already started stop in reverse order, nothing stays behind.
+// failStart stops the started children in reverse order and removes the supervisor (S12).
 func (s *Sup) failStart(code sup.Code) {
 	s.undo = true
 	s.beginStop(string(code), code)

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child whose code ended the process of its node is a suspect until it has run for a while (S46).
+// A child that crashed its node is a suspect until it has run for a while (S46).
 
 const (
 	trialRun    = int64(30 * time.Second)
@@ -18,8 +18,8 @@ const (
 
 func (ch *Child) onTrial() bool { return ch.State != Running || ch.sup.c.Clock-ch.since < trialRun }
 
-// blamed reports whether a child that was lost with its node is suspected of it: the one that is named, or, where nobody can tell,
-// each whose run was short.
+// blamed reports whether a child is suspected of crashing its node. If the crash names no child,
+// all recently started children are suspected.
 func (ch *Child) blamed(x *sup.Crash) bool {
 	if x == nil || x.Child == (sup.Key{}) {
 		return x != nil && ch.onTrial()
@@ -34,7 +34,7 @@ func (ch *Child) suspected(inc uint64) {
 	ch.ends, ch.culprit = ch.ends+1, inc
 }
 
-// trusted forgets the suspicion after a long run.
+// trusted clears the suspicion after a long run.
 func (ch *Child) trusted() {
 	if ch.culprit != ch.Inc && !ch.onTrial() {
 		ch.ends = 0
@@ -62,7 +62,7 @@ func (c *Cluster) draws(st *fsm.State) (waited int, err error) {
 			}
 			real := st.Child(ch.Key())
 			if real == nil || real.NotBefore < c.Clock || real.NotBefore > ch.notBefore {
-				return 0, fmt.Errorf("%s has ended %d processes and is to wait until %d at most: %+v", ch.Key(), ch.ends, ch.notBefore, real)
+				return 0, fmt.Errorf("%s has caused %d node crashes and should wait until %d at most: %+v", ch.Key(), ch.ends, ch.notBefore, real)
 			}
 			ch.notBefore, ch.chance = real.NotBefore, false
 			waited++

@@ -12,8 +12,8 @@ import (
 
 func (ch *Child) isSup() bool { return ch.Spec.Supervisor != nil }
 
-// startSub starts the child's supervisor with the initial children of its manifest and an empty window. The record of its last
-// run goes (S37).
+// startSub starts a sub-supervisor with its initial children and an empty window, replacing the
+// record of its last run (S37).
 func (ch *Child) startSub() {
 	c, spec := ch.sup.c, *ch.Spec.Supervisor
 	spec.Name, spec.Selector = ch.sup.Name.Sub(ch.Spec.ID), cmp.Or(spec.Selector, ch.sup.Spec.Selector)
@@ -27,7 +27,7 @@ func (ch *Child) startSub() {
 func (ch *Child) stopSub() {
 	reason := ch.farewell
 	ch.farewell = ""
-	if s := ch.own; s != nil && s.Op != stopping { // nil: it has not begun, its stop is owed
+	if s := ch.own; s != nil && s.Op != stopping { // nil if it has not started and its stop is deferred
 		if reason == "" {
 			reason = sup.ReasonShutdown
 		}
@@ -85,7 +85,8 @@ func (ch *Child) answerTree(code sup.Code) {
 	}
 }
 
-// lacksNode: the leader has said that no node can take the child, or one of a tree that is restarted.
+// lacksNode reports whether the leader found no eligible node for the child, or for a child of its
+// restarting tree.
 func (ch *Child) lacksNode() bool {
 	if ch.own == nil || ch.State != Placed {
 		return ch.State == Wanted && ch.Unplaceable

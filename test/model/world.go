@@ -19,18 +19,18 @@ import (
 // World runs a history against the model and two FSM replicas, one of which is restored from a
 // snapshot after every entry.
 type World struct {
-	Model   *Cluster
-	keeps   *fsm.State
-	anew    *fsm.State
-	clock   int64
-	term    uint64
-	asked   []fsm.Command // requests by number
-	first   bool          // the order is the first of its entry
-	events  uint64        // the newest event seen
-	Story   []string
-	Met     map[string]int // what happened how often, for minimum counts
-	lastInc map[sup.Key][]uint64
-	gens    map[uint64]uint64 // the generation of an incarnation, by the entry that placed it
+	Model    *Cluster
+	keeps    *fsm.State
+	recreate *fsm.State
+	clock    int64
+	term     uint64
+	asked    []fsm.Command // requests by number
+	first    bool          // the order is the first of its entry
+	events   uint64        // the newest event seen
+	Story    []string
+	Met      map[string]int // event counts for the coverage checks
+	lastInc  map[sup.Key][]uint64
+	gens     map[uint64]uint64 // the generation of an incarnation, by the entry that placed it
 }
 
 const (
@@ -38,9 +38,9 @@ const (
 	wallOffset = int64(1_700_000_000e9)
 )
 
-// NewWorld is a cluster without nodes.
+// NewWorld returns a cluster without nodes.
 func NewWorld() (*World, error) {
-	w := &World{Model: New(), keeps: fsm.New(), anew: fsm.New(), clock: firstClock, term: 1, Met: map[string]int{}, lastInc: map[sup.Key][]uint64{}, gens: map[uint64]uint64{}}
+	w := &World{Model: New(), keeps: fsm.New(), recreate: fsm.New(), clock: firstClock, term: 1, Met: map[string]int{}, lastInc: map[sup.Key][]uint64{}, gens: map[uint64]uint64{}}
 	return w, w.commit(fsm.Entry{Clock: w.clock, Wall: wallOffset + w.clock, Commands: []fsm.Command{
 		{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: fsm.Settings{
 			HeartbeatInterval: 500e6, LeaseTTL: 3e9, FastFailover: "off", EventHistory: 1 << 20,
@@ -58,7 +58,8 @@ func (w *World) Play(line string) error {
 	return w.Step(s.After, s.Orders, func([]*Child) ([]string, []string) { return s.Places, s.Unplaced })
 }
 
-// Step plays one entry. place is asked for placements when the model knows who wants a node. The error tells a difference.
+// Step applies one entry, calling place for the pending children. It returns an error if the model
+// and the FSM differ.
 func (w *World) Step(after time.Duration, orders []string, place func(wanting []*Child) (places, unplaced []string)) error {
 	step := Step{After: after, Orders: orders}
 	w.Story = append(w.Story, step.String())
@@ -68,7 +69,7 @@ func (w *World) Step(after time.Duration, orders []string, place func(wanting []
 	var answers []Answer
 	for _, o := range orders {
 		w.first = len(e.Commands) == 0
-		if most, told := strings.CutPrefix(o, "most "); told {
+		if most, found := strings.CutPrefix(o, "most "); found {
 			e.Most, _ = strconv.Atoi(most)
 			w.Model.room = e.Most
 			continue
@@ -106,7 +107,7 @@ func (w *World) Step(after time.Duration, orders []string, place func(wanting []
 	for _, s := range w.Model.Sups {
 		for _, ch := range s.Children {
 			if ch.State == Wanted && ch.ends > 0 && !slices.ContainsFunc(w.Model.Nodes, w.Model.mayRisk) {
-				w.Met["no node may be risked"]++
+				w.Met["no node can run a suspect"]++
 			}
 			if ch.in(stepNested) {
 				w.Met["nested rollout"]++
@@ -133,7 +134,7 @@ func (w *World) commit(e fsm.Entry, answers []Answer) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, s := range []*fsm.State{w.keeps, w.anew} {
+	for _, s := range []*fsm.State{w.keeps, w.recreate} {
 		decoded, err := fsm.Decode(b)
 		if err != nil {
 			return err
@@ -156,21 +157,21 @@ func (w *World) commit(e fsm.Entry, answers []Answer) (err error) {
 	}
 	var kept, again, restored bytes.Buffer
 	_, err1 := w.keeps.Capture().WriteTo(&kept)
-	_, err2 := w.anew.Capture().WriteTo(&again)
+	_, err2 := w.recreate.Capture().WriteTo(&again)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
 	if !bytes.Equal(kept.Bytes(), again.Bytes()) {
-		return errors.New("a replica that was restored after every entry has another state")
+		return errors.New("a replica that was restored after every entry has a different state")
 	}
-	if w.anew, err = fsm.Restore(&again); err != nil {
+	if w.recreate, err = fsm.Restore(&again); err != nil {
 		return err
 	}
-	if _, err := w.anew.Capture().WriteTo(&restored); err != nil {
+	if _, err := w.recreate.Capture().WriteTo(&restored); err != nil {
 		return err
 	}
 	if !bytes.Equal(kept.Bytes(), restored.Bytes()) {
-		return errors.New("a restored state has another snapshot")
+		return errors.New("a restored state produces a different snapshot")
 	}
 	events, _, newest := w.keeps.Events(w.events, 10_000)
 	for i, ev := range events {
@@ -182,7 +183,7 @@ func (w *World) commit(e fsm.Entry, answers []Answer) (err error) {
 	return nil
 }
 
-// order gives one order to the model and makes the FSM's command of it.
+// order applies one command to the model and converts it for the FSM.
 func (w *World) order(text string) (fsm.Command, Answer, error) {
 	m, words := w.Model, strings.Fields(text)
 	request := func(c fsm.Command) fsm.Command {
@@ -197,9 +198,9 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 		}
 		return n, sup.Session{}
 	}
-	crash := func() *sup.Crash { // the last word says whose code ended the node's process
-		by, told := strings.CutPrefix(words[len(words)-1], "crash=")
-		if !told {
+	crash := func() *sup.Crash { // the last word names the child that crashed the node
+		by, found := strings.CutPrefix(words[len(words)-1], "crash=")
+		if !found {
 			return nil
 		}
 		words = words[:len(words)-1]
@@ -281,7 +282,7 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 		}
 		c := w.asked[i-1]
 		answer := m.ask(c.Request.Key, func() {})
-		answer.Key = "" // what comes behind it in the entry tells its outcome as Completed alone
+		answer.Key = "" // later commands in the entry report its outcome only through Completed
 		return c, answer, nil
 	case "start":
 		sp, err := parseSpec(words[1:])
@@ -338,7 +339,7 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 	return fsm.Command{}, stale, fmt.Errorf("unknown order %q", text)
 }
 
-// compare says how the FSM differs from the model after an entry.
+// compare returns the differences between the FSM and the model after an entry.
 func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	for _, e := range w.Model.Events {
 		w.Met[string(e.Type)]++
@@ -351,7 +352,7 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	}
 	for i, x := range answers {
 		if x.Key != "" {
-			answers[i] = w.Model.answer(x.Key) // it may have ended by what came behind it in the entry
+			answers[i] = w.Model.answer(x.Key) // a later command in the entry may have completed it
 		}
 	}
 	var diffs []string
@@ -372,20 +373,20 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	want := texts(w.Model.Done, func(d Done) string { return d.Key + " " + string(d.Code) })
 	slices.Sort(done)
 	slices.Sort(want)
-	differ("requests that ended", want, done)
+	differ("completed requests", want, done)
 	events, _, _ := w.keeps.Events(w.events, 10_000)
 	inOrder := texts[sup.Event]
 	if slices.ContainsFunc(w.Model.Sups, func(s *Sup) bool { return s.up != nil }) {
 		inOrder = w.Model.orderedSequences
 	}
 	differ("events", inOrder(normalizeOrder(w.Model.Events), printEvent), inOrder(normalizeOrder(events), printEvent))
-	differ("events after supervisor_stopped (S44)", []string{}, afterTheLast(events, func(n sup.Name) bool {
-		h := w.keeps.Supervisor(n) // nil: the name was used anew and that start has failed
+	differ("events after supervisor_stopped (S44)", []string{}, eventsAfterStop(events, func(n sup.Name) bool {
+		h := w.keeps.Supervisor(n) // nil if the name was reused and that start failed
 		s := w.Model.Sup(n)
 		return h == nil || h.Status != sup.StatusStopped || s != nil && s.returned == w.Model.Index
 	}))
 	differ("supervisors and children", w.Model.Picture(), picture(w.keeps))
-	differ("who wants a node", sorted(texts(w.Model.Wanting(), func(c *Child) string { return c.Key().String() })),
+	differ("pending children", sorted(texts(w.Model.Wanting(), func(c *Child) string { return c.Key().String() })),
 		sorted(wanting(w.keeps)))
 	if len(diffs) > 0 {
 		return errors.New(strings.Join(diffs, "\n"))
@@ -440,13 +441,14 @@ func rank(e sup.Event) int {
 	return 1
 }
 
-// afterTheLast are events of supervisors behind their last supervisor_stopped; used says whether a name was used again.
-func afterTheLast(events []sup.Event, used func(sup.Name) bool) []string {
+// eventsAfterStop returns the events that follow a supervisor's last supervisor_stopped. used reports
+// whether a name was reused.
+func eventsAfterStop(events []sup.Event, used func(sup.Name) bool) []string {
 	after := map[sup.Name][]string{}
 	stopped := map[sup.Name]bool{}
 	var names []sup.Name
 	for _, e := range events {
-		if e.Type == sup.EventChildStopped { // one that is a supervisor may start again
+		if e.Type == sup.EventChildStopped { // a sub-supervisor may start again
 			stopped[e.Supervisor.Sub(e.Child)] = false
 		}
 		switch {

@@ -24,7 +24,7 @@ type agentDriver struct {
 
 func newAgentDriver(p *process) *agentDriver { return &agentDriver{p: p} }
 
-// begin makes the machine of a process that has just started.
+// begin creates the state machine of a newly started process.
 func (a *agentDriver) begin() {
 	h := a.p.h
 	w := h.w
@@ -37,7 +37,7 @@ func (a *agentDriver) begin() {
 	a.dial(0)
 }
 
-// step turns the machine.
+// step passes an event to the state machine.
 func (a *agentDriver) step(ev agent.Event) {
 	if a.p.dead || a.machine == nil || a.over {
 		return
@@ -109,7 +109,7 @@ func (a *agentDriver) do(act agent.Action) {
 		switch {
 		case h.reads < format.Version:
 		case a.changedCluster && strings.Contains(act.Why, "restart supnode"): // C6
-		case h.emptied && w.stats.Restores+w.stats.Recoveries > 0: // a backup does not know of its new disk: its operator does as he is told
+		case h.emptied && w.stats.Restores+w.stats.Recoveries > 0: // the backup predates its new disk, so the operator follows the advice in the error
 			w.operate(fsm.Command{ForgetNode: &fsm.ForgetNode{Node: h.name}}, nil)
 		default:
 			w.fail("I4", "the cluster refuses %s: %s", h.name, act.Why)
@@ -134,13 +134,13 @@ func (a *agentDriver) hangUp(s *stream) {
 	s.leaderLearns(s.n.delay())
 }
 
-// up takes a stream that was opened.
+// up handles a newly opened stream.
 func (a *agentDriver) up(s *stream) {
 	a.stream = s
 	a.step(agent.StreamUp{Stream: s.id})
 }
 
-// down takes the news that a stream is gone.
+// down handles the loss of a stream.
 func (a *agentDriver) down(s *stream) {
 	if a.stream == s {
 		a.stream = nil
@@ -170,7 +170,7 @@ func (a *agentDriver) dial(d int64) {
 		case a.dialsRebuiltCluster() || !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
 			a.dialing = false
 			a.dial(w.between(10*millisecond, 50*millisecond))
-		case l.p.paused: // the kernel accepts, nobody answers
+		case l.p.paused: // the kernel accepts the connection, but the process does not respond
 			a.dialing = false
 			a.dial(w.between(100*millisecond, 300*millisecond))
 		default:
@@ -188,7 +188,7 @@ func (a *agentDriver) dial(d int64) {
 	})
 }
 
-// leave begins a goodbye.
+// leave starts a graceful leave.
 func (a *agentDriver) leave(by int64) {
 	a.p.leaving = true
 	a.step(agent.Leave{By: a.p.h.local() + by})

@@ -41,7 +41,7 @@ type change struct {
 	f     *clientSupervisor
 	spec  sup.Spec
 	named []*clientChild // in the order of the manifest
-	fresh int            // the last of them, which are new
+	fresh int            // the new children, which come last
 	gone  []*clientChild
 }
 
@@ -96,7 +96,7 @@ func (ch *change) children(c *client) {
 	}
 }
 
-// answered is the outcome of the change.
+// answered handles the outcome of the change.
 func (ch *change) answered(r fsm.Result, epoch int) {
 	f := ch.f
 	w := f.w
@@ -106,13 +106,13 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 	for _, k := range ch.gone {
 		k.ending = false
 	}
-	former := f.spec.ChildTemplate
+	previous := f.spec.ChildTemplate
 	f.spec = ch.spec
 	f.spec.Children = nil
 	if r.Problem != nil {
 		now := w.raft.newest().Supervisor(f.name)
-		if !f.simple() || now == nil || sameArgs(now.Spec.ChildTemplate.Args, former.Args) { // S50; a change that began in version 1 stays
-			f.spec.ChildTemplate = former
+		if !f.simple() || now == nil || sameArgs(now.Spec.ChildTemplate.Args, previous.Args) { // S50; a change that began in version 1 is not reverted
+			f.spec.ChildTemplate = previous
 		}
 		for _, k := range ch.named {
 			k.belief, k.place = unknown, place{}
@@ -126,7 +126,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 			w.ledger.stoppedByItself(f, r.Problem)
 		case sup.CodeInitFailed, sup.CodeNoAvailableNode:
 			for _, k := range ch.gone {
-				if f.spec.Strategy.InOrder() { // else it may not have come to it (S50)
+				if f.spec.Strategy.InOrder() { // otherwise the rollout may not have reached it (S50)
 					w.ledger.markTerminated(k, mark{w.raft.epoch, w.raft.index}, "a manifest without it was applied")
 				}
 			}
@@ -140,10 +140,10 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		w.ledger.resetTemplateIDs(f, r.Outcome.Index)
 	}
 	for _, k := range ch.gone {
-		if created && w.raft.epoch > 0 { // a restore may have forgotten it: then nobody ended it
+		if created && w.raft.epoch > 0 { // if a restore lost it, it was never terminated
 			continue
 		}
-		if f.spec.Strategy.InOrder() && w.ledger.waitsAgain(k) { // the change may have cut in before it (S19)
+		if f.spec.Strategy.InOrder() && w.ledger.waitsAgain(k) { // the change may have preempted its start (S19)
 			continue
 		}
 		w.ledger.markTerminated(k, w.ledger.mark(r.Outcome), "a manifest without it was applied")

@@ -29,11 +29,11 @@ type clientSupervisor struct {
 	made     int
 	busy     bool // a request about the supervisor itself is open
 	limit    int  // the smallest max_restarts that it had
-	over     bool // its stop was asked for, or it stopped by itself
+	over     bool // its stop was requested, or it stopped on its own
 	finished bool // and that was acknowledged
 	changing bool // a manifest is applied to it
 	w        *World
-	starts   int    // starts from its template that are not answered
+	starts   int    // outstanding starts from its template
 	changed  uint64 // the newest index when the newest change was answered; 0 = never changed
 }
 
@@ -42,21 +42,21 @@ type clientChild struct {
 	f      *clientSupervisor
 	key    sup.Key
 	spec   sup.ChildSpec
-	busy   bool // its start or restart is asked for
-	ending bool // its end is asked for
-	doomed bool // its end was ever asked for
+	busy   bool // a start or restart is outstanding
+	ending bool // a termination is outstanding
+	doomed bool // a termination was ever requested
 	place  place
-	args   []json.RawMessage // what it runs with
-	hands  int               // restarts and ends of it that are asked for
-	handed uint64            // the newest index when one was answered last: what was placed before may have ended by hand
+	args   []json.RawMessage // its arguments
+	hands  int               // outstanding restarts and terminations
+	handed uint64            // the newest index at the last response; earlier runs may have been stopped manually
 	belief expectedState
 }
 
-// expectedState is what a client may count on.
+// expectedState is the state of a child that a client can rely on.
 type expectedState uint8
 
 const (
-	unknown expectedState = iota // the answer is out, or was lost by a restore
+	unknown expectedState = iota // the response is outstanding, or a restore undid it
 	present
 	absent
 )
@@ -79,7 +79,7 @@ func (c *client) later() {
 	})
 }
 
-// act asks for something.
+// act sends a random request.
 func (c *client) act() {
 	w := c.w
 	if w.odds(w.plan.Rules.Reads) {
@@ -257,7 +257,7 @@ type clientRequest struct {
 	done  bool
 	try   int
 	since int64  // first sent
-	floor uint64 // of a read: the newest index acknowledged to anybody when it was asked
+	floor uint64 // for a read: the newest index acknowledged to any client when it began
 	epoch int
 	reads bool
 }
@@ -267,7 +267,7 @@ func newRequest(c *client, cmd fsm.Command, then func(r fsm.Result, at int64)) *
 	w := c.w
 	k := &clientRequest{c: c, cmd: cmd, then: then, since: w.now, reads: then == nil}
 	if k.reads {
-		k.floor, k.epoch = w.ledger.told, w.raft.epoch
+		k.floor, k.epoch = w.ledger.ackedIndex, w.raft.epoch
 	} else {
 		c.keys++
 		c.open++
@@ -279,7 +279,7 @@ func newRequest(c *client, cmd fsm.Command, then func(r fsm.Result, at int64)) *
 	return k
 }
 
-// send asks whoever seems to lead; without an answer in time it asks again.
+// send sends the request to the presumed leader and retries after a timeout.
 func (k *clientRequest) send() {
 	w := k.c.w
 	if k.done {
@@ -333,7 +333,7 @@ func (k *clientRequest) submit(l *leadership) {
 	l.event(leader.Asked{ID: id, Command: c})
 }
 
-// lost is an attempt without an outcome.
+// lost handles an attempt with an unknown outcome.
 func (k *clientRequest) lost() {
 	k.try++
 	mine := k.try
@@ -345,7 +345,7 @@ func (k *clientRequest) lost() {
 	})
 }
 
-// answer is the instant at which the outcome is released to the client: from here on it counts as acknowledged.
+// answer delivers the outcome to the client, after which it counts as acknowledged.
 func (k *clientRequest) answer(r fsm.Result) {
 	w := k.c.w
 	if k.done {
@@ -362,7 +362,7 @@ func (k *clientRequest) answer(r fsm.Result) {
 		w.tracef("client: %s %s -> %s", k.key, show(k.cmd), show(r))
 	}
 	if r.Outcome != nil {
-		w.ledger.told = max(w.ledger.told, r.Outcome.Index)
+		w.ledger.ackedIndex = max(w.ledger.ackedIndex, r.Outcome.Index)
 	}
 	k.then(r, k.since)
 }
@@ -376,6 +376,6 @@ func (k *clientRequest) read(index uint64) {
 	k.done = true
 	w.stats.Reads++
 	if k.epoch == w.raft.epoch && index < k.floor {
-		w.fail("R1", "a read saw index %d after somebody was told of index %d", index, k.floor)
+		w.fail("R1", "a read saw index %d after index %d was acknowledged", index, k.floor)
 	}
 }

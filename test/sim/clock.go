@@ -23,7 +23,7 @@ type clock struct {
 	rate   int64 // millionths of true time
 }
 
-// read is what the clock shows at a true time.
+// read returns the clock's value at a true time.
 func (c clock) read(now int64) int64 { return c.start + (now-c.origin)*c.rate/1_000_000 }
 
 // when is the first true time at which the clock shows at.

@@ -1,12 +1,12 @@
-// Package sim runs whole clusters in virtual time: the real fsm.State, agent.Machine and leader.Machine over a simulated
-// log, network, clocks, processes and guardians. There is one event heap and one random number generator, so a seed is a
-// history: the same seed gives the same trace, bit for bit.
+// Package sim runs whole clusters in virtual time: the real fsm.State, agent.Machine and
+// leader.Machine over a simulated log, network, clocks, processes and guardians. It is
+// deterministic, so a seed always produces the same history.
 //
-// The world knows what no member can know, which commands really live at an instant, and checks the invariants of
-// test/README.md (I1–I6, I8, I9) from outside at every step. Mutants prove that the checks have teeth: each clause of the
-// protocol, taken out, must lead to a violation within a bounded number of seeds.
+// The simulation knows which commands are really running, and checks the invariants of
+// test/README.md at every step. Mutants validate the checks: disabling a protocol rule must cause
+// a violation within a bounded number of seeds.
 //
-// Seeds run again by themselves:
+// To reproduce a seed:
 //
 //	go test ./test/sim -run TestSeed -seed=N -history
 package sim

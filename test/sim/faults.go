@@ -5,7 +5,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 )
 
-// beginFaults plans the first fault of each kind that the seed has; each plans the next.
+// beginFaults schedules the first fault of each enabled kind. Each fault schedules the next.
 func (w *World) beginFaults() {
 	for k := range faultKinds {
 		if w.plan.Every[k] > 0 {
@@ -139,7 +139,7 @@ func (w *World) injectFault(k faultKind) bool {
 	return true
 }
 
-// drain is an operator who drains a node, or undoes it. When the faults are over nothing stays drained.
+// drain drains or undrains a node. All nodes are undrained when the faults end.
 func (w *World) drain(h *host, undo bool) {
 	h.drained = !undo
 	w.operate(fsm.Command{Drain: &fsm.Drain{Node: h.name, Undo: undo}}, func() {
@@ -180,9 +180,9 @@ func (w *World) victimToForget() *host {
 	return pick(w, w.hosts)
 }
 
-// victim draws a host, the leader's more often.
+// victim picks a random host, favoring the leader's.
 func (w *World) victim() *host {
-	if c := w.raft.chief; c != nil && !c.p.dead && w.percent(30) {
+	if c := w.raft.lastLeader; c != nil && !c.p.dead && w.percent(30) {
 		return c.p.h
 	}
 	return pick(w, w.hosts)
@@ -253,7 +253,7 @@ func (w *World) cutFor(a, b *host, d int64) {
 	}
 }
 
-// setTTL is an operator who changes the lease settings, through whoever leads.
+// setTTL changes the lease settings through the current leader.
 func (w *World) setTTL() {
 	base := w.plan.Settings
 	factor := pick(w, []int64{10, 10, 15, 20})
@@ -267,8 +267,8 @@ func (w *World) setTTL() {
 // longestTTL is the longest that setTTL sets.
 func (p *Plan) longestTTL() int64 { return 2 * p.Settings.LeaseTTL }
 
-// heal ends all faults: everything that was stopped continues, everything that was down boots, nothing breaks any more.
-// From then on only time-outs that are already running may go off.
+// heal ends all faults, resumes paused processes and boots stopped hosts. Only timeouts that are
+// already running can fire afterwards.
 func (w *World) heal() {
 	w.tracef("faults end")
 	w.calm = true

@@ -8,15 +8,15 @@ type guardian struct {
 	p        *process // that it serves
 	alive    bool
 	paused   bool
-	orphaned bool // its supnode has ended: it kills everything and goes
+	orphaned bool // its supnode has exited, so it kills all commands and exits
 	session  sup.Session
 	deadline int64 // local; the shared timer
 	armed    bool
 	fired    bool
-	waiting  []func() // messages that came while it was stopped
+	waiting  []func() // messages received while paused
 	timer    uint64   // the newest timer check
 	last     int64    // when the newest message arrives: the socket keeps their order
-	fences   int      // fence messages that it has carried out
+	fences   int      // fence messages executed
 }
 
 // deliver delivers a control message. A paused guardian receives it when it resumes.
@@ -38,7 +38,8 @@ func (g *guardian) turn(at int64, do func()) {
 	})
 }
 
-// renew sets the shared timer, which its supnode can do alone. It reports a lapse when the timer had expired.
+// renew sets the shared timer without the guardian's help. It reports a lapse if the timer had
+// expired.
 func (g *guardian) renew(s sup.Session, deadline int64) (lapsed bool) {
 	if g.session == s && g.armed && (g.fired || g.h.local() >= g.deadline) && !g.h.w.mutant.is("guardian_no_deadline") {
 		return true
@@ -81,7 +82,7 @@ func (g *guardian) killAll(d int64) {
 	}
 }
 
-// open reports whether the guardian takes a spawn: its timer has not fired, it asks before each.
+// open reports whether the guardian accepts a spawn. It checks its timer before each one.
 func (g *guardian) open() bool {
 	if g.h.w.mutant.is("guardian_no_deadline") {
 		return g.armed
@@ -104,11 +105,11 @@ func (g *guardian) orphan() {
 	})
 }
 
-// reaped looks whether an orphaned guardian is done.
+// reaped exits an orphaned guardian once its commands have exited.
 func (g *guardian) reaped() {
 	if g.orphaned && g.alive && len(g.h.living(command)) == 0 {
 		g.alive = false
-		g.h.w.tracef("%s guardian goes", g.h.name)
+		g.h.w.tracef("%s guardian exits", g.h.name)
 		if g.h.guard == g {
 			g.h.guard = nil
 		}
@@ -123,7 +124,7 @@ func (g *guardian) pause() {
 	g.h.exemptCommands()
 }
 
-// resume is CONT: the timer is asked first.
+// resume simulates SIGCONT. The timer is checked first.
 func (g *guardian) resume() {
 	if !g.paused {
 		return

@@ -1,9 +1,9 @@
 package sim
 
-// event is something that will happen in the world.
+// event is a scheduled action.
 type event struct {
 	at  int64  // true time, ns
-	seq uint64 // breaks ties: what was planned first happens first
+	seq uint64 // breaks ties in scheduling order
 	tag tag
 	do  func()
 }

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// host is one machine: a clock, a disk, at most one process and one guardian at a time, and what runs under them.
+// host is a machine with a clock, a disk, at most one process and one guardian, and their children.
 type host struct {
 	w       *World
 	i       int
@@ -19,20 +19,20 @@ type host struct {
 	reads   int // the format.Version of its program
 	clock   clock
 	gen     uint64 // state.db: the highest generation seen
-	cluster int    // and the cluster: how many recoveries it knows of
+	cluster int    // the number of cluster recoveries seen
 	on      bool   // powered; a host without power answers nothing
 	proc    *process
 	guard   *guardian
-	lives   []*life // every process of the host that lives, commands and Go children, by birth
+	lives   []*life // running commands and Go children, in start order
 
 	booting bool
-	waits   bool // its data_dir is empty: the process asks for its part in the cluster, and does nothing else
+	waits   bool // its data_dir is empty, so the process only tries to join
 	emptied bool // its data_dir is not the first one
-	gone    bool // the machine is lost to everybody, and runs on
-	drained bool // an operator wants it so
-	away    bool // it said goodbye and comes back when its operator starts it
+	gone    bool // the machine is unreachable but still running
+	drained bool // requested by an operator
+	away    bool // it left gracefully and stays down until an operator starts it
 	dials   []*dial
-	crash   *sup.Crash // what the guardian says of the end of its last process; nil = nothing
+	crash   *sup.Crash // the guardian's crash report for the last process, or nil
 }
 
 func newHost(w *World, i int) *host {
@@ -49,7 +49,7 @@ func newHost(w *World, i int) *host {
 	return h
 }
 
-// local is what the host's clock shows now.
+// local returns the host's current time.
 func (h *host) local() int64 { return h.clock.read(h.w.now) }
 
 // refuses reports whether a dial to the node port is refused: the kernel is up and nothing listens (P0: the guardian
@@ -61,7 +61,8 @@ func (h *host) refuses() bool {
 	return (h.proc == nil || !h.proc.listening) && (h.guard == nil || !h.guard.alive || h.w.mutant.is("p0_off"))
 }
 
-// bootIn starts the process after d, as systemd does, once the former one's guardian is gone (P1: its lock).
+// bootIn starts the process after d, like systemd, once the previous guardian has released its lock
+// (P1).
 func (h *host) bootIn(d int64) {
 	if h.booting {
 		return
@@ -140,7 +141,7 @@ func (h *host) killGuardian() {
 	}
 }
 
-// cut is a power cut: everything ends at once, and the clock starts anew after the reboot.
+// cut simulates a power failure. All processes die, and the reboot resets the clock.
 func (h *host) cut(back int64) {
 	w := h.w
 	w.tracef("%s power cut", h.name)
@@ -161,7 +162,7 @@ func (h *host) cut(back int64) {
 	})
 }
 
-// living lists the host's living processes of a kind, by birth.
+// living lists the host's running children of a kind, in start order.
 func (h *host) living(k lifeKind) []*life {
 	var out []*life
 	for _, l := range h.lives {
@@ -192,9 +193,9 @@ type process struct {
 	runner    *runner
 	rep       *replica    // of a voter
 	lead      *leadership // while it believes that it leads
-	backlog   []delivery  // what came while it was stopped
+	backlog   []delivery  // deliveries received while paused
 	draining  bool
-	leaving   bool  // it says goodbye, and may stop children by itself
+	leaving   bool  // it is leaving, and may stop children on its own
 	stopped   int64 // true time since which it is paused
 }
 
@@ -237,7 +238,7 @@ func (p *process) start() {
 	}
 }
 
-// begin lets the guardian, Raft and the agent begin.
+// begin starts the guardian, Raft and the agent.
 func (p *process) begin() {
 	w := p.h.w
 	if w.plan.commands() {
@@ -249,7 +250,8 @@ func (p *process) begin() {
 	p.post(w.upTo(20*millisecond), tagBoot, sourceSignal, p.agent.begin)
 }
 
-// post delivers something to the process after d: at once when it runs, later when it is stopped, never when it is dead.
+// post delivers an event after d. A paused process receives it on resuming, and a dead one never
+// does.
 func (p *process) post(d int64, tag tag, source uint64, do func()) {
 	p.h.w.after(d, tag, func() {
 		switch {
@@ -276,7 +278,8 @@ func (p *process) pause() {
 	p.h.exemptCommands()
 }
 
-// resume is SIGCONT: what was held arrives in a burst, in any order between sources.
+// resume simulates SIGCONT. Held deliveries arrive in a burst, with their sources interleaved
+// randomly.
 func (p *process) resume() {
 	if p.dead || !p.paused {
 		return

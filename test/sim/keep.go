@@ -17,12 +17,12 @@ type keepPlan struct {
 	Undisturbed bool // no keep command may ever exit
 }
 
-// replaceable is the argument by which a life shows that its spec has replace_after.
+// replaceable is the argument that marks a run whose spec has replace_after.
 var replaceable = []json.RawMessage{[]byte(`"replace_after"`)}
 
 func (l *life) allowsDuplicates() bool { return sameArgs(l.args, replaceable) }
 
-// spared reports whether a fence leaves the life running.
+// spared reports whether the run survives a fence.
 func (l *life) spared() bool { return l.keep || l.w.mutant.is("stop_not_fenced") }
 
 func (w *World) beginKeep() {

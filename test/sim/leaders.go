@@ -15,24 +15,24 @@ type leadership struct {
 	p        *process
 	term     uint64
 	tail     []*proposal // the uncommitted end of its log
-	deposed  bool        // in Raft's eyes
-	hangs    bool        // its disk does: nothing is written, its heartbeats go on
+	deposed  bool        // according to Raft
+	hangs    bool        // its disk blocks writes, but heartbeats continue
 	over     bool        // its driver has ended
 	barrier  *proposal
 	shell    *leader.Machine // from the barrier on
 	renewals *leader.Renewals
 	streams  map[uint64]*stream
 	asks     map[uint64]*clientRequest // requests not yet answered
-	parts    map[uint64]bool           // those of them that are a part of a manifest
+	parts    map[uint64]bool           // the requests that carry part of a manifest
 	waits    map[string][]*clientRequest
 	queue    []leader.Event // waiting for the driver's next turn
 	turning  bool
 	wake     uint64
 	dials    []*dial
-	choosing map[sup.Name]bool // supervisors for which a custom selector is asked
+	choosing map[sup.Name]bool // supervisors waiting for a custom selector
 }
 
-// begin proposes the barrier; the first leader of a cluster's life puts the bootstrap before it.
+// begin proposes the barrier. A cluster's first leader proposes the bootstrap before it.
 func (l *leadership) begin() {
 	if l.over {
 		return
@@ -50,7 +50,7 @@ func (l *leadership) begin() {
 	l.w.raft.append(l, l.barrier)
 }
 
-// applied hears what the process's own replica applied.
+// applied handles an entry applied by the process's own replica.
 func (l *leadership) applied(e logEntry, a fsm.Applied) {
 	if l.over {
 		return
@@ -70,7 +70,7 @@ func (l *leadership) applied(e logEntry, a fsm.Applied) {
 	}
 }
 
-// establish makes the machine, after the barrier.
+// establish creates the state machine after the barrier.
 func (l *leadership) establish() {
 	if l.over {
 		return
@@ -88,12 +88,12 @@ func (l *leadership) establish() {
 	l.sampleClocks()
 }
 
-// post brings an event to the machine in order of what the log did.
+// post delivers an event to the state machine in log order.
 func (l *leadership) post(d int64, ev leader.Event) {
 	l.p.post(d, tagRaft, sourceRaft, func() { l.event(ev) })
 }
 
-// event queues an event for the driver's next turn: what comes together is stepped together.
+// event queues an event for the driver's next batch.
 func (l *leadership) event(ev leader.Event) {
 	if l.over || l.shell == nil {
 		return
@@ -117,7 +117,7 @@ func (l *leadership) turn() {
 	l.queue = nil
 	for _, ev := range evs {
 		if r, ok := ev.(leader.Received); ok && r.Frame.Hello != nil {
-			r.Frame.Hello.Settings = l.p.rep.state.Settings() // the operator keeps the files as the cluster is set
+			r.Frame.Hello.Settings = l.p.rep.state.Settings() // the operator keeps the config files in sync with the cluster settings
 		}
 	}
 	acts := l.shell.StepAll(evs, l.p.h.local(), l.p.rep.state)
@@ -240,8 +240,8 @@ func (l *leadership) catchUp(act leader.CatchUp, until int64) {
 	l.event(leader.CaughtUp{Index: act.Index})
 }
 
-// await keeps a request whose outcome is pending until some entry completes it. It may have been completed meanwhile:
-// the state is ahead of what the machine was told.
+// await tracks a pending request until an entry completes it. That may already have happened,
+// because the state can be ahead of the machine's events.
 func (l *leadership) await(k *clientRequest) {
 	o, pending, known := l.p.rep.state.Outcome(k.key)
 	switch {
@@ -273,14 +273,14 @@ func (l *leadership) onDeposed() {
 	l.end("leadership lost")
 }
 
-// end drops the machine and all that hangs on it.
+// end discards the state machine and its resources.
 func (l *leadership) end(why string) {
 	if l.over {
 		return
 	}
 	w := l.w
 	l.over = true
-	w.tracef("%s leads no more (term %d): %s", l.p.h.name, l.term, why)
+	w.tracef("%s steps down (term %d): %s", l.p.h.name, l.term, why)
 	for _, s := range append([]*stream(nil), w.net.streams...) {
 		if s.leader == l {
 			s.leadSaw = true
@@ -294,7 +294,7 @@ func (l *leadership) end(why string) {
 	l.die()
 }
 
-// die is the end of a leadership with its process: nobody is told.
+// die ends a leadership without notifications because its process died.
 func (l *leadership) die() {
 	l.over = true
 	for _, d := range l.dials {
@@ -305,7 +305,7 @@ func (l *leadership) die() {
 	}
 }
 
-// operate carries an operator's command to the machine; nobody waits for its answer.
+// operate submits an operator's command and ignores the response.
 func (l *leadership) operate(c fsm.Command) { l.event(leader.Asked{ID: l.w.id(), Command: c}) }
 
 func (l *leadership) up(s *stream) {
@@ -390,7 +390,7 @@ func (d *dial) try() {
 	})
 }
 
-// refused is the proof: for the session that was read before the dial.
+// refused reports proof of death for the session that was read before the dial.
 func (d *dial) refused(x *sup.Crash) leader.Probed {
 	p := leader.Probed{Node: d.Node, Session: d.Session, Refused: true, Crash: x}
 	if d.l.w.mutant.is("probe_any_session") {

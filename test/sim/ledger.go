@@ -11,47 +11,47 @@ import (
 // ledger records every run of a child and every acknowledgement. It checks I1–I3 at each point
 // where they could be violated.
 type ledger struct {
-	w     *World
-	facts map[sup.Key]*fact
-	order []*fact // by first mention
-	told  uint64  // the newest index that anybody was told, since the newest restore
+	w          *World
+	facts      map[sup.Key]*fact
+	order      []*fact // by first mention
+	ackedIndex uint64  // the newest index acknowledged since the last restore
 
 	kin      map[sup.Name][]*fact // by supervisor
-	branches []*clientSupervisor  // those that are children of others
+	branches []*clientSupervisor  // sub-supervisors
 	families map[sup.Name]*clientSupervisor
 	starts   map[string]*clientChild // by the key of the request
 	windows  windows
-	leaving  map[sup.Session]bool // said goodbye
+	leaving  map[sup.Session]bool // left gracefully
 }
 
-// fact is what is known of one child.
+// fact is the ledger's record of one child.
 type fact struct {
-	key      sup.Key
-	live     []*life
-	newest   sup.Incarnation // ever born
-	births   []sup.Incarnation
-	ran      []sup.Incarnation // whose init returned
-	register sup.Incarnation   // the fenced register: the newest incarnation that wrote
-	session  sup.Session       // of the life that ended last
-	fenced   int64             // true time at which a fence ended it; 0 = none did
-	ends     int               // lives that ended by themselves or in their init
-	cleanEnd bool              // the newest life ended normally by itself
-	clean    bool              // some life did
-	deaths   int
-	born     int64                    // true time of the newest birth
-	ended    int64                    // true time of the newest death
-	asked    int64                    // true time at which the life that died last was asked to stop by its supervisor; 0 = it was not
-	moved    map[sup.Incarnation]bool // those that were to move
-	last     *life                    // the newest
-	gone     bool                     // its end is acknowledged: nothing of it may live
-	goneAt   mark
-	anew     uint64 // the entry that made its supervisor anew, from which on its id is another child's; 0 = none did
-	kid      *clientChild
-	since    mark           // of the acknowledged start
-	chosen   []sup.NodeName // by its custom selector, since its newest birth
+	key          sup.Key
+	live         []*life
+	newest       sup.Incarnation // ever started
+	incarnations []sup.Incarnation
+	ran          []sup.Incarnation // whose init returned
+	register     sup.Incarnation   // the fenced register: the newest incarnation that wrote
+	session      sup.Session       // of the run that exited last
+	fenced       int64             // true time at which a fence ended it; 0 = none did
+	ends         int               // runs that exited on their own or failed their init
+	cleanEnd     bool              // the newest run exited normally on its own
+	clean        bool              // any run did
+	deaths       int
+	startedAt    int64                    // true time of the newest start
+	ended        int64                    // true time of the newest exit
+	asked        int64                    // true time at which the supervisor stopped the run that exited last; 0 if it did not
+	moved        map[sup.Incarnation]bool // incarnations selected for a move
+	last         *life                    // the newest
+	gone         bool                     // its termination was acknowledged, so it must not run
+	goneAt       mark
+	recreatedAt  uint64 // the entry that recreated its supervisor, after which its ID can be reused; 0 if none
+	kid          *clientChild
+	since        mark           // of the acknowledged start
+	chosen       []sup.NodeName // by its custom selector, since its newest start
 }
 
-// mark is a place in the history of the log.
+// mark is a position in the log's history.
 type mark struct {
 	epoch int
 	index uint64
@@ -90,13 +90,13 @@ func (g *ledger) mark(o *fsm.Outcome) mark {
 func (g *ledger) checkStart(l *life) {
 	f := g.fact(l.key)
 	if g.w.tracing() {
-		g.w.tracef("%s BIRTH %s %s", l.h.name, l.key, l.inc)
+		g.w.tracef("%s START %s %s", l.h.name, l.key, l.inc)
 	}
-	if f.gone || g.w.raft.epoch == 0 && l.inc.Index < f.anew {
-		g.w.fail("I2", "%s %s starts on %s after its end was acknowledged", l.key, l.inc, l.h.name)
+	if f.gone || g.w.raft.epoch == 0 && l.inc.Index < f.recreatedAt {
+		g.w.fail("I2", "%s %s starts on %s after its termination was acknowledged", l.key, l.inc, l.h.name)
 	}
 	f.live = append(f.live, l)
-	g.overlap(l, "born")
+	g.overlap(l, "started")
 	if !f.newest.Less(l.inc) {
 		g.w.fail("I3", "%s %s starts on %s after %s", l.key, l.inc, l.h.name, f.newest)
 	}
@@ -108,8 +108,8 @@ func (g *ledger) checkStart(l *life) {
 	g.startsAmongTrees(l)
 	g.checkPlacement(l)
 	l.wasDown = f.cleanEnd
-	f.newest, f.cleanEnd, f.born, f.last = l.inc, false, g.w.now, l
-	f.births = append(f.births, l.inc)
+	f.newest, f.cleanEnd, f.startedAt, f.last = l.inc, false, g.w.now, l
+	f.incarnations = append(f.incarnations, l.inc)
 	g.write(l)
 }
 
@@ -117,7 +117,7 @@ func (g *ledger) checkStart(l *life) {
 func (g *ledger) overlap(l *life, why string) {
 	for _, o := range g.fact(l.key).live {
 		if o != l && o.counts() && l.counts() && !(o.allowsDuplicates() && l.allowsDuplicates() && o.h != l.h) {
-			g.w.fail("I3", "two of %s: %s on %s (%s) and %s on %s", l.key, l.inc, l.h.name, why, o.inc, o.h.name)
+			g.w.fail("I3", "two copies of %s: %s on %s (%s) and %s on %s", l.key, l.inc, l.h.name, why, o.inc, o.h.name)
 		}
 	}
 }
@@ -163,7 +163,7 @@ func (g *ledger) expired(s sup.Session) {
 	}
 }
 
-// write is a write to the fenced register, which takes rising incarnations only.
+// write writes to the fenced register, which rejects older incarnations.
 func (g *ledger) write(l *life) {
 	f := g.fact(l.key)
 	if l.inc.Less(f.register) {
@@ -187,7 +187,7 @@ func (f *fact) hasRun(token uint64) bool {
 func (g *ledger) holds(k *clientChild, o *fsm.Outcome) {
 	f := g.fact(k.key)
 	f.kid, f.since = k, g.mark(o)
-	if k.doomed && g.w.raft.epoch > 0 { // a restore may bring back its end together with the answer to its start
+	if k.doomed && g.w.raft.epoch > 0 { // a restore may bring back its termination together with the response to its start
 		return
 	}
 	if !k.ending && !f.gone {
@@ -207,7 +207,7 @@ func (g *ledger) waitsAgain(k *clientChild) bool {
 	return g.w.raft.epoch > 0 && g.fact(k.key).since == mark{}
 }
 
-// startedChild is an acknowledged start (I1): it ran.
+// startedChild checks that a child whose start was acknowledged has run (I1).
 func (g *ledger) startedChild(k *clientChild, o *fsm.Outcome) {
 	f := g.fact(k.key)
 	g.holds(k, o)
@@ -216,7 +216,7 @@ func (g *ledger) startedChild(k *clientChild, o *fsm.Outcome) {
 	}
 }
 
-// startedSupervisor is the acknowledged start of a supervisor: every child of it ran.
+// startedSupervisor checks that every child has run when a supervisor's start is acknowledged.
 func (g *ledger) startedSupervisor(fam *clientSupervisor, kids []*clientChild, o *fsm.Outcome) {
 	for _, k := range kids {
 		f := g.fact(k.key)
@@ -232,14 +232,14 @@ func (g *ledger) startedSupervisor(fam *clientSupervisor, kids []*clientChild, o
 	}
 }
 
-// refusedSupervisor is a failed start: nothing stays behind (S12).
+// refusedSupervisor checks that a failed start leaves no child running (S12).
 func (g *ledger) refusedSupervisor(fam *clientSupervisor, kids []*clientChild, p *sup.Problem) {
 	for _, k := range kids {
 		g.markTerminated(k, mark{g.w.raft.epoch, g.w.raft.index}, "the start of its supervisor failed: "+string(p.Code))
 	}
 }
 
-// refusedChild is a failed start: nothing is kept (S31).
+// refusedChild checks that a failed start does not leave the child running (S31).
 func (g *ledger) refusedChild(k *clientChild, p *sup.Problem) {
 	if p.Code == sup.CodeSupervisorStopped || p.Code == sup.CodeMaxRestartsExceeded || p.Code == sup.CodeSupervisorNotFound {
 		g.stoppedByItself(k.f, p)
@@ -253,14 +253,14 @@ func (g *ledger) refusedChild(k *clientChild, p *sup.Problem) {
 	}
 }
 
-// terminated is an acknowledged termination (I2), or its refusal.
+// terminated records the outcome of a termination (I2).
 func (g *ledger) terminated(k *clientChild, r fsm.Result) {
 	if r.Problem == nil || !k.busy {
 		k.belief = absent
 	}
 	if r.Problem != nil {
 		switch r.Problem.Code {
-		case sup.CodeChildNotFound: // it has not started yet, it ended for good before, or a restore forgot it
+		case sup.CodeChildNotFound: // it has not started yet, has already finished, or was lost in a restore
 		default:
 			g.stoppedByItself(k.f, r.Problem)
 		}
@@ -269,7 +269,7 @@ func (g *ledger) terminated(k *clientChild, r fsm.Result) {
 	g.markTerminated(k, g.mark(r.Outcome), "its termination was acknowledged")
 }
 
-// restarted is an acknowledged restart: a later incarnation ran (S33).
+// restarted checks that a later incarnation has run when a restart is acknowledged (S33).
 func (g *ledger) restarted(k *clientChild, r fsm.Result) {
 	if r.Problem == nil {
 		if f := g.fact(k.key); k.spec.Supervisor == nil && !f.hasRun(r.Outcome.Incarnation) {
@@ -283,7 +283,7 @@ func (g *ledger) restarted(k *clientChild, r fsm.Result) {
 	}
 }
 
-// stoppedSupervisor is the acknowledged stop of a supervisor: nothing of its children lives.
+// stoppedSupervisor checks that no child is running when a supervisor's stop is acknowledged.
 func (g *ledger) stoppedSupervisor(fam *clientSupervisor, r fsm.Result) {
 	if r.Problem != nil && r.Problem.Code != sup.CodeSupervisorStopped && r.Problem.Code != sup.CodeSupervisorNotFound &&
 		r.Problem.Code != sup.CodeMaxRestartsExceeded {
@@ -320,26 +320,26 @@ func (g *ledger) stoppedByItself(fam *clientSupervisor, p *sup.Problem) {
 			ends += g.windows.lives(b.name)
 		}
 	}
-	if ends > fam.limit && p.Code == sup.CodeSupervisorNotFound { // a manifest made it anew, and that start failed
+	if ends > fam.limit && p.Code == sup.CodeSupervisorNotFound { // an apply recreated it, and that start failed
 		return
 	}
 	if fam.spec.AutoShutdown != sup.NeverShutdown && (p.Code == sup.CodeSupervisorStopped || fam.changed > 0 && p.Code == sup.CodeSupervisorNotFound) {
 		g.w.stats.Shutdowns++
 		if !g.significantEnded(fam) {
-			g.w.fail("S38", "supervisor %s is over (%s), and no significant child of it has ended for good", fam.name, p.Code)
+			g.w.fail("S38", "supervisor %s stopped (%s), but no significant child has finished", fam.name, p.Code)
 		}
 		return
 	}
 	if ends <= fam.limit {
-		g.w.fail("S15", "supervisor %s is over (%s) after %d ends, %d restarts are allowed", fam.name, p.Code, ends, fam.limit)
+		g.w.fail("S15", "supervisor %s stopped (%s) after %d exits, but %d restarts are allowed", fam.name, p.Code, ends, fam.limit)
 	}
 }
 
-// significantEnded reports whether a significant child of a supervisor may have ended for good (S38).
+// significantEnded reports whether a significant child may have exited permanently (S38).
 func (g *ledger) significantEnded(fam *clientSupervisor) bool {
 	for _, k := range fam.kids {
 		f := g.fact(k.key)
-		lost := slices.ContainsFunc(f.live, func(l *life) bool { return !l.counts() }) // with its node, whose process stands still
+		lost := slices.ContainsFunc(f.live, func(l *life) bool { return !l.counts() }) // with its node, whose process is paused
 		if k.spec.Significant && (k.doomed || k.spec.Restart == sup.Temporary && (f.deaths > 0 || lost) || k.spec.Restart == sup.Transient && f.clean) {
 			return true
 		}
@@ -366,7 +366,7 @@ func (g *ledger) ends(f *fact, at mark, why string) {
 	f.gone, f.goneAt = true, at
 	for _, l := range f.live {
 		if l.counts() {
-			g.w.fail("I2", "%s %s lives on %s when %s", f.key, l.inc, l.h.name, why)
+			g.w.fail("I2", "%s %s is running on %s although %s", f.key, l.inc, l.h.name, why)
 		}
 	}
 }
@@ -374,16 +374,16 @@ func (g *ledger) ends(f *fact, at mark, why string) {
 // resetTemplateIDs records that a template supervisor was recreated, so its child IDs are reused (S34).
 func (g *ledger) resetTemplateIDs(fam *clientSupervisor, at uint64) {
 	for _, f := range g.kin[fam.name] {
-		f.gone, f.kid, f.anew = false, nil, at
+		f.gone, f.kid, f.recreatedAt = false, nil, at
 	}
 	fam.kids = nil
 }
 
-// restored forgets what clients were told after a backup.
+// restored discards the acknowledgements made after a backup.
 func (g *ledger) restored(b backup) {
-	g.told = 0
+	g.ackedIndex = 0
 	for _, f := range g.order {
-		f.asked = 0 // what stopped it may be forgotten
+		f.asked = 0 // the cause of its stop may be lost
 		for _, l := range f.live {
 			l.asked = 0
 		}
@@ -400,14 +400,14 @@ func (g *ledger) restored(b backup) {
 	for _, c := range g.w.people {
 		for _, f := range c.sups {
 			f.finished = false
-			if f.changed > 0 || f.changing { // which of its orders holds again is not known
+			if f.changed > 0 || f.changing { // the restored start order is unknown
 				f.changed = math.MaxUint64
 				for _, k := range f.kids {
 					k.place = place{}
 				}
 			}
 			for _, k := range f.kids {
-				if k.handed > 0 || k.hands > 0 { // what was asked by hand may be carried out once more
+				if k.handed > 0 || k.hands > 0 { // manual requests may be executed again
 					k.handed = math.MaxUint64
 				}
 				if (mark{k.place.epoch, k.place.index}).undone(b) {

@@ -6,7 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// TestTemplateIDsRestart: a supervisor with a template that was made anew gives its ids once more, and none to what was placed before.
+// A recreated template supervisor reuses its child IDs, but not for runs that were placed earlier.
 func TestTemplateIDsRestart(t *testing.T) {
 	for _, c := range []struct {
 		placed uint64
@@ -24,7 +24,7 @@ func TestTemplateIDsRestart(t *testing.T) {
 			return
 		}()
 		if red != c.red {
-			t.Errorf("placed at index %d, made anew at 20: red is %t", c.placed, red)
+			t.Errorf("placed at index %d, recreated at 20: violation = %t", c.placed, red)
 		}
 	}
 }

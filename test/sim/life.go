@@ -7,12 +7,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// lifeKind says where a child lives.
+// lifeKind distinguishes commands from Go behaviors.
 type lifeKind uint8
 
 const (
 	command   lifeKind = iota + 1 // a command under the guardian
-	inProcess                     // a Go behavior: it lives and stops with the process
+	inProcess                     // a Go behavior, which pauses and dies with the process
 )
 
 // The behaviors that every host has.
@@ -21,7 +21,7 @@ const (
 	behaviorGo      = "worker"
 )
 
-// life is one real run of a child: from its fork, or its goroutine's start, until nothing of it is left.
+// life is one run of a child, from its fork or goroutine start until it has fully exited.
 type life struct {
 	w         *World
 	h         *host
@@ -31,29 +31,29 @@ type life struct {
 	inc       sup.Incarnation
 	session   sup.Session // for which it was spawned
 	args      []json.RawMessage
-	born      int64
+	startedAt int64
 	inited    bool
 	dead      bool
-	cancelled bool // told to stop at once by its process's fence
+	cancelled bool // canceled by its process's fence
 	suspended bool // a Go child of a stopped process does nothing
-	excused   bool // its end is not promised in time (protocol.md, What is not promised)
+	excused   bool // it is not guaranteed to exit in time
 	keep      bool // on_disconnect: keep
 	forgotten bool // a keep command that a restored state does not know
 	planned   bool // it received a stop order, as opposed to dying with its node
 	serving   bool // a replica whose stop counts against max_parallel
 	stopping  bool
-	wasDown   bool  // its child had ended normally by itself
-	asked     int64 // true time at which its supervisor asked it to stop, other than by hand or to move; 0 = it did not
+	wasDown   bool  // its child had exited normally on its own
+	asked     int64 // true time at which its supervisor stopped it, other than manually or for a move; 0 if it did not
 	stubborn  bool  // ignores a stop
-	hung      bool  // ignores a fence too: only the end of its process ends it
+	hung      bool  // also ignores a fence, and exits only with its process
 	orphaned  bool  // its guardian died: supnode reports it once all of them are gone
-	dies      int64 // a kill that is under way reaches it then; 0 = none
+	dies      int64 // when a pending kill takes effect; 0 if none
 }
 
-// counts reports whether the life is one that must not overlap another.
+// counts reports whether the run is subject to the overlap check.
 func (l *life) counts() bool { return !l.dead && !l.suspended && !l.excused && !l.forgotten }
 
-// kill ends the life after d, unless it ends before.
+// kill ends the run after d, unless it exits earlier.
 func (l *life) kill(d int64, why sup.ExitReason) {
 	at := l.w.now + d
 	if l.dead || l.dies != 0 && l.dies <= at {
@@ -67,7 +67,7 @@ func (l *life) kill(d int64, why sup.ExitReason) {
 	})
 }
 
-// end is the moment when nothing of it is left.
+// end records that the run has fully exited.
 func (l *life) end(why sup.ExitReason) {
 	if l.dead {
 		return
@@ -105,7 +105,7 @@ func (l *life) resumed(late bool) {
 	}
 	l.excused = true
 	l.w.ledger.write(l)
-	l.w.after(graceOfResume, tagRunner, func() {
+	l.w.after(resumeGrace, tagRunner, func() {
 		if !l.dead && !l.cancelled && !l.p.paused {
 			l.excused = false
 			l.w.ledger.overlap(l, "resumed and not fenced")
@@ -113,5 +113,6 @@ func (l *life) resumed(late bool) {
 	})
 }
 
-// graceOfResume is how soon after CONT a process must have fenced: its burst of held events takes no longer.
-const graceOfResume = 5 * millisecond
+// resumeGrace is the time after SIGCONT within which a process must handle its held events and
+// fence.
+const resumeGrace = 5 * millisecond

@@ -11,7 +11,7 @@ import (
 
 // Many histories keep every core busy.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(800) // histories are small and make much garbage: it was a third of the work
+	debug.SetGCPercent(800) // garbage collection otherwise takes a third of the time
 	if flag.Parse(); *oneSeed != 0 {
 		os.Exit(m.Run())
 	}

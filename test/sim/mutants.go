@@ -21,7 +21,7 @@ func newMutation(names string) mutation {
 	return mutation{strings.Split(names, "+")}
 }
 
-// is reports whether a clause is out.
+// is reports whether a rule is disabled.
 func (m *mutation) is(name string) bool { return slices.Contains(m.names, name) }
 
 // agent is the agent machine's mutant, if there is one.
@@ -39,7 +39,7 @@ func (m *mutation) among(known []string) string {
 	return ""
 }
 
-// The mutants by where they sit.
+// The mutants, by component.
 var (
 	AgentMutants = []string{"no_self_fence", "lease_from_answer", "spawn_without_session_check", "spawn_without_incarnation_check",
 		"stop_does_not_raise_mark", "register_before_stopped", "fence_not_first_on_resume", "register_any_nonce", "register_with_session",
@@ -59,8 +59,8 @@ var (
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}
 )
 
-// entry is the entry as the mutated core would carry it out. It depends on the state and the entry alone, so that every
-// replica does the same.
+// entry rewrites an entry to simulate a mutated FSM. It depends only on the state and the entry, so
+// all replicas agree.
 func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 	for _, name := range m.names {
 		switch name {
@@ -91,7 +91,7 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 		case "bounds_ignored":
 			e = unbound(e)
 		case "choice_ignored":
-			e = elsewhere(s, e)
+			e = ignoreSelector(s, e)
 		case "stops_not_awaited":
 			e = fakeReports(s, e, fsm.Stopping, fsm.Report{Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})
 		default:
@@ -164,7 +164,7 @@ func freeOnStop(s *fsm.State, e fsm.Entry, stops func(fsm.Command) *sup.Key) fsm
 	return e
 }
 
-// atEstablish adds to what a new leader's first entry does.
+// atEstablish adds commands to a new leader's first entry.
 func atEstablish(e fsm.Entry, more func() []fsm.Command) fsm.Entry {
 	for _, c := range e.Commands {
 		if c.Establish != nil {
@@ -175,7 +175,7 @@ func atEstablish(e fsm.Entry, more func() []fsm.Command) fsm.Entry {
 	return e
 }
 
-// children are those of a supervisor, in start order.
+// children returns a supervisor's children in start order.
 func children(s *fsm.State, of sup.Name) (all []*fsm.Child) {
 	infos, _ := s.Children(of, "", 1000, nil)
 	for _, i := range infos {
@@ -234,7 +234,7 @@ func fakeReports(s *fsm.State, e fsm.Entry, p fsm.Phase, r fsm.Report) fsm.Entry
 	return e
 }
 
-// unbound takes max_per_node off every child that is started by call.
+// unbound removes max_per_node from every dynamically started child.
 func unbound(e fsm.Entry) fsm.Entry {
 	e.Commands = slices.Clone(e.Commands)
 	for i, c := range e.Commands {
@@ -248,8 +248,8 @@ func unbound(e fsm.Entry) fsm.Entry {
 	return e
 }
 
-// elsewhere takes another node than the one that a custom selector chose, when there is one.
-func elsewhere(s *fsm.State, e fsm.Entry) fsm.Entry {
+// ignoreSelector overrides a custom selector's choice if another node is available.
+func ignoreSelector(s *fsm.State, e fsm.Entry) fsm.Entry {
 	e.Placements = slices.Clone(e.Placements)
 	for i, p := range e.Placements {
 		c := s.Child(p.Key)

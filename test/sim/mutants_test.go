@@ -16,13 +16,13 @@ import (
 var (
 	onlyMutants = flag.Bool("mutants-only", false, "TestMutantsDie without its baseline")
 	mutantRate  = flag.Bool("rate", false, "run TestMutantRate")
-	baseline    = flag.Bool("baseline", false, "TestTuned leaves the clause in place")
+	baseline    = flag.Bool("baseline", false, "run TestTuned without the mutation")
 )
 
-// Every faults, in the order of their kinds.
+// Fault intervals, in the order of their kinds.
 type every map[faultKind]int64
 
-// rough makes a plan with few kinds of faults, each often.
+// rough returns a plan with a few frequent kinds of faults.
 func rough(e every, more func(*Plan)) func(*Plan) {
 	return func(p *Plan) {
 		*p = Plan{Voters: 3, Clients: 4, Settings: p.Settings, Until: 8 * second, Delay: 2 * millisecond, Jitter: millisecond,
@@ -39,8 +39,8 @@ func rough(e every, more func(*Plan)) func(*Plan) {
 
 var safety = []string{"I1", "I2", "I3"}
 
-// mutants is one clause each (or a clause with the layer that makes it unnecessary), the faults that bring it out, how
-// many seeds it may take, and which invariants may say so.
+// mutants lists each disabled rule (with any safeguard that masks it), the faults that expose it,
+// its seed budget and the invariants that may detect it.
 var mutants = []struct {
 	name  string
 	tune  func(*Plan)
@@ -94,7 +94,7 @@ var mutants = []struct {
 	{"levels_at_once", rough(nil, func(p *Plan) { p.Rules = rules{Trees: 50} }), 40, []string{"I6", "S7"}},
 	{"bounds_ignored", rough(nil, func(p *Plan) { p.Rules, p.Crash = rules{Bound: 80}, 800*millisecond }), 20, []string{"S28"}},
 	{"tags_of_others", rough(nil, func(p *Plan) { p.Rules = rules{Bound: 80} }), 5, []string{"S28"}},
-	{"suspects_trusted", withADeadlyChild, 20, []string{"S46"}},
+	{"suspects_trusted", withNodeCrasher, 20, []string{"S46"}},
 	{"choice_ignored", rough(nil, func(p *Plan) { p.Rules = rules{Custom: 80} }), 5, []string{"S29"}},
 	// on_disconnect: keep.
 	{"lapse_frees_slot", withKeep(keepPartitions), 20, safety},
@@ -146,7 +146,7 @@ var mutants = []struct {
 		withCutLinks(p)
 		p.Voters, p.Until, p.Clients = 5, 20*second, 4 // the relay must end up in a minority with its agent
 	}), 100, safety},
-	// The world.
+	// The environment.
 	{"guardian_no_deadline", rough(every{faultPause: 700}, func(p *Plan) { p.GoShare = 0 }), 30, safety},
 	{"p0_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare, p.Settings.FastFailover = true, 0, "loopback" }), 60, safety},
 	{"p1_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare = true, 0 }), 60, safety},
@@ -154,22 +154,22 @@ var mutants = []struct {
 	{"restore_without_bump", rough(every{faultRestore: 2500, faultPartition: 1500}, func(p *Plan) { p.Plain = 2 }), 100, safety},
 }
 
-// withADeadlyChild is a plan in which one child ends the processes that run it, and nothing else does.
-var withADeadlyChild = rough(nil, func(p *Plan) { p.Deadly, p.GoShare, p.Settings.FastFailover = true, 100, "loopback" })
+// withNodeCrasher is a plan in which one child causes all node crashes.
+var withNodeCrasher = rough(nil, func(p *Plan) { p.Deadly, p.GoShare, p.Settings.FastFailover = true, 100, "loopback" })
 
-// TestS46NodeCrashingChildPreservesQuorum looks at more histories than the mutant needs to die.
+// This searches more histories than are needed to detect the mutant.
 func TestS46NodeCrashingChildPreservesQuorum(t *testing.T) {
 	seeds := make([]uint64, budget(5, 30, 100))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 	}
-	if stats, _, _ := swarm(t, seeds, Options{Tune: withADeadlyChild}, time.Time{}); stats.Panics < len(seeds) {
-		t.Errorf("%d processes ended in %d histories: too few to test the rule", stats.Panics, len(seeds))
+	if stats, _, _ := swarm(t, seeds, Options{Tune: withNodeCrasher}, time.Time{}); stats.Panics < len(seeds) {
+		t.Errorf("%d node crashes in %d histories: too few to test the rule", stats.Panics, len(seeds))
 	}
 }
 
-// TestMutantsDie takes one clause of the protocol out at a time: within some seeds an invariant must break, while the same
-// seeds with the clause in place are green.
+// TestMutantsDie disables one protocol rule at a time. An invariant must fail within the seed
+// budget, and the same seeds must pass with the rule enabled.
 func TestMutantsDie(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	for _, m := range mutants {
@@ -178,7 +178,7 @@ func TestMutantsDie(t *testing.T) {
 			for seed := uint64(1); seed <= uint64(m.seeds); seed++ {
 				if !*onlyMutants {
 					if r := Run(seed, Options{Tune: m.tune}); r.Violation != nil {
-						t.Fatalf("the baseline is red at seed %d: %v", seed, r.Violation)
+						t.Fatalf("seed %d fails without the mutation: %v", seed, r.Violation)
 					}
 				}
 				r := Run(seed, Options{Tune: m.tune, Mutant: m.name})
@@ -188,18 +188,19 @@ func TestMutantsDie(t *testing.T) {
 				msg := r.Violation.Error()
 				invariant, _, _ := strings.Cut(msg, " ")
 				if !slices.Contains(m.want, invariant) {
-					t.Logf("seed %d says: %.200s", seed, msg)
+					t.Logf("seed %d violates an unexpected invariant: %.200s", seed, msg)
 					continue
 				}
-				t.Logf("dies at seed %d: %.200s", seed, msg)
+				t.Logf("detected at seed %d: %.200s", seed, msg)
 				return
 			}
-			t.Errorf("lives after %d seeds", m.seeds)
+			t.Errorf("not detected in %d seeds", m.seeds)
 		})
 	}
 }
 
-// TestMutantRate counts how many of -seeds kill each mutant, to judge a plan: -run TestMutantRate/NAME -rate.
+// TestMutantRate evaluates a plan by counting the seeds that detect its mutant. Use -run
+// TestMutantRate/NAME -rate.
 func TestMutantRate(t *testing.T) {
 	if !*mutantRate {
 		t.Skip("no -rate")
@@ -254,7 +255,7 @@ func TestWaitIsTight(t *testing.T) {
 		p.Plain, p.Edge, p.GoShare, p.Stubborn, p.Jitter, p.Long = 3, true, 100, 90, p.Settings.Lease().TimerDelay()*98/100, 2*second
 	})}, time.Time{})
 	w := fsm.Lease{TTL: second, H: 100 * millisecond}.Wait()
-	t.Logf("%.1f ms between the last life and the word that it is over, W is %.1f ms", float64(stats.Gap)/1e6, float64(w)/1e6)
+	t.Logf("%.1f ms between the last exit and the session's expiry; W is %.1f ms", float64(stats.Gap)/1e6, float64(w)/1e6)
 	if stats.Gap == 0 || stats.Gap > w/25 {
 		t.Error("no history comes close")
 	}

@@ -19,7 +19,7 @@ func (n *network) reaches(a, b *host) bool {
 // joined reports whether packets pass both ways.
 func (n *network) joined(a, b *host) bool { return n.reaches(a, b) && n.reaches(b, a) }
 
-// block cuts a direction; unblock heals one cut of it, and what was held arrives.
+// block cuts one direction. unblock removes one cut and delivers the held frames.
 func (n *network) block(a, b *host) {
 	n.blocked[[2]int{a.i, b.i}]++
 	n.w.struck = n.w.now
@@ -45,15 +45,15 @@ func (n *network) delay() int64 {
 	return d
 }
 
-// stream is one sync stream between an agent and a leader: in order each way, or broken. A side may learn of the break
-// later than the other, and what is on its way may still arrive or not.
+// stream is an ordered sync stream between an agent and a leader. Each side detects a break
+// independently, and frames in transit may be lost.
 type stream struct {
 	n                 *network
 	id                uint64
 	agent             *process
 	leader            *leadership
 	via               *process // the relay; nil for a direct stream
-	agentUp, leaderUp bool     // as each side has it
+	agentUp, leaderUp bool     // as seen by each side
 	toLeader, toAgent pipe
 	agentSaw, leadSaw bool // the break
 	sides             int  // that have ended
@@ -69,7 +69,7 @@ type pipe struct {
 	lost int64 // frames that would arrive after this are lost; 0 = none
 }
 
-// open makes a stream; both sides learn of it, the leader's a little later.
+// open creates a stream and notifies both sides, the leader slightly later.
 func (n *network) open(a *process, l *leadership, via *process) {
 	s := &stream{n: n, id: sources + n.w.id(), agent: a, leader: l, via: via}
 	if via != nil {
@@ -111,14 +111,14 @@ func (p *pipe) arrive(do func()) {
 	w := p.s.n.w
 	switch {
 	case p.lost != 0 && p.lost <= w.now:
-	case !p.passes() || len(p.held) > 0: // TCP keeps it
+	case !p.passes() || len(p.held) > 0: // TCP buffers it
 		p.held = append(p.held, do)
 	default:
 		do()
 	}
 }
 
-// release lets go what a partition held, in order.
+// release delivers, in order, the frames that a partition held.
 func (p *pipe) release() {
 	if len(p.held) == 0 || !p.passes() {
 		return
@@ -132,7 +132,8 @@ func (p *pipe) release() {
 	}
 }
 
-// breaks ends a stream: each side learns it in its own time, frames on the way may be lost from some instant on.
+// breaks breaks a stream. Each side detects it after its own delay, and frames in transit may be
+// lost.
 func (s *stream) breaks() {
 	w := s.n.w
 	s.agentLearns(w.upTo(5 * millisecond))
@@ -196,8 +197,8 @@ func (s *stream) end() {
 	}
 }
 
-// endOf breaks the streams of a process that has died. The kernel of a living host resets them at once; behind a
-// partition or a power cut the other side waits for its own time-out.
+// endOf breaks the streams of a dead process. A reachable host resets them immediately; after a
+// partition or power failure, the peer must time out.
 func (n *network) endOf(p *process) {
 	for _, s := range append([]*stream(nil), n.streams...) {
 		if s.agent != p && s.leader.p != p {
@@ -212,7 +213,7 @@ func (n *network) endOf(p *process) {
 	}
 }
 
-// frame brings what an agent sends to the leader's machine.
+// frame delivers an agent's frame to the leader's state machine.
 func (s *stream) frame(f lease.FromAgent) {
 	w := s.n.w
 	s.toLeader.send(w.upTo(w.plan.Asks), func() {
@@ -228,7 +229,7 @@ func (s *stream) frame(f lease.FromAgent) {
 	}
 }
 
-// order brings what a leader sends to the agent's machine.
+// order delivers a leader's frame to the agent's state machine.
 func (s *stream) order(f lease.ToAgent) {
 	w := s.n.w
 	if w.mutant.is("refusals_lost") {
@@ -243,7 +244,7 @@ func (s *stream) order(f lease.ToAgent) {
 	})
 	if f.Welcome == nil && w.percent(w.plan.Stale) {
 		h := s.agent.h
-		if s.leader.deposed { // it has what it does not know stopped: its agents hang up on it, and nothing comes of a stream behind its end
+		if s.leader.deposed { // it would stop children that it does not know, but agents close its streams and read no more from them
 			f.Stops = nil
 		}
 		w.after(w.upTo(2*second), tagFrame, func() { s.n.strayToAgent(h, s.id, f) })
@@ -259,7 +260,7 @@ func (n *network) strayToAgent(h *host, id uint64, f lease.ToAgent) {
 	}
 	if s := p.agent.stream; s != nil && n.w.percent(50) {
 		id = s.id
-		f.Farewell = nil // what speaks for a leader comes on its own stream only
+		f.Farewell = nil // frames that carry a leader's authority arrive only on its own stream
 		f.Refused = nil
 	}
 	p.post(0, tagFrame, id, func() { p.agent.received(id, f) })

@@ -5,7 +5,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // nodeCrasher is a child that crashes its node by panicking in a goroutine (S46).
 type nodeCrasher struct {
 	key  sup.Key
-	ends int // processes that it has ended
+	ends int // node crashes caused
 }
 
 // allUp is when all hosts have booted and joined.
@@ -46,6 +46,6 @@ func (w *World) checkQuorum() {
 		}
 	}
 	if all >= 3 && up <= all/2 {
-		w.fail("S46", "%s has ended %d processes, and %d of %d servers are up", w.deadly.key, w.deadly.ends, up, all)
+		w.fail("S46", "%s has caused %d node crashes, and %d of %d servers are up", w.deadly.key, w.deadly.ends, up, all)
 	}
 }

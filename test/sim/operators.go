@@ -67,7 +67,7 @@ func (h *host) install(version int) {
 	h.kill(h.w.between(100*millisecond, 500*millisecond))
 }
 
-// changeServers is an operator who makes an agent a server, or a server an agent.
+// changeServers promotes an agent or demotes a server.
 func (w *World) changeServers() bool {
 	r := &w.raft
 	l, h := r.changes(), pick(w, w.hosts)
@@ -85,9 +85,9 @@ func (w *World) changeServers() bool {
 // running in isolation.
 func (w *World) loseDisk(h *host) bool {
 	r := &w.raft
-	told := func(h *host) bool { return len(h.disk.conf) > 0 && len(r.conf) > 0 && &h.disk.conf[0] == &r.conf[0] }
+	hasConfig := func(h *host) bool { return len(h.disk.conf) > 0 && len(r.conf) > 0 && &h.disk.conf[0] == &r.conf[0] }
 	switch {
-	case r.leads() == nil || r.joining() || h.gone || !votes(r.conf, h.disk.id) || slices.ContainsFunc(r.heard, func(h *host) bool { return h.disk.runs && !told(h) }):
+	case r.leads() == nil || r.joining() || h.gone || !votes(r.conf, h.disk.id) || slices.ContainsFunc(r.heard, func(h *host) bool { return h.disk.runs && !hasConfig(h) }):
 		return false
 	case !quorumOf(r.conf, func(id raft.ServerID) bool {
 		return id != h.disk.id && slices.ContainsFunc(w.hosts, func(o *host) bool { return !o.gone && o.disk.id == id })
@@ -95,7 +95,7 @@ func (w *World) loseDisk(h *host) bool {
 		return false
 	}
 	w.tracef("%s loses its disk", h.name)
-	if w.plan.Settings.FastFailover == "off" && w.percent(50) { // else a refusal speaks for the machine that has the address (P2)
+	if w.plan.Settings.FastFailover == "off" && w.percent(50) { // otherwise a refused dial would describe the machine that now has the address (P2)
 		h.gone = true
 		h = w.replacementHost(h)
 	}
@@ -109,9 +109,9 @@ func (w *World) loseDisk(h *host) bool {
 }
 
 // replacementHost is a machine that takes the name and address of one that is gone.
-func (w *World) replacementHost(former *host) *host {
+func (w *World) replacementHost(previous *host) *host {
 	h := newHost(w, len(w.hosts))
-	h.name, h.addr, h.reads = former.name, former.addr, former.reads
+	h.name, h.addr, h.reads = previous.name, previous.addr, previous.reads
 	w.hosts = append(w.hosts, h)
 	return h
 }
@@ -139,7 +139,7 @@ func (w *World) replaceAndUpgrade() {
 	}
 }
 
-// version is the one at which the cluster begins: what all its first servers read.
+// version returns the cluster's initial version, the newest that all initial servers support.
 func (w *World) version() int {
 	least := format.Version
 	for _, h := range w.hosts[:w.plan.Voters] {
@@ -148,9 +148,9 @@ func (w *World) version() int {
 	return least
 }
 
-// upgrade has the version of the state raised.
+// upgrade raises the state's version.
 func (w *World) upgrade() {
-	l := w.raft.chief
+	l := w.raft.lastLeader
 	if l == nil || l.deposed || l.over || l.shell == nil || l.p.rep.state.Version() >= format.Version {
 		return
 	}

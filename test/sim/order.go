@@ -25,7 +25,8 @@ func (p place) before(q place) bool {
 // supervisorOf is the supervisor of a child as its client knows it, or nil.
 func (g *ledger) supervisorOf(n sup.Name) *clientSupervisor { return g.families[n] }
 
-// siblings are the living children of a supervisor but one, by first mention, with what their client knows of each.
+// siblings returns a child's running siblings and their client records, in order of first
+// appearance.
 func (g *ledger) siblings(l *life) (others []*life, of []*clientChild) {
 	for _, f := range g.kin[l.key.Supervisor] {
 		if f.key == l.key {
@@ -74,18 +75,18 @@ func (g *ledger) startsInOrder(l *life) {
 		case f.changing:
 		case o.asked > 0 && later(mine, kids[i]):
 			g.w.fail("I6", "%s %s starts on %s while %s, which comes before it, is being stopped on %s", l.key, l.inc, l.h.name, o.key, o.h.name)
-		case later(kids[i], mine) && o.born > own.ended && (!own.cleanEnd || mine.spec.Restart == sup.Permanent) &&
+		case later(kids[i], mine) && o.startedAt > own.ended && (!own.cleanEnd || mine.spec.Restart == sup.Permanent) &&
 			o.inc.Index > f.changed && own.newest.Index >= f.changed && (own.last == nil || !g.taken(own, mine, own.last)):
-			g.w.fail("I6", "%s %s starts on %s after %s %s on %s, which comes behind it", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
+			g.w.fail("I6", "%s %s starts on %s after its later sibling %s %s on %s", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
 		}
 	}
 	if own.asked > 0 && own.last != nil && own.last.dead && f.spec.Strategy == sup.RestForOne && !f.mayBeTerminated() && !f.changing && own.newest.Index > f.changed && !g.mayHaveRestarted(f, own) {
 		for _, o := range g.kin[l.key.Supervisor] {
-			if o != own && o.born > own.asked && !later(g.childOf(o.key), mine) {
+			if o != own && o.startedAt > own.asked && !later(g.childOf(o.key), mine) {
 				return
 			}
 		}
-		g.w.fail("I6", "%s was stopped and starts again on %s, and none before it did (S9)", l.key, l.h.name)
+		g.w.fail("I6", "%s was stopped and restarts on %s, but no earlier sibling restarted (S9)", l.key, l.h.name)
 	}
 }
 
@@ -101,7 +102,7 @@ func (g *ledger) mayHaveRestarted(f *clientSupervisor, own *fact) bool {
 // mayBeTerminated reports whether a child's termination was ever requested or may have gone unobserved.
 func (f *clientSupervisor) mayBeTerminated() bool {
 	for _, k := range f.kids {
-		if k.doomed || k.belief == unknown && f.changed > 0 || k.spec.Supervisor != nil { // a tree has no life to see
+		if k.doomed || k.belief == unknown && f.changed > 0 || k.spec.Supervisor != nil { // a subtree has no process to observe
 			return true
 		}
 	}
@@ -137,9 +138,9 @@ func (g *ledger) asksToStop(l *life) {
 	for i, o := range others {
 		switch {
 		case o.asked > 0:
-			g.w.fail("I6", "%s %s is asked to stop on %s while %s %s still stops on %s", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
+			g.w.fail("I6", "%s %s is asked to stop on %s while %s %s is still stopping on %s", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
 		case later(kids[i], mine):
-			g.w.fail("I6", "%s %s is asked to stop on %s while %s %s, which comes behind it, lives on %s", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
+			g.w.fail("I6", "%s %s is asked to stop on %s while its later sibling %s %s is running on %s", l.key, l.inc, l.h.name, o.key, o.inc, o.h.name)
 		}
 	}
 }

@@ -18,7 +18,7 @@ const zone = "zone"
 
 func (h *host) zone() string { return []string{"a", "b"}[h.i%2] }
 
-// tags are what the host announces.
+// tags returns the tags that the host announces.
 func (h *host) tags() []fsm.Tag {
 	z := h.zone()
 	if h.w.mutant.is("tags_of_others") {
@@ -43,15 +43,15 @@ func (w *World) randomizePlacement(f *clientSupervisor, c *sup.ChildSpec) {
 	}
 }
 
-// choose is the custom selector's answer to a leader, after a while.
+// choose delivers a custom selector's choice to a leader after a delay.
 func (l *leadership) choose(q leader.Select) {
 	w := l.w
 	of := q.Key.Supervisor
 	if l.choosing[of] {
-		w.fail("S29", "%s asks for two nodes at a time for children of %s", l.p.h.name, of)
+		w.fail("S29", "%s calls the selector concurrently for children of %s", l.p.h.name, of)
 	}
 	if len(q.Nodes) == 0 || !slices.IsSortedFunc(q.Nodes, func(a, b sup.SelectorNode) int { return strings.Compare(string(a.Name), string(b.Name)) }) {
-		w.fail("S29", "%s asks for a node for %s and gives %v", l.p.h.name, q.Key, q.Nodes)
+		w.fail("S29", "%s calls the selector for %s with candidates %v", l.p.h.name, q.Key, q.Nodes)
 	}
 	l.choosing[of] = true
 	s := leader.Selected{ID: q.ID, Key: q.Key}
@@ -96,7 +96,7 @@ func (g *ledger) checkPlacement(l *life) {
 			}
 		}
 		if there >= limit || there+together >= last {
-			g.w.fail("S28", "%s %s starts on %s beside %d others of its supervisor, its limit is %d", l.key, l.inc, l.h.name, there+together, limit)
+			g.w.fail("S28", "%s %s starts on %s with %d siblings, but its limit is %d", l.key, l.inc, l.h.name, there+together, limit)
 		}
 		g.w.stats.Bound++
 	}
@@ -109,8 +109,8 @@ func (g *ledger) checkPlacement(l *life) {
 	}
 }
 
-// crowded reports whether no host has room for a child that waits: it may go on waiting.
-func (w *World) crowded(c *fsm.Child) bool {
+// lacksCapacity reports whether a child may stay pending because no host has capacity.
+func (w *World) lacksCapacity(c *fsm.Child) bool {
 	if !c.Wants || c.Spec.MaxPerNode == 0 {
 		return false
 	}

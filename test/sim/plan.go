@@ -8,8 +8,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 )
 
-// Plan is what a seed draws before its history begins: the cluster and its swarm of faults. Each seed has a few kinds of
-// faults often rather than every kind rarely.
+// Plan describes the cluster and the faults that a seed generates. Each seed has a few frequent
+// kinds of faults rather than every kind rarely.
 type Plan struct {
 	Voters, Plain int // hosts with and without a Raft replica
 	Settings      fsm.Settings
@@ -19,14 +19,14 @@ type Plan struct {
 	Every [faultKinds]int64 // mean time between two faults of a kind; 0 = never
 
 	GoShare   int       // percent of children that live inside the process; 100: hosts have no guardian
-	Crash     int64     // mean life of a child that ends by itself; 0 = none does
+	Crash     int64     // mean run time before a child exits on its own; 0 = never
 	InitFails int       // percent of inits that fail
 	Stubborn  int       // percent of children that ignore a stop until they are killed
 	SlowKill  bool      // killing takes up to 300 ms instead of a few
 	Delay     int64     // of a frame, at most
 	Spike     int       // percent of frames that take up to ten times as long
-	Answers   int64     // further delay of what a leader sends, at most: requests are fast, answers are not
-	Asks      int64     // the same of what agents send
+	Answers   int64     // maximum extra delay of frames from a leader
+	Asks      int64     // maximum extra delay of frames from an agent
 	Commit    int64     // how long a commit takes, at most
 	Stale     int       // percent of frames that come a second time, later, on whatever stream is up then
 	AtCommit  int       // percent of commits around which the leader changes
@@ -34,9 +34,9 @@ type Plan struct {
 	Skew      bool      // clocks run at the extremes of ρ
 	Lag       int64     // of a follower's apply, at most
 	Busy      int64     // how long a leader's events wait for its driver, at most
-	Long      int64     // how long a stop or a cut lasts, about; 0 = drawn anew each time
+	Long      int64     // approximate duration of a pause or cut; 0 = random
 	Edge      bool      // partitions cut off hosts without a replica only
-	Belief    int64     // how long a deposed leader may go on believing, at most
+	Belief    int64     // maximum time until a deposed leader notices
 	Rules     rules     // of supervision that the clients use
 	Clocks    clockPlan // adds scheduled children
 	Keep      keepPlan
@@ -45,15 +45,15 @@ type Plan struct {
 	Relay     bool // servers relay streams
 	CutLinks  bool // single links of the leader fail
 	Shutdown  bool // the cluster is shut down once, and restarted when the faults end
-	Deadly    bool // one Go child ends the processes that run it
-	Mixed     bool // the cluster begins with the former version, and is upgraded
-	Most      int  // how many children an entry concerns at most; 0 = as many as there are here
+	Deadly    bool // one Go child crashes the nodes that run it
+	Mixed     bool // the cluster starts at the previous version and is upgraded
+	Most      int  // maximum children per entry; 0 = no limit
 }
 
 // commands reports whether the hosts run commands, and so have guardians.
 func (p *Plan) commands() bool { return p.GoShare < 100 }
 
-// behaviors are what every host can run, sorted.
+// behaviors returns the sorted behaviors that every host can run.
 func (p *Plan) behaviors() []string {
 	if p.commands() {
 		return []string{behaviorCommand, behaviorGo}
@@ -61,7 +61,7 @@ func (p *Plan) behaviors() []string {
 	return []string{behaviorGo}
 }
 
-// The kinds of faults that strike from outside.
+// The kinds of injected faults.
 type faultKind int
 
 const (
@@ -78,15 +78,15 @@ const (
 	faultElect                          // leadership moves
 	faultSetTTL                         // the lease settings change
 	faultRestore                        // an old backup replaces the state
-	faultLeave                          // a node says goodbye and comes back later
+	faultLeave                          // a node leaves gracefully and returns later
 	faultDrain                          // an operator drains a node, and undrains it later
-	faultRebalance                      // an operator has the children even out
+	faultRebalance                      // an operator rebalances the children
 	faultForget                         // an operator removes a node that is gone
-	faultHang                           // the leader's disk takes nothing any more
+	faultHang                           // the leader's disk blocks all writes
 	faultServers                        // an agent becomes a server, or a server an agent
 	faultDisk                           // a server loses its disk, and is replaced
-	faultRecover                        // all servers but one are lost; or a backup is put back
-	faultInstall                        // a node gets the new version, in a cluster that has begun with the former one
+	faultRecover                        // all servers but one are lost, or a backup is restored
+	faultInstall                        // a node is upgraded in a cluster that started at the previous version
 	faultKinds
 )
 
@@ -123,7 +123,7 @@ func (p Plan) String() string {
 	return b.String()
 }
 
-// draw makes a plan.
+// draw generates a plan.
 func draw(r *rand.Rand) Plan {
 	chance := func(percent int) bool { return r.IntN(100) < percent }
 	span := func(lo, hi int64) int64 { return lo + r.Int64N(hi-lo+1) }
@@ -209,7 +209,7 @@ func draw(r *rand.Rand) Plan {
 	return p
 }
 
-// drawOperations adds to a plan what operators do.
+// drawOperations adds operator actions to a plan.
 func (p *Plan) drawOperations(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0x6f70657261746f72))
 	for k := firstOperation; k < faultKinds; k++ {
@@ -219,7 +219,7 @@ func (p *Plan) drawOperations(seed uint64) {
 	}
 }
 
-// drawVersion has some clusters begin with the former version.
+// drawVersion starts some clusters at the previous version.
 func (p *Plan) drawVersion(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0x76657273696f6e))
 	if p.Mixed = r.IntN(100) < 25; !p.Mixed {
@@ -234,5 +234,5 @@ func (p *Plan) drawMost(seed uint64) {
 	}
 }
 
-// usual is how many seeds in a hundred have a kind of fault.
+// usual is the percentage of seeds that have each kind of fault.
 var usual = [faultKinds]int{30, 40, 6, 15, 40, 15, 20, 15, 35, 25, 30, 8, 7, 12, 20, 15, 8, 10, 20, 20, 5, 100}

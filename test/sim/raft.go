@@ -13,23 +13,23 @@ import (
 // Followers can lag, a deposed leader may not know it, and its last proposals may or may not
 // commit.
 type raftLog struct {
-	w       *World
-	epoch   int // of the log: +1 at every restore from a backup
-	index   uint64
-	entries []logEntry // committed, since the newest restore
-	snaps   []backup   // of every epoch, oldest first; the last may be one of this epoch's
-	term    uint64
-	chief   *leadership // whom a majority follows, or followed last
-	tails   [][]*proposal
-	reps    []*replica
-	good    int64 // true time at which the chief was last seen to lead
-	patient int64 // how long until the next election
-	hashes  map[int]uint64
-	seen    int       // entries that some replica has applied
-	current fsm.Lease // as of the newest committed settings
+	w          *World
+	epoch      int // of the log: +1 at every restore from a backup
+	index      uint64
+	entries    []logEntry // committed, since the newest restore
+	snaps      []backup   // of every epoch, oldest first; the last may be one of this epoch's
+	term       uint64
+	lastLeader *leadership // the last leader that had a majority
+	tails      [][]*proposal
+	reps       []*replica
+	good       int64 // true time at which that leader last had a majority
+	patient    int64 // how long until the next election
+	hashes     map[int]uint64
+	seen       int       // entries that some replica has applied
+	current    fsm.Lease // as of the newest committed settings
 
-	conf, founders []raft.Server // Raft's configuration, now and at the beginning; nil = the cluster has not begun
-	heard          []*host       // who was there when it changed last
+	conf, founders []raft.Server // Raft's current and initial configurations; nil before the bootstrap
+	heard          []*host       // the servers that were available at the last change
 }
 
 // logEntry is committed.
@@ -45,7 +45,7 @@ type proposal struct {
 	by     *leadership
 	number uint64 // the leader machine's
 	ready  int64  // true time at which a majority has it, if there is one
-	// committed is what its leader does at the commit, before the entry is applied; nil = nothing.
+	// committed, if not nil, runs at the commit, before the entry is applied.
 	committed func()
 }
 
@@ -68,7 +68,7 @@ func (r *raftLog) begin(w *World) {
 	w.every(500*millisecond, tagClient, func() bool { w.replaceAndUpgrade(); return true })
 }
 
-// lease is the arithmetic of the settings in force.
+// lease returns the current lease timing.
 func (r *raftLog) lease() fsm.Lease {
 	if r.current.TTL == 0 {
 		return r.w.plan.Settings.Lease()
@@ -76,16 +76,16 @@ func (r *raftLog) lease() fsm.Lease {
 	return r.current
 }
 
-// watch is everybody's election time-out.
+// watch simulates the election timeout of all servers.
 func (r *raftLog) watch() {
 	w := r.w
 	if r.conf == nil && !r.tryBootstrap() {
 		return
 	}
-	if r.chief != nil && !r.chief.deposed && r.majority(r.chief.p) {
+	if r.lastLeader != nil && !r.lastLeader.deposed && r.majority(r.lastLeader.p) {
 		r.good = w.now
-		r.replicate(r.chief.p.h)
-		for _, h := range w.hosts { // who does not hear the leader asks for votes
+		r.replicate(r.lastLeader.p.h)
+		for _, h := range w.hosts { // a server that has lost contact with the leader requests votes
 			if h.disk.runs && !r.follows(h) && r.wins(h.proc) {
 				r.elect(h.proc)
 				return
@@ -93,11 +93,11 @@ func (r *raftLog) watch() {
 		}
 		return
 	}
-	if r.chief != nil && !r.chief.deposed && !r.chief.p.dead && w.now-r.good > r.lease().RaftTimeout() {
-		r.depose(r.chief)
+	if r.lastLeader != nil && !r.lastLeader.deposed && !r.lastLeader.p.dead && w.now-r.good > r.lease().RaftTimeout() {
+		r.depose(r.lastLeader)
 	}
-	// Raft waits for its time-out; servers that find the leader's process gone often do not (succession).
-	hastened := r.chief != nil && !r.chief.deposed && r.chief.p.dead && w.percent(20)
+	// Raft waits for its timeout, but servers that detect the leader's death often elect sooner.
+	hastened := r.lastLeader != nil && !r.lastLeader.deposed && r.lastLeader.p.dead && w.percent(20)
 	if w.now-r.good < r.patient && !hastened {
 		return
 	}
@@ -151,11 +151,12 @@ func (r *raftLog) depose(l *leadership) {
 	}
 }
 
-// elect makes a process the leader of a new term. Its log ends with some uncommitted end of a former leader's, or none.
+// elect makes a process the leader of a new term. It may inherit a previous leader's uncommitted
+// entries.
 func (r *raftLog) elect(p *process) {
 	w := r.w
-	if r.chief != nil {
-		r.depose(r.chief)
+	if r.lastLeader != nil {
+		r.depose(r.lastLeader)
 	}
 	if p.lead != nil {
 		p.lead.onDeposed()
@@ -173,12 +174,12 @@ func (r *raftLog) elect(p *process) {
 	for _, q := range l.tail {
 		q.ready = w.now
 	}
-	p.lead, r.chief, r.good = l, l, w.now
+	p.lead, r.lastLeader, r.good = l, l, w.now
 	r.append(l, &proposal{by: l})
 	p.post(w.upTo(5*millisecond), tagRaft, sourceRaft, l.begin)
 }
 
-// append puts a proposal at the end of a leader's log. A deposed leader's reaches nobody.
+// append adds a proposal to a leader's log. A deposed leader's proposals are not replicated.
 func (r *raftLog) append(l *leadership, p *proposal) {
 	if l.deposed || l.p.dead {
 		return
@@ -192,10 +193,11 @@ func (r *raftLog) append(l *leadership, p *proposal) {
 	w.at(p.ready, tagRaft, func() { r.pump(l) })
 }
 
-// hang lets the leader's disk hang for good. Its followers hear its heartbeats, so it has to hand over by itself (L6).
+// hang blocks the leader's disk permanently. Heartbeats continue, so the leader must transfer
+// leadership itself (L6).
 func (r *raftLog) hang() bool {
-	l := r.chief
-	if l == nil || l.deposed || l.hangs || l.p.dead || quorumOf(r.conf, func(id raft.ServerID) bool { return id == l.p.h.disk.id }) { // alone it has to wait
+	l := r.lastLeader
+	if l == nil || l.deposed || l.hangs || l.p.dead || quorumOf(r.conf, func(id raft.ServerID) bool { return id == l.p.h.disk.id }) { // a single server can only wait
 		return false
 	}
 	r.w.tracef("the disk of %s hangs", l.p.h.name)
@@ -216,9 +218,9 @@ func (r *raftLog) transferLeadership(l *leadership) {
 	})
 }
 
-// pump commits what a majority has.
+// pump commits the entries that a majority has stored.
 func (r *raftLog) pump(l *leadership) {
-	if l != r.chief || l.deposed || l.hangs || l.p.dead || len(l.tail) == 0 {
+	if l != r.lastLeader || l.deposed || l.hangs || l.p.dead || len(l.tail) == 0 {
 		return
 	}
 	w := r.w
@@ -243,7 +245,7 @@ func (r *raftLog) commit(p *proposal) {
 		}
 	}
 	r.tails = keep
-	if l := p.by; p.committed != nil && l == r.chief && !l.deposed {
+	if l := p.by; p.committed != nil && l == r.lastLeader && !l.deposed {
 		l.p.post(100*microsecond, tagRaft, sourceRaft, p.committed)
 	}
 	r.push(p)
@@ -260,8 +262,8 @@ func (r *raftLog) push(p *proposal) {
 	}
 	r.entries = append(r.entries, logEntry{r.index, p.data, p})
 	r.w.stats.Commits++
-	if r.chief != nil {
-		r.replicate(r.chief.p.h)
+	if r.lastLeader != nil {
+		r.replicate(r.lastLeader.p.h)
 	}
 	for _, rep := range r.reps {
 		r.catchUp(rep)
@@ -273,8 +275,8 @@ func (r *raftLog) restore(b backup) {
 	w := r.w
 	w.tracef("restore of epoch %d index %d", b.epoch, b.index)
 	w.stats.Restores++
-	if r.chief != nil {
-		r.depose(r.chief)
+	if r.lastLeader != nil {
+		r.depose(r.lastLeader)
 	}
 	restart := w.percent(50)
 	for _, h := range w.hosts {

@@ -16,7 +16,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	if h.gone || h.proc == nil || !votes(r.conf, h.disk.id) || h.disk.epoch != r.epoch || r.joining() {
 		return false
 	}
-	if from != nil && w.mutant.is("restored_by_raft") { // the leader alone has it when it dies
+	if from != nil && w.mutant.is("restored_by_raft") { // the leader dies before replicating it
 		h.proc.rep.load(*from)
 		h.proc.rep.epoch, h.proc.rep.pos = r.epoch, len(r.entries)
 		return r.electAny(h.proc)
@@ -39,7 +39,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	for _, o := range w.hosts {
 		if o != h && o.disk.runs && !o.gone {
 			o.kill(-1)
-			if !w.mutant.is("former_servers_go_on") { // a server that comes back with its disk ends, to be emptied (C3)
+			if !w.mutant.is("former_servers_go_on") { // a server that returns with its old disk exits and must be wiped (C3)
 				o.empty()
 			}
 			o.bootIn(w.between(500*millisecond, 3*second))
@@ -109,7 +109,7 @@ func (r *raftLog) stateOnDisk(d *disk) backup {
 func (r *raftLog) restartLog(b backup, index uint64, st *fsm.State) {
 	w := r.w
 	r.epoch++
-	r.entries, r.tails, r.chief, r.hashes, r.seen, r.index = nil, nil, nil, map[int]uint64{}, 0, index
+	r.entries, r.tails, r.lastLeader, r.hashes, r.seen, r.index = nil, nil, nil, map[int]uint64{}, 0, index
 	r.snaps = append(r.snaps, backup{epoch: r.epoch, index: r.index, gen: st.Gen(), data: image(w, st)})
 	w.forgetKeeps(st)
 	w.ledger.restored(b)

@@ -105,10 +105,10 @@ func (a *agentDriver) awaitGrant(s *stream, r *lease.Renew) {
 func (w *World) cutLeaderLinks() {
 	length := 2 * w.plan.Settings.LeaseTTL
 	w.every(length+length/4, tagFault, func() bool {
-		if w.calm || w.raft.chief == nil {
+		if w.calm || w.raft.lastLeader == nil {
 			return !w.calm
 		}
-		a, b := w.raft.chief.p.h, pick(w, w.hosts)
+		a, b := w.raft.lastLeader.p.h, pick(w, w.hosts)
 		for _, link := range pick(w, [][][2]*host{{{a, b}}, {{b, a}}, {{a, b}, {b, a}}}) {
 			w.tracef("cut %s -> %s", link[0].name, link[1].name)
 			w.net.block(link[0], link[1])

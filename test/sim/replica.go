@@ -57,7 +57,7 @@ func (rep *replica) load(b backup) {
 		rep.w.fail("snapshot", "restore: %v", err)
 	}
 	if again := image(rep.w, s); !bytes.Equal(again, b.data) {
-		rep.w.fail("snapshot", "a restored state has another image")
+		rep.w.fail("snapshot", "a restored state produces a different snapshot")
 	}
 	rep.reads(s.Version())
 	rep.state, rep.epoch, rep.pos = s, b.epoch, b.pos
@@ -66,7 +66,7 @@ func (rep *replica) load(b backup) {
 // reads checks that no reachable server receives a format that it cannot read (E1).
 func (rep *replica) reads(version int) {
 	if h := rep.p.h; version > h.reads && !h.gone {
-		rep.w.fail("E1", "%s reads version %d and has to read %d", h.name, h.reads, version)
+		rep.w.fail("E1", "%s supports version %d but received version %d", h.name, h.reads, version)
 	}
 }
 
@@ -78,7 +78,7 @@ func image(w *World, s *fsm.State) []byte {
 	return b.Bytes()
 }
 
-// catchUp lets a replica apply what is committed, when it hears of it.
+// catchUp applies committed entries to a replica after a replication delay.
 func (r *raftLog) catchUp(rep *replica) {
 	if rep.due || rep.p.dead {
 		return
@@ -91,7 +91,7 @@ func (r *raftLog) catchUp(rep *replica) {
 	}
 	rep.p.post(d, tagApply, sourceRaft, func() {
 		rep.due = false
-		if !rep.leads() && (r.chief == nil || r.chief.p.dead || !w.net.joined(rep.p.h, r.chief.p.h)) {
+		if !rep.leads() && (r.lastLeader == nil || r.lastLeader.p.dead || !w.net.joined(rep.p.h, r.lastLeader.p.h)) {
 			rep.due = true
 			w.after(20*millisecond, tagApply, func() { rep.due = false; r.catchUp(rep) })
 			return
@@ -107,7 +107,7 @@ func (r *raftLog) catchUp(rep *replica) {
 	})
 }
 
-func (rep *replica) leads() bool { c := rep.w.raft.chief; return c != nil && c.p == rep.p }
+func (rep *replica) leads() bool { c := rep.w.raft.lastLeader; return c != nil && c.p == rep.p }
 
 // leave drops the replica of a dead process.
 func (r *raftLog) leave(rep *replica) {
@@ -119,7 +119,8 @@ func (r *raftLog) leave(rep *replica) {
 	}
 }
 
-// apply is one entry on one replica: decoded for itself, checked, and compared with the others' (I9).
+// apply decodes and applies an entry on one replica, checks the state and compares it with the
+// other replicas (I9).
 func (rep *replica) apply(e logEntry) {
 	w := rep.w
 	r := &w.raft
@@ -142,7 +143,7 @@ func (rep *replica) apply(e logEntry) {
 	}
 	if rep.pos > r.seen {
 		r.seen, r.current = rep.pos, rep.state.WaitLease()
-		w.witness(rep.state, entry, a)
+		w.recordEffects(rep.state, entry, a)
 		w.ledger.watchWindows(rep.state, a)
 	}
 	if rep.pos%hashEvery == 0 {
@@ -167,8 +168,8 @@ func (rep *replica) apply(e logEntry) {
 	}
 }
 
-// witness counts what an entry did, the first time that a replica applies it.
-func (w *World) witness(st *fsm.State, e fsm.Entry, a fsm.Applied) {
+// recordEffects records an entry's effects the first time that any replica applies it.
+func (w *World) recordEffects(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 	for i, c := range e.Commands {
 		// After a restore it may be a request that the backup knows.
 		if w.raft.epoch == 0 && c.StartChild != nil && c.Request != nil && a.Results[i].Problem == nil && a.Results[i].Status != fsm.Stale {

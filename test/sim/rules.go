@@ -19,14 +19,14 @@ type rules struct {
 	Tight       int // with an intensity that a few crashes exceed
 	Gentle      int // children that are transient or temporary, beyond those of every seed
 	Backoff     int // that wait before a restart
-	Changes     int // acts that apply a manifest
+	Changes     int // requests that apply a manifest
 	Trees       int // children that are supervisors
 	Bound       int // that require a tag, or have max_per_node; supervisors that spread theirs
 	Custom      int // children with a custom selector
-	Reads       int // acts that read, at whichever leader believes in itself
+	Reads       int // requests that read from any server that considers itself leader
 }
 
-// drawRules adds to a plan how its clients supervise.
+// drawRules adds supervision features to a plan.
 func (p *Plan) drawRules(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0x72756c6573))
 	if r.IntN(100) < 30 {
@@ -43,7 +43,7 @@ func (p *Plan) drawRules(seed uint64) {
 		Bound: some(30, 50), Custom: some(30, 50), Reads: some(30, 50)}
 }
 
-// odds is true p times in a hundred, by the draws of supervision alone.
+// odds returns true with a probability of p percent, using the supervision generator.
 func (w *World) odds(p int) bool { return p > 0 && w.style.IntN(100) < p }
 
 // randomizeSupervisor randomizes a supervisor's settings.
@@ -67,12 +67,12 @@ func (w *World) randomizeSupervisor(f *clientSupervisor) {
 	}
 }
 
-// intensity draws a window for so many restarts.
+// intensity picks a window for the given number of restarts.
 func (w *World) intensity(limit int) *sup.Intensity {
 	return &sup.Intensity{MaxRestarts: limit, Within: sup.Duration(300*millisecond + w.style.Int64N(5*second))}
 }
 
-// randomizeChild draws how a child is kept.
+// randomizeChild randomizes a child's restart settings.
 func (w *World) randomizeChild(f *clientSupervisor, c *sup.ChildSpec) {
 	r := w.plan.Rules
 	if w.odds(r.Gentle) {
@@ -103,10 +103,10 @@ func (f *clientSupervisor) idle() bool {
 	return f.starts == 0
 }
 
-// arg is an argument that tells one spec from another.
+// arg returns an argument that distinguishes specs.
 func arg(n int) json.RawMessage { return json.RawMessage(fmt.Sprintf("%q", fmt.Sprint("v", n))) }
 
-// template draws what the children of simple_one_for_one are made from.
+// template generates a simple_one_for_one template.
 func (c *client) template(f *clientSupervisor) {
 	t := c.childSpec(f).spec
 	t.ID, t.Significant, t.Args = "", false, []json.RawMessage{arg(0)}
@@ -116,7 +116,7 @@ func (c *client) template(f *clientSupervisor) {
 	}
 }
 
-// startFromTemplate asks for one more child of simple_one_for_one, whose id the answer tells (S34).
+// startFromTemplate starts a simple_one_for_one child. The response contains its ID (S34).
 func (c *client) startFromTemplate(f *clientSupervisor) {
 	w := c.w
 	f.made++
@@ -142,9 +142,9 @@ func (c *client) startFromTemplate(f *clientSupervisor) {
 				continue
 			}
 			if w.raft.epoch == 0 {
-				w.fail("S34", "%s was given twice", k.key)
+				w.fail("S34", "%s was assigned twice", k.key)
 			}
-			k.busy, k.doomed = true, true // a restore forgot the former one, of which requests may still be out: nothing is known of either
+			k.busy, k.doomed = true, true // a restore lost the previous child, which may have outstanding requests, so both states are unknown
 			o.busy, o.belief = true, unknown
 		}
 		f.kids = append(f.kids, k)
@@ -155,7 +155,7 @@ func (c *client) startFromTemplate(f *clientSupervisor) {
 	}).send()
 }
 
-// answered notes the answer to a request for the stop of a child.
+// answered records the response to a child's stop request.
 func (k *clientChild) answered() {
 	k.hands--
 	k.handed = max(k.handed, k.f.w.raft.index)
@@ -179,7 +179,7 @@ func (f *clientSupervisor) branch(c *sup.ChildSpec) {
 	w.ledger.branches = append(w.ledger.branches, b)
 }
 
-// below are the children of a child that is a supervisor.
+// below returns the children of a sub-supervisor.
 func (g *ledger) below(k *clientChild) []*fact {
 	if k.spec.Supervisor == nil {
 		return nil

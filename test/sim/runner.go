@@ -13,7 +13,7 @@ type runner struct {
 	session  sup.Session
 	deadline int64         // local; of the newest lease
 	fence    int64         // F
-	asked    []agent.Spawn // commands that no guardian has answered for yet
+	asked    []agent.Spawn // commands that no guardian has acknowledged yet
 	fences   int
 }
 
@@ -34,7 +34,7 @@ func (r *runner) newGuardian() {
 	}
 }
 
-// own is the guardian of this very process, nil when it is gone.
+// own returns this process's guardian, or nil if it has died.
 func (r *runner) own() *guardian {
 	if g := r.p.h.guard; g != nil && g.p == r.p && g.alive {
 		return g
@@ -42,7 +42,7 @@ func (r *runner) own() *guardian {
 	return nil
 }
 
-// report brings an event to the agent.
+// report delivers an event to the agent.
 func (r *runner) report(d int64, ev agent.Event) {
 	r.p.post(d, tagRunner, sourceRunner, func() { r.p.agent.step(ev) })
 }
@@ -74,7 +74,7 @@ func (r *runner) onGuardianLost(lost []*life) {
 	})
 }
 
-// answered takes a command out of those asked for; false: it was abandoned.
+// answered removes a pending command. It returns false if the command was abandoned.
 func (r *runner) answered(k sup.Key, inc sup.Incarnation) bool {
 	for i, s := range r.asked {
 		if s.Key == k && s.Inc == inc {
@@ -120,7 +120,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 	if r.p.dead {
 		return
 	}
-	l := &life{w: w, h: r.p.h, p: r.p, kind: kind, key: s.Key, inc: s.Inc, session: s.Session, args: s.Args, born: w.now}
+	l := &life{w: w, h: r.p.h, p: r.p, kind: kind, key: s.Key, inc: s.Inc, session: s.Session, args: s.Args, startedAt: w.now}
 	l.keep, l.forgotten = s.Keep, s.Keep && w.now < w.oldLeasesEnd
 	l.stubborn = w.percent(w.plan.Stubborn)
 	l.hung = kind == inProcess && l.stubborn && w.percent(20)
@@ -201,7 +201,7 @@ func (r *runner) stop(s agent.Stop) {
 			l.kill(w.between(millisecond, 150*millisecond), sup.ExitShutdown)
 		case l.kind == command:
 			l.kill(s.Timeout+w.upTo(5*millisecond), sup.ExitKilled)
-		default: // a Go behavior returns when it pleases
+		default: // a Go behavior cannot be killed
 			l.kill(s.Timeout+w.upTo(second), sup.ExitKilled)
 		}
 	})
@@ -222,8 +222,9 @@ func (r *runner) kill(k agent.Kill) {
 	})
 }
 
-// fenceAll stops everything at once (A3): the guardian kills the commands, and what it has not killed by deadline + F/2
-// supnode kills by group; contexts are cancelled, and a Go behavior that does not return ends with the process.
+// fenceAll stops all children (A3). The guardian kills the commands, and supnode kills any that
+// remain at deadline + F/2. Go behaviors are canceled, and the process exits if one does not
+// return.
 func (r *runner) fenceAll() {
 	w, h := r.p.h.w, r.p.h
 	w.tracef("%s fences", h.name)

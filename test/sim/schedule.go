@@ -40,7 +40,7 @@ type schedules struct {
 	wrongBy         int64
 	runs            map[string]*observedRun // by child and scheduled time
 	afterFaults     map[sup.ChildID]int     // runs that began after the faults ended
-	pending         string                  // what keeps the history from ending
+	pending         string                  // why the history cannot end yet
 }
 
 type observedRun struct {

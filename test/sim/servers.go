@@ -14,7 +14,7 @@ import (
 // each disk's log and configuration.
 type disk struct {
 	id    raft.ServerID // the node and its data_dir: an emptied one is another server (B0)
-	runs  bool          // Raft, on it
+	runs  bool          // Raft is running on it
 	epoch int           // of the log
 	has   int           // entries of it
 	conf  []raft.Server // the newest configuration in them; nil = there is no log
@@ -90,12 +90,12 @@ func (r *raftLog) counted(d *disk) []raft.Server {
 	return d.conf
 }
 
-// majority reports whether a process could lead on: it runs, and reaches a majority of the servers both ways.
+// majority reports whether a process is running and connected to a majority of the servers.
 func (r *raftLog) majority(p *process) bool {
 	return p != nil && !p.dead && p.h.up() && p.h.disk.runs && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool { return r.at(p.h, id) != nil })
 }
 
-// commits reports whether a majority takes entries from a leader: it is reached, and does not lag.
+// commits reports whether a majority of the servers are reachable from a leader and not lagging.
 func (r *raftLog) commits(p *process) bool {
 	return r.majority(p) && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool {
 		h := r.at(p.h, id)
@@ -103,9 +103,10 @@ func (r *raftLog) commits(p *process) bool {
 	})
 }
 
-// follows reports whether a server hears, at this instant, a leader that has a majority: it votes for nobody else, and asks for no votes.
+// follows reports whether a server is in contact with a leader that has a majority. If so, it
+// neither grants nor requests votes.
 func (r *raftLog) follows(h *host) bool {
-	c := r.chief
+	c := r.lastLeader
 	return c != nil && !c.deposed && r.good == r.w.now && slices.ContainsFunc(r.conf, func(s raft.Server) bool { return s.ID == h.disk.id }) && r.w.net.joined(c.p.h, h)
 }
 
@@ -129,7 +130,7 @@ func (r *raftLog) mayLead(h *host) {
 
 // leads returns the leader if it can make progress, or nil.
 func (r *raftLog) leads() *leadership {
-	l := r.chief
+	l := r.lastLeader
 	if l == nil || l.deposed || l.hangs || l.over || l.shell == nil || !r.commits(l.p) {
 		return nil
 	}
@@ -168,7 +169,7 @@ func (r *raftLog) reconcileServers() {
 	for _, s := range r.conf {
 		list = append(list, fsm.Server{Node: rpc.NodeOf(s.ID), ID: string(s.ID)[len(rpc.NodeOf(s.ID))+1:]})
 	}
-	if !slices.Equal(l.p.rep.state.Servers(), list) { // no new disk takes its part before the state knows of it
+	if !slices.Equal(l.p.rep.state.Servers(), list) { // a new disk joins only after the state records it
 		l.operate(fsm.Command{Servers: &fsm.Servers{List: list}})
 		return
 	}
@@ -207,12 +208,12 @@ func (r *raftLog) reconfigure(l *leadership, conf []raft.Server) {
 	n, since, epoch := len(r.entries), w.now, r.epoch
 	w.after(second, tagWatch, func() {
 		if r.epoch == epoch && len(r.entries) == n && w.struck < since {
-			w.fail("I11", "nothing is committed since the servers are %v, and nothing has failed since", conf)
+			w.fail("I11", "the log stalled without a fault after the servers changed to %v", conf)
 		}
 	})
 }
 
-// admit adds the disk that a host has now, without a vote (B3, B4).
+// admit adds a host's current disk as a nonvoter (B3, B4).
 func (r *raftLog) admit(l *leadership, h *host) bool {
 	if slices.ContainsFunc(r.conf, func(s raft.Server) bool { return s.ID == h.disk.id }) || !h.up() || !r.w.net.joined(l.p.h, h) {
 		return false
@@ -225,7 +226,7 @@ func (r *raftLog) admit(l *leadership, h *host) bool {
 	return true
 }
 
-// remove takes a server out, if it can be spared (B6). A leader first gives way.
+// remove removes a server if the quorum allows it (B6). A leader transfers leadership first.
 func (r *raftLog) remove(l *leadership, h *host) bool {
 	switch {
 	case voters.MayRemove(r.serverHealth(l, "removed_though_needed"), h.disk.id) != "":
@@ -237,7 +238,7 @@ func (r *raftLog) remove(l *leadership, h *host) bool {
 	return true
 }
 
-// joining reports whether a change of the servers is under way.
+// joining reports whether a membership change is in progress.
 func (r *raftLog) joining() bool {
 	return slices.ContainsFunc(r.conf, func(s raft.Server) bool { return voters.Joins(r.conf, s) })
 }

@@ -18,7 +18,7 @@ func (w *World) settle() {
 	l := w.longest()
 	began := w.now
 	limit := began + w.convergenceBound(l)
-	quiet := int64(0) // since when all is well
+	quiet := int64(0) // when the cluster converged
 	var spawns int
 	w.every(50*millisecond, tagWatch, func() bool {
 		why := w.unsettled()
@@ -36,7 +36,7 @@ func (w *World) settle() {
 		case w.stats.Spawns != spawns:
 			quiet, spawns = w.now, w.stats.Spawns
 			if w.now > limit {
-				w.fail("I4", "something still starts %.1fs after the last fault", float64(w.now-began)/1e9)
+				w.fail("I4", "children are still starting %.1fs after the last fault", float64(w.now-began)/1e9)
 			}
 		case w.now-quiet >= l.Wait()+l.TTL && w.now-began >= 2*l.Wait():
 			w.done = true
@@ -46,7 +46,7 @@ func (w *World) settle() {
 	})
 }
 
-// longest is the lease arithmetic of the longest TTL that this history may have seen.
+// longest returns the lease timing for the longest TTL that this history may have used.
 func (w *World) longest() fsm.Lease {
 	l := w.plan.Settings.Lease()
 	if w.plan.Every[faultSetTTL] > 0 || w.plan.Every[faultRestore] > 0 || w.plan.Every[faultRecover] > 0 {
@@ -65,7 +65,7 @@ func (w *World) convergenceBound(l fsm.Lease) int64 {
 	if w.plan.Clocks != noSchedules { // two more runs of each, then a stop
 		t += 10 * second
 	}
-	if w.plan.Rules.Custom > 0 { // a refusal is asked for again after 5 s
+	if w.plan.Rules.Custom > 0 { // a selector that refused is retried after 5 s
 		t += 6 * second
 	}
 	if w.stats.Restores+w.stats.Recoveries > 0 {
@@ -84,8 +84,8 @@ func (w *World) unsettled() string {
 			return fmt.Sprintf("client %d has %d requests open", c.i, c.open)
 		}
 	}
-	chief := w.raft.chief
-	if chief == nil || chief.over || chief.shell == nil {
+	lastLeader := w.raft.lastLeader
+	if lastLeader == nil || lastLeader.over || lastLeader.shell == nil {
 		return "there is no leader"
 	}
 	for _, h := range w.hosts {
@@ -94,13 +94,13 @@ func (w *World) unsettled() string {
 		case h.proc == nil:
 			return fmt.Sprintf("%s is down", h.name)
 		case h.waits:
-			return fmt.Sprintf("%s waits for its part in the cluster", h.name)
+			return fmt.Sprintf("%s is waiting to join", h.name)
 		}
 	}
 	if w.raft.joining() {
-		return fmt.Sprintf("a change of the servers is under way: %v", w.raft.conf)
+		return fmt.Sprintf("a membership change is in progress: %v", w.raft.conf)
 	}
-	st := chief.p.rep.state
+	st := lastLeader.p.rep.state
 	var bad []string
 	note := func(format string, args ...any) { bad = append(bad, fmt.Sprintf(format, args...)) }
 	for n := range st.Nodes() {
@@ -115,14 +115,14 @@ func (w *World) unsettled() string {
 		note("the state is held")
 	}
 	for c := range slots(st) {
-		if c.Phase != fsm.Running && !w.crowded(c) {
+		if c.Phase != fsm.Running && !w.lacksCapacity(c) {
 			note("%s is %s, wants a node: %v", c.Key, c.Phase, c.Wants)
 		}
 	}
 	for s := range st.Supervisors() {
 		switch {
 		case s.Op != nil:
-			note("supervisor %s is %s and about something: %s", s.Name, s.Status, show(s.Op))
+			note("supervisor %s is %s with an unfinished operation: %s", s.Name, s.Status, show(s.Op))
 		case s.Status == sup.StatusRunning || s.Status == sup.StatusStopped:
 		default:
 			note("supervisor %s is %s", s.Name, s.Status)
@@ -132,7 +132,7 @@ func (w *World) unsettled() string {
 		c := st.Child(f.key)
 		if c == nil {
 			if len(f.live) > 0 {
-				note("%s %s runs on %s and is no child", f.key, f.live[0].inc, f.live[0].h.name)
+				note("%s %s is running on %s but is not in the state", f.key, f.live[0].inc, f.live[0].h.name)
 			}
 			w.checkLost(f, st, note)
 			continue
@@ -150,16 +150,16 @@ func (w *World) unsettled() string {
 			}
 		}
 		if k := f.kid; k != nil && w.raft.epoch == 0 && k.belief == present && c.Phase == fsm.Running && len(f.live) == 1 && !c.IsSupervisor() && !sameArgs(f.live[0].args, k.args) {
-			note("%s %s runs with args %s, its client gave it %s", f.key, c.Inc, f.live[0].args, k.args)
+			note("%s %s runs with args %s, want %s", f.key, c.Inc, f.live[0].args, k.args)
 		}
 		if f.gone {
-			w.fail("I2", "%s is in the state after its end was acknowledged", f.key)
+			w.fail("I2", "%s is in the state after its termination was acknowledged", f.key)
 		}
 	}
 	for _, b := range w.ledger.branches {
 		for _, k := range b.kids {
 			if s := st.Supervisor(b.name); s != nil && s.Status == sup.StatusRunning && st.Child(k.key) == nil {
-				note("I1: %s is not there, and its supervisor runs", k.key)
+				note("I1: %s is missing from a running supervisor", k.key)
 			}
 		}
 	}
@@ -189,14 +189,14 @@ func (w *World) checkLost(f *fact, st *fsm.State, note func(string, ...any)) {
 			w.ledger.stoppedByItself(f.kid.f, &sup.Problem{Code: sup.CodeSupervisorStopped})
 			return
 		}
-		note("I1: supervisor %s is %s (%s), nobody asked for it", s.Name, s.Status, s.Reason)
+		note("I1: supervisor %s is %s (%s) without a request", s.Name, s.Status, s.Reason)
 	case f.kid.spec.Restart == sup.Transient && f.kid.f.simple() && f.clean: // S34
 	case f.kid.spec.Restart == sup.Permanent || f.kid.spec.Restart == sup.Transient:
 		note("I1: the acknowledged child %s is lost", f.key)
 	}
 }
 
-// open names the open requests, and what the leader's state says of their supervisors.
+// open describes the outstanding requests and the leader's state of their supervisors.
 func (w *World) open() (out string) {
 	for _, k := range w.asks {
 		if !k.done {
@@ -241,21 +241,21 @@ func (w *World) about(c fsm.Command) string {
 	case c.ApplyManifest != nil:
 		name = c.ApplyManifest.Spec.Name
 	}
-	chief := w.raft.chief
-	if chief == nil || chief.p.dead {
+	lastLeader := w.raft.lastLeader
+	if lastLeader == nil || lastLeader.p.dead {
 		return ""
 	}
-	st := chief.p.rep.state
+	st := lastLeader.p.rep.state
 	out := "\n  " + show(st.Supervisor(name))
 	for c := range slots(st) {
 		if n := len(w.ledger.fact(c.Key).live); c.Key.Supervisor == name && (c.Phase != fsm.Running || n != 1) {
-			out += fmt.Sprintf("\n  %d lives of %s", n, show(c))
+			out += fmt.Sprintf("\n  %d runs of %s", n, show(c))
 		}
 	}
 	return out
 }
 
-// sameArgs reports whether two children were given the same.
+// sameArgs reports whether two children have equal arguments.
 func sameArgs(a, b []json.RawMessage) bool {
 	return slices.EqualFunc(a, b, func(x, y json.RawMessage) bool { return bytes.Equal(x, y) })
 }

@@ -6,8 +6,8 @@ import (
 	"regexp"
 )
 
-// nothing is what an event leaves empty.
-var nothing = regexp.MustCompile(`"[A-Za-z]+":(null|0|""|false|\{\}),?`)
+// emptyFields matches an event's empty fields.
+var emptyFields = regexp.MustCompile(`"[A-Za-z]+":(null|0|""|false|\{\}),?`)
 
 // show writes an event or action for the trace.
 func show(v any) string {
@@ -15,5 +15,5 @@ func show(v any) string {
 	if err != nil {
 		return fmt.Sprintf("%T%+v", v, v)
 	}
-	return fmt.Sprintf("%T%s", v, nothing.ReplaceAll(nothing.ReplaceAll(b, nil), nil))
+	return fmt.Sprintf("%T%s", v, emptyFields.ReplaceAll(emptyFields.ReplaceAll(b, nil), nil))
 }

@@ -20,11 +20,11 @@ import (
 
 var (
 	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs")
-	withTrace = flag.Bool("history", false, "write the history's text")
+	withTrace = flag.Bool("history", false, "print the trace")
 	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 250; 20 with -short; 1500 in a long run)")
-	firstSeed = flag.Uint64("from", 1, "the first of them")
+	firstSeed = flag.Uint64("from", 1, "the first seed")
 	timeLimit = flag.Duration("time", 100*time.Second, "stop TestShare after this time")
-	mutant    = flag.String("mutant", "", "the clause that TestSeed takes out")
+	mutant    = flag.String("mutant", "", "the rule that TestSeed disables")
 )
 
 // budget selects an amount of work for a -short, default or long run.
@@ -38,7 +38,7 @@ func budget(short, normal, long int) int {
 	return normal
 }
 
-// rerun is the line that runs a seed again.
+// rerun returns the command that reproduces a seed.
 func rerun(seed uint64) string {
 	return fmt.Sprintf("go test ./test/sim -run TestSeed -seed=%d -history", seed)
 }
@@ -61,7 +61,7 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameHistory: the fingerprint of a history depends on its seed alone, not on whether it is told.
+// A history's fingerprint depends only on its seed, with or without tracing.
 func TestSameSeedSameHistory(t *testing.T) {
 	for seed := uint64(1); seed <= uint64(budget(2, 8, 20)); seed++ {
 		a, b := Run(seed, Options{}), Run(seed, Options{Trace: io.Discard})
@@ -71,8 +71,9 @@ func TestSameSeedSameHistory(t *testing.T) {
 	}
 }
 
-// TestRedSeeds runs every seed that was ever red; its line in testdata/seeds tells what it found.
-func TestRedSeeds(t *testing.T) {
+// TestRegressionSeeds runs every seed that has ever failed. testdata/seeds describes the faults they
+// found.
+func TestRegressionSeeds(t *testing.T) {
 	b, err := os.ReadFile("testdata/seeds")
 	if err != nil {
 		t.Fatal(err)
@@ -92,8 +93,7 @@ func TestRedSeeds(t *testing.T) {
 	swarm(t, seeds, Options{}, time.Time{})
 }
 
-// TestShare runs seeds in a row, as many as the flags say; no invariant may break, and what happened must be enough to
-// mean something.
+// TestShare runs consecutive seeds. All invariants must hold, and every feature must be covered.
 func TestShare(t *testing.T) {
 	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 250, 1500)))
 	for i := range seeds {
@@ -125,10 +125,10 @@ func TestShare(t *testing.T) {
 		{"acknowledged requests", stats.Acked}, {"reads", stats.Reads}, {"spawns", stats.Spawns}, {"moves", stats.Moves},
 		{"nodes declared down", stats.NodeDowns}, {"fences", stats.Fenced}, {"lapses seen by guardians", stats.Lapses},
 		{"exits", stats.Exits}, {"elections", stats.Elections}, {"counted restarts", stats.Counted}, {"intensities exceeded", stats.Exceeded},
-		{"restarts of groups", stats.Groups}, {"operations that met a new leader", stats.Resumed}, {"changes", stats.Changes},
+		{"restarts of groups", stats.Groups}, {"operations that spanned a leader change", stats.Resumed}, {"changes", stats.Changes},
 		{"auto-shutdowns", stats.Shutdowns}, {"ordered starts and stops", stats.Ordered}, {"orders across levels", stats.Levels},
 		{"starts of children with max_per_node", stats.Bound}, {"starts of children with a custom selector", stats.Chosen},
-		{"parts of manifests", stats.Parts}, {"entries that went on with others", stats.Carried}, {"servers that got a vote", stats.Joins},
+		{"parts of manifests", stats.Parts}, {"continuation entries", stats.Carried}, {"promoted servers", stats.Joins},
 	} {
 		if c.n < n/10 {
 			t.Errorf("%d %s in %d seeds: too few to test them", c.n, c.what, n)
@@ -136,7 +136,7 @@ func TestShare(t *testing.T) {
 	}
 }
 
-// swarm runs seeds on every core until one is red or the time is up.
+// swarm runs seeds on every core until one fails or the time is up.
 func swarm(t *testing.T, seeds []uint64, o Options, until time.Time) (Stats, int64, int) {
 	t.Helper()
 	var (

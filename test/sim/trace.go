@@ -36,7 +36,7 @@ func digest(b []byte) uint64 {
 // tracing reports whether to format the trace, which costs more than the simulation itself.
 func (w *World) tracing() bool { return w.trace.out != nil }
 
-// tracef writes a line of the history. Callers whose arguments cost something ask tracing first.
+// tracef writes a trace line. Callers with expensive arguments check tracing first.
 func (w *World) tracef(format string, args ...any) {
 	if w.trace.out != nil {
 		fmt.Fprintf(w.trace.out, "%12.6f  %s\n", float64(w.now)/1e9, fmt.Sprintf(format, args...))

@@ -43,7 +43,7 @@ func (g *ledger) initial(l *life) bool {
 	if x == nil || l.inc.Index < x.created {
 		return false
 	}
-	for _, inc := range g.fact(l.key).births {
+	for _, inc := range g.fact(l.key).incarnations {
 		if inc.Index >= x.created && inc.Less(l.inc) {
 			return false
 		}
@@ -76,10 +76,10 @@ func (g *ledger) startsAmongTrees(l *life) {
 	}
 	of = mine.key
 	check()
-	for _, k := range parent.kids { // those that are no trees
+	for _, k := range parent.kids { // workers only
 		for _, o := range g.fact(k.key).live {
 			if o.counts() && !o.inited {
-				g.w.fail("I6", "%s %s starts on %s before the init of %s %s beside its tree has returned", l.key, l.inc, l.h.name, o.key, o.inc)
+				g.w.fail("I6", "%s %s starts on %s before the init of its tree's sibling %s %s has returned", l.key, l.inc, l.h.name, o.key, o.inc)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (g *ledger) stopsAmongTrees(l *life) {
 		lives, trees := g.siblingTreeRuns(parent, mine.key)
 		for i, o := range lives {
 			if later(trees[i], mine) {
-				g.w.fail("I6", "%s %s is asked to stop on %s while %s %s lives in the tree %s, which comes behind it", l.key, l.inc, l.h.name, o.key, o.inc, trees[i].key)
+				g.w.fail("I6", "%s %s is asked to stop on %s while %s %s is running in the later tree %s", l.key, l.inc, l.h.name, o.key, o.inc, trees[i].key)
 			}
 		}
 		g.w.stats.Levels += len(lives)
@@ -101,17 +101,17 @@ func (g *ledger) stopsAmongTrees(l *life) {
 	behind(f, mine)
 	x := g.windows.newestOf(f.name)
 	if f.spec.Strategy == sup.OneForOne && x != nil && x.status == sup.StatusRunning && g.w.raft.epoch == 0 {
-		g.w.fail("S7", "%s %s is asked to stop on %s: nobody asked for it, and its supervisor runs", l.key, l.inc, l.h.name)
+		g.w.fail("S7", "%s %s is asked to stop on %s without a request while its supervisor is running", l.key, l.inc, l.h.name)
 	}
 	parent, tree := g.above(f)
-	if parent == nil || x == nil || x.status != sup.StatusStopping || x.over != (mark{}) || !x.up { // a start that fails undoes itself
+	if parent == nil || x == nil || x.status != sup.StatusStopping || x.over != (mark{}) || !x.up { // a failed start is rolled back
 		return
 	}
 	behind(parent, tree)
 	for _, k := range parent.kids {
 		for _, o := range g.fact(k.key).live {
 			if o.counts() && later(k, tree) {
-				g.w.fail("I6", "%s %s is asked to stop on %s with its tree while %s %s lives, which comes behind that", l.key, l.inc, l.h.name, o.key, o.inc)
+				g.w.fail("I6", "%s %s is asked to stop on %s with its tree while the later sibling %s %s is running", l.key, l.inc, l.h.name, o.key, o.inc)
 			}
 		}
 	}

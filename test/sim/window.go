@@ -59,7 +59,7 @@ func (v *windows) lives(name sup.Name) (n int) {
 // counted is how many restarts of a supervisor were for crashes (S16, S22).
 func counted(h *fsm.Supervisor) uint64 { return h.TotalRestarts - h.NodeFailureRestarts }
 
-// prune drops the stamps that a window ending now does not reach (S15).
+// prune drops the timestamps outside the current window (S15).
 func (x *window) prune(now int64) {
 	for len(x.stamps) > 0 && now-x.stamps[0] > int64(x.in.Within) {
 		x.stamps = x.stamps[1:]
@@ -73,7 +73,7 @@ func (g *ledger) watchWindows(st *fsm.State, a fsm.Applied) {
 	if a.LastEvent > v.newest {
 		events, _, _ = st.Events(v.newest, int(a.LastEvent-v.newest))
 		if len(events) == 0 || events[0].ID != v.newest+1 || events[len(events)-1].ID != a.LastEvent {
-			w.fail("I8", "of the events %d to %d of index %d there are %d", v.newest+1, a.LastEvent, a.Index, len(events))
+			w.fail("I8", "expected events %d to %d at index %d, got %d events", v.newest+1, a.LastEvent, a.Index, len(events))
 		}
 		v.newest = a.LastEvent
 	}
@@ -85,13 +85,13 @@ func (g *ledger) watchWindows(st *fsm.State, a fsm.Applied) {
 func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, events []sup.Event) {
 	w := g.w
 	at := mark{w.raft.epoch, a.Index}
-	x, former := g.windows.find(h.Name, h.Created), g.windows.newestOf(h.Name)
+	x, previous := g.windows.find(h.Name, h.Created), g.windows.newestOf(h.Name)
 	if x == nil {
 		x = &window{name: h.Name, created: h.Created, in: *h.Spec.Intensity}
 		g.windows.all = append(g.windows.all, x)
 	}
 	was, least := x.status, x.in.MaxRestarts
-	changed := *h.Spec.Intensity != x.in // a manifest was applied, after or before what else the entry did
+	changed := *h.Spec.Intensity != x.in // the entry applied a manifest, before or after its other commands
 	if changed {
 		x.in = *h.Spec.Intensity
 		least = min(least, x.in.MaxRestarts)
@@ -113,10 +113,10 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 			}
 		}
 	}
-	if exceeded && h.Created == a.Index && former != nil && former != x { // its parent has started it again in the same entry
-		former.prune(st.Clock())
-		if len(former.stamps)+ends-1 < former.in.MaxRestarts {
-			w.fail("I5", "%s exceeds its intensity at index %d after %d restarts within %s, %d are allowed", h.Name, a.Index, len(former.stamps), former.in.Within, former.in.MaxRestarts)
+	if exceeded && h.Created == a.Index && previous != nil && previous != x { // its parent has started it again in the same entry
+		previous.prune(st.Clock())
+		if len(previous.stamps)+ends-1 < previous.in.MaxRestarts {
+			w.fail("I5", "%s exceeds its intensity at index %d after %d restarts within %s, %d are allowed", h.Name, a.Index, len(previous.stamps), previous.in.Within, previous.in.MaxRestarts)
 		}
 		w.stats.Exceeded++
 		return
@@ -125,7 +125,7 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 		x.prune(st.Clock())
 	}
 	if int(n) > ends {
-		w.fail("I5", "%s counts %d restarts by index %d, which tells of %d ends", h.Name, n, a.Index, ends)
+		w.fail("I5", "%s counts %d restarts at index %d, which reports %d exits", h.Name, n, a.Index, ends)
 	}
 	for range n {
 		x.stamps = append(x.stamps, st.Clock())
@@ -138,7 +138,7 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 		x.stamps = x.stamps[max(0, len(x.stamps)-x.in.MaxRestarts):]
 	}
 	if len(x.stamps) > x.in.MaxRestarts {
-		w.fail("I5", "%s restarts for the %d. time within %s at index %d, %d are allowed", h.Name, len(x.stamps), x.in.Within, a.Index, x.in.MaxRestarts)
+		w.fail("I5", "%s restarts %d times within %s at index %d, but %d are allowed", h.Name, len(x.stamps), x.in.Within, a.Index, x.in.MaxRestarts)
 	}
 	switch {
 	case !exceeded:
@@ -186,7 +186,7 @@ func (g *ledger) startsAllowed(l *life) {
 	}
 }
 
-// restored forgets what a restore from b forgets; st is what was restored.
+// restored rolls the windows back to backup b, whose state is st.
 func (v *windows) restored(b backup, st *fsm.State) {
 	_, _, v.newest = st.Events(0, 0)
 	var lost, back []*window
@@ -202,8 +202,8 @@ func (v *windows) restored(b backup, st *fsm.State) {
 			continue
 		}
 		x.total, x.status, x.in = counted(h), h.Status, *h.Spec.Intensity
-		x.stamps = slices.Clone(h.Stamps) // a former restore may have forgotten some that the backup has
+		x.stamps = slices.Clone(h.Stamps) // an earlier restore may have dropped windows that this backup has
 		back = append(back, x)
 	}
-	v.all = append(lost, back...) // what is there again is the newest of its name
+	v.all = append(lost, back...) // a restored supervisor becomes the newest with its name
 }

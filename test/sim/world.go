@@ -11,7 +11,7 @@ import (
 // Options of a run.
 type Options struct {
 	Trace  io.Writer   // the history's text; nil = none
-	Mutant string      // the clause to take out; empty = none
+	Mutant string      // the rule to disable; empty = none
 	Tune   func(*Plan) // changes the plan that the seed made
 }
 
@@ -25,21 +25,21 @@ type Result struct {
 	Stats     Stats
 }
 
-// Stats counts what a history contained: a run that checked nothing proves nothing.
+// Stats counts the events of a history, so that tests can check their coverage.
 type Stats struct {
 	Events, Commits, Elections, Spawns, Acked, Reads  int
 	Lapses, NodeDowns, Moves, Fenced, Exits, Restores int
 	Refused                                           int   // writes that the fenced register refused
-	Gap                                               int64 // ns, the smallest between the last fenced life of a session and the word that it is dead (L2)
+	Gap                                               int64 // the smallest margin in ns between a session's last fenced exit and its expiry (L2)
 	Faults                                            [faultKinds]int
 	Counted, Exceeded, Shutdowns, Changes             int // counted restarts, intensities exceeded, auto-shutdowns, manifests applied
-	Bound, Chosen                                     int // births of children with max_per_node, with a custom selector
-	Levels                                            int // lives in trees that were looked at when another child started or stopped
+	Bound, Chosen                                     int // starts of children with max_per_node, with a custom selector
+	Levels                                            int // runs in subtrees that were checked when another child started or stopped
 	Relayed                                           int // streams opened through a relay
-	Panics                                            int // processes that a child ended (S46)
-	Joins, Recoveries, Upgrades                       int // servers that got a vote, clusters that went on with one server, or with a later version
-	Parts, Carried                                    int // parts of manifests, entries that went on with what others had left over (F1)
-	Groups, Resumed, Ordered                          int // counted restarts of groups, operations that a new leader found, births and stops whose order was checked
+	Panics                                            int // node crashes caused by a child (S46)
+	Joins, Recoveries, Upgrades                       int // server promotions, recoveries, upgrades
+	Parts, Carried                                    int // parts of manifests, continuation entries (F1)
+	Groups, Resumed, Ordered                          int // counted group restarts, operations inherited by a new leader, starts and stops whose order was checked
 	Resumes, Abandons, Releases                       int // of keep commands
 	Runs, NightlyRuns                                 int // of scheduled children
 	Rollouts, Turns                                   int // of services
@@ -100,11 +100,11 @@ func (s *Stats) add(t Stats) {
 	}
 }
 
-// World is one history in the making.
+// World is a running simulation.
 type World struct {
 	seed  uint64
 	rng   *rand.Rand
-	style *rand.Rand // draws how children are supervised, apart from all else
+	style *rand.Rand // a separate generator for supervision settings
 	now   int64      // true time, ns
 	heap  eventHeap
 	seq   uint64
@@ -128,7 +128,7 @@ type World struct {
 	ledger          ledger
 	people          []*client
 	services        []*service
-	asks            []*clientRequest // every request, for the reports of red runs
+	asks            []*clientRequest // every request, for failure reports
 	ids             uint64
 }
 
@@ -159,7 +159,7 @@ func Run(seed uint64, o Options) (r Result) {
 	w.begin()
 	for !w.done {
 		if len(w.heap) == 0 {
-			return Result{Violation: errors.New("the world stands still")}
+			return Result{Violation: errors.New("no events are scheduled")}
 		}
 		e := w.heap.pop()
 		if e.at > w.now {
@@ -226,7 +226,7 @@ func (w *World) begin() {
 	w.at(w.plan.Until, tagWatch, w.heal)
 }
 
-// at plans an event.
+// at schedules an event.
 func (w *World) at(t int64, tag tag, do func()) {
 	if t < w.now {
 		t = w.now
@@ -235,10 +235,10 @@ func (w *World) at(t int64, tag tag, do func()) {
 	w.heap.push(event{t, w.seq, tag, do})
 }
 
-// after plans an event d from now.
+// after schedules an event d from now.
 func (w *World) after(d int64, tag tag, do func()) { w.at(w.now+d, tag, do) }
 
-// every repeats do until it says false.
+// every repeats do until it returns false.
 func (w *World) every(d int64, tag tag, do func() bool) {
 	w.after(d, tag, func() {
 		if do() {
@@ -247,7 +247,7 @@ func (w *World) every(d int64, tag tag, do func() bool) {
 	})
 }
 
-// id makes a number that no other thing in this history has.
+// id returns a number that is unique in this history.
 func (w *World) id() uint64 { w.ids++; return w.ids }
 
 // upTo draws a span in [0, d].
@@ -269,7 +269,7 @@ func (w *World) late() int64 {
 	return w.between(1, w.plan.Jitter)
 }
 
-// percent is true p times in a hundred.
+// percent returns true with a probability of p percent.
 func (w *World) percent(p int) bool { return p > 0 && w.rng.IntN(100) < p }
 
 // pick draws one of s.

@@ -1,5 +1,5 @@
-# S20: a child that crashes again and again waits 1s, 2s, 4s, 4s; an early placement is ignored; a long run begins anew; by hand it
-# starts at once; its group waits with it.
+# S20: repeated crashes back off by 1s, 2s, 4s, 4s. An early placement is ignored, a long run resets
+# the delay, a manual restart skips it, and the child's group waits too.
 register n1
 start a rest_for_one max=9/5s w1:permanent~ w2:transient | a/w1@n1
 running a/w1 | a/w2@n1

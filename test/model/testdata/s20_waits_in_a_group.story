@@ -1,4 +1,4 @@
-# S20, S11: a child waits after its crash; the group starts anew meanwhile because an earlier one crashed. The wait is what it was.
+# S20, S11: a child's backoff is unchanged when an earlier sibling's crash restarts the group.
 register n1
 start a one_for_all max=9/5s w1:permanent w2:permanent~ | a/w1@n1
 running a/w1 | a/w2@n1

@@ -1,4 +1,4 @@
-# After a restore and before its release a tree that has not begun is terminated by two.
+# Two requests terminate an unstarted tree during the hold after a restore.
 register n1
 bump
 start b one_for_all w2:permanent w1:permanent{one_for_one}

@@ -1,5 +1,5 @@
-# A significant temporary child is to go down with its group when its node is lost: it is a bystander, no end that stops the
-# supervisor. The FSM took it for one.
+# A significant temporary child loses its node while its group stops. This does not trigger
+# auto_shutdown.
 register n1
 register n2
 start a one_for_all max=1/1s auto=any w1 w2:temporary* w3 | a/w1@n1

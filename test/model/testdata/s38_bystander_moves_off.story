@@ -1,5 +1,5 @@
-# A significant temporary child is on its way off a node that leaves when its group fails: it goes down with its group, a
-# bystander, no end that stops the supervisor. The FSM took it for one.
+# A significant temporary child is moving off a leaving node when its group restarts. This does not
+# trigger auto_shutdown.
 register n1
 register n2
 register n3

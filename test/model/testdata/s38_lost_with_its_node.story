@@ -1,5 +1,5 @@
-# The loss of a node ends a significant child for good; behind it a child is being added there, before it one would be moved.
-# The FSM's record of the first was stale by then: it panicked; the restart of the last was counted.
+# A node's loss ends a significant child, between a sibling that would move and one that is being
+# added.
 register n2
 register n3
 start a rest_for_one max=3/1s auto=all w2:permanent w1:temporary* | a/w2@n2

@@ -1,4 +1,4 @@
-# A child that ends one process after the other, and a node that tells it late.
+# A child crashes one node after another, and one node reports its crash late.
 register n1 server ; register n2 server ; register n3 server ; start a one_for_one w1 w2 | a/w1@n2 a/w2@n2
 running a/w1 ; running a/w2
 down n2 crash=a/w1 | a/w1@n3 a/w2@n3

@@ -1,5 +1,5 @@
-# A tree of three levels in which each level has had enough: its end is an exit of the level above, which restarts it with its
-# initial children, or has had enough too. A restart finds no node and waits.
+# Each of three levels exceeds its intensity. The parent restarts it with its initial children, or
+# exceeds its own. One restart waits for a node.
 register n1
 start a one_for_all max=1/5s w1:permanent{rest_for_one,max=0/5s,w1:permanent{one_for_one,max=1/5s,w1:permanent,w2:temporary}} | a/w1/w1/w1@n1 a/w1/w1/w2@n1
 running a/w1/w1/w1

@@ -1,4 +1,4 @@
-# A rebalance in the middle of a change that replaces children one by one goes by the selector of the new manifest.
+# A rebalance during a rollout uses the new manifest's selector.
 register n1 ; register n2 ; register n3 ; start b one_for_one max=0/1s w1:temporary w2:temporary w3:permanent w4:temporary
 tick | b/w1@n3 b/w2@n1 b/w3@n3 b/w4@n2
 tick ; tick ; add b w2:transient ; running b/w1#3

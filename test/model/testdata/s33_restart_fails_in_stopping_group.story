@@ -1,4 +1,5 @@
-# Whoever restarts a temporary child whose init fails while its group goes down is told so; its end is none that S38 counts.
+# A temporary child's init fails while its group stops. The restart request fails, and S38 ignores
+# the exit.
 register n1 ; register n2 ; register n3 ; start a one_for_all max=1/1s w1:temporary w2:permanent w3:permanent | a/w1@n1
 restart a/w1
 running a/w1#2 | a/w2@n1

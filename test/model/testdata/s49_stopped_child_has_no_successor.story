@@ -1,4 +1,4 @@
-# A child that goes and does not run makes no room: the new one takes the place of the next that goes.
+# Removing a stopped child frees no capacity, so the new child replaces the next removed one.
 register n1 ; register n3 ; start a one_for_one max=0/1s w3:permanent@n3 w1:permanent^a | a/w3@n3 a/w1@n1
 running a/w3
 running a/w1

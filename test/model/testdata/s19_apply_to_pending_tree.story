@@ -1,4 +1,4 @@
-# A manifest is applied while a child of a tree waits for a node: the leader says so again, for whoever applied it.
+# A child of a tree is pending during an apply. The leader reports it again for that apply.
 register n1 ; register n2 ; register n3 ; start a one_for_all max=0/1s w1:permanent{one_for_all,max=0/1s,w1:temporary,w2:permanent,w3:permanent} w2:temporary w3:permanent w4:permanent
 down n1 | a/w1/w1@n2
 running a/w1/w1#3 | a/w1/w2@n2

@@ -1,4 +1,4 @@
-# A node leaves while a group goes down: what is on it and not told yet stops in the group's order.
+# A node leaves while a group stops. Its remaining children stop in the group's order.
 register n3
 start a one_for_all max=3/5s w1 w2 w3 | a/w1@n3
 running a/w1 | a/w2@n3

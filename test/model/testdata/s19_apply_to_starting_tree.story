@@ -1,6 +1,5 @@
-# A change starts a tree in which a child, having run, has no node any more. Whoever asked for it still waits for the tree, so the
-# next change waits for its end: the FSM went on with the next one, never answered the first, and its
-# snapshots were refused.
+# An apply starts a tree in which a child loses its node. The request still waits for the tree, so
+# the next apply must queue.
 register n1
 start a one_for_all max=3/5s w1 | a/w1@n1
 running a/w1

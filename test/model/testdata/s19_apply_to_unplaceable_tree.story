@@ -1,4 +1,5 @@
-# A manifest waits while a tree starts; then no child of that tree has a node: the manifest is carried out in one go.
+# An apply waits for a starting tree, and runs in one step once none of the tree's children has a
+# node.
 register n1 ; register n2 ; register n3 ; start a one_for_all max=0/1s w1:permanent{one_for_one,max=1/1s,w1:permanent,w2:permanent,w3:temporary} w2:permanent w3:temporary w4:permanent
 tick | a/w1/w1@n1 a/w1/w2@n2 a/w1/w3@n3
 down n1 | a/w1/w1@n2

@@ -1,4 +1,4 @@
-# A node leaves while a change takes children down: what is on it stops in the order of the change. The FSM stopped all at once.
+# A node leaves while an apply stops children. Its children stop in the apply's order.
 register n1
 register n2
 start a one_for_one max=3/5s w1 w2 w3 | a/w1@n1 a/w2@n1 a/w3@n1
