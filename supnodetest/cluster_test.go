@@ -17,7 +17,7 @@ import (
 
 var Where = actor.DefineCall[struct{}, string]("where")
 
-// resident is a child that knows its name.
+// resident is a child that replies with its name.
 func resident() actor.Behavior {
 	b := actor.New("resident", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
 	actor.OnCall(b, Where, func(c *actor.Context, _ struct{}, _ struct{}) (string, error) {
@@ -34,7 +34,7 @@ func pool(children ...string) supervisor.Options {
 	return o
 }
 
-// A cluster in a test loses nodes in every way, and has all children back each time.
+// All children recover after each kind of node failure.
 func TestInProcessCluster(t *testing.T) {
 	began := time.Now()
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
@@ -65,16 +65,16 @@ func TestInProcessCluster(t *testing.T) {
 	next := c.Leader()
 	c.Wait("all run without the leader", on(next, leader))
 	c.Heal(leader)
-	c.Wait("it is back", func() bool { return c.Node(leader).Ready().Ready })
+	c.Wait("the node rejoins", func() bool { return c.Node(leader).Ready().Ready })
 	c.Pause("a1")
 	c.Wait("all run without the agent", on(next, "a1"))
 	c.Resume("a1")
-	c.Wait("it is back", func() bool { return c.Node("a1").Ready().Ready })
+	c.Wait("the node rejoins", func() bool { return c.Node("a1").Ready().Ready })
 }
 
 var add = actor.DefineCall[int, int]("add")
 
-// sum keeps what it has added up.
+// sum checkpoints a running total.
 func sum() actor.Behavior {
 	b := actor.New("sum", func(c *actor.Context, _ struct{}) (*int, error) {
 		n := new(int)
@@ -88,7 +88,8 @@ func sum() actor.Behavior {
 	return b
 }
 
-// What an actor has kept is there when its node is lost, when the leader is, and when it was started by hand; and an operator may set it.
+// A checkpoint survives the loss of its node, the loss of the leader and a manual restart. An
+// operator can overwrite it.
 func TestRule_S60_CheckpointFollowsTheActor(t *testing.T) {
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(sum()))
 	through := c.Follower()
@@ -153,7 +154,8 @@ func TestBehaviorUsesCluster(t *testing.T) {
 	}
 }
 
-// Without a majority a node joins and is not ready; one that has left joins again, as its configuration has become.
+// Without a majority, a node starts but is not ready. A node that left rejoins with its changed
+// configuration.
 func TestNodesLeaveAndJoinAgain(t *testing.T) {
 	c := supnodetest.Start(t, 3, supnodetest.Agents(1))
 	if err := c.Node("n3").Leave(t.Context()); err != nil {
@@ -174,32 +176,32 @@ func TestNodesLeaveAndJoinAgain(t *testing.T) {
 	}
 	c.Join("n2")
 	if f := c.Follower(); f != "n1" && f != "n2" {
-		t.Errorf("%s is no server that runs", f)
+		t.Errorf("%s is not a running server", f)
 	}
 }
 
-// witness notes what a test is asked for.
-type witness struct {
+// recordingTB records calls to a test's TempDir and Cleanup.
+type recordingTB struct {
 	testing.TB
 	asked []string
 }
 
-func (w *witness) TempDir() string {
+func (w *recordingTB) TempDir() string {
 	w.asked = append(w.asked, "TempDir")
 	return w.TB.TempDir()
 }
 
-func (w *witness) Cleanup(f func()) {
+func (w *recordingTB) Cleanup(f func()) {
 	w.asked = append(w.asked, "Cleanup")
 	w.TB.Cleanup(f)
 }
 
-// What is asked for last is cleaned up first: a node must not write where its directory was just removed.
+// Cleanups run in reverse order, and a node must stop before its directory is removed.
 func TestNodesStopBeforeTheirDataIsRemoved(t *testing.T) {
-	w := &witness{TB: t}
+	w := &recordingTB{TB: t}
 	supnodetest.New(w, 1)
 	if want := []string{"TempDir", "Cleanup"}; !slices.Equal(w.asked, want) {
-		t.Errorf("asked for %v, not %v", w.asked, want)
+		t.Errorf("calls = %v, want %v", w.asked, want)
 	}
 }
 

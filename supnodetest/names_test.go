@@ -9,7 +9,8 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-// A name finds its child from every node, an agent too, also when the child has moved; an apply gives it to another one without a restart.
+// A name resolves from every node, even after its child moves. An apply reassigns it without a
+// restart.
 func TestRule_S43_NameResolvesToChild(t *testing.T) {
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
 	o := pool("w1", "w2")
@@ -41,7 +42,7 @@ func TestRule_S43_NameResolvesToChild(t *testing.T) {
 
 	n, w2 := c.Node("a1"), c.Node("a1").Ref("pool", "w2")
 	if err := n.PutName(t.Context(), "scheduler", w2); !errors.As(err, new(*supervisor.NameTakenError)) {
-		t.Errorf("a name that another one has: %v", err)
+		t.Errorf("duplicate name: %v", err)
 	}
 	if err := n.PutName(t.Context(), "a/b", w2); !errors.As(err, new(*supervisor.InvalidSpecError)) {
 		t.Errorf("a name with a slash: %v", err)
@@ -62,7 +63,7 @@ func TestRule_S43_NameResolvesToChild(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := n.Named(t.Context(), "scheduler"); !errors.As(err, new(*supervisor.NameNotFoundError)) {
-		t.Errorf("a name that nobody has: %v", err)
+		t.Errorf("unknown name: %v", err)
 	}
 	if all, err := n.Names(t.Context()); err != nil || len(all) != 1 || all[0].Name != "other" || all[0].Node != "a1" {
 		t.Errorf("%+v %v", all, err)

@@ -69,7 +69,7 @@ func TestWorkloadAlerts(t *testing.T) {
 	start(t, n, `{"name": "jobs", "children": [{"id": "j", "command": "/bin/false", "schedule": {"every": "1s", "timeout": "1s"}}]}`)
 	terminate(t, n, sup.Key{Supervisor: "stuck", Child: "w"})
 
-	// The looping child is caught while it runs: the hardest moment for its alert.
+	// Scrape while the crash-looping child is running, when its alert is most likely to be missed.
 	during := scrapeWhen(t, c, `state="crashing",supervisor="loop"`, `state="ready",supervisor="loop"`,
 		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`, `schedule_overdue`)
 	expectAlerts(t, before, during, map[string]int{

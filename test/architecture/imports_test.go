@@ -110,7 +110,7 @@ func sources(t *testing.T) (all []source, fset *token.FileSet) {
 		t.Fatal(err)
 	}
 	if len(all) < 20 {
-		t.Fatalf("only %d files found: this test looks in the wrong place", len(all))
+		t.Fatalf("only %d files found; is the root directory wrong?", len(all))
 	}
 	return all, fset
 }
@@ -162,8 +162,8 @@ func sameTree(a, b string) bool {
 	return top(a) == top(b) && top(a) != "node"
 }
 
-// shell are the files of the core's packages that drive it: goroutines, clocks and connections; of supervisor, what programs
-// hold and wait with.
+// shell lists the files in core packages that may use goroutines, clocks and connections: the
+// drivers, and the handles of package supervisor.
 var shell = map[string][]string{
 	"supervisor/":  {"handle"},
 	"node/leader/": {"driver"},
@@ -185,7 +185,8 @@ func pure(path string) bool {
 	return false
 }
 
-// TestCoreIsPure holds that the core has no clock, randomness, disk, network, goroutine or channel.
+// TestCoreIsPure checks that the core has no clock, randomness, disk, network, goroutine or
+// channel.
 func TestCoreIsPure(t *testing.T) {
 	all, fset := sources(t)
 	banned := []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "sync/atomic", "context", "syscall", "os/exec"}

@@ -31,8 +31,8 @@ func exports(t *testing.T) importer.Lookup {
 	return func(path string) (io.ReadCloser, error) { return os.Open(files[path]) }
 }
 
-// TestCoreRangesOverNoMap holds that no order of a map can show in the replicated state: the core ranges over no map at
-// all, except where a line says why its order can't show.
+// TestCoreRangesOverNoMap keeps map order out of the replicated state. A range over a map needs a
+// comment that explains why its order does not matter.
 func TestCoreRangesOverNoMap(t *testing.T) {
 	fset := token.NewFileSet()
 	imp := importer.ForCompiler(fset, "gc", exports(t))
@@ -87,7 +87,7 @@ func TestCoreRangesOverNoMap(t *testing.T) {
 			})
 		}
 		if seen == 0 {
-			t.Errorf("no range statement of %s was typed: this test sees nothing", dir)
+			t.Errorf("no range statement of %s was type-checked", dir)
 		}
 	}
 }

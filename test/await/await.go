@@ -27,9 +27,9 @@ func True(t testing.TB, what string, ok func() bool) {
 	})
 }
 
-var errNotYet = errors.New("it never came")
+var errNotYet = errors.New("condition is false")
 
-// Nil waits until try returns no error; the last one is what the test fails with.
+// Nil waits until try returns nil. On timeout, it fails the test with the last error.
 func Nil(t testing.TB, what string, try func() error) {
 	t.Helper()
 	pause := firstPause
@@ -39,7 +39,7 @@ func Nil(t testing.TB, what string, try func() error) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain: %s (%v)", what, err)
+			t.Fatalf("timed out waiting for: %s (%v)", what, err)
 		}
 		time.Sleep(pause)
 	}

@@ -19,7 +19,7 @@ import (
 //go:embed testdata/faults.js
 var faults string
 
-// axe is Deque's check of the same, where npm has installed it: npm install -g axe-core.
+// axe is Deque's accessibility checker, if installed: npm install -g axe-core.
 var axe = sync.OnceValue(func() string {
 	root, _ := exec.Command("npm", "root", "-g").Output()
 	script, _ := os.ReadFile(filepath.Join(strings.TrimSpace(string(root)), "axe-core", "axe.min.js"))
@@ -34,7 +34,7 @@ func TestAccessibility(t *testing.T) {
 	c := start(t)
 	long := strings.Repeat("W", 60) // must fit a phone
 	c.ask("POST", "/v1/supervisors", `{"name": "`+strings.ToLower(long)+`", "children": [{"id": "job", "command": "/bin/true", "schedule": {"cron": "@yearly"}}]}`)
-	// The crashes end soon: however long this takes, they don't fill the page of events.
+	// Limit the crashes, so that they cannot fill the events page in a slow run.
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1h", "exceeded": "wait"},
 		"children": [{"id": "`+long+`", "count": 1, "command": "/bin/sleep", "args": ["1000"]}, `+command("web-1", works)+`, `+command("mail", fails)+`, {"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`]}}]}`)
 	c.ask("POST", "/v1/nodes/n2/drain", "")
@@ -44,7 +44,7 @@ func TestAccessibility(t *testing.T) {
 	b := open(t, c.page("n1"))
 	b.sees("main", "Node n3 is down")
 	if axe() == "" {
-		t.Log("axe-core is not installed, only the project's own checks look")
+		t.Log("axe-core is not installed; running only the built-in checks")
 	} else {
 		b.do(chromedp.Evaluate[chromedp.Void](axe() + "; undefined"))
 	}
@@ -69,20 +69,21 @@ func TestAccessibility(t *testing.T) {
 	b.sees("#find", "shop/mail")
 	b.check("the search", true)
 
-	// The check itself sees what is wrong.
+	// Verify that the check detects known faults.
 	bad := `<p style="color: #aaa; background: #fff">pale</p><h4>deep</h4><li>alone</li><p id="main">twice</p><button style="width: 5px; padding: 0">x</button>`
 	b.do(chromedp.Navigate("data:text/html,<main id=main><h1>A page</h1>" + url.PathEscape(bad) + "</main>"))
-	if found := say[[]string](b, faults); len(found) != 5 {
-		t.Errorf("of 5 faults it finds %q", found)
+	if found := eval[[]string](b, faults); len(found) != 5 {
+		t.Errorf("found %q, want 5 faults", found)
 	}
 }
 
-// check reports what keeps people from using what is to be seen; in full: by axe's many rules too, which take a second.
+// check reports accessibility faults on the current page. A full check also runs axe, which takes a
+// second.
 func (b *tab) check(where string, full bool) {
 	b.t.Helper()
-	found := say[[]string](b, faults)
+	found := eval[[]string](b, faults)
 	if full && axe() != "" {
-		found = append(found, say[[]string](b, axeFaults)...)
+		found = append(found, eval[[]string](b, axeFaults)...)
 	}
 	for _, fault := range found {
 		b.t.Errorf("%s: %s", where, fault)
@@ -108,6 +109,6 @@ func (b *tab) check(where string, full bool) {
 		}
 	}
 	if checked < 5 {
-		b.t.Errorf("%s: only %d things have a name to check", where, checked)
+		b.t.Errorf("%s: only %d named elements were checked", where, checked)
 	}
 }

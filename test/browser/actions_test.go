@@ -26,7 +26,7 @@ func TestChildAndNodeActions(t *testing.T) {
 	b := open(t, c.page("n1"))
 	b.sees("h1", "Cluster is healthy")
 
-	// Search by keyboard leads to a child; its restart says what it touches.
+	// Keyboard search finds a child, and the restart dialog describes its effects.
 	b.keys("/")
 	b.until("the search to have the focus", `document.activeElement.closest("#find") !== null`)
 	b.keys("pool/b" + kb.Enter)
@@ -38,7 +38,7 @@ func TestChildAndNodeActions(t *testing.T) {
 	b.sees("#toast", "pool/b is running on n")
 	b.sees(".runs", "stopped: restart requested")
 
-	// What is stopped by hand stays so, and is no trouble.
+	// A manually stopped child stays stopped and is not shown as a problem.
 	b.press("Stop")
 	b.sees("dialog", "Nothing is deleted")
 	b.press("Stop")
@@ -50,7 +50,7 @@ func TestChildAndNodeActions(t *testing.T) {
 	b.press("Start")
 	b.sees("#toast", "pool/b is running")
 
-	// A drained node is empty in the end, and evening out fills it again.
+	// A drain empties the node, and a rebalance refills it.
 	b.do(chromedp.Evaluate[chromedp.Void](`location.hash = "#/node/n2"`))
 	b.press("Drain")
 	b.sees("dialog", "n2 accepts no children until it is undrained")
@@ -74,7 +74,8 @@ func single(t *testing.T, tokens ...admin.Token) (url string, live *admin.Tokens
 	return url, live
 }
 
-// singleAt is a new cluster of one node with its dashboard at an address, until end or the test's end.
+// singleAt starts a one-node cluster with its dashboard at an address. It stops when end is called
+// or the test ends.
 func singleAt(t *testing.T, at, supervisor string, tokens ...admin.Token) (url string, live *admin.Tokens, end func()) {
 	t.Helper()
 	needBrowser(t)
@@ -127,33 +128,33 @@ func TestLoginRolesAndLogout(t *testing.T) {
 	b.sees("h1", "pool")
 	b.sees(".facts", "one_for_one")
 	if b.has("Stop") || b.has("Edit") {
-		t.Error("a viewer is offered what only operators may do")
+		t.Error("a viewer is offered an operator's action")
 	}
 	b.press("Log out")
 	b.sees("h1", "Log in")
 	b.press("Search\n/")
 	b.sees("#find", "Overview")
-	if page := say[string](b, `document.documentElement.textContent`); strings.Contains(page, "pool") || strings.Contains(page, "n1") {
+	if page := eval[string](b, `document.documentElement.textContent`); strings.Contains(page, "pool") || strings.Contains(page, "n1") {
 		t.Errorf("cluster data remains after logout: %s", page)
 	}
 	b.keys(kb.Escape)
 	enter("o-secret")
 	b.sees("h1", "pool")
-	b.until("an operator to be offered it", `[...document.querySelectorAll("button")].some(e => e.innerText === "Stop")`)
-	if left := say[string](b, `location.href + document.cookie + JSON.stringify(localStorage)`); strings.Contains(left, "secret") {
+	b.until("the action to be offered to an operator", `[...document.querySelectorAll("button")].some(e => e.innerText === "Stop")`)
+	if left := eval[string](b, `location.href + document.cookie + JSON.stringify(localStorage)`); strings.Contains(left, "secret") {
 		t.Errorf("the token is in %s", left)
 	}
 	b.press("Stop")
 	b.sees("dialog", "Stop pool")
 	tokens.Set([]admin.Token{viewer})
 	b.sees("main", "The token is invalid or has been revoked")
-	b.until("the question to be gone with it", `document.querySelector("dialog[open]") === null`)
+	b.until("the dialog to close", `document.querySelector("dialog[open]") === null`)
 }
 
-// has reports whether a button or link that says a text is there.
+// has reports whether a button or link with the given text exists.
 func (b *tab) has(text string) bool {
 	b.t.Helper()
-	return say[bool](b, fmt.Sprintf(`[...document.querySelectorAll("button, a")].some(e => e.checkVisibility() && e.innerText === %s)`, quote(text)))
+	return eval[bool](b, fmt.Sprintf(`[...document.querySelectorAll("button, a")].some(e => e.checkVisibility() && e.innerText === %s)`, quote(text)))
 }
 
 func TestCrossOriginRequestsAreRejected(t *testing.T) {
@@ -161,7 +162,7 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<title>other</title>") }))
 	defer other.Close()
 	b := open(t, other.URL)
-	tries := say[string](b, `(async () => {
+	tries := eval[string](b, `(async () => {
 		const url = `+quote(url)+`, manifest = JSON.stringify({ name: "taken" }), said = [];
 		const attempt = async (path, how) => said.push(await fetch(url + path, how).then((r) => r.text(), () => "refused"));
 		await attempt("v1/supervisors");
@@ -171,14 +172,14 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 		await attempt("v1/nodes/n1/drain", { method: "POST", mode: "no-cors" });
 		return said.join("|");
 	})()`)
-	if tries != "refused|refused||refused|" { // of a request without CORS nothing can be read
-		t.Errorf("another page is told %q", tries)
+	if tries != "refused|refused||refused|" { // a no-cors response is opaque
+		t.Errorf("a cross-origin page received %q", tries)
 	}
 	b = open(t, url)
 	b.sees(".sups", "pool")
 	b.sees("h1", "Cluster is healthy")
 	if b.has("taken") {
-		t.Error("another page has started a supervisor")
+		t.Error("a cross-origin page started a supervisor")
 	}
 }
 
@@ -211,7 +212,7 @@ func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 	b := open(t, url)
 	b.sees("h1", "Cluster is healthy")
 	for status, want := range map[string]string{"running": "crashing", "restarting": "crashing", "backoff": "crashing", "exited": "failed", "stopped": "stopped"} {
-		got := say[string](b, `Promise.all([import("/ui/health.js"), import("/ui/store.js")]).then(([{ statusOf }, { store }]) => {
+		got := eval[string](b, `Promise.all([import("/ui/health.js"), import("/ui/store.js")]).then(([{ statusOf }, { store }]) => {
 			const time = new Date().toISOString();
 			store.events = [1, 2].map((id) => ({ id, time, type: "child_stopped", supervisor: "pool", child: "a", reason: "error" }));
 			return statusOf({ supervisor: "pool", id: "a", status: "`+status+`", last_exit: { reason: "error", at: time } }).label;
@@ -228,14 +229,14 @@ func TestAnotherClusterAtSameAddress(t *testing.T) {
 	url, _, end := singleAt(t, at, "former")
 	b := open(t, url)
 	b.sees(".sups", "former")
-	b.sees("h1", "Cluster is healthy") // it has seen all that there is
+	b.sees("h1", "Cluster is healthy") // the page has received all events
 	end()
 	b.sees("h1", "n1 is unreachable")
 	singleAt(t, at, "present")
 	b.sees(".sups", "present")
 	b.sees(".recent", "Supervisor present started")
 	if b.has("former") {
-		t.Error("the page remembers the former cluster")
+		t.Error("the page still shows the previous cluster")
 	}
 }
 

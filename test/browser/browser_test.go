@@ -115,11 +115,11 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.sees(".problem .since", "since ")
 	b.sees(".sups li", "2/3 ready")
 	b.sees(".intensity.full", "3/3")
-	b.sees(".recent li", "crashed on n") // one line for all that are alike
+	b.sees(".recent li", "crashed on n") // similar events share a line
 	b.sees(".recent li", "exit status 1, 4 times since ")
-	b.until("the tab to say it too", `document.title.includes("shop/mail is crashing") && document.getElementById("icon").dataset.level === "error"`)
+	b.until("the tab's title to show the problem", `document.title.includes("shop/mail is crashing") && document.getElementById("icon").dataset.level === "error"`)
 
-	// The way to it is one click, and so is the way out.
+	// One click opens the child, and another removes it.
 	b.press("shop/mail is crashing")
 	b.sees(".log", "cannot reach smtp.example.com:25: <b>refused</b>")
 	b.press("Remove")
@@ -171,7 +171,7 @@ func TestNodeFailureAndRecovery(t *testing.T) {
 	b.press("Cancel")
 	b.press("Overview")
 	own.sees("#note", "The data below may be stale (last updated ")
-	own.sees("#note a", "n1") // where one can look meanwhile
+	own.sees("#note a", "n1") // links to other nodes
 	own.sees("h1", "n3 is unreachable")
 
 	if err := c.Node("n3").Start(); err != nil {
@@ -179,8 +179,8 @@ func TestNodeFailureAndRecovery(t *testing.T) {
 	}
 	b.sees("h1", "Cluster is healthy")
 	b.sees(".recent", "Node n3 joined")
-	own.until("the page to go on by itself", `document.getElementById("note").innerText === "" && document.querySelector("h1").innerText === "Cluster is healthy"`)
-	own.sees(".recent", "Node n3 failed with 1 child") // what it missed
+	own.until("the page to reconnect", `document.getElementById("note").innerText === "" && document.querySelector("h1").innerText === "Cluster is healthy"`)
+	own.sees(".recent", "Node n3 failed with 1 child") // the events that it missed
 
 	// A machine that hangs keeps its connections.
 	if err := c.Node("n3").Pause(); err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/page"
 )
 
-// The page that jepsen-lite writes is read from a disk, on any screen: what was broken, when, and by whose doing.
+// The jepsen-lite report opens from a file, fits any screen, and shows each violation with its time
+// and fault.
 func TestChaosReportPage(t *testing.T) {
 	h, err := history.Load(filepath.Join("..", "jepsen-lite", "page", "testdata", "twice"))
 	if err != nil {
@@ -32,7 +33,7 @@ func TestChaosReportPage(t *testing.T) {
 		b.size(width, 900)
 		b.sees("h1", "Found 6 violations")
 		b.sees(".violations", "Two copies of a child ran at the same time")
-		b.until("nothing to be beyond the edge", `document.documentElement.scrollWidth <= innerWidth`)
+		b.until("no horizontal overflow", `document.documentElement.scrollWidth <= innerWidth`)
 		b.until("the mark within the fault, and the fault within the screen", `(() => {
 			const box = s => document.querySelector("section > figure " + s).getBoundingClientRect(), fault = box(".band rect"), mark = box(".mark line");
 			return fault.width > 20 && fault.left < mark.left && mark.left < fault.right && fault.right < innerWidth;

@@ -20,7 +20,7 @@ func TestOutputIsEscaped(t *testing.T) {
 	b.sees(".log", "loaded 99% "+shown)
 
 	b.sees(".toolbar select", "n3")
-	// It has run on every node: what it wrote there is a choice away, and when.
+	// The child has run on every node, and each node's log can be shown with timestamps.
 	for _, node := range []string{"n1", "n2", "n3"} {
 		b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`{
 			const which = document.querySelector(".toolbar select");
@@ -32,7 +32,7 @@ func TestOutputIsEscaped(t *testing.T) {
 	c.ask("PUT", "/v1/supervisors/shop/children/odd/checkpoint", `{"page":7}`)
 	b.sees(".checkpoint", `{"page":7}`)
 	b.press("Timestamps")
-	b.until("when each line was written", `/^\d{4}-\d\d-\d\dT\S+Z on n3$/m.test(document.querySelector(".log").innerText)`)
+	b.until("timestamps on each line", `/^\d{4}-\d\d-\d\dT\S+Z on n3$/m.test(document.querySelector(".log").innerText)`)
 }
 
 func TestLogFloodKeepsPageResponsive(t *testing.T) {
@@ -43,16 +43,16 @@ func TestLogFloodKeepsPageResponsive(t *testing.T) {
 	b := open(t, c.page("n1")+"#/child/shop/chatty")
 	b.sees(".log", "GET /item/")
 	last := `Number(document.querySelector(".log").lastElementChild.textContent.match(/\d+/)?.[0] ?? 0)`
-	before := say[int](b, last)
+	before := eval[int](b, last)
 	if took := b.frame(); took > 50 {
 		t.Errorf("a frame takes %.0f ms", took)
 	}
 	b.slow(max(1, 10/float64(machine.Load())))
-	b.until("the log to go on", fmt.Sprintf(`%s > %d`, last, before+100))
-	if lost := say[string](b, `document.querySelector(".banner")?.innerText ?? ""`); lost != "" {
+	b.until("more log output", fmt.Sprintf(`%s > %d`, last, before+100))
+	if lost := eval[string](b, `document.querySelector(".banner")?.innerText ?? ""`); lost != "" {
 		t.Error(lost)
 	}
-	if lines := say[int](b, `document.querySelectorAll(".log div").length`); lines > 2001 {
+	if lines := eval[int](b, `document.querySelectorAll(".log div").length`); lines > 2001 {
 		t.Errorf("%d lines are in the document", lines)
 	}
 }
@@ -70,13 +70,13 @@ func TestLogPaneInManyWindows(t *testing.T) {
 	const pane = `document.querySelector(".log")`
 	const atEnd = `((e) => e.scrollHeight - e.scrollTop - e.clientHeight < 20)(` + pane + `)`
 	grows := func() {
-		b.until("more output", fmt.Sprintf(`%s.children.length > %d`, pane, say[int](b, pane+`.children.length`)))
+		b.until("more output", fmt.Sprintf(`%s.children.length > %d`, pane, eval[int](b, pane+`.children.length`)))
 	}
-	if grows(); !say[bool](b, atEnd) {
+	if grows(); !eval[bool](b, atEnd) {
 		t.Error("the pane does not follow wrapped lines")
 	}
-	say[int](b, pane+`.scrollTop = 0`)
-	if grows(); say[bool](b, atEnd) {
+	eval[int](b, pane+`.scrollTop = 0`)
+	if grows(); eval[bool](b, atEnd) {
 		t.Error("the pane jumped to the end after the user scrolled up")
 	}
 	b.press("Follow")
@@ -85,7 +85,7 @@ func TestLogPaneInManyWindows(t *testing.T) {
 	b.fill(".toolbar input", "LINE 1.")
 	b.sees(".log mark", "line 1.")
 	b.sees("main", "1 match in the last")
-	say[bool](b, `(URL.createObjectURL = (blob) => blob.text().then((text) => (window.saved = text)), HTMLAnchorElement.prototype.click = () => {}, true)`)
+	eval[bool](b, `(URL.createObjectURL = (blob) => blob.text().then((text) => (window.saved = text)), HTMLAnchorElement.prototype.click = () => {}, true)`)
 	b.press("Download")
 	b.until("the whole log", `window.saved?.startsWith("line 1.\n000") && saved.includes("line 20.")`)
 }

@@ -13,7 +13,7 @@ import (
 func (b *tab) manifest() string {
 	b.t.Helper()
 	b.until("the manifest", `document.querySelector("#manifest:not([readonly])")?.value`)
-	return say[string](b, `document.querySelector("#manifest").value`)
+	return eval[string](b, `document.querySelector("#manifest").value`)
 }
 
 // proxied serves a dashboard under a sub-path. intercept, if set, reports whether it handled a request.

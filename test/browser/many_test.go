@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// scrolls goes down through a list, a screen a frame.
+// scrolls scrolls through a list by one screen per frame.
 const scrolls = `new Promise((done) => {
 	let left = 60;
 	const step = () => {
@@ -23,8 +23,8 @@ const scrolls = `new Promise((done) => {
 	requestAnimationFrame(step);
 })`
 
-// frame is how long the page's thread computes for a frame while one scrolls, in ms: the least of some looks, as what else the machine
-// does takes its caches, and leaves more to do for each frame.
+// frame returns the page's CPU time per frame while scrolling, in ms. It takes the minimum of
+// several samples, because other load on the machine inflates them.
 func (b *tab) frame() float64 {
 	b.t.Helper()
 	busy := func() (ms float64) {
@@ -37,7 +37,7 @@ func (b *tab) frame() float64 {
 				return 1000 * m.Value
 			}
 		}
-		b.t.Fatal("the browser does not tell what its tasks take")
+		b.t.Fatal("the browser does not report task durations")
 		return 0
 	}
 	if _, err := chromedp.Call(b.ctx, performance.Enable, performance.EnableParams{TimeDomain: "threadTicks"}); err != nil {
@@ -46,7 +46,7 @@ func (b *tab) frame() float64 {
 	least := math.Inf(1)
 	for range 3 {
 		before := busy()
-		say[int](b, scrolls)
+		eval[int](b, scrolls)
 		least = min(least, (busy()-before)/60)
 	}
 	return least
@@ -65,21 +65,21 @@ func TestTenThousandChildrenScroll(t *testing.T) {
 	}
 	b := open(t, c.page("n1")+"#/children")
 	b.sees(".rows", "jobs-0")
-	b.until("all to be there", fmt.Sprintf(`document.querySelector("[role=table]").ariaRowCount === "%d"`, 1+supervisors*(each+1)))
+	b.until("all children to be listed", fmt.Sprintf(`document.querySelector("[role=table]").ariaRowCount === "%d"`, 1+supervisors*(each+1)))
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
 	}
 	if took := b.frame(); took > 50 {
 		t.Errorf("a frame takes %.0f ms", took)
 	}
-	if rows := say[int](b, `document.querySelectorAll(".row").length`); rows < 15 || rows > 100 {
+	if rows := eval[int](b, `document.querySelectorAll(".row").length`); rows < 15 || rows > 100 {
 		t.Errorf("%d rows are in the document", rows)
 	}
 	b.do(chromedp.Evaluate[chromedp.Void](`scrollTo(0, 0)`))
 	b.until("the first row", `document.querySelector(".rows a")?.innerText === "jobs-0"`)
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector(".rows a").focus()`))
 	b.keys(strings.Repeat(kb.ArrowDown, 50) + kb.ArrowUp)
-	b.until("the arrows to go through the rows, also those that were not in sight", `document.activeElement.innerText === "job-0048"`)
+	b.until("the arrow keys to reach rows outside the viewport", `document.activeElement.innerText === "job-0048"`)
 	b.do(chromedp.Evaluate[chromedp.Void](`scrollTo(0, document.body.scrollHeight)`))
 	b.sees(".rows", fmt.Sprintf("job-%04d", each-1))
 	b.press("Overview")
@@ -95,7 +95,7 @@ func TestSortAndFilterSurviveReload(t *testing.T) {
 	b.until("start order", order+`"app,w10,db,w9"`)
 	b.press("Child")
 	b.fill(".filters input", "/w")
-	b = open(t, say[string](b, `location.href`))
+	b = open(t, eval[string](b, `location.href`))
 	b.until("the same filter and order", order+`"app/w9,app/w10"`)
 	b.press("Child")
 	b.until("descending order", order+`"app/w10,app/w9"`)

@@ -32,7 +32,7 @@ func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
 	for _, route := range []string{"children", "supervisor/app", "child/app/db", "node/n2", ""} {
 		b.visit(route)
 		b.sees("main", "unknown")
-		if say[bool](b, `document.querySelector(".state.ok, .chip.ok, .length.on, .actions button:enabled") !== null`) {
+		if eval[bool](b, `document.querySelector(".state.ok, .chip.ok, .length.on, .actions button:enabled") !== null`) {
 			t.Errorf("%q shows something as healthy or offers an action without quorum", route)
 		}
 	}

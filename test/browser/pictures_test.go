@@ -18,9 +18,9 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-var pictures = flag.Bool("pictures", false, "make the pictures of the documentation anew")
+var pictures = flag.Bool("pictures", false, "regenerate the screenshots in the documentation")
 
-// The pictures that the documentation shows, of a size that reads well there.
+// TestScreenshots checks the documentation's screenshots, or regenerates them with -pictures.
 const (
 	pictureWidth, pictureHeight = 1100, 850
 	mostBytes                   = 100 << 10
@@ -78,11 +78,11 @@ func TestScreenshots(t *testing.T) {
 	b.picture("child")
 }
 
-// picture compares what is to be seen in both themes with a picture of the documentation, by its size; with -pictures it makes it.
+// picture checks the size of a screenshot in both themes, or regenerates it with -pictures.
 func (b *tab) picture(name string) {
 	b.t.Helper()
 	b.do(chromedp.Evaluate[chromedp.Void](`document.activeElement.blur()`))
-	b.until("all to have come to rest", `document.getAnimations().length === 0`)
+	b.until("animations to finish", `document.getAnimations().length === 0`)
 	for _, theme := range []string{"light", "dark"} {
 		path := filepath.Join("..", "..", "docs", "pictures", name+"-"+theme+".png")
 		if *pictures {
@@ -91,7 +91,7 @@ func (b *tab) picture(name string) {
 			if err != nil {
 				b.t.Fatal(err)
 			}
-			if err := os.WriteFile(path, smaller(b.t, shot), 0o644); err != nil {
+			if err := os.WriteFile(path, quantize(b.t, shot), 0o644); err != nil {
 				b.t.Fatal(err)
 			}
 		}
@@ -101,13 +101,13 @@ func (b *tab) picture(name string) {
 		}
 		shown, err := png.DecodeConfig(bytes.NewReader(file))
 		if err != nil || shown.Width != pictureWidth || shown.Height != pictureHeight || len(file) > mostBytes {
-			b.t.Errorf("%s is %d by %d and has %d bytes (%v): make it anew with -pictures", path, shown.Width, shown.Height, len(file), err)
+			b.t.Errorf("%s is %d by %d and has %d bytes (%v); regenerate it with -pictures", path, shown.Width, shown.Height, len(file), err)
 		}
 	}
 }
 
-// smaller is a picture in the 256 colours that it has most of, which is a third of its bytes.
-func smaller(t *testing.T, shot []byte) []byte {
+// quantize reduces an image to 256 colors, which takes a third of the space.
+func quantize(t *testing.T, shot []byte) []byte {
 	t.Helper()
 	all, err := png.Decode(bytes.NewReader(shot))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// browser is the one that all tests share; it ends with the process.
+// browser is shared by all tests and exits with the process.
 var browser = sync.OnceValues(func() (context.Context, error) {
 	path := ""
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -29,14 +29,14 @@ var browser = sync.OnceValues(func() (context.Context, error) {
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.Flag("disable-quic", true), chromedp.Flag("lang", "en-GB"))
 	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // without it there is no Chromium for root
+		options = append(options, chromedp.NoSandbox) // required to run Chromium as root
 	}
 	alloc, _ := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ := chromedp.NewContext(alloc)
 	return ctx, chromedp.Do(ctx)
 })
 
-// tab is a tab of the browser. What a page throws, and what its policy refuses, fails the test.
+// tab is a browser tab. Uncaught exceptions and CSP violations fail the test.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
@@ -71,7 +71,7 @@ func open(t *testing.T, url string) *tab {
 				return
 			}
 			if m.Type == chromedp.ConsoleException || strings.Contains(m.Text, "Content Security Policy") {
-				t.Errorf("the page says %s: %s (%s:%d)", m.Type, m.Text, m.URL, m.Line+1)
+				t.Errorf("page error %s: %s (%s:%d)", m.Type, m.Text, m.URL, m.Line+1)
 			}
 		}
 	})
@@ -105,7 +105,7 @@ func (b *tab) size(width, height int64) {
 	}
 }
 
-// slow makes the page's computer slower by a factor.
+// slow throttles the page's CPU by a factor.
 func (b *tab) slow(rate float64) {
 	b.t.Helper()
 	if _, err := chromedp.Call(b.ctx, emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: rate}); err != nil {
@@ -113,7 +113,7 @@ func (b *tab) slow(rate float64) {
 	}
 }
 
-// theme is what the user prefers: light or dark.
+// theme sets the preferred color scheme: light or dark.
 func (b *tab) theme(name string) {
 	b.t.Helper()
 	p := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: name}}}
@@ -128,21 +128,21 @@ func (b *tab) until(what, expression string) {
 	ctx, cancel := context.WithTimeout(b.ctx, await.Patience)
 	defer cancel()
 	if _, err := chromedp.Run(ctx, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(await.Patience))); err != nil {
-		b.t.Fatalf("waited in vain: %s (%v)", what, err)
+		b.t.Fatalf("timed out waiting for: %s (%v)", what, err)
 	}
 }
 
-// sees waits until a text is to be seen within what a selector finds.
+// sees waits until text is visible in an element that matches a selector.
 func (b *tab) sees(within, text string) {
 	b.t.Helper()
 	b.until(fmt.Sprintf("%q in %s", text, within), fmt.Sprintf(`[...document.querySelectorAll(%s)].some(e => e.checkVisibility() && e.innerText.replace(/\s+/g, " ").includes(%s))`, quote(within), quote(text)))
 }
 
-// press clicks on the button or link that says a text, when it is there and can be clicked.
+// press waits for an enabled button or link with the given text, and clicks it.
 func (b *tab) press(text string) {
 	b.t.Helper()
 	find := fmt.Sprintf(`[...(document.querySelector("dialog[open]") ?? document).querySelectorAll("button, a, label")].find(e => e.checkVisibility() && !e.disabled && (e.innerText.trim() === %[1]s || e.ariaLabel === %[1]s))`, quote(text))
-	b.until("to press "+text, `((e) => e !== undefined && (e.click(), true))(`+find+`)`) // at once: it may go again
+	b.until("to press "+text, `((e) => e !== undefined && (e.click(), true))(`+find+`)`) // click immediately, before it can be re-rendered
 }
 
 // fill replaces the value of a field.
@@ -162,17 +162,17 @@ func (b *tab) confirm(label, result string) {
 // visit goes to a route.
 func (b *tab) visit(route string) {
 	b.t.Helper()
-	say[bool](b, `new Promise((done) => { addEventListener("hashchange", () => done(true), { once: true }); location.hash = `+quote("#/"+route)+` })`)
+	eval[bool](b, `new Promise((done) => { addEventListener("hashchange", () => done(true), { once: true }); location.hash = `+quote("#/"+route)+` })`)
 }
 
-// keys types.
+// keys sends keystrokes.
 func (b *tab) keys(text string) {
 	b.t.Helper()
 	b.do(chromedp.KeyEvent(text))
 }
 
-// say evaluates an expression; a promise is waited for.
-func say[T any](b *tab, expression string) T {
+// eval evaluates an expression, awaiting it if it is a promise.
+func eval[T any](b *tab, expression string) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, await.Patience)
 	defer cancel()

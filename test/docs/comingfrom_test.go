@@ -12,8 +12,8 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Each row of the page says what to write in place of what another tool has. Fields are put where they belong in the page's own
-// manifest and read as a manifest is; commands run.
+// Each row of the page maps another tool's feature to supnode. Its fields are validated as part of
+// the page's manifest, and its commands are run.
 func TestComingFrom(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "coming-from.md"))

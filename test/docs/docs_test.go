@@ -18,18 +18,18 @@ func TestMain(m *testing.M) {
 	os.Exit(machine.Run(m))
 }
 
-// patience bounds a page.
+// patience limits the run time of a page.
 const patience = 12 * time.Minute
 
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
 	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "deployments.md"} {
-		t.Run(page, func(t *testing.T) { follow(t, filepath.Join("..", "..", "docs", page), bin) })
+		t.Run(page, func(t *testing.T) { runPage(t, filepath.Join("..", "..", "docs", page), bin) })
 	}
 }
 
-// build makes the program, and returns its folder.
+// build builds supnode and returns its directory.
 func build(t *testing.T) string {
 	t.Helper()
 	for _, tool := range []string{"unshare", "ip", "pkill"} {
@@ -44,13 +44,13 @@ func build(t *testing.T) string {
 	return bin
 }
 
-// shell runs a script in dir, with a network and processes of its own: the ports of a page may be taken outside, and nothing
-// that it starts outlives it.
+// shell runs a script in dir in private network and PID namespaces, so that its ports are free and
+// no process outlives it.
 func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", append(apart(t), "bash", "-c", "ip link set lo up\n"+script)...)
+	cmd := exec.CommandContext(ctx, "unshare", append(unshareArgs(t), "bash", "-c", "ip link set lo up\n"+script)...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	cmd.WaitDelay = 10 * time.Second
@@ -58,18 +58,18 @@ func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 	return string(out), errors.Join(err, ctx.Err())
 }
 
-// follow runs a page in an empty directory.
-func follow(t *testing.T, path, bin string) {
+// runPage runs a page in an empty directory.
+func runPage(t *testing.T, path, bin string) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := steps(string(text))
-	for i := range all { // that a busy machine loses a lease is no part of the page
+	for i := range all { // keep leases from expiring on a busy machine
 		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Stretch(3*time.Second).String()+"\n", 1)
 	}
 	if len(all) == 0 {
-		t.Fatalf("%s tells its readers to run nothing", path)
+		t.Fatalf("%s has no commands", path)
 	}
 	printed, err := shell(t, bin, t.TempDir(), script(all))
 	got := outputs(printed)
@@ -86,14 +86,14 @@ func follow(t *testing.T, path, bin string) {
 	}
 }
 
-// apart are the words that make unshare start a program in namespaces of its own.
-func apart(t *testing.T) []string {
+// unshareArgs returns the unshare arguments that create private namespaces.
+func unshareArgs(t *testing.T) []string {
 	words := []string{"--net", "--pid", "--fork", "--mount-proc", "--kill-child"}
 	if os.Geteuid() != 0 {
 		words = append(words, "--map-root-user")
 	}
 	if out, err := exec.Command("unshare", append(words, "ip", "link", "set", "lo", "up")...).CombinedOutput(); err != nil {
-		t.Skipf("a page needs a network of its own, which this machine does not allow: %v %s", err, out)
+		t.Skipf("cannot create a network namespace: %v %s", err, out)
 	}
 	return words
 }
@@ -119,8 +119,8 @@ func TestFits(t *testing.T) {
 	}
 }
 
-// The cluster of the README: its config file, with the two others made from it as it says, under mutual TLS on the addresses
-// that it names, and its manifest.
+// TestReadmeClusterRuns starts the README's three-node cluster with mutual TLS, and applies its
+// manifest.
 func TestReadmeClusterRuns(t *testing.T) {
 	t.Parallel()
 	bin := build(t)

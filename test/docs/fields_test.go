@@ -10,7 +10,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// The page about commands tells of every field that a command has.
+// docs/exec.md must mention every field of a command.
 func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "exec.md"))
@@ -18,16 +18,16 @@ func TestEveryCommandFieldIsDocumented(t *testing.T) {
 		for i := range of.NumField() {
 			f := of.Field(i)
 			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !strings.Contains(page, "`"+name+"`") && !strings.Contains(page, `{"`+name+`": `) {
-				t.Errorf("docs/exec.md says nothing of %s of %s", name, of.Name())
+				t.Errorf("docs/exec.md does not mention %s of %s", name, of.Name())
 			}
 			if f.Tag.Get("doc") == "" {
-				t.Errorf("%s.%s has no words", of.Name(), f.Name)
+				t.Errorf("%s.%s has no description", of.Name(), f.Name)
 			}
 		}
 	}
 }
 
-// The rules of supervision say what each event means.
+// docs/supervision.md must describe every event.
 func TestEachEventIsDescribed(t *testing.T) {
 	t.Parallel()
 	_, table, ok := strings.Cut(read(t, filepath.Join("..", "..", "docs", "supervision.md")), "\n## Events\n")
@@ -38,7 +38,7 @@ func TestEachEventIsDescribed(t *testing.T) {
 	}
 	for _, e := range types {
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + e[1] + "`[^|]* \\| .").MatchString(table) {
-			t.Errorf("docs/supervision.md says nothing of the event %s", e[1])
+			t.Errorf("docs/supervision.md does not mention the event %s", e[1])
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// The commands of the page for operators are run in the situations that it names, each as it stands there; those that install supnode, where
-// CI does.
+// Every command in the operations guide runs verbatim in the situation that it is meant for.
+// packaging/check runs the installation commands.
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "operations.md"))
@@ -29,7 +29,7 @@ func TestOperations(t *testing.T) {
 	for _, command := range of {
 		command, _, _ = strings.Cut(command, " | ")
 		if !run[command] && !strings.Contains(install, command) {
-			t.Errorf("the page has `%s`, which neither the story nor packaging/check runs", command)
+			t.Errorf("the page has `%s`, which neither operations.sh nor packaging/check runs", command)
 		}
 	}
 	if !machine.Long() {
@@ -37,15 +37,15 @@ func TestOperations(t *testing.T) {
 	}
 	bin := build(t)
 	if os.Geteuid() != 0 {
-		t.Skip("hosts with disks of their own need root")
+		t.Skip("mounting a disk for each host needs root")
 	}
 	if printed, err := shell(t, bin, t.TempDir(), story); err != nil {
 		t.Errorf("%v\n%s", err, printed)
 	}
 }
 
-// commandsOf are what a page tells its readers to type: between backquotes, and at the beginning of a line of a block. What begins a node by
-// hand is run with getting-started.md.
+// commandsOf returns the commands in a page's code spans and blocks. It omits `supnode start`,
+// which getting-started.md covers.
 func commandsOf(page string) (commands []string) {
 	for _, found := range regexp.MustCompile("`((?:supnode|systemctl|curl) [^`]+)`|(?m)^((?:supnode|systemctl|apt) .*?)(?:  .*)?$").FindAllStringSubmatch(page, -1) {
 		if command := found[1] + found[2]; !strings.HasPrefix(command, "supnode start ") {

@@ -67,8 +67,8 @@ func outputs(printed string) (all [][]string) {
 
 var spaces = regexp.MustCompile(`\s+`)
 
-// fits reports whether lines are what is expected: … stands for anything within a line, or alone for any lines. How wide
-// columns are does not count.
+// fits reports whether lines match the expected output, ignoring column widths. … matches any text
+// within a line or, on its own, any lines.
 func fits(expect, lines []string) bool {
 	if len(expect) == 0 {
 		return len(lines) == 0

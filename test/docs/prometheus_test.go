@@ -13,11 +13,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// figures is where the alerts and the dashboard for Grafana are.
-var figures = filepath.Join("..", "..", "docs", "prometheus")
+// monitoringDir is the directory of the alerts and the Grafana dashboard.
+var monitoringDir = filepath.Join("..", "..", "docs", "prometheus")
 
-// Prometheus takes the alerts and what the dashboard for Grafana asks; the alerts say the right thing at the right time, and all
-// metrics in both are those that nodes tell.
+// Prometheus accepts the alerts and the dashboard's queries, the alerts fire as expected, and both
+// use only metrics that nodes export.
 func TestAlertsAndDashboardForPrometheus(t *testing.T) {
 	t.Parallel()
 	var alerts struct {
@@ -28,7 +28,7 @@ func TestAlertsAndDashboardForPrometheus(t *testing.T) {
 			}
 		}
 	}
-	if err := yaml.Unmarshal([]byte(read(t, filepath.Join(figures, "alerts.yml"))), &alerts); err != nil {
+	if err := yaml.Unmarshal([]byte(read(t, filepath.Join(monitoringDir, "alerts.yml"))), &alerts); err != nil {
 		t.Fatal(err)
 	}
 	known := read(t, filepath.Join("..", "..", "docs", "metrics.md"))
@@ -36,18 +36,18 @@ func TestAlertsAndDashboardForPrometheus(t *testing.T) {
 		t.Helper()
 		names := regexp.MustCompile(`\bsupnode_\w+`).FindAllString(expr, -1)
 		if len(names) == 0 {
-			t.Errorf("%s looks at no metric: %s", what, expr)
+			t.Errorf("%s uses no metric: %s", what, expr)
 		}
 		for _, name := range names {
 			if !strings.Contains(known, "`"+strings.TrimSuffix(name, "_bucket")+"`") {
-				t.Errorf("%s looks at %s, which no node tells", what, name)
+				t.Errorf("%s uses %s, which no node exports", what, name)
 			}
 		}
 	}
 	for _, r := range alerts.Groups[0].Rules {
 		uses(r.Alert, r.Expr)
 		if r.Labels["severity"] == "" || r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
-			t.Errorf("%s does not say how bad it is, what it is and what to do", r.Alert)
+			t.Errorf("%s does not give its severity, the problem and the remedy", r.Alert)
 		}
 	}
 
@@ -57,7 +57,7 @@ func TestAlertsAndDashboardForPrometheus(t *testing.T) {
 			Targets []struct{ Expr string }
 		}
 	}
-	if err := json.Unmarshal([]byte(read(t, filepath.Join(figures, "grafana.json"))), &dashboard); err != nil {
+	if err := json.Unmarshal([]byte(read(t, filepath.Join(monitoringDir, "grafana.json"))), &dashboard); err != nil {
 		t.Fatal(err)
 	}
 	asked := strings.Builder{}
@@ -79,7 +79,7 @@ func TestAlertsAndDashboardForPrometheus(t *testing.T) {
 	}
 	for _, args := range [][]string{{"check", "rules", "alerts.yml", panels}, {"test", "rules", "alerts.test.yml"}} {
 		cmd := exec.Command("promtool", args...)
-		cmd.Dir = figures
+		cmd.Dir = monitoringDir
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// Pages name the tests and scripts that show what they say. All of these exist, every rule of supervision has a script, and no
-// script is left out. The name of a test is the beginning of some, as after -run; that of a script is when … ends it.
+// Every cited test and script exists, every supervision rule has a script, and every script is
+// cited. Test names match as prefixes; script names do if they end in "…".
 func TestCitedTestsAndScriptsExist(t *testing.T) {
 	t.Parallel()
-	tests, scripts := proofs(t)
+	tests, scripts := testsAndScripts(t)
 	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatal(pages, err)
@@ -53,7 +53,7 @@ func TestCitedTestsAndScriptsExist(t *testing.T) {
 	}
 }
 
-// The pages that comments in the code name are there, and so are their sections: (protocol.md, Clock).
+// Pages and sections that comments cite must exist, for example (protocol.md, Clock).
 func TestPagesCitedInCommentsExist(t *testing.T) {
 	t.Parallel()
 	pages, code := map[string]string{}, map[string]string{}
@@ -84,7 +84,7 @@ func TestPagesCitedInCommentsExist(t *testing.T) {
 	}
 }
 
-// scripted are the rules whose rows name a script, each between spaces.
+// scripted returns the rules whose rows name a script, separated by spaces.
 func scripted(table string) string {
 	var b strings.Builder
 	for _, row := range regexp.MustCompile(`(?m)^\| (S[^|]*) \| [a-z]`).FindAllStringSubmatch(table, -1) {
@@ -101,7 +101,8 @@ func scripted(table string) string {
 	return b.String()
 }
 
-// namesOf are the cells of tables in which scripts stand: all of one by strategy, else the second.
+// namesOf returns the table cells that name scripts: all cells of the strategy table, and the
+// second column of the others.
 func namesOf(page string) string {
 	var b strings.Builder
 	for line := range strings.Lines(page) {
@@ -116,7 +117,7 @@ func namesOf(page string) string {
 	return b.String()
 }
 
-// named are those of all that a name of a page means.
+// named returns the elements of all that a cited name matches.
 func named(name string, all []string) (of []string) {
 	prefix, several := strings.CutSuffix(name, "…")
 	for _, s := range all {
@@ -127,8 +128,8 @@ func named(name string, all []string) (of []string) {
 	return of
 }
 
-// proofs are the tests of the module, and the scripts that play the rules.
-func proofs(t *testing.T) (tests, scripts []string) {
+// testsAndScripts returns the module's tests and rule scripts.
+func testsAndScripts(t *testing.T) (tests, scripts []string) {
 	t.Helper()
 	root := filepath.Join("..", "..")
 	function := regexp.MustCompile(`(?m)^func (Test[A-Z]\w*)\(`)

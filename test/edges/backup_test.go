@@ -13,10 +13,10 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// A backup is one file that says itself whether it is whole; raft last tells how far a server's disk has come.
+// A backup is a single file with an integrity check. `raft last` reports the end of a server's log.
 func TestBackupIsVerified(t *testing.T) {
 	t.Parallel()
-	l := newLone(t, "")
+	l := newSingleServer(t, "")
 	start(t, l.file)
 	file := filepath.Join(l.dir, "backup")
 	put(t, filepath.Join(l.dir, "pool.json"), `{"name": "pool", "children": [{"id": "w", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1001"]}]}]}`)
@@ -25,51 +25,51 @@ func TestBackupIsVerified(t *testing.T) {
 		return status == 0
 	})
 	put(t, file, "what was there before")
-	status, out, said := supnode(t, "snapshot", "save", file, "--addr", l.admin)
+	status, out, output := supnode(t, "snapshot", "save", file, "--addr", l.admin)
 	if status != 0 || !strings.Contains(out, "supervisors  1\nchildren     1\nservers      n1\n") {
-		t.Fatalf("status %d: %s%s", status, out, said)
+		t.Fatalf("status %d: %s%s", status, out, output)
 	}
 	if is, err := os.Stat(file); err != nil || is.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v: there may be secrets in it", is, err)
+		t.Errorf("%v, %v: a backup may contain secrets and must be private", is, err)
 	}
-	if _, again, said := supnode(t, "snapshot", "inspect", file); again != out {
-		t.Errorf("%s%s, and it was said\n%s", again, said, out)
+	if _, again, output := supnode(t, "snapshot", "inspect", file); again != out {
+		t.Errorf("got %s%s, want\n%s", again, output, out)
 	}
 	nowhere := filepath.Join(l.dir, "nowhere", "backup")
-	if status, _, said = supnode(t, "snapshot", "save", nowhere, "--addr", l.admin); status != 1 {
+	if status, _, output = supnode(t, "snapshot", "save", nowhere, "--addr", l.admin); status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "cannot write "+nowhere+": no such file or directory")
+	wantOutput(t, output, "cannot write "+nowhere+": no such file or directory")
 	whole, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	turned := bytes.Clone(whole)
 	turned[len(turned)/2] ^= 1
-	for name, bad := range map[string][]byte{"cut short": whole[:len(whole)-3], "a turned bit": turned, "more behind it": append(bytes.Clone(whole), 'x'), "empty": nil, "another file": []byte("node: {}")} {
+	for name, bad := range map[string][]byte{"truncated": whole[:len(whole)-3], "flipped bit": turned, "trailing data": append(bytes.Clone(whole), 'x'), "empty": nil, "another file": []byte("node: {}")} {
 		put(t, file, string(bad))
-		status, out, said := supnode(t, "snapshot", "inspect", file)
+		status, out, output := supnode(t, "snapshot", "inspect", file)
 		if status != 1 || out != "" {
 			t.Errorf("%s: status %d: %s", name, status, out)
 		}
-		wantWords(t, said, "invalid backup "+file)
+		wantOutput(t, output, "invalid backup "+file)
 	}
 	later := bytes.Clone(whole)
 	later[len("SUPNSNAP")]++ // the version of the state
 	put(t, file, string(later))
-	status, _, said = supnode(t, "snapshot", "inspect", file)
+	status, _, output = supnode(t, "snapshot", "inspect", file)
 	if status != 1 {
 		t.Errorf("a backup of a later version: status %d", status)
 	}
-	wantWords(t, said, fmt.Sprintf("has format %d, but this supnode supports at most %d", format.Version+1, format.Version), "run the version that wrote it")
+	wantOutput(t, output, fmt.Sprintf("has format %d, but this supnode supports at most %d", format.Version+1, format.Version), "run the version that wrote it")
 	if status, out, _ := supnode(t, "raft", "last", l.data); status != 0 || !regexp.MustCompile(`^term   [2-9]\nindex  `).MatchString(out) {
 		t.Errorf("status %d: %s", status, out)
 	}
-	status, _, said = supnode(t, "raft", "last", l.dir)
+	status, _, output = supnode(t, "raft", "last", l.dir)
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "there is no Raft log", "node.data_dir of a server")
+	wantOutput(t, output, "there is no Raft log", "node.data_dir of a server")
 	if left, err := filepath.Glob(filepath.Join(l.dir, ".backup-*")); len(left) > 0 || err != nil {
 		t.Errorf("%v is left, %v", left, err)
 	}

@@ -45,15 +45,15 @@ supervisors:
       - {id: w1, behavior: exec, args: [{command: /bin/sleep, args: ["9"]}], restart: permanent, selector: {node: n2}, shutdown_timeout: 5s, init_timeout: 9s, significant: false}
 `
 
-// Each field of the config file, wrong in turn: `start` and `config check` say the same, with file, line and column; the
-// status is 2 and nothing is started, not even the data directory is made.
+// For each invalid field, `start` and `config check` print the same error with its file, line and
+// column. They exit with status 2 and create no data directory.
 func TestEachInvalidConfigField(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for field, c := range map[string]struct {
 		old, wrong string
 		line       string
-		words      []string // what is wrong, what would be right
+		words      []string // the problem and the remedy
 	}{
 		"node":                    {"node:\n", "node: 7\nnodes:\n", "1", []string{"node must be a mapping", "the number 7"}},
 		"node.name":               {"name: n1\n", "name: N 1\n", "2:9", []string{`"N 1"`, "1 to 63 of a-z, 0-9 and -"}},
@@ -100,7 +100,7 @@ func TestEachInvalidConfigField(t *testing.T) {
 		"an unknown key":          {"data_dir:", "datadir:", "3:3", []string{`unknown key "datadir" in node`, `did you mean "data_dir"?`}},
 		"not YAML":                {"admin:\n", "admin: }\n", "", []string{"this is not valid YAML"}},
 		"an empty file":           {goodConfig, "", "1:1", []string{"node.name is missing"}},
-		"a file that is no file":  {goodConfig, "\x00\xff\x80", "", []string{"not"}},
+		"binary content":          {goodConfig, "\x00\xff\x80", "", []string{"not"}},
 		"an agent without listen": {"  name: n1\n", "  name: a9\n", "", []string{"one of the names is mistyped"}},
 	} {
 		t.Run(field, func(t *testing.T) {
@@ -109,13 +109,13 @@ func TestEachInvalidConfigField(t *testing.T) {
 			}
 			file := filepath.Join(dir, strings.NewReplacer("[", "", "]", "", " ", "-").Replace(field)+".yaml")
 			put(t, file, strings.Replace(goodConfig, c.old, c.wrong, 1))
-			status, out, said := supnode(t, "config", "check", file)
+			status, out, output := supnode(t, "config", "check", file)
 			if status != 2 || out != "" {
 				t.Errorf("check: status %d, stdout %q", status, out)
 			}
-			wantWords(t, said, append(c.words, file+":"+c.line)...)
-			if again := refused(t, file, 2); again != said {
-				t.Errorf("start says otherwise:\n%s\ncheck said:\n%s", again, said)
+			wantOutput(t, output, append(c.words, file+":"+c.line)...)
+			if again := refused(t, file, 2); again != output {
+				t.Errorf("start printed:\n%s\ncheck printed:\n%s", again, output)
 			}
 		})
 	}
@@ -128,27 +128,27 @@ func TestValidConfigIsAccepted(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "n1.yaml")
 	put(t, file, goodConfig)
-	status, out, said := supnode(t, "config", "check", file)
-	if status != 0 || strings.Count(said, "\n") != 1 { // and there is one thing to know about it
-		t.Errorf("status %d: %s", status, said)
+	status, out, output := supnode(t, "config", "check", file)
+	if status != 0 || strings.Count(output, "\n") != 1 { // with one warning
+		t.Errorf("status %d: %s", status, output)
 	}
-	wantWords(t, said, "warning: admin.listen 127.0.0.1:29201 has no tokens")
-	wantWords(t, out, file+" is valid: node n1, server 1 of 3")
+	wantOutput(t, output, "warning: admin.listen 127.0.0.1:29201 has no tokens")
+	wantOutput(t, out, file+" is valid: node n1, server 1 of 3")
 }
 
-// Errors of several kinds are said together, each with its place.
+// Errors of several kinds are reported together, each with its position.
 func TestAllConfigErrorsAreReported(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "n1.yaml")
 	put(t, file, strings.NewReplacer("name: n1\n", "name: N1\n", "lease_ttl: 3s", "lease_ttl: 3", "exec:\n", "exec:\n  enable: true\n",
 		"level: info", "level: loud", "id: w1", "id: w 1", "event_history: 64MiB", "event_history: 1KiB").Replace(goodConfig))
-	said := refused(t, file, 2)
+	output := refused(t, file, 2)
 	var places []string
-	for _, m := range regexp.MustCompile(`n1\.yaml:(\d+:\d+): `).FindAllStringSubmatch(said, -1) {
+	for _, m := range regexp.MustCompile(`n1\.yaml:(\d+:\d+): `).FindAllStringSubmatch(output, -1) {
 		places = append(places, m[1])
 	}
 	if got := strings.Join(places, " "); got != "2:9 12:14 14:18 23:3 27:14 35:14" {
-		t.Errorf("errors at %s:\n%s", got, said)
+		t.Errorf("errors at %s:\n%s", got, output)
 	}
 }
 
@@ -156,9 +156,9 @@ func TestUnreadableConfig(t *testing.T) {
 	t.Parallel()
 	refused(t, filepath.Join(t.TempDir(), "no.yaml"), 2, "read the config file", "no.yaml: no such file or directory")
 	refused(t, t.TempDir(), 2, "read the config file", "is a directory")
-	status, _, said := supnode(t, "start")
+	status, _, output := supnode(t, "start")
 	if status != 2 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "--config is required, for example: supnode start --config n1.yaml")
+	wantOutput(t, output, "--config is required, for example: supnode start --config n1.yaml")
 }

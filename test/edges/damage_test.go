@@ -13,10 +13,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// lived is a lone server that has some history, and has left.
-func lived(t *testing.T) lone {
+// serverWithHistory returns a stopped single server with some history.
+func serverWithHistory(t *testing.T) singleServer {
 	t.Helper()
-	l := newLone(t, "")
+	l := newSingleServer(t, "")
 	quick := fmt.Sprintf("cluster: {heartbeat_interval: 100ms, lease_ttl: %s, ", machine.Stretch(time.Second)) // quick elections
 	put(t, l.file, strings.Replace(mustRead(t, l.file), "cluster: {", quick, 1))
 	p := start(t, l.file)
@@ -32,12 +32,12 @@ func lived(t *testing.T) lone {
 	return l
 }
 
-// A data directory with a file that is cut short, or has some of its bits turned, at many places of it: the server says that it
-// is damaged, which file, and what to do, and ends; or the place was one that holds nothing, and all that it knew is there.
-// Never a fault, never a wrong answer.
+// Files in the data directory are truncated or corrupted at many offsets. The server must either
+// exit, naming the file and the remedy, or start with all its data because the bytes were unused.
+// It must never crash or return wrong data.
 func TestDamagedDataDir(t *testing.T) {
 	t.Parallel()
-	l := lived(t)
+	l := serverWithHistory(t)
 	whole := filepath.Join(l.dir, "whole")
 	copyDir(t, l.data, whole)
 	type damage struct {
@@ -49,7 +49,7 @@ func TestDamagedDataDir(t *testing.T) {
 		damages = append(damages, damage{fmt.Sprintf("cut to %d eighths", part), func(b []byte) []byte { return b[:len(b)/8*part] }})
 	}
 	for page := range 40 {
-		damages = append(damages, damage{fmt.Sprintf("page %d turned", page), func(b []byte) []byte {
+		damages = append(damages, damage{fmt.Sprintf("page %d flipped", page), func(b []byte) []byte {
 			for i := page * 4096; i < min((page+1)*4096, len(b)); i += 7 {
 				b[i] ^= 0x55
 			}
@@ -57,7 +57,7 @@ func TestDamagedDataDir(t *testing.T) {
 		}})
 	}
 	for at := range 24 {
-		damages = append(damages, damage{fmt.Sprintf("a byte of eight pages turned, at %d", at*170), func(b []byte) []byte {
+		damages = append(damages, damage{fmt.Sprintf("a byte of eight pages flipped, at %d", at*170), func(b []byte) []byte {
 			for page := range 8 {
 				if i := page*4096 + at*170; i < len(b) {
 					b[i] ^= 0x10
@@ -69,13 +69,13 @@ func TestDamagedDataDir(t *testing.T) {
 	refusals := 0
 	for _, file := range []string{"raft/raft.db", "state.db"} {
 		for _, d := range damages {
-			if file == "state.db" && strings.HasPrefix(d.what, "page") && len(d.what) > len("page 9 turned") {
+			if file == "state.db" && strings.HasPrefix(d.what, "page") && len(d.what) > len("page 9 flipped") {
 				continue // it has a few pages
 			}
 			name := file + " " + d.what
 			path := filepath.Join(l.data, file)
 			b := []byte(mustRead(t, filepath.Join(whole, file)))
-			f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0) // the same inode: the directory is no copy
+			f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0) // keep the inode, so that the directory is not detected as a copy
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -83,22 +83,22 @@ func TestDamagedDataDir(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.Close()
-			if said, ended := l.tried(t); ended {
+			if output, ended := l.tried(t); ended {
 				refusals++
-				if !strings.Contains(said, path) || strings.Contains(said, "goroutine ") || strings.Contains(said, "panic") ||
-					!(strings.Contains(said, "damaged") || strings.Contains(said, "truncated") || strings.Contains(said, "missing")) {
-					t.Errorf("%s: %.3000s", name, said)
+				if !strings.Contains(output, path) || strings.Contains(output, "goroutine ") || strings.Contains(output, "panic") ||
+					!(strings.Contains(output, "damaged") || strings.Contains(output, "truncated") || strings.Contains(output, "missing")) {
+					t.Errorf("%s: %.3000s", name, output)
 				}
 			}
 		}
 		restore(t, filepath.Join(whole, file), filepath.Join(l.data, file))
 	}
-	t.Logf("%d of %d damages were noticed", refusals, 2*len(damages))
+	t.Logf("%d of %d corruptions were detected", refusals, 2*len(damages))
 	if refusals < 20 {
-		t.Errorf("only %d damages were noticed", refusals)
+		t.Errorf("only %d corruptions were detected", refusals)
 	}
-	if said, ended := l.tried(t); ended { // with the file put back it goes on, as the words say
-		t.Error(said)
+	if output, ended := l.tried(t); ended { // it starts once the file is restored, as the error suggests
+		t.Error(output)
 	}
 }
 
@@ -114,12 +114,12 @@ func restore(t *testing.T, from, to string) {
 	}
 }
 
-// tried starts the server: it ended by itself, and said why, or it knows all that it knew.
-func (l lone) tried(t *testing.T) (said string, ended bool) {
+// tried starts the server, which must either exit with an explanation or have all its data.
+func (l singleServer) tried(t *testing.T) (output string, ended bool) {
 	t.Helper()
 	p := start(t, l.file)
 	defer p.Kill()
-	await.Nil(t, "the server to run or to end", func() error {
+	await.Nil(t, "the server to start or exit", func() error {
 		if ended = p.Ended(); ended {
 			return nil
 		}
@@ -131,18 +131,18 @@ func (l lone) tried(t *testing.T) (said string, ended bool) {
 			return fmt.Errorf("%s", a.body)
 		}
 		if n := count(t, a); n != 20 {
-			t.Errorf("it knows %d of 20 supervisors:\n%s", n, p.Said())
+			t.Errorf("the server has %d of 20 supervisors:\n%s", n, p.Said())
 		}
 		return nil
 	})
 	return p.Said(), ended
 }
 
-// A damaged newest snapshot stops the server, although an older one may be there: Raft would go back to that and miss what the
-// log has dropped since. The words say whether moving it away is enough.
+// A damaged newest snapshot stops the server even if an older one exists, because Raft would fall
+// back to it and miss compacted entries. The error says whether removing the snapshot is enough.
 func TestDamagedSnapshot(t *testing.T) {
 	t.Parallel()
-	l := lived(t)
+	l := serverWithHistory(t)
 	snapshot := filepath.Join(l.data, "raft", "snapshots", "2-30-1700000000000")
 	if err := os.MkdirAll(snapshot, 0o700); err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	if err := os.Rename(snapshot, filepath.Join(l.dir, "away")); err != nil {
 		t.Fatal(err)
 	}
-	if said, ended := l.tried(t); ended {
-		t.Error(said)
+	if output, ended := l.tried(t); ended {
+		t.Error(output)
 	}
 }

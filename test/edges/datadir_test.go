@@ -12,8 +12,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// agentOf writes the file of an agent of a town.
-func agentOf(t *testing.T, w *town, name, data string) (file, admin string) {
+// agentOf writes the config file of an agent for a cluster.
+func agentOf(t *testing.T, w *testCluster, name, data string) (file, admin string) {
 	t.Helper()
 	var servers []string
 	for _, n := range w.Names() {
@@ -32,10 +32,11 @@ func copyDir(t *testing.T, from, to string) {
 	}
 }
 
-// A second process on a data_dir waits for the first to end, as after a kill, then says who has it. The first goes on.
+// A second process waits for a data_dir's lock and then reports its holder. The first keeps
+// running.
 func TestSecondProcessOnDataDir(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)
 	n1 := w.Node("n1")
 	text, err := os.ReadFile(n1.File)
@@ -49,10 +50,10 @@ func TestSecondProcessOnDataDir(t *testing.T) {
 	unharmed()
 }
 
-// A data_dir belongs to one cluster: brought to another one, it is refused, naming both.
+// A data_dir from another cluster is refused with an error that names both clusters.
 func TestDataDirOfAnotherCluster(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)
 	data := filepath.Join(t.TempDir(), "a1")
 	file, admin := agentOf(t, w, "a1", data)
@@ -60,7 +61,7 @@ func TestDataDirOfAnotherCluster(t *testing.T) {
 	p.Ready(admin)
 	p.Leaves(syscall.SIGTERM)
 
-	other := newLone(t, "")
+	other := newSingleServer(t, "")
 	o := start(t, other.file)
 	o.Ready(other.admin)
 	put(t, file, fmt.Sprintf("node: {name: a1, data_dir: %s}\ncluster: {servers: [{name: n1, addr: %q}]}\nrpc: {listen: %q}\nadmin: {listen: %q}\n",
@@ -69,17 +70,17 @@ func TestDataDirOfAnotherCluster(t *testing.T) {
 		"correct cluster.servers", "node.data_dir")
 	o.Leaves(syscall.SIGTERM)
 
-	file, admin = agentOf(t, w, "a1", data) // at home it is welcome
+	file, admin = agentOf(t, w, "a1", data) // its own cluster accepts it
 	p = start(t, file)
 	p.Ready(admin)
 	p.Leaves(syscall.SIGTERM)
 	unharmed()
 }
 
-// A data_dir of another node, and one that is no directory, or not one's own.
+// A data_dir is refused if it belongs to another node, is not a directory or is writable by others.
 func TestDataDirOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	l := newLone(t, "")
+	l := newSingleServer(t, "")
 	p := start(t, l.file)
 	p.Ready(l.admin)
 	p.Leaves(syscall.SIGTERM)
@@ -87,10 +88,10 @@ func TestDataDirOfAnotherNode(t *testing.T) {
 	put(t, file, fmt.Sprintf("node: {name: n2, data_dir: %s}\ncluster: {servers: [{name: n2, addr: %q}]}\nadmin: {listen: %q}\n", l.data, l.rpc, l.admin))
 	refused(t, file, 1, "the data directory "+l.data+" belongs to node n1, not n2", "node.data_dir")
 
-	notOne := filepath.Join(l.dir, "file")
-	put(t, notOne, "")
-	put(t, file, strings.Replace(mustRead(t, l.file), l.data, notOne, 1))
-	refused(t, file, 1, notOne+" is not a directory")
+	invalidValue := filepath.Join(l.dir, "file")
+	put(t, invalidValue, "")
+	put(t, file, strings.Replace(mustRead(t, l.file), l.data, invalidValue, 1))
+	refused(t, file, 1, invalidValue+" is not a directory")
 
 	if err := os.Chmod(l.data, 0o777); err != nil {
 		t.Fatal(err)
@@ -107,12 +108,12 @@ func TestDataDirOfAnotherNode(t *testing.T) {
 // A copied data_dir is refused until it is adopted: two nodes with one identity would each hold the other's votes.
 func TestCopiedDataDir(t *testing.T) {
 	t.Parallel()
-	l := newLone(t, "")
+	l := newSingleServer(t, "")
 	p := start(t, l.file)
 	p.Ready(l.admin)
 	copied := filepath.Join(l.dir, "copy")
 	copyDir(t, l.data, copied)
-	elsewhere := lone{dir: l.dir, file: filepath.Join(l.dir, "copy.yaml"), data: copied, rpc: machine.Addr(), admin: machine.Addr()}
+	elsewhere := singleServer{dir: l.dir, file: filepath.Join(l.dir, "copy.yaml"), data: copied, rpc: machine.Addr(), admin: machine.Addr()}
 	elsewhere.write(t, elsewhere.file, "")
 	refused(t, elsewhere.file, 1, copied+" of node n1 is a copy", "supnode node adopt "+copied)
 
@@ -127,11 +128,11 @@ func TestCopiedDataDir(t *testing.T) {
 	refused(t, elsewhere.file, 1, bare+" of node n1 is a copy")
 	p.Leaves(syscall.SIGTERM)
 
-	status, out, said := supnode(t, "node", "adopt", copied)
+	status, out, output := supnode(t, "node", "adopt", copied)
 	if status != 0 {
-		t.Fatalf("adopt: %d %s", status, said)
+		t.Fatalf("adopt: %d %s", status, output)
 	}
-	wantWords(t, out, "adopted as node n1", "never start a node from the original")
+	wantOutput(t, out, "adopted as node n1", "never start a node from the original")
 	l.data = copied
 	l.write(t, l.file, "")
 	p = start(t, l.file)
@@ -139,7 +140,8 @@ func TestCopiedDataDir(t *testing.T) {
 	p.Leaves(syscall.SIGTERM)
 }
 
-// Parts of a data_dir that are lost: the node says which, why that matters and what is left to do, and does not begin anew.
+// If part of a data_dir is missing, the node explains the risk and the remedy instead of
+// reinitializing it.
 func TestIncompleteDataDir(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]struct {
@@ -151,7 +153,7 @@ func TestIncompleteDataDir(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			l := newLone(t, "")
+			l := newSingleServer(t, "")
 			p := start(t, l.file)
 			p.Ready(l.admin)
 			p.Leaves(syscall.SIGTERM)
@@ -161,7 +163,7 @@ func TestIncompleteDataDir(t *testing.T) {
 			}
 			refused(t, l.file, 1, c.words...)
 			if _, err := os.Stat(file); !os.IsNotExist(err) {
-				t.Errorf("%s is made anew: %v", c.lose, err)
+				t.Errorf("%s was recreated: %v", c.lose, err)
 			}
 			if err := os.Rename(file+".away", file); err != nil {
 				t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// mount makes dir a file system of its own, of so many MiB.
+// mount mounts a file system of the given size in MiB on dir.
 func mount(t *testing.T, dir string, size int) {
 	t.Helper()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -30,8 +30,8 @@ func mount(t *testing.T, dir string, size int) {
 	})
 }
 
-// ballast takes what is left of a disk.
-func ballast(t *testing.T, dir string) (remove func()) {
+// fillDisk fills a disk.
+func fillDisk(t *testing.T, dir string) (remove func()) {
 	t.Helper()
 	file := filepath.Join(dir, "ballast")
 	f, err := os.Create(file)
@@ -56,20 +56,21 @@ func ballast(t *testing.T, dir string) (remove func()) {
 	}
 }
 
-// A server whose disk is full, or read-only, ends, and says why and what helps; it does not start again before that is mended.
-// The children of the others run on, its own move; with space it is back, and nothing that was acknowledged is lost.
+// A server with a full or read-only disk exits with the cause and the remedy, and does not start
+// until the disk is fixed. Other nodes' children keep running, and no acknowledged write is lost.
 func TestUnwritableDisk(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]struct {
 		spoil   func(t *testing.T, dir string) (mend func())
-		running []string // words of the server that runs
-		start   []string // words of one that is started
+		running []string // expected output of the running server
+		start   []string // expected output of a starting server
 	}{
-		"full": {ballast, []string{"no space left on device", "free some space"}, []string{"no space left on device", "free some space"}},
+		"full": {fillDisk, []string{"no space left on device", "free some space"}, []string{"no space left on device", "free some space"}},
 		"read-only": {func(t *testing.T, dir string) func() {
 			remount := func(flags uintptr) error { return unix.Mount("", dir, "", unix.MS_REMOUNT|flags, "") }
 			if err := remount(unix.MS_RDONLY); err != nil {
-				// Files are open for writing: what the kernel does by itself to a disk that fails, it does not do when asked.
+				// The kernel remounts a failing disk read-only, but refuses to on request while
+				// files are open for writing.
 				t.Skipf("can't remount read-only under a running server: %v", err)
 			}
 			return func() {
@@ -82,7 +83,7 @@ func TestUnwritableDisk(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			var disk string
-			w := startTown(t, func(name, text string) string {
+			w := startCluster(t, func(name, text string) string {
 				if name == "n3" {
 					disk = strings.TrimSpace(strings.SplitAfter(strings.SplitAfter(text, "data_dir: ")[1], "\n")[0])
 					mount(t, disk, 72)
@@ -93,7 +94,7 @@ func TestUnwritableDisk(t *testing.T) {
 			n3 := w.Node("n3")
 			unharmed := w.undisturbed(t, "n1", "n2")
 			if a := ask(t, "GET", w.url("n3", "/readyz"), ""); !strings.Contains(a.body, "MiB free") {
-				t.Errorf("readyz says nothing of the disk: %s", a.body)
+				t.Errorf("readyz does not mention the disk: %s", a.body)
 			}
 			if what == "read-only" { // a disk can't be made read-only while files on it are open for writing
 				if err := n3.Term(); err != nil {
@@ -116,7 +117,7 @@ func TestUnwritableDisk(t *testing.T) {
 				if err != nil || status == 0 {
 					t.Fatalf("the server with the full disk: status %d, %v", status, err)
 				}
-				wantWords(t, n3.Tail(30), c.running...)
+				wantOutput(t, n3.Tail(30), c.running...)
 			}
 			for i, word := range c.start {
 				if word == dirOf {
@@ -128,7 +129,7 @@ func TestUnwritableDisk(t *testing.T) {
 			}
 			unharmed()
 			if a := ask(t, "POST", w.url("n2", "/v1/supervisors"), `{"name": "meanwhile"}`); a.status != 201 {
-				t.Errorf("two of three decide nothing: %d %s", a.status, a.body)
+				t.Errorf("a write failed with two of three servers up: %d %s", a.status, a.body)
 			}
 			mend()
 			if err := n3.Start(); err != nil {
@@ -137,14 +138,14 @@ func TestUnwritableDisk(t *testing.T) {
 			if err := w.Ready(ctx, "n3"); err != nil {
 				t.Fatalf("%v\n%s", err, n3.Tail(30))
 			}
-			await.Nil(t, "n3 to know what was decided without it", func() error {
+			await.Nil(t, "n3 to catch up", func() error {
 				if a, err := try(ctx, "GET", w.url("n3", "/v1/supervisors/meanwhile?consistency=stale"), ""); err != nil || a.status != 200 {
 					return fmt.Errorf("%d %s, %v", a.status, a.body, err)
 				}
 				return nil
 			})
 			await.Nil(t, "c3 to be back on n3", func() error {
-				if got := w.lives(t)["c3"]; !strings.HasPrefix(got, "running on n3") {
+				if got := w.incarnations(t)["c3"]; !strings.HasPrefix(got, "running on n3") {
 					return errors.New(got)
 				}
 				return nil
@@ -157,13 +158,13 @@ func TestUnwritableDisk(t *testing.T) {
 	}
 }
 
-// dirOf stands for the data directory among words.
+// dirOf is a placeholder for the data directory in expected output.
 const dirOf = "DATA_DIR"
 
-// Before the disk is full the node says so: /readyz is not ready, in words.
+// /readyz fails with an explanation before the disk is full.
 func TestNearlyFullDisk(t *testing.T) {
 	t.Parallel()
-	l := newLone(t, "")
+	l := newSingleServer(t, "")
 	mount(t, l.data, 40)
 	p := start(t, l.file)
 	await.Nil(t, "a leader", func() error {

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// The ioctls of a file system that stands still: every write waits until it is thawed.
+// The ioctls that freeze and thaw a file system. Writes block while it is frozen.
 const (
 	fifreeze = 0xC0045877
 	fithaw   = 0xC0045878
@@ -51,29 +51,30 @@ func freeze(t *testing.T, dir string, how uint) {
 	}
 }
 
-// outlast asks the cluster until two leases would be over.
-func (w *town) outlast(t *testing.T, through string) {
+// outlast keeps querying the cluster for two lease periods.
+func (w *testCluster) outlast(t *testing.T, through string) {
 	t.Helper()
 	began := time.Now()
-	await.True(t, "the cluster to go on for two leases", func() bool {
+	await.True(t, "the cluster to keep serving for two leases", func() bool {
 		a, err := try(t.Context(), "GET", w.url(through, "/v1/supervisors/steady?timeout=2s"), "")
 		return err == nil && a.status == 200 && time.Since(began) > 2*w.Timing.TTL
 	})
 }
 
-// A leader whose disk hangs gives way: no child ends anywhere, nor on its own node, which goes on when the disk does.
+// A leader with a hung disk transfers leadership. No child stops, and the server catches up when
+// its disk recovers.
 func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	t.Parallel()
 	var disk string
-	w := startTown(t, func(name, text string) string {
+	w := startCluster(t, func(name, text string) string {
 		if name == "n1" {
 			disk = strings.TrimSpace(strings.SplitAfter(strings.SplitAfter(text, "data_dir: ")[1], "\n")[0])
 			freezable(t, disk)
 		}
 		return text
 	})
-	if status, _, said := supnode(t, "raft", "transfer-leadership", "n1", "--addr", w.url("n2", "")); status != 0 {
-		t.Fatal(said)
+	if status, _, output := supnode(t, "raft", "transfer-leadership", "n1", "--addr", w.url("n2", "")); status != 0 {
+		t.Fatal(output)
 	}
 	unharmed := w.undisturbed(t)
 	freeze(t, disk, fifreeze)
@@ -93,7 +94,7 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	if a := ask(t, "POST", w.url("n1", "/v1/supervisors"), `{"name": "meanwhile"}`); a.status != 201 {
 		t.Errorf("a request through the server whose disk hangs: %d %s", a.status, a.body)
 	}
-	await.Nil(t, "readyz to say that the disk hangs", func() error {
+	await.Nil(t, "readyz to report the hung disk", func() error {
 		a, err := try(t.Context(), "GET", w.url("n1", "/readyz"), "")
 		if err == nil && (a.status != 503 || !strings.Contains(a.body, "stalled: a write to ") || !strings.Contains(a.body, " behind")) {
 			err = fmt.Errorf("%d %s", a.status, a.body)
@@ -108,10 +109,10 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	unharmed()
 }
 
-// Leadership is not offered to a server that hangs, however often that is asked for.
+// Leadership is never transferred to a hung server, even after repeated requests.
 func TestLeadershipIsNotOfferedToServerThatHangs(t *testing.T) {
 	t.Parallel()
-	w := startTown(t, nil)
+	w := startCluster(t, nil)
 	leader, err := w.Leader(within(t))
 	if err != nil {
 		t.Fatal(err)
@@ -123,11 +124,11 @@ func TestLeadershipIsNotOfferedToServerThatHangs(t *testing.T) {
 	}
 	defer w.Node(others[0]).Resume()
 	for range 2 {
-		status, _, said := supnode(t, "raft", "transfer-leadership", others[0], "--addr", w.url(leader, ""))
+		status, _, output := supnode(t, "raft", "transfer-leadership", others[0], "--addr", w.url(leader, ""))
 		if status != 1 {
 			t.Errorf("status %d", status)
 		}
-		wantWords(t, said, "leadership transfer failed; "+leader, others[0]+" did not answer within ")
+		wantOutput(t, output, "leadership transfer failed; "+leader, others[0]+" did not answer within ")
 	}
 	w.outlast(t, others[1])
 	unharmed()

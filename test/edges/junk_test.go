@@ -20,20 +20,20 @@ import (
 	"github.com/supnode/supnode/test/relay"
 )
 
-// closes waits for the other end to close a connection, and returns what it said before.
-func closes(t *testing.T, what string, c net.Conn) []byte {
+// awaitClose waits for the peer to close a connection, and returns the data that it sent.
+func awaitClose(t *testing.T, what string, c net.Conn) []byte {
 	t.Helper()
 	if err := c.SetReadDeadline(time.Now().Add(await.Patience)); err != nil {
 		t.Fatal(err)
 	}
-	said, err := io.ReadAll(io.LimitReader(c, 1<<20))
+	output, err := io.ReadAll(io.LimitReader(c, 1<<20))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("%s: the connection is kept", what)
+		t.Errorf("%s: the connection is still open", what)
 	}
-	return said
+	return output
 }
 
-// greeting is what a node says first on a connection for a class (1 Raft, 2 sync, 3 call).
+// greeting returns a node's handshake for a connection class (1 Raft, 2 sync, 3 call).
 func greeting(t *testing.T, class int, from, to string) []byte {
 	t.Helper()
 	b, err := rpc.Encode(map[int]any{1: class, 4: from, 5: to})
@@ -45,11 +45,11 @@ func greeting(t *testing.T, class int, from, to string) []byte {
 
 func length(n int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(n)) }
 
-// Whatever arrives at the node port that no node would send: the connection is closed within its bound, it is logged without
-// flooding, and nothing else happens.
+// Invalid data on the node port closes the connection in time, is logged at a limited rate and has
+// no other effect.
 func TestJunkOnNodePort(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)
 	noise := make([]byte, 64<<10)
 	rand.Read(noise)
@@ -57,27 +57,27 @@ func TestJunkOnNodePort(t *testing.T) {
 	call := greeting(t, 3, "n9", "n1")
 	frame := func(b []byte) []byte { return append(length(len(b)), b...) }
 	for what, junk := range map[string][]byte{
-		"random bytes":                      noise,
-		"an HTTP request":                   []byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
-		"half a TLS hello":                  hello,
-		"zeros":                             make([]byte, 4096),
-		"the magic alone":                   []byte("SUPN"),
-		"another version":                   []byte("SUPN\x07aaaaaaaa"),
-		"a greeting of four gigabytes":      append([]byte("SUPN\x01"), 0xff, 0xff, 0xff, 0xff, 1, 2, 3),
-		"a greeting of noise":               append([]byte("SUPN\x01"), frame(noise[:1000])...),
-		"half a greeting":                   call[:len(call)-3],
-		"a greeting with an unknown class":  greeting(t, 9, "n9", "n1"),
-		"a greeting to another node":        greeting(t, 3, "n9", "n2"),
-		"Raft of a node that is no server":  append(greeting(t, 1, "n9", "n1"), noise...),
-		"Raft of a server, then noise":      append(greeting(t, 1, "n2", "n1"), noise...),
-		"sync, then noise":                  append(greeting(t, 2, "n9", "n1"), noise...),
-		"a call, then noise":                append(call[:len(call):len(call)], noise...),
-		"a call, then four gigabytes":       append(call[:len(call):len(call)], 0xff, 0xff, 0xff, 0xff, 0),
-		"a call, then an empty frame":       append(call[:len(call):len(call)], frame(nil)...),
-		"a call, then a frame of noise":     append(call[:len(call):len(call)], frame(noise[:5000])...),
-		"a call, then nesting without end":  append(call[:len(call):len(call)], frame(bytes.Repeat([]byte{0x81}, 100_000))...),
-		"a call, then a list of 2^60":       append(call[:len(call):len(call)], frame([]byte{0x9b, 0x10, 0, 0, 0, 0, 0, 0, 0})...),
-		"a call, then a frame of its greet": append(call[:len(call):len(call)], call...),
+		"random bytes":                     noise,
+		"an HTTP request":                  []byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+		"half a TLS hello":                 hello,
+		"zeros":                            make([]byte, 4096),
+		"the magic alone":                  []byte("SUPN"),
+		"another version":                  []byte("SUPN\x07aaaaaaaa"),
+		"a greeting of four gigabytes":     append([]byte("SUPN\x01"), 0xff, 0xff, 0xff, 0xff, 1, 2, 3),
+		"a greeting of noise":              append([]byte("SUPN\x01"), frame(noise[:1000])...),
+		"half a greeting":                  call[:len(call)-3],
+		"a greeting with an unknown class": greeting(t, 9, "n9", "n1"),
+		"a greeting to another node":       greeting(t, 3, "n9", "n2"),
+		"Raft from a non-server":           append(greeting(t, 1, "n9", "n1"), noise...),
+		"Raft of a server, then noise":     append(greeting(t, 1, "n2", "n1"), noise...),
+		"sync, then noise":                 append(greeting(t, 2, "n9", "n1"), noise...),
+		"a call, then noise":               append(call[:len(call):len(call)], noise...),
+		"a call, then four gigabytes":      append(call[:len(call):len(call)], 0xff, 0xff, 0xff, 0xff, 0),
+		"a call, then an empty frame":      append(call[:len(call):len(call)], frame(nil)...),
+		"a call, then a frame of noise":    append(call[:len(call):len(call)], frame(noise[:5000])...),
+		"a call, then unbounded nesting":   append(call[:len(call):len(call)], frame(bytes.Repeat([]byte{0x81}, 100_000))...),
+		"a call, then a list of 2^60":      append(call[:len(call):len(call)], frame([]byte{0x9b, 0x10, 0, 0, 0, 0, 0, 0, 0})...),
+		"a call, then a repeated greeting": append(call[:len(call):len(call)], call...),
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
@@ -91,26 +91,26 @@ func TestJunkOnNodePort(t *testing.T) {
 			}
 			if strings.HasPrefix(what, "half") || strings.HasPrefix(what, "the magic") {
 				began := time.Now()
-				closes(t, what, c) // the bound of a handshake, 2 s
+				awaitClose(t, what, c) // the bound of a handshake, 2 s
 				if took := time.Since(began); took > 20*time.Second {
-					t.Errorf("kept for %s", took)
+					t.Errorf("open for %s", took)
 				}
 				return
 			}
 			c.(*net.TCPConn).CloseWrite()
-			closes(t, what, c)
+			awaitClose(t, what, c)
 		})
 	}
 	t.Cleanup(unharmed)
 }
 
-// What a node has once said to another is worth nothing when it is said again: not its greeting, and not its frames. Here nodes
-// reach each other through relays, and all connections, Raft's and the agents', are recorded and played again.
+// Replayed handshakes and frames have no effect. Relays record all Raft and agent connections, and
+// the test replays them.
 func TestReplayedConnection(t *testing.T) {
 	t.Parallel()
 	relays := map[string]*relay.Relay{} // by the address of a node
 	address := regexp.MustCompile(`(addr: "|advertise: )([0-9.:]+)`)
-	w := startTown(t, func(_, text string) string {
+	w := startCluster(t, func(_, text string) string {
 		return address.ReplaceAllStringFunc(text, func(found string) string {
 			part := address.FindStringSubmatch(found)
 			if relays[part[2]] == nil {
@@ -119,7 +119,7 @@ func TestReplayedConnection(t *testing.T) {
 			return part[1] + relays[part[2]].Addr
 		})
 	})
-	await.True(t, "heartbeats and renewals are on the tapes", func() bool {
+	await.True(t, "heartbeats and renewals to be recorded", func() bool {
 		for _, r := range relays {
 			if r.Heard.Load() < 50 {
 				return false
@@ -138,7 +138,7 @@ func TestReplayedConnection(t *testing.T) {
 				}
 				c.Write(tape)
 				c.(*net.TCPConn).CloseWrite()
-				closes(t, "a replayed connection", c)
+				awaitClose(t, "a replayed connection", c)
 				c.Close()
 			}
 		}
@@ -151,8 +151,8 @@ func TestReplayedConnection(t *testing.T) {
 	}
 }
 
-// members are the nodes with what must not change unless they do.
-func (w *town) members(t *testing.T) map[string]string {
+// members returns the fields of each node that must stay constant.
+func (w *testCluster) members(t *testing.T) map[string]string {
 	t.Helper()
 	nodes, err := w.client.Members(within(t))
 	if err != nil {
@@ -165,10 +165,10 @@ func (w *town) members(t *testing.T) map[string]string {
 	return out
 }
 
-// Thousands of connections that say nothing: so many are let in, the others closed on arrival; those let in are closed when
-// their handshake is overdue. Nobody's lease or leadership is lost over it, and it takes some lines of the log, not thousands.
+// Thousands of idle connections are closed, either at the connection limit or at the handshake
+// timeout. They cost no lease or leadership, and only a few log lines.
 func TestThousandsOfHalfOpenConnections(t *testing.T) {
-	w := theTown(t)
+	w := sharedCluster(t)
 	ctx := within(t)
 	leader, err := w.Leader(ctx)
 	if err != nil {
@@ -192,19 +192,19 @@ func TestThousandsOfHalfOpenConnections(t *testing.T) {
 		}
 		conns = append(conns, c)
 	}
-	for _, name := range w.Names() { // while they stand there, work goes on
+	for _, name := range w.Names() { // requests succeed while they are open
 		child := fmt.Sprintf(`{"id": "%s-amid", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}`, name)
 		if a := ask(t, "POST", w.url(name, "/v1/supervisors/steady/children"), child); a.status != 201 {
 			t.Errorf("a start through %s: %d %s", name, a.status, a.body)
 		}
 		if a := ask(t, "DELETE", w.url(name, "/v1/supervisors/steady/children/"+name+"-amid"), ""); a.status != 204 {
-			t.Errorf("an end through %s: %d %s", name, a.status, a.body)
+			t.Errorf("a stop through %s: %d %s", name, a.status, a.body)
 		}
 	}
 	for _, c := range conns {
-		closes(t, "a silent connection", c)
+		awaitClose(t, "a silent connection", c)
 	}
-	t.Logf("%d connections came and went in %s", crowd, time.Since(began))
+	t.Logf("%d connections were opened and closed in %s", crowd, time.Since(began))
 	unharmed()
 	for name, m := range w.members(t) {
 		if before[name] != m {

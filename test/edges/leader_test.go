@@ -10,11 +10,11 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// What a client sees of leaders: answers name them, a key is answered again by another one with the first outcome, and without
-// one a request waits as long as it asked to, no longer, while stale reads go on.
+// Responses name the leader, and a new leader returns the original outcome for a repeated key.
+// Without a leader, requests fail at their timeout while stale reads keep working.
 func TestClientViewOfLeaderChanges(t *testing.T) {
 	t.Parallel()
-	w := startTown(t, nil)
+	w := startCluster(t, nil)
 	ctx := within(t)
 	leader, err := w.Leader(ctx)
 	if err != nil {
@@ -23,28 +23,28 @@ func TestClientViewOfLeaderChanges(t *testing.T) {
 	others := w.Others(leader)
 	unharmed := w.undisturbed(t)
 
-	// It hands over when it is asked to, through any node; no child is touched.
-	status, out, said := supnode(t, "raft", "transfer-leadership", others[0], "--addr", w.url(others[1], ""))
+	// Leadership can be transferred through any node without affecting children.
+	status, out, output := supnode(t, "raft", "transfer-leadership", others[0], "--addr", w.url(others[1], ""))
 	if status != 0 || out != others[0]+" is the leader\n" {
-		t.Fatalf("status %d: %s%s", status, out, said)
+		t.Fatalf("status %d: %s%s", status, out, output)
 	}
 	leader, others = others[0], []string{leader, others[1]}
 	if now, err := w.Leader(ctx); err != nil || now != leader {
 		t.Fatalf("%s leads, %v", now, err)
 	}
-	if status, _, said = supnode(t, "raft", "transfer-leadership", "n9", "--addr", w.url(others[1], "")); status != 1 {
+	if status, _, output = supnode(t, "raft", "transfer-leadership", "n9", "--addr", w.url(others[1], "")); status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "n9 is not a server: choose one of n1, n2, n3")
-	if _, out, said = supnode(t, "raft", "peers", "--addr", w.url(others[1], "")); strings.Count(out, "\n") != 4 || strings.Count(out, "leader") != 1 {
-		t.Errorf("%s%s", out, said)
+	wantOutput(t, output, "n9 is not a server: choose one of n1, n2, n3")
+	if _, out, output = supnode(t, "raft", "peers", "--addr", w.url(others[1], "")); strings.Count(out, "\n") != 4 || strings.Count(out, "leader") != 1 {
+		t.Errorf("%s%s", out, output)
 	}
-	if _, out, said = supnode(t, "raft", "log", w.Node(leader).Data, "--limit", "1000"); !strings.Contains(out, "start_supervisor steady") || !strings.Contains(out, "place steady/c1 on n1") {
-		t.Errorf("the log of a server that runs: %s%s", out, said)
+	if _, out, output = supnode(t, "raft", "log", w.Node(leader).Data, "--limit", "1000"); !strings.Contains(out, "start_supervisor steady") || !strings.Contains(out, "place steady/c1 on n1") {
+		t.Errorf("the log of a running server: %s%s", out, output)
 	}
 	unharmed()
 
-	// Through any node; one that does not lead names the one that does. A stale read says of when it is.
+	// Any node serves requests, and followers name the leader. A stale read reports its index.
 	for _, n := range w.Names() {
 		a := ask(t, "GET", w.url(n, "/v1/supervisors/steady"), "")
 		named := a.header.Get("X-Supnode-Leader")
@@ -93,14 +93,15 @@ func TestClientViewOfLeaderChanges(t *testing.T) {
 	}
 	ask(t, "GET", w.url(leader, "/v1/supervisors/paged/children?status=running&node="+others[1]), "").into(t, &filtered)
 	if len(filtered.Children) != 3 {
-		t.Errorf("the filters let through %v", filtered)
+		t.Errorf("the filters matched %v", filtered)
 	}
 	restart := func(node string) answer {
 		return ask(t, "POST", w.url(node, "/v1/supervisors/paged/children/w0/restart"), "", "Idempotency-Key: again")
 	}
 	restarted := restart(others[1])
 
-	// The leader goes. Its successor gives the same answers to the same keys, and does nothing twice.
+	// Kill the leader. Its successor returns the same responses for the same keys without repeating
+	// the requests.
 	if err := w.Node(leader).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -120,16 +121,16 @@ func TestClientViewOfLeaderChanges(t *testing.T) {
 	same("a restart", restarted, restart(others[0]), "id", "status", "node", "incarnation", "restart_count")
 	a := ask(t, "POST", w.url(others[0], "/v1/supervisors"), `{"name": "other"}`, "Idempotency-Key: begin")
 	if a.status != 422 || !strings.Contains(a.body, "idempotency_key_reused") || !strings.Contains(a.body, "use a new key for a new request") {
-		t.Errorf("a key for something else: %d %s", a.status, a.body)
+		t.Errorf("a key reused for another request: %d %s", a.status, a.body)
 	}
 
-	// The command line asks the nodes of its list in turn.
-	status, out, said = supnode(t, "sup", "list", "--addr", w.url(leader, "")+","+w.url(others[1], ""))
+	// The CLI tries each of its addresses in turn.
+	status, out, output = supnode(t, "sup", "list", "--addr", w.url(leader, "")+","+w.url(others[1], ""))
 	if status != 0 || !strings.Contains(out, "paged") {
-		t.Errorf("status %d: %s%s", status, out, said)
+		t.Errorf("status %d: %s%s", status, out, output)
 	}
 
-	// A second one goes, and with it the majority.
+	// Losing a second server loses the quorum.
 	if err := w.Node(others[1]).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -149,18 +150,18 @@ func TestClientViewOfLeaderChanges(t *testing.T) {
 			t.Errorf("%s without a leader: %d %v %s", r[0], a.status, a.header, a.body)
 		}
 		if took < 500*time.Millisecond || took > 10*time.Second {
-			t.Errorf("%s was answered after %s, asked for 700ms", r[0], took)
+			t.Errorf("%s was answered after %s, with a timeout of 700ms", r[0], took)
 		}
 	}
 	if a := ask(t, "GET", w.url(last, "/v1/supervisors?consistency=stale"), ""); a.status != 200 || !strings.Contains(a.body, "paged") {
 		t.Errorf("a stale read without a leader: %d %s", a.status, a.body)
 	}
-	status, _, said = supnode(t, "sup", "list", "--timeout", "500ms", "--addr", w.url(leader, "")+","+w.url(last, ""))
+	status, _, output = supnode(t, "sup", "list", "--timeout", "500ms", "--addr", w.url(leader, "")+","+w.url(last, ""))
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "no leader was reached in 500ms: a majority of the servers must be up and connected")
-	await.Nil(t, "readyz to say whom it misses", func() error {
+	wantOutput(t, output, "no leader was reached in 500ms: a majority of the servers must be up and connected")
+	await.Nil(t, "readyz to name the unreachable servers", func() error {
 		a, err := try(ctx, "GET", w.url(last, "/readyz"), "")
 		if err == nil && (a.status != 503 || !strings.Contains(a.body, leader+": ") || !strings.Contains(a.body, "connection refused")) {
 			err = fmt.Errorf("%d %s", a.status, a.body)
@@ -174,6 +175,6 @@ func TestClientViewOfLeaderChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a := ask(t, "GET", w.url(last, "/v1/supervisors/late"), ""); a.status != 404 {
-		t.Errorf("what was answered with no_leader has happened: %s", a.body)
+		t.Errorf("a request that failed with no_leader took effect: %s", a.body)
 	}
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// A port that another process has is said to be so, with what to do, in the words of the file. The other one goes on.
+// A port conflict is reported with the config field and the remedy. The port's owner is not
+// affected.
 func TestPortInUse(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{"admin.listen", "rpc.listen"} {
 		t.Run(field, func(t *testing.T) {
 			t.Parallel()
-			l := newLone(t, "")
+			l := newSingleServer(t, "")
 			addr := map[string]string{"admin.listen": l.admin, "rpc.listen": l.rpc}[field]
 			other, err := net.Listen("tcp", addr)
 			if err != nil {
@@ -29,20 +30,21 @@ func TestPortInUse(t *testing.T) {
 			began := time.Now()
 			refused(t, l.file, 1, field+" "+addr+" is in use by another process: stop it, or choose another port")
 			if took := time.Since(began); took > 20*time.Second {
-				t.Errorf("it took %s to say so", took)
+				t.Errorf("reporting the conflict took %s", took)
 			}
 			other.Close()
-			p := start(t, l.file) // with the port free it starts: nothing was left half done
+			p := start(t, l.file) // the failed start left no partial state
 			p.Ready(l.admin)
 			p.Leaves(syscall.SIGTERM)
 		})
 	}
 }
 
-// An address that this host does not have may be late, as at boot: the start says that it waits, and a signal ends it.
+// An address may be assigned late, as at boot, so the node logs that it is waiting. A signal ends
+// the wait.
 func TestAddressOfAnotherHost(t *testing.T) {
 	t.Parallel()
-	l := newLone(t, "")
+	l := newSingleServer(t, "")
 	file := filepath.Join(l.dir, "elsewhere.yaml")
 	put(t, file, "node: {name: n1, data_dir: "+l.data+"}\ncluster: {servers: [{name: n1, addr: 192.0.2.7:7101}]}\nrpc: {insecure: true}\nadmin: {listen: "+l.admin+"}\n")
 	waits := func(field, addr string) {
@@ -57,15 +59,15 @@ func TestAddressOfAnotherHost(t *testing.T) {
 	put(t, file, "node: {name: n1, data_dir: "+l.data+"}\ncluster: {servers: [{name: n1, addr: "+l.rpc+"}]}\nadmin: {listen: 192.0.2.7:8101, insecure: true}\n")
 	waits("admin.listen", "192.0.2.7:8101")
 	if entries, err := os.ReadDir(filepath.Join(l.data, "raft")); err == nil && len(entries) > 0 {
-		t.Errorf("a Raft log was begun: %v", entries)
+		t.Errorf("a Raft log was created: %v", entries)
 	}
 }
 
-// A server that has moved is found where it announces itself, though the others' files have its former address. One that announces an
-// address where nobody reaches it says so.
+// A server that has moved is found at its advertised address, although the other config files have
+// the old one. A server that advertises an unreachable address reports that.
 func TestServerUnreachableFromLeader(t *testing.T) {
 	t.Parallel()
-	w := startTown(t, nil)
+	w := startCluster(t, nil)
 	ctx := within(t)
 	leader, err := w.Leader(ctx)
 	if err != nil {
@@ -96,7 +98,7 @@ func TestServerUnreachableFromLeader(t *testing.T) {
 	nowhere := machine.Addr()
 	restart("listen: "+addr, "listen: "+machine.Addr(), addr, nowhere)
 	want := leader + " is the leader but cannot reach this node at " + nowhere
-	await.True(t, "it says that nobody reaches it", func() bool {
+	await.True(t, "the server to report that it is unreachable", func() bool {
 		a, err := try(ctx, "GET", w.url(moved.Name, "/readyz"), "")
 		return err == nil && a.status == 503 && strings.Contains(a.body, want)
 	})

@@ -13,36 +13,36 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// recovered runs a recovery that must succeed, and returns what it said.
+// recovered runs a recovery that must succeed, and returns its output.
 func recovered(t *testing.T, args ...string) string {
 	t.Helper()
-	status, out, said := supnode(t, append([]string{"raft", "recover", "--yes"}, args...)...)
+	status, out, output := supnode(t, append([]string{"raft", "recover", "--yes"}, args...)...)
 	if status != 0 {
-		t.Fatalf("status %d: %s%s", status, out, said)
+		t.Fatalf("status %d: %s%s", status, out, output)
 	}
 	return out
 }
 
-func (w *town) check(t *testing.T, err error) {
+func (w *testCluster) check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatalf("%v\n%v", err, w.tails())
 	}
 }
 
-// endsSaying waits for a node that ends by itself.
-func (w *town) endsSaying(t *testing.T, name string, words ...string) {
+// expectExit waits for a node to exit on its own, and checks its output.
+func (w *testCluster) expectExit(t *testing.T, name string, words ...string) {
 	t.Helper()
 	status, err := w.Node(name).Wait(within(t))
 	w.check(t, err)
 	if status != 1 {
-		t.Errorf("%s ended with status %d", name, status)
+		t.Errorf("%s exited with status %d", name, status)
 	}
-	wantWords(t, w.Node(name).Tail(30), words...)
+	wantOutput(t, w.Node(name).Tail(30), words...)
 }
 
 // runs waits until a node answers, whether it has a leader or not.
-func (w *town) runs(t *testing.T, name string) {
+func (w *testCluster) runs(t *testing.T, name string) {
 	t.Helper()
 	await.Nil(t, name+" to run", func() error {
 		_, err := w.Node(name).Status(within(t))
@@ -51,12 +51,12 @@ func (w *town) runs(t *testing.T, name string) {
 }
 
 // has waits until a node's API shows exactly these supervisors.
-func (w *town) has(t *testing.T, node string, names ...string) {
+func (w *testCluster) has(t *testing.T, node string, names ...string) {
 	t.Helper()
 	await.Nil(t, fmt.Sprintf("%s to have %v", node, names), func() error {
-		status, out, said := supnode(t, "sup", "list", "-o", "json", "--addr", w.url(node, ""), "--timeout", "2s")
+		status, out, output := supnode(t, "sup", "list", "-o", "json", "--addr", w.url(node, ""), "--timeout", "2s")
 		if status != 0 {
-			return fmt.Errorf("%s", said)
+			return fmt.Errorf("%s", output)
 		}
 		for _, name := range []string{"steady", "later"} {
 			if strings.Contains(out, fmt.Sprintf("%q", name)) != slices.Contains(names, name) {
@@ -67,58 +67,59 @@ func (w *town) has(t *testing.T, node string, names ...string) {
 	})
 }
 
-// comeBackEmptied has servers join with new disks.
-func (w *town) comeBackEmptied(t *testing.T, names ...string) {
+// rejoinEmpty rejoins servers with empty disks.
+func (w *testCluster) rejoinEmpty(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		w.check(t, os.RemoveAll(w.Node(name).Data))
 		w.check(t, w.Node(name).Start())
 		await.Nil(t, name+" to be replaced", func() error {
-			if status, out, said := supnode(t, "servers", "replace", name, "--addr", w.url("n1", "")); status != 0 {
-				return fmt.Errorf("%s%s", out, said)
+			if status, out, output := supnode(t, "servers", "replace", name, "--addr", w.url("n1", "")); status != 0 {
+				return fmt.Errorf("%s%s", out, output)
 			}
 			return nil
 		})
 	}
 	w.check(t, w.Ready(within(t)))
-	if _, out, said := supnode(t, "servers", "list", "--addr", w.url("n1", "")); strings.Count(out, "follower") != 2 || strings.Count(out, " up ") != 3 {
-		t.Errorf("%s%s", out, said)
+	if _, out, output := supnode(t, "servers", "list", "--addr", w.url("n1", "")); strings.Count(out, "follower") != 2 || strings.Count(out, " up ") != 3 {
+		t.Errorf("%s%s", out, output)
 	}
 }
 
-func (w *town) killAll(t *testing.T, names ...string) {
+func (w *testCluster) killAll(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		w.check(t, w.Node(name).Kill())
 	}
 }
 
-// C1, C3: a majority is lost. A server that was called lost and is not ends the recovery, which can be taken back; the disks of the
-// former majority are refused for good; emptied servers join.
+// After a majority is lost (C1, C3), a recovery stops if a server that was declared lost is
+// reachable, and can then be undone. The lost servers' old disks are refused permanently, but they
+// can rejoin with empty ones.
 func TestPermanentQuorumLoss(t *testing.T) {
 	t.Parallel()
-	w := startTown(t, nil)
+	w := startCluster(t, nil)
 	data := w.Node("n1").Data
-	status, _, said := supnode(t, "raft", "recover", data, "--lost", "n2,n3", "--yes")
+	status, _, output := supnode(t, "raft", "recover", data, "--lost", "n2,n3", "--yes")
 	if status != 1 {
 		t.Errorf("status %d while it runs", status)
 	}
-	wantWords(t, said, "in use by process")
+	wantOutput(t, output, "in use by process")
 	w.killAll(t, "n1", "n2", "n3")
 
 	for _, lost := range []string{"n2", "n2,n4", "n1,n2,n3"} {
-		if status, _, said = supnode(t, "raft", "recover", data, "--lost", lost, "--yes"); status != 1 {
+		if status, _, output = supnode(t, "raft", "recover", data, "--lost", lost, "--yes"); status != 1 {
 			t.Errorf("--lost %s: status %d", lost, status)
 		}
-		wantWords(t, said, "the servers other than n1 are n2,n3: list them all with --lost")
+		wantOutput(t, output, "the servers other than n1 are n2,n3: list them all with --lost")
 	}
-	status, out, said := supnode(t, "raft", "recover", data, "--lost", "n2,n3") // nobody says yes
+	status, out, output := supnode(t, "raft", "recover", data, "--lost", "n2,n3") // without confirmation
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, out+said, "The log of n1 ends at term", "Later writes acknowledged by n2 and n3 will be lost", "nothing was changed")
+	wantOutput(t, out+output, "The log of n1 ends at term", "Later writes acknowledged by n2 and n3 will be lost", "nothing was changed")
 
-	// n2 is not lost. What root does belongs to the node's own user all the same.
+	// n2 is not really lost. Files that root creates must belong to the node's user.
 	w.check(t, filepath.WalkDir(data, func(path string, _ fs.DirEntry, err error) error {
 		if err == nil && os.Getuid() == 0 {
 			err = os.Chown(path, 1234, 1234)
@@ -132,10 +133,10 @@ func TestPermanentQuorumLoss(t *testing.T) {
 		t.Errorf("%+v, %v", is, err)
 	}
 	w.check(t, w.Node("n1").Start())
-	w.endsSaying(t, "n1", "n2 was declared lost but is reachable", "undo the recovery")
+	w.expectExit(t, "n1", "n2 was declared lost but is reachable", "undo the recovery")
 	kept, err := filepath.Glob(filepath.Join(data, "raft-before-recovery-*"))
 	if err != nil || len(kept) != 1 || !strings.Contains(out, kept[0]) {
-		t.Fatalf("%v, %v; it said\n%s", kept, err, out)
+		t.Fatalf("%v, %v; output:\n%s", kept, err, out)
 	}
 	w.check(t, os.RemoveAll(filepath.Join(data, "raft")))
 	w.check(t, os.Rename(kept[0], filepath.Join(data, "raft")))
@@ -143,37 +144,38 @@ func TestPermanentQuorumLoss(t *testing.T) {
 	w.has(t, "n1", "steady")
 	w.killAll(t, "n1", "n2")
 
-	// Now they are.
+	// Now both are really lost.
 	recovered(t, data, "--lost", "n3,n2")
 	w.check(t, w.Node("n1").Start())
 	w.has(t, "n1", "steady")
 
-	// The former majority comes back, and may not go on by itself either.
+	// The previous majority returns, and must not resume on its own.
 	for _, name := range []string{"n2", "n3"} {
 		w.check(t, w.Node(name).Start())
 	}
 	for _, name := range []string{"n2", "n3"} {
-		w.endsSaying(t, name, "was recovered without it", "supnode servers replace "+name)
+		w.expectExit(t, name, "was recovered without it", "supnode servers replace "+name)
 	}
 	w.killAll(t, "n1")
 	w.check(t, w.Node("n2").Start())
-	w.endsSaying(t, "n2", "was recovered without it")
+	w.expectExit(t, "n2", "was recovered without it")
 	w.check(t, w.Node("n1").Start())
-	w.comeBackEmptied(t, "n2", "n3")
+	w.rejoinEmpty(t, "n2", "n3")
 	w.has(t, "n3", "steady")
 }
 
-// C4: a backup is put back on one server, whose disk may be new, with what children have kept (S60). One that is damaged changes nothing.
+// A backup, including checkpoints, is restored on one server, whose disk may be new (C4, S60). A
+// damaged backup changes nothing.
 func TestBackupIsRestored(t *testing.T) {
 	t.Parallel()
-	w := startTown(t, nil)
+	w := startCluster(t, nil)
 	file, kept := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "kept")
 	put(t, kept, "the last id is 7")
-	if status, _, said := supnode(t, "children", "checkpoint", "put", "steady", "c1", kept, "--addr", w.url("n2", "")); status != 0 {
-		t.Fatal(said)
+	if status, _, output := supnode(t, "children", "checkpoint", "put", "steady", "c1", kept, "--addr", w.url("n2", "")); status != 0 {
+		t.Fatal(output)
 	}
-	if status, _, said := supnode(t, "snapshot", "save", file, "--addr", w.url("n2", "")); status != 0 {
-		t.Fatal(said)
+	if status, _, output := supnode(t, "snapshot", "save", file, "--addr", w.url("n2", "")); status != 0 {
+		t.Fatal(output)
 	}
 	w.check(t, w.client.StartSupervisor(within(t), map[string]any{"name": "later"}, "later"))
 	w.has(t, "n1", "steady", "later")
@@ -183,11 +185,11 @@ func TestBackupIsRestored(t *testing.T) {
 	w.check(t, err)
 	damaged := file + "-damaged"
 	put(t, damaged, string(whole[:len(whole)/2]))
-	status, _, said := supnode(t, "raft", "recover", data, "--from", damaged, "--yes")
+	status, _, output := supnode(t, "raft", "recover", data, "--from", damaged, "--yes")
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
-	wantWords(t, said, "cannot restore "+damaged)
+	wantOutput(t, output, "cannot restore "+damaged)
 	for _, name := range []string{"n1", "n2"} {
 		w.check(t, w.Node(name).Start())
 	}
@@ -195,38 +197,38 @@ func TestBackupIsRestored(t *testing.T) {
 	w.killAll(t, "n1", "n2")
 
 	w.check(t, os.RemoveAll(data))
-	status, _, said = supnode(t, "raft", "recover", data, "--from", file, "--yes")
+	status, _, output = supnode(t, "raft", "recover", data, "--from", file, "--yes")
 	if _, err := os.Stat(data); status != 1 || !os.IsNotExist(err) {
 		t.Errorf("status %d, %v", status, err)
 	}
-	wantWords(t, said, "--node")
-	status, _, said = supnode(t, "raft", "recover", data, "--from", file, "--node", "n1") // nobody says yes
+	wantOutput(t, output, "--node")
+	status, _, output = supnode(t, "raft", "recover", data, "--from", file, "--node", "n1") // without confirmation
 	if _, err := os.Stat(data); status != 1 || !os.IsNotExist(err) {
 		t.Errorf("status %d, %v", status, err)
 	}
-	wantWords(t, said, "nothing was changed")
+	wantOutput(t, output, "nothing was changed")
 	out := recovered(t, data, "--from", file, "--node", "n1")
-	wantWords(t, out, "All changes made after the backup will be lost", "n2 and n3 must be stopped")
+	wantOutput(t, out, "All changes made after the backup will be lost", "n2 and n3 must be stopped")
 	w.check(t, w.Node("n3").Start())
 	w.runs(t, "n3")
 	w.check(t, w.Node("n1").Start())
-	w.endsSaying(t, "n1", "n3 was declared lost but is reachable")
+	w.expectExit(t, "n1", "n3 was declared lost but is reachable")
 	w.killAll(t, "n3")
 	w.check(t, w.Node("n1").Start())
 	w.has(t, "n1", "steady")
-	if _, out, said := supnode(t, "children", "checkpoint", "get", "steady", "c1", "--addr", w.url("n1", "")); out != "the last id is 7" {
-		t.Errorf("what a child had kept is %q: %s", out, said)
+	if _, out, output := supnode(t, "children", "checkpoint", "get", "steady", "c1", "--addr", w.url("n1", "")); out != "the last id is 7" {
+		t.Errorf("checkpoint = %q: %s", out, output)
 	}
-	w.comeBackEmptied(t, "n2", "n3")
+	w.rejoinEmpty(t, "n2", "n3")
 
-	// Two disks are gone at once: whoever is asked says what is left to do.
+	// When two disks are lost at once, every node explains how to recover.
 	w.killAll(t, "n2", "n3")
 	for _, name := range []string{"n2", "n3"} {
 		w.check(t, os.RemoveAll(w.Node(name).Data))
 		w.check(t, w.Node(name).Start())
 	}
 	for _, name := range w.Names() {
-		await.Nil(t, name+" to say that a majority is lost", func() error {
+		await.Nil(t, name+" to report the lost majority", func() error {
 			a, err := try(t.Context(), "GET", w.url(name, "/readyz"), "")
 			if err == nil && (a.status != 503 || !strings.Contains(a.body, "`supnode raft recover`")) {
 				err = fmt.Errorf("%d %s", a.status, a.body)

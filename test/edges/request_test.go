@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// schema is as much of a JSON schema as is needed to be wrong about it.
+// schema is the subset of JSON Schema that is needed to generate invalid values.
 type schema struct {
 	Ref        string            `json:"$ref"`
 	Type       any               `json:"type"` // a name, or a list of names
@@ -19,7 +19,7 @@ type schema struct {
 	Enum       []any             `json:"enum"`
 }
 
-// openapi is what the running program says of itself.
+// openapi is the API description that the running node serves.
 type openapi struct {
 	Paths map[string]map[string]struct {
 		Parameters []struct {
@@ -52,8 +52,8 @@ func (s schema) is(kind string) bool {
 	return s.Type == kind
 }
 
-// notOne is JSON that a schema does not describe, or "" where anything goes.
-func (s schema) notOne() string {
+// invalidValue returns JSON that violates a schema, or "" if the schema accepts any value.
+func (s schema) invalidValue() string {
 	switch {
 	case s.is("string"), len(s.OneOf) > 0:
 		return "7"
@@ -65,8 +65,8 @@ func (s schema) notOne() string {
 	return ""
 }
 
-// wrongs are bodies with one field wrong: at says where.
-func (o openapi) wrongs(s schema, at string, wrap func(string) string, depth int) (out map[string]string) {
+// invalidBodies generates bodies with one invalid field each, at the path at.
+func (o openapi) invalidBodies(s schema, at string, wrap func(string) string, depth int) (out map[string]string) {
 	out = map[string]string{}
 	s = o.resolve(s)
 	if depth > 4 {
@@ -75,16 +75,16 @@ func (o openapi) wrongs(s schema, at string, wrap func(string) string, depth int
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		p := o.resolve(s.Properties[name])
 		inside := func(v string) string { return wrap(fmt.Sprintf("{%q: %s}", name, v)) }
-		if wrong := p.notOne(); wrong != "" {
+		if wrong := p.invalidValue(); wrong != "" {
 			out[at+name] = inside(wrong)
 		}
-		maps.Copy(out, o.wrongs(p, at+name+".", inside, depth+1))
+		maps.Copy(out, o.invalidBodies(p, at+name+".", inside, depth+1))
 		if p.Items != nil {
 			item := o.resolve(*p.Items)
-			if wrong := item.notOne(); wrong != "" {
+			if wrong := item.invalidValue(); wrong != "" {
 				out[at+name+"[0]"] = inside("[" + wrong + "]")
 			}
-			maps.Copy(out, o.wrongs(item, at+name+"[0].", func(v string) string { return inside("[" + v + "]") }, depth+1))
+			maps.Copy(out, o.invalidBodies(item, at+name+"[0].", func(v string) string { return inside("[" + v + "]") }, depth+1))
 		}
 	}
 	if len(s.Properties) > 0 {
@@ -93,11 +93,11 @@ func (o openapi) wrongs(s schema, at string, wrap func(string) string, depth int
 	return out
 }
 
-// Each field of each request's body, and each parameter, wrong in turn, as the program's own description lists them: 400 and
-// the place that is wrong, and nothing is done.
+// Each body field and parameter in the OpenAPI description is made invalid in turn. The request
+// must fail with 400, name the field and have no effect.
 func TestEachInvalidRequestField(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	var doc openapi
 	ask(t, "GET", w.url("n1", "/openapi.json"), "").into(t, &doc)
 	before := ask(t, "GET", w.url("n1", "/v1/supervisors"), "")
@@ -120,8 +120,8 @@ func TestEachInvalidRequestField(t *testing.T) {
 				}
 			}
 			hasBody := len(op.RequestBody.Content) > 0
-			if JSON, is := op.RequestBody.Content["application/json"]; is { // others are bytes, of which none are wrong
-				for at, body := range doc.wrongs(JSON.Schema, "", func(s string) string { return s }, 0) {
+			if JSON, is := op.RequestBody.Content["application/json"]; is { // other bodies are raw bytes, which are always valid
+				for at, body := range doc.invalidBodies(JSON.Schema, "", func(s string) string { return s }, 0) {
 					refuse(url, body, at)
 				}
 				refuse(url, `{"a": 1`, "body")
@@ -132,7 +132,7 @@ func TestEachInvalidRequestField(t *testing.T) {
 			if path[:3] != "/v1" {
 				continue
 			}
-			needed := "" // what else has to be there
+			needed := "" // other required fields
 			for _, p := range op.Parameters {
 				if p.In == "query" && p.Required {
 					needed += "&" + p.Name + "=1"
@@ -154,7 +154,7 @@ func TestEachInvalidRequestField(t *testing.T) {
 	}
 }
 
-// count is how many supervisors there are, without those that other tests start beside this one.
+// count counts the supervisors, excluding those of concurrent tests.
 func count(t *testing.T, supervisors answer) (n int) {
 	t.Helper()
 	var list struct{ Supervisors []struct{ Name string } }
@@ -167,10 +167,11 @@ func count(t *testing.T, supervisors answer) (n int) {
 	return n
 }
 
-// A body of 1 MiB is read, one byte more is refused as what it is: also when the client does not say how much it sends.
+// A body of 1 MiB is accepted and one more byte is rejected as too large, with or without
+// Content-Length.
 func TestBodyOneByteOverLimit(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	body := func(n int) string {
 		const head, tail = `{"name": "big", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "`, `"}]}]}`
 		return head + strings.Repeat("x", n-len(head)-len(tail)) + tail

@@ -36,14 +36,14 @@ func run(m *testing.M) (code int) {
 		panic(err)
 	}
 	code = m.Run()
-	if err := closeTown(); err != nil {
+	if err := closeSharedCluster(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = max(code, 1)
 	}
 	return code
 }
 
-// supnode runs the program to its end.
+// supnode runs the binary to completion.
 func supnode(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
@@ -52,7 +52,7 @@ func supnode(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	var out, complaints bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &complaints
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // and it says what it does
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // dumps its goroutines
 	cmd.WaitDelay = 5 * time.Second
 	err := cmd.Run()
 	var exit *exec.ExitError
@@ -62,36 +62,36 @@ func supnode(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	return cmd.ProcessState.ExitCode(), out.String(), complaints.String()
 }
 
-// refused runs a start that must fail, and returns what it said.
+// refused runs a start that must fail, and returns its output.
 func refused(t *testing.T, file string, status int, words ...string) string {
 	t.Helper()
-	got, _, said := supnode(t, "start", "--config", file)
+	got, _, output := supnode(t, "start", "--config", file)
 	if got != status {
 		t.Errorf("exit status %d, want %d", got, status)
 	}
-	wantWords(t, said, words...)
-	return said
+	wantOutput(t, output, words...)
+	return output
 }
 
-// lacks says which of some words is missing.
-func lacks(said string, words ...string) error {
+// lacks returns an error if any of the words is missing.
+func lacks(output string, words ...string) error {
 	for _, w := range words {
-		if !strings.Contains(said, w) {
-			return fmt.Errorf("it does not say %q:\n%s", w, said)
+		if !strings.Contains(output, w) {
+			return fmt.Errorf("output does not contain %q:\n%s", w, output)
 		}
 	}
 	return nil
 }
 
-// wantWords is what a person must be able to read; no stack or fault may be among it.
-func wantWords(t *testing.T, said string, words ...string) {
+// wantOutput checks that output contains the words and no stack trace.
+func wantOutput(t *testing.T, output string, words ...string) {
 	t.Helper()
-	if err := lacks(said, words...); err != nil {
+	if err := lacks(output, words...); err != nil {
 		t.Error(err)
 	}
 	for _, w := range []string{"panic:", "goroutine ", "SIGSEGV", "SIGBUS", "fatal error:", "%!"} {
-		if strings.Contains(said, w) {
-			t.Errorf("it says %q:\n%s", w, said)
+		if strings.Contains(output, w) {
+			t.Errorf("output contains %q:\n%s", w, output)
 		}
 	}
 }
@@ -102,25 +102,25 @@ func start(t *testing.T, file string) *process.Process {
 	return process.Start(t, exec.Command(program, "start", "--config", file))
 }
 
-// lone is a cluster of one server, in a folder of its own.
-type lone struct {
+// singleServer is a one-server cluster in its own directory.
+type singleServer struct {
 	dir, file, data string
 	rpc, admin      string
 }
 
-// newLone writes a config file; more is added to it.
-func newLone(t *testing.T, more string) lone {
+// newSingleServer writes a config file; more is added to it.
+func newSingleServer(t *testing.T, more string) singleServer {
 	t.Helper()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := lone{dir: dir, file: filepath.Join(dir, "n1.yaml"), data: filepath.Join(dir, "data"), rpc: machine.Addr(), admin: machine.Addr()}
+	l := singleServer{dir: dir, file: filepath.Join(dir, "n1.yaml"), data: filepath.Join(dir, "data"), rpc: machine.Addr(), admin: machine.Addr()}
 	l.write(t, l.file, more)
 	return l
 }
 
-func (l lone) write(t *testing.T, file, more string) {
+func (l singleServer) write(t *testing.T, file, more string) {
 	t.Helper()
 	put(t, file, fmt.Sprintf("node: {name: n1, data_dir: %s}\ncluster: {servers: [{name: n1, addr: %q}]}\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/**]}\n%s",
 		l.data, l.rpc, l.admin, more))
@@ -133,9 +133,9 @@ func put(t *testing.T, file, text string) {
 	}
 }
 
-// within is a context that ends when a test has waited long enough.
+// within returns a context with the standard test timeout.
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience) // also for what a test does when it is over
+	ctx, cancel := context.WithTimeout(context.Background(), await.Patience) // also usable during cleanup
 	t.Cleanup(cancel)
 	return ctx
 }

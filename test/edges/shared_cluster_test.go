@@ -22,14 +22,15 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// town is a cluster of three with the supervisor "steady": a child on each node, c1 on n1 and so on.
-type town struct {
+// testCluster is a three-node cluster whose supervisor "steady" has a child on each node: c1 on n1, and so
+// on.
+type testCluster struct {
 	*cluster.Cluster
 	client *cluster.Client
 }
 
-// newTown starts one; change may edit a node's config file before. fast_failover is on.
-func newTown(dir string, change func(name, text string) string) (*town, error) {
+// newCluster starts a cluster with fast_failover. change may edit each node's config file first.
+func newCluster(dir string, change func(name, text string) string) (*testCluster, error) {
 	c, err := cluster.New(cluster.Config{Binary: program, Dir: dir, Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
 	if err != nil {
@@ -50,7 +51,7 @@ func newTown(dir string, change func(name, text string) string) (*town, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
 	defer cancel()
-	w := &town{Cluster: c, client: c.Client()}
+	w := &testCluster{Cluster: c, client: c.Client()}
 	if err := c.Start(ctx); err != nil {
 		return nil, errors.Join(err, w.tails(), w.Close())
 	}
@@ -66,7 +67,7 @@ func newTown(dir string, change func(name, text string) string) (*town, error) {
 }
 
 // tails is the end of each node's log, as an error.
-func (w *town) tails() error {
+func (w *testCluster) tails() error {
 	var errs []error
 	for _, name := range w.Names() {
 		errs = append(errs, fmt.Errorf("---- %s\n%s", name, w.Node(name).Tail(20)))
@@ -74,10 +75,10 @@ func (w *town) tails() error {
 	return errors.Join(errs...)
 }
 
-// startTown is a town of the test's own.
-func startTown(t *testing.T, change func(name, text string) string) *town {
+// startCluster starts a cluster for one test.
+func startCluster(t *testing.T, change func(name, text string) string) *testCluster {
 	t.Helper()
-	w, err := newTown(t.TempDir(), change)
+	w, err := newCluster(t.TempDir(), change)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,8 +86,8 @@ func startTown(t *testing.T, change func(name, text string) string) *town {
 	return w
 }
 
-// lives are the incarnations of steady's children on these nodes; of all without names.
-func (w *town) lives(t *testing.T, nodes ...string) map[string]string {
+// incarnations returns the incarnations of steady's children on the named nodes, or by default on all.
+func (w *testCluster) incarnations(t *testing.T, nodes ...string) map[string]string {
 	t.Helper()
 	children, err := w.client.Children(within(t), "steady")
 	if err != nil {
@@ -101,23 +102,23 @@ func (w *town) lives(t *testing.T, nodes ...string) map[string]string {
 	return out
 }
 
-// undisturbed is called before something is done to a cluster; what it returns, afterwards: the children on these nodes must
-// run on as they did.
-func (w *town) undisturbed(t *testing.T, nodes ...string) func() {
+// undisturbed records the children on the given nodes, and returns a function that checks that none
+// has restarted.
+func (w *testCluster) undisturbed(t *testing.T, nodes ...string) func() {
 	t.Helper()
-	before := w.lives(t, nodes...)
+	before := w.incarnations(t, nodes...)
 	return func() {
 		t.Helper()
-		if diff := cmp.Diff(before, w.lives(t, nodes...)); diff != "" {
+		if diff := cmp.Diff(before, w.incarnations(t, nodes...)); diff != "" {
 			t.Errorf("children were disturbed:\n%s\n%v", diff, w.tails())
 		}
 	}
 }
 
 // url is a node's admin address with a path.
-func (w *town) url(node, path string) string { return "http://" + w.Node(node).Admin + path }
+func (w *testCluster) url(node, path string) string { return "http://" + w.Node(node).Admin + path }
 
-// answer is what a node answered.
+// answer is an HTTP response.
 type answer struct {
 	status int
 	header http.Header
@@ -132,7 +133,7 @@ func (a answer) into(t *testing.T, v any) {
 	}
 }
 
-// problem is a refusal as its answer says it.
+// problem is the body of an error response.
 type problem struct {
 	Code, Detail string
 	Bound        int64
@@ -170,19 +171,19 @@ func try(ctx context.Context, method, url, body string, headers ...string) (answ
 	return answer{res.StatusCode, res.Header, string(b)}, err
 }
 
-// The town that tests share which only knock at a healthy cluster.
+// The cluster that non-destructive tests share.
 var (
-	shared   *town
+	shared   *testCluster
 	sharedIn string
 	build    sync.Once
 	broken   error
 )
 
-func theTown(t *testing.T) *town {
+func sharedCluster(t *testing.T) *testCluster {
 	t.Helper()
 	build.Do(func() {
 		if sharedIn, broken = os.MkdirTemp("", "supnode-town-"); broken == nil {
-			shared, broken = newTown(sharedIn, nil)
+			shared, broken = newCluster(sharedIn, nil)
 		}
 	})
 	if broken != nil {
@@ -191,8 +192,8 @@ func theTown(t *testing.T) *town {
 	return shared
 }
 
-// closeTown ends the shared town, which must be as healthy as ever.
-func closeTown() error {
+// closeSharedCluster stops the shared cluster, which must still be healthy.
+func closeSharedCluster() error {
 	if sharedIn != "" {
 		defer os.RemoveAll(sharedIn)
 	}

@@ -14,11 +14,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// Clients that are slow with a header, with a body, or with reading a stream or an answer: each is dropped within its bound,
-// and meanwhile nobody else waits.
+// Clients that send or read too slowly are disconnected in time and do not delay others.
 func TestSlowClients(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)
 	t.Cleanup(unharmed)
 	dial := func(t *testing.T) net.Conn {
@@ -32,11 +31,11 @@ func TestSlowClients(t *testing.T) {
 	dropped := func(t *testing.T, c net.Conn, bound time.Duration) string {
 		t.Helper()
 		began := time.Now()
-		said := closes(t, "a slow client", c)
+		output := awaitClose(t, "a slow client", c)
 		if took := time.Since(began); took > bound+10*time.Second {
-			t.Errorf("kept for %s, the bound is %s", took, bound)
+			t.Errorf("open for %s, want at most %s", took, bound)
 		}
-		return string(said)
+		return string(output)
 	}
 	t.Run("header", func(t *testing.T) {
 		t.Parallel()
@@ -58,23 +57,23 @@ func TestSlowClients(t *testing.T) {
 		}
 		c := dial(t)
 		fmt.Fprintf(c, "POST /v1/supervisors HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{\"name\":")
-		said := dropped(t, c, 10*time.Second)
-		if !strings.Contains(said, "400 Bad Request") || !strings.Contains(said, "the body did not arrive within 10s") {
-			t.Errorf("it was told %q", said)
+		output := dropped(t, c, 10*time.Second)
+		if !strings.Contains(output, "400 Bad Request") || !strings.Contains(output, "the body did not arrive within 10s") {
+			t.Errorf("response = %q", output)
 		}
 	})
-	// Nor is the rest waited for of a request that is refused at once.
+	// The server does not wait for the body of a request that it rejects immediately.
 	for what, c := range map[string]struct{ host, path, length, words string }{
-		"body of a stranger":      {"evil.example", "supervisors", "100", "403 Forbidden"},
-		"body that is too large":  {"127.0.0.1", "supervisors", "5000000", "413 Request Entity Too Large"},
-		"body to nothing":         {"127.0.0.1", "nothing", "100", "404 Not Found"},
-		"body that comes by drip": {"127.0.0.1", "supervisors", "100", "400 Bad Request"},
+		"body with a foreign host":  {"evil.example", "supervisors", "100", "403 Forbidden"},
+		"body that is too large":    {"127.0.0.1", "supervisors", "5000000", "413 Request Entity Too Large"},
+		"body for an unknown route": {"127.0.0.1", "nothing", "100", "404 Not Found"},
+		"trickled body":             {"127.0.0.1", "supervisors", "100", "400 Bad Request"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			conn := dial(t)
 			fmt.Fprintf(conn, "POST /v1/%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %s\r\n\r\n", c.path, c.host, c.length)
-			if strings.HasSuffix(what, "drip") {
+			if what == "trickled body" {
 				stop := make(chan struct{})
 				defer close(stop)
 				go func() {
@@ -89,8 +88,8 @@ func TestSlowClients(t *testing.T) {
 					}
 				}()
 			}
-			if said := dropped(t, conn, 10*time.Second); !strings.Contains(said, c.words) {
-				t.Errorf("it was told %q", said)
+			if output := dropped(t, conn, 10*time.Second); !strings.Contains(output, c.words) {
+				t.Errorf("response = %q", output)
 			}
 		})
 	}
@@ -108,7 +107,7 @@ func TestSlowClients(t *testing.T) {
 		if line, err := bufio.NewReader(slow.Body).ReadString('\n'); err != nil || !strings.HasPrefix(line, "id: 1") {
 			t.Fatalf("%q, %v", line, err)
 		}
-		// It reads no further. Others follow, and see everything at once.
+		// This client stops reading. Others must still receive all events promptly.
 		other, err := http.NewRequestWithContext(within(t), "GET", w.url("n1", "/v1/events"), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -146,10 +145,11 @@ func TestSlowClients(t *testing.T) {
 	})
 }
 
-// Streams have a bound; whoever comes after is told so, with the bound, and is let in when one goes.
+// A stream beyond the limit is rejected with an error that names the limit, and accepted once
+// another closes.
 func TestFollowerLimit(t *testing.T) {
 	t.Parallel()
-	w := theTown(t)
+	w := sharedCluster(t)
 	follow := func() (*http.Response, error) {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", w.url("n3", "/v1/events"), nil)
 		if err != nil {
@@ -189,7 +189,7 @@ func TestFollowerLimit(t *testing.T) {
 	}
 	open[0].Body.Close()
 	open = open[1:]
-	await.Nil(t, "a place to be free", func() error {
+	await.Nil(t, "a stream to be accepted", func() error {
 		res, err := follow()
 		if err != nil {
 			return err

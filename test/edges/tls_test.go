@@ -21,7 +21,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// certificates are what `supnode tls init` makes, in a folder, and what it would not make.
+// certificates is a directory with the output of `supnode tls init` and some invalid certificates.
 type certificates struct {
 	t   *testing.T
 	dir string
@@ -30,8 +30,8 @@ type certificates struct {
 func newCertificates(t *testing.T, nodes ...string) certificates {
 	t.Helper()
 	dir := t.TempDir()
-	if status, _, said := supnode(t, append([]string{"tls", "init", "--dir", dir}, nodes...)...); status != 0 {
-		t.Fatal(said)
+	if status, _, output := supnode(t, append([]string{"tls", "init", "--dir", dir}, nodes...)...); status != 0 {
+		t.Fatal(output)
 	}
 	return certificates{t, dir}
 }
@@ -43,7 +43,7 @@ func (c certificates) block(cert string) string {
 	return fmt.Sprintf("tls: {ca: %s, cert: %s, key: %s}", c.file("ca.pem"), c.file(cert+".pem"), c.file(cert+"-key.pem"))
 }
 
-// expired signs a certificate for a node that was good until an hour ago, and names its files.
+// expired creates a node certificate that expired an hour ago, and returns the name of its files.
 func (c certificates) expired(node, as string) {
 	c.t.Helper()
 	read := func(name string) []byte {
@@ -82,24 +82,24 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 	return k.(*ecdsa.PrivateKey), nil
 }
 
-// A certificate that is not the right one keeps a node out: both sides say why, the one that is kept out in its /readyz too, and
-// the cluster goes on.
+// A node with the wrong certificate is rejected. Both sides log the reason, the rejected node also
+// reports it in /readyz, and the cluster keeps working.
 func TestPeerWithWrongCertificate(t *testing.T) {
 	t.Parallel()
 	good, strangers := newCertificates(t, "n1", "n2", "n3", "a1", "a2"), newCertificates(t, "a1")
-	w := startTown(t, func(name, text string) string {
+	w := startCluster(t, func(name, text string) string {
 		return strings.Replace(text, "rpc:\n", "rpc:\n  "+good.block(name)+"\n", 1)
 	})
 	unharmed := w.undisturbed(t)
 	t.Cleanup(unharmed)
 	for what, c := range map[string]struct {
 		tls    string
-		itself []string // what the node says
+		itself []string // expected from the rejected node
 		others []string // what a server logs
 	}{
 		"of another CA":    {strangers.block("a1"), []string{"certificate is not signed by the CA in " + strangers.file("ca.pem"), "may belong to another cluster"}, []string{"refused a TLS connection"}},
 		"of another node":  {good.block("a2"), []string{"rpc.tls.cert", "is the certificate of a2, not of node a1"}, nil},
-		"and none at all":  {"insecure: false", []string{"TLS", "set rpc.tls on both nodes or on neither"}, []string{"plain-text connection"}},
+		"no certificate":   {"insecure: false", []string{"TLS", "set rpc.tls on both nodes or on neither"}, []string{"plain-text connection"}},
 		"the right one":    {good.block("a1"), nil, nil},
 		"half a wrong one": {strings.Replace(strangers.block("a1"), strangers.file("ca.pem"), good.file("ca.pem"), 1), []string{"rpc.tls.c"}, nil},
 	} {
@@ -123,7 +123,7 @@ func TestPeerWithWrongCertificate(t *testing.T) {
 				p.Leaves(syscall.SIGTERM)
 				return
 			}
-			await.Nil(t, "the node to say why it is kept out", func() error {
+			await.Nil(t, "the node to report why it is rejected", func() error {
 				a, err := try(t.Context(), "GET", "http://"+admin+"/readyz", "")
 				if err != nil {
 					return err
@@ -135,22 +135,22 @@ func TestPeerWithWrongCertificate(t *testing.T) {
 				}
 				return nil
 			})
-			await.Nil(t, "its log to say it too", func() error { return lacks(p.Said(), append(c.itself, "no leader is known")...) })
-			wantWords(t, p.Said())
-			await.Nil(t, "the servers to say why, twice", func() error {
+			await.Nil(t, "the node to log the reason", func() error { return lacks(p.Said(), append(c.itself, "no leader is known")...) })
+			wantOutput(t, p.Said())
+			await.Nil(t, "the servers to log the reason twice", func() error {
 				logs := ""
 				for _, n := range w.Names() {
 					logs += mustRead(t, w.Node(n).LogFile)
 				}
 				for _, word := range c.others {
 					if strings.Count(logs, word) <= len(w.Names()) {
-						return fmt.Errorf("%q stands too seldom in %s", word, logs)
+						return fmt.Errorf("too few occurrences of %q in %s", word, logs)
 					}
 				}
-				// A node that is turned away asks again and again, at a pace that a fleet of them can keep.
+				// A rejected node retries slowly enough that many of them cannot overload a server.
 				for _, more := range regexp.MustCompile(`more_of_the_same=(\d+)`).FindAllStringSubmatch(logs, -1) {
 					if n, _ := strconv.Atoi(more[1]); n > 30 {
-						t.Errorf("a server was asked %d times in a second", n)
+						t.Errorf("a server was dialed %d times in a second", n)
 					}
 				}
 				return nil
@@ -160,7 +160,8 @@ func TestPeerWithWrongCertificate(t *testing.T) {
 	}
 }
 
-// What is wrong with the files of rpc.tls or admin.tls is said at the start, with the place in the config file.
+// Unusable rpc.tls or admin.tls files are reported at startup, with their position in the config
+// file.
 func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 	t.Parallel()
 	good := newCertificates(t, "n1", "n2")
@@ -176,45 +177,45 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 		words  []string
 	}{
 		"no CA":                  {use("no.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca cannot be read", "no such file"}},
-		"a CA without content":   {use("empty.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "empty.pem contains no PEM certificate"}},
+		"an empty CA":            {use("empty.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "empty.pem contains no PEM certificate"}},
 		"a CA that is junk":      {use("junk.pem", "n1.pem", "n1-key.pem"), 2, []string{"rpc.tls.ca", "junk.pem contains no PEM certificate"}},
 		"a cert that is junk":    {use("ca.pem", "junk.pem", "n1-key.pem"), 2, []string{"rpc.tls: cert and key do not match"}},
 		"a key of another cert":  {use("ca.pem", "n1.pem", "n2-key.pem"), 2, []string{"rpc.tls: cert and key do not match", "private key does not match public key"}},
 		"a folder for a key":     {use("ca.pem", "n1.pem", "."), 2, []string{"rpc.tls.key cannot be read", "is a directory"}},
-		"a cert that is over":    {use("ca.pem", "old.pem", "old-key.pem"), 1, []string{"rpc.tls.cert", "old.pem", "expired"}},
+		"an expired cert":        {use("ca.pem", "old.pem", "old-key.pem"), 1, []string{"rpc.tls.cert", "old.pem", "expired"}},
 		"a cert of another node": {use("ca.pem", "n2.pem", "n2-key.pem"), 1, []string{"rpc.tls.cert", "n1", "n2"}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			l := newLone(t, "rpc: {tls: "+c.tls+"}\n")
-			said := refused(t, l.file, c.status, c.words...)
-			if c.status == 2 && !strings.Contains(said, l.file+":5:") {
-				t.Errorf("no place in the file: %s", said)
+			l := newSingleServer(t, "rpc: {tls: "+c.tls+"}\n")
+			output := refused(t, l.file, c.status, c.words...)
+			if c.status == 2 && !strings.Contains(output, l.file+":5:") {
+				t.Errorf("the error has no position: %s", output)
 			}
 			if _, err := os.Stat(filepath.Join(l.data, "raft", "raft.db")); err == nil {
-				t.Error("a Raft log was begun")
+				t.Error("a Raft log was created")
 			}
 		})
 	}
-	t.Run("a key that may not be read", func(t *testing.T) {
+	t.Run("an unreadable key", func(t *testing.T) {
 		t.Parallel()
 		put(t, good.file("closed-key.pem"), mustRead(t, good.file("n2-key.pem")))
 		if err := os.Chmod(good.file("closed-key.pem"), 0); err != nil {
 			t.Fatal(err)
 		}
-		command := []string{program, "start", "--config", newLone(t, "rpc: {tls: "+use("ca.pem", "n2.pem", "closed-key.pem")+"}\n").file}
-		if os.Geteuid() == 0 { // who may read every file, unless without capabilities
+		command := []string{program, "start", "--config", newSingleServer(t, "rpc: {tls: "+use("ca.pem", "n2.pem", "closed-key.pem")+"}\n").file}
+		if os.Geteuid() == 0 { // root can read any file unless it drops its capabilities
 			command = append([]string{"setpriv", "--bounding-set=-all", "--inh-caps=-all"}, command...)
 		}
-		said, err := exec.CommandContext(within(t), command[0], command[1:]...).CombinedOutput()
+		output, err := exec.CommandContext(within(t), command[0], command[1:]...).CombinedOutput()
 		if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) || exit.ExitCode() != 2 {
-			t.Errorf("it ended with %v", err)
+			t.Errorf("exited with %v", err)
 		}
-		wantWords(t, string(said), "rpc.tls.key cannot be read", "permission denied")
+		wantOutput(t, string(output), "rpc.tls.key cannot be read", "permission denied")
 	})
 	t.Run("HTTPS", func(t *testing.T) {
 		t.Parallel()
-		l := newLone(t, "")
+		l := newSingleServer(t, "")
 		text := mustRead(t, l.file)
 		put(t, l.file, strings.Replace(text, "admin: {", fmt.Sprintf("admin: {tls: {cert: %s, key: %s}, ", good.file("n1.pem"), good.file("n2-key.pem")), 1))
 		refused(t, l.file, 2, "admin.tls: cert and key do not match", l.file+":3:")

@@ -108,13 +108,13 @@ func (s *stage) fill() {
 		specs = append(specs, map[string]any{"id": fmt.Sprintf("w%d", i+1), "behavior": "exec",
 			"args": []any{map[string]any{"command": child, "args": []string{"-tick", "1h", "-dir", s.dir}}}})
 	}
-	// One restart that is counted would stop it all.
+	// A single counted restart would stop the supervisor.
 	s.check(s.client.StartSupervisor(s.ctx, map[string]any{"name": "pool", "selector": "round_robin", "children": specs,
 		"restart_intensity": map[string]any{"max_restarts": 0, "within": "1h"}}, "fill"))
 	s.await("every child to have started", func(now map[string]history.Life) bool { return len(now) == children })
 }
 
-// now are the newest lives, by child.
+// now returns the newest journal of each child.
 func (s *stage) now() map[string]history.Life {
 	s.t.Helper()
 	now, _ := s.lives()
@@ -144,14 +144,14 @@ func (s *stage) await(what string, ok func(map[string]history.Life) bool) {
 			for _, l := range now {
 				on[l.Node]++
 			}
-			return fmt.Errorf("they run on %v", on)
+			return fmt.Errorf("children run on %v", on)
 		}
 		return nil
 	}))
 }
 
-// replaced checks that every child that ran on a node has ended there and lived once since, by its own records, and that no
-// other child was touched. It returns how many there were, and how long the one in the middle was missing.
+// replaced checks the journals: every child of a node stopped there and restarted once, and no
+// other child restarted. It returns their number and their median downtime.
 func (s *stage) replaced(before map[string]history.Life, node string) (moved int, missing time.Duration) {
 	s.t.Helper()
 	now, all := s.lives()
@@ -172,10 +172,10 @@ func (s *stage) replaced(before map[string]history.Life, node string) (moved int
 		last := ended[process{was.Incarnation, was.PID}]
 		switch {
 		case was.Node != node && count[id] != 1:
-			s.t.Errorf("%s was not to be touched and has lived %d times since", id, count[id])
+			s.t.Errorf("%s should be unaffected but has started %d times since", id, count[id])
 		case was.Node != node:
 		case count[id] != 2 || last.Stop == "":
-			s.t.Errorf("%s has lived %d times, and said at its end %q", id, count[id], last.Stop)
+			s.t.Errorf("%s has started %d times and exited with %q", id, count[id], last.Stop)
 		default:
 			gaps = append(gaps, now[id].Start.Sub(last.Last()))
 		}
@@ -187,10 +187,9 @@ func (s *stage) replaced(before map[string]history.Life, node string) (moved int
 	return len(gaps), gaps[len(gaps)/2]
 }
 
-// together is the largest number of children that were being moved at one time, by the log of a node that served all the while:
-// told to move, and not yet running elsewhere. One that takes longer than a turn makes room for the next, so it no longer
-// counts; on a slow machine many do.
-func (s *stage) together(node string, after uint64) (most int) {
+// peakMoves returns the peak number of concurrent moves, from the log of a node that stayed up. A
+// move that outlasts its turn no longer counts, which is common on a slow machine.
+func (s *stage) peakMoves(node string, after uint64) (most int) {
 	s.t.Helper()
 	log, err := store.ReadLog(filepath.Join(s.Node(node).Data, "raft"), after+1, store.MaxRead)
 	s.check(err)
@@ -208,7 +207,7 @@ func (s *stage) together(node string, after uint64) (most int) {
 		for _, c := range e.Commands {
 			switch {
 			case c.Establish != nil:
-				clear(open) // another leader knows of those that it sees stop
+				clear(open) // a new leader knows only of the moves that it sees stopping
 			case c.Report != nil && c.Report.Kind == fsm.ReportRunning && open[c.Report.Key].inc.Less(c.Report.Inc):
 				delete(open, c.Report.Key)
 			}
@@ -237,11 +236,11 @@ func (s *stage) newest(node string) uint64 {
 	return log[0].Index
 }
 
-// handsOver does something to a node after which everything that ran on it is to run elsewhere, some at a time and without
-// being counted, and undoes it.
-func (s *stage) handsOver(what string, who func() string, do, undo func(node string)) {
+// checkEvacuation evacuates a node, checks that its children move in batches without counting as
+// restarts, and restores the node.
+func (s *stage) checkEvacuation(what string, who func() string, do, undo func(node string)) {
 	s.t.Helper()
-	s.even()
+	s.rebalance()
 	node, before := who(), s.now()
 	other := s.Others(node)[0]
 	since := s.newest(other)
@@ -250,8 +249,8 @@ func (s *stage) handsOver(what string, who func() string, do, undo func(node str
 	s.empty(node)
 	took := time.Since(began)
 	moved, missing := s.replaced(before, node)
-	most := s.together(other, since)
-	s.t.Logf("%s: %d are elsewhere after %v, %d at a time, half of them missing no longer than %v", what, moved, took.Round(time.Millisecond), most,
+	most := s.peakMoves(other, since)
+	s.t.Logf("%s: %d moved in %v, %d at a time, median downtime %v", what, moved, took.Round(time.Millisecond), most,
 		missing.Round(time.Millisecond))
 	if moved < children/3 || most > atATime {
 		s.t.Errorf("%s: %d were handed over, %d at a time", what, moved, most)
@@ -264,7 +263,7 @@ func (s *stage) handsOver(what string, who func() string, do, undo func(node str
 	undo(node)
 }
 
-// empty waits until every child's newest life is on another node.
+// empty waits until no child's newest run is on the node.
 func (s *stage) empty(node string) {
 	s.t.Helper()
 	s.await("nothing to run on "+node, func(now map[string]history.Life) bool {
@@ -294,14 +293,14 @@ func (s *stage) run(args ...string) string {
 	return string(out)
 }
 
-// term has a node leave, and waits until its process has ended well.
+// term shuts a node down gracefully and waits for a clean exit.
 func (s *stage) term(node string) {
 	s.t.Helper()
 	s.check(s.Node(node).Term())
 	status, err := s.Node(node).Wait(s.ctx)
 	s.check(err)
 	if status != 0 {
-		s.t.Fatalf("%s ended with status %d", node, status)
+		s.t.Fatalf("%s exited with status %d", node, status)
 	}
 }
 
@@ -318,11 +317,11 @@ func (s *stage) member(name string) (m cluster.Member) {
 	return m
 }
 
-// even spreads the children again, and waits until that is done.
-func (s *stage) even() {
+// rebalance rebalances the children and waits for the moves.
+func (s *stage) rebalance() {
 	s.t.Helper()
 	s.run("nodes", "rebalance")
-	s.await("the children to be even", func(now map[string]history.Life) bool {
+	s.await("the children to be balanced", func(now map[string]history.Life) bool {
 		on := map[string]int{}
 		for _, l := range now {
 			on[l.Node]++
@@ -347,7 +346,7 @@ func (s *stage) follower() string { return s.Others(s.leader())[0] }
 
 func (s *stage) drain(node string) { s.run("nodes", "drain", node) }
 
-// undrain looks at what the drain has come to, and undoes it.
+// undrain checks the result of a drain and undoes it.
 func (s *stage) undrain(node string) {
 	s.t.Helper()
 	if m := s.member(node); m.Status != "draining" || m.ChildCount != 0 || m.Role == "leader" {
@@ -366,15 +365,15 @@ func (s *stage) start(node string) {
 	s.check(s.Ready(s.ctx))
 }
 
-// The children of a node that is drained, or whose process gets a TERM, move a few at a time, so that each is missing hardly
-// longer than its own stop and start take: not as long as all of them together.
+// After a drain or SIGTERM, children move a few at a time, so that each is down for little longer
+// than its own stop and start.
 func TestMovesAreBatched(t *testing.T) {
 	s := open(t)
 	s.fill()
-	s.handsOver("drain of a follower", s.follower, s.drain, s.undrain)
-	s.handsOver("drain of the leader", s.leader, s.drain, s.undrain)
-	s.handsOver("TERM of a follower", s.follower, s.term, s.start)
-	s.handsOver("TERM of the leader", s.leader, s.term, s.start)
+	s.checkEvacuation("drain of a follower", s.follower, s.drain, s.undrain)
+	s.checkEvacuation("drain of the leader", s.leader, s.drain, s.undrain)
+	s.checkEvacuation("TERM of a follower", s.follower, s.term, s.start)
+	s.checkEvacuation("TERM of the leader", s.leader, s.term, s.start)
 }
 
 // A rolling restart: every node gets a TERM in turn and is started again. Nothing is lost, nothing is counted.
@@ -396,10 +395,10 @@ func TestRollingRestartLosesAndCountsNothing(t *testing.T) {
 	now := s.now()
 	for _, c := range all {
 		if c.Status != "running" || now[c.ID].Incarnation != c.Incarnation {
-			t.Errorf("%+v, by its own records incarnation %d", c, now[c.ID].Incarnation)
+			t.Errorf("%+v, but its journal has incarnation %d", c, now[c.ID].Incarnation)
 		}
 	}
 	if m := s.member("n3"); m.ChildCount != 0 {
-		t.Errorf("nothing comes back by itself: %+v", m)
+		t.Errorf("children moved back without a rebalance: %+v", m)
 	}
 }

@@ -16,14 +16,16 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// What is asked at once, or lost at once, is more than an entry of the log may concern. Few others live beside it.
+// The large supervisor has more children than one log entry may affect. A small one runs next to
+// it.
 const (
 	large = 3 * leader.MaxPlacements
 	few   = 30
 )
 
-// TestF1LargeOperationsDoNotDisturbCluster has three nodes share one core: a manifest is started, and then the node that has all of its
-// children is killed. No lease lapses, nobody else leads, no other child is restarted; and no entry of the log was large.
+// TestF1LargeOperationsDoNotDisturbCluster starts a large manifest on three nodes that share one
+// core, and kills the node that has all its children. No lease expires, the leader stays, no other
+// child restarts and no log entry is large.
 func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -71,7 +73,7 @@ func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 	check(err)
 
 	if n := c.Restarts(others, began, victim); n > 0 {
-		t.Errorf("%d other children began anew", n)
+		t.Errorf("%d other children restarted", n)
 	}
 	for node := range 3 {
 		if node == victim {
@@ -80,7 +82,7 @@ func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 		l, err := c.Lease(ctx, node)
 		check(err)
 		if l.Lapses > 0 || l.Term > elected.Term {
-			t.Errorf("node %d: %d leases lapsed, and it is term %d", node+1, l.Lapses, l.Term)
+			t.Errorf("node %d: %d leases expired, term %d", node+1, l.Lapses, l.Term)
 		}
 	}
 	log, err := store.ReadLog(filepath.Join(dir, "n"+string(rune('1'+first)), "raft"), 1, store.MaxRead)
@@ -106,7 +108,7 @@ func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 	}
 }
 
-// places are those of a pool's children.
+// places returns the locations of a pool's children.
 func places(p actors.Pool) (all []int) {
 	for i := range p.N {
 		all = append(all, p.First+i)

@@ -29,7 +29,7 @@ func TestCommandLine(t *testing.T) {
 		{"--speed 3", "not defined: -speed"},
 	} {
 		if _, err := parse(strings.Fields(c.line), io.Discard); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: it says %v, want %q", c.line, err, c.says)
+			t.Errorf("%s: got %v, want %q", c.line, err, c.says)
 		}
 	}
 	for line, want := range map[string][]string{
@@ -52,7 +52,7 @@ func TestCommandLine(t *testing.T) {
 		t.Errorf("%q, %v, %v", o.again, o.kept, err)
 	}
 	if o, err := parse([]string{"--faults", "recover"}, io.Discard); err != nil || o.time < time.Minute+15*time.Second {
-		t.Errorf("a fault that takes long has %v, %v", o.time, err)
+		t.Errorf("with a slow fault: got %v, %v", o.time, err)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestEveryFaultFamilyRunsBeforeRepeats(t *testing.T) {
 		for i := range d.all {
 			f, ok := d.next(any)
 			if !ok || i < d.families() && families[f.Family()] || names[f.Name] {
-				t.Fatalf("seed %d: %s comes again as number %d", seed, f, i+1)
+				t.Fatalf("seed %d: %s repeats at position %d", seed, f, i+1)
 			}
 			families[f.Family()], names[f.Name] = true, true
 		}
@@ -92,7 +92,7 @@ func TestEveryFaultFamilyRunsBeforeRepeats(t *testing.T) {
 	}
 }
 
-// Where a line cannot be written over, each says what there is to say once.
+// Without a terminal, progress lines are not repeated.
 func TestProgressInFile(t *testing.T) {
 	t.Parallel()
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))

@@ -52,16 +52,16 @@ func TestDevLeavesNothing(t *testing.T) {
 	}
 	await(t, ctx, "the demo's commands", func() error {
 		if running() == 0 {
-			return fmt.Errorf("none runs")
+			return fmt.Errorf("no command is running")
 		}
 		return nil
 	})
 	must(t, cmd.Process.Signal(os.Interrupt))
 	if err := <-ended; err != nil {
-		t.Errorf("it ended with %v and said\n%s", err, out.String())
+		t.Errorf("exited with %v and output\n%s", err, out.String())
 	}
 	var left []string
-	err = cluster.Until(ctx, "nothing to be left", func(context.Context) error {
+	err = cluster.Until(ctx, "leftovers to disappear", func(context.Context) error {
 		left = nil
 		all, err := proc.Of(dir)
 		must(t, err)

@@ -53,11 +53,11 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
-// quiet is how long the share of go test watches that nothing starts; the full run watches for longer than W.
+// quiet is the length of the stability check under go test. The command uses more than W.
 const quiet = 500 * time.Millisecond
 
-// lasting is a lease that a node on this machine can renew in time.
-func lasting() time.Duration {
+// leaseTTL returns a lease TTL that a node on this machine can renew in time.
+func leaseTTL() time.Duration {
 	if *ttl != 0 {
 		return *ttl
 	}
@@ -66,7 +66,7 @@ func lasting() time.Duration {
 
 func setting(t *testing.T, failover string, proxied bool) rounds.Options {
 	needsProcesses(t)
-	ttl := lasting()
+	ttl := leaseTTL()
 	return rounds.Options{
 		Binary: programs.Binary, Child: programs.Child, Seed: *seed, Timing: history.Timing{H: ttl / 10, TTL: ttl}, FastFailover: failover,
 		Proxied: proxied, Quiet: quiet, Log: t.Logf,
@@ -142,7 +142,7 @@ func TestKillsWithoutFastFailover(t *testing.T) {
 	runFaults(t, "off", false, kills...)
 }
 
-// Pauses and partitions, of whom the full run plays each with both settings.
+// Pauses and partitions. The command runs each with both settings.
 func TestPausesWithFastFailover(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -167,14 +167,14 @@ func TestPartitionsWithoutFastFailover(t *testing.T) {
 	runFaults(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
 }
 
-// Servers are replaced, added and removed, and what is left after that still bears the loss of its leader.
+// After servers are replaced, added and removed, the cluster still survives the loss of its leader.
 func TestMembershipChanges(t *testing.T) {
 	long(t)
 	t.Parallel()
 	runFaults(t, "off", false, "replace", "grow", "shrink", "kill-leader")
 }
 
-func TestAnUpgrade(t *testing.T) {
+func TestRollingUpgrade(t *testing.T) {
 	long(t)
 	t.Parallel()
 	var err error
@@ -185,14 +185,15 @@ func TestAnUpgrade(t *testing.T) {
 	runFaults(t, "loopback", false, "upgrade")
 }
 
-// What the lost servers had acknowledged may be missing, and nothing else; no child starts before every former lease is over.
-func TestARecovery(t *testing.T) {
+// A recovery may lose only what the lost servers acknowledged. No child starts until all previous
+// leases have expired.
+func TestQuorumRecovery(t *testing.T) {
 	long(t)
 	t.Parallel()
 	runFaults(t, "off", false, "recover")
 }
 
-// stage opens a cluster for a story of its own.
+// stage starts a cluster for one test.
 func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.Context) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -207,9 +208,9 @@ func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.
 		if !t.Failed() {
 			return
 		}
-		if h := s.Abandon(); len(h.Streams) > 0 { // else verify kept it
+		if h := s.Abandon(); len(h.Streams) > 0 { // otherwise verify saved it
 			dir := filepath.Join(*keep, fmt.Sprintf("%d-%s", s.Seed, filepath.Base(t.Name())))
-			t.Logf("evidence kept in %s (%v)", dir, s.Keep(dir, h, "the story was given up\n"))
+			t.Logf("evidence kept in %s (%v)", dir, s.Keep(dir, h, "the test was aborted\n"))
 		}
 	})
 	return s, ctx

@@ -15,7 +15,7 @@ import (
 // The exit statuses.
 const (
 	held   = 0
-	broken = 1 // or nothing could be shown
+	broken = 1 // or the run was inconclusive
 	misuse = 2
 )
 
@@ -30,7 +30,7 @@ func run(args []string) (status int) {
 		fmt.Fprintf(os.Stderr, "%v\nUsage: go run ./test/jepsen-lite [--time 60s] [--faults all]; see --help for all options.\n", err)
 		return misuse
 	}
-	// The first Ctrl-C lets the fault that is being played come to its end, the second one ends everything.
+	// The first Ctrl-C finishes the current fault, and the second exits immediately.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
@@ -49,7 +49,7 @@ func run(args []string) (status int) {
 	return held
 }
 
-// recheck judges kept histories again.
+// recheck checks saved histories again.
 func recheck(_ context.Context, o options) (ok bool, err error) {
 	w := newRun(o)
 	for _, path := range o.kept {

@@ -17,15 +17,15 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
 
-// The limits of what can be asked for.
+// Limits of the options.
 const (
 	minTime, maxTime = 10 * time.Second, 24 * time.Hour
 	maxRounds        = 1000
-	minTTL, maxTTL   = time.Second, time.Minute // below it a busy machine ends leases by itself
+	minTTL, maxTTL   = time.Second, time.Minute // shorter leases expire without a fault on a busy machine
 	defaultTime      = time.Minute
 )
 
-// options are what the command line says.
+// options holds the parsed command line.
 type options struct {
 	time      time.Duration
 	rounds    int // of each fault; 0 = as many as there is time for
@@ -44,14 +44,14 @@ type options struct {
 	page      string
 	log       string
 	verbose   bool
-	again     string   // the command that does the same once more
-	kept      []string // folders of histories that are to be judged again
+	again     string   // the command that reproduces the run
+	kept      []string // directories of histories to check again
 }
 
 // errHelp means that help was requested and printed.
 var errHelp = errors.New("help")
 
-// parse reads the command line. Its errors say what is wrong with it.
+// parse parses and validates the command line.
 func parse(args []string, out io.Writer) (o options, err error) {
 	var faults, failover string
 	fs := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
@@ -70,7 +70,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	fs.StringVar(&o.keep, "keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "directory for the evidence of failed runs")
 	fs.StringVar(&o.log, "log", "info", "log level of the nodes")
 	fs.BoolVar(&o.verbose, "v", false, "log every action")
-	for len(args) > 0 { // flags may stand behind folders too
+	for len(args) > 0 { // flags may also follow directories
 		if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
 			help(out, fs)
 			return o, errHelp
@@ -116,7 +116,7 @@ func (o *options) check(set map[string]bool) error {
 		return fmt.Errorf("--ttl %v: must be from %v to %v", o.ttl, minTTL, maxTTL)
 	}
 	for _, f := range o.faults {
-		if need := lasts(f); o.named && o.rounds == 0 && need > o.time {
+		if need := estimateDuration(f); o.named && o.rounds == 0 && need > o.time {
 			if set["time"] {
 				return fmt.Errorf("%s takes %v, and --time is %v", f, need.Round(time.Second), o.time)
 			}

@@ -21,7 +21,7 @@ import (
 // longest limits the time spent on one cluster while others remain.
 const longest = 2 * time.Minute
 
-// runner is a run under way.
+// runner holds the state of a run.
 type runner struct {
 	options
 	programs rounds.Programs
@@ -37,7 +37,7 @@ func newRun(o options) *runner {
 // play runs the selected faults and reports whether all checks passed.
 func play(ctx context.Context, o options) (ok bool, err error) {
 	r := newRun(o)
-	r.screen.say("seed %d; building supnode", o.seed)
+	r.screen.printf("seed %d; building supnode", o.seed)
 	if r.programs, err = rounds.Build(o.binary, o.race); err != nil {
 		return false, err
 	}
@@ -92,10 +92,10 @@ func (r *runner) findReleased() (err error) {
 	case r.released != "":
 		r.programs.Released, err = filepath.EvalSymlinks(r.released)
 	default:
-		r.screen.say("building the released version")
+		r.screen.printf("building the released version")
 		r.programs.Released, err = cluster.BuildReleased(r.programs.Dir)
 		if errors.Is(err, cluster.ErrNoHistory) && !r.named {
-			r.screen.say("skipping upgrade: %v; pass a binary with --released", err)
+			r.screen.printf("skipping upgrade: %v; pass a binary with --released", err)
 			r.page.Unplayed = append(r.page.Unplayed, "upgrade")
 			r.faults, err = slices.DeleteFunc(r.faults, needs), nil
 		}
@@ -103,7 +103,8 @@ func (r *runner) findReleased() (err error) {
 	return err
 }
 
-// runTimed plays for as long as was asked: on a cluster whose nodes see each other directly, then on one whose links can be cut, and so on.
+// runTimed injects faults for the requested time, alternating between clusters with direct and
+// proxied links.
 func (r *runner) runTimed(ctx context.Context) {
 	var queues []*faultQueue
 	families := 0
@@ -162,12 +163,12 @@ func (r *runner) runQueue(ctx context.Context, d *faultQueue, turn, end time.Tim
 	return true
 }
 
-// each plays so many rounds of each fault, with each setting of fast_failover.
+// each runs the requested rounds of each fault, with each fast_failover setting.
 func (r *runner) each(ctx context.Context) {
 	for _, failover := range r.failover {
 		for _, f := range r.faults {
 			clusters, each := 1, r.rounds
-			if f.Released { // there is but one upgrade in a cluster's life
+			if f.Released { // a cluster can be upgraded only once
 				clusters, each = each, clusters
 			}
 			for range clusters {
@@ -186,7 +187,7 @@ func (r *runner) each(ctx context.Context) {
 	}
 }
 
-// cluster plays faults on a cluster of its own.
+// cluster injects faults into a new cluster.
 func (r *runner) cluster(ctx context.Context, failover string, links, released bool, faults iter.Seq[nemesis.Fault]) {
 	detail := ""
 	if links {
@@ -201,7 +202,7 @@ func (r *runner) cluster(ctx context.Context, failover string, links, released b
 	}
 	res := rounds.Block(context.WithoutCancel(ctx), o, r.keep, faults)
 	if r.add(title, res); res.OK() && r.rounds > 0 {
-		r.screen.say("%s", times(res.History))
+		r.screen.printf("%s", times(res.History))
 	}
 }
 
@@ -209,14 +210,14 @@ func (r *runner) cluster(ctx context.Context, failover string, links, released b
 func (r *runner) nextCluster(failover, detail string) (title string, o rounds.Options) {
 	r.clusters++
 	title = fmt.Sprintf("Cluster %d: %d nodes, fast_failover %s%s", r.clusters, r.nodes, failover, detail)
-	r.screen.say("%s", title)
+	r.screen.printf("%s", title)
 	o = rounds.Options{
 		Binary: r.programs.Binary, Child: r.programs.Child, Nodes: r.nodes, Seed: r.seed, Turn: r.clusters,
 		Timing: history.Timing{H: r.ttl / 10, TTL: r.ttl}, FastFailover: failover,
 		LogLevel: r.log, Rerun: r.again, Now: r.screen.now, Done: r.screen.done,
 	}
 	if r.verbose {
-		o.Log = r.screen.say
+		o.Log = r.screen.printf
 	}
 	return title, o
 }
@@ -224,11 +225,11 @@ func (r *runner) nextCluster(failover, detail string) (title string, o rounds.Op
 func (r *runner) add(title string, res rounds.Result) {
 	r.page.Add(title, res.History, res.Report, res.Err, res.Kept)
 	if !res.OK() {
-		r.screen.say("%s", res)
+		r.screen.printf("%s", res)
 	}
 }
 
-// end writes the page and says the verdict.
+// end writes the report and prints the verdict.
 func (r *runner) end() (ok bool, err error) {
 	if len(r.kept) == 0 {
 		r.page.Took = time.Since(r.page.Began)
@@ -242,7 +243,7 @@ func (r *runner) end() (ok bool, err error) {
 	return r.page.OK(), err
 }
 
-// times is how long takeovers and recoveries took.
+// times summarizes failover and recovery times.
 func times(h *history.History) string {
 	var taken, recovered []time.Duration
 	for _, r := range h.Rounds {

@@ -14,8 +14,8 @@ const (
 	clusterTime = 3 * time.Second
 )
 
-// lasts is about how long a fault takes on a cluster of its own.
-func lasts(f nemesis.Fault) time.Duration { return clusterTime + roundTime + f.Work }
+// estimateDuration estimates the duration of a fault on a new cluster.
+func estimateDuration(f nemesis.Fault) time.Duration { return clusterTime + roundTime + f.Work }
 
 // faultQueue orders faults randomly. It runs one of each family before a second of any, and all
 // faults before repeating one.
@@ -54,7 +54,7 @@ func (d *faultQueue) shuffle() {
 	}
 }
 
-// next takes the first fault that fits, and shuffles when none is left that does; ok is false when none of all does.
+// next returns the first fault that fits, reshuffling if necessary. ok is false if no fault fits.
 func (d *faultQueue) next(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
 	if f, ok = d.take(fits); !ok && slices.ContainsFunc(d.all, fits) {
 		d.shuffle()
@@ -63,7 +63,7 @@ func (d *faultQueue) next(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bo
 	return f, ok
 }
 
-// take takes the first fault that fits of those that are left.
+// take removes the first remaining fault that fits.
 func (d *faultQueue) take(fits func(nemesis.Fault) bool) (f nemesis.Fault, ok bool) {
 	i := slices.IndexFunc(d.left, fits)
 	if i < 0 {

@@ -19,12 +19,12 @@ const progressInterval = 10 * time.Second
 // screen prints one line per finished round and, on a terminal, a live status line.
 type screen struct {
 	out   *os.File
-	width int // of a terminal; 0 = it is none
+	width int // 0 if the output is not a terminal
 
 	mu    sync.Mutex // guards all below
 	began time.Time
 	last  rounds.Progress
-	told  time.Time // when the present was told last
+	told  time.Time // when progress was last printed
 }
 
 func newScreen(out *os.File) *screen {
@@ -42,12 +42,12 @@ func (s *screen) begin() {
 	s.began = time.Now()
 }
 
-// say writes a line that stays.
-func (s *screen) say(format string, args ...any) {
+// printf prints a permanent line.
+func (s *screen) printf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.line(format, args...)
-	s.present()
+	s.drawStatus()
 }
 
 func (s *screen) line(format string, args ...any) {
@@ -61,7 +61,7 @@ func (s *screen) now(g rounds.Progress) {
 	defer s.mu.Unlock()
 	s.last = g
 	if s.width > 0 {
-		s.present()
+		s.drawStatus()
 	} else if time.Since(s.told) >= progressInterval {
 		s.line("%s", s.says())
 	}
@@ -85,11 +85,11 @@ func (s *screen) done(r history.Round) {
 	}
 	s.line("%s; %s", text, s.counts())
 	s.last.Fault = ""
-	s.present()
+	s.drawStatus()
 }
 
-// present writes the line that changes.
-func (s *screen) present() {
+// drawStatus draws the status line.
+func (s *screen) drawStatus() {
 	if s.width > 0 && s.last.Nodes > 0 {
 		s.wipe()
 		text := []rune(s.clock() + "  " + s.says())
@@ -121,7 +121,7 @@ func (s *screen) clock() string {
 	return fmt.Sprintf("%d:%02d", d/time.Minute, d%time.Minute/time.Second)
 }
 
-// close ends the line that changes.
+// close ends the status line.
 func (s *screen) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

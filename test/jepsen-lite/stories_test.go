@@ -49,7 +49,7 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 						again = again || e.Type == history.ChildRestarted
 					}
 					if crashes < crash || !again {
-						return fmt.Errorf("%d crashes are told, restarted since: %t", crashes, again)
+						return fmt.Errorf("%d crashes reported, restarted since: %t", crashes, again)
 					}
 					return nil
 				})
@@ -67,8 +67,8 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 	}
 }
 
-// The same with a command that crashes by itself all the time, while the leader is killed under it: what the events report
-// decides, since a crash whose report died with its node was a loss of the node.
+// The same with a command that crashes continuously. Only reported crashes count, because a crash
+// whose report is lost with its node is a node failure.
 func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -90,13 +90,14 @@ func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
 	verifyCrashes(t, ctx, s)
 }
 
-// stopped waits until the supervisor has stopped for its intensity, and sees that what asks something of it is told so.
+// stopped waits until the supervisor exceeds its intensity, and checks that requests then fail with
+// that reason.
 func stopped(t *testing.T, ctx context.Context, s *rounds.Stage) {
 	t.Helper()
 	await(t, ctx, "the supervisor to stop", func() error {
 		sup, err := s.Client.Supervisor(ctx, loop.Supervisor)
 		if err != nil || sup.Status != "stopped" {
-			return fmt.Errorf("it is %+v %w", sup, err)
+			return fmt.Errorf("supervisor is %+v: %w", sup, err)
 		}
 		if sup.Reason != "max_restarts_exceeded" {
 			t.Fatalf("the supervisor stopped with %+v", sup)
@@ -140,8 +141,8 @@ func await(t *testing.T, ctx context.Context, what string, ok func() error) {
 	must(t, cluster.Until(ctx, what, func(context.Context) error { return ok() }))
 }
 
-// Without a quorum: writes are refused in time, what the minority runs stops at its lease, and all of it goes on when the
-// quorum is back.
+// Without a quorum, writes fail promptly and children stop when their leases expire. Both resume
+// when the quorum returns.
 func TestNoQuorum(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -191,7 +192,8 @@ func TestNoQuorum(t *testing.T) {
 	}
 }
 
-// refusesWrites asks one node for a write: 503 no_leader, with Retry-After, within the time-out that was asked for.
+// refusesWrites checks that a write to a node fails with 503 no_leader and Retry-After within the
+// requested timeout.
 func refusesWrites(t *testing.T, ctx context.Context, s *rounds.Stage, node string) {
 	t.Helper()
 	const timeout = time.Second
@@ -218,7 +220,7 @@ func refusesWrites(t *testing.T, ctx context.Context, s *rounds.Stage, node stri
 			return err
 		}
 		if resp.StatusCode != http.StatusServiceUnavailable || problem.Code != "no_leader" || resp.Header.Get("Retry-After") == "" {
-			return fmt.Errorf("it answers %d %+v, Retry-After %q", resp.StatusCode, problem, resp.Header.Get("Retry-After"))
+			return fmt.Errorf("got %d %+v, Retry-After %q", resp.StatusCode, problem, resp.Header.Get("Retry-After"))
 		}
 		if took > timeout+time.Second {
 			return fmt.Errorf("it took %v, with a time-out of %v", took, timeout)
@@ -261,7 +263,7 @@ func checkLeases(t *testing.T, s *rounds.Stage, at, cutOff history.Instant, node
 	}
 }
 
-// A command that sets its own session and forks twice cannot get away: it dies with its lease, and with its node.
+// A command that daemonizes still dies with its lease and with its node.
 func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -282,7 +284,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	}
 	gone := func(lives []history.Life) (last history.Instant) {
 		t.Helper()
-		await(t, ctx, "the end of both", func() error {
+		await(t, ctx, "both to exit", func() error {
 			all, err := s.Journals.Lives()
 			must(t, err)
 			for _, l := range all {
@@ -303,7 +305,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	at := history.Now()
 	must(t, node.Pause())
 	if after := gone(lives).Sub(at); after > s.Timing.Stopped() {
-		t.Errorf("with supnode paused they ran on for %v; the lease ends after %v", after, s.Timing.Stopped())
+		t.Errorf("they ran for %v after supnode was paused; the lease expires after %v", after, s.Timing.Stopped())
 	}
 	must(t, node.Resume())
 	must(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
@@ -313,15 +315,15 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	at = history.Now()
 	must(t, node.Kill())
 	if after := gone(lives).Sub(at); after > s.Timing.Fence() {
-		t.Errorf("after the kill of supnode they ran on for %v; the guardian has %v", after, s.Timing.Fence())
+		t.Errorf("they ran for %v after supnode was killed; the limit is %v", after, s.Timing.Fence())
 	}
 	must(t, node.Start())
 	must(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
 	verify(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
 }
 
-// Many clients start, restart, terminate and read the same few children through all nodes, while leaders are cut off, stopped
-// and killed under them: there is one order that explains what all of them were told.
+// Many clients start, restart, terminate and read a few children through all nodes, while leaders
+// are partitioned, paused and killed. The responses must be linearizable.
 func TestAPIIsLinearizable(t *testing.T) {
 	long(t)
 	t.Parallel()

@@ -53,9 +53,9 @@ func StepBack() {
 	}
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
-		return // not on Linux, where it is only slower
+		return // not Linux; tests still pass at normal priority
 	}
-	for _, thread := range threads { // those to come inherit it
+	for _, thread := range threads { // new threads inherit the priority
 		if id, err := strconv.Atoi(thread.Name()); err == nil {
 			_ = unix.Setpriority(unix.PRIO_PROCESS, id, 19)
 		}
@@ -83,9 +83,9 @@ func load(avg string) int {
 
 func hold(how int) (release func()) {
 	path := filepath.Join(os.TempDir(), "supnode-test-machine.lock")
-	lock, err := unix.Open(path, unix.O_CREAT|unix.O_RDWR|unix.O_CLOEXEC, 0o666) // no os.File, which would be closed as garbage
+	lock, err := unix.Open(path, unix.O_CREAT|unix.O_RDWR|unix.O_CLOEXEC, 0o666) // an os.File would be closed by the garbage collector
 	if err != nil {
-		panic(fmt.Sprintf("the lock of the machine, %s: %v", path, err))
+		panic(fmt.Sprintf("open %s: %v", path, err))
 	}
 	for {
 		if err = unix.Flock(lock, how); err != unix.EINTR {

@@ -15,13 +15,14 @@ const (
 	firstPort = 16_000
 	blocks    = 80
 	blockSize = 100
-	// adminOffset is how far `supnode dev` puts a node's admin port behind its RPC port: a block has as many ports there.
+	// adminOffset is the distance between a node's RPC and admin ports in `supnode dev`. A block
+	// covers both ranges.
 	adminOffset = 1000
 )
 
 var ports struct {
 	sync.Mutex
-	last, end int            // the last port that was given, and the end of its block
+	last, end int            // the last allocated port, and the end of its block
 	owned     []net.Listener // on the first ports of this process's blocks
 }
 
@@ -58,7 +59,7 @@ func Addrs(n int) []string {
 	return addrs
 }
 
-// Addr is one of Addrs.
+// Addr reserves one address, like Addrs.
 func Addr() string { return Addrs(1)[0] }
 
 // own reserves a free block. It avoids recently used blocks, which leftover processes may still
@@ -75,10 +76,11 @@ func own() {
 			return
 		}
 	}
-	panic("every block of ports for tests is owned by a process")
+	panic("all test port blocks are in use")
 }
 
-// A process that is forked meanwhile would have a copy of the listener, and keep the port until it runs its program.
+// free reports whether a port is unused. It blocks forks, because a child would inherit the
+// listener and hold the port until it calls exec.
 func free(port int) bool {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// sibling makes this program another test process: it is given addresses, prints them, and lives until its input ends.
+// sibling makes the test binary reserve addresses, print them and wait for its input to close.
 const sibling = "SUPNODE_TEST_SIBLING"
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,7 @@ func TestAddressesAreNotReused(t *testing.T) {
 	give := func(addrs []string) {
 		for _, a := range addrs {
 			if given[a] {
-				t.Errorf("%s is given twice", a)
+				t.Errorf("%s was allocated twice", a)
 			}
 			given[a] = true
 		}
@@ -57,7 +57,7 @@ func TestAddressesAreNotReused(t *testing.T) {
 			said.Scan()
 			var addrs []string
 			if err := json.Unmarshal(said.Bytes(), &addrs); err != nil {
-				t.Fatalf("process %d says %q: %v", i, said.Text(), err)
+				t.Fatalf("process %d printed %q: %v", i, said.Text(), err)
 			}
 			give(addrs)
 		}
@@ -69,10 +69,10 @@ func TestBusyPortIsSkipped(t *testing.T) {
 	base := Base(1)
 	l, err := net.Listen("tcp", addr(base+2+adminOffset))
 	if err != nil {
-		t.Skip("somebody does without our help:", err)
+		t.Skip("the port is already in use:", err)
 	}
 	defer l.Close()
 	if next := Base(1); next == base+1 {
-		t.Errorf("base %d is given, though %s is taken", next, l.Addr())
+		t.Errorf("base %d was allocated although %s is in use", next, l.Addr())
 	}
 }

@@ -22,8 +22,8 @@ import (
 type Process struct {
 	t    *testing.T
 	cmd  *exec.Cmd
-	log  string        // file: what outlives the process may go on writing to it, and nobody waits for that
-	done chan struct{} // closed when it has ended
+	log  string        // a file, so that surviving descendants cannot block Wait
+	done chan struct{} // closed when it has exited
 }
 
 // Start starts cmd, by default in its own process group so that signals to the test do not reach
@@ -45,13 +45,13 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 	}
 	go func() {
 		defer close(p.done)
-		_ = cmd.Wait() // its state tells
+		_ = cmd.Wait() // the status is in ProcessState
 	}()
 	t.Cleanup(p.Kill)
 	return p
 }
 
-// PID is its process.
+// PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
 // Said returns the combined stdout and stderr so far.
@@ -64,7 +64,7 @@ func (p *Process) Said() string {
 	return string(b)
 }
 
-// Signal sends it a signal.
+// Signal sends a signal to the process.
 func (p *Process) Signal(s os.Signal) {
 	p.t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
@@ -72,13 +72,13 @@ func (p *Process) Signal(s os.Signal) {
 	}
 }
 
-// Kill kills it, unless it has ended, and waits until it is gone.
+// Kill kills the process and waits for it to exit.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // of one that has ended: nothing
+	_ = p.cmd.Process.Kill() // fails harmlessly if it has exited
 	<-p.done
 }
 
-// Ended reports whether it has ended.
+// Ended reports whether the process has exited.
 func (p *Process) Ended() bool {
 	select {
 	case <-p.done:
@@ -88,18 +88,18 @@ func (p *Process) Ended() bool {
 	}
 }
 
-// Ends waits for it to end by itself and returns its exit status.
+// Ends waits for the process to exit and returns its status.
 func (p *Process) Ends() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
 	case <-time.After(await.Patience):
-		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // and it says what it does
+		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // dumps its goroutines
 		select {
 		case <-p.done:
 		case <-time.After(5 * time.Second):
 		}
-		p.t.Fatalf("it did not end:\n%s", p.Said())
+		p.t.Fatalf("the process did not exit:\n%s", p.Said())
 	}
 	return p.cmd.ProcessState.ExitCode()
 }
@@ -109,7 +109,7 @@ func (p *Process) Leaves(s os.Signal) {
 	p.t.Helper()
 	p.Signal(s)
 	if status := p.Ends(); status != 0 {
-		p.t.Errorf("it left with status %d:\n%s", status, p.Said())
+		p.t.Errorf("the process exited with status %d:\n%s", status, p.Said())
 	}
 }
 
@@ -120,18 +120,18 @@ func (p *Process) Await(what string, try func() error) {
 		ended := p.Ended()
 		err := try()
 		if err != nil && ended {
-			p.t.Fatalf("waiting for %s (%v), it ended: %s\n%s", what, err, p.cmd.ProcessState, p.Said())
+			p.t.Fatalf("while waiting for %s (%v), the process exited: %s\n%s", what, err, p.cmd.ProcessState, p.Said())
 		}
 		return err
 	})
 }
 
-// Says waits until it has written words.
+// Says waits until the output contains words.
 func (p *Process) Says(words string) {
 	p.t.Helper()
 	p.Await(fmt.Sprintf("%q", words), func() error {
 		if !strings.Contains(p.Said(), words) {
-			return errors.New("it has not said so yet")
+			return errors.New("not in the output yet")
 		}
 		return nil
 	})

@@ -24,7 +24,7 @@ type bombers struct {
 	nodes map[sup.NodeName]*process.Process
 }
 
-// startBombers starts them; a prefix is what each is started by.
+// startBombers starts the nodes, optionally through a wrapper command.
 func startBombers(t *testing.T, prefix ...string) *bombers {
 	t.Helper()
 	dir, base := t.TempDir(), machine.Base(3)
@@ -60,7 +60,7 @@ func startBombers(t *testing.T, prefix ...string) *bombers {
 			}
 		}
 		if len(list.Nodes) != 3 {
-			return errors.New("some are missing")
+			return errors.New("some nodes are missing")
 		}
 		return nil
 	})
@@ -82,7 +82,7 @@ func (b *bombers) start(s sup.Spec) {
 	}
 }
 
-// live are the nodes whose processes have not ended.
+// live returns the nodes that are still running.
 func (b *bombers) live() (n int) {
 	for _, p := range b.nodes {
 		if !p.Ended() {
@@ -92,8 +92,8 @@ func (b *bombers) live() (n int) {
 	return n
 }
 
-// costsOneNode starts a child that ends its node's process, beside 30 others, and sees that it takes one node, that so many of the
-// others run, and that it is told what the child did.
+// costsOneNode starts 30 children and one that crashes its node. It checks that only one node is
+// lost, that the given number of children run, and that the cause is reported.
 func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 	t := b.t
 	t.Helper()
@@ -103,7 +103,7 @@ func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 	}
 	b.start(steady)
 	b.start(sup.Spec{Name: "bombs", Selector: sup.RoundRobin, Children: []sup.ChildSpec{{ID: "b", Behavior: "bomb", Args: sup.Args(bomb)}}})
-	await.Nil(t, "the bomb waits, and nothing else does", func() error {
+	await.Nil(t, "only the bomb to be pending", func() error {
 		var child sup.ChildInfo
 		if err := ask(b.path, b.addr, &child, "children", "show", "bombs", "b"); err != nil {
 			return err
@@ -125,17 +125,18 @@ func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 		return nil
 	})
 	if n := b.live(); n != 2 {
-		t.Errorf("%d nodes of 3 live", n)
+		t.Errorf("%d of 3 nodes are running", n)
 	}
 }
 
-// A panic in a goroutine of a behavior ends the process of its node. It ends no second one while that costs the majority.
+// A panic in a behavior's goroutine crashes its node, but not a second one that the quorum needs.
 func TestPanickingChildCrashesOnlyOneNode(t *testing.T) {
 	t.Parallel()
 	startBombers(t).costsOneNode(map[string]any{"after": "300ms"}, "panic: boom, caused by child bombs/b", 30)
 }
 
-// S14, A3: where a behavior does not return, its node ends the process when the lease is over, and says why.
+// If a behavior does not return, its node exits with an explanation when the lease expires (S14,
+// A3).
 func TestFatalExitReportsCause(t *testing.T) {
 	t.Parallel()
 	b := startBombers(t)
@@ -147,18 +148,18 @@ func TestFatalExitReportsCause(t *testing.T) {
 		t.Errorf("status %d", status)
 	}
 	if said := n3.Said(); !strings.Contains(said, "terminating the process") || !strings.Contains(said, "did not stop within the fence budget") {
-		t.Errorf("its last words: %s", said)
+		t.Errorf("last output: %s", said)
 	}
 }
 
-// The kernel kills the process of a node whose memory a behavior has taken. That one writes nothing: its guardian tells. Which of
-// the node's young children it was nobody knows, so all of them wait for a third server.
+// When a behavior exhausts memory, the kernel kills its node and the guardian reports the cause.
+// The culprit is unknown, so all recently started children wait for a third server.
 func TestOOMChildCrashesOnlyOneNode(t *testing.T) {
 	t.Parallel()
 	startBombers(t, withMemory(t, 256<<20)...).costsOneNode(map[string]any{"after": "300ms", "memory": true}, "no memory left", 20)
 }
 
-// withMemory is what to put before a command so that it runs in a cgroup of its own with so much memory.
+// withMemory returns a command prefix that runs a program in a new cgroup with a memory limit.
 func withMemory(t *testing.T, limit int) []string {
 	t.Helper()
 	parent, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"

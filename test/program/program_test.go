@@ -62,7 +62,7 @@ func ask(path, addr string, into any, args ...string) error {
 	return nil
 }
 
-// start is a line of the notes.
+// start is a line of the file in which actors record their starts.
 type start struct {
 	Node        sup.NodeName
 	Incarnation uint64
@@ -85,8 +85,8 @@ func starts(t *testing.T, notes string) (all []start) {
 	return all
 }
 
-// A program that calls Main is a whole supnode: its dev runs three processes of itself, its commands start a supervisor of its
-// behavior, and when the process that runs the actor is killed the actor runs again in another one.
+// A program that calls Main is a complete supnode. Its dev command runs three nodes, its CLI starts
+// its behavior, and the actor fails over when its node is killed.
 func TestCustomProgramIsFullSupnode(t *testing.T) {
 	t.Parallel()
 	path := greeter(t)
@@ -129,12 +129,12 @@ func TestCustomProgramIsFullSupnode(t *testing.T) {
 	}
 	first := starts(t, notes)
 	if len(first) != 1 || first[0].PID == p.PID() {
-		t.Fatalf("it started %+v; dev itself is %d", first, p.PID())
+		t.Fatalf("starts = %+v; dev's PID is %d", first, p.PID())
 	}
 	if err := syscall.Kill(first[0].PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	await.Nil(t, "it runs again elsewhere", func() error {
+	await.Nil(t, "the actor to fail over", func() error {
 		all := starts(t, notes)
 		if len(all) < 2 {
 			return fmt.Errorf("only %+v", all)
@@ -148,18 +148,19 @@ func TestCustomProgramIsFullSupnode(t *testing.T) {
 			return err
 		}
 		if child.Status != sup.StatusRunning || child.Node != again.Node || child.Incarnation != again.Incarnation || child.RestartCount != uint64(len(all)-1) {
-			return fmt.Errorf("%+v, and the actor says %+v", child, again)
+			return fmt.Errorf("%+v, but the actor recorded %+v", child, again)
 		}
 		return nil
 	})
 	p.Leaves(os.Interrupt)
 	out, err := exec.Command(path, "sup", "--help").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "\n  greeter sup [") {
-		t.Errorf("its help calls it otherwise: %v\n%s", err, out)
+		t.Errorf("the help does not use the program's name: %v\n%s", err, out)
 	}
 }
 
-// A program's own part runs beside its node, holds supervisors, and is over before the node leaves.
+// A program's Beside function runs concurrently with its node, can manage supervisors, and returns
+// before the node leaves.
 func TestBesideRunsWithNode(t *testing.T) {
 	t.Parallel()
 	path := greeter(t)
@@ -174,17 +175,17 @@ func TestBesideRunsWithNode(t *testing.T) {
 	p := run(t, path, []string{"GREETER_BESIDE=" + notes}, "start", "--config", config)
 	p.Says("hello, n1\n") // its actor answers
 	p.Leaves(os.Interrupt)
-	// What it did while it left stands in the log.
+	// Its requests during the shutdown were committed.
 	again := run(t, path, nil, "start", "--config", config)
 	var own sup.Info
 	await.Nil(t, "the node is back", func() error { return ask(path, addr, &own, "sup", "show", "of-n1") })
 	if own.Status != sup.StatusStopped || own.Reason != "its program leaves" {
-		t.Errorf("nobody stopped its supervisor: %+v", own)
+		t.Errorf("its supervisor was not stopped: %+v", own)
 	}
 	again.Leaves(os.Interrupt)
 }
 
-// The examples are full supnodes too: what they say at their head can be typed.
+// The examples are complete supnodes, and the commands in their doc comments work.
 func TestExamplesAreFullSupnodes(t *testing.T) {
 	t.Parallel()
 	for name, says := range map[string]struct {
@@ -197,13 +198,13 @@ func TestExamplesAreFullSupnodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path, base := build(t, "../../examples/"+name), machine.Base(1)
 			p := run(t, path, nil, "dev", "--nodes", "1", "--base-port", fmt.Sprint(base))
-			await.Nil(t, "its answer", func() error {
+			await.Nil(t, "a reply", func() error {
 				out, err := exec.Command(path, append(says.call, "--addr", fmt.Sprintf("http://127.0.0.1:%d", base+1001))...).CombinedOutput()
 				if err != nil {
 					return fmt.Errorf("%w: %s", err, out)
 				}
 				if !strings.Contains(string(out), says.want) {
-					t.Fatalf("it answers %s", out)
+					t.Fatalf("reply = %s", out)
 				}
 				return nil
 			})

@@ -12,8 +12,8 @@ import (
 // Relay is a proxy in front of an address.
 type Relay struct {
 	Addr    string
-	Swallow atomic.Bool  // what goes through is lost; a connection on which that happened never brings anything again
-	Heard   atomic.Int64 // pieces of what those who dialled said, on all connections
+	Swallow atomic.Bool  // discard traffic; an affected connection never delivers data again
+	Heard   atomic.Int64 // chunks that clients sent, over all connections
 
 	l      net.Listener
 	served sync.WaitGroup
@@ -22,7 +22,7 @@ type Relay struct {
 	tapes  []*bytes.Buffer
 }
 
-// New is a relay to an address, until the test ends.
+// New starts a relay to an address. It stops when the test ends.
 func New(t testing.TB, to string) *Relay {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -29,12 +29,13 @@ type stage struct {
 	ctx     context.Context
 	client  *cluster.Client
 	quiet   []cluster.Child // on n6
-	started []string        // acknowledged; of write, and after end everybody's
+	started []string        // acknowledged starts; owned by write until end is called
 	writing sync.WaitGroup
 	stop    context.CancelFunc
 }
 
-// short is the shortest lease here. All are longer where the machine is busy: a server that comes back takes its time there.
+// short is the shortest lease in these tests. Leases are stretched on a busy machine, where servers
+// restart slowly.
 var short = min(machine.Stretch(2*time.Second), 12*time.Second)
 
 func open(t *testing.T) *stage {
@@ -110,7 +111,7 @@ func (s *stage) write(ctx context.Context) {
 	}
 }
 
-// end is the judgement: what was acknowledged is there, and the quiet children have not noticed anything.
+// end checks that no acknowledged start was lost and no child on n6 was disturbed.
 func (s *stage) end() {
 	s.t.Helper()
 	s.stop()
@@ -157,19 +158,19 @@ func (s *stage) servers() (names []string, all []server, err error) {
 	return names, list.Servers, err
 }
 
-// become waits until exactly these are servers, all up and with a vote.
-func (s *stage) become(names ...string) {
+// awaitServers waits until exactly these are servers, all up and with a vote.
+func (s *stage) awaitServers(names ...string) {
 	s.t.Helper()
 	await.Nil(s.t, fmt.Sprintf("%v to be the servers", names), func() error {
 		now, all, err := s.servers()
 		if err != nil || !slices.Equal(now, names) || slices.ContainsFunc(all, func(is server) bool { return !is.Up || is.Role == "joining" }) {
-			return fmt.Errorf("they are %+v (%v)", all, err)
+			return fmt.Errorf("servers are %+v (%v)", all, err)
 		}
 		return nil
 	})
 }
 
-// ask asks for a change, again and again until it is taken: a server may still be starting.
+// ask retries a membership change until it is accepted, because a server may still be starting.
 func (s *stage) ask(method, path string, body any) {
 	s.t.Helper()
 	await.Nil(s.t, method+" "+path, func() error {
@@ -189,17 +190,17 @@ func (s *stage) killLeader() {
 	s.check(s.Node(leader).Start())
 }
 
-// B3, B6: three servers become five, and three others again. The leader is killed as soon as each change is asked for, and one of those
-// that leave leads.
+// The cluster grows to five servers and shrinks to a different three (B3, B6). The leader is killed
+// after each request, and one of the removed servers is the leader.
 func TestGrowToFiveAndShrinkToThree(t *testing.T) {
 	t.Parallel()
 	s := open(t)
 	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n4"})
 	s.killLeader()
-	s.become("n1", "n2", "n3", "n4")
+	s.awaitServers("n1", "n2", "n3", "n4")
 	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n5"})
 	s.killLeader()
-	s.become("n1", "n2", "n3", "n4", "n5")
+	s.awaitServers("n1", "n2", "n3", "n4", "n5")
 	for i, servers := range [][]string{{"n2", "n3", "n4", "n5"}, {"n3", "n4", "n5"}} {
 		leaves := fmt.Sprintf("n%d", i+1)
 		await.Nil(t, leaves+" to lead", func() error { // it may still be starting
@@ -207,11 +208,11 @@ func TestGrowToFiveAndShrinkToThree(t *testing.T) {
 			return err
 		})
 		s.ask(http.MethodDelete, "/v1/servers/"+leaves, nil)
-		s.become(servers...)
-		await.Nil(t, leaves+" to run on as an agent", func() error {
+		s.awaitServers(servers...)
+		await.Nil(t, leaves+" to continue as an agent", func() error {
 			status, err := s.Node(leaves).Status(s.ctx)
 			if err == nil && status.Role != "agent" {
-				err = fmt.Errorf("it is a %s", status.Role)
+				err = fmt.Errorf("its role is %s", status.Role)
 			}
 			return errors.Join(err, s.Node(leaves).IsReady(s.ctx))
 		})
@@ -229,13 +230,13 @@ func TestEveryServerIsReinstalled(t *testing.T) {
 		s.check(os.RemoveAll(n.Data))
 		s.check(n.Start())
 		s.ask(http.MethodPost, "/v1/servers/"+name+"/replace", nil)
-		if i == 1 { // nobody else may be able to lead before it is back: the disk that was lost had a vote too
+		if i == 1 { // the quorum may need it, because the lost disk was a voter too
 			leader, err := s.Leader(s.ctx)
 			s.check(err)
 			s.check(s.Node(leader).Kill())
 			s.check(s.Node(leader).Start())
 		}
-		s.become("n1", "n2", "n3")
+		s.awaitServers("n1", "n2", "n3")
 		s.check(s.Ready(s.ctx, name))
 	}
 	s.end()

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
-// set asks for other settings; again says with which lease_ttl it is refused for now, and what the refusal tells one to type.
+// set changes the lease settings, and returns the explanation if the change is refused.
 func (s *stage) set(settings map[string]any) (again string) {
 	s.t.Helper()
 	_, err := s.client.Do(s.ctx, http.MethodPatch, "/v1/cluster", nil, settings, nil, "")
@@ -25,8 +25,8 @@ func (s *stage) set(settings map[string]any) (again string) {
 	return ""
 }
 
-// D1: the lease is raised at once, and lowered in the steps that the refusals name, with a restart of each server between. No node loses
-// its lease: a command that writes every 200 ms on each of them goes on.
+// The lease is raised in one step, and lowered in the steps that the errors suggest, with rolling
+// restarts in between (D1). No node loses its lease, as shown by commands that write every 200 ms.
 func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	t.Parallel()
 	s := open(t)
@@ -43,7 +43,7 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	if why := s.set(map[string]any{"lease_ttl": (5 * short).String()}); why != "" {
 		t.Fatalf("the lease is not raised at once: %s", why)
 	}
-	for _, name := range []string{"n1", "n2", "n3"} { // their Raft takes its time-outs from the lease now
+	for _, name := range []string{"n1", "n2", "n3"} { // their Raft timeouts now derive from the new lease
 		s.restart(name)
 	}
 	want := map[string]any{"lease_ttl": short.String(), "heartbeat_interval": "200ms"}
@@ -60,7 +60,7 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 				next[name] = value
 			}
 			if why := s.set(next); why != "" {
-				t.Fatalf("the step that was named is refused: %v: %s", next, why)
+				t.Fatalf("the suggested step was refused: %v: %s", next, why)
 			}
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
@@ -70,7 +70,7 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 		}
 	}
 	if steps < 2 {
-		t.Errorf("a fifth of the lease took %d steps: were the servers asked for their time-outs?", steps)
+		t.Errorf("lowering the lease to a fifth took %d steps; were the servers' timeouts checked?", steps)
 	}
 	s.killLeader()
 
@@ -87,7 +87,7 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	s.end()
 }
 
-// restart restarts a node in peace.
+// restart restarts a node gracefully.
 func (s *stage) restart(name string) {
 	s.t.Helper()
 	n := s.Node(name)
@@ -96,7 +96,7 @@ func (s *stage) restart(name string) {
 	s.check(err)
 	s.check(n.Start())
 	s.check(s.Ready(s.ctx, name))
-	s.become("n1", "n2", "n3")
+	s.awaitServers("n1", "n2", "n3")
 }
 
 // longestPause is the longest time between two lines of a journal, each of which has the time at which it was written.

@@ -44,18 +44,18 @@ func TestMain(m *testing.M) {
 // timing is the short lease of the tests.
 var timing = history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)}
 
-// slow is a child that takes its time to stop: longer than it takes to see that, and to do something meanwhile.
+// slow returns a child that stops slowly enough for a test to observe the stop and act during it.
 var slow = map[string]any{"shutdown_timeout": machine.Stretch(3 * time.Second).String()}
 
-// stage is a cluster on which stories are played, one after another.
+// stage is a cluster that scenarios share.
 type stage struct {
 	*cluster.Cluster
 	client *cluster.Client
 	ctx    context.Context
 }
 
-// play starts a cluster of three.
-func play(t *testing.T) *stage {
+// startCluster starts a cluster of three.
+func startCluster(t *testing.T) *stage {
 	t.Helper()
 	c, err := cluster.New(cluster.Config{
 		Binary: programs.supnode, Dir: t.TempDir(), Nodes: 3, Timing: timing, FastFailover: "loopback",
@@ -80,8 +80,8 @@ func play(t *testing.T) *stage {
 	return s
 }
 
-// tale is one supervisor and what its children say.
-type tale struct {
+// scenario is one supervisor and its children's journals.
+type scenario struct {
 	*stage
 	t      *testing.T
 	name   string
@@ -90,29 +90,29 @@ type tale struct {
 	reader *journal.Reader
 }
 
-// kid is a child of a manifest.
-type kid struct {
+// childDef is a child of a manifest.
+type childDef struct {
 	id    string
 	node  string   // pinned; empty: round_robin
 	flags []string // of the child program
 	more  map[string]any
-	tree  map[string]any // a supervisor in place of a command: its manifest but for the children
-	kids  []kid          // of the tree
+	tree  map[string]any // the settings of a sub-supervisor, if the child is not a command
+	defs  []childDef     // of the tree
 }
 
-// tell makes a tale whose supervisor has the test's name.
-func (s *stage) tell(t *testing.T) *tale {
+// newScenario returns a scenario whose supervisor is named after the test.
+func (s *stage) newScenario(t *testing.T) *scenario {
 	t.Helper()
-	d := &tale{stage: s, t: t, name: strings.ReplaceAll(t.Name()[strings.LastIndex(t.Name(), "/")+1:], " ", "_"), dir: t.TempDir(), orders: t.TempDir()}
+	d := &scenario{stage: s, t: t, name: strings.ReplaceAll(t.Name()[strings.LastIndex(t.Name(), "/")+1:], " ", "_"), dir: t.TempDir(), orders: t.TempDir()}
 	d.reader = journal.NewReader(d.dir)
 	return d
 }
 
-// spec is a child spec, or a template when the kid has no id.
-func (d *tale) spec(k kid) map[string]any {
+// spec returns a child spec, or a template if the child has no ID.
+func (d *scenario) spec(k childDef) map[string]any {
 	if k.tree != nil {
 		tree := maps.Clone(k.tree)
-		tree["children"] = d.specs(k.kids)
+		tree["children"] = d.specs(k.defs)
 		spec := map[string]any{"id": k.id, "supervisor": tree}
 		maps.Copy(spec, k.more)
 		return spec
@@ -129,66 +129,66 @@ func (d *tale) spec(k kid) map[string]any {
 	return spec
 }
 
-func (d *tale) specs(kids []kid) (all []any) {
-	for _, k := range kids {
+func (d *scenario) specs(defs []childDef) (all []any) {
+	for _, k := range defs {
 		all = append(all, d.spec(k))
 	}
 	return all
 }
 
 // begin starts the supervisor.
-func (d *tale) begin(strategy string, more map[string]any, kids ...kid) {
+func (d *scenario) begin(strategy string, more map[string]any, defs ...childDef) {
 	d.t.Helper()
-	must(d.t, d.client.StartSupervisor(d.ctx, d.manifest(strategy, more, kids...), d.name))
-	d.allRun(kids)
+	must(d.t, d.client.StartSupervisor(d.ctx, d.manifest(strategy, more, defs...), d.name))
+	d.allRun(defs)
 }
 
-// manifest is what the supervisor starts from, or what it is to become.
-func (d *tale) manifest(strategy string, more map[string]any, kids ...kid) map[string]any {
-	m := map[string]any{"name": d.name, "strategy": strategy, "selector": "round_robin", "children": d.specs(kids)}
+// manifest builds the supervisor's manifest.
+func (d *scenario) manifest(strategy string, more map[string]any, defs ...childDef) map[string]any {
+	m := map[string]any{"name": d.name, "strategy": strategy, "selector": "round_robin", "children": d.specs(defs)}
 	maps.Copy(m, more)
 	return m
 }
 
 // allRun waits until exactly these children are there and run, at every level of the tree.
-func (d *tale) allRun(kids []kid) {
+func (d *scenario) allRun(defs []childDef) {
 	d.t.Helper()
-	d.running(ids(kids)...)
-	for _, k := range kids {
+	d.running(ids(defs)...)
+	for _, k := range defs {
 		if k.tree != nil {
-			d.of(k.id).allRun(k.kids)
+			d.of(k.id).allRun(k.defs)
 		}
 	}
 }
 
-// of is the tale of a child that is a supervisor.
-func (d *tale) of(id string) *tale {
+// of returns the scenario of a sub-supervisor.
+func (d *scenario) of(id string) *scenario {
 	sub := *d
 	sub.name = d.name + "/" + id
 	return &sub
 }
 
-// path is where the API has the supervisor.
-func (d *tale) path() string { return "/v1/supervisors/" + url.PathEscape(d.name) }
+// path returns the supervisor's API path.
+func (d *scenario) path() string { return "/v1/supervisors/" + url.PathEscape(d.name) }
 
-func ids(kids []kid) (all []string) {
-	for _, k := range kids {
+func ids(defs []childDef) (all []string) {
+	for _, k := range defs {
 		all = append(all, k.id)
 	}
 	return all
 }
 
-// trigger is the file whose making ends a child.
-func (d *tale) trigger(id string) string { return filepath.Join(d.orders, "end-of-"+id) }
+// trigger returns the file whose creation makes a child exit.
+func (d *scenario) trigger(id string) string { return filepath.Join(d.orders, "end-of-"+id) }
 
-// crash ends a child: with the status of its -exit-code, by default 1.
-func (d *tale) crash(id string) {
+// crash makes a child exit with its -exit-code, by default 1.
+func (d *scenario) crash(id string) {
 	d.t.Helper()
 	must(d.t, os.WriteFile(d.trigger(id), nil, 0o644))
 }
 
-// lives are the records so far, by child, oldest first.
-func (d *tale) lives() map[string][]history.Life {
+// lives returns the journals by child, oldest first.
+func (d *scenario) lives() map[string][]history.Life {
 	d.t.Helper()
 	all, err := d.reader.Lives()
 	must(d.t, err)
@@ -204,8 +204,8 @@ func (d *tale) lives() map[string][]history.Life {
 	return by
 }
 
-// newest is the newest life of a child.
-func (d *tale) newest(id string) (l history.Life) {
+// newest returns a child's newest journal.
+func (d *scenario) newest(id string) (l history.Life) {
 	d.t.Helper()
 	if all := d.lives()[id]; len(all) > 0 {
 		l = all[len(all)-1]
@@ -213,14 +213,15 @@ func (d *tale) newest(id string) (l history.Life) {
 	return l
 }
 
-// until waits for a condition, which says what is missing.
-func (d *tale) until(what string, ok func() error) {
+// until waits until a condition returns nil.
+func (d *scenario) until(what string, ok func() error) {
 	d.t.Helper()
 	must(d.t, cluster.Until(d.ctx, what, func(context.Context) error { return ok() }))
 }
 
-// running waits until exactly these children are listed, in this order, and run, each having said so itself.
-func (d *tale) running(want ...string) {
+// running waits until exactly these children are listed in this order, and each has written to its
+// journal.
+func (d *scenario) running(want ...string) {
 	d.t.Helper()
 	d.until("all to run", func() error {
 		children, err := d.client.Children(d.ctx, d.name)
@@ -233,25 +234,25 @@ func (d *tale) running(want ...string) {
 				return fmt.Errorf("%s is %s %s", c.ID, c.Status, c.Pending)
 			}
 			if l := d.newest(c.ID); l.Incarnation != c.Incarnation {
-				return fmt.Errorf("%s has not said that it runs as %d", c.ID, c.Incarnation)
+				return fmt.Errorf("%s has no journal for incarnation %d", c.ID, c.Incarnation)
 			}
 			got = append(got, c.ID)
 		}
 		if !slices.Equal(got, want) {
-			return fmt.Errorf("there are %v", got)
+			return fmt.Errorf("children are %v", got)
 		}
 		return nil
 	})
 }
 
-// again waits until these children run in lives newer than those of before.
-func (d *tale) again(before map[string][]history.Life, want ...string) {
+// awaitRestart waits until these children have restarted since before.
+func (d *scenario) awaitRestart(before map[string][]history.Life, want ...string) {
 	d.t.Helper()
-	d.until("a new life", func() error {
+	d.until("a restart", func() error {
 		for _, id := range want {
 			old := before[id]
 			if l := d.newest(id); l.Incarnation <= old[len(old)-1].Incarnation {
-				return fmt.Errorf("%s has none", id)
+				return fmt.Errorf("%s has not restarted", id)
 			}
 		}
 		return nil
@@ -259,64 +260,64 @@ func (d *tale) again(before map[string][]history.Life, want ...string) {
 }
 
 // stopped waits until the supervisor has stopped, for that reason.
-func (d *tale) stopped(reason string) {
+func (d *scenario) stopped(reason string) {
 	d.t.Helper()
 	d.until("the supervisor to stop", func() error {
 		s, err := d.client.Supervisor(d.ctx, d.name)
 		if err != nil || s.Status != "stopped" {
-			return errors.Join(err, fmt.Errorf("it is %s", s.Status))
+			return errors.Join(err, fmt.Errorf("status is %s", s.Status))
 		}
 		if s.Reason != reason {
-			d.t.Fatalf("it stopped with %q, not %q", s.Reason, reason)
+			d.t.Fatalf("stop reason = %q, want %q", s.Reason, reason)
 		}
 		return nil
 	})
 }
 
-// startedInOrder sees that the newest lives of these children began one after another.
-func (d *tale) startedInOrder(want ...string) {
+// startedInOrder checks that the children's newest runs started in order.
+func (d *scenario) startedInOrder(want ...string) {
 	d.t.Helper()
 	for i := 1; i < len(want); i++ {
 		a, b := d.newest(want[i-1]), d.newest(want[i])
 		if a.Incarnation >= b.Incarnation {
-			d.t.Errorf("%s did not begin before %s", a, b)
+			d.t.Errorf("%s did not start before %s", a, b)
 		}
 	}
 }
 
-// endedInOrder sees that lives ended one after another.
+// endedInOrder checks that runs exited in order.
 func endedInOrder(t *testing.T, lives ...history.Life) {
 	t.Helper()
 	for i := 1; i < len(lives); i++ {
 		if a, b := lives[i-1], lives[i]; a.Last() >= b.Last() {
-			t.Errorf("%s did not end before %s", a, b)
+			t.Errorf("%s did not exit before %s", a, b)
 		}
 	}
 }
 
-// endedBefore sees that these lives ended before a child's newest began.
-func (d *tale) endedBefore(id string, lives ...history.Life) {
+// endedBefore checks that these runs exited before a child's newest run started.
+func (d *scenario) endedBefore(id string, lives ...history.Life) {
 	d.t.Helper()
 	for _, l := range lives {
 		if n := d.newest(id); l.Last() >= n.Start {
-			d.t.Errorf("%s had not ended when %s began", l, n)
+			d.t.Errorf("%s had not exited when %s started", l, n)
 		}
 	}
 }
 
-// grew tells how many lives each child had beyond those of before.
-func (d *tale) grew(before map[string][]history.Life, want map[string]int) {
+// checkStarts checks how many times each child has started since before.
+func (d *scenario) checkStarts(before map[string][]history.Life, want map[string]int) {
 	d.t.Helper()
 	now := d.lives()
 	for id, n := range want {
 		if got := len(now[id]) - len(before[id]); got != n {
-			d.t.Errorf("%s had %d new lives, not %d", id, got, n)
+			d.t.Errorf("%s started %d more times, want %d", id, got, n)
 		}
 	}
 }
 
 // supervisor is the supervisor as the API shows it.
-func (d *tale) supervisor() cluster.Supervisor {
+func (d *scenario) supervisor() cluster.Supervisor {
 	d.t.Helper()
 	s, err := d.client.Supervisor(d.ctx, d.name)
 	must(d.t, err)
@@ -324,13 +325,13 @@ func (d *tale) supervisor() cluster.Supervisor {
 }
 
 // end stops the supervisor.
-func (d *tale) end() {
+func (d *scenario) end() {
 	d.t.Helper()
 	must(d.t, d.client.StopSupervisor(d.ctx, d.name, d.name+"-end"))
 }
 
 // killLeader kills the leader and returns its name; it is not started again.
-func (d *tale) killLeader() string {
+func (d *scenario) killLeader() string {
 	d.t.Helper()
 	leader, err := d.Leader(d.ctx)
 	must(d.t, err)
@@ -338,15 +339,15 @@ func (d *tale) killLeader() string {
 	return leader
 }
 
-// back starts a node again and waits until it is ready.
-func (d *tale) back(node string) {
+// restartNode starts a node again and waits until it is ready.
+func (d *scenario) restartNode(node string) {
 	d.t.Helper()
 	must(d.t, d.Node(node).Start())
 	must(d.t, d.Ready(d.ctx, node))
 }
 
-// events are those of this supervisor, in short.
-func (d *tale) events() (all []string) {
+// events returns a summary of the supervisor's events.
+func (d *scenario) events() (all []string) {
 	d.t.Helper()
 	for since := uint64(0); ; {
 		var page struct {

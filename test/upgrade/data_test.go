@@ -69,7 +69,7 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	check(t, c.Start(ctx))
 	client := c.Client()
 	defer client.Close()
-	await.Nil(t, "what ran to run again", func() error {
+	await.Nil(t, "the children to restart", func() error {
 		now := map[string]int{}
 		for _, s := range []string{"shop", "jobs"} {
 			children, err := client.Children(ctx, s)
@@ -88,14 +88,14 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		return nil
 	})
 	if ended, err := client.Supervisor(ctx, "ended"); err != nil || ended.Status != "stopped" {
-		t.Errorf("what was stopped is %+v, %v", ended, err)
+		t.Errorf("the stopped supervisor is %+v, %v", ended, err)
 	}
 	if is := supnode("sup", "show", "shop"); !strings.Contains(is, "one_for_all") || !strings.Contains(is, "limit 7 in 1m") {
-		t.Errorf("shop is not as it was:\n%s", is)
+		t.Errorf("shop has changed:\n%s", is)
 	}
 	for _, m := range manifests {
 		if err := client.StartSupervisor(ctx, m, m["name"].(string)); err != nil {
-			t.Errorf("a request that the first release carried out is asked for again: %v", err)
+			t.Errorf("retry of a request that the release executed: %v", err)
 		}
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -116,7 +116,7 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	check(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
 }
 
-// run runs a command of a node's program, which asks that node.
+// run runs a CLI command against a node, using that node's binary.
 func run(ctx context.Context, t *testing.T, n *cluster.Node, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, n.Program(), args...)
@@ -184,7 +184,7 @@ func unpack(t *testing.T, file, dir string) {
 	}
 }
 
-// one is a cluster of one node, which does not run yet.
+// one prepares a one-node cluster without starting it.
 func one(t *testing.T, binary string) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, FastFailover: "loopback", Allow: []string{"/**"},

@@ -14,8 +14,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
-// C1, C4, E1: a cluster of the released version that has lost its majority goes on with this program, as it was; its servers can be replaced
-// once it is upgraded. A backup from before the upgrade takes it back to all that.
+// This version recovers a released version's cluster after quorum loss (C1, C4, E1). Its servers
+// can be replaced once it is upgraded. Restoring an earlier backup undoes the upgrade.
 func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
@@ -39,7 +39,7 @@ func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 		check(t, os.RemoveAll(n2.Data))
 		run(ctx, t, n1, append([]string{"raft", "recover", n1.Data, "--yes"}, from...)...)
 		check(t, n1.Start())
-		await.Nil(t, "n1 to go on alone", func() error {
+		await.Nil(t, "n1 to serve alone", func() error {
 			s, err := client.Supervisor(ctx, "shop")
 			if err == nil && s.Status != "running" {
 				err = fmt.Errorf("shop is %s", s.Status)
@@ -87,7 +87,7 @@ func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 		return err
 	}
 	if p := (*cluster.Problem)(nil); !errors.As(ask("/v1/cluster/upgrade"), &p) || p.Code != "older_nodes" || !strings.Contains(p.Detail, "n3") {
-		t.Errorf("while nobody knows what n3 reads: %v", p)
+		t.Errorf("while n3's version is unknown: %v", p)
 	}
 	n3.Binary = now
 	check(t, n3.Start())

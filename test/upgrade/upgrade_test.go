@@ -106,9 +106,9 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		if err := n.Term(); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 			t.Fatal(err)
 		}
-		// The released version ends with 70 when its disk is so busy that it looks as if it hung.
+		// The released version exits with status 70 when its disk is so slow that it appears hung.
 		if status, err := n.Wait(ctx); err != nil || status != 0 && (status != 70 || n.Program() != old) {
-			t.Fatalf("%s ended with status %d, %v", name, status, err)
+			t.Fatalf("%s exited with status %d, %v", name, status, err)
 		}
 		n.Binary = binary
 		check(t, n.Start())
@@ -136,7 +136,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	}
 	check(t, client.Once(ctx, w, http.MethodGet, "/v1/cluster", nil, nil, &info, "")) // also when an older server leads
 	if len(info.Older) != 1 || info.Older[0].Node != "n3" {
-		t.Errorf("what holds up the upgrade: %+v", info)
+		t.Errorf("nodes that block the upgrade: %+v", info)
 	}
 	refused(upgrade("n1"), "n3")
 	if r.Format == 1 {
@@ -158,11 +158,11 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	n.Binary = old
 	check(t, n.Start())
 	if status, err := n.Wait(ctx); err != nil || status == 0 {
-		t.Errorf("the released version takes part in a cluster that was upgraded: status %d, %v", status, err)
+		t.Errorf("the released version joined an upgraded cluster: status %d, %v", status, err)
 	}
-	// Its own log or the leader says it, whichever comes first.
+	// The error comes from its own log or from the leader, whichever is first.
 	if last := n.Tail(3); !regexp.MustCompile(fmt.Sprintf(`(supnode (knows|reads)|state version) %d`, r.Format)).MatchString(last) {
-		t.Errorf("it does not say why it cannot take part:\n%s", last)
+		t.Errorf("the node does not explain why it cannot join:\n%s", last)
 	}
 	n.Binary = now
 	check(t, n.Start())

@@ -27,7 +27,8 @@ func life(k history.Key, node string, inc uint64, from, to history.Instant) hist
 	return l
 }
 
-// good is a history of one pause of n1 that went well: a and b ran there, c on n2; a and b moved to n2; c was terminated.
+// good returns a valid history in which n1 is paused. Its children a and b move to n2, where c runs
+// until it is terminated.
 func good() *history.History {
 	h := &history.History{
 		Timing: history.Timing{H: 100 * time.Millisecond, TTL: time.Second}, Nodes: []string{"n1", "n2", "n3"},
@@ -91,7 +92,8 @@ func move(k history.Key, from, to string, inc uint64, at history.Instant) histor
 	return history.Event{Type: history.ChildMigrated, Supervisor: k.Supervisor, Child: k.Child, FromNode: from, ToNode: to, Incarnation: inc, Time: wall(at * ms)}
 }
 
-// intensity adds a supervisor whose child crashes at these times (seconds); told is how the story ends in the events.
+// intensity adds a supervisor whose child crashes at the given seconds, with the given final
+// events.
 func intensity(h *history.History, max int, crashes []float64, told bool) {
 	h.Limits = map[string]history.Limit{"loop": {Max: max, Within: 2 * time.Minute}}
 	k := history.Key{Supervisor: "loop", Child: "x"}
@@ -146,7 +148,7 @@ func TestEmptyCheckFails(t *testing.T) {
 	}
 }
 
-// every bad history differs from the good one in one thing, and exactly the invariants named must say so.
+// Each bad history has one defect, which exactly the named invariants must report.
 func TestBadHistoriesFail(t *testing.T) {
 	events := func(h *history.History, change func([]history.Event) []history.Event) {
 		for i := range h.Streams {
@@ -163,13 +165,13 @@ func TestBadHistoriesFail(t *testing.T) {
 	}
 	for name, x := range map[string]struct {
 		change func(*history.History)
-		want   string // invariants, by a space
+		want   string // space-separated invariants
 		says   string
 	}{
 		"a start is acknowledged and never runs": {func(h *history.History) {
 			h.Ops = append(h.Ops, history.Op{Key: history.Key{Supervisor: "pool", Child: "lost"}, Kind: history.OpStart, Outcome: history.OK})
 		}, "I1", "never ran"},
-		"a child that nobody terminated is lost": {func(h *history.History) {
+		"a child is lost without a termination": {func(h *history.History) {
 			h.Lives[4] = life(b, "n2", 20, 2600*ms, 4000*ms)
 		}, "I1 I4", "lost"},
 		"a refused start runs": {func(h *history.History) {
@@ -177,7 +179,7 @@ func TestBadHistoriesFail(t *testing.T) {
 			h.Ops = append(h.Ops, history.Op{Key: k, Kind: history.OpStart, Outcome: history.Refused, Returned: 200 * ms})
 			h.Lives = append(h.Lives, life(k, "n3", 30, 100*ms, 9000*ms))
 		}, "I1 I4 I8t", "running unexpectedly"},
-		"a child lives after its termination": {func(h *history.History) {
+		"a child runs after its termination": {func(h *history.History) {
 			h.Lives[2] = life(c, "n2", 12, 100*ms, 4030*ms)
 		}, "I2 I8t", "after its termination"},
 		"two incarnations overlap": {func(h *history.History) {
@@ -194,16 +196,16 @@ func TestBadHistoriesFail(t *testing.T) {
 		"an incarnation runs twice": {func(h *history.History) {
 			h.Lives = append(h.Lives, life(a, "n2", 20, 9100*ms, 9200*ms))
 		}, "I3a", "started twice"},
-		"incarnations fall": {func(h *history.History) {
+		"incarnations decrease": {func(h *history.History) {
 			h.Lives[3].Incarnation = 9
 		}, "I3a I4 I8t", "incarnation 9 started after 10"},
-		"the register goes back": {func(h *history.History) {
+		"the register accepts a stale write": {func(h *history.History) {
 			h.Writes[2].Accepted = true
 		}, "I3b", "was accepted after 20"},
-		"a pause without teeth": {func(h *history.History) {
+		"a pause causes no stale write": {func(h *history.History) {
 			h.Writes = h.Writes[:2]
 		}, "I3b", "refused nothing"},
-		"the register refuses the rightful": {func(h *history.History) {
+		"the register refuses the newest incarnation": {func(h *history.History) {
 			h.Writes[0].Accepted = false
 		}, "I3b", "it was the highest"},
 		"the set settles too late": {func(h *history.History) {
@@ -216,11 +218,11 @@ func TestBadHistoriesFail(t *testing.T) {
 		"the others take over too late": {func(h *history.History) {
 			h.Rounds[0].Taken = 0
 		}, "I4", "did not run without [n1]"},
-		"a proof of death is not heeded": {func(h *history.History) {
+		"fast failover is too slow": {func(h *history.History) {
 			h.Rounds[0].FastFailover = "loopback"
 			h.Actions[1].What = history.Killed
 		}, "I4", "despite fast_failover"},
-		"a proof of death is heeded where it is none": {func(h *history.History) {
+		"failover precedes lease expiry without proof of death": {func(h *history.History) {
 			h.Rounds[0].FastFailover = "off"
 			h.Rounds[0].Taken = 1700 * ms
 			h.Actions[1].What = history.Killed
@@ -254,42 +256,42 @@ func TestBadHistoriesFail(t *testing.T) {
 		"consumers differ": {func(h *history.History) {
 			h.Streams[1].Events[3].Node = "n3"
 		}, "I8", "event 4"},
-		"indexes fall": {func(h *history.History) {
+		"indexes decrease": {func(h *history.History) {
 			for i := range h.Streams {
 				h.Streams[i].Events[12].Index = 1
 			}
 		}, "I8", "log entry 1"},
-		"a run is told that nobody lived": {func(h *history.History) {
+		"a reported run has no journal": {func(h *history.History) {
 			h.Lives = h.Lives[:4]
 			h.Ops = append(h.Ops[:1], h.Ops[2:]...)
 			h.Rounds[0].Wanted, h.Rounds[0].Dump = h.Rounds[0].Wanted[:1], h.Rounds[0].Dump[:1]
 			h.Actions = h.Actions[:1]
 		}, "I8t", "has no record of it"},
-		"a run is told from the wrong node": {func(h *history.History) {
+		"a run is reported on the wrong node": {func(h *history.History) {
 			h.Lives[2].Node = "n3"
 		}, "I8t", "its records are from n3"},
-		"a stop is told too early": {func(h *history.History) {
+		"a stop is reported too early": {func(h *history.History) {
 			events(h, func(e []history.Event) []history.Event { e[12].Time = wall(3900 * ms); return e })
 		}, "I8t", "after its stop event"},
-		"a life is untold": {func(h *history.History) {
+		"a run is not reported": {func(h *history.History) {
 			h.Lives = append(h.Lives, life(a, "n3", 15, 0, 90*ms), life(history.Key{Supervisor: "pool", Child: "z"}, "n3", 15, 100*ms, 4000*ms))
 		}, "I3a I8t", "no event reports it"},
-		"a move is untold": {func(h *history.History) {
+		"a move is not reported": {func(h *history.History) {
 			events(h, without(8))
 			h.Rounds[0].LastEvent--
 		}, "I8t", "without child_migrated"},
-		"a move is told wrong": {func(h *history.History) {
+		"a move is reported incorrectly": {func(h *history.History) {
 			events(h, func(e []history.Event) []history.Event { e[8].FromNode = "n3"; return e })
 		}, "I8t", "migrated from n3"},
-		"a stop between two runs is untold": {func(h *history.History) {
+		"a stop between two runs is not reported": {func(h *history.History) {
 			events(h, func(e []history.Event) []history.Event { e[4].Affected = e[4].Affected[1:]; return without(5)(e) })
 			h.Rounds[0].LastEvent--
 		}, "I8t", "does not name pool/a"},
-		"a lost child's stop is untold": {func(h *history.History) {
+		"a lost child's stop is not reported": {func(h *history.History) {
 			events(h, without(5))
 			h.Rounds[0].LastEvent--
 		}, "I8t", "comes before its child_stopped"},
-		"the loss of a node is untold": {func(h *history.History) {
+		"the loss of a node is not reported": {func(h *history.History) {
 			events(h, without(4))
 			h.Rounds[0].LastEvent--
 		}, "F", "the loss of n1 was not reported"},
@@ -299,7 +301,7 @@ func TestBadHistoriesFail(t *testing.T) {
 		"a round aborted": {func(h *history.History) {
 			h.Rounds[0].Trouble = "no leader"
 		}, "F I4", "aborted"},
-		"a change that is to disturb nobody does": {func(h *history.History) {
+		"a harmless fault stops a child": {func(h *history.History) {
 			h.Rounds[0] = history.Round{Fault: "grow", Calm: true, Inject: 1000 * ms, Heal: 3000 * ms, Converged: 4500 * ms, Quiet: h.Rounds[0].Quiet,
 				Wanted: h.Rounds[0].Wanted, Dump: h.Rounds[0].Dump, LastEvent: 13}
 		}, "I4", "should be harmless"},
@@ -316,16 +318,16 @@ func TestBadHistoriesFail(t *testing.T) {
 		"a start is missing, and there was no recovery": {func(h *history.History) {
 			h.Ops[0].Lost = true
 		}, "I1", "there was no recovery"},
-		"a way around the proxies": {func(h *history.History) {
+		"a connection bypasses the proxies": {func(h *history.History) {
 			h.Around = []string{"from port 1"}
 		}, "F", "bypassed the proxies"},
 		"a panic": {func(h *history.History) {
 			h.Trouble = []string{"n1: panic: oh"}
 		}, "F", "panic: oh"},
-		"a process falls over": {func(h *history.History) {
+		"a node crashes": {func(h *history.History) {
 			h.Actions = append(h.Actions, history.Action{At: 500 * ms, Node: "n2", What: history.Exited, Detail: "exit status 2"})
 		}, "F", "n2 exited unexpectedly"},
-		"a process falls over in a round on a machine with time": {func(h *history.History) {
+		"a node crashes during a round on an idle machine": {func(h *history.History) {
 			h.Actions = append(h.Actions, history.Action{At: 1500 * ms, Node: "n2", What: history.Exited, Detail: "exit status 70"})
 			h.Rounds[0].Stalled = 49 * time.Millisecond
 		}, "F", "n2 exited unexpectedly"},
@@ -353,7 +355,7 @@ func TestBadHistoriesFail(t *testing.T) {
 				}
 			}
 			if want := sorted(x.want); sorted(strings.Join(got, " ")) != want {
-				t.Errorf("%v said so, want %s\n%s", got, want, r)
+				t.Errorf("violated invariants = %v, want %s\n%s", got, want, r)
 			}
 			said := false
 			for _, s := range strings.Split(x.says, "|") {
@@ -378,7 +380,7 @@ func sorted(words string) string {
 
 func TestUnfenceableOverlapIsAmbiguous(t *testing.T) {
 	h := good()
-	// The guardian is paused with its supnode: a runs on until the guardian's word can reach it again.
+	// The guardian is paused with its supnode, so a keeps running until the guardian resumes.
 	h.Actions = append(h.Actions, history.Action{At: 1001 * ms, Node: "n1", What: history.GuardianPaused},
 		history.Action{At: 3001 * ms, Node: "n1", What: history.GuardianResumed})
 	h.Lives[0] = life(a, "n1", 10, 100*ms, 3010*ms)
@@ -387,21 +389,21 @@ func TestUnfenceableOverlapIsAmbiguous(t *testing.T) {
 		t.Error("\n" + r.String())
 	}
 	if d := r.Undecided(); !strings.Contains(d, "I3a undecided") {
-		t.Errorf("the overlap is not even told: %s", d)
+		t.Errorf("the overlap is not reported as ambiguous: %s", d)
 	}
-	// Beyond F + δ after that there is no excuse.
+	// The exemption ends F + δ later.
 	h.Lives[0] = life(a, "n1", 10, 100*ms, 3400*ms)
 	if All(h).OK() {
-		t.Error("a command that lived on after its guardian was back was excused")
+		t.Error("a command was still exempt after its guardian resumed")
 	}
 }
 
-// A busy cluster may restart children when the consumers have come to the end already.
+// A busy cluster may restart children after the consumers have finished.
 func TestUnobservedRunNeedsNoEvent(t *testing.T) {
 	h := good()
 	h.Lives = append(h.Lives, life(history.Key{Supervisor: "pool", Child: "z"}, "n3", 1<<40+15, 7990*ms, 10_000*ms))
 	if Truth(h).OK() {
-		t.Error("an untold life was not seen")
+		t.Error("an unreported run was not detected")
 	}
 	h.Heard = 8000 * ms
 	if v := Truth(h); !v.OK() {
@@ -409,7 +411,7 @@ func TestUnobservedRunNeedsNoEvent(t *testing.T) {
 	}
 }
 
-// What no state on the disk had that a cluster was recovered from may be missing, and so may the word of what ran.
+// A recovery may lose the operations and events that the surviving disk never had.
 func TestPermittedRecoveryLosses(t *testing.T) {
 	h := good()
 	h.Recoveries = []history.Recovery{{At: 9000 * ms, Node: "n1", Index: 50}}
@@ -421,18 +423,18 @@ func TestPermittedRecoveryLosses(t *testing.T) {
 	}
 	h.Lives[len(h.Lives)-1].Incarnation = 1<<40 + 50
 	if Truth(h).OK() {
-		t.Error("a life that the disk had is untold")
+		t.Error("a missing event was accepted for a run that the disk had")
 	}
 	standing := h.Actions
 	h.Actions = append(slices.Clone(standing), history.Action{At: 8000 * ms, Node: "n1", What: history.Paused},
 		history.Action{At: 8950 * ms, Node: "n1", What: history.Killed}, history.Action{At: 9500 * ms, Node: "n1", What: history.Started})
 	if v := Truth(h); !v.OK() {
-		t.Errorf("a life that was told of when the server stood still is called untold: %v", v.Examples)
+		t.Errorf("an event lost while the server was paused counts as a violation: %v", v.Examples)
 	}
 	h.Actions = standing
 	h.Lives = append(h.Lives, life(lost, "n3", 2<<40+60, 85_000*ms, 86_000*ms))
 	if Lives(h).OK() {
-		t.Error("a child was started 76 s after a recovery, when a lease of the former cluster might have lasted")
+		t.Error("a start 76 s after a recovery was accepted, although an old lease could still be valid")
 	}
 }
 
@@ -455,7 +457,7 @@ func TestRunThatWasStoppedAtOnceNeedsNoRecord(t *testing.T) {
 	for _, x := range []struct {
 		lasted history.Instant
 		reason string
-		asked  history.Instant // when a client asked for its end, after its start; 0 = none did
+		asked  history.Instant // time from its start to a stop request; 0 = no request
 		ok     bool
 	}{{250, "shutdown", 0, true}, {251, "shutdown", 0, false}, {1, "error", 0, false}, {251, "shutdown", 250, true}, {251, "shutdown", 251, false}, {251, "error", 1, false}} {
 		h := good()
@@ -499,7 +501,7 @@ func TestBoundMissedOnBusyMachineIsAmbiguous(t *testing.T) {
 	}
 	h.Rounds[0].Stalled, h.Rounds[0].Waited = 49*time.Millisecond, 0.49
 	if All(h).OK() {
-		t.Error("it is excused though every process had its turn")
+		t.Error("a missed bound was excused on an idle machine")
 	}
 }
 
@@ -509,14 +511,14 @@ func TestLeaseExpiryOnStalledMachineIsAmbiguous(t *testing.T) {
 		h.Ops, h.Lives[4] = h.Ops[2:], life(b, "n2", 20, 2600*ms, 5000*ms)
 		h.Rounds[0].Stalled = stalled
 		if v := Settled(h); v.OK() != ok {
-			t.Errorf("stood still for %v: %+v", stalled, v)
+			t.Errorf("stalled for %v: %+v", stalled, v)
 		}
 	}
 	h := good()
 	h.Rounds[0].Stalled = time.Minute
 	h.Rounds[0].Wanted = h.Rounds[0].Wanted[:1]
 	if Settled(h).OK() {
-		t.Error("a child that nobody wants was excused")
+		t.Error("an unwanted child was excused")
 	}
 }
 
@@ -526,7 +528,7 @@ func TestUnreportedRunOnStarvedMachineIsAmbiguous(t *testing.T) {
 		h.Lives = append(h.Lives, life(history.Key{Supervisor: "pool", Child: "z"}, "n3", 15, 2600*ms, 5000*ms))
 		h.Rounds[0].Waited = waited
 		if v := Truth(h); v.OK() != ok {
-			t.Errorf("some process waited %v of the time: %+v", waited, v)
+			t.Errorf("CPU pressure %v: %+v", waited, v)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// moment is the tolerance for comparing wall and monotonic clocks.
-const moment = 2 * time.Millisecond
+// clockTolerance is the tolerance for comparing wall and monotonic clocks.
+const clockTolerance = 2 * time.Millisecond
 
 // Truth checks events against the journals: starts and stops alternate and match real processes, no
 // record follows a stop event, migrations name the right nodes, a node failure lists all of its
@@ -37,15 +37,15 @@ type eventChecker struct {
 	children map[history.Key]*reportedRun
 }
 
-// reportedRun is what the events have said of a child.
+// reportedRun is a child's state according to the events.
 type reportedRun struct {
 	running     bool
 	node        string // where it runs or ran last
 	incarnation uint64
 	from        string // where it was before that, while a child_migrated is due
-	lost        string // the node whose loss was told, until its child_stopped
+	lost        string // the node reported lost, until the child_stopped event
 	ran         map[uint64]bool
-	unseen      history.Event // the run that is told now and has no record; ID 0 = it has
+	unseen      history.Event // the current run's start event if it has no journal; otherwise ID 0
 }
 
 func (t *eventChecker) child(k history.Key) *reportedRun {
@@ -127,9 +127,9 @@ func (t *eventChecker) unseen(c *reportedRun, brief bool) {
 	}
 }
 
-// askedToEnd reports whether a client requested a stop before the command could write a record. A
+// stopRequested reports whether a client requested a stop before the command could write a record. A
 // leader change can delay the exit event.
-func (t *eventChecker) askedToEnd(k history.Key, since time.Time) bool {
+func (t *eventChecker) stopRequested(k history.Key, since time.Time) bool {
 	at, ok := t.mono(since)
 	return ok && slices.ContainsFunc(t.h.Ops, func(o history.Op) bool {
 		return o.Key == k && o.Kind != history.OpStart && o.Invoked <= at.Add(maxTickGap) && (o.Returned == 0 || o.Returned >= at)
@@ -156,11 +156,11 @@ func (t *eventChecker) stopped(e history.Event, c *reportedRun) {
 		t.violated("event %d: %s stopped on %s, but it ran on %s", e.ID, e.Key(), e.Node, c.node)
 	}
 	if !c.running {
-		return // an incarnation that ended before it was told to run
+		return // an incarnation that exited before its start was reported
 	}
 	c.running = false
 	asked := e.Reason != "error" && e.Reason != "normal"
-	t.unseen(c, asked && (e.Time.Sub(c.unseen.Time) <= maxTickGap || t.askedToEnd(e.Key(), c.unseen.Time)))
+	t.unseen(c, asked && (e.Time.Sub(c.unseen.Time) <= maxTickGap || t.stopRequested(e.Key(), c.unseen.Time)))
 	at, ok := t.mono(e.Time)
 	if !ok {
 		t.ambiguous("event %d: the wall clock changed during the run", e.ID)
@@ -170,7 +170,7 @@ func (t *eventChecker) stopped(e history.Event, c *reportedRun) {
 		if l.Incarnation != c.incarnation {
 			continue
 		}
-		late, excused := t.excuse.late(l, at.Add(moment))
+		late, excused := t.excuse.late(l, at.Add(clockTolerance))
 		if excused > 0 {
 			t.ambiguous("event %d: %s has %d records after its stop event, while its guardian or the process itself was paused", e.ID, l, excused)
 		}
@@ -207,7 +207,7 @@ func (t *eventChecker) checkUnreported() {
 				continue
 			}
 			t.setSubject(l.Start, k)
-			if forgotten(t.h, l) || unheard(t.h, l) {
+			if forgotten(t.h, l) || reportsLost(t.h, l) {
 				t.ambiguous("%s ran, but its events were lost in the recovery", l)
 				continue
 			}
@@ -239,7 +239,7 @@ func (t *eventChecker) mono(wall time.Time) (at history.Instant, ok bool) {
 		return 0, false
 	}
 	first, last := c[0], c[len(c)-1]
-	if drift := last.Wall.Sub(first.Wall) - last.Mono.Sub(first.Mono); drift.Abs() > moment {
+	if drift := last.Wall.Sub(first.Wall) - last.Mono.Sub(first.Mono); drift.Abs() > clockTolerance {
 		return 0, false
 	}
 	return first.Mono.Add(wall.Sub(first.Wall)), true

@@ -62,7 +62,7 @@ func Faults(h *history.History) *Verdict {
 	return v
 }
 
-// roundOf is the round of an instant, to the beginning of the next.
+// roundOf returns the last round that began before an instant.
 func roundOf(h *history.History, at history.Instant) (of history.Round, ok bool) {
 	for _, r := range h.Rounds {
 		if r.Inject <= at && (!ok || r.Inject > of.Inject) {
@@ -72,8 +72,8 @@ func roundOf(h *history.History, at history.Instant) (of history.Round, ok bool)
 	return of, ok
 }
 
-// paused reports whether the process of an exit had been paused before: a node that finds after a pause that something
-// has not stopped in time ends itself (A3).
+// paused reports whether a process was paused before it exited. A node exits if it finds that it
+// could not fence in time (A3).
 func paused(h *history.History, exit history.Action) bool {
 	started := history.Instant(0)
 	for _, a := range h.Actions {

@@ -32,7 +32,7 @@ func Fence(h *history.History) *Verdict {
 		}
 		switch {
 		case refused > 0:
-		case r.Taken == 0: // no one newer was there to be protected; Settled says so
+		case r.Taken == 0: // no newer incarnation started, which Settled reports
 			v.ambiguous("%s, seed %d: the register refused nothing, and no failover had happened", r.Fault, r.Seed)
 		default:
 			v.violated("%s, seed %d: the register refused nothing, so fencing was not tested", r.Fault, r.Seed)

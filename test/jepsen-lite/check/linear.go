@@ -98,13 +98,13 @@ type part struct {
 	maybe bool // it need not happen
 }
 
-// slot is what is known of a child: the value that its start gave, empty = it is not there; whether it is being terminated; the
-// highest incarnation seen.
+// slot is a child's state: the value it was started with (empty if absent), whether it is
+// terminating, and the highest incarnation seen.
 type slot struct {
 	value    string
 	stopping bool
 	inc      uint64
-	open     string // calls that are begun, with the slot that they found
+	open     string // calls in progress, with the slot that each found
 }
 
 var register = porcupine.Model{
@@ -141,7 +141,7 @@ func partsOf(id int, c history.Call) []porcupine.Operation {
 		return is(present)
 	case c.Kind == history.OpStart && c.Code == "child_not_found": // terminated meanwhile
 		return is(begins, goes)
-	case c.Kind == history.OpStart && (refused || p.maybe): // nothing is kept, but it was seen
+	case c.Kind == history.OpStart && (refused || p.maybe): // the start is undone, but may have been observed
 		return is(begins, undone)
 	case c.Kind == history.OpStart:
 		return is(begins, runs)
@@ -157,7 +157,7 @@ func partsOf(id int, c history.Call) []porcupine.Operation {
 	return nil // a restart that may have happened: an incarnation may rise at any time
 }
 
-// mark notes that a call is begun, and what it found.
+// mark records that a call has begun, and the state that it found.
 func (s slot) mark(p part) slot {
 	s.open += fmt.Sprintf("%d=%s#%d;", p.id, s.value, s.inc)
 	words := strings.SplitAfter(s.open, ";")
@@ -166,7 +166,7 @@ func (s slot) mark(p part) slot {
 	return s
 }
 
-// done takes a mark away, and says what the call found; false: it is not begun.
+// done removes a call's mark and returns the state that it found, or false if it has not begun.
 func (s slot) done(p part) (next slot, value string, inc uint64, ok bool) {
 	for word := range strings.SplitAfterSeq(s.open, ";") {
 		if rest, mine := strings.CutPrefix(word, fmt.Sprintf("%d=", p.id)); mine {

@@ -8,8 +8,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Lives checks I3a: lives of different incarnations of a child do not overlap, an incarnation starts once, and later
-// incarnations are larger. A detached grandchild is part of the life of its command.
+// Lives checks I3a: a child's incarnations never overlap, each starts once, and they increase. A
+// detached grandchild counts as part of its command.
 func Lives(h *history.History) *Verdict {
 	v := &Verdict{Invariant: "I3a", About: "no child runs twice; incarnations increase"}
 	excuse := exemptionsOf(h)

@@ -19,12 +19,12 @@ type Verdict struct {
 	Checked   int       `json:"checked"`
 	Ambiguous int       `json:"undecided"`
 	Violated  int       `json:"violated"`
-	Optional  bool      `json:"optional,omitempty"` // nothing to check is no failure: the history has none of it
+	Optional  bool      `json:"optional,omitempty"` // the checker may find nothing to check
 	Examples  []Finding `json:"examples,omitempty"`
 	Reasons   []Reason  `json:"reasons,omitempty"` // of all undecided cases
 	Kills     []string  `json:"kills,omitempty"`   // see Calm
 
-	here Finding // where the checker looks now
+	here Finding // the subject of subsequent findings
 }
 
 // Reason groups the undecided cases that have the same cause.
@@ -37,11 +37,11 @@ type Reason struct {
 // Finding is one violation.
 type Finding struct {
 	Text string          `json:"text"`
-	At   history.Instant `json:"at,omitempty"` // 0: of no moment
+	At   history.Instant `json:"at,omitempty"` // 0 if it has no specific time
 	Key  history.Key     `json:"key,omitzero"` // the child that it is about
 }
 
-// brief is a time as people read it.
+// brief rounds a duration for display.
 func brief(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
 
 // setSubject sets the subject of subsequent findings.

@@ -82,8 +82,8 @@ func undisturbed(v *Verdict, h *history.History, r history.Round, name string) {
 	}
 }
 
-// checkFailoverTime checks how a killed node's children were taken over: with fast_failover by the proof that a refused connection is,
-// sooner than a lease could end; without it by nothing but the end of its lease.
+// checkFailoverTime checks that a killed node's children fail over before its lease expires with
+// fast_failover, and only afterwards without it.
 func checkFailoverTime(v *Verdict, h *history.History, r history.Round, name string) {
 	killed := slices.ContainsFunc(h.Actions, func(a history.Action) bool {
 		return a.What == history.Killed && slices.Contains(r.Victims, a.Node) && a.At >= r.Inject && (r.Heal == 0 || a.At <= r.Heal)
@@ -100,7 +100,7 @@ func checkFailoverTime(v *Verdict, h *history.History, r history.Round, name str
 	}
 }
 
-// late is a missed bound.
+// late records a missed time bound.
 func late(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
 	if busy(h, r) {
 		v.ambiguous(format+", on a busy machine %s", append(args, load(r))...)
@@ -109,27 +109,27 @@ func late(v *Verdict, h *history.History, r history.Round, format string, args .
 	}
 }
 
-// overrun is the CPU pressure at which leases expire without any fault.
-const overrun = 0.9
+// overloadPressure is the CPU pressure at which leases expire without any fault.
+const overloadPressure = 0.9
 
 // unstable records an unexpected start or stop. It is undecided if the machine was overloaded
 // enough to expire leases.
 func unstable(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
-	if r.Stalled >= h.Timing.TTL/3 || r.Waited >= overrun {
+	if r.Stalled >= h.Timing.TTL/3 || r.Waited >= overloadPressure {
 		v.ambiguous(format+", on an overloaded machine %s", append(args, load(r))...)
 	} else {
 		v.violated(format, args...)
 	}
 }
 
-// crowded is the CPU pressure above which timing bounds are not enforced.
-const crowded = 0.5
+// busyPressure is the CPU pressure above which timing bounds are not enforced.
+const busyPressure = 0.5
 
 // busy reports whether the harness stalled for half a Raft timeout, or CPU pressure exceeded half.
 // Timing bounds do not hold then: elections repeat, each leader waits W again, and nodes that
 // cannot fence in time exit.
 func busy(h *history.History, r history.Round) bool {
-	return r.Stalled >= h.Timing.RaftTimeout()/2 || r.Waited >= crowded
+	return r.Stalled >= h.Timing.RaftTimeout()/2 || r.Waited >= busyPressure
 }
 
 func load(r history.Round) string {

@@ -7,8 +7,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Starts checks I1: a child whose start was acknowledged ran, and unless its termination was asked for it still does when
-// all is quiet. A start that was refused kept nothing.
+// Starts checks I1: a child whose start was acknowledged ran, and is still running after
+// convergence unless its termination was requested. A refused start leaves nothing running.
 func Starts(h *history.History) *Verdict {
 	v := &Verdict{Invariant: "I1", About: "acknowledged starts run and are not lost"}
 	lives := byChild(h.Lives)
@@ -78,9 +78,9 @@ func forgotten(h *history.History, l history.Life) bool {
 	return slices.ContainsFunc(h.Recoveries, func(r history.Recovery) bool { return r.Forgets(l) })
 }
 
-// unheard reports whether a run was active when the surviving server was cut off, so that its
+// reportsLost reports whether a run was active when the surviving server was cut off, so that its
 // placement survived but later reports did not.
-func unheard(h *history.History, l history.Life) bool {
+func reportsLost(h *history.History, l history.Life) bool {
 	return slices.ContainsFunc(h.Recoveries, func(r history.Recovery) bool {
 		return l.Start < r.At && slices.ContainsFunc(history.Away(h.Actions, r.Node), func(v history.Interval) bool {
 			return v.Holds(r.At) && l.Last() >= v.From
@@ -90,7 +90,7 @@ func unheard(h *history.History, l history.Life) bool {
 
 // Terminations checks I2: a child has no record later than the acknowledgement of its termination.
 func Terminations(h *history.History) *Verdict {
-	v := &Verdict{Invariant: "I2", About: "no activity after an acknowledged termination", Optional: len(h.Recoveries) > 0} // a recovery alone leaves hardly a termination that was answered
+	v := &Verdict{Invariant: "I2", About: "no activity after an acknowledged termination", Optional: len(h.Recoveries) > 0} // a run with only a recovery may have no acknowledged termination
 	lives, excuse := byChild(h.Lives), exemptionsOf(h)
 	for _, op := range h.Ops {
 		if op.Kind != history.OpTerminate {
@@ -134,7 +134,7 @@ func byChild(lives []history.Life) map[history.Key][]history.Life {
 // maxTickGap is how long the journal of a running child may be silent on a busy machine; its ticks are 10 ms apart.
 const maxTickGap = 250 * time.Millisecond
 
-// ended says why no command of the child ran all through quiet; empty: one did.
+// ended explains why no command of the child ran throughout quiet, or returns "" if one did.
 func ended(lives []history.Life, quiet history.Interval) string {
 	if quiet.To == 0 {
 		return "no stability check ran"

@@ -6,8 +6,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Streams checks I8: every consumer saw the events gapless and rising, to the last one that a round knew of, and all saw
-// the same.
+// Streams checks I8: all consumers saw the same events, in order and without gaps, up to the last
+// one that a round recorded.
 func Streams(h *history.History) *Verdict {
 	v := &Verdict{Invariant: "I8", About: "consumers see the same ordered events without gaps"}
 	if len(h.Streams) < 2 {

@@ -30,7 +30,7 @@ func Windows(h *history.History) *Verdict {
 
 func window(v *Verdict, name string, limit history.Limit, events []history.Event) {
 	var stamps []time.Time
-	due, maybe := false, false // the supervisor must, may stop at the last crash
+	due, maybe := false, false // whether the last crash must or may stop the supervisor
 	stopped := false
 	for _, e := range events {
 		if e.Supervisor != name {

@@ -54,7 +54,7 @@ func Schedule(h *history.History) *Verdict {
 	for i, l := range runs { // in the order of their incarnations
 		v.Checked++
 		v.setSubject(l.Start, l.Key)
-		if due, ok := clock.mono(l.Scheduled); ok && l.Start.Add(moment) < due {
+		if due, ok := clock.mono(l.Scheduled); ok && l.Start.Add(clockTolerance) < due {
 			v.violated("%s started %v early", l, brief(due.Sub(l.Start)))
 		}
 		if i == 0 {

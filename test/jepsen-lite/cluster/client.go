@@ -17,8 +17,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// Client asks a cluster over HTTP, one node after another until one answers, with one idempotency key per write. It is
-// safe for concurrent use.
+// Client calls a cluster's HTTP API. It tries each node in turn, with one idempotency key per
+// write. It is safe for concurrent use.
 type Client struct {
 	http  *http.Client
 	bases []string      // of the nodes, in the order they are tried first
@@ -26,10 +26,11 @@ type Client struct {
 	try   time.Duration // bound of one attempt
 }
 
-// attempt bounds one attempt of a Client, and how long a node asked may look for a leader.
+// attempt limits one request, including the node's search for a leader.
 const attempt = 3 * time.Second
 
-// Client asks the nodes in this order; without names all of them, also those that are yet to join.
+// Client returns a client that tries the named nodes in order. The default is all nodes, including
+// spares.
 func (c *Cluster) Client(names ...string) *Client {
 	if len(names) == 0 {
 		names = c.All()
@@ -54,7 +55,7 @@ type Problem struct {
 
 func (p *Problem) Error() string { return fmt.Sprintf("%d %s: %s", p.Status, p.Code, p.Detail) }
 
-// Final reports whether p settles the request: asking again with the same key would bring the same answer.
+// Final reports whether a retry with the same key would return the same error.
 func (p *Problem) Final() bool {
 	switch p.Code {
 	case "no_leader", "busy", "stop_pending", "outcome_unknown", "":
@@ -63,8 +64,9 @@ func (p *Problem) Final() bool {
 	return true
 }
 
-// Do asks until an answer is final or ctx is over, and decodes a success into out unless that is nil. The error of a
-// refusal is a *Problem; any other error means that the outcome is not known. A write without a key gets one.
+// Do retries until it gets a final response or ctx ends, and decodes a success into out unless it
+// is nil. A refusal is a *Problem; after any other error the outcome is unknown. Do generates a key
+// for a write that has none.
 func (c *Client) Do(ctx context.Context, method, path string, query url.Values, body, out any, key string) (attempts int, err error) {
 	if key == "" && method != http.MethodGet {
 		key = rand.Text()
@@ -159,7 +161,7 @@ type Child struct {
 	Args         []struct {
 		Env map[string]string `json:"env"`
 	} `json:"args"` // of exec
-	Index uint64 `json:"-"` // of the state that was read, where the answer tells it
+	Index uint64 `json:"-"` // of the state that was read, if the response includes it
 }
 
 func (c *Child) header(h http.Header) {
@@ -204,7 +206,7 @@ func (c *Client) Supervisors(ctx context.Context) ([]Supervisor, error) {
 	return out.Supervisors, err
 }
 
-// Supervisor reads one, linearizably.
+// Supervisor reads a supervisor, linearizably.
 func (c *Client) Supervisor(ctx context.Context, name string) (s Supervisor, err error) {
 	_, err = c.Do(ctx, "GET", "/v1/supervisors/"+url.PathEscape(name), nil, nil, &s, "")
 	return s, err
@@ -225,7 +227,7 @@ func (s *state) header(h http.Header) {
 	*s = state(index)
 }
 
-func (s *state) UnmarshalJSON([]byte) error { return nil } // of the answer only the header counts
+func (s *state) UnmarshalJSON([]byte) error { return nil } // only the response header is used
 
 // Children lists all children of a supervisor, linearizably.
 func (c *Client) Children(ctx context.Context, supervisor string) (all []Child, err error) {
@@ -263,13 +265,14 @@ func (c *Client) StartSupervisor(ctx context.Context, manifest any, key string) 
 	return err
 }
 
-// StopSupervisor stops one.
+// StopSupervisor stops a supervisor.
 func (c *Client) StopSupervisor(ctx context.Context, name, key string) error {
 	_, err := c.Do(ctx, "DELETE", "/v1/supervisors/"+url.PathEscape(name), nil, nil, nil, key)
 	return err
 }
 
-// Operate does one operation on a child, asking until the outcome is known or ctx is over. spec is what a start sends.
+// Operate performs an operation on a child, retrying until the outcome is known or ctx ends. spec
+// is the body of a start.
 func (c *Client) Operate(ctx context.Context, kind string, child history.Key, spec any, key string) history.Op {
 	op := history.Op{Key: child, Kind: kind, Invoked: history.Now()}
 	children := "/v1/supervisors/" + url.PathEscape(child.Supervisor) + "/children"
@@ -297,14 +300,14 @@ func (c *Client) Operate(ctx context.Context, kind string, child history.Key, sp
 	return op
 }
 
-// Page is one answer of the event history.
+// Page is one page of the event history.
 type Page struct {
 	Events []history.Event `json:"events"`
 	Next   uint64          `json:"next"`
 	LastID uint64          `json:"last_id"`
 }
 
-// Events reads the events after since; stale reads what the node asked has.
+// Events reads the events after since. A stale read uses the node's local state.
 func (c *Client) Events(ctx context.Context, since uint64, stale bool) (p Page, err error) {
 	q := url.Values{"since": {strconv.FormatUint(since, 10)}}
 	if stale {

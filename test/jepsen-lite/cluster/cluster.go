@@ -23,11 +23,11 @@ type Cluster struct {
 	Config
 	Net *proxy.Net // nil: the nodes reach each other directly
 
-	nodes    []*Node // the spare ones last, as they were made
+	nodes    []*Node // in creation order, spares last
 	launcher *launcher
 	waiters  sync.WaitGroup // one per process
-	servers  []string       // of Raft; of the one goroutine that changes them, as is the next one
-	listed   []string       // in the files that are written now: the servers when they were one, three or five
+	servers  []string       // Raft's servers; this and the next field belong to the goroutine that changes membership
+	listed   []string       // for new config files: the last server list of size one, three or five
 
 	mu      sync.Mutex // guards all below
 	members []string   // the nodes that belong to the cluster now
@@ -116,7 +116,8 @@ func (c *Cluster) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Close kills what still runs, ends the links and waits for all of it. What the cluster wrote stays.
+// Close kills the remaining nodes, closes the links and waits for them. It keeps the cluster's
+// files.
 func (c *Cluster) Close() error {
 	for _, n := range c.nodes {
 		if n.Running() {
@@ -172,7 +173,7 @@ func (c *Cluster) Left() (left []string, err error) {
 		}
 		return len(left) == 0
 	}
-	_ = await("nothing to be left", look) // left says what is
+	_ = await("leftovers to disappear", look) // left lists the leftovers
 	return left, err
 }
 
@@ -192,7 +193,7 @@ func (c *Cluster) All() []string {
 	return out
 }
 
-// Node is the node of that name.
+// Node returns the named node.
 func (c *Cluster) Node(name string) *Node {
 	i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.Name == name })
 	if i < 0 {
@@ -228,13 +229,13 @@ func (c *Cluster) Revive() (revived []string, err error) {
 	return revived, nil
 }
 
-// pid is a node's process, 0 = none now.
+// pid returns a node's PID, or 0 if it is not running.
 func (c *Cluster) pid(node string) int {
 	pid, _ := c.Node(node).PID()
 	return pid
 }
 
-// Actions is what was done so far, in order.
+// Actions returns the recorded actions in order.
 func (c *Cluster) Actions() []history.Action {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -251,7 +252,8 @@ func (c *Cluster) note(node, what, detail string) {
 	c.Log("%s: %s %s", node, what, detail)
 }
 
-// Trouble lists the lines of the nodes' logs that no fault excuses: panics, data races, a diverged replica.
+// Trouble returns the log lines that always indicate a bug: panics, data races and diverged
+// replicas.
 func (c *Cluster) Trouble() ([]string, error) {
 	var out []string
 	for _, n := range c.nodes {
@@ -274,7 +276,7 @@ func (c *Cluster) Trouble() ([]string, error) {
 	return out, nil
 }
 
-// Tail is the last lines of a node's log.
+// Tail returns the last lines of a node's log.
 func (n *Node) Tail(lines int) string {
 	b, err := os.ReadFile(n.LogFile)
 	if err != nil {

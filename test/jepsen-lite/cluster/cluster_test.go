@@ -125,7 +125,7 @@ func TestSignalsAreRecorded(t *testing.T) {
 	want := []string{history.Started, history.Paused, history.Resumed, history.GuardianPaused, history.GuardianResumed,
 		history.GuardianKilled, history.Killed, history.Reaped, history.Started}
 	if !slices.Equal(got, want) {
-		t.Errorf("written down: %q\nwant %q", got, want)
+		t.Errorf("recorded %q\nwant %q", got, want)
 	}
 }
 
@@ -134,11 +134,11 @@ func TestUnexpectedExitIsRecordedAndRestarted(t *testing.T) {
 	pid, _ := c.Node("n2").PID()
 	p, err := os.FindProcess(pid)
 	check(t, err)
-	check(t, p.Kill()) // behind the driver's back
+	check(t, p.Kill()) // bypassing the harness
 	_, err = c.Node("n2").Wait(ctx)
 	check(t, err)
 	if !slices.ContainsFunc(c.Actions(), func(a history.Action) bool { return a.Node == "n2" && a.What == history.Exited }) {
-		t.Error("not written down:", c.Actions())
+		t.Error("not recorded:", c.Actions())
 	}
 	revived, err := c.Revive()
 	check(t, err)
@@ -158,7 +158,7 @@ func TestLeaderIsChosenByMajority(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 	if l, err := c.Leader(short, "n1"); err == nil {
-		t.Errorf("%s was taken for the leader, nobody but n1 claims it", l)
+		t.Errorf("leader = %s, want n1", l)
 	}
 }
 
@@ -197,7 +197,7 @@ func TestPeersAreFoundThroughLinks(t *testing.T) {
 			want = c.Net.Addr("n2", s[1])
 		}
 		if s[2] != want {
-			t.Errorf("n2 is to find %s at %s, want %s", s[1], s[2], want)
+			t.Errorf("n2 dials %s at %s, want %s", s[1], s[2], want)
 		}
 	}
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/proxy"
 )
 
-// Config is what a cluster is made of.
+// Config configures a cluster.
 type Config struct {
 	Binary          string // the supnode to run
-	Dir             string // an empty folder for all it writes
+	Dir             string // an empty directory for the cluster's files
 	Nodes           int
-	Spare           int // further ones that are ready to be started: see Join
+	Spare           int // extra nodes that Join can start
 	Servers         int // how many of them the config files list as servers; 0 = all
 	Timing          history.Timing
 	FastFailover    string        // loopback | refused | off
 	Proxied         bool          // the nodes reach each other through link proxies only
-	Allow           []string      // programs that children may be
+	Allow           []string      // programs that children may run
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
 	Log             func(format string, args ...any)

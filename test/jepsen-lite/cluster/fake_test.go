@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// TestMain makes the test binary a supnode of a sort: it reads the config file, listens, runs a guardian and says that n1
-// leads.
+// TestMain lets the test binary act as a fake supnode, which reads the config file, listens, runs a
+// guardian and reports n1 as the leader.
 func TestMain(m *testing.M) {
 	switch {
 	case len(os.Args) == 4 && os.Args[1] == "start":

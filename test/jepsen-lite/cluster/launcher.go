@@ -36,7 +36,7 @@ func (l *launcher) start(cmd *exec.Cmd) error {
 	return <-started
 }
 
-// close ends the launcher, and with it what it started.
+// close stops the launcher, which kills its processes.
 func (l *launcher) close() {
 	close(l.work)
 	<-l.done

@@ -16,7 +16,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 )
 
-// Node is one member and its process, which comes and goes.
+// Node is a cluster member, whose process can be stopped and restarted.
 type Node struct {
 	Name       string
 	RPC, Admin string // addresses
@@ -35,7 +35,7 @@ type process struct {
 	cmd     *exec.Cmd
 	pid     int
 	done    chan struct{} // closed when it has been waited for
-	ordered bool          // its end was asked for
+	ordered bool          // its exit was requested
 	state   *os.ProcessState
 }
 
@@ -48,7 +48,7 @@ func (p *process) running() bool {
 	}
 }
 
-// ErrNotRunning says that a node has no process to do something to.
+// ErrNotRunning is returned when a node has no process.
 var ErrNotRunning = errors.New("the node is not running")
 
 // Program is the path of the supnode that the node runs.
@@ -59,7 +59,7 @@ func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process != nil && n.process.running() {
-		return fmt.Errorf("%s runs already", n.Name)
+		return fmt.Errorf("%s is already running", n.Name)
 	}
 	log, err := os.OpenFile(n.LogFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
@@ -91,7 +91,7 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// PID is that of the node's process; ok is false when it does not run.
+// PID returns the node's PID. ok is false if it is not running.
 func (n *Node) PID() (pid int, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -104,7 +104,7 @@ func (n *Node) PID() (pid int, ok bool) {
 // Running reports whether the node's process runs, paused or not.
 func (n *Node) Running() bool { _, ok := n.PID(); return ok }
 
-// Kill kills supnode with SIGKILL and waits until it is gone. What that does to its commands is the product's business.
+// Kill sends SIGKILL to supnode alone and waits for it to exit.
 func (n *Node) Kill() error {
 	p, err := n.signal(syscall.SIGKILL, history.Killed, true)
 	if err != nil {
@@ -123,7 +123,7 @@ func (n *Node) Pause() error {
 	return awaitStopped(p.pid)
 }
 
-// Resume lets supnode go on.
+// Resume sends SIGCONT to supnode.
 func (n *Node) Resume() error {
 	_, err := n.signal(syscall.SIGCONT, history.Resumed, false)
 	return err
@@ -135,7 +135,7 @@ func (n *Node) Term() error {
 	return err
 }
 
-// Leave has supnode hand its children over and end; a status other than 0 is a *StatusError.
+// Leave shuts supnode down gracefully. A nonzero exit status is a *StatusError.
 func (n *Node) Leave(ctx context.Context) error {
 	if err := n.Term(); err != nil {
 		return err
@@ -156,7 +156,7 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string {
-	return fmt.Sprintf("%s ended with status %d after a TERM", e.Node, e.Status)
+	return fmt.Sprintf("%s exited with status %d after SIGTERM", e.Node, e.Status)
 }
 
 // Wait waits until the node's process has ended, and returns its exit status, -1 after a signal.
@@ -171,7 +171,7 @@ func (n *Node) Wait(ctx context.Context) (status int, err error) {
 	case <-p.done:
 		return p.state.ExitCode(), nil
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%s (pid %d) has not ended: %w", n.Name, p.pid, context.Cause(ctx))
+		return 0, fmt.Errorf("%s (pid %d) has not exited: %w", n.Name, p.pid, context.Cause(ctx))
 	}
 }
 
@@ -234,7 +234,7 @@ func (n *Node) KillGuardian() error {
 	if err := syscall.Kill(g, syscall.SIGKILL); err != nil {
 		return err
 	}
-	return await("the end of the guardian", func() bool { p, ok := proc.Get(g); return !ok || p.Gone() })
+	return await("the guardian to exit", func() bool { p, ok := proc.Get(g); return !ok || p.Gone() })
 }
 
 // KillBoth kills supnode and its guardian with SIGKILL, one right after the other.
@@ -259,7 +259,7 @@ func (n *Node) KillBoth(guardianFirst bool) error {
 	return err
 }
 
-// PauseGuardian stops the node's guardian with SIGSTOP. ResumeGuardian is what it returns.
+// PauseGuardian sends SIGSTOP to the node's guardian, and returns a function that resumes it.
 func (n *Node) PauseGuardian() (resume func() error, err error) {
 	g, err := n.Guardian()
 	if err != nil {
@@ -285,7 +285,7 @@ func (n *Node) Commands() ([]proc.Process, error) {
 	return slices.DeleteFunc(below, func(p proc.Process) bool { return p.Exe == n.Program() || p.Gone() }), err
 }
 
-// Freeze stops every command of the node with SIGSTOP; the function it returns lets them go on.
+// Freeze sends SIGSTOP to all of the node's commands, and returns a function that resumes them.
 func (n *Node) Freeze() (thaw func() error, err error) {
 	commands, err := n.Commands()
 	if err != nil {
@@ -319,7 +319,7 @@ func awaitStopped(pid int) error {
 	return await(fmt.Sprintf("pid %d to be stopped", pid), func() bool { p, ok := proc.Get(pid); return !ok || p.State == 'T' || p.Gone() })
 }
 
-// await polls for what the kernel does on its own within moments.
+// await polls for a process state change that should happen promptly.
 func await(what string, ok func() bool) error {
 	for deadline := time.Now().Add(5 * time.Second); !ok(); {
 		if time.Now().After(deadline) {

@@ -41,7 +41,8 @@ func (c *Cluster) serve(names []string) {
 	}
 }
 
-// Leave makes a server an agent, sees that it serves as one, ends it, and has the cluster forget it.
+// Leave demotes a server, checks that it works as an agent, stops it and removes it from the
+// cluster.
 func (c *Cluster) Leave(ctx context.Context, name string) error {
 	n := c.Node(name)
 	c.Note(name, history.Leaves, "")
@@ -49,10 +50,10 @@ func (c *Cluster) Leave(ctx context.Context, name string) error {
 		return err
 	}
 	c.serve(slices.DeleteFunc(slices.Clone(c.servers), func(s string) bool { return s == name }))
-	err := Until(ctx, name+" to go on as an agent", func(ctx context.Context) error {
+	err := Until(ctx, name+" to continue as an agent", func(ctx context.Context) error {
 		is, err := n.Status(ctx)
 		if err == nil && is.Role != "agent" {
-			err = fmt.Errorf("it is a %s", is.Role)
+			err = fmt.Errorf("its role is %s", is.Role)
 		}
 		return errors.Join(err, n.IsReady(ctx))
 	})
@@ -85,7 +86,7 @@ func (c *Cluster) Replace(ctx context.Context, name string) error {
 	return c.Vote(ctx)
 }
 
-// Vote waits until the servers are those that were asked for, and each is up and has its vote.
+// Vote waits until exactly the requested servers are up and voting.
 func (c *Cluster) Vote(ctx context.Context) error {
 	client := c.Client()
 	defer client.Close()
@@ -105,7 +106,7 @@ func (c *Cluster) Vote(ctx context.Context) error {
 			}
 		}
 		if len(is.Servers) != len(c.servers) {
-			return fmt.Errorf("there are %d", len(is.Servers))
+			return fmt.Errorf("found %d servers", len(is.Servers))
 		}
 		return nil
 	})
@@ -121,7 +122,7 @@ func (c *Cluster) ask(ctx context.Context, method, path string, body any) error 
 	})
 }
 
-// ends finds where a log ended, in what `supnode raft recover` says.
+// ends matches the last log index in the output of `supnode raft recover`.
 var ends = regexp.MustCompile(`ends at term (\d+), index (\d+)`)
 
 // Recover creates a new cluster from a stopped server's disk, and returns the extent of its log.
@@ -134,7 +135,7 @@ func (c *Cluster) Recover(ctx context.Context, name string) (r history.Recovery,
 		return r, fmt.Errorf("raft recover of %s: %w\n%s", name, err, out)
 	}
 	r.Index, err = strconv.ParseUint(string(said[2]), 10, 64)
-	c.servers = []string{name} // the files are those of before
+	c.servers = []string{name} // the config files are unchanged
 	c.Note(name, history.Recovered, fmt.Sprintf("its log ends at entry %d", r.Index))
 	return r, err
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// poll is how often a condition over HTTP is asked for.
+// poll is the interval at which conditions are polled over HTTP.
 const poll = 25 * time.Millisecond
 
 // Until polls until ok succeeds, and returns the last failure if ctx ends first.
@@ -19,7 +19,7 @@ func Until(ctx context.Context, what string, ok func(context.Context) error) err
 		if err == nil {
 			return nil
 		}
-		if why == nil || ctx.Err() == nil { // the last one may say no more than that time is over
+		if why == nil || ctx.Err() == nil { // the last error may be only a timeout
 			why = err
 		}
 		select {
@@ -40,7 +40,7 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Ready waits until each of the nodes says that it is ready; without names, all of them.
+// Ready waits until the named nodes, or by default all nodes, are ready.
 func (c *Cluster) Ready(ctx context.Context, names ...string) error {
 	if len(names) == 0 {
 		names = c.Names()
@@ -53,7 +53,7 @@ func (c *Cluster) Ready(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// IsReady asks the node once whether it is ready, and returns its own words when it is not.
+// IsReady checks readiness once, and returns the node's explanation if it is not ready.
 func (n *Node) IsReady(ctx context.Context) error {
 	if !n.Running() {
 		return ErrNotRunning
@@ -97,7 +97,7 @@ func (c *Cluster) Leader(ctx context.Context, but ...string) (leader string, err
 				return nil
 			}
 		}
-		return fmt.Errorf("%v claim it, the votes are %v", claims, votes)
+		return fmt.Errorf("%v claim leadership; the votes are %v", claims, votes)
 	})
 	return leader, err
 }

@@ -21,7 +21,7 @@ const (
 	Emptied         = "lose disk"      // its data_dir was removed
 	Joins           = "add server"     // by an operator, as those below
 	Leaves          = "remove server"  //
-	Recovered       = "recover"        // it goes on alone
+	Recovered       = "recover"        // it becomes the only server
 )
 
 // Action is one thing done to a node.
@@ -32,7 +32,7 @@ type Action struct {
 	Detail string  `json:"detail,omitempty"`
 }
 
-// spans pairs the actions of a node that open with those that close.
+// spans pairs a node's opening and closing actions into intervals.
 func spans(actions []Action, node string, open, shut []string) []Interval {
 	var out []Interval
 	running := false
@@ -66,7 +66,7 @@ func Unfenced(actions []Action, node string) []Interval {
 	return out
 }
 
-// Freezes are the spans in which the commands of the node were themselves stopped.
+// Freezes returns the intervals in which the node's commands were paused.
 func Freezes(actions []Action, node string) []Interval {
 	return spans(actions, node, []string{Frozen}, []string{Thawed})
 }

@@ -18,10 +18,10 @@ func Now() Instant {
 	return Instant(ts.Nano())
 }
 
-// Add is i later by d.
+// Add returns i+d.
 func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
 
-// Sub is the time from j to i.
+// Sub returns i-j.
 func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
 
 // Interval is a span of time; To 0 = it has not ended.
@@ -33,7 +33,7 @@ type Interval struct {
 // Holds reports whether at lies in v.
 func (v Interval) Holds(at Instant) bool { return at >= v.From && (v.To == 0 || at <= v.To) }
 
-// And is the part that v and w share; ok is false when there is none.
+// And returns the intersection of v and w. ok is false if it is empty.
 func (v Interval) And(w Interval) (x Interval, ok bool) {
 	x.From = max(v.From, w.From)
 	switch {

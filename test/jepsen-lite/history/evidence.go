@@ -14,7 +14,7 @@ type Write struct {
 	Node        string  `json:"node"`
 	Incarnation uint64  `json:"incarnation"`
 	Accepted    bool    `json:"accepted"`
-	Late        bool    `json:"late,omitempty"` // it was held on its way
+	Late        bool    `json:"late,omitempty"` // it was delayed in transit
 }
 
 // Running is a child as the cluster's own linearizable list shows it.
@@ -25,7 +25,7 @@ type Running struct {
 	Incarnation uint64 `json:"incarnation"`
 }
 
-// Round is one fault from before it to after it.
+// Round records one fault, from injection to convergence.
 type Round struct {
 	Fault        string        `json:"fault"`
 	FastFailover string        `json:"fast_failover"`
@@ -33,22 +33,22 @@ type Round struct {
 	Victims      []string      `json:"victims"`       // nodes, in the order they were hit
 	Failed       []string      `json:"failed"`        // those whose loss the cluster must have declared, once each
 	Pause        bool          `json:"pause"`         // a pause: the register must have refused something
-	Calm         bool          `json:"calm"`          // nobody was hurt: every child must have run on
+	Calm         bool          `json:"calm"`          // a harmless fault: every child must keep running
 	Held         time.Duration `json:"held"`          // how long nothing may start after the repair
-	Worked       time.Duration `json:"worked"`        // how long the cluster worked until the last victim left; the takeover has that time besides
+	Worked       time.Duration `json:"worked"`        // time until the last victim left, which extends the failover bound
 	Takeover     bool          `json:"takeover"`      // a quorum was left: the expected children must have run without the victims
 	Affected     []Key         `json:"affected"`      // children that ran on the victims
 	Inject       Instant       `json:"inject"`        //
 	Taken        Instant       `json:"taken"`         // the expected children ran without the victims; 0 = was not waited for
 	Heal         Instant       `json:"heal"`          // the last repair was done
 	Converged    Instant       `json:"converged"`     // the expected children ran; 0 = never
-	Quiet        Interval      `json:"quiet"`         // then it was watched that nothing starts
+	Quiet        Interval      `json:"quiet"`         // the stability check, in which nothing may start
 	Wanted       []Key         `json:"wanted"`        // the set that must run in Quiet
-	Dump         []Running     `json:"dump"`          // the cluster's own word at the end of Quiet
+	Dump         []Running     `json:"dump"`          // the cluster's child list at the end of Quiet
 	Down         []string      `json:"down"`          // nodes that do not serve at the end of Quiet
 	FirstEvent   uint64        `json:"first_event"`   // newest event id before the fault
 	LastEvent    uint64        `json:"last_event"`    // and at the end of Quiet
-	Stalled      time.Duration `json:"stalled"`       // the longest time that this machine gave the harness no processor, or took for a write to its disk
+	Stalled      time.Duration `json:"stalled"`       // the longest scheduling delay or disk write that the harness observed
 	Waited       float64       `json:"waited"`        // the share of the round in which some process was kept waiting for a processor
 	Trouble      string        `json:"trouble"`       // why the round aborted, if it did
 	TakeoverTime time.Duration `json:"takeover_time"` // Taken - Inject
@@ -67,11 +67,11 @@ type Sync struct {
 	Wall time.Time `json:"wall"`
 }
 
-// History is everything that was seen of one cluster.
+// History is all the evidence from one cluster.
 type History struct {
 	Timing     Timing           `json:"timing"`
 	Seed       uint64           `json:"seed"`
-	Rerun      string           `json:"rerun"`                // the line that runs it again
+	Rerun      string           `json:"rerun"`                // the command that reproduces it
 	Invariants []string         `json:"invariants,omitempty"` // those that apply to a scenario; empty means all
 	Nodes      []string         `json:"nodes"`
 	Lives      []Life           `json:"lives"`
@@ -84,15 +84,15 @@ type History struct {
 	Recoveries []Recovery       `json:"recoveries,omitempty"`
 	Limits     map[string]Limit `json:"limits,omitempty"`  // by supervisor
 	Clocks     []Sync           `json:"clocks"`            // at the beginning and at the end
-	Heard      Instant          `json:"heard,omitempty"`   // until when the events were followed for sure; 0 = to the end
-	Around     []string         `json:"around,omitempty"`  // connections that went around the link proxies
+	Heard      Instant          `json:"heard,omitempty"`   // until when the event streams are complete; 0 = to the end
+	Around     []string         `json:"around,omitempty"`  // connections that bypassed the link proxies
 	Trouble    []string         `json:"trouble,omitempty"` // panics in logs and the like
 }
 
-// File is the name of a kept history in its directory.
+// File is the file name of a saved history.
 const File = "history.json"
 
-// Save keeps h in dir.
+// Save writes h to dir.
 func (h *History) Save(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (h *History) Save(dir string) error {
 	return os.WriteFile(filepath.Join(dir, File), b, 0o644)
 }
 
-// Load reads a kept history: its file, or the directory it is in.
+// Load reads a saved history from its file or directory.
 func Load(path string) (*History, error) {
 	if st, err := os.Stat(path); err == nil && st.IsDir() {
 		path = filepath.Join(path, File)

@@ -37,20 +37,20 @@ func TestUnfencedIsOnlyWhileBothArePaused(t *testing.T) {
 		t.Error(d)
 	}
 	if got := Unfenced(actions, "n2"); len(got) != 0 {
-		t.Errorf("a paused guardian beside a running supnode is no excuse, got %v", got)
+		t.Errorf("a paused guardian is not exempt while supnode runs; got %v", got)
 	}
 }
 
 func TestIntervalsThatHaveNotEnded(t *testing.T) {
 	v := Interval{From: 10}
 	if !v.Holds(11) || v.Holds(9) {
-		t.Error("an open interval holds everything from its beginning on")
+		t.Error("an open interval must contain every instant after its start")
 	}
 	if w, ok := v.And(Interval{From: 5, To: 20}); !ok || w != (Interval{10, 20}) {
 		t.Errorf("got %v %v", w, ok)
 	}
 	if _, ok := v.And(Interval{From: 5, To: 9}); ok {
-		t.Error("nothing in common was reported as something")
+		t.Error("disjoint intervals intersect")
 	}
 }
 

@@ -16,7 +16,7 @@ func (k Key) String() string { return k.Supervisor + "/" + k.Child }
 // Roles of the processes of one incarnation.
 const (
 	Main       = "main"       // the command itself
-	Grandchild = "grandchild" // what it detached: own session, forked twice
+	Grandchild = "grandchild" // a detached grandchild in its own session
 )
 
 // Life is the journal of one process.
@@ -30,7 +30,7 @@ type Life struct {
 	Ticks       []Instant `json:"ticks,omitempty"`    // of every record: start, ticks, effects, stop
 	Effects     int       `json:"effects"`            // fenced writes that the register accepted
 	Refused     int       `json:"refused"`            // and those it refused
-	Stop        string    `json:"stop,omitempty"`     // what it said at its end; empty: it was killed, or runs
+	Stop        string    `json:"stop,omitempty"`     // its exit reason; empty if it was killed or is running
 	Scheduled   time.Time `json:"scheduled,omitzero"` // SUPNODE_SCHEDULED_AT
 	Torn        bool      `json:"torn,omitempty"`     // its last line is incomplete
 }

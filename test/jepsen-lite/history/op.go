@@ -11,7 +11,7 @@ const (
 // The outcomes of client operations.
 const (
 	OK      = "ok"      // acknowledged
-	Refused = "refused" // the cluster said no: it has no effect
+	Refused = "refused" // rejected without effect
 	Maybe   = "maybe"   // no answer in time
 )
 
@@ -25,7 +25,7 @@ type Op struct {
 	Attempts int     `json:"attempts"`
 	Detail   string  `json:"detail,omitempty"` // of a refusal or of the last failure
 	Index    uint64  `json:"index,omitempty"`  // of a state that has it, read after the answer; 0 = long before any recovery
-	Lost     bool    `json:"lost,omitempty"`   // a recovered cluster does not know of it
+	Lost     bool    `json:"lost,omitempty"`   // lost in a recovery
 }
 
 // Unread is the Index of an operation after which no state could be read.
@@ -33,7 +33,7 @@ const Unread = 1<<64 - 1
 
 // Recovery records a recovery from one server's disk. Writes after its last entry may be lost.
 type Recovery struct {
-	At    Instant `json:"at"` // no server of the former cluster ran any more
+	At    Instant `json:"at"` // when all servers of the previous cluster had stopped
 	Node  string  `json:"node"`
 	Index uint64  `json:"index"` // of the last entry of its log
 }
@@ -51,8 +51,8 @@ func (r Recovery) Forgets(l Life) bool {
 // start.
 type Call struct {
 	Op
-	Client      int    `json:"client"`          // one asks for one thing after another
-	Value       string `json:"value,omitempty"` // of a start: no other has it; of a read: what it saw
+	Client      int    `json:"client"`          // each client's calls are sequential
+	Value       string `json:"value,omitempty"` // the unique value of a start, or the value that a read returned
 	Code        string `json:"code,omitempty"`  // of a refusal; of a read: child_not_found
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	Index       uint64 `json:"index,omitempty"` // of a read: of the state that it saw

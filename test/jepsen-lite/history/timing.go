@@ -2,8 +2,8 @@ package history
 
 import "time"
 
-// Timing is the lease arithmetic of protocol.md, computed here again from the two knobs of the config file, so that a
-// mistake in the product's arithmetic shows as a broken bound.
+// Timing reimplements the lease arithmetic of protocol.md, so that a mistake in the product's
+// arithmetic shows as a violated bound.
 type Timing struct {
 	H   time.Duration `json:"h"`   // heartbeat_interval
 	TTL time.Duration `json:"ttl"` // lease_ttl
@@ -46,5 +46,6 @@ func (t Timing) Takeover() time.Duration { return 2*t.Election() + t.Wait() + 2*
 // startup, fencing and a takeover.
 func (t Timing) Recovery() time.Duration { return Boot + t.Takeover() + t.Fence() + t.TimerDelay() }
 
-// Quiet is how long nothing may start once T has come: longer than W, so that a takeover under way would show.
+// Quiet is the length of the stability check. It exceeds W, so that a failover in progress would be
+// observed.
 func (t Timing) Quiet() time.Duration { return t.Wait() + 2*t.H }

@@ -45,8 +45,8 @@ func child(t *testing.T, dir string, incarnation uint64, args ...string) *exec.C
 	return cmd
 }
 
-// livesOnce waits until the lives in dir are as wanted, and returns them.
-func livesOnce(t *testing.T, dir, what string, want func([]history.Life) bool) (lives []history.Life) {
+// awaitJournals waits until the journals in dir satisfy a condition, and returns them.
+func awaitJournals(t *testing.T, dir, what string, want func([]history.Life) bool) (lives []history.Life) {
 	t.Helper()
 	r := NewReader(dir)
 	await.Nil(t, what, func() (err error) {
@@ -54,7 +54,7 @@ func livesOnce(t *testing.T, dir, what string, want func([]history.Life) bool) (
 			t.Fatal(err)
 		}
 		if !want(lives) {
-			return fmt.Errorf("the lives are %v", lives)
+			return fmt.Errorf("journals: %v", lives)
 		}
 		return nil
 	})
@@ -65,40 +65,40 @@ func TestJournalSurvivesKill(t *testing.T) {
 	dir := t.TempDir()
 	before := history.Now()
 	cmd := child(t, dir, 9)
-	livesOnce(t, dir, "ten ticks", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) >= 10 })
+	awaitJournals(t, dir, "ten ticks", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) >= 10 })
 	cmd.Process.Kill()
 	cmd.Wait()
 	after := history.Now()
-	lives := livesOnce(t, dir, "the last tick", func([]history.Life) bool { return true })
+	lives := awaitJournals(t, dir, "the last tick", func([]history.Life) bool { return true })
 	l := lives[0]
 	if l.Key != key || l.Incarnation != 9 || l.Node != "n1" || l.PID != cmd.Process.Pid || l.Role != history.Main {
-		t.Errorf("the life is of %+v", l)
+		t.Errorf("unexpected journal identity: %+v", l)
 	}
 	if l.Start < before || l.Last() > after || l.Stop != "" {
-		t.Errorf("life from %d to %d (stop %q), the process lived within %d to %d", l.Start, l.Last(), l.Stop, before, after)
+		t.Errorf("journal spans %d to %d (stop %q), but the process ran within %d to %d", l.Start, l.Last(), l.Stop, before, after)
 	}
 }
 
 func TestTermStopsChildUnlessIgnored(t *testing.T) {
 	dir := t.TempDir()
 	cmd := child(t, dir, 1)
-	livesOnce(t, dir, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
+	awaitJournals(t, dir, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
 	cmd.Process.Signal(syscall.SIGTERM)
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("after TERM: %v", err)
 	}
 	stubborn := t.TempDir()
 	cmd = child(t, stubborn, 1, "-ignore-term")
-	l := livesOnce(t, stubborn, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
+	l := awaitJournals(t, stubborn, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
 	cmd.Process.Signal(syscall.SIGTERM)
 	seen := len(l[0].Ticks)
-	livesOnce(t, stubborn, "ticks after TERM", func(l []history.Life) bool { return len(l[0].Ticks) > seen+5 })
+	awaitJournals(t, stubborn, "ticks after TERM", func(l []history.Life) bool { return len(l[0].Ticks) > seen+5 })
 }
 
-func TestChildrenCrashWhenTold(t *testing.T) {
+func TestChildrenCrashOnRequest(t *testing.T) {
 	dir, trigger := t.TempDir(), filepath.Join(t.TempDir(), "crash")
 	cmd := child(t, dir, 1, "-crash-file", trigger, "-exit-code", "3")
-	livesOnce(t, dir, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
+	awaitJournals(t, dir, "a tick", func(l []history.Life) bool { return len(l) == 1 && len(l[0].Ticks) > 2 })
 	if err := os.WriteFile(trigger, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestChildrenCrashWhenTold(t *testing.T) {
 func TestDetachedGrandchildKeepsItsOwnJournal(t *testing.T) {
 	dir := t.TempDir()
 	cmd := child(t, dir, 1, "-detach")
-	lives := livesOnce(t, dir, "both of them", func(l []history.Life) bool {
+	lives := awaitJournals(t, dir, "the command and its grandchild", func(l []history.Life) bool {
 		return len(l) == 2 && len(l[0].Ticks) > 2 && len(l[1].Ticks) > 2
 	})
 	for _, l := range lives {
@@ -133,7 +133,7 @@ func TestDetachedGrandchildKeepsItsOwnJournal(t *testing.T) {
 		cmd.Process.Kill()
 		cmd.Wait()
 		seen := len(l.Ticks)
-		livesOnce(t, dir, "the grandchild without its command", func(now []history.Life) bool {
+		awaitJournals(t, dir, "the grandchild without its command", func(now []history.Life) bool {
 			for _, n := range now {
 				if n.PID == l.PID {
 					return len(n.Ticks) > seen+5
@@ -154,9 +154,9 @@ func TestChildrenWriteToRegister(t *testing.T) {
 	defer s.Close()
 	dir := t.TempDir()
 	child(t, dir, 5, "-register", s.Addr())
-	livesOnce(t, dir, "an accepted write", func(l []history.Life) bool { return len(l) == 1 && l[0].Effects > 0 })
+	awaitJournals(t, dir, "an accepted write", func(l []history.Life) bool { return len(l) == 1 && l[0].Effects > 0 })
 	child(t, dir, 6, "-register", s.Addr())
-	livesOnce(t, dir, "a refusal of the older one", func(l []history.Life) bool { return len(l) == 2 && l[0].Refused > 0 && l[1].Effects > 0 })
+	awaitJournals(t, dir, "a refusal of the older one", func(l []history.Life) bool { return len(l) == 2 && l[0].Refused > 0 && l[1].Effects > 0 })
 }
 
 func TestReaderFollowsAndToleratesTornLine(t *testing.T) {
@@ -187,6 +187,6 @@ func TestReaderFollowsAndToleratesTornLine(t *testing.T) {
 	}
 	write("T 90\n")
 	if _, err = r.Lives(); err == nil {
-		t.Error("instants that fall were believed")
+		t.Error("decreasing timestamps were accepted")
 	}
 }

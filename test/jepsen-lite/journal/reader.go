@@ -32,8 +32,8 @@ type page struct {
 // NewReader follows the journals in dir.
 func NewReader(dir string) *Reader { return &Reader{dir: dir, files: make(map[string]*page)} }
 
-// Lives reads what is new and returns every life, ordered by child, incarnation and start. The instants of a life share
-// memory with the reader: they may be read, not written.
+// Lives reads new records and returns all journals, ordered by child, incarnation and start. Their
+// timestamps share memory with the reader and must not be modified.
 func (r *Reader) Lives() ([]history.Life, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -106,7 +106,7 @@ func (p *page) line(line string) error {
 	}
 	at := history.Instant(ns)
 	if at < p.life.Last() {
-		return fmt.Errorf("the instants fall: %q after %d", line, p.life.Last())
+		return fmt.Errorf("timestamps decrease: %q after %d", line, p.life.Last())
 	}
 	switch f[0][0] {
 	case kindStart:

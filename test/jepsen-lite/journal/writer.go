@@ -23,10 +23,10 @@ const (
 
 const (
 	suffix    = ".journal"
-	separator = "~" // in no supervisor's name, escaped, and no child's id
+	separator = "~" // cannot occur in an escaped supervisor name or a child ID
 )
 
-// Identity is whose journal it is.
+// Identity identifies the process that writes a journal.
 type Identity struct {
 	history.Key
 	Node        string
@@ -71,11 +71,12 @@ func parseFile(name string) (id Identity, ok bool) {
 
 // Writer appends records to one process's journal. It is safe for concurrent use.
 type Writer struct {
-	mu   sync.Mutex // guards the order of records: instants must not fall within a file
+	mu   sync.Mutex // keeps the timestamps in a file in order
 	file *os.File
 }
 
-// Open makes the journal of id in dir, with its start record. A journal that is there already is an error.
+// Open creates the journal of id in dir and writes its start record. It fails if the journal
+// exists.
 func Open(dir string, id Identity) (*Writer, error) {
 	f, err := os.OpenFile(filepath.Join(dir, id.file()), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o644)
 	if err != nil {
@@ -92,7 +93,7 @@ func Open(dir string, id Identity) (*Writer, error) {
 // Tick records that the process still runs.
 func (w *Writer) Tick() error { return w.record(kindTick, "") }
 
-// Effect records what the register said to a write.
+// Effect records the register's response to a write.
 func (w *Writer) Effect(accepted bool) error {
 	if accepted {
 		return w.record(kindEffect, "")
@@ -100,7 +101,7 @@ func (w *Writer) Effect(accepted bool) error {
 	return w.record(kindRefused, "")
 }
 
-// Stop records why the process ends by itself.
+// Stop records why the process is exiting.
 func (w *Writer) Stop(why string) error { return w.record(kindStop, why) }
 
 func (w *Writer) record(kind byte, text string) error {

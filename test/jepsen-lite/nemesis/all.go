@@ -13,9 +13,9 @@ import (
 
 // All lists every fault.
 func All() []Fault {
-	the := who{"leader", "the leader", leader}
-	other := who{"follower", "a follower", follower}
-	some := who{"any", "a random node", anyone}
+	the := targetPicker{"leader", "the leader", leader}
+	other := targetPicker{"follower", "a follower", follower}
+	some := targetPicker{"any", "a random node", anyone}
 	const (
 		isolated = "partition %s in both directions"
 		muted    = "block all traffic from %s"
@@ -34,7 +34,7 @@ func All() []Fault {
 	}, networkFaults()...)
 }
 
-// Named is the fault of that name.
+// Named returns the fault with the given name.
 func Named(name string) Fault {
 	all := All()
 	i := slices.IndexFunc(all, func(f Fault) bool { return f.Name == name })
@@ -44,8 +44,8 @@ func Named(name string) Fault {
 	return all[i]
 }
 
-// one is a fault of one node.
-func one(f Fault, w who, hit func(context.Context, *Target, string) (heal func(context.Context) error, err error)) Fault {
+// one returns a fault that affects one node.
+func one(f Fault, w targetPicker, hit func(context.Context, *Target, string) (heal func(context.Context) error, err error)) Fault {
 	if f.About = fmt.Sprintf(f.About, w.words); w.name != "" {
 		f.Name += "-" + w.name
 	}
@@ -60,15 +60,15 @@ func one(f Fault, w who, hit func(context.Context, *Target, string) (heal func(c
 	return f
 }
 
-// kill: kill -9 of supnode, which takes its guardian and all commands with it.
-func kill(w who) Fault {
+// kill sends SIGKILL to supnode, which also ends its guardian and commands.
+func kill(w targetPicker) Fault {
 	return one(Fault{Name: "kill", About: "kill %s and restart it after failover", Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).Kill()
 	})
 }
 
-// restart: kill -9, and it is back before anyone could wait for its lease to end.
-func restart(w who) Fault {
+// restart kills supnode and restarts it before its lease expires.
+func restart(w targetPicker) Fault {
 	return one(Fault{Name: "restart", About: "kill %s and restart it before its lease expires"}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return func(ctx context.Context) error {
 			return errors.Join(cluster.Pause(ctx, s.upTo(s.Cluster.Timing.TTL/4)), s.Cluster.Node(n).Start())
@@ -76,7 +76,7 @@ func restart(w who) Fault {
 	})
 }
 
-// killSuccessor: the leader, and as soon as another leads, that one too. No quorum is left.
+// killSuccessor kills the leader and then the next one, which loses the quorum.
 func killSuccessor() Fault {
 	return Fault{Name: "kill-leader-and-successor", About: "kill the leader, then its successor", Hit: func(ctx context.Context, s *Target) (Injection, error) {
 		first, err := s.Cluster.Leader(ctx)
@@ -104,7 +104,7 @@ func killSuccessor() Fault {
 	}}
 }
 
-// killAll: every supnode, one right after another.
+// killAll kills every supnode in quick succession.
 func killAll() Fault {
 	return Fault{Name: "kill-all", About: "kill every node", Hit: func(ctx context.Context, s *Target) (Injection, error) {
 		names := s.Cluster.Names()
@@ -122,23 +122,23 @@ func killAll() Fault {
 	}}
 }
 
-// killGuardian: kill -9 of the guardian alone. The node stays; its commands die and are placed anew.
-func killGuardian(w who) Fault {
+// killGuardian kills only the guardian. The node stays up; its commands die and are restarted.
+func killGuardian(w targetPicker) Fault {
 	f := one(Fault{Name: "kill-guardian", About: "kill the guardian of %s"}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return func(context.Context) error { return nil }, s.Cluster.Node(n).KillGuardian()
 	})
 	return withoutNodeLoss(f)
 }
 
-// killBoth: kill -9 of supnode and of its guardian, one right after the other. What they started directly dies with them.
-func killBoth(w who) Fault {
+// killBoth kills supnode and its guardian in quick succession. Their direct children die with them.
+func killBoth(w targetPicker) Fault {
 	return one(Fault{Name: "kill-both", About: "kill %s and its guardian", Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).KillBoth(s.Rand.IntN(2) == 0)
 	})
 }
 
 // pauseWithoutGuardian pauses supnode and kills its guardian, so that neither can fence.
-func pauseWithoutGuardian(w who) Fault {
+func pauseWithoutGuardian(w targetPicker) Fault {
 	return one(Fault{Name: "pause-without-guardian", About: "pause %s, and kill its guardian", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
@@ -154,16 +154,16 @@ func pauseWithoutGuardian(w who) Fault {
 	})
 }
 
-// term: the node is asked to leave, hands its children over and ends.
-func term(w who) Fault {
+// term shuts a node down gracefully.
+func term(w targetPicker) Fault {
 	f := one(Fault{Name: "term", About: "shut down %s gracefully", Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).Leave(ctx)
 	})
 	return withoutNodeLoss(f)
 }
 
-// drain: an operator drains the node, and undoes it later. Its process runs on.
-func drain(w who) Fault {
+// drain drains a node and later undrains it. Its process keeps running.
+func drain(w targetPicker) Fault {
 	f := one(Fault{Name: "drain", About: "drain %s, then undrain it", Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		ask := func(ctx context.Context, verb string) error {
 			s.Cluster.Note(n, verb, "")
@@ -177,7 +177,7 @@ func drain(w who) Fault {
 	return withoutNodeLoss(f)
 }
 
-// withoutNodeLoss is f when the cluster is not to tell the loss of a node.
+// withoutNodeLoss marks f as a fault that need not be reported as a node failure.
 func withoutNodeLoss(f Fault) Fault {
 	hit := f.Hit
 	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
@@ -190,7 +190,7 @@ func withoutNodeLoss(f Fault) Fault {
 
 // pause pauses supnode beyond its lease. The guardian fences the commands, and their in-flight
 // writes arrive late.
-func pause(w who) Fault {
+func pause(w targetPicker) Fault {
 	return one(Fault{Name: "pause", About: "pause %s past its lease and delay its children's writes", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
@@ -203,7 +203,7 @@ func pause(w who) Fault {
 }
 
 // pauseBoth pauses supnode and its guardian. The commands keep running and make stale writes.
-func pauseBoth(w who) Fault {
+func pauseBoth(w targetPicker) Fault {
 	return one(Fault{Name: "pause-both", About: "pause %s and its guardian while its commands keep running", Pause: true, Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		node := s.Cluster.Node(n)
 		resume, err := node.PauseGuardian()
@@ -218,8 +218,8 @@ func pauseBoth(w who) Fault {
 	})
 }
 
-// freeze: SIGSTOP of everything on the node, commands too, as when a whole host stands still.
-func freeze(w who) Fault {
+// freeze pauses all of a node's processes, including commands, like a suspended host.
+func freeze(w targetPicker) Fault {
 	return one(Fault{Name: "freeze", About: "pause all processes on %s", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		node := s.Cluster.Node(n)
 		if err := s.holdWrites(ctx, n); err != nil {
@@ -264,7 +264,7 @@ func (i *isolation) mute()   { i.Net.Mute(i.node) }
 func (i *isolation) deafen() { i.Net.Deafen(i.node) }
 
 // partition buffers a node's traffic in one or both directions, and delivers it on healing.
-func partition(name, about string, w who, cut func(*isolation)) Fault {
+func partition(name, about string, w targetPicker, cut func(*isolation)) Fault {
 	return one(Fault{Name: name, About: about, Links: true, Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.linked(n); err != nil {
 			return nil, err

@@ -16,31 +16,31 @@ import (
 // Target is the cluster under test.
 type Target struct {
 	Cluster  *cluster.Cluster
-	Register *register.Server // nil: nobody writes to one
+	Register *register.Server // nil if no child uses a register
 	Rand     *rand.Rand
-	Program  string                 // the supnode that takes the place of a released one
-	Lost     func(history.Recovery) // told before a recovered cluster starts
+	Program  string                 // the binary to upgrade to
+	Lost     func(history.Recovery) // called before a recovered cluster starts
 }
 
 // Injection describes an injected fault.
 type Injection struct {
 	Victims []string                    // in the order they were hit
 	Failed  []string                    // nodes that the cluster must report as failed, once each
-	Worked  time.Duration               // how long the cluster worked until the last one left: that is no loss yet
+	Worked  time.Duration               // time until the last victim left, which does not count as failover time
 	Heal    func(context.Context) error // repairs the fault; called once
 }
 
 // Fault is one kind of failure.
 type Fault struct {
 	Name     string
-	About    string        // what is done, in a line
+	About    string        // a one-line description
 	Links    bool          // it works on the links: the cluster must be proxied
-	Pause    bool          // stale writes come of it, which the register must refuse
+	Pause    bool          // it causes stale writes, which the register must refuse
 	Takeover bool          // a quorum is left: what ran on the victims runs elsewhere before the repair
 	Calm     bool          // harmless: every child must keep running
-	Released bool          // the cluster must have starting from the last release
+	Released bool          // the cluster must start from the last release
 	Servers  int           // how many servers it begins with; 0 = any number
-	Work     time.Duration // how long it takes beyond what others do, about
+	Work     time.Duration // approximate extra duration
 	Held     time.Duration // how long nothing may start after the repair
 	Hit      func(context.Context, *Target) (Injection, error)
 }
@@ -53,9 +53,9 @@ func (f Fault) Family() string {
 	return family
 }
 
-// who chooses one node.
-type who struct {
-	name   string // in the fault's; empty = nobody in particular
+// targetPicker chooses one node.
+type targetPicker struct {
+	name   string // used in the fault's name; empty for a random node
 	words  string
 	choose func(context.Context, *Target) (string, error)
 }
@@ -105,7 +105,7 @@ func (s *Target) holdWrites(ctx context.Context, node string) error {
 		}
 		held := s.Register.Waiting()
 		if idle = held == 0 && len(commands) == 0; held == 0 || held < len(commands) {
-			return fmt.Errorf("%d of %d are", held, len(commands))
+			return fmt.Errorf("%d of %d are in flight", held, len(commands))
 		}
 		return nil
 	})

@@ -9,14 +9,14 @@ func TestFaultDefinitionsAreComplete(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, f := range All() {
 		if f.Name == "" || f.Hit == nil || seen[f.Name] {
-			t.Errorf("%q is nameless, toothless or there twice", f.Name)
+			t.Errorf("fault %q is incomplete or duplicated", f.Name)
 		}
 		seen[f.Name] = true
 		if got := Named(f.Name); got.Name != f.Name {
 			t.Errorf("Named(%q) is %q", f.Name, got.Name)
 		}
 		if f.Pause && !f.Takeover {
-			t.Errorf("%s: without a takeover nobody writes before the stale write", f)
+			t.Errorf("%s: a stale write requires a failover", f)
 		}
 	}
 	for _, need := range []string{
@@ -33,7 +33,7 @@ func TestFaultDefinitionsAreComplete(t *testing.T) {
 func TestUnknownFaultIsNamed(t *testing.T) {
 	defer func() {
 		if text, _ := recover().(string); !strings.Contains(text, "earthquake") || !strings.Contains(text, "kill-leader") {
-			t.Errorf("it says %q", text)
+			t.Errorf("got %q", text)
 		}
 	}()
 	Named("earthquake")

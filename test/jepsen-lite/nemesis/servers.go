@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// The servers of a cluster that is small and of one that has grown.
+// The number of servers before and after growing.
 const (
 	few  = 3
 	many = 5
@@ -21,19 +21,19 @@ const (
 // replace kills a server, wipes its disk and replaces it.
 func replace() Fault {
 	f := Fault{Name: "replace", About: "wipe the disk of %s and replace it", Takeover: true, Work: 2 * time.Second}
-	return one(f, who{"", "a server", anyone}, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
+	return one(f, targetPicker{"", "a server", anyone}, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return func(ctx context.Context) error { return s.Cluster.Replace(ctx, n) }, s.Cluster.Node(n).Kill()
 	})
 }
 
-// grow: two nodes are started and become servers. Nobody else notices.
+// grow adds two servers without disturbing any child.
 func grow() Fault {
 	return Fault{Name: "grow", About: "grow from three servers to five", Calm: true, Servers: few, Work: 4 * time.Second, Hit: func(ctx context.Context, s *Target) (Injection, error) {
 		return Injection{Heal: nothing}, s.Resize(ctx, many)
 	}}
 }
 
-// shrink: two servers, the leader perhaps, become agents and leave.
+// shrink demotes and removes two servers, possibly including the leader.
 func shrink() Fault {
 	return Fault{Name: "shrink", About: "shrink from five servers to three", Takeover: true, Servers: many, Work: 8 * time.Second,
 		Hit: func(ctx context.Context, s *Target) (Injection, error) {
@@ -51,7 +51,7 @@ func shrink() Fault {
 
 func nothing(context.Context) error { return nil }
 
-// Resize adds or removes servers, one after the other, until there are so many.
+// Resize adds or removes servers one at a time until the given number remain.
 func (s *Target) Resize(ctx context.Context, servers int) error {
 	for {
 		names := s.Cluster.Names()
@@ -70,7 +70,8 @@ func (s *Target) Resize(ctx context.Context, servers int) error {
 	}
 }
 
-// exitRaftStalled is the status with which the released version ends when its disk is so busy that it looks as if it hung.
+// exitRaftStalled is the released version's exit status when its disk is so slow that it appears
+// hung.
 const exitRaftStalled = 70
 
 // upgrade performs a rolling upgrade to this version and finalizes it.
@@ -86,7 +87,7 @@ func upgrade() Fault {
 				err := n.Leave(ctx)
 				old := (*cluster.StatusError)(nil)
 				switch {
-				case err == nil, errors.Is(err, cluster.ErrNotRunning): // the judge says whether it may have exited unexpectedly
+				case err == nil, errors.Is(err, cluster.ErrNotRunning): // the checker decides whether the exit is acceptable
 				case errors.As(err, &old) && old.Status == exitRaftStalled:
 				default:
 					return w, err
@@ -103,7 +104,7 @@ func upgrade() Fault {
 		}}
 }
 
-// held is for how long a recovered cluster starts nothing: W of the longest lease that there may be, one of a minute.
+// held is how long a recovered cluster delays starts: W for the maximum lease of one minute.
 var held = history.Timing{TTL: time.Minute}.Wait()
 
 // recovery kills all nodes, recovers from a lagging server's disk and rejoins the others.
@@ -125,7 +126,7 @@ func recovery() Fault {
 				err = cluster.Until(ctx, left+" to lead alone", func(ctx context.Context) error {
 					is, err := s.Cluster.Node(left).Status(ctx)
 					if err == nil && is.Role != "leader" {
-						err = fmt.Errorf("it is a %s", is.Role)
+						err = fmt.Errorf("its role is %s", is.Role)
 					}
 					return err
 				})
@@ -139,7 +140,7 @@ func recovery() Fault {
 				}
 				return nil
 			}}
-			// What the others acknowledge from now on is not on the disk that will be left.
+			// Later writes do not reach the surviving disk.
 			if err := s.Cluster.Node(left).Pause(); err != nil {
 				return w, err
 			}

@@ -21,7 +21,7 @@ type Run struct {
 	Again    string // the command that runs it again
 	Began    time.Time
 	Took     time.Duration
-	Unplayed []string // faults that there was no time for, or no program
+	Unplayed []string // faults skipped for lack of time or a binary
 	Clusters []*Cluster
 
 	zero  history.Instant
@@ -29,10 +29,10 @@ type Run struct {
 	drawn int
 }
 
-// Cluster is what was seen of one cluster.
+// Cluster holds the results of one cluster.
 type Cluster struct {
 	Title   string
-	Error   string // why it did not open, or what it left behind
+	Error   string // a startup failure or leftovers
 	Kept    string // where its evidence is
 	Rounds  []round
 	Picture *picture
@@ -50,9 +50,9 @@ type round struct {
 // violation holds one checker's findings during one fault.
 type violation struct {
 	Number  int
-	Meaning string // what it says to whoever relies on the promise
+	Meaning string // the impact on users
 	Found   []check.Finding
-	When    string   // the first was
+	When    string   // the time of the first finding
 	Picture *picture // of its child, at that time
 }
 
@@ -73,7 +73,7 @@ var meaning = map[string]string{
 	"F":      "A fault had no effect, or a node exited unexpectedly",
 }
 
-// Add adds a cluster. Its history is not needed any more then.
+// Add adds a cluster without retaining its history.
 func (r *Run) Add(title string, h *history.History, report check.Report, err error, kept string) {
 	c := &Cluster{Title: title, Report: report, Kept: kept}
 	r.Clusters = append(r.Clusters, c)
@@ -104,7 +104,7 @@ func (r *Run) Add(title string, h *history.History, report check.Report, err err
 	}
 	c.Picture = draw(h, span, r.zero, c.Wrong, func(history.Life) bool { return true })
 	for i, w := range c.Wrong {
-		c.Wrong[i].Picture = closer(h, r.zero, w)
+		c.Wrong[i].Picture = closeUp(h, r.zero, w)
 	}
 }
 
@@ -160,16 +160,16 @@ func extent(h *history.History) (v history.Interval, ok bool) {
 	return v, v.From != 0 && v.To > v.From
 }
 
-// closely is how much time before and after a violation its own picture shows.
-const closely = 400 * time.Millisecond
+// closeUpMargin is how much time before and after a violation its own picture shows.
+const closeUpMargin = 400 * time.Millisecond
 
-// closer draws a close-up of the child involved in a violation, or returns nil.
-func closer(h *history.History, zero history.Instant, w violation) *picture {
+// closeUp draws a close-up of the child involved in a violation, or returns nil.
+func closeUp(h *history.History, zero history.Instant, w violation) *picture {
 	at, key := w.at(), w.Found[0].Key
 	if at == 0 || key == (history.Key{}) {
 		return nil
 	}
-	span := history.Interval{From: at.Add(-closely), To: at.Add(closely)}
+	span := history.Interval{From: at.Add(-closeUpMargin), To: at.Add(closeUpMargin)}
 	p := draw(h, span, zero, []violation{w}, func(l history.Life) bool { return l.Key == key })
 	if len(p.Bars) == 0 {
 		return nil
@@ -188,12 +188,12 @@ func told(number int, r history.Round) round {
 	return t
 }
 
-// OK reports whether all went well, and something was played.
+// OK reports whether the run was conclusive and found no violation.
 func (r *Run) OK() bool {
 	return r.Faults() > 0 && !slices.ContainsFunc(r.Clusters, func(c *Cluster) bool { return c.Error != "" || !c.Report.OK() })
 }
 
-// Faults is how many were played.
+// Faults returns the number of injected faults.
 func (r *Run) Faults() (n int) {
 	for _, c := range r.Clusters {
 		n += len(c.Rounds)
@@ -201,7 +201,7 @@ func (r *Run) Faults() (n int) {
 	return n
 }
 
-// Sum is what was checked in all.
+// Sum returns the combined report of all clusters.
 func (r *Run) Sum() (sum check.Report) {
 	for _, c := range r.Clusters {
 		if c.Report != nil {
@@ -211,7 +211,7 @@ func (r *Run) Sum() (sum check.Report) {
 	return sum
 }
 
-// Checks is how many things were checked, how many could not be decided, and how many were wrong.
+// Checks returns the numbers of checked, undecided and violated cases.
 func (r *Run) Checks() (checked, undecided, wrong int) {
 	for _, v := range r.Sum() {
 		checked, undecided, wrong = checked+v.Checked, undecided+v.Ambiguous, wrong+v.Violated
@@ -219,7 +219,7 @@ func (r *Run) Checks() (checked, undecided, wrong int) {
 	return checked, undecided, wrong
 }
 
-// Verdict is the run in a line.
+// Verdict returns a one-line summary of the run.
 func (r *Run) Verdict() string { return r.Head() + ": " + r.Facts() }
 
 // Head returns the headline of the verdict.

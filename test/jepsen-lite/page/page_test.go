@@ -42,7 +42,7 @@ func TestViolationsAreMarkedAndExplained(t *testing.T) {
 	}
 	for _, never := range []string{"<script", "<link", "src=", "@import", "https:"} {
 		if strings.Contains(html, never) {
-			t.Errorf("the page has %q: it is to be whole in itself", never)
+			t.Errorf("the page contains %q, but must be self-contained", never)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func TestTextIsEscaped(t *testing.T) {
 	h.Rounds[0].Trouble = name
 	h.Trouble = []string{name}
 	if html := written(t, h, check.All(h)); strings.Contains(html, "<img") || strings.Count(html, "&lt;img src=x") < 10 {
-		t.Error("a name is a part of the page")
+		t.Error("a name was not escaped")
 	}
 }
 

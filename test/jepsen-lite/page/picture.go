@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// The measures of a picture: widths are percentages, so that it fits any screen; heights are pixels.
+// Timeline dimensions. Widths are percentages, to fit any screen, and heights are pixels.
 const (
 	barHeight = 5
 	rowHeight = 7  // of a bar and the gap below it
@@ -24,11 +24,11 @@ const (
 	apart     = 4 // of two marks
 )
 
-// picture is what happened in a span of time: a lane for each node with a bar for each child that ran there, over bands for the faults.
+// picture is a timeline with a lane for each node, a bar for each run and a band for each fault.
 type picture struct {
 	Lanes  []lane
 	Bands  []band
-	Aways  []box // when a node was not there
+	Aways  []box // when a node was unavailable
 	Bars   []box
 	Marks  []mark
 	Ticks  []tick
@@ -44,7 +44,7 @@ type lane struct {
 	Y, Height int
 }
 
-// box is a part of a lane; Wrong is set where a violation is about it.
+// box is a segment of a lane. Wrong is set if it is involved in a violation.
 type box struct {
 	X, Width  float64
 	Y, Height int
@@ -56,7 +56,7 @@ type band struct {
 	box
 	Number int
 	Name   string
-	End    bool // the name ends with the band, as there is no room behind it
+	End    bool // the name is right-aligned for lack of space
 }
 
 // Text is where the name begins, or ends.
@@ -80,7 +80,7 @@ func (m mark) Text() string {
 	return fmt.Sprintf("%d–%d", m.First, m.Last)
 }
 
-// Width is that of the text's ground, in pixels.
+// Width returns the width of the text's background, in pixels.
 func (m mark) Width() int { return 10 + 6*utf8.RuneCountInString(m.Text()) }
 
 func (m mark) Left() int { return -m.Width() / 2 }
@@ -90,7 +90,7 @@ type tick struct {
 	Text string
 }
 
-// draw makes the picture of a span. Only lives that pass are drawn.
+// draw builds the timeline of a span from the runs that pass the filter.
 func draw(h *history.History, span history.Interval, zero history.Instant, wrong []violation, pass func(history.Life) bool) *picture {
 	p := &picture{span: span, zero: zero}
 	p.bands(h)
@@ -128,7 +128,7 @@ func (p *picture) between(v history.Interval) (b box, ok bool) {
 	return b, true
 }
 
-// bands are the faults, each from the harm to the repair. Their names share as few rows as they can without touching.
+// bands draws each fault from injection to repair, packing the names into as few rows as possible.
 func (p *picture) bands(h *history.History) {
 	var rows []float64 // where the last name of each ends
 	for i, r := range h.Rounds {
@@ -183,7 +183,7 @@ func (p *picture) lane(h *history.History, node string, wrong []violation, pass 
 	}
 	started := slices.ContainsFunc(h.Actions, func(a history.Action) bool { return a.Node == node && a.What == history.Started })
 	if len(p.Bars) == bars && !started {
-		return // a spare one that was never asked to join
+		return // a spare node that never joined
 	}
 	l := lane{Node: node, Y: p.Bottom, Height: 2*lanePad + rowHeight*max(len(rows), laneRows)}
 	for _, v := range history.Away(h.Actions, node) {
@@ -197,10 +197,10 @@ func (p *picture) lane(h *history.History, node string, wrong []violation, pass 
 	p.Bottom += l.Height
 }
 
-// near is how far from a violation a life of its child is still a part of it.
+// near is the maximum distance between a violation and a run that is highlighted for it.
 const near = 20 * time.Millisecond
 
-// ticks are some four to nine round moments.
+// ticks chooses about four to nine round values for the time axis.
 func (p *picture) ticks() {
 	length := p.span.To.Sub(p.span.From)
 	step := 10 * time.Millisecond
@@ -221,7 +221,7 @@ func (p *picture) clock(at history.Instant) string {
 	return seconds(at.Sub(p.zero))
 }
 
-// seconds is a time for people.
+// seconds formats a duration for display.
 func seconds(d time.Duration) string {
 	switch {
 	case d >= 10*time.Minute:

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Waited is for how long, since the kernel was started, some process that could run was kept waiting for a processor; ok is false
-// where the kernel does not count it (no pressure stall information).
+// Waited returns the total time since boot in which a runnable process waited for a CPU. ok is
+// false if the kernel has no pressure stall information.
 func Waited() (total time.Duration, ok bool) {
 	b, err := os.ReadFile("/proc/pressure/cpu")
 	if err != nil {

@@ -34,7 +34,7 @@ func TestProcessesAreFoundByParentAndByFolder(t *testing.T) {
 	p.Kill()
 	cmd.Process.Kill()
 	cmd.Wait()
-	await.True(t, "both of them gone", func() bool { of, _ := Of(dir); return len(of) == 0 })
+	await.True(t, "both processes to exit", func() bool { of, _ := Of(dir); return len(of) == 0 })
 	if _, ok := Get(cmd.Process.Pid); ok {
 		t.Error("a process that was waited for is still seen")
 	}

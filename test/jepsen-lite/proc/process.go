@@ -21,7 +21,7 @@ func (p Process) String() string {
 	return fmt.Sprintf("%d (%s, %s, state %c, parent %d)", p.PID, p.Comm, p.Exe, p.State, p.PPID)
 }
 
-// Gone reports whether p has ended: a zombie runs nothing any more.
+// Gone reports whether p has exited, which includes zombies.
 func (p Process) Gone() bool { return p.State == 'Z' || p.State == 'X' }
 
 // Get reads one process.

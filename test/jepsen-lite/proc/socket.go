@@ -76,7 +76,7 @@ func port(addr string) (int, error) {
 	return int(p), err
 }
 
-// Listening lists those of the ports that someone listens on.
+// Listening returns the given ports that have a listener.
 func Listening(ports ...int) ([]int, error) {
 	all, err := Sockets()
 	if err != nil {

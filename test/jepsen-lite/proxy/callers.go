@@ -13,26 +13,26 @@ import (
 type callers struct {
 	nodes func() map[string]int // their processes
 
-	mu     sync.Mutex // guards what follows, and is held during a look
+	mu     sync.Mutex // guards the fields below, and is held during a scan
 	looked time.Time
 	made   map[[2]int]string // by the ports of both ends, the caller's first
 }
 
-// of is the node that made an accepted connection; empty = it is nobody's.
+// of returns the node that dialed an accepted connection, or "" if it is unknown.
 func (c *callers) of(conn net.Conn) string {
 	came := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.looked.After(came) {
 		c.looked = time.Now()
-		c.look()
+		c.scan()
 	}
 	return c.made[[2]int{portOf(conn.RemoteAddr().String()), portOf(conn.LocalAddr().String())}]
 }
 
-func (c *callers) look() {
+func (c *callers) scan() {
 	c.made = make(map[[2]int]string)
-	sockets, _ := proc.Sockets() // whoever is not found is nobody's
+	sockets, _ := proc.Sockets() // callers that are not found stay unidentified
 	owner := make(map[uint64]string)
 	for name, pid := range c.nodes() {
 		held, _ := proc.SocketsOf(pid)

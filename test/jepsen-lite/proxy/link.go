@@ -17,7 +17,7 @@ type Mode int
 const (
 	Pass   Mode = iota // connections are made and bytes pass
 	Reset              // connections are reset as soon as they are made
-	Refuse             // nobody listens
+	Refuse             // the port is closed
 )
 
 // bounds of one direction of one connection
@@ -26,7 +26,7 @@ const (
 	chunks    = 256 // chunks on their way; a full pipe blocks its sender, as TCP does
 )
 
-// gate lets bytes of one direction through, late or not at all.
+// gate delays or blocks the bytes of one direction.
 type gate struct {
 	mu    sync.Mutex // guards all below
 	held  bool
@@ -46,7 +46,8 @@ func (g *gate) set(change func()) {
 	g.turn = make(chan struct{})
 }
 
-// pass waits until what was sent at sent may go on; false: the connection is over.
+// pass waits until data sent at sent may be forwarded. It returns false if the connection has
+// closed.
 func (g *gate) pass(sent time.Time, over <-chan struct{}) bool {
 	g.mu.Lock()
 	if rand.Float64() < g.loss {
@@ -78,7 +79,7 @@ func (g *gate) pass(sent time.Time, over <-chan struct{}) bool {
 // link is one directed link: what one node dials to reach another.
 type link struct {
 	from, to     string
-	addr, target string // where it listens; where the other node does
+	addr, target string // the listen and target addresses
 	there, back  *gate  // bytes to the node that was dialled, and its answers
 	gates        func(*link, net.Conn) (there, back *gate)
 	mu           sync.Mutex // guards all below
@@ -90,7 +91,7 @@ type link struct {
 	served       sync.WaitGroup
 }
 
-// pair is a connection that a node made and the one made for it.
+// pair is an accepted connection and its upstream connection.
 type pair struct {
 	near, far net.Conn
 	once      sync.Once
@@ -155,7 +156,7 @@ func (l *link) accept(listener net.Listener) {
 	}
 }
 
-// serve connects a pair and pumps both ways until both are at their end or one is broken.
+// serve connects a pair and copies in both directions until both reach EOF or one fails.
 func (l *link) serve(p *pair) {
 	defer func() {
 		p.end(false)
@@ -164,7 +165,7 @@ func (l *link) serve(p *pair) {
 		l.mu.Unlock()
 	}()
 	there, back := l.gates(l, p.near)
-	// A connection attempt goes there before its answer comes back: a cut of either direction holds it.
+	// A handshake needs a round trip, so a cut in either direction blocks it.
 	if !there.pass(time.Now(), p.over) || !back.pass(time.Now(), p.over) {
 		return
 	}
@@ -177,7 +178,7 @@ func (l *link) serve(p *pair) {
 	p.far = far
 	l.mu.Unlock()
 	select {
-	case <-p.over: // it was ended while it was made
+	case <-p.over: // closed while connecting
 		far.Close()
 		return
 	default:
@@ -234,14 +235,14 @@ func (p *pair) pump(dst, src net.Conn, g, back *gate) {
 	if !g.pass(time.Now(), p.over) {
 		return
 	}
-	if broken { // src was reset: so is dst, once the news may pass
+	if broken { // src was reset, so reset dst once the gate opens
 		p.end(true)
 	} else if tcp, ok := dst.(*net.TCPConn); ok {
 		tcp.CloseWrite()
 	}
 }
 
-// set changes the mode; anything but Pass ends the connections there are with a reset.
+// set changes the mode. Any mode but Pass resets the existing connections.
 func (l *link) set(m Mode) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 )
 
-// Anyone is the name of whoever dials the address that a node announces.
+// Anyone stands for any caller of a node's advertised address.
 const Anyone = "*"
 
 // Net is the links between all pairs of nodes, and one from Anyone to each. Its methods are for one goroutine.
@@ -58,7 +58,7 @@ func (n *Net) gates(over *link, c net.Conn) (there, back *gate) {
 	return over.there, over.back
 }
 
-// processes are those of the nodes that run.
+// processes returns the PIDs of the running nodes.
 func (n *Net) processes() map[string]int {
 	all := make(map[string]int)
 	for _, name := range n.names {
@@ -69,7 +69,7 @@ func (n *Net) processes() map[string]int {
 	return all
 }
 
-// Close ends all links and waits for all of it.
+// Close closes all links and waits for their goroutines.
 func (n *Net) Close() {
 	for _, l := range n.links {
 		l.close()
@@ -79,7 +79,7 @@ func (n *Net) Close() {
 // Addr returns the address that node from dials to reach node to.
 func (n *Net) Addr(from, to string) string { return n.link(from, to).addr }
 
-// Ports are those that the links listen on.
+// Ports returns the ports that the links listen on.
 func (n *Net) Ports() []int {
 	var out []int
 	for _, l := range n.links {
@@ -88,7 +88,7 @@ func (n *Net) Ports() []int {
 	return out
 }
 
-// Made is how many connections from made to to.
+// Made returns the number of connections made over a link.
 func (n *Net) Made(from, to string) int {
 	l := n.link(from, to)
 	l.mu.Lock()
@@ -108,14 +108,14 @@ func (n *Net) Isolate(node string) {
 	n.Deafen(node)
 }
 
-// Mute holds what a node sends; it still hears the others.
+// Mute holds a node's outgoing traffic.
 func (n *Net) Mute(node string) {
 	for _, other := range n.others(node) {
 		n.Cut(node, other)
 	}
 }
 
-// Deafen holds what the others send to a node; they still hear it.
+// Deafen holds a node's incoming traffic.
 func (n *Net) Deafen(node string) {
 	for _, other := range n.others(node) {
 		n.Cut(other, node)
@@ -141,7 +141,7 @@ func (n *Net) Restore(from, to string) {
 // Set changes what happens to from's connections to to.
 func (n *Net) Set(from, to string, m Mode) error { return n.link(from, to).set(m) }
 
-// Join lets every link pass again, at once, and what was held with it.
+// Join restores all links and delivers the held data.
 func (n *Net) Join() error {
 	for _, l := range n.links {
 		if err := l.set(Pass); err != nil {
@@ -169,7 +169,7 @@ func (n *Net) Around() ([]string, error) {
 	running, err := proc.All()
 	var out []string
 	for _, p := range running {
-		held, _ := proc.SocketsOf(p.PID) // none of a process that is gone
+		held, _ := proc.SocketsOf(p.PID) // empty for a process that has exited
 		for inode := range held {
 			if text, again := second[inode]; again && first[inode] != "" {
 				out = append(out, fmt.Sprintf("%s, of %s", text, p))
@@ -190,7 +190,7 @@ func (n *Net) foreign() (map[uint64]string, error) {
 		return nil, err
 	}
 	out, own := make(map[uint64]string), make(map[string]map[uint64]bool)
-	look := func(node string, port int, what string) {
+	scan := func(node string, port int, what string) {
 		for _, s := range sockets {
 			if s.RemotePort == port && s.State == proc.Established && s.Inode != 0 && !mine[s.Inode] && !own[node][s.Inode] {
 				out[s.Inode] = fmt.Sprintf("a connection from port %d %s", s.LocalPort, what)
@@ -198,13 +198,13 @@ func (n *Net) foreign() (map[uint64]string, error) {
 		}
 	}
 	for _, name := range n.names {
-		own[name], _ = proc.SocketsOf(n.pid(name)) // none of a process that is gone
+		own[name], _ = proc.SocketsOf(n.pid(name)) // empty for a process that has exited
 		port := portOf(n.targets[name])
-		look(name, port, fmt.Sprintf("to %s's own port %d", name, port))
+		scan(name, port, fmt.Sprintf("to %s's own port %d", name, port))
 	}
 	for _, l := range n.links {
 		if l.from != Anyone {
-			look(l.from, portOf(l.addr), fmt.Sprintf("over the link from %s to %s", l.from, l.to))
+			scan(l.from, portOf(l.addr), fmt.Sprintf("over the link from %s to %s", l.from, l.to))
 		}
 	}
 	return out, nil

@@ -44,7 +44,7 @@ func echo(t *testing.T, name string) (addr string) {
 
 func start(t *testing.T) (n *Net, addrs map[string]string) {
 	t.Helper()
-	return startFor(t, nobody)
+	return startFor(t, noPID)
 }
 
 func startFor(t *testing.T, pid func(string) int) (n *Net, addrs map[string]string) {
@@ -77,99 +77,99 @@ func dial(t *testing.T, addr string) conn {
 	return conn{t, c, bufio.NewReader(c)}
 }
 
-func (c conn) say(line string) {
+func (c conn) sendLine(line string) {
 	c.t.Helper()
 	if _, err := fmt.Fprintln(c, line); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// hear waits for a line.
-func (c conn) hear(want string) {
+// expectLine waits for a line.
+func (c conn) expectLine(want string) {
 	c.t.Helper()
 	c.SetReadDeadline(time.Now().Add(await.Patience))
 	got, err := c.ReadString('\n')
 	if err != nil || strings.TrimSpace(got) != want {
-		c.t.Fatalf("heard %q %v, want %q", got, err, want)
+		c.t.Fatalf("read %q, %v; want %q", got, err, want)
 	}
 }
 
-// silent holds when nothing comes for a while.
-func (c conn) silent() {
+// expectSilence checks that no data arrives for a while.
+func (c conn) expectSilence() {
 	c.t.Helper()
 	c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	b, err := c.Peek(1)
 	var timeout net.Error
 	if !errors.As(err, &timeout) || !timeout.Timeout() {
-		c.t.Fatalf("heard %q %v, want silence", b, err)
+		c.t.Fatalf("read %q, %v; want no data", b, err)
 	}
 }
 
 func TestLinksPassBothWays(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
-	c.say("hello")
-	c.hear("b hello")
+	c.sendLine("hello")
+	c.expectLine("b hello")
 	if n.Made("a", "b") != 1 || n.Made("b", "a") != 0 {
 		t.Error("the connection is counted on the wrong link")
 	}
 	c.Conn.(*net.TCPConn).CloseWrite()
 	c.SetReadDeadline(time.Now().Add(await.Patience))
 	if _, err := c.ReadByte(); err != io.EOF {
-		t.Error("the end of the connection did not pass:", err)
+		t.Error("EOF was not forwarded:", err)
 	}
 }
 
 func TestCutHoldsBytesAndKeepsThem(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
-	c.say("one")
-	c.hear("b one")
+	c.sendLine("one")
+	c.expectLine("b one")
 	n.Cut("a", "b")
-	c.say("two")
-	c.say("three")
-	c.silent()
+	c.sendLine("two")
+	c.sendLine("three")
+	c.expectSilence()
 	if err := n.Join(); err != nil {
 		t.Fatal(err)
 	}
-	c.hear("b two")
-	c.hear("b three")
+	c.expectLine("b two")
+	c.expectLine("b three")
 }
 
 func TestCutIsOneWayOnConnectionsOfBothEnds(t *testing.T) {
 	n, _ := start(t)
 	ab, ba := dial(t, n.Addr("a", "b")), dial(t, n.Addr("b", "a"))
 	for _, c := range []conn{ab, ba} {
-		c.say("x")
+		c.sendLine("x")
 	}
-	ab.hear("b x")
-	ba.hear("a x")
+	ab.expectLine("b x")
+	ba.expectLine("a x")
 	n.Cut("b", "a") // what b sends: its answers on ab, its requests on ba
-	ab.say("y")
-	ab.silent()
-	ba.say("y")
-	ba.silent()
+	ab.sendLine("y")
+	ab.expectSilence()
+	ba.sendLine("y")
+	ba.expectSilence()
 	if err := n.Join(); err != nil {
 		t.Fatal(err)
 	}
-	ab.hear("b y")
-	ba.hear("a y")
+	ab.expectLine("b y")
+	ba.expectLine("a y")
 }
 
 func TestIsolationSparesOthers(t *testing.T) {
 	n, _ := start(t)
 	bc := dial(t, n.Addr("b", "c"))
 	n.Isolate("a")
-	bc.say("x")
-	bc.hear("c x")
+	bc.sendLine("x")
+	bc.expectLine("c x")
 	for _, link := range [][2]string{{"a", "b"}, {"b", "a"}, {"a", "c"}, {"c", "a"}} {
 		c := dial(t, n.Addr(link[0], link[1]))
-		c.say("x")
-		c.silent()
+		c.sendLine("x")
+		c.expectSilence()
 		if err := n.Join(); err != nil {
 			t.Fatal(err)
 		}
-		c.hear(link[1] + " x")
+		c.expectLine(link[1] + " x")
 		n.Isolate("a")
 	}
 }
@@ -179,23 +179,23 @@ func TestMuteAndDeafAreEachOneWay(t *testing.T) {
 		t.Run(fmt.Sprint("deaf ", deaf), func(t *testing.T) {
 			n, _ := start(t)
 			c := dial(t, n.Addr("a", "b"))
-			c.say("x")
-			c.hear("b x")
+			c.sendLine("x")
+			c.expectLine("b x")
 			if deaf {
 				n.Deafen("a")
 			} else {
 				n.Mute("a")
 			}
-			c.say("y") // deaf: arrives, its answer is held; mute: is held itself
-			c.silent()
+			c.sendLine("y") // deaf: arrives, its answer is held; mute: is held itself
+			c.expectSilence()
 			toward := n.link("a", "b")
 			if toward.there.held == deaf || toward.back.held != deaf {
-				t.Errorf("there held %v, back held %v", toward.there.held, toward.back.held)
+				t.Errorf("outbound held = %v, inbound held = %v", toward.there.held, toward.back.held)
 			}
 			if err := n.Join(); err != nil {
 				t.Fatal(err)
 			}
-			c.hear("b y")
+			c.expectLine("b y")
 		})
 	}
 }
@@ -203,16 +203,16 @@ func TestMuteAndDeafAreEachOneWay(t *testing.T) {
 func TestDelayIsAddedAndKeepsOrder(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
-	c.say("warm")
-	c.hear("b warm")
+	c.sendLine("warm")
+	c.expectLine("b warm")
 	const d = 500 * time.Millisecond
 	n.Delay("a", "b", d)
 	began := time.Now()
 	for i := range 20 {
-		c.say(fmt.Sprint(i))
+		c.sendLine(fmt.Sprint(i))
 	}
 	for i := range 20 {
-		c.hear(fmt.Sprint("b ", i))
+		c.expectLine(fmt.Sprint("b ", i))
 	}
 	if took := time.Since(began); took < d || took > 20*d {
 		t.Errorf("twenty lines took %v, want the delay of %v once", took, d)
@@ -222,8 +222,8 @@ func TestDelayIsAddedAndKeepsOrder(t *testing.T) {
 func TestResetAndRefuse(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
-	c.say("x")
-	c.hear("b x")
+	c.sendLine("x")
+	c.expectLine("b x")
 	if err := n.Set("a", "b", Reset); err != nil {
 		t.Fatal(err)
 	}
@@ -250,15 +250,15 @@ func TestResetAndRefuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := dial(t, n.Addr("a", "b"))
-	again.say("back")
-	again.hear("b back")
+	again.sendLine("back")
+	again.expectLine("b back")
 }
 
 func TestCutDelaysPeerClose(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr("a", "b"))
-	c.say("x")
-	c.hear("b x")
+	c.sendLine("x")
+	c.expectLine("b x")
 	n.Deafen("a")
 	far := n.link("a", "b")
 	far.mu.Lock()
@@ -267,26 +267,26 @@ func TestCutDelaysPeerClose(t *testing.T) {
 		p.far.Close() // as when b is killed
 	}
 	far.mu.Unlock()
-	c.silent()
+	c.expectSilence()
 	if err := n.Join(); err != nil {
 		t.Fatal(err)
 	}
 	c.SetReadDeadline(time.Now().Add(await.Patience))
 	if _, err := c.ReadByte(); err == nil {
-		t.Error("the connection is still open after the news could pass")
+		t.Error("the connection is still open after the link was restored")
 	} else if ne := net.Error(nil); errors.As(err, &ne) && ne.Timeout() {
-		t.Error("the news never came")
+		t.Error("the close was not forwarded")
 	}
 }
 
-func nobody(string) int { return 0 }
+func noPID(string) int { return 0 }
 
 func around(n *Net, pid func(string) int) ([]string, error) {
 	n.pid = pid
 	return n.Around()
 }
 
-// only tells the process of one node.
+// only returns a PID lookup that knows one node.
 func only(node string, pid int) func(string) int {
 	return func(n string) int {
 		if n == node {
@@ -296,7 +296,7 @@ func only(node string, pid int) func(string) int {
 	}
 }
 
-// A node whose process is another one when the second look is taken has just been restarted.
+// A node whose PID changes between the two scans has just been restarted.
 func TestSelfConnectionIsNotBypass(t *testing.T) {
 	n, addrs := start(t)
 	pid, end := foreign(t, addrs["b"])
@@ -313,7 +313,7 @@ func TestSelfConnectionIsNotBypass(t *testing.T) {
 			return pid
 		})
 		if err != nil || len(found) > 0 {
-			t.Fatalf("a restarted node's connection to itself was taken for a way around: %v %v", found, err)
+			t.Fatalf("a restarted node's connection to itself was reported as a bypass: %v %v", found, err)
 		}
 		return looks == 2 // the first one saw it
 	})
@@ -322,15 +322,15 @@ func TestSelfConnectionIsNotBypass(t *testing.T) {
 func TestBypassIsDetected(t *testing.T) {
 	n, addrs := start(t)
 	through := dial(t, n.Addr("a", "b"))
-	through.say("x")
-	through.hear("b x")
-	if found, err := around(n, nobody); err != nil || len(found) != 0 {
-		t.Fatalf("the proxy's own connections were taken for a way around: %v %v", found, err)
+	through.sendLine("x")
+	through.expectLine("b x")
+	if found, err := around(n, noPID); err != nil || len(found) != 0 {
+		t.Fatalf("the proxy's own connections were reported as a bypass: %v %v", found, err)
 	}
 	// This test process is the proxy's, so a connection of its own cannot show as foreign; a child's can.
 	pid, end := foreign(t, addrs["b"])
 	defer end()
-	await.True(t, "the way around is seen", func() bool {
+	await.True(t, "the bypass is detected", func() bool {
 		found, err := around(n, only("a", pid))
 		if err != nil {
 			t.Fatal(err)
@@ -338,7 +338,7 @@ func TestBypassIsDetected(t *testing.T) {
 		return len(found) == 1 && strings.Contains(found[0], "to b's own port")
 	})
 	if found, err := around(n, only("b", pid)); err != nil || len(found) > 0 {
-		t.Errorf("a node's connection to itself was taken for a way around: %v %v", found, err)
+		t.Errorf("a node's connection to itself was reported as a bypass: %v %v", found, err)
 	}
 }
 
@@ -354,35 +354,35 @@ func TestForeignLinkUseIsDetected(t *testing.T) {
 		return len(found) == 1 && strings.Contains(found[0], "over the link from c to b")
 	})
 	if found, err := around(n, only("c", pid)); err != nil || len(found) > 0 {
-		t.Errorf("a node's use of its own link was taken for a way around: %v %v", found, err)
+		t.Errorf("a node's use of its own link was reported as a bypass: %v %v", found, err)
 	}
 }
 
 func TestAnyCutBlocksUnknownCallers(t *testing.T) {
 	n, _ := start(t)
 	c := dial(t, n.Addr(Anyone, "b"))
-	c.say("x")
-	c.hear("b x")
+	c.sendLine("x")
+	c.expectLine("b x")
 	n.Cut("a", "c")
-	c.say("y")
-	c.silent()
+	c.sendLine("y")
+	c.expectSilence()
 	if err := n.Join(); err != nil {
 		t.Fatal(err)
 	}
-	c.hear("b y")
+	c.expectLine("b y")
 }
 
 func TestSharedLinkAppliesCallerCuts(t *testing.T) {
 	n, _ := startFor(t, only("a", os.Getpid()))
 	toB, toA := dial(t, n.Addr(Anyone, "b")), dial(t, n.Addr(Anyone, "a"))
-	toB.say("x")
-	toB.hear("b x")
+	toB.sendLine("x")
+	toB.expectLine("b x")
 	n.Isolate("c")
-	toB.say("y")
-	toB.hear("b y")
+	toB.sendLine("y")
+	toB.expectLine("b y")
 	n.Cut("a", "b")
-	toB.say("z")
-	toB.silent()
-	toA.say("x")
-	toA.hear("a x")
+	toB.sendLine("z")
+	toB.expectSilence()
+	toA.sendLine("x")
+	toA.expectLine("a x")
 }

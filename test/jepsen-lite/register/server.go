@@ -21,7 +21,7 @@ type Server struct {
 	highest map[history.Key]uint64
 	log     []history.Write
 	held    string        // the node whose writes are held; empty = none
-	release chan struct{} // closed when they may go on
+	release chan struct{} // closed when they are released
 	waiting int
 	conns   map[net.Conn]bool
 	closed  bool
@@ -38,10 +38,10 @@ func Listen() (*Server, error) {
 	return s, nil
 }
 
-// Addr is where it listens.
+// Addr returns the listen address.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// Close ends it and waits for all of it.
+// Close stops the server and waits for its goroutines.
 func (s *Server) Close() error {
 	s.Release()
 	s.mu.Lock()
@@ -74,21 +74,21 @@ func (s *Server) Release() {
 	}
 }
 
-// Waiting is how many writes are held.
+// Waiting returns the number of held writes.
 func (s *Server) Waiting() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.waiting
 }
 
-// Writes is what arrived so far, in the order it was decided.
+// Writes returns all writes in the order they were decided.
 func (s *Server) Writes() []history.Write {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.log[:len(s.log):len(s.log)]
 }
 
-// Refusals is how many writes were refused.
+// Refusals returns the number of refused writes.
 func (s *Server) Refusals() int {
 	n := 0
 	for _, w := range s.Writes() {
@@ -133,7 +133,7 @@ func (s *Server) serve(c net.Conn) {
 		if s.decide(w) {
 			answer = "ok\n"
 		}
-		// The writer may be gone; its write counts all the same. What else it sent before it died is still read.
+		// The write counts even if the writer has died, and its remaining writes are still read.
 		fmt.Fprint(c, answer)
 	}
 }
@@ -155,7 +155,7 @@ func (s *Server) wait(node string) bool {
 	return true
 }
 
-// decide is the fence itself.
+// decide accepts or rejects a write by its fencing token.
 func (s *Server) decide(w history.Write) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

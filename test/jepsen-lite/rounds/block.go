@@ -16,14 +16,14 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 )
 
-// Programs are what all stages of a run share, built once.
+// Programs holds the binaries that all stages of a run share.
 type Programs struct {
 	Dir           string // temporary; Remove removes it
 	Binary, Child string
-	Released      string // empty: it is not to be had
+	Released      string // empty if unavailable
 }
 
-// Build builds supnode and the child program; with a binary it takes that one for supnode.
+// Build builds the child program, and supnode unless a binary is given.
 func Build(binary string, race bool) (p Programs, err error) {
 	if p.Dir, err = os.MkdirTemp("", "jepsen-lite-"); err != nil {
 		return p, err
@@ -49,14 +49,14 @@ func (p Programs) Remove() error { return os.RemoveAll(p.Dir) }
 type Result struct {
 	History *history.History
 	Report  check.Report
-	Err     error  // of the stage itself: it did not open, or left something behind
-	Kept    string // where the evidence of a red block is
+	Err     error  // a startup failure or leftovers
+	Kept    string // where the evidence of a failure is saved
 }
 
-// OK reports whether all went well.
+// OK reports whether the rounds passed.
 func (r Result) OK() bool { return r.Err == nil && r.Report.OK() }
 
-// String tells what was wrong, or that nothing was.
+// String describes the result.
 func (r Result) String() string {
 	var b strings.Builder
 	b.WriteString(r.Report.String())

@@ -53,7 +53,7 @@ type caller struct {
 	made   int
 }
 
-// call asks for something of some register.
+// call performs a random operation on a random register.
 func (c *caller) call(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callBound)
 	defer cancel()
@@ -99,7 +99,7 @@ func (c *caller) call(ctx context.Context) {
 	default:
 		call.Outcome, call.Detail = history.Maybe, err.Error()
 	}
-	if call.Kind == history.OpRead && call.Code == "child_not_found" { // an answer as good as any
+	if call.Kind == history.OpRead && call.Code == "child_not_found" { // a valid result
 		call.Outcome = history.OK
 	}
 	c.s.mu.Lock()

@@ -61,7 +61,7 @@ func (s *Stage) awaitLife(ctx context.Context, child history.Key) {
 	err := cluster.Until(ctx, "the first record of "+child.String(), func(context.Context) error {
 		lives, err := s.Journals.Lives()
 		if err == nil && !slices.ContainsFunc(lives, func(l history.Life) bool { return l.Key == child && l.Start != 0 }) {
-			err = fmt.Errorf("it has none")
+			err = fmt.Errorf("no records yet")
 		}
 		return err
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
 
-// read notes, in a round with a recovery, an index at which the last operation was in the state.
+// read records an index that covers the last operation, in a round with a recovery.
 func (s *Stage) read(ctx context.Context, held time.Duration) {
 	if held == 0 {
 		return
@@ -49,10 +49,11 @@ func (s *Stage) compare(ctx context.Context) error {
 	return err
 }
 
-// markLost marks the operations before a recovery that the list after it does not show. A child that is stopping is on the
-// list until every former lease is over: its start is known, and its termination too.
+// markLost marks the operations that the child list does not reflect after a recovery. A stopping
+// child stays listed until all previous leases expire, so both its start and its termination
+// survived.
 func markLost(ops []history.Op, list []history.Running, recovered history.Instant) {
-	ended := make(map[history.Key]bool) // somebody asked for it, and was not reported that there is no such child
+	ended := make(map[history.Key]bool) // its termination was requested, and the child was not reported missing
 	for i, op := range slices.Backward(ops) {
 		answered := op.Outcome == history.OK && op.Returned <= recovered
 		at := slices.IndexFunc(list, func(c history.Running) bool { return c.Key == op.Key })

@@ -78,7 +78,7 @@ func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) err
 		close(stop)
 		<-churned
 	}
-	// A fault hits at any time of a lease.
+	// Inject the fault at a random point in the lease period.
 	if err := cluster.Pause(ctx, time.Duration(s.Rand.Int64N(int64(3*s.Timing.H)))); err != nil {
 		endChurn()
 		return err
@@ -104,7 +104,7 @@ func (s *Stage) hit(ctx context.Context, f nemesis.Fault, r *history.Round) (abo
 	bounded, cancel := context.WithTimeout(ctx, 2*s.Timing.Takeover()+s.Cluster.ShutdownTimeout+4*f.Work)
 	defer cancel()
 	w, err := f.Hit(bounded, s.scene())
-	if errors.Is(err, nemesis.ErrIdle) { // Play plays it again
+	if errors.Is(err, nemesis.ErrIdle) { // Play repeats the round
 		r.Victims, r.Heal = w.Victims, history.Now()
 		return nil, nil
 	}
@@ -143,7 +143,7 @@ func (s *Stage) takeover(ctx context.Context, r *history.Round, above map[histor
 	bounded, cancel := context.WithDeadline(ctx, time.Now().Add(s.Timing.Takeover()+r.Worked-history.Now().Sub(r.Inject)))
 	defer cancel()
 	err := cluster.Until(bounded, "the others to take over", func(context.Context) error {
-		// What the client starts and terminates meanwhile is judged at the end.
+		// The client's concurrent starts and terminations are checked at the end.
 		var wanted []history.Key
 		for _, k := range s.Wanted() {
 			if above[k] != 0 {
@@ -193,7 +193,7 @@ func (s *Stage) awaitFencedWrite(ctx context.Context, r *history.Round, above ma
 			}
 		}
 		if !refused {
-			return fmt.Errorf("none was")
+			return fmt.Errorf("no write was refused")
 		}
 		return nil
 	})
@@ -241,7 +241,7 @@ func (s *Stage) settled(ctx context.Context, r *history.Round, above map[history
 	return err
 }
 
-// quiet watches until span is over, or the set that runs changes in it; disturbed says how.
+// quiet waits until span ends or the running set changes. disturbed describes the change.
 func (s *Stage) quiet(ctx context.Context, span history.Interval) (disturbed, err error) {
 	wanted := s.Wanted()
 	for history.Now() < span.To {

@@ -74,7 +74,7 @@ func TestRecoveredClusterKnowsOfChildThatIsStopping(t *testing.T) {
 		}
 	}
 	if want := []string{"start forgotten", "terminate back"}; !slices.Equal(lost, want) {
-		t.Errorf("lost are %v, want %v", lost, want)
+		t.Errorf("lost = %v, want %v", lost, want)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestRunningSetMustMatchDesired(t *testing.T) {
 	s.ticking(t, "b", "n2", 6)
 	both := []history.Key{key("a"), key("b")}
 	if err := s.exactly(both, nil); err != nil {
-		t.Error("what runs is what is wanted:", err)
+		t.Error("matching sets were reported as different:", err)
 	}
 	for name, err := range map[string]error{
 		"pool/b is running unexpectedly": s.exactly(both[:1], nil),
@@ -105,7 +105,7 @@ func TestRunningSetMustMatchDesired(t *testing.T) {
 	}
 	alive = 0 // they have ticked once, and no more
 	if err := s.exactly(nil, nil); err != nil {
-		t.Error("what has stopped ticking is said to run:", err)
+		t.Error("a child that stopped ticking is reported as running:", err)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestClustersListMustAgree(t *testing.T) {
 		"one is missing": {a}, "one is pending": {a, pending}, "one is not wanted": {a, b, {Key: key("c"), Status: "running"}},
 	} {
 		if agrees(dump, wanted) == nil {
-			t.Errorf("%s, and it agrees", name)
+			t.Errorf("%s, but no difference was reported", name)
 		}
 	}
 }

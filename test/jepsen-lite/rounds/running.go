@@ -14,7 +14,7 @@ import (
 // alive is how old the last tick of a running child may be; ticks are 10 ms apart.
 var alive = 150 * time.Millisecond
 
-// running are the commands that tick now, by child, and the newest start of any life.
+// running returns the commands that are ticking, by child, and the time of the newest start.
 func (s *Stage) running() (now map[history.Key][]history.Life, newest history.Life, err error) {
 	lives, err := s.Journals.Lives()
 	at := history.Now()
@@ -57,7 +57,7 @@ func (s *Stage) exactly(wanted []history.Key, above map[history.Key]uint64, but 
 	return nil
 }
 
-// Ready waits until every node serves. A process that ended by itself (L6) is started again.
+// Ready waits until every node is ready, restarting any that exited on its own (L6).
 func (s *Stage) Ready(ctx context.Context) error {
 	return cluster.Until(ctx, "every node to serve", s.serves)
 }
@@ -74,8 +74,8 @@ func (s *Stage) serves(ctx context.Context) error {
 	return nil
 }
 
-// Settle waits until every node serves, and what runs is what is wanted, by the children's records and by the cluster's
-// own list.
+// Settle waits until every node is ready and exactly the desired children run, according to both
+// the journals and the API.
 func (s *Stage) Settle(ctx context.Context, above map[history.Key]uint64) error {
 	return cluster.Until(ctx, "the cluster to settle", func(ctx context.Context) error {
 		if err := s.serves(ctx); err != nil {
@@ -132,7 +132,7 @@ func (s *Stage) dump(ctx context.Context) (all []history.Running, err error) {
 	return all, nil
 }
 
-// down lists the nodes that do not serve, though there was time for an election.
+// down lists the nodes that are not ready after allowing time for an election.
 func (s *Stage) down(ctx context.Context) (out []string) {
 	for _, n := range s.Cluster.Names() {
 		bounded, cancel := context.WithTimeout(ctx, 2*s.Timing.Election())

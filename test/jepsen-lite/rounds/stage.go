@@ -23,25 +23,25 @@ type Options struct {
 	Binary, Child string // programs: supnode, and the child that keeps a journal
 	Released      string // the supnode that the cluster begins with; empty = Binary
 	Nodes         int    // all of them servers; 0 = 3
-	Dir           string // an empty folder for all it writes
+	Dir           string // an empty directory for the stage's files
 	Seed          uint64
 	Turn          int    // of the clusters of one seed
-	Rerun         string // the line that plays it again
+	Rerun         string // the command that reproduces the run
 	Timing        history.Timing
 	FastFailover  string
 	Proxied       bool
-	Quiet         time.Duration // how long it is watched that nothing starts; 0 = Timing.Quiet
+	Quiet         time.Duration // length of the stability check; 0 = Timing.Quiet
 	LogLevel      string
 	Log           func(format string, args ...any)
-	Now           func(Progress)      // told of the present, several times a second
-	Done          func(history.Round) // told of each round when it is over
+	Now           func(Progress)      // called several times a second
+	Done          func(history.Round) // called after each round
 }
 
 // The children of every Stage, apart from those that the client starts and terminates.
 const (
 	Pool       = "pool" // the supervisor
 	PoolSize   = 8
-	churnTotal = 3 // children of the client's own at a time
+	churnTotal = 3 // maximum number of dynamic children
 	maxNodes   = 5 // that the cluster can grow to
 )
 
@@ -52,7 +52,7 @@ type Stage struct {
 	Register *register.Server
 	Journals *journal.Reader
 	Client   *cluster.Client
-	Rand     *rand.Rand // of the one goroutine that plays
+	Rand     *rand.Rand // owned by the goroutine that runs the rounds
 
 	journals  string
 	consumers []*consumer
@@ -64,16 +64,16 @@ type Stage struct {
 	freed     sync.Once
 
 	recoveries []history.Recovery
-	heard      history.Instant // when the consumers were let come to the end
+	heard      history.Instant // when the consumers were drained
 
 	mu       sync.Mutex // guards all below
 	ops      []history.Op
 	calls    []history.Call
 	requests int // keys made so far
 	around   map[string]bool
-	stalled  time.Duration // since it was last asked
-	churned  int           // children of the client's own so far
-	fault    string        // that is being played
+	stalled  time.Duration // since it was last read
+	churned  int           // dynamic children started so far
+	fault    string        // the current fault
 }
 
 // Open starts a cluster and waits until it is ready; no supervisor is started.
@@ -168,7 +168,7 @@ func (s *Stage) StartPool(ctx context.Context) error {
 	return s.StartSupervisor(ctx, Pool, nil, children...)
 }
 
-// Operate does one operation on a child and writes it down.
+// Operate performs and records an operation on a child.
 func (s *Stage) Operate(ctx context.Context, kind string, child history.Key, spec any) history.Op {
 	op := s.Client.Operate(ctx, kind, child, spec, s.key())
 	s.did(op)
@@ -235,7 +235,7 @@ func (s *Stage) Close(ctx context.Context) (*history.History, error) {
 	return h, errors.Join(errs...)
 }
 
-// Abandon ends everything at once and returns what was seen so far. After Close it does nothing.
+// Abandon kills the cluster and returns the history so far. After Close it does nothing.
 func (s *Stage) Abandon() *history.History {
 	s.stop()
 	s.watchers.Wait()
@@ -294,7 +294,7 @@ func (s *Stage) Keep(dir string, h *history.History, report string) error {
 	return errors.Join(errs...)
 }
 
-// tails is the end of each node's log.
+// tails returns the end of each node's log.
 func (s *Stage) tails(lines int) string {
 	text := ""
 	for _, n := range s.Cluster.Names() {

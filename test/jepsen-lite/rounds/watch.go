@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 )
 
-// consumer reads the events from the first one on, as long as it lives.
+// consumer continuously reads all events.
 type consumer struct {
 	client *cluster.Client
 	stale  bool
@@ -39,7 +39,7 @@ func (c *consumer) run(ctx context.Context) {
 	}
 }
 
-// step reads one page. What cannot be read now is read later.
+// step reads one page. A failed read is retried by the next step.
 func (c *consumer) step(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -107,15 +107,15 @@ func (s *Stage) newest(ctx context.Context) (uint64, error) {
 	return p.LastID, nil
 }
 
-// Progress is what is to be seen of a cluster at a moment.
+// Progress is a snapshot of a cluster for the status line.
 type Progress struct {
-	Fault    string // that is being played; empty = none
+	Fault    string // the current fault; empty = none
 	Nodes    int
 	Running  int // children
 	Restarts int // of children, so far
 }
 
-// reportProgress tells how things are.
+// reportProgress reports the cluster's progress periodically.
 func (s *Stage) reportProgress(ctx context.Context) {
 	for {
 		select {
@@ -125,7 +125,7 @@ func (s *Stage) reportProgress(ctx context.Context) {
 		}
 		running, _, err := s.running()
 		if err != nil {
-			continue // who plays will meet it too
+			continue // the round will report the same error
 		}
 		g := Progress{Nodes: len(s.Cluster.Names()), Running: len(running)}
 		for _, e := range s.Events() {
@@ -173,7 +173,7 @@ func (s *Stage) watchDisk(ctx context.Context) {
 		}
 		began := time.Now()
 		if _, err := f.WriteAt([]byte{byte(began.Nanosecond())}, 0); err != nil || f.Sync() != nil {
-			continue // the nodes will meet it too
+			continue // the nodes will hit the same error
 		}
 		s.mu.Lock()
 		s.stalled = max(s.stalled, time.Since(began))
@@ -181,7 +181,7 @@ func (s *Stage) watchDisk(ctx context.Context) {
 	}
 }
 
-// processorWaits is for how long some process has waited for a processor; 0 where the kernel does not tell.
+// processorWaits returns the total CPU stall time, or 0 if the kernel does not report it.
 func processorWaits() time.Duration {
 	d, _ := proc.Waited()
 	return d
@@ -195,7 +195,7 @@ func (s *Stage) takeStalled() time.Duration {
 	return d
 }
 
-// watchBypasses looks for connections around the links.
+// watchBypasses looks for connections that bypass the links.
 func (s *Stage) watchBypasses(ctx context.Context) {
 	for {
 		select {
@@ -209,7 +209,7 @@ func (s *Stage) watchBypasses(ctx context.Context) {
 			s.around[a] = true
 		}
 		if err != nil {
-			s.around["cannot look for one: "+err.Error()] = true
+			s.around["cannot scan for bypasses: "+err.Error()] = true
 		}
 		s.mu.Unlock()
 	}

@@ -1,5 +1,5 @@
-// Command bomber is a full supnode whose nodes can run two behaviors: steady does nothing, and bomb ends the process that it runs in,
-// a while after its start.
+// Command bomber is a supnode with two behaviors: steady does nothing, and bomb crashes its node
+// shortly after it starts.
 package main
 
 import (
@@ -12,8 +12,8 @@ import (
 
 type args struct {
 	After  string `json:"after"`
-	Memory bool   `json:"memory"` // by taking all of it; else by a panic
-	Deaf   bool   `json:"deaf"`   // by never returning: the process ends when the lease is over
+	Memory bool   `json:"memory"` // exhaust memory instead of panicking
+	Deaf   bool   `json:"deaf"`   // never return, so that the process exits when its lease expires
 }
 
 func bomb() actor.Behavior {

@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Greet is answered with a greeting to whoever is named.
+// Greet requests a greeting for a name.
 var Greet = actor.DefineCall[string, string]("greeter.greet")
 
 type args struct {

@@ -1,4 +1,5 @@
-// Command child is a child that keeps a journal: it ticks, writes to a fenced register, and misbehaves when told to.
+// Command child writes a journal and a fenced register. Flags make it crash, detach or ignore
+// signals.
 package main
 
 import (
@@ -35,10 +36,10 @@ func main() {
 	flag.DurationVar(&o.tick, "tick", 10*time.Millisecond, "time between ticks")
 	flag.StringVar(&o.register, "register", "", "address of the fenced register; empty = no writes")
 	flag.IntVar(&o.every, "every", 5, "ticks between writes to the register")
-	flag.DurationVar(&o.exitAfter, "exit-after", 0, "end by itself after this long; 0 = never")
-	flag.IntVar(&o.exitCode, "exit-code", 1, "exit status of an end by itself")
-	flag.StringVar(&o.crashFile, "crash-file", "", "end by itself once this file is there, and remove it first")
-	flag.BoolVar(&o.ignoreTerm, "ignore-term", false, "go on after SIGTERM")
+	flag.DurationVar(&o.exitAfter, "exit-after", 0, "exit after this long; 0 = never")
+	flag.IntVar(&o.exitCode, "exit-code", 1, "exit status")
+	flag.StringVar(&o.crashFile, "crash-file", "", "when this file appears, remove it and exit")
+	flag.BoolVar(&o.ignoreTerm, "ignore-term", false, "ignore SIGTERM")
 	flag.BoolVar(&o.detach, "detach", false, "also run a grandchild in a session of its own, forked twice")
 	flag.StringVar(&o.stage, "stage", "", "internal: which fork of -detach this is")
 	flag.Parse()
@@ -80,7 +81,8 @@ func run(o options) (status int, err error) {
 	return live(o, w, nil)
 }
 
-// live ticks until something ends the process. It tells write of every o.every-th tick; a busy writer misses some.
+// live ticks until the process exits. It signals write on every o.every-th tick; a busy writer
+// misses some.
 func live(o options, w *journal.Writer, write chan<- struct{}) (status int, err error) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
@@ -129,7 +131,7 @@ func writer(ctx context.Context, o options, w *journal.Writer, id journal.Identi
 			}
 			accepted, err := client.Write(ctx, id.Key, id.Node, id.Incarnation)
 			if err != nil {
-				continue // a register that is away is no concern of the journal's
+				continue // an unreachable register is not recorded
 			}
 			if err := w.Effect(accepted); err != nil {
 				return
@@ -139,7 +141,7 @@ func writer(ctx context.Context, o options, w *journal.Writer, id journal.Identi
 	return wanted
 }
 
-// again runs this program once more with the same arguments, as another stage, and does not wait for it.
+// again re-executes this program as another stage, without waiting for it.
 func again(stage string, session bool) error {
 	exe, err := os.Executable()
 	if err != nil {
