@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The history keeps the newest events within its size, ids have no gap, and pages join.
+// The history keeps the newest events that fit its size limit. IDs and pages are contiguous.
 func TestHistoryIsBoundedAndGapless(t *testing.T) {
 	w := newWorld(t)
 	w.s.settings.EventHistory = 2 << 10
@@ -49,7 +49,8 @@ func TestHistoryIsBoundedAndGapless(t *testing.T) {
 	w.reboot()
 }
 
-// A node whose data_dir was emptied is told what helps: another of its name is the old one's, unless that is forgotten.
+// A node whose data_dir was emptied gets an error with the remedy: its name belongs to the old node
+// until that node is forgotten.
 func TestNodeNameIsBoundToDataDirectory(t *testing.T) {
 	w := newWorld(t)
 	for name, want := range map[sup.NodeName]string{"server": "restore the directory", "agent": "supnode nodes remove agent"} {
@@ -61,7 +62,7 @@ func TestNodeNameIsBoundToDataDirectory(t *testing.T) {
 	}
 }
 
-// Where there are as many supervisors as there may be, a manifest may still be changed, as long as it adds none.
+// At the supervisor limit, a manifest can still be applied if it adds no supervisor.
 func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -74,7 +75,7 @@ func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 		t.Error(p)
 	}
 	if _, p := w.s.Changes(&more); p == nil || p.Code != sup.CodeQuotaExceeded {
-		t.Errorf("one more than there may be: %v", p)
+		t.Errorf("exceeding the supervisor limit: %v", p)
 	}
 }
 
@@ -101,7 +102,8 @@ func TestKeysAreBounded(t *testing.T) {
 	}
 }
 
-// The oldest replies go when all of them are too many bytes, or with their keys; that their calls were answered stays known.
+// The oldest replies are evicted at the size limit, or when their keys expire. Eviction keeps the
+// record that the call completed.
 func TestRepliesAreBounded(t *testing.T) {
 	q := newRequests()
 	for i := range 10 {
@@ -123,7 +125,7 @@ func TestRepliesAreBounded(t *testing.T) {
 	}
 }
 
-// A full queue answers busy, which is no outcome: the same key may be used again.
+// A full queue returns busy, which is not recorded as an outcome, so the key can be reused.
 func TestFullQueueIsBusy(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -149,7 +151,7 @@ func TestFullQueueIsBusy(t *testing.T) {
 	}
 }
 
-// A change of too many children is refused, also when it is only to be shown, and changes nothing.
+// A change that affects too many children is rejected without effect, even as a dry run.
 func TestChangesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	w.ask(Command{StartSupervisor: &StartSupervisor{Spec: spec("pool")}})
@@ -165,7 +167,7 @@ func TestChangesAreBounded(t *testing.T) {
 		t.Errorf("applied: %+v", r)
 	}
 	if n := w.s.Counts("pool").Specs; n != 0 {
-		t.Errorf("%d children are there", n)
+		t.Errorf("got %d children", n)
 	}
 }
 
@@ -200,7 +202,7 @@ func TestDetailsAreBounded(t *testing.T) {
 	}
 }
 
-// Lists of children come in pages that join, also when what a page ended with is gone.
+// Pages of children are contiguous, even if the last child of a page has been removed.
 func TestChildrenArePaged(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -236,7 +238,7 @@ func TestChildrenArePaged(t *testing.T) {
 	}
 }
 
-// An image stays as it was captured while the state goes on.
+// A captured image is unaffected by later changes to the state.
 func TestImageIsImmutable(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -254,7 +256,8 @@ func TestImageIsImmutable(t *testing.T) {
 	}
 }
 
-// The checkpoints of a supervisor's children have a bound together (S60). What is forgotten makes room, and what goes with its child.
+// The checkpoints of a supervisor's children share a size limit (S60). Deleting a checkpoint or its
+// child frees space.
 func TestCheckpointsAreBounded(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -266,7 +269,7 @@ func TestCheckpointsAreBounded(t *testing.T) {
 	}
 	w.ask(Command{StartSupervisor: &StartSupervisor{Spec: spec("pool", children...)}})
 	w.settle()
-	state := make([]byte, MaxCheckpoint) // one for all: the test needs no 64 MiB
+	state := make([]byte, MaxCheckpoint) // shared, to avoid allocating 64 MiB
 	keep := func(i int, want sup.Code) {
 		t.Helper()
 		e := w.entry(Command{Checkpoint: &Checkpoint{Key: key("pool", id(i)), State: state}})
@@ -275,7 +278,7 @@ func TestCheckpointsAreBounded(t *testing.T) {
 			got = p.Code
 		}
 		if got != want {
-			t.Errorf("checkpoint %d is answered %q, want %q", i, got, want)
+			t.Errorf("checkpoint %d: got %q, want %q", i, got, want)
 		}
 	}
 	for i := range full {

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The census says what counting the views says, at every level of a tree.
+// The census matches a count of the views at every level of a tree.
 func TestCensusAgreesWithViews(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1", "exec")

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Check sees each invariant broken: a checker that finds nothing proves nothing.
+// Check detects a violation of each invariant.
 func TestCheckSeesBrokenInvariants(t *testing.T) {
 	w1, w2 := key("pool", "w1"), key("pool", "w2")
 	g1, g2, g3 := key("group", "g1"), key("group", "g2"), key("group", "g3")
@@ -24,7 +24,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		name, invariant string
 		damage          func(s *State)
 	}{
-		{"a slot on a node that is not there", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.LastNode, c.Node = "n9", "n9" }) }},
+		{"a slot on an unknown node", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.LastNode, c.Node = "n9", "n9" }) }},
 		{"a running slot that wants a node", "C1", func(s *State) { edited(s, w1, func(c *Child) { c.Wants = true }) }},
 		{"a free slot with an incarnation", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Inc.Index = 4 }) }},
 		{"a slot that stops for no reason", "C1", func(s *State) {
@@ -33,9 +33,9 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		}},
 		{"a stop owed without a hold", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Why = WhyTerminate }) }},
 		{"a child that never ran and never will", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.LastNode = "" }) }},
-		{"a slot held in a former session", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Session.Seq-- }) }},
+		{"a slot held in a previous session", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Session.Seq-- }) }},
 		{"a slot held by a dead node", "C2", func(s *State) { s.setNode(s.member("n1"), MemberDown) }},
-		{"an incarnation of the future", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Inc.Index = s.index + 1 }) }},
+		{"a future incarnation", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Inc.Index = s.index + 1 }) }},
 		{"an incarnation of another generation", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Inc.Gen = 9 }) }},
 		{"a slot missing on its node", "C3", func(s *State) { s.member("n1").slots.drop(s.Child(w1).Seat) }},
 		{"a slot listed twice", "C3", func(s *State) { s.wanting.add(s.Child(w1)) }},
@@ -44,16 +44,16 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"an order behind the next", "C4", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.NextOrder = 1 }) }},
 		{"children out of order", "C4", func(s *State) { edited(s, w2, func(c *Child) { c.Order = 1 }) }},
 		{"a running supervisor with an operation", "C5", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup} }) }},
-		{"a stop that waits for nobody", "C5", func(s *State) {
+		{"a stop with no child to wait for", "C5", func(s *State) {
 			record(s, "pool", func(rec *Supervisor) { rec.Status, rec.Op = sup.StatusStopping, &Op{Kind: OpStopping} })
 		}},
 		{"a stopped supervisor with children", "C5", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Status = sup.StatusStopped }) }},
 		{"a start that lost count", "C5", func(s *State) {
 			record(s, "slow", func(rec *Supervisor) { op := *rec.Op; op.Left++; rec.Op = &op })
 		}},
-		{"a pending request that nobody answers", "C6", func(s *State) { s.requests.pending.add(&request{Key: "x"}) }},
+		{"an orphaned pending request", "C6", func(s *State) { s.requests.pending.add(&request{Key: "x"}) }},
 		{"a child's request that is not pending", "C6", func(s *State) { edited(s, w1, func(c *Child) { c.Waiters = []Waiter{{Key: "x"}} }) }},
-		{"a message that nobody delivers", "C6", func(s *State) { s.requests.delivering.add(&request{Key: "x"}) }},
+		{"an orphaned message", "C6", func(s *State) { s.requests.delivering.add(&request{Key: "x"}) }},
 		{"a reply that is not counted", "C6", func(s *State) {
 			s.requests.client.add(&request{Key: "x", Born: s.clock, Outcome: &Outcome{Reply: []byte("1")}})
 		}},
@@ -62,12 +62,12 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a window over its limit", "C7", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Stamps = []int64{1, 2, 3, 4} }) }},
 		{"a gap between events", "C8", func(s *State) { s.history.newest++ }},
 		{"a chunk with another first event", "C8", func(s *State) { s.history.chunks[0].First++ }},
-		{"a wrong count of what runs", "C9", func(s *State) { s.supervisors.get("pool").active++ }},
+		{"a wrong running count", "C9", func(s *State) { s.supervisors.get("pool").active++ }},
 		{"a wrong count by node", "C9", func(s *State) { s.supervisors.get("pool").hold("n2", 1) }},
-		{"a wrong count of what is due", "C9", func(s *State) { s.supervisors.get("group").dues++ }},
+		{"a wrong due count", "C9", func(s *State) { s.supervisors.get("group").dues++ }},
 		{"a slot that runs and is due", "C1", func(s *State) { edited(s, g1, func(c *Child) { c.Due = true }) }},
 		{"a slot that is both due and waiting for a node", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Due, c.Wants = true, true }) }},
-		{"a child that is due and not looked for", "C11", func(s *State) { sv := s.supervisors.get("group"); s.queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
+		{"a due child that the scan skips", "C11", func(s *State) { sv := s.supervisors.get("group"); s.queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
 		{"a child that is due and not started", "C11", func(s *State) { s.queueStart(s.supervisors.get("group"), s.Child(g2)) }},
 		{"two children that start at once", "C11", func(s *State) {
 			sv := s.supervisors.get("group")
@@ -82,21 +82,21 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a cursor before its group", "C11", func(s *State) {
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 2, Cursor: 1} })
 		}},
-		{"a group that waits for what was not asked to stop", "C12", func(s *State) {
+		{"a group waiting for a child that was not asked to stop", "C12", func(s *State) {
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 3} })
 		}},
 		{"a child behind the cursor that is not due", "C12", func(s *State) {
 			s.stopSlot(s.supervisors.get("group"), s.Child(g1), WhyGroup)
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 1} })
 		}},
-		{"a supervisor that runs and its parent does not know", "C14", func(s *State) {
+		{"a running supervisor out of sync with its parent", "C14", func(s *State) {
 			edited(s, key("tree", "db"), func(c *Child) { c.Phase = Placed })
 			s.supervisors.get("tree").active--
 		}},
-		{"a supervisor that stopped and its parent does not know", "C14", func(s *State) {
+		{"a stopped supervisor out of sync with its parent", "C14", func(s *State) {
 			record(s, "tree/db", func(rec *Supervisor) { rec.Status, rec.Op, rec.Stopped = sup.StatusStopped, nil, 1 })
 		}},
-		{"a supervisor that is nobody's child", "C14", func(s *State) {
+		{"an orphaned sub-supervisor", "C14", func(s *State) {
 			sv := s.supervisors.get("tree")
 			sv.children.drop("db")
 			sv.subs, sv.active = 0, 0
@@ -122,7 +122,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		c.damage(w.s)
 		err := w.s.Check()
 		if err == nil || !strings.HasPrefix(err.Error(), c.invariant+":") {
-			t.Errorf("%s: Check says %v, want %s", c.name, err, c.invariant)
+			t.Errorf("%s: Check returned %v, want %s", c.name, err, c.invariant)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// corpus is a log with every kind of thing in it.
+// corpus returns a log that covers every kind of record.
 func corpus(t tb) [][]byte {
 	w := newWorld(t)
 	w.register("n1")
@@ -57,7 +57,7 @@ func TestEntriesOfOtherVersionsAreRefused(t *testing.T) {
 		return b
 	}
 	if _, err := Decode(seal(format.Version, &Entry{Clock: 5})); err != nil {
-		t.Fatalf("the test seals wrongly: %v", err)
+		t.Fatalf("the test's checksum is wrong: %v", err)
 	}
 	for name, b := range map[string][]byte{
 		"another format":                      seal(format.Version+1, &Entry{}),
@@ -82,7 +82,7 @@ func TestEmptyCommandsPanic(t *testing.T) {
 	New().Apply(1, Entry{Commands: []Command{{}}})
 }
 
-// Flipped bits anywhere in a snapshot, truncations and anything behind its end is detected before the state is used.
+// Flipped bits, truncation and trailing data in a snapshot are detected before the state is used.
 func TestDamagedSnapshotsAreDetected(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -109,7 +109,7 @@ func TestDamagedSnapshotsAreDetected(t *testing.T) {
 	}
 }
 
-// Two fields with one number would both be left out of the log and of snapshots, without a word.
+// Two fields with the same number would be silently omitted from the log and from snapshots.
 func TestCBORKeysAreUnique(t *testing.T) {
 	seen := map[reflect.Type]bool{}
 	var look func(reflect.Type)

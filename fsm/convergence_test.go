@@ -9,10 +9,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestStateConverges: whatever has happened, once all nodes are there and nothing fails any more every operation ends, every
-// request is answered, and what is to run runs. Then a manifest is applied to each supervisor, with a crash, the loss of a node or
-// a reboot in the middle of some: it is answered, and the supervisor is as the manifest says, what was to be left alone being
-// left alone.
+// TestStateConverges checks that after any history, once all nodes are up and failures stop, every
+// operation and request completes and every child that should run is running. It then applies a
+// manifest to each supervisor, sometimes interrupted by a crash, node loss or reboot. The apply must
+// complete, the supervisor must match the manifest, and unchanged children must not restart.
 func TestStateConverges(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its coverage check needs a full random search")
@@ -21,25 +21,25 @@ func TestStateConverges(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")
-		g.aGroup()
+		g.startWithGroup()
 		for range rapid.IntRange(20, 150).Draw(rt, "steps") {
 			g.step()
 		}
-		g.comesToRest()
+		g.checkConverges()
 		for _, rec := range slices.Collect(g.s.Supervisors()) {
 			if rec.Status == sup.StatusRunning && rec.Name.Depth() == 1 {
 				met[g.changes(rec.Name)]++
 			}
 		}
-		g.comesToRest()
+		g.checkConverges()
 	})
 	if met["undisturbed"] < 50 || met["disturbed"] < 20 {
-		t.Errorf("it proves little: %v", met)
+		t.Errorf("insufficient coverage: %v", met)
 	}
 }
 
-// comesToRest has all nodes up, lets time go on, and sees that nothing is left to do.
-func (g *generator) comesToRest() {
+// checkConverges brings all nodes up, advances time and checks that no work remains.
+func (g *generator) checkConverges() {
 	g.settle()
 	if g.s.held {
 		g.apply(Command{Released: &Released{Gen: g.s.gen}})
@@ -48,7 +48,7 @@ func (g *generator) comesToRest() {
 		g.register(n, "exec", "reports")
 		g.ask(Command{Drain: &Drain{Node: n, Undo: true}})
 	}
-	g.passes(60)
+	g.settleAndAdvance(60)
 	for sv := range g.s.supervisors.all() {
 		rec := sv.record
 		if rec.Op != nil || len(rec.Queue) > 0 || rec.Status != sup.StatusRunning && rec.Status != sup.StatusStopped {
@@ -66,8 +66,8 @@ func (g *generator) comesToRest() {
 	}
 }
 
-// passes lets nodes do what they are to do while time goes on, longer each time than any child waits.
-func (g *generator) passes(times int) {
+// settleAndAdvance settles the nodes repeatedly, each time advancing the clock beyond the longest backoff.
+func (g *generator) settleAndAdvance(times int) {
 	g.placing = true
 	for range times {
 		g.settle()
@@ -76,7 +76,7 @@ func (g *generator) passes(times int) {
 	g.settle()
 }
 
-// changes applies a manifest and says what came of it.
+// changes applies a manifest and returns the outcome.
 func (g *generator) changes(n sup.Name) string {
 	m := g.manifest(n)
 	m.Spec = m.Spec.WithDefaults()
@@ -91,28 +91,28 @@ func (g *generator) changes(n sup.Name) string {
 	before := children()
 	want, refused := g.s.Changes(&m.Spec)
 	request := g.ask(Command{ApplyManifest: m})
-	disturbed := g.disturbs(n)
-	g.passes(3)
+	disturbed := g.injectFault(n)
+	g.settleAndAdvance(3)
 	o, _, _ := g.s.Outcome(request)
 	switch {
 	case o == nil:
-		g.rt.Fatalf("the change of %s is not answered", n)
+		g.rt.Fatalf("the change of %s did not complete", n)
 	case o.Problem != nil && (refused == nil || refused.Code == o.Problem.Code):
 		return string(o.Problem.Code)
 	case o.Problem != nil || refused != nil:
-		g.rt.Fatalf("the change of %s fails with %v, foreseen was %v", n, o.Problem, refused)
+		g.rt.Fatalf("the change of %s failed with %v, but the dry run returned %v", n, o.Problem, refused)
 	}
 	if d := cmp.Diff(want, o.Changes); d != "" {
-		g.rt.Fatalf("what was done is not what was foreseen:\n%s", d)
+		g.rt.Fatalf("the applied changes differ from the dry run:\n%s", d)
 	}
 	if g.s.Supervisor(n).Status != sup.StatusRunning {
-		return "stopped" // a significant one has ended (S38)
+		return "stopped" // a significant child exited (S38)
 	}
 	if disturbed {
 		return "disturbed"
 	}
 	if more, _ := g.s.Changes(&m.Spec); len(more) > 0 {
-		g.rt.Fatalf("after the change of %s there is still to do: %v", n, more)
+		g.rt.Fatalf("differences remain after the change of %s: %v", n, more)
 	}
 	restarts := map[sup.ChildID]uint64{}
 	for _, c := range want {
@@ -120,16 +120,16 @@ func (g *generator) changes(n sup.Name) string {
 			restarts[c.Child] = 1
 		}
 	}
-	for id, c := range children() { // any order: each by itself
+	for id, c := range children() { // replaced independently, in any order
 		if b := before[id]; b != nil && (c.RestartCount-b.RestartCount != restarts[id] || restarts[id] == 0 && c.Inc != b.Inc) {
-			g.rt.Fatalf("%s was %+v and is %+v; it was to be restarted %d times", c.Key, b, c, restarts[id])
+			g.rt.Fatalf("%s changed from %+v to %+v; want %d restarts", c.Key, b, c, restarts[id])
 		}
 	}
 	return "undisturbed"
 }
 
-// disturbs has something happen in the middle of a change, or not.
-func (g *generator) disturbs(n sup.Name) bool {
+// injectFault may inject a fault during a change.
+func (g *generator) injectFault(n sup.Name) bool {
 	for range g.n("steps of it", 4) {
 		if r := g.next(); r != nil {
 			g.apply(Command{Report: r})

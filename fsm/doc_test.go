@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The functions that doc.go names in the life of a crash are in the files that it names.
+// The functions in doc.go's crash walkthrough exist in the files that it names.
 func TestDocNamesFunctions(t *testing.T) {
 	doc, err := os.ReadFile("doc.go")
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// dropped plays a story with the leader dropped at some of its commits: what it would have placed is not in the entry, the
-// agents repeat their reports to the next leader, clients repeat their requests, replicas start from snapshots.
+// dropped plays a scenario in which the leader fails at selected commits. Those entries lack
+// placements, agents and clients retry against the next leader, and replicas restart from snapshots.
 type dropped struct {
 	*world
 	t       *testing.T
@@ -20,8 +20,9 @@ type dropped struct {
 	asked   []string
 }
 
-// dropEverywhere plays a story with the leader dropped at each commit, and in long runs at each pair of them. What tell answers of it is
-// the same as without; the story has at least so many commits.
+// dropEverywhere plays a scenario with the leader dropped at each commit and, in long runs, at each
+// pair of commits. The result of tell must match an undisturbed run, and the scenario must have at
+// least the given number of commits.
 func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
 	play := func(drops ...int) (string, int) {
 		d := &dropped{world: newWorld(t), t: t, drops: drops}
@@ -39,7 +40,7 @@ func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
 	}
 	straight, n := play()
 	if n < commits {
-		t.Fatalf("the story has only %d commits", n)
+		t.Fatalf("the scenario has only %d commits", n)
 	}
 	for first := range n {
 		for second := first; second == first || second < n+6 && machine.Long(); second++ {
@@ -50,8 +51,8 @@ func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
 	}
 }
 
-// step commits a command, with the leader dropped when its turn has come: no placements, then a new leader, to which
-// everything is repeated.
+// step commits a command. At a selected commit it drops the leader: the entry has no placements, and
+// the command is resent to a new leader.
 func (d *dropped) step(c Command) {
 	d.t.Helper()
 	dropped := slices.Contains(d.drops, d.commits)
@@ -72,10 +73,10 @@ func (d *dropped) step(c Command) {
 		d.t.Fatalf("repeated after a leader change, %s changes %v", kindOf(c), again.Changed)
 	}
 	d.placing = true
-	d.apply(Command{Tick: &Tick{}}) // the new leader places what wants a node
+	d.apply(Command{Tick: &Tick{}}) // the new leader places the waiting slots
 }
 
-func (d *dropped) asks(name string, c Command) {
+func (d *dropped) randomRequest(name string, c Command) {
 	d.t.Helper()
 	c.Request = &Request{Key: name, Hash: []byte(name)}
 	d.asked = append(d.asked, name)
@@ -87,15 +88,15 @@ func (d *dropped) reports(k sup.Key, kind ReportKind, reason sup.ExitReason) {
 	d.step(Command{Report: &Report{Key: k, Inc: d.s.Child(k).Inc, Kind: kind, Reason: reason}})
 }
 
-// loses loses a node.
-func (d *dropped) loses(n sup.NodeName) {
+// loseNode marks a node down.
+func (d *dropped) loseNode(n sup.NodeName) {
 	d.t.Helper()
 	d.step(Command{NodeDown: &NodeDown{Node: n, Session: d.s.Node(n).Session}})
 }
 
-// life is what happened to the children that are asked for, without the indexes, and that their incarnations rise. Which
-// node takes one may differ, so migrations are not in it.
-func (d *dropped) life(children ...sup.ChildID) string {
+// childHistory returns the history of the given children without log indexes, and checks that their
+// incarnations increase. It omits migrations because placement may differ between runs.
+func (d *dropped) childHistory(children ...sup.ChildID) string {
 	d.t.Helper()
 	var b bytes.Buffer
 	events, _, _ := d.s.Events(0, 10_000)
@@ -115,48 +116,49 @@ func (d *dropped) life(children ...sup.ChildID) string {
 	return b.String()
 }
 
-// TestLeaderDroppedAtEveryCommit plays start_child, an exit, a restart by hand, the loss of a node and terminate_child: the
-// child lives through the same lives, and each request has its effect once.
+// TestLeaderDroppedAtEveryCommit plays start_child, an exit, a manual restart, the loss of a node and
+// terminate_child: the child's history is the same, and each request takes effect once.
 func TestLeaderDroppedAtEveryCommit(t *testing.T) {
 	dropEverywhere(t, 20, func(d *dropped) string {
 		k, w0 := key("pool", "w1"), key("pool", "w0")
 		cs := sup.ChildSpec{ID: "w1", Behavior: "exec", Selector: sup.LeastLoaded}.WithDefaults()
-		d.asks("start", Command{StartSupervisor: &StartSupervisor{Spec: spec("pool", child("w0", sup.Permanent)), Home: "n1"}})
+		d.randomRequest("start", Command{StartSupervisor: &StartSupervisor{Spec: spec("pool", child("w0", sup.Permanent)), Home: "n1"}})
 		d.reports(w0, ReportRunning, "")
-		d.asks("add", Command{StartChild: &StartChild{Supervisor: "pool", Spec: &cs}})
+		d.randomRequest("add", Command{StartChild: &StartChild{Supervisor: "pool", Spec: &cs}})
 		d.reports(k, ReportRunning, "")
 		d.reports(k, ReportEnded, sup.ExitError)
 		d.reports(k, ReportInitFailed, "")
 		d.reports(k, ReportRunning, "")
-		d.asks("restart", Command{RestartChild: &RestartChild{Key: k}})
+		d.randomRequest("restart", Command{RestartChild: &RestartChild{Key: k}})
 		d.reports(k, ReportEnded, sup.ExitShutdown)
 		d.reports(k, ReportRunning, "")
-		d.loses(d.s.Child(k).Node)
+		d.loseNode(d.s.Child(k).Node)
 		d.reports(k, ReportRunning, "")
-		d.asks("halt", Command{StopChild: &StopChild{Key: k, Now: true}})
+		d.randomRequest("halt", Command{StopChild: &StopChild{Key: k, Now: true}})
 		d.reports(k, ReportEnded, sup.ExitKilled)
-		d.asks("start it again", Command{RestartChild: &RestartChild{Key: k}})
+		d.randomRequest("start it again", Command{RestartChild: &RestartChild{Key: k}})
 		d.reports(k, ReportRunning, "")
-		d.asks("terminate", Command{TerminateChild: &TerminateChild{Key: k}})
+		d.randomRequest("terminate", Command{TerminateChild: &TerminateChild{Key: k}})
 		d.reports(k, ReportEnded, sup.ExitKilled)
-		d.asks("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
+		d.randomRequest("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
 		if d.s.Child(w0).Phase == Stopping {
 			d.reports(w0, ReportEnded, sup.ExitShutdown)
 		}
-		return d.life("w1")
+		return d.childHistory("w1")
 	})
 }
 
-// TestLeaderDroppedAtEveryCommitOfSimpleOneForOne plays children made from a template: each request makes one, none twice.
+// TestLeaderDroppedAtEveryCommitOfSimpleOneForOne plays children made from a template: each request
+// creates exactly one.
 func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
 	dropEverywhere(t, 14, func(d *dropped) string {
 		child := func(n uint64) sup.Key { return key("jobs", sup.NthChild(n)) }
 		makes := func(name string) {
-			d.asks(name, Command{StartChild: &StartChild{Supervisor: "jobs", Args: [][]byte{[]byte("1")}}})
+			d.randomRequest(name, Command{StartChild: &StartChild{Supervisor: "jobs", Args: [][]byte{[]byte("1")}}})
 		}
 		template := sup.ChildSpec{Behavior: "exec", Restart: sup.Transient}
 		jobs := sup.Spec{Name: "jobs", Strategy: sup.SimpleOneForOne, ChildTemplate: &template, MaxChildren: 3}.WithDefaults()
-		d.asks("start", Command{StartSupervisor: &StartSupervisor{Spec: jobs, Home: "n1"}})
+		d.randomRequest("start", Command{StartSupervisor: &StartSupervisor{Spec: jobs, Home: "n1"}})
 		makes("one")
 		makes("two")
 		d.reports(child(1), ReportRunning, "")
@@ -168,24 +170,25 @@ func TestLeaderDroppedAtEveryCommitOfSimpleOneForOne(t *testing.T) {
 		d.reports(child(4), ReportRunning, "")
 		d.reports(child(2), ReportEnded, sup.ExitError)
 		d.reports(child(2), ReportRunning, "")
-		d.asks("stop", Command{StopSupervisor: &StopSupervisor{Name: "jobs"}})
+		d.randomRequest("stop", Command{StopSupervisor: &StopSupervisor{Name: "jobs"}})
 		d.reports(child(4), ReportEnded, sup.ExitShutdown)
 		d.reports(child(2), ReportEnded, sup.ExitShutdown)
-		return d.life("child_1", "child_2", "child_3", "child_4")
+		return d.childHistory("child_1", "child_2", "child_3", "child_4")
 	})
 }
 
-// TestLeaderDroppedAtEveryCommitOfGroup plays a start in order, group restarts that an added child, a failed init, a terminated
-// child and the loss of a node meet, a restart by hand, and a stop: everything happens once, and in the same order.
+// TestLeaderDroppedAtEveryCommitOfGroup plays a start in order, group restarts interrupted by an
+// added child, a failed init, a terminated child and a node loss, then a manual restart, and a stop:
+// everything happens once, and in the same order.
 func TestLeaderDroppedAtEveryCommitOfGroup(t *testing.T) {
 	for _, strategy := range []sup.Strategy{sup.OneForAll, sup.RestForOne} {
 		t.Run(string(strategy), func(t *testing.T) {
-			dropEverywhere(t, 29, func(d *dropped) string { return d.groupsLife(strategy) })
+			dropEverywhere(t, 29, func(d *dropped) string { return d.groupHistory(strategy) })
 		})
 	}
 }
 
-func (d *dropped) groupsLife(strategy sup.Strategy) string {
+func (d *dropped) groupHistory(strategy sup.Strategy) string {
 	specs := []sup.ChildSpec{
 		child("w1", sup.Permanent), child("w2", sup.Permanent), child("w3", sup.Transient), child("w4", sup.Temporary), child("w5", sup.Permanent),
 	}
@@ -197,36 +200,37 @@ func (d *dropped) groupsLife(strategy sup.Strategy) string {
 	sp.Strategy, sp.Intensity = strategy, &sup.Intensity{MaxRestarts: 9, Within: 5e9}
 	added := child("w6", sup.Permanent)
 	k := func(id sup.ChildID) sup.Key { return key("pool", id) }
-	d.asks("start", Command{StartSupervisor: &StartSupervisor{Spec: sp, Home: "n1"}})
-	d.settles("")
+	d.randomRequest("start", Command{StartSupervisor: &StartSupervisor{Spec: sp, Home: "n1"}})
+	d.settleUntilInit("")
 	d.reports(k("w2"), ReportEnded, sup.ExitError)
-	d.asks("add", Command{StartChild: &StartChild{Supervisor: "pool", Spec: &added}})
+	d.randomRequest("add", Command{StartChild: &StartChild{Supervisor: "pool", Spec: &added}})
 	d.reports(k("w3"), ReportEnded, sup.ExitNormal)
-	d.settles("w2")
+	d.settleUntilInit("w2")
 	d.reports(k("w2"), ReportInitFailed, "")
-	d.settles("w3")
-	d.asks("terminate", Command{TerminateChild: &TerminateChild{Key: k("w3")}})
-	d.settles("")
-	d.loses("n2")
-	d.settles("")
-	d.asks("restart", Command{RestartChild: &RestartChild{Key: k("w1")}})
-	d.settles("")
-	d.asks("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
-	d.settles("")
-	return d.life("w1", "w2", "w3", "w4", "w5", "w6")
+	d.settleUntilInit("w3")
+	d.randomRequest("terminate", Command{TerminateChild: &TerminateChild{Key: k("w3")}})
+	d.settleUntilInit("")
+	d.loseNode("n2")
+	d.settleUntilInit("")
+	d.randomRequest("restart", Command{RestartChild: &RestartChild{Key: k("w1")}})
+	d.settleUntilInit("")
+	d.randomRequest("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
+	d.settleUntilInit("")
+	return d.childHistory("w1", "w2", "w3", "w4", "w5", "w6")
 }
 
-// TestLeaderDroppedAtEveryCommitOfChange plays changes of a manifest that a crash, a failed init, a terminated child, an added
-// child and the loss of a node meet: each child goes and comes once, in the same order, and each request has its effect once.
+// TestLeaderDroppedAtEveryCommitOfChange plays manifest changes interrupted by a crash, a failed
+// init, a terminated child, an added child and a node loss: each child stops and starts once, in the
+// same order, and each request takes effect once.
 func TestLeaderDroppedAtEveryCommitOfChange(t *testing.T) {
 	for _, strategy := range []sup.Strategy{sup.OneForOne, sup.RestForOne, sup.OneForAll} {
 		t.Run(string(strategy), func(t *testing.T) {
-			dropEverywhere(t, 28, func(d *dropped) string { return d.changingLife(strategy) })
+			dropEverywhere(t, 28, func(d *dropped) string { return d.applyHistory(strategy) })
 		})
 	}
 }
 
-func (d *dropped) changingLife(strategy sup.Strategy) string {
+func (d *dropped) applyHistory(strategy sup.Strategy) string {
 	manifest := func(children ...string) sup.Spec {
 		sp := sup.Spec{Name: "pool", Strategy: strategy, Intensity: &sup.Intensity{MaxRestarts: 9, Within: 5e9}}
 		for _, c := range children {
@@ -240,56 +244,57 @@ func (d *dropped) changingLife(strategy sup.Strategy) string {
 		return sp.WithDefaults()
 	}
 	apply := func(name string, children ...string) {
-		d.asks(name, Command{ApplyManifest: &ApplyManifest{Spec: manifest(children...), Home: "n1"}})
+		d.randomRequest(name, Command{ApplyManifest: &ApplyManifest{Spec: manifest(children...), Home: "n1"}})
 	}
 	k := func(id sup.ChildID) sup.Key { return key("pool", id) }
 	apply("create", "w1", "w2", "w3", "w4")
-	d.settles("")
+	d.settleUntilInit("")
 	apply("change", "w1#2", "w3", "w5", "w4#2")
 	d.reports(k("w4"), ReportEnded, sup.ExitShutdown)
 	added := child("x", sup.Permanent)
-	d.asks("add", Command{StartChild: &StartChild{Supervisor: "pool", Spec: &added}})
+	d.randomRequest("add", Command{StartChild: &StartChild{Supervisor: "pool", Spec: &added}})
 	d.reports(k("w1"), ReportEnded, sup.ExitError)
-	d.settles("w5")
+	d.settleUntilInit("w5")
 	d.reports(k("w5"), ReportInitFailed, "")
-	d.settles("")
+	d.settleUntilInit("")
 	apply("again", "w5", "w1#2", "w3#2", "w4#2", "w6")
-	d.settles("w5")
-	d.loses("n2")
-	d.settles("")
-	d.asks("terminate", Command{TerminateChild: &TerminateChild{Key: k("w6")}})
-	d.settles("")
+	d.settleUntilInit("w5")
+	d.loseNode("n2")
+	d.settleUntilInit("")
+	d.randomRequest("terminate", Command{TerminateChild: &TerminateChild{Key: k("w6")}})
+	d.settleUntilInit("")
 	apply("nothing", "w5", "w1#2", "w3#2", "w4#2")
-	d.asks("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
-	d.settles("")
-	return d.life("w1", "w2", "w3", "w4", "w5", "w6", "x")
+	d.randomRequest("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
+	d.settleUntilInit("")
+	return d.childHistory("w1", "w2", "w3", "w4", "w5", "w6", "x")
 }
 
-// TestLeaderDroppedAtEveryCommitOfTree plays a tree whose sub-supervisor exceeds its intensity, loses a node, is restarted by
-// hand and is stopped with its parent.
+// TestLeaderDroppedAtEveryCommitOfTree plays a tree whose sub-supervisor exceeds its intensity, loses
+// a node, is restarted manually and is stopped with its parent.
 func TestLeaderDroppedAtEveryCommitOfTree(t *testing.T) {
 	dropEverywhere(t, 29, func(d *dropped) string {
 		sp := spec("pool", childOf("w1@n1"), childOf("db{one_for_all,1/5s;d1@n1,d2@n2|least_loaded}"), childOf("w2@n1"))
 		sp.Strategy = sup.RestForOne
 		d1 := key("pool/db", "d1")
-		d.asks("start", Command{StartSupervisor: &StartSupervisor{Spec: sp.WithDefaults(), Home: "n1"}})
-		d.settles("")
+		d.randomRequest("start", Command{StartSupervisor: &StartSupervisor{Spec: sp.WithDefaults(), Home: "n1"}})
+		d.settleUntilInit("")
 		d.reports(d1, ReportEnded, sup.ExitError)
-		d.settles("")
+		d.settleUntilInit("")
 		d.reports(d1, ReportEnded, sup.ExitError)
-		d.settles("")
-		d.loses("n2")
-		d.settles("")
-		d.asks("restart", Command{RestartChild: &RestartChild{Key: key("pool", "db")}})
-		d.settles("")
-		d.asks("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
-		d.settles("")
-		return d.life("w1", "w2", "db", "d1", "d2")
+		d.settleUntilInit("")
+		d.loseNode("n2")
+		d.settleUntilInit("")
+		d.randomRequest("restart", Command{RestartChild: &RestartChild{Key: key("pool", "db")}})
+		d.settleUntilInit("")
+		d.randomRequest("stop", Command{StopSupervisor: &StopSupervisor{Name: "pool"}})
+		d.settleUntilInit("")
+		return d.childHistory("w1", "w2", "db", "d1", "d2")
 	})
 }
 
-// settles lets the nodes do what they are to do until a child's init is under way; empty: until nothing is outstanding.
-func (d *dropped) settles(until sup.ChildID) {
+// settleUntilInit commits node reports until the given child is in init or, if none is given, until no work
+// remains.
+func (d *dropped) settleUntilInit(until sup.ChildID) {
 	d.t.Helper()
 	for {
 		if d.overlooked() {

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// What was taken back stays so in a snapshot, and a node that comes back under a new certificate does not change it.
+// A revocation survives a snapshot, and the node rejoining with a new certificate.
 func TestRevokedNodesAreKept(t *testing.T) {
 	s := New()
 	apply := func(c Command) Result {

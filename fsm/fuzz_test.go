@@ -11,7 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// busyWorld has some of all that a snapshot or an entry can hold.
+// busyWorld returns a world with every kind of data that a snapshot or an entry can hold.
 func busyWorld(t tb) *world {
 	w := newWorld(t)
 	w.register("n1")
@@ -29,7 +29,7 @@ func busyWorld(t tb) *world {
 	return w
 }
 
-// FuzzDecode gives the reader of log entries what has the right checksum all the same.
+// FuzzDecode feeds the entry decoder arbitrary input with a valid checksum.
 func FuzzDecode(f *testing.F) {
 	for _, b := range busyWorld(f).log {
 		f.Add(b[entryHeader:])
@@ -45,15 +45,15 @@ func FuzzDecode(f *testing.F) {
 		}
 		again, err := Encode(e, format.Version)
 		if err != nil {
-			t.Fatalf("what was read cannot be written: %v", err)
+			t.Fatalf("cannot encode the decoded entry: %v", err)
 		}
 		if _, err := Decode(again); err != nil {
-			t.Fatalf("what was written cannot be read: %v", err)
+			t.Fatalf("cannot decode the re-encoded entry: %v", err)
 		}
 	})
 }
 
-// FuzzRestore does so with the reader of snapshots: a state that it takes is sound.
+// FuzzRestore does the same for snapshots. Any state that is accepted must be valid.
 func FuzzRestore(f *testing.F) {
 	b := snapshot(f, busyWorld(f).s)
 	f.Add(b[:len(b)-endSize])
@@ -68,10 +68,10 @@ func FuzzRestore(f *testing.F) {
 			return
 		}
 		if _, err := Restore(bytes.NewReader(snapshot(t, s))); err != nil {
-			t.Fatalf("what was restored cannot be saved: %v", err)
+			t.Fatalf("cannot save the restored state: %v", err)
 		}
 	})
 }
 
-// endSize is that of a snapshot's last frame: its kind, its length, and a sum of 32 bits.
+// endSize is the size of a snapshot's last frame: kind, length and 32-bit checksum.
 const endSize = 1 + 1 + 5

@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// asks draws a request of a client.
-func (g *generator) asks() Command {
+// randomRequest generates a client request.
+func (g *generator) randomRequest() Command {
 	c := g.requested(Command{})
 	var alive []sup.Name
 	for rec := range g.s.Supervisors() {
@@ -43,7 +43,7 @@ func (g *generator) asks() Command {
 		c.ApplyManifest = g.manifest(pick(g, "name", alive))
 	case k < 22:
 		name := pick(g, "name", alive)
-		for _, n := range alive { // of one that has much to stop there is more to see
+		for _, n := range alive { // stopping a large supervisor covers more cases
 			if sv := g.s.supervisors.get(n); sv.record.simple() && sv.children.len() > 1 {
 				name = n
 			}
@@ -51,7 +51,7 @@ func (g *generator) asks() Command {
 		c.StopSupervisor = &StopSupervisor{Name: name, Now: g.n("now", 3) == 1}
 	case k < 50 || len(children) == 0:
 		c.StartChild = &StartChild{Supervisor: pick(g, "name", alive)}
-		for _, n := range alive { // one that starts without children is given some
+		for _, n := range alive { // add children to a supervisor that starts empty
 			if g.s.Supervisor(n).simple() && g.n("simple", 2) == 0 {
 				c.StartChild.Supervisor = n
 			}
@@ -77,7 +77,7 @@ func (g *generator) asks() Command {
 	return c
 }
 
-// manifest is much as a supervisor is, with differences.
+// manifest returns a random variation of a supervisor's current manifest.
 func (g *generator) manifest(n sup.Name) *ApplyManifest {
 	sv := g.s.supervisors.get(n)
 	next := *sv.record.Spec
@@ -109,7 +109,7 @@ func (g *generator) manifest(n sup.Name) *ApplyManifest {
 		i, j := g.n("one", n), g.n("other", n)
 		next.Children[i], next.Children[j] = next.Children[j], next.Children[i]
 	}
-	for i := range next.Children { // what a child is, or what is deep in it
+	for i := range next.Children { // change a child's type or a nested spec
 		switch c := &next.Children[i]; {
 		case g.n("another", 12) == 1:
 			*c = g.childOrTree(c.ID, 1).WithDefaults()
@@ -129,7 +129,7 @@ func (g *generator) manifest(n sup.Name) *ApplyManifest {
 	return &ApplyManifest{Spec: next, Home: "n1"}
 }
 
-// childOrTree draws a child, now and then one that is a supervisor.
+// childOrTree generates a worker or, occasionally, a sub-supervisor.
 func (g *generator) childOrTree(id sup.ChildID, depth int) sup.ChildSpec {
 	if depth > 3 || g.n("tree", 6) != 3 {
 		return g.child(id)
@@ -148,7 +148,7 @@ func (g *generator) childOrTree(id sup.ChildID, depth int) sup.ChildSpec {
 	return c
 }
 
-// distinct leaves each name to the first that has it, as in a valid manifest.
+// distinct keeps only the first use of each name, as a valid manifest requires.
 func distinct(children []sup.ChildSpec, seen map[string]bool) []sup.ChildSpec {
 	children = slices.Clone(children)
 	for i := range children {

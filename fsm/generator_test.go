@@ -16,7 +16,7 @@ type generator struct {
 	rt    *rapid.T
 	rng   *rand.Rand // used instead of rt if set
 	seen  tally
-	past  []Command // requests that were asked before
+	past  []Command // earlier requests
 	ended []Report  // reports of incarnations that are gone
 }
 
@@ -32,7 +32,7 @@ func pick[T any](g *generator, label string, from []T) T { return from[g.n(label
 func (g *generator) step() Applied {
 	commands := make([]Command, 0, 4)
 	for range 1 + g.n("batch", 10)/6 + g.n("more", 10)/8 {
-		commands = append(commands, g.draws())
+		commands = append(commands, g.randomCommand())
 	}
 	g.placing = g.n("placing", 10) < 8
 	g.most = max(g.n("most", 12)-8, 0)
@@ -69,8 +69,8 @@ func (g *generator) step() Applied {
 	return a
 }
 
-// draws draws one command that fits the state, or now and then one that does not.
-func (g *generator) draws() Command {
+// randomCommand generates a command that is usually, but not always, valid for the state.
+func (g *generator) randomCommand() Command {
 	held := g.slots(func(c *Child) bool { return c.Node != "" })
 	if group := g.slots(func(c *Child) bool { return c.Node != "" && g.inGroup(c) }); len(group) > 0 {
 		c := pick(g, "in a group", group)
@@ -83,7 +83,7 @@ func (g *generator) draws() Command {
 			return Command{NodeDown: &NodeDown{Node: n.Name, Session: n.Session, Why: "lease expired"}}
 		}
 	}
-	// A report is most of what a log holds.
+	// Reports make up most of a real log.
 	if len(held) > 0 && g.n("kind", 100) < 50 {
 		return Command{Report: g.report(held)}
 	}
@@ -135,7 +135,7 @@ func (g *generator) draws() Command {
 		}
 		return Command{Bootstrap: &Bootstrap{Cluster: "other"}}
 	case k < 40 && len(up) < 3 || k < 29:
-		return Command{Register: g.registration(g.joins())}
+		return Command{Register: g.registration(g.nodeToJoin())}
 	case k < 48:
 		if moving := g.slots(func(c *Child) bool { return g.s.Moves(c).Now }); len(moving) > 0 {
 			c := pick(g, "move", moving)
@@ -157,7 +157,7 @@ func (g *generator) draws() Command {
 		}
 	case k < 62 && len(up) > 1:
 		plan := g.s.PlanRebalance(1 + g.n("max", 5))
-		for _, c := range held { // and what no plan would say
+		for _, c := range held { // plus a move that no plan would contain
 			for _, n := range up {
 				plan = append(plan, sup.Move{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Incarnation: c.Inc, To: n.Name})
 			}
@@ -167,10 +167,11 @@ func (g *generator) draws() Command {
 		c := pick(g, "keeps", held)
 		return Command{Checkpoint: &Checkpoint{Key: c.Key, Inc: c.Inc, Seq: uint64(g.n("seq", 9)), State: make([]byte, g.n("state", 9)), Forget: g.n("forget", 5) == 0}}
 	}
-	return g.asks()
+	return g.randomRequest()
 }
 
-// large draws what goes on with something large, or begins to: a manifest that comes in parts.
+// large generates a command that starts or continues a multi-entry operation, such as a staged
+// manifest.
 func (g *generator) large() (Command, bool) {
 	if g.s.Unfinished() && g.n("carry on", 3) == 0 {
 		return Command{CarryOn: &CarryOn{}}, true
@@ -190,7 +191,7 @@ func (g *generator) large() (Command, bool) {
 	return Command{Request: r, StartSupervisor: &StartSupervisor{Spec: spec("large"), Staged: n}}, true
 }
 
-// message draws one that a node is to deliver, or what came of one.
+// message generates a delivery claim or its outcome.
 func (g *generator) message() Command {
 	if r := g.s.requests.delivering.first(); r != nil && g.n("delivered", 2) == 0 {
 		d := &Delivered{Request: r.Key, Claim: r.Deliver.Claim}
@@ -211,8 +212,8 @@ func (g *generator) message() Command {
 
 var nodeNames = []sup.NodeName{"n1", "n2", "n3", "n4"}
 
-// joins is a node that is not up, else any.
-func (g *generator) joins() sup.NodeName {
+// nodeToJoin picks a node, preferably one that is not up.
+func (g *generator) nodeToJoin() sup.NodeName {
 	var out []sup.NodeName
 	for _, n := range nodeNames {
 		if known := g.s.Node(n); known == nil || !known.Live() {
@@ -225,7 +226,8 @@ func (g *generator) joins() sup.NodeName {
 	return pick(g, "joins", out)
 }
 
-// servers draws Raft's configuration: one of them may have an emptied disk, which takes the place of the former one.
+// servers generates a Raft configuration, in which a server with an empty disk may replace its
+// predecessor.
 func (g *generator) servers() (list []Server) {
 	for _, n := range nodeNames[:1+g.n("servers", len(nodeNames))] {
 		list = append(list, Server{Node: n, ID: "id-" + string(n)})
@@ -237,7 +239,7 @@ func (g *generator) servers() (list []Server) {
 }
 
 func (g *generator) report(held []*Child) *Report {
-	// What has been placed longest is reported first, mostly.
+	// The oldest placement is usually reported first.
 	c := held[0]
 	if g.n("any slot", 3) == 0 {
 		c = pick(g, "slot", held)
@@ -270,8 +272,8 @@ func (g *generator) requested(c Command) Command {
 	return c
 }
 
-// aGroup lets a run begin, mostly, with a group that restarts.
-func (g *generator) aGroup() {
+// startWithGroup starts most runs with a group restart.
+func (g *generator) startWithGroup() {
 	if g.n("group", 3) == 1 {
 		return
 	}
@@ -285,7 +287,7 @@ func (g *generator) aGroup() {
 	g.world.report(key("group", "w1"), ReportEnded, sup.ExitError, "boom")
 }
 
-// inGroup reports whether a child is one of a group restart in progress.
+// inGroup reports whether a child is part of a group restart in progress.
 func (g *generator) inGroup(c *Child) bool {
 	sv := g.s.supervisors.get(c.Key.Supervisor)
 	return sv.record.Op != nil && sv.record.Op.Kind == OpGroup && sv.dues > 0

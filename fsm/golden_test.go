@@ -16,12 +16,13 @@ import (
 	"github.com/supnode/supnode/format"
 )
 
-var newLog = flag.Bool("newlog", false, "write testdata/log.vN.gz, its hashes and testdata/snapshot.vN anew, N being the latest version")
+var newLog = flag.Bool("newlog", false, "regenerate testdata/log.vN.gz, its hashes and testdata/snapshot.vN, where N is the latest version")
 
-// TestGoldenLogs replays the logs of every script as each version of the format wrote them: a later program must read them and
-// come to the same states, byte for byte, or replicas of two programs in one cluster would part. What Apply is to do
-// otherwise than before depends on State.Version. testdata/log.vN.gz has the logs (a count, then entries behind their
-// lengths, all uvarints), testdata/log.vN.sums their names with the hash of the state that follows from each.
+// TestGoldenLogs replays every script's log as written by each format version. Later releases must
+// reach byte-identical states, or replicas in a mixed-version cluster would diverge, so any change to
+// Apply must be gated on State.Version. testdata/log.vN.gz holds the logs (a count, then
+// length-prefixed entries, using uvarints). testdata/log.vN.sums holds their names and the hashes of
+// the resulting states.
 func TestGoldenLogs(t *testing.T) {
 	if *newLog {
 		writeGolden(t, format.Version)
@@ -52,7 +53,7 @@ func TestGoldenLogs(t *testing.T) {
 		for line := range strings.Lines(string(want)) {
 			name, hash, _ := strings.Cut(strings.TrimSpace(line), " ")
 			if got := replay(t, in); got != hash {
-				t.Errorf("version %d: the log of %s leads to another state than it did: let what is new depend on State.Version", version, name)
+				t.Errorf("version %d: the log of %s now produces a different state; gate the new behavior on State.Version", version, name)
 			}
 		}
 		if in.Len() > 0 {
@@ -76,7 +77,7 @@ func TestGoldenSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(b, snapshot(t, s)) {
-			t.Errorf("a snapshot of version %d is written otherwise than it was read", version)
+			t.Errorf("a version %d snapshot does not round-trip", version)
 		}
 	}
 }
@@ -126,7 +127,7 @@ func playScript(t *testing.T, name string) *player {
 	return p
 }
 
-// replay applies the next log of r and answers the hash of the state that follows.
+// replay applies the next log in r and returns the hash of the resulting state.
 func replay(t *testing.T, r *bytes.Reader) string {
 	t.Helper()
 	entries, err := binary.ReadUvarint(r)

@@ -22,12 +22,12 @@ func TestEventPageIsAllocatedExactly(t *testing.T) {
 		limit, want int
 	}{{0, 700, 700}, {0, 5000, 1000}, {900, 700, 100}, {1000, 700, 0}, {2000, 700, 0}, {0, 0, 0}} {
 		if got := h.after(c.since, c.limit); len(got) != c.want || cap(got) != c.want {
-			t.Errorf("after %d, at most %d: %d events in room for %d, want %d", c.since, c.limit, len(got), cap(got), c.want)
+			t.Errorf("after %d, at most %d: %d events with capacity %d, want %d", c.since, c.limit, len(got), cap(got), c.want)
 		}
 	}
 }
 
-// What is read beside Apply is the history of then, whatever comes and goes meanwhile.
+// A read concurrent with Apply sees a consistent history while events are added and evicted.
 func TestEventsAreReadableDuringAppends(t *testing.T) {
 	var h history
 	add := func(n int) {
@@ -44,7 +44,7 @@ func TestEventsAreReadableDuringAppends(t *testing.T) {
 	events := h.from(since)
 	for e := range events {
 		if since++; e.ID != since {
-			t.Fatalf("event %d where %d was to come", e.ID, since)
+			t.Fatalf("got event %d, want %d", e.ID, since)
 		}
 		add(50)
 	}

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// There are so many names and no more, whoever asks for one more, and a list of them comes in pages that join.
+// The limit on names applies to every way of adding one, and pages of names are contiguous.
 func TestNamesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")

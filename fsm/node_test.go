@@ -6,7 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Since when a node is up, drained or lost is in its record from version 2 on: events may be gone by the time somebody asks.
+// From version 2, a node's record holds the time of its last status change, because the event may
+// have been evicted.
 func TestNodeStatusTimestamp(t *testing.T) {
 	for version, want := range map[int]bool{1: false, 2: true} {
 		s := New()

@@ -6,8 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// S28, S30: Apply takes a placement exactly when all that it expects still holds; whether another node would have been the
-// better choice is not looked at again.
+// S28, S30: Apply accepts a placement if and only if its preconditions still hold. It does not check
+// whether another node would be a better choice.
 func TestPlacementPreconditions(t *testing.T) {
 	k := key("pool", "w1")
 	var require map[string]string
@@ -29,8 +29,8 @@ func TestPlacementPreconditions(t *testing.T) {
 				child("a", sup.Permanent), child("b", sup.Permanent),
 			}, Selector: sup.OnNode("n1")}.WithDefaults()}})
 		}},
-		{name: "a former session", change: func(w *world, p *Placement) { w.register("n1") }},
-		{name: "a session of the future", change: func(w *world, p *Placement) { p.Session.Seq += 5 }},
+		{name: "a previous session", change: func(w *world, p *Placement) { w.register("n1") }},
+		{name: "a future session", change: func(w *world, p *Placement) { p.Session.Seq += 5 }},
 		{name: "a node that went down", change: func(w *world, p *Placement) {
 			w.apply(Command{NodeDown: &NodeDown{Node: "n1", Session: p.Session}})
 		}},
@@ -64,7 +64,7 @@ func TestPlacementPreconditions(t *testing.T) {
 		}},
 		{name: "a child that is terminated", change: func(w *world, p *Placement) { w.ask(Command{TerminateChild: &TerminateChild{Key: k}}) }},
 		{name: "a supervisor that stops", change: func(w *world, p *Placement) { w.ask(Command{StopSupervisor: &StopSupervisor{Name: "pool"}}) }},
-		{name: "a slot that is to wait", change: func(w *world, p *Placement) {
+		{name: "a slot that must wait", change: func(w *world, p *Placement) {
 			w.s.turn.rev++
 			w.s.editChild(w.s.supervisors.get("pool"), w.s.Child(k)).NotBefore = w.s.clock + 1
 		}},
@@ -101,7 +101,8 @@ func TestPlacementPreconditions(t *testing.T) {
 	}
 }
 
-// S26, S28: a pin without fallback is kept by Apply, one with a fallback is for the leader to prefer.
+// S26, S28: Apply enforces a pin without fallback. A pin with fallback is only a preference for the
+// leader.
 func TestPinnedChildrenAreNotPlacedElsewhere(t *testing.T) {
 	for _, c := range []struct {
 		selector *sup.Selector
@@ -139,7 +140,7 @@ func TestEntryPlacesChildOnce(t *testing.T) {
 	}
 }
 
-// The leader's prediction is what Apply then does: with it every restart is placed in the entry that decides it.
+// The leader's prediction matches Apply, so every restart is placed in the entry that triggers it.
 func TestPredictionsHold(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
@@ -182,7 +183,7 @@ func TestPredictionsHold(t *testing.T) {
 	}
 	predict("init returned", report("p", ReportRunning, ""))
 	w.settle()
-	predict("clean end", report("t", ReportEnded, sup.ExitNormal))
+	predict("clean exit", report("t", ReportEnded, sup.ExitNormal))
 	predict("temporary", report("x", ReportEnded, sup.ExitError))
 	predict("crash", report("p", ReportEnded, sup.ExitError), "p")
 	predict("placed restart lost", report("p", ReportEnded, sup.ExitNodeDown), "p")

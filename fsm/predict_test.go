@@ -6,7 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A supervisor that is started under the name of a stopped one has its own selector, not that one's pin.
+// A supervisor that reuses a stopped supervisor's name does not inherit its pin.
 func TestProspectsOfReusedName(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// proposer chooses nodes for what an entry will make want one, as a leader does.
+// proposer chooses nodes for the slots that an entry leaves unplaced, as a leader does.
 type proposer struct {
 	*world
 	e        *Entry
@@ -50,7 +50,7 @@ func (w *world) propose(e *Entry) {
 	for _, c := range e.Commands {
 		for _, x := range w.s.Prospects(c, e.Most) {
 			if x.Selector.Kind == sup.SelectCustom {
-				continue // it is asked once the child is there
+				continue // consulted once the child exists
 			}
 			for n := x.Nth; n > 0 && placed(e, x.Child.Key); n++ {
 				x.Child.Key.Child = sup.NthChild(n + 1)
@@ -66,7 +66,7 @@ func placed(e *Entry, k sup.Key) bool {
 	return slices.ContainsFunc(e.Placements, func(p Placement) bool { return p.Key == k })
 }
 
-// field is who could take a child, and why the others could not.
+// field holds the eligible nodes for a child and the reasons for excluding the others.
 type field struct {
 	fit, avoided []sup.Candidate
 	why          []sup.NodeReason
@@ -119,7 +119,7 @@ func (p *proposer) place(x Prospect) {
 	p.e.Placements = append(p.e.Placements, Placement{Key: c.Key, Node: n, Session: f.sessions[n]})
 }
 
-// unplaced says why a slot can't be placed: once, or anew for one who asks.
+// unplaced reports why a slot cannot be placed: once, and again for each waiting request.
 func (p *proposer) unplaced(c *Child, why sup.Problem) {
 	asked := slices.ContainsFunc(p.e.Commands, func(x Command) bool { return x.RestartChild != nil || x.ApplyManifest != nil })
 	if asked || c.PendingReason != pendingReason(&why) {
@@ -127,7 +127,7 @@ func (p *proposer) unplaced(c *Child, why sup.Problem) {
 	}
 }
 
-// survey looks at every node, and at the one that registers with the entry.
+// survey evaluates every node, including one that registers in this entry.
 func (p *proposer) survey(c *Child, sel sup.Selector, spread string) *field {
 	f := &field{sessions: map[sup.NodeName]sup.Session{}}
 	for n := range p.s.Nodes() {
@@ -184,7 +184,7 @@ func (p *proposer) candidate(of sup.Name, n *Node, spread string) sup.Candidate 
 	return x
 }
 
-// countOf is how many children of a supervisor a node has, those that the entry places there among them.
+// countOf counts a supervisor's children on a node, including those placed by this entry.
 func (p *proposer) countOf(of sup.Name, n sup.NodeName) int {
 	return p.s.CountOf(of, n) + p.siblings[string(of)+"@"+string(n)]
 }

@@ -26,7 +26,7 @@ func commandLogs(t *testing.T, from uint64, entries ...[]byte) []*raft.Log {
 	return logs
 }
 
-// Entries are applied in order, each is told to the watchers, logs of other types are left out.
+// Entries are applied in order and reported to watchers. Other log types are skipped.
 func TestFSMAppliesBatches(t *testing.T) {
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	var told []uint64
@@ -38,11 +38,11 @@ func TestFSMAppliesBatches(t *testing.T) {
 	}
 	answers := f.ApplyBatch(logs)
 	if len(answers) != len(logs) || answers[1] != nil {
-		t.Fatalf("%d answers to %d logs", len(answers), len(logs))
+		t.Fatalf("%d responses for %d logs", len(answers), len(logs))
 	}
 	last := logs[len(logs)-1].Index
 	if a, ok := answers[len(answers)-1].(Applied); !ok || a.Index != last || len(told) != len(logs)-1 || told[len(told)-1] != last || f.Index() != last {
-		t.Fatalf("last answer %+v, told %v, index %d", answers[len(answers)-1], told, f.Index())
+		t.Fatalf("last response %+v, notifications %v, index %d", answers[len(answers)-1], told, f.Index())
 	}
 	f.View(func(s *State) {
 		if err := s.Check(); err != nil || s.Cluster() != "c" {
@@ -51,8 +51,8 @@ func TestFSMAppliesBatches(t *testing.T) {
 	})
 }
 
-// What a leader of an earlier term proposed counts for nothing in a later one: it knows nothing of the leases granted since
-// (L1, L3).
+// A proposal from an earlier term is ignored, because its leader does not know of the leases granted
+// since (L1, L3).
 func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	told := 0
@@ -76,12 +76,13 @@ func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
 	}
 	f.View(func(s *State) {
 		if s.Gen() != 4 || s.Index() != 3 || told != 2 {
-			t.Errorf("generation %d at entry %d, %d told", s.Gen(), s.Index(), told)
+			t.Errorf("generation %d at entry %d, %d notifications", s.Gen(), s.Index(), told)
 		}
 	})
 }
 
-// A damaged entry stops the node: fatal is called, nothing is applied any more, whoever waits is told.
+// A corrupt entry stops the node: fatal is called, no more entries are applied, and waiters are
+// notified.
 func TestFSMStopsAtDamagedEntry(t *testing.T) {
 	var fatal []error
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { fatal = append(fatal, err) })
@@ -136,7 +137,8 @@ func TestWaitIndex(t *testing.T) {
 	wg.Wait()
 }
 
-// A real Raft of one: what was applied survives a snapshot and a restart from it; a watcher hears of the restored state.
+// With a real single-server Raft, the state survives a restart from a snapshot, and watchers are
+// notified of the restore.
 func TestFSMUnderRaft(t *testing.T) {
 	logs, stable, snaps := raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	addr, transport := raft.NewInmemTransport("")
@@ -193,11 +195,11 @@ func TestFSMUnderRaft(t *testing.T) {
 		t.Error("the state differs after a restart from a snapshot")
 	}
 	if len(restored) == 0 || !restored[0].Restored || restored[0].Index != index {
-		t.Errorf("watchers were told %+v", restored)
+		t.Errorf("watchers received %+v", restored)
 	}
 }
 
-// A snapshot that does not check out replaces nothing and stops the node.
+// An invalid snapshot leaves the state unchanged and stops the node.
 func TestFSMRefusesDamagedSnapshot(t *testing.T) {
 	var fatal error
 	f := NewFSM(hclog.NewNullLogger(), func(err error) { fatal = err })
@@ -211,7 +213,7 @@ func TestFSMRefusesDamagedSnapshot(t *testing.T) {
 	}
 	f.View(func(s *State) {
 		if s.Supervisor("pool") == nil {
-			t.Error("the former state is gone")
+			t.Error("the previous state was lost")
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A program that changes what it was answered changes nothing but that: one replica would go on with other specs than the rest.
+// Reads return deep copies. Otherwise a caller that modifies a result would make its replica diverge.
 func TestReadsReturnCopies(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1", "job")
@@ -55,7 +55,7 @@ func TestReadsReturnCopies(t *testing.T) {
 	}
 }
 
-// scribble writes over all that v refers to.
+// scribble overwrites everything reachable from v.
 func scribble(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:

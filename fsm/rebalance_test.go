@@ -9,8 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A plan names only children that run and nodes that can take them, moves none that is where its selector wants it, and when
-// it is carried out no further plan moves anything: any two nodes that could exchange a child differ by one at most.
+// A plan moves only running children, only to eligible nodes, and never off a child's preferred node.
+// Once it is carried out the next plan is empty: the counts of any two nodes that could exchange a
+// child differ by at most one.
 func TestRebalancePlanTerminates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its coverage check needs a full random search")
@@ -49,22 +50,22 @@ func TestRebalancePlanTerminates(t *testing.T) {
 		for _, m := range plan {
 			c := g.s.Child(m.Key())
 			if c == nil || c.Phase != Running || c.Node != m.From || c.Inc != m.Incarnation || m.To == m.From || g.s.Ineligible(c, g.s.Node(m.To)) != "" {
-				rt.Fatalf("%+v is no move of %+v", m, c)
+				rt.Fatalf("%+v is not a valid move for %+v", m, c)
 			}
 			sel := g.s.Selector(c)
 			if sel.Pinned() || c.Spec.Restart == sup.Temporary {
-				rt.Fatalf("%s is to stay", c.Key)
+				rt.Fatalf("%s must not move", c.Key)
 			}
 			if home := g.s.Home(c.Key.Supervisor); sel.Kind == sup.SelectLocalFirst && m.To == home {
 				homeward++
 			} else if sel.Kind == sup.SelectLocalFirst && m.From == home {
-				rt.Fatalf("%s is at home", c.Key)
+				rt.Fatalf("%s is already on its home node", c.Key)
 			}
 			moved++
 		}
 		g.ask(Command{Rebalance: &Rebalance{Moves: plan}})
 		if again := g.s.PlanRebalance(MaxMoves); len(again) > 0 {
-			rt.Fatalf("while these are to move: %v", again)
+			rt.Fatalf("new plan while moves are pending: %v", again)
 		}
 		for _, m := range plan {
 			if c := g.s.Child(m.Key()); c.Toward == m.To {
@@ -72,7 +73,7 @@ func TestRebalancePlanTerminates(t *testing.T) {
 				g.settle()
 			}
 			if at := g.s.Child(m.Key()).Node; at != m.To {
-				rt.Fatalf("%+v came to %s", m, at)
+				rt.Fatalf("%+v ended up on %s", m, at)
 			}
 		}
 		if again := g.s.PlanRebalance(MaxMoves); len(again) > 0 || g.s.Rebalancing() > 0 {
@@ -87,7 +88,7 @@ func TestRebalancePlanTerminates(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	if moved < 20 || homeward < 2 { // far below what a hundred draws have: it counts that the plans are not empty
+	if moved < 20 || homeward < 2 { // far below the total for 100 runs; only guards against empty plans
 		t.Errorf("%d moves, %d of them home", moved, homeward)
 	}
 }
@@ -115,7 +116,7 @@ func BenchmarkPlanRebalance(b *testing.B) {
 	}
 }
 
-// What can't go to a node is looked at once for it, not once for every move: that is the leader's time.
+// Eligibility is checked once per child and node, not once per move, to save time on the leader.
 func TestRebalanceVisitsChildOncePerNode(t *testing.T) {
 	s := newWorld(t)
 	s.register("n1", "job")
@@ -125,9 +126,9 @@ func TestRebalanceVisitsChildOncePerNode(t *testing.T) {
 	}
 	s.apply(Command{StartSupervisor: &StartSupervisor{Spec: sp.WithDefaults(), Home: "n1"}})
 	s.settle()
-	s.register("n2", "other") // the emptiest for ever
+	s.register("n2", "other") // always the least loaded
 	s.register("n3", "job")
-	looks := testing.AllocsPerRun(1, func() { // each look that is in vain makes a reason
+	looks := testing.AllocsPerRun(1, func() { // each failed check allocates a reason
 		if n := len(s.s.PlanRebalance(MaxMoves)); n != MaxMoves {
 			t.Fatalf("%d moves", n)
 		}

@@ -14,13 +14,13 @@ func recovery(s *State) Recovery {
 	return Recovery{Cluster: "new", Node: "n1", ID: "id-n1", Raft: "disk", Index: s.index + 3, Gen: 4, Wall: s.wall}
 }
 
-// C1, C4: whatever a cluster was doing, the one that is recovered out of it holds everything until the former leases are over, then
-// comes to rest. A backup may be old.
+// C1, C4: a cluster recovered from any state is held until the previous leases expire, and then
+// converges. The backup may be old.
 func TestEveryStateCanBeRecovered(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")
-		g.aGroup()
+		g.startWithGroup()
 		for range rapid.IntRange(0, 100).Draw(rt, "steps") {
 			g.step()
 		}
@@ -42,11 +42,11 @@ func TestEveryStateCanBeRecovered(t *testing.T) {
 			}
 		}
 		g.reboot()
-		g.comesToRest()
+		g.checkConverges()
 	})
 }
 
-// C3: the state knows out of which clusters it came, and which servers have yet to be replaced.
+// C3: the state records the clusters it was recovered from and the servers still to be replaced.
 func TestRecoveredStateRecordsLostServers(t *testing.T) {
 	w := newWorld(t)
 	for _, n := range []sup.NodeName{"n1", "n2", "n3", "a1"} {
@@ -60,29 +60,29 @@ func TestRecoveredStateRecordsLostServers(t *testing.T) {
 	}
 	w.reboot()
 	if w.s.Cluster() != "new" || !w.s.CameFrom("c") || !w.s.CameFrom("disk's") || w.s.CameFrom("new") {
-		t.Errorf("it is cluster %s, and came from %+v", w.s.Cluster(), w.s.former)
+		t.Errorf("cluster is %s, recovered from %+v", w.s.Cluster(), w.s.former)
 	}
 	if w.s.Node("n2") != nil || w.s.Node("a1") == nil || !slices.Equal(w.s.Servers(), []Server{{"n1", "disk"}}) {
 		t.Errorf("the servers are %v", w.s.Servers())
 	}
 	if !w.s.WasServer("n2") || !w.s.WasServer("n3") || w.s.WasServer("a1") || w.s.WasServer("n1") {
-		t.Errorf("lost are %+v", w.s.former)
+		t.Errorf("lost servers: %+v", w.s.former)
 	}
 	w.apply(Command{Servers: &Servers{List: []Server{{"n1", "disk"}, {"n2", "new"}}}})
 	if w.s.WasServer("n2") || !w.s.WasServer("n3") {
-		t.Errorf("n2 is back, and lost are %+v", w.s.former)
+		t.Errorf("lost servers after n2 returned: %+v", w.s.former)
 	}
 	if err := New().Recover(recovery(New())); err == nil {
-		t.Error("a cluster that has not begun is recovered")
+		t.Error("recovered a cluster that was never bootstrapped")
 	}
 }
 
-// A state of version 1 does not know when it was held: an older server's would differ.
+// A version 1 state does not record when it was held, so that it matches older servers.
 func TestHoldHasTimestampSinceVersion2(t *testing.T) {
 	for version, want := range map[int]int64{1: 0, 2: testClock + 5} {
 		w := newWorldOf(t, version)
 		w.s.Apply(w.s.Index()+1, Entry{Clock: testClock + 5, Wall: int64(time.Hour), Commands: []Command{{Bump: &Bump{Gen: 2}}}})
-		w.s.Apply(w.s.Index()+1, Entry{Clock: testClock + 5 + int64(7*time.Second), Wall: int64(2*time.Hour + 7*time.Second)}) // the leader began an hour later
+		w.s.Apply(w.s.Index()+1, Entry{Clock: testClock + 5 + int64(7*time.Second), Wall: int64(2*time.Hour + 7*time.Second)}) // the leader was elected an hour later
 		w.reboot()
 		if says, want := w.s.WhyHeld(), map[int]string{1: "77 s after the leader was elected", 2: "at 02:01:16Z"}[version]; !strings.HasSuffix(says, want) {
 			t.Errorf("version %d: %s, want %s", version, says, want)

@@ -10,7 +10,7 @@ import (
 )
 
 // TestReplicasAgree applies thousands of random, mostly valid commands of every type, in batches, to three replicas: one
-// straight, one that decodes the log by itself, and one that is replaced by a restored snapshot again and again. Their
+// straight, one that decodes the log by itself, and one that is replaced by a restored snapshot repeatedly. Their
 // snapshots are the same bytes, and Check holds after every entry.
 func TestReplicasAgree(t *testing.T) {
 	machine.SkipUnlessLong(t)
@@ -19,7 +19,7 @@ func TestReplicasAgree(t *testing.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: seen}
 		g.world.s.settings.EventHistory = 4 << 10
 		g.register("n1")
-		g.aGroup()
+		g.startWithGroup()
 		second, third := copyOf(rt, g.s), copyOf(rt, g.s)
 		for i := range 160 {
 			applied := g.step()
@@ -53,7 +53,7 @@ func TestReplicasAgree(t *testing.T) {
 			}
 		}
 	}
-	// What is drawn seldom may not come at all: until everything was seen often enough, more is drawn.
+	// Keep generating until even the rare cases have occurred often enough.
 	for range 5 {
 		if rapid.Check(t, check); t.Failed() || len(seen.missing()) == 0 {
 			break
@@ -73,7 +73,7 @@ func copyOf(t tb, s *State) *State {
 	return c
 }
 
-// seats prints what is derived from the records, in its order.
+// seats prints the derived indexes in order.
 func seats(s *State) string {
 	var b bytes.Buffer
 	for c := range s.Wanting() {

@@ -16,7 +16,7 @@ func newPlayer(t *testing.T, version int) *player {
 	return p
 }
 
-// run plays orders of TestRules that are separated by "|", and "resume SUP" and "purge SUP".
+// run plays commands of TestRules that are separated by "|", and "resume SUP" and "purge SUP".
 func (p *player) run(script string) {
 	p.t.Helper()
 	for order := range strings.SplitSeq(script, "|") {

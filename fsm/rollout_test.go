@@ -38,8 +38,8 @@ func (p *player) versions(n sup.Name) (list []string) {
 	return list
 }
 
-// TestRolloutRules starts v1 on three nodes and plays a script. Besides the orders of TestRules it has
-// "deploy VERSION", "roll", "cancel", and the assertions "= VERSIONS" and "rollout STATUS".
+// TestRolloutRules starts v1 on three nodes and plays a script. Besides the commands of TestRules it
+// has "deploy VERSION", "roll", "cancel", and the assertions "= VERSIONS" and "rollout STATUS".
 func TestRolloutRules(t *testing.T) {
 	const (
 		web      = `{"id": "web", "command": "/$V", "count": 3`

@@ -36,7 +36,7 @@ func (p *cronPlayer) proposal() Command {
 	return Command{AdvanceSchedule: a}
 }
 
-// play adds the orders due, expire, exit REASON, edit ARG and schedule ACTION to those of run.
+// play adds the commands due, expire, exit REASON, edit ARG and schedule ACTION to those of run.
 func (p *cronPlayer) play(script string) {
 	p.t.Helper()
 	for order := range strings.SplitSeq(script, "|") {

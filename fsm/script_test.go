@@ -12,18 +12,23 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// TestRules plays the scripts in testdata. A script opens with the story it tells, in lines that begin with #. A line that
-// begins with > is an order of the language below; what follows it is the trace of what it did. -update writes the traces.
+// TestRules plays the scripts in testdata. A script opens with a description, in lines that begin
+// with #. A line that begins with > is a command in the language below, and is followed by its trace.
+// -update rewrites the traces.
 //
 //	nodes N…                          register nodes that have exec
 //	servers N…                        register servers that have exec and go
 //	register N [BEHAVIOR…] [id=ID] [tags=zone/a,disk/ssd] [voter=y] [crash=…]    register one
-//	selectors NAME=N NAME=!WORDS      what the leader's custom selectors answer from now on; one that is not named it has not
-//	down N [crash=SUP/ID|behavior/B|memory|unknown]   NodeDown, with what ended its process · leave N [paced=y] · left N [why=W]   Leave, Left of its session; "session=G.S" names another one
-//	drain N · undrain N · forget N [revoke=yes] · rebalance [max=N]   what operators ask for · move SUP/ID of its incarnation
+//
+// selectors NAME=N NAME=!WORDS      set the results of the leader's custom selectors; others are unregistered
+// down N [crash=SUP/ID|behavior/B|memory|unknown]   NodeDown, with the cause of the crash · leave N [paced=y] · left N [why=W]   Leave, Left of its session; "session=G.S" names another one
+// drain N · undrain N · forget N [revoke=yes] · rebalance [max=N]   operator requests · move SUP/ID of its incarnation
+//
 //	start SUP CHILD… [max=3/5s] [exceeded=wait] [selector=S] [home=N] [once]
 //	      strategy=simple_one_for_one template=CHILD [targs=1,2] [max_children=N] [spread=TAG] [stop=together]
-//	apply SUP CHILD… [as start]       make it as this manifest says · changes …   say what apply would do
+//
+// apply SUP CHILD… [as start]       apply this manifest · changes …   dry run of apply
+//
 //	spawn SUP ARG…                    start_child of simple_one_for_one
 //	      strategy=S auto=any_significant
 //	add SUP CHILD                     start_child; CHILD is [*]ID[:RESTART][@NODE|@SELECTOR|@custom/NAME][!BEHAVIOR][~INITIAL/MAX/RESET][#ARG]
@@ -31,29 +36,36 @@ import (
 //	                                  an intensity like 1/5s, a selector, and any_significant or all_significant as flags
 //	terminate SUP/ID · restart SUP/ID · stop SUP [REASON] · halt SUP/ID    halt is stop_child; with now=y all of them kill at once
 //	running SUP/ID · moved SUP/ID REASON · ended SUP/ID REASON [DETAIL] [said=WORD] · initfailed SUP/ID DETAIL · unfit SUP/ID DETAIL   reports; "inc=G.E" names another incarnation
-//	keep SUP/ID [STATE] seq=N         a checkpoint of its incarnation, or by=hand; without STATE none is kept any more
-//	name SUP/ID NAME · unname NAME    a global name by hand · names   all of them
+//
+// keep SUP/ID [STATE] seq=N         a checkpoint of its incarnation, or by=hand; without STATE it is deleted
+// name SUP/ID NAME · unname NAME    register or unregister a global name · names   list them
+//
 //	release N · abandon SUP/ID        with CHILD+keep or CHILD+REPLACE_AFTER; register resumes=y, down proven=y, ended unleased=y
-//	settle                            nodes do what they are to do, until nothing is outstanding
-//	finish                            settle, and the leader looks again at what wants a node
-//	advance D                         cluster time goes on
-//	most N                            entries concern N children at most from now on, 0 = any number · carryon   what is left over goes on
-//	stage N CHILD… key=K              children of a manifest, N came before · start and apply with staged=N have those for theirs
-//	leaderless · leader               entries carry no placements · they do, and what wants a node is placed now
+//
+// settle                            nodes start and stop children until no work remains
+// finish                            settle, and the leader retries the unplaced slots
+// advance D                         advance cluster time
+// most N                            limit each entry to N children, 0 = no limit · carryon   continue the batch
+// stage N CHILD… key=K              stage a manifest's children at offset N · start and apply with staged=N use them
+// leaderless · leader               entries carry no placements · they do, and waiting slots are placed now
+//
 //	reboot                            the state is replaced by its snapshot
 //	bump · released · ttl H TTL · retired TTL · set [lease_ttl=D] [heartbeat_interval=D] [fast_failover=W] [event_history=BYTES]
 //	listed N/ID…                      Raft's configuration: the servers with their data_dirs
-//	version N (the cluster begins anew) · register NODE voter reads=N · upgrade N
-//	deliver SUP/ID NODE CLAIM         a message that NODE is to deliver · delivered K CLAIM reply=JSON, problem=CODE or unsent=y   what came of it
-//	key K ORDER                       ask under this idempotency key; "hash=X" changes what was asked
+//
+// version N (start a new cluster) · register NODE voter reads=N · upgrade N
+// deliver SUP/ID NODE CLAIM         NODE claims a delivery · delivered K CLAIM reply=JSON, problem=CODE or unsent=y   its outcome
+// key K COMMAND                     use this idempotency key; "hash=X" changes the request hash
+//
 //	show · members · settings · events   what readers see
-//	gone SUP                          its children that are no more
-//	order ; order                     in one entry
+//
+// gone SUP                          list its removed children
+// command ; command                 in one entry
 func TestRules(t *testing.T) { expect.Scripts(t, "testdata/*.txt", play) }
 
 func play(t *testing.T, text string) string {
 	if !strings.HasPrefix(text, "# ") {
-		t.Fatal("the script does not open with its story")
+		t.Fatal("the script does not open with a description")
 	}
 	p := &player{world: newWorld(t)}
 	p.keeps = true
@@ -147,7 +159,7 @@ func (p *player) do(line string) {
 		if problem != nil {
 			p.printf("  %s", problem)
 		}
-		p.printf("  %s", inWords(changes))
+		p.printf("  %s", formatChanges(changes))
 		if problem == nil {
 			for _, text := range p.s.Apart(next.Name, changes) {
 				p.printf("  %s", text)
@@ -377,11 +389,11 @@ func (p *player) command(words []string) Command {
 		}
 		return Command{TTLRetired: &TTLRetired{LeaseTTL: int64(ttl)}}
 	}
-	p.t.Fatalf("unknown order %q", words)
+	p.t.Fatalf("unknown command %q", words)
 	return Command{}
 }
 
-// crash is what a node's process is said to have ended by; inc=G.E names another incarnation than the child's.
+// crash parses the cause of a node's crash. inc=G.E overrides the child's incarnation.
 func (p *player) crash(opts map[string]string) *sup.Crash {
 	switch what, behavior, _ := strings.Cut(opts["crash"], "behavior/"); {
 	case opts["crash"] == "":
@@ -398,7 +410,7 @@ func (p *player) crash(opts map[string]string) *sup.Crash {
 	}
 }
 
-// manifest is what start and apply name.
+// manifest parses the arguments of start and apply.
 func (p *player) manifest(words []string, opts map[string]string) sup.Spec {
 	p.t.Helper()
 	sp := sup.Spec{Name: sup.Name(words[1])}

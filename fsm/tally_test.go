@@ -24,7 +24,7 @@ func (c tally) assert(t *testing.T) {
 	}
 }
 
-// missing is what was seen too seldom to prove anything.
+// missing returns the cases that occurred too rarely to count as covered.
 func (c tally) missing() (few []string) {
 	all := []string{
 		"op applying, first half", "op applying, second half", "message lost", "drained", "aimed", "forgotten",
@@ -41,7 +41,7 @@ func (c tally) missing() (few []string) {
 		}
 	}
 	for _, kind := range all {
-		if c[kind] < 20 && kind != "Bootstrap" && !(kind == "aimed" && c[kind] >= 5) { // few have where to go
+		if c[kind] < 20 && kind != "Bootstrap" && !(kind == "aimed" && c[kind] >= 5) { // few children have another eligible node
 			few = append(few, kind)
 		}
 	}
@@ -119,7 +119,7 @@ func (g *generator) count(a Applied) {
 	}
 }
 
-// kinds are the types of commands: the fields of the union behind Request.
+// kinds lists the command types: the union's fields after Request.
 var kinds = reflect.VisibleFields(reflect.TypeFor[Command]())[1:]
 
 // kindOf names a command's type.

@@ -25,7 +25,7 @@ func (p *player) trace(a Applied) {
 	for _, k := range a.Changed {
 		p.printf("%d %s %s", a.Index, k, slot(p.s.Child(k), p.s.clock))
 	}
-	for _, pm := range p.placed { // a prediction that did not hold; one that is lacking shows as a slot that wants a node
+	for _, pm := range p.placed { // a wrong prediction; a missing one shows as a slot that wants a node
 		if c := p.s.Child(pm.Key); c == nil || c.Inc.Index != a.Index {
 			p.printf("%d %s placed in vain", a.Index, pm.Key)
 		}
@@ -149,7 +149,7 @@ func outcome(o *Outcome) string {
 		text += fmt.Sprintf(": on %s %d.%d", o.Node, o.Incarnation>>40, o.Incarnation&(1<<40-1))
 	}
 	if o.Changes != nil {
-		text += ": " + inWords(o.Changes)
+		text += ": " + formatChanges(o.Changes)
 	}
 	if len(o.Reply) > 0 {
 		text += ", answered " + string(o.Reply)
@@ -157,7 +157,7 @@ func outcome(o *Outcome) string {
 	return text
 }
 
-func inWords(changes []sup.Change) string {
+func formatChanges(changes []sup.Change) string {
 	words := make([]string, len(changes))
 	for i, c := range changes {
 		words[i] = string(c.Action)
@@ -230,14 +230,14 @@ func lastExit(c sup.ChildInfo) string {
 	return text
 }
 
-// ended prints the children of a supervisor that are no more.
+// ended prints a supervisor's removed children.
 func (p *player) ended(n sup.Name) {
 	for _, c := range p.s.Ended(n) {
 		p.printf("  %s/%s %s on %s, %s, restarts=%d: %s", n, c.ID, c.Status, c.Node, c.Restart, c.RestartCount, lastExit(c))
 	}
 }
 
-// members prints the nodes, and what stays on those that are draining.
+// members prints the nodes, and the children that remain on draining nodes.
 func (p *player) members() {
 	for n := range p.s.Nodes() {
 		text := fmt.Sprintf("  %s %s children=%d", n.Name, n.Status, p.s.CountOn(n.Name))

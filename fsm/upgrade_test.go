@@ -6,12 +6,13 @@ import (
 	"github.com/supnode/supnode/format"
 )
 
-// E1: what a server reads that has not joined yet nobody knows. The entry alone would end it.
+// E1: the supported version of a server that has not joined is unknown, and the upgrade entry alone
+// could crash it.
 func TestUpgradeWaitsForEveryServer(t *testing.T) {
 	w := newWorldOf(t, 1)
 	w.register("n1")
 	if p := w.s.Upgradable(&Upgrade{Version: format.Version}, "n1"); p != nil {
-		t.Errorf("n1 is the only server, and reads it: %v", p)
+		t.Errorf("n1 is the only server and supports the version: %v", p)
 	}
 	if p := w.s.Upgradable(&Upgrade{Version: format.Version}, "n1", "n2"); p == nil || p.Node != "n2" {
 		t.Errorf("n2 has not joined yet: %v", p)

@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The wall clock is for display alone: when it steps, by hours and to and fro, every decision stays what it was; only the
-// times that are shown differ.
+// The wall clock is only for display. Stepping it by hours in either direction changes timestamps but
+// no decision.
 func TestWallClockStepAffectsOnlyDisplayedTimes(t *testing.T) {
 	steps := []int64{0, int64(time.Hour), -int64(240 * time.Hour), 1, -int64(time.Minute), -testWall, int64(87600 * time.Hour)}
 	for _, name := range wallScripts {
@@ -35,7 +35,7 @@ func TestWallClockStepAffectsOnlyDisplayedTimes(t *testing.T) {
 	}
 }
 
-// shown is what a state shows, without times.
+// shown returns the visible state without timestamps.
 func shown(s *State) (out []any) {
 	for v := range s.Supervisors() {
 		info, _ := s.Info(v.Name)
@@ -61,5 +61,5 @@ func shown(s *State) (out []any) {
 	return out
 }
 
-// wallScripts are stories with events of many kinds.
+// wallScripts are scenarios with events of many kinds.
 var wallScripts = []string{"s12_failed_start", "s15_intensity", "s24_restart_types_on_node_failure", "s33_restart_child", "p3_goodbye", "restore_hold"}

@@ -14,11 +14,11 @@ type world struct {
 	t       tb
 	s       *State
 	placing bool
-	custom  map[string]string // what the leader's custom selectors answer: a node, or ! and why there is none
+	custom  map[string]string // results of the leader's custom selectors: a node, or ! and a reason
 	draw    uint64
 	keys    int
 	most    int      // the Most of every entry
-	keeps   bool     // it sees that an entry leaves alone what readers hold
+	keeps   bool     // checks that entries do not mutate records held by readers
 	log     [][]byte // encoded entries, in order
 	last    Applied
 	placed  []Placement // by the last entry
@@ -38,7 +38,7 @@ const (
 
 func newWorld(t tb) *world { return newWorldOf(t, format.Version) }
 
-// newWorldOf is a cluster that began with servers of that version.
+// newWorldOf returns a cluster bootstrapped at the given version.
 func newWorldOf(t tb, version int) *world {
 	w := &world{t: t, s: New(), placing: true}
 	w.apply(Command{Bootstrap: &Bootstrap{Cluster: "c", Settings: Settings{
@@ -50,7 +50,7 @@ func newWorldOf(t tb, version int) *world {
 // entry makes an entry of commands with the placements that a leader would propose.
 func (w *world) entry(commands ...Command) Entry { return w.entryAfter(0, commands...) }
 
-// entryAfter is entry, proposed when cluster time has gone on by so much.
+// entryAfter is like entry, but advances cluster time by the given duration.
 func (w *world) entryAfter(ns int64, commands ...Command) Entry {
 	clock := max(w.s.clock, testClock) + ns
 	e := Entry{Clock: clock, Wall: testWall + clock, Commands: commands, Most: w.most}
@@ -80,7 +80,7 @@ func (w *world) commit(e Entry) Applied {
 	}
 	w.last, w.placed = w.s.Apply(w.s.index+1, decoded), decoded.Placements
 	if w.keeps && !bytes.Equal(was, encoded(w.t, held)) {
-		w.t.Fatalf("entry %d changes records that a reader, or a snapshot in the making, holds", w.s.index)
+		w.t.Fatalf("entry %d mutates records held by a reader or a snapshot in progress", w.s.index)
 	}
 	if err := w.s.Check(); err != nil {
 		w.t.Fatalf("entry %d: %v", w.s.index, err)
@@ -93,7 +93,7 @@ func (w *world) apply(commands ...Command) Applied {
 	return w.commit(w.entry(commands...))
 }
 
-// ask commits one client's request under a fresh key and answers the key.
+// ask commits one client's request under a fresh key and returns the key.
 func (w *world) ask(c Command) string {
 	w.t.Helper()
 	w.keys++
@@ -129,7 +129,7 @@ func (w *world) report(k sup.Key, kind ReportKind, reason sup.ExitReason, detail
 	return w.apply(Command{Report: &Report{Key: k, Inc: c.Inc, Kind: kind, Reason: reason, Detail: detail}})
 }
 
-// next is a report that well-behaved nodes would make now: an init returns, or what is to stop has stopped; oldest first.
+// next returns the oldest report that well-behaved nodes owe: a completed init or stop.
 func (w *world) next() *Report {
 	var best *Child
 	for _, m := range w.s.members {
@@ -148,7 +148,8 @@ func (w *world) next() *Report {
 	return &Report{Key: best.Key, Inc: best.Inc, Kind: ReportEnded, Reason: sup.ExitShutdown}
 }
 
-// overlooked reports whether a slot wants a node that the leader has not looked at: what made it want one was not foreseen.
+// overlooked reports whether a slot needs a node that the leader did not predict and has not yet
+// evaluated.
 func (w *world) overlooked() bool {
 	for c := range w.s.Wanting() {
 		if w.placing && !w.s.held && c.PendingReason == "" && c.NotBefore <= w.s.clock {
@@ -158,7 +159,7 @@ func (w *world) overlooked() bool {
 	return false
 }
 
-// settle lets nodes do what they are to do until nothing is outstanding.
+// settle commits node reports until no work remains.
 func (w *world) settle() {
 	w.t.Helper()
 	for i := 0; ; i++ {
@@ -187,7 +188,7 @@ func (w *world) reboot() {
 	}
 	w.s = s
 	if again := snapshot(w.t, s); !bytes.Equal(b, again) {
-		w.t.Fatalf("entry %d: a restored state has another snapshot", s.index)
+		w.t.Fatalf("entry %d: the snapshot differs after a restore", s.index)
 	}
 }
 
