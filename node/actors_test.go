@@ -66,8 +66,8 @@ func (c *cluster) child(id sup.ChildID) *sup.ChildInfo {
 	return nil
 }
 
-// A Go behavior is announced, runs where its supervisor wants it with the args of its spec, crashes with its stack on
-// record, comes back, and stops.
+// A Go behavior is announced, placed and started with its args. After a crash its stack is recorded
+// and it restarts. Finally it stops.
 func TestGoBehaviorsAreChildren(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, func(cfg *node.Config) {

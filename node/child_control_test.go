@@ -24,8 +24,8 @@ func shell(id, on, script string) sup.ChildSpec {
 	return sup.ChildSpec{ID: sup.ChildID(id), Behavior: "exec", Args: []json.RawMessage{args}, Selector: sup.OnNode(sup.NodeName(on))}
 }
 
-// A program that one node of four has is found there, at the first start and after crashes, and nothing counts but those. While that
-// node is away its child waits.
+// A command that exists on one of four nodes is placed there, at first and after each crash, and only
+// the crashes are counted. The child waits while that node is down.
 func TestRule_S18_StartFindsCapableNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3, func(cfg *node.Config) {
@@ -69,7 +69,8 @@ func TestRule_S18_StartFindsCapableNode(t *testing.T) {
 	})
 }
 
-// A child that was stopped by hand stays down when its node is lost and another one leads, until it is restarted.
+// A manually stopped child stays stopped across a node loss and a leader change, until it is
+// restarted.
 func TestRule_S47_StoppedChildStaysDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -108,7 +109,7 @@ func TestRule_S47_StoppedChildStaysDown(t *testing.T) {
 	}
 }
 
-// A signal, asked for at any node, reaches a command's first process on whichever node it runs; under one key it is sent once.
+// A signal requested through any node reaches the command's main process, once per idempotency key.
 func TestSignalsReachCommandWhereverItRuns(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 2, func(cfg *node.Config) { cfg.Behaviors = greeters() })
@@ -159,7 +160,7 @@ func TestSignalsReachCommandWhereverItRuns(t *testing.T) {
 	}
 }
 
-// With AtOnce what does not want to stop is killed, also when somebody waits for it already.
+// AtOnce kills a child that ignores the stop signal, even if a stop is already in progress.
 func TestRule_S48_KillDuringGracefulStop(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, nil)

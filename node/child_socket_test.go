@@ -18,7 +18,8 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// runIfCounter is the program of the test below: it counts its starts in its checkpoint, and says where its door is.
+// runIfCounter is the program of the test below: it counts its starts in its checkpoint, and reports
+// the path of its child socket.
 func runIfCounter() {
 	if len(os.Args) < 2 || os.Args[1] != "count-starts" {
 		return
@@ -30,7 +31,7 @@ func runIfCounter() {
 		os.Exit(1)
 	}
 	ask := func(method, path, body string) string {
-		text, status, err := atDoor(at, method, path, body)
+		text, status, err := requestOverSocket(at, method, path, body)
 		if err != nil || status >= 300 {
 			fmt.Println(method, path, status, text, err)
 			os.Exit(1)
@@ -45,7 +46,7 @@ func runIfCounter() {
 	kept, _, _ := strings.Cut(ask(http.MethodGet, "/checkpoint", ""), " ")
 	starts, _ := strconv.Atoi(kept)
 	ask(http.MethodPut, "/checkpoint", fmt.Sprintf("%d %s", starts+1, at))
-	if _, status, _ := atDoor(at, http.MethodPut, "/checkpoint", strings.Repeat("x", 64<<10+1)); status != http.StatusRequestEntityTooLarge {
+	if _, status, _ := requestOverSocket(at, http.MethodPut, "/checkpoint", strings.Repeat("x", 64<<10+1)); status != http.StatusRequestEntityTooLarge {
 		fmt.Println("too large a checkpoint:", status)
 		os.Exit(1)
 	}
@@ -56,8 +57,8 @@ func runIfCounter() {
 	select {}
 }
 
-// atDoor asks something over a Unix socket.
-func atDoor(at, method, path, body string) (text string, status int, err error) {
+// requestOverSocket sends a request over a Unix socket.
+func requestOverSocket(at, method, path, body string) (text string, status int, err error) {
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", at)
@@ -75,8 +76,8 @@ func atDoor(at, method, path, body string) (text string, status int, err error) 
 	return string(all), resp.StatusCode, err
 }
 
-// A command keeps what its next incarnation finds, wherever that starts; nobody else is heard at its door, which ends with it. Another
-// one that the same entry of the log places there has doors of its own.
+// A command's checkpoint reaches its next incarnation on any node. Its child socket rejects other
+// processes and is removed on exit. Commands placed by the same entry get separate sockets.
 func TestRule_S60_ChildSocket(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
@@ -98,15 +99,15 @@ func TestRule_S60_ChildSocket(t *testing.T) {
 			state, _, err := c.nodes["n1"].Checkpoint(ctx, c.nodes["n1"].Ref("pool", "counter"))
 			n, at, _ := strings.Cut(string(state), " ")
 			if door = at; n != starts {
-				return fmt.Errorf("kept is %q, %v", state, err)
+				return fmt.Errorf("checkpoint is %q, %v", state, err)
 			}
 			return nil
 		})
 		return door
 	}
 	door := kept("1")
-	if text, status, err := atDoor(door, http.MethodGet, "/checkpoint", ""); err == nil {
-		t.Errorf("a process that is none of the command's was answered %d %s", status, text)
+	if text, status, err := requestOverSocket(door, http.MethodGet, "/checkpoint", ""); err == nil {
+		t.Errorf("an unrelated process got the response %d %s", status, text)
 	}
 	pool, err := sup.Find(ctx, c.nodes["n1"], "pool")
 	if err != nil {
@@ -116,9 +117,9 @@ func TestRule_S60_ChildSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	if kept("2") == door {
-		t.Error("two incarnations have one door")
+		t.Error("two incarnations share a socket")
 	}
 	if _, err := os.Stat(door); !os.IsNotExist(err) {
-		t.Errorf("the door of an incarnation that is over is there: %v", err)
+		t.Errorf("the socket of an exited incarnation still exists: %v", err)
 	}
 }

@@ -21,8 +21,8 @@ import (
 type cluster struct {
 	*supnodetest.Cluster
 	t       *testing.T
-	configs map[sup.NodeName]node.Config // with which nodes start from now on
-	nodes   map[sup.NodeName]*node.Node  // that run
+	configs map[sup.NodeName]node.Config // used by nodes started from now on
+	nodes   map[sup.NodeName]*node.Node  // running nodes
 }
 
 // newCluster makes the configurations of servers n1…, and of plain agents a1….
@@ -50,7 +50,7 @@ func newCluster(t *testing.T, servers, agents int, change func(*node.Config)) *c
 	return c
 }
 
-// start starts nodes together: a cluster begins with all of its servers.
+// start starts nodes concurrently, because bootstrap needs all servers.
 func (c *cluster) start(names ...sup.NodeName) {
 	c.t.Helper()
 	for _, name := range names {
@@ -62,8 +62,9 @@ func (c *cluster) start(names ...sup.NodeName) {
 	}
 }
 
-// startsInVain starts all servers together, of which none may come up before ctx ends, and returns why each did not.
-func (c *cluster) startsInVain(ctx context.Context) map[sup.NodeName]error {
+// startExpectingFailure starts all servers, expects none to come up before ctx is done, and returns their
+// errors.
+func (c *cluster) startExpectingFailure(ctx context.Context) map[sup.NodeName]error {
 	c.t.Helper()
 	var starts sync.WaitGroup
 	var mu sync.Mutex
@@ -109,7 +110,8 @@ func startSupervisor(children ...sup.ChildSpec) fsm.Command {
 	return fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec.WithDefaults()}}
 }
 
-// bounded is a context for d, of which all may be spent on waiting for a leader: elections take longer where leases do.
+// bounded returns a context with timeout d, all of which may be spent waiting for a leader. Longer
+// leases mean longer elections.
 func bounded(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
@@ -124,7 +126,7 @@ func code(err error) sup.Code {
 	return ""
 }
 
-// threeRun says whether three children of the pool run.
+// threeRun reports whether three children of the pool run.
 func threeRun(ctx context.Context, n *node.Node) func() bool {
 	return func() bool {
 		a, err := n.Read(ctx, node.Query{Kind: node.QueryCount, Supervisor: "pool"})

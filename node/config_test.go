@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// L5: with long renewal periods it is the silence of a host that is gone, not the election, that a lease must outlast.
+// L5: with long renewal intervals, the lease must outlast the detection of a silent host rather than
+// the election.
 func TestL5LeaseOutlastsLeaderLoss(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "n1", DataDir: "d", LeaseTTL: 30 * time.Second, RPC: RPCConfig{Listen: "127.0.0.1:7101"},

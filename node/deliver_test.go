@@ -13,25 +13,25 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// called is what a call over the API was answered.
-type called struct {
+// callResult is the result of an API call.
+type callResult struct {
 	reply string
 	err   error
 }
 
 // keyed has nodes call a desk under one key, at the same time.
-func keyed(ctx context.Context, key, typ, value string, nodes ...*node.Node) <-chan called {
-	answers := make(chan called, len(nodes))
+func keyed(ctx context.Context, key, typ, value string, nodes ...*node.Node) <-chan callResult {
+	answers := make(chan callResult, len(nodes))
 	for _, n := range nodes {
 		go func() {
 			reply, err := n.CallChild(ctx, inPool("w"), jsonCall(typ, value), 30*time.Second, key)
-			answers <- called{string(reply), err}
+			answers <- callResult{string(reply), err}
 		}()
 	}
 	return answers
 }
 
-// leader is the node that leads, and others that do not.
+// leader returns the leader and the other nodes.
 func (c *cluster) leaderAndOthers() (leader *node.Node, others []*node.Node) {
 	c.t.Helper()
 	await.True(c.t, "a leader", func() bool {
@@ -48,8 +48,8 @@ func (c *cluster) leaderAndOthers() (leader *node.Node, others []*node.Node) {
 	return leader, others
 }
 
-// Calls under one key have one effect and one answer, at whatever nodes they are asked, before, during and after it, although
-// the leader changes meanwhile.
+// Calls with the same key have one effect and one reply, through any node, at any time and across a
+// leader change.
 func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
@@ -68,16 +68,16 @@ func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 		t.Errorf("another call under the key: %+v", got)
 	}
 	c.stop(leader.Name())
-	_, others = c.leaderAndOthers() // the calls wait on
+	_, others = c.leaderAndOthers() // the calls keep waiting
 	close(o.letGo)
 	want := <-again // a lease that lapsed on a slow machine is in the log only when its node is back
-	if want != (called{reply: `"a1"`}) {
+	if want != (callResult{reply: `"a1"`}) {
 		if code(want.err) != sup.CodeOutcomeUnknown {
 			t.Errorf("asked again meanwhile: %+v", want)
 		}
 		await.True(t, "the loss of a node, without which the outcome is known", func() bool { return len(c.lost(leader.Name())) > 0 })
 	}
-	same := func(when string, got called) {
+	same := func(when string, got callResult) {
 		t.Helper()
 		if got.reply != want.reply || code(got.err) != code(want.err) {
 			t.Errorf("asked %s: %v, want %v", when, got, want)
@@ -100,7 +100,7 @@ func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 	}
 }
 
-// lost are the nodes other than one that were lost so far.
+// lost returns the nodes lost so far, except the given one.
 func (c *cluster) lost(but sup.NodeName) (names []sup.NodeName) {
 	c.t.Helper()
 	leader, _ := c.leaderAndOthers()
@@ -116,8 +116,8 @@ func (c *cluster) lost(but sup.NodeName) (names []sup.NodeName) {
 	return names
 }
 
-// The node that was asked is lost while the child works on the call: whoever asks again learns that nobody knows, at once,
-// and for good. One whose client alone is gone finishes what it was asked.
+// If the delivering node is lost during a call, every retry immediately gets an unknown outcome. If
+// only the client disconnects, the node completes the call.
 func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
@@ -136,7 +136,7 @@ func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 		t.Errorf("a client that leaves: %+v", got)
 	}
 	o.letGo <- struct{}{}
-	if got := <-keyed(ctx, "left", "desk.hold", `"left"`, c.nodes["n3"]); got != (called{reply: `"a1"`}) || o.count("left") != 1 {
+	if got := <-keyed(ctx, "left", "desk.hold", `"left"`, c.nodes["n3"]); got != (callResult{reply: `"a1"`}) || o.count("left") != 1 {
 		t.Errorf("asked again: %+v, carried out %d times", got, o.count("left"))
 	}
 	keyed(ctx, "lost", "desk.hold", `"lost"`, c.nodes["a2"])
@@ -158,8 +158,8 @@ func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 	}
 }
 
-// What came of a message is answered again in its own words; a long answer is given once. A message that could not be tried
-// leaves its key free.
+// A retry gets the original outcome, except that a large reply is returned only once. An unsent
+// message frees its key.
 func TestRule_S36_RetryReturnsMessageOutcome(t *testing.T) {
 	t.Parallel()
 	c := newOffice().cluster(t, 1, 0)
@@ -215,9 +215,9 @@ func TestRule_S36_RetryReturnsMessageOutcome(t *testing.T) {
 		t.Errorf("another request under the key: %v", err)
 	}
 	if _, err := n.CallChild(ctx, sup.Key{Supervisor: "pool", Child: "\xff"}, jsonCall("desk.add", "1"), 0, "text"); code(err) != sup.CodeInvalidSpec {
-		t.Errorf("a name that is no text: %v", err)
+		t.Errorf("invalid UTF-8 in the name: %v", err)
 	}
 	if _, err := n.CallChild(ctx, inPool("w"), jsonCall("desk.fail", "\"\xff\""), 0, "text"); code(err) == "" {
-		t.Errorf("a value that is no text: %v", err)
+		t.Errorf("invalid UTF-8 in the value: %v", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// on counts the running children of pool by node, as a node that still runs answers.
+// on counts the running children of pool by node, as reported by a live node.
 func (c *cluster) on(ctx context.Context) map[sup.NodeName]int {
 	c.t.Helper()
 	by := map[sup.NodeName]int{}
@@ -68,8 +68,8 @@ func sleepers(n int) (all []sup.ChildSpec) {
 	return all
 }
 
-// A drained node hands over what can run elsewhere and keeps the rest, and says why. It stays drained when it starts again,
-// until it is undrained; a rebalance brings children back, and a dry run says which.
+// A drained node moves the children that it can and reports why the rest stay. It remains drained
+// across restarts until undrained. A rebalance moves children back, as its dry run predicts.
 func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
@@ -109,7 +109,7 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 	if len(o.Moves) != 1 || o.Moves[0] != dry.Moves[0] {
 		t.Errorf("moved %+v, the dry run said %+v", o.Moves, dry.Moves)
 	}
-	await.True(t, "the children are even", func() bool {
+	await.True(t, "the children are balanced", func() bool {
 		by := c.on(ctx)
 		return by["a1"] == 2 && by["n1"]+by["n2"]+by["n3"] == 7
 	})
@@ -119,7 +119,7 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 	}
 }
 
-// A server that is drained does not lead when another one can, and votes on.
+// A drained server transfers leadership if it can, and remains a voter.
 func TestDrainedLeaderHandsLeadershipOver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -136,7 +136,7 @@ func TestDrainedLeaderHandsLeadershipOver(t *testing.T) {
 	await.True(t, "the third one leads", func() bool { l := c.leader(); return l != first && l != second })
 }
 
-// What a node that leaves cannot hand over it stops in place, and the event node_left says what and why.
+// A leaving node stops the children that it cannot move, and node_left lists them with the reason.
 func TestLeaveReportsUnmovedChildren(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = time.Minute })
@@ -150,7 +150,7 @@ func TestLeaveReportsUnmovedChildren(t *testing.T) {
 		t.Fatal(err)
 	}
 	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("it waited %s, though nobody was to take the child", took)
+		t.Errorf("waited %s although no node could take the child", took)
 	}
 	delete(c.nodes, who)
 	rest := c.nodes[c.leader()]
@@ -187,14 +187,14 @@ func TestLeaveIsBoundedByShutdownTimeout(t *testing.T) {
 	if err := c.nodes[who].Leave(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took > 30*time.Second { // forever, if the command had its way
+	if took := time.Since(began); took > 30*time.Second { // the command never stops voluntarily
 		t.Errorf("it took %s", took)
 	}
 	delete(c.nodes, who)
 	await.True(t, "it runs elsewhere", func() bool { by := c.on(ctx); return len(by) == 1 && by[who] == 0 })
 }
 
-// The last node has nobody to hand over to: it stops everything in place, at once.
+// The last node has no peer to move children to, so it stops them immediately.
 func TestLastNodeStopsInPlace(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = time.Minute })
@@ -215,7 +215,7 @@ func TestLastNodeStopsInPlace(t *testing.T) {
 	await.True(t, "all run again", func() bool { return c.on(ctx)["n1"] == 4 })
 }
 
-// An agent that has left is forgotten, and another node may have its name; a server and a node that is there are in use.
+// Forgetting an agent that has left frees its name. Servers and live nodes are rejected as in use.
 func TestRemovedNodeNameIsReusable(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
@@ -244,7 +244,7 @@ func TestRemovedNodeNameIsReusable(t *testing.T) {
 	if _, err := c.nodes["n2"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"}); code(err) != sup.CodeNodeNotFound {
 		t.Errorf("a1: %v", err)
 	}
-	c.start("a1") // with another data_dir it would be refused, were its name not free
+	c.start("a1") // a different data_dir is accepted only if the name is free
 	c.ready()
 	if m := c.member(ctx, "n1", "a1"); m.Status != "up" {
 		t.Errorf("%+v", m)

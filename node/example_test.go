@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// A program that is one of three servers; the examples of package supnode run.
+// This program is one of three servers. See package supnode for runnable examples.
 func ExampleStart() {
 	behaviors := actor.NewRegistry()
 	behaviors.Register(actor.New("worker", func(c *actor.Context, _ struct{}) (int, error) { return 0, nil }))

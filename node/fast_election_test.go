@@ -8,15 +8,16 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// patient are settings whose Raft time-outs are 6 s at least: what happens earlier did not wait for them.
-func patient(cfg *node.Config) {
+// longTimeouts sets Raft timeouts of at least 6 s, so anything faster did not wait for them.
+func longTimeouts(cfg *node.Config) {
 	cfg.HeartbeatInterval, cfg.LeaseTTL = 5*time.Second, time.Minute
 }
 
-// The kernel says that the leader's process is gone, so no time-out is waited for; nor when its successor goes too.
+// When the kernel reports that the leader's process is gone, the election does not wait for a
+// timeout. The same holds for its successor.
 func TestFastElectionAfterLeaderExit(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 5, 0, patient)
+	c := newCluster(t, 5, 0, longTimeouts)
 	c.start("n1", "n2", "n3", "n4", "n5")
 	c.ready()
 	for range 2 {
@@ -33,7 +34,7 @@ func TestFastElectionAfterLeaderExit(t *testing.T) {
 		c.stop(first)
 		c.leader()
 		if took := time.Since(began); took > 5500*time.Millisecond {
-			t.Errorf("the next one led after %s", took)
+			t.Errorf("the next leader was elected after %s", took)
 		}
 	}
 }

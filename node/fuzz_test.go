@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Whatever the body of a call says, it is refused or can be carried out: what is decoded can be looked at, and encoded for the log.
+// Any request body is either rejected or safe to inspect and encode for the log.
 func FuzzTheBodiesOfCalls(f *testing.F) {
 	spec := sup.Spec{Name: "pool", Children: []sup.ChildSpec{{ID: "a", Behavior: "exec"}}}
 	for _, v := range []any{
@@ -36,7 +36,7 @@ func FuzzTheBodiesOfCalls(f *testing.F) {
 		if rpc.Decode(body, &req) == nil && req.Command.Request != nil && request.IsClientCommand(req.Command) {
 			if cmd, err := request.Prepare(req.Command); err == nil {
 				if _, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{cmd}}, 1); err != nil {
-					t.Errorf("%+v is taken, and no log takes it: %v", cmd, err)
+					t.Errorf("%+v was accepted but cannot be encoded: %v", cmd, err)
 				}
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// A handle does all that a program wants of a supervisor, at any node, with typed errors.
+// A handle supports every supervisor operation on any node, with typed errors.
 func TestSupervisorHandle(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex // guards logged
@@ -141,7 +141,7 @@ func TestSupervisorHandle(t *testing.T) {
 		t.Errorf("running: %v, %v", on, err)
 	}
 
-	// Too many crashes: the supervisor stops, and says so to whoever asks something of it (S15, S45).
+	// Too many crashes: the supervisor stops, and later requests report that (S15, S45).
 	for range 2 {
 		before, err := pool.Child(ctx, "w3")
 		if err != nil {
@@ -171,7 +171,7 @@ func TestSupervisorHandle(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 
-	// The name is free again, and a stop by hand is another error than one by intensity.
+	// The name can be reused, and a manual stop yields a different error from exceeded intensity.
 	pool, err = sup.Start(ctx, c.nodes["n3"], sup.Options{Name: "pool", Children: []sup.ChildSpec{{ID: "w1", Behavior: "greeter"}}})
 	if err != nil {
 		t.Fatal(err)
@@ -185,7 +185,7 @@ func TestSupervisorHandle(t *testing.T) {
 	}
 	mu.Lock()
 	if !strings.Contains(logged.String(), "significant has no effect") { // S39
-		t.Errorf("of the manifest that was applied the log says %q", logged.String())
+		t.Errorf("log output for the applied manifest: %q", logged.String())
 	}
 	mu.Unlock()
 	if _, err := pool.Apply(ctx, sup.Options{Name: "other"}); code(err) != sup.CodeInvalidSpec {
@@ -200,8 +200,8 @@ func TestSupervisorHandle(t *testing.T) {
 	}
 }
 
-// A program that goes on with a node that has ended is told so at once, whatever it asks, and may start it again; a start
-// heeds its context.
+// Every call on a stopped node fails immediately, and the node can be started again. A start honors
+// its context.
 func TestClosedNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
@@ -231,7 +231,7 @@ func TestClosedNode(t *testing.T) {
 		}
 	}
 	if err := errors.Join(n.Leave(ctx), n.Close(), n.Err()); err != nil {
-		t.Errorf("ended once more: %v", err)
+		t.Errorf("second shutdown: %v", err)
 	}
 	over, cancel := context.WithCancel(ctx)
 	cancel()

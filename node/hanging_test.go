@@ -18,9 +18,9 @@ import (
 
 var muleStick = actor.DefineCast[string]("mule.stick")
 
-// mules are behaviors whose code does not return before the test lets go, whatever their contexts say. hangs hears of each that has begun to,
-// but for inits.
-func mules(letGo <-chan struct{}, hangs chan<- string) *actor.Registry {
+// hangingBehaviors returns behaviors that ignore their contexts and block until the test releases them. hangs
+// receives a value for each that blocks, except in init.
+func hangingBehaviors(letGo <-chan struct{}, hangs chan<- string) *actor.Registry {
 	b := actor.New("mule", func(_ *actor.Context, where string) (string, error) {
 		if where == "init" {
 			<-letGo
@@ -45,7 +45,7 @@ func mules(letGo <-chan struct{}, hangs chan<- string) *actor.Registry {
 	return r
 }
 
-func mule(id, where string) *sup.ChildSpec {
+func hangingChild(id, where string) *sup.ChildSpec {
 	short := sup.Of(100 * time.Millisecond)
 	args, _ := json.Marshal(where)
 	spec := sup.ChildSpec{ID: sup.ChildID(id), Behavior: "mule", Args: []json.RawMessage{args}, ShutdownTimeout: &short, InitTimeout: &short,
@@ -54,26 +54,26 @@ func mule(id, where string) *sup.ChildSpec {
 	return &spec
 }
 
-// A behavior that does not return holds its child where it is: that is told by event, readyz and metrics, whoever waits for it
-// gets stop_pending, and nothing replaces it before it has returned.
+// A behavior that does not return keeps its slot and is not replaced. An event, readyz and metrics
+// report it, and waiting requests get stop_pending.
 func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 	t.Parallel()
 	letGo, let := context.WithCancel(context.Background())
 	hangs := make(chan string, 100)
 	c := newCluster(t, 3, 0, func(cfg *node.Config) {
-		cfg.Behaviors, cfg.LeaseTTL = mules(letGo.Done(), hangs), 30*time.Second // a node that lost its lease would have to end these children
+		cfg.Behaviors, cfg.LeaseTTL = hangingBehaviors(letGo.Done(), hangs), 30*time.Second // a node that lost its lease would have to end these children
 	})
-	t.Cleanup(let) // else no node could end
+	t.Cleanup(let) // otherwise no node could shut down
 	c.start("n1", "n2", "n3")
 	c.ready()
 	ctx := bounded(t, await.Patience)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(*mule("handler", "handler"), *mule("terminate", "terminate")), ""); err != nil {
+	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(*hangingChild("handler", "handler"), *hangingChild("terminate", "terminate")), ""); err != nil {
 		t.Fatal(err)
 	}
 	n := c.nodes["n1"]
 	before := map[sup.ChildID]uint64{"handler": c.child("handler").Incarnation, "terminate": c.child("terminate").Incarnation}
 	group := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: sup.Spec{
-		Name: "group", Strategy: sup.OneForAll, Children: []sup.ChildSpec{*mule("stuck", "handler")},
+		Name: "group", Strategy: sup.OneForAll, Children: []sup.ChildSpec{*hangingChild("stuck", "handler")},
 	}.WithDefaults()}}
 	if _, err := n.Do(ctx, group, ""); err != nil {
 		t.Fatal(err)
@@ -83,20 +83,20 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := muleStick.Cast(ctx, n.Ref("pool", "terminate"), "terminate"); err != nil { // it ends by itself, and hangs in that
+	if err := muleStick.Cast(ctx, n.Ref("pool", "terminate"), "terminate"); err != nil { // exits on its own and hangs while terminating
 		t.Fatal(err)
 	}
-	for range 3 { // what follows would come before the casts
+	for range 3 { // otherwise the next requests could overtake the casts
 		select {
 		case <-hangs:
 		case <-ctx.Done():
 			t.Fatal("the casts do not arrive")
 		}
 	}
-	tree := sup.ChildSpec{ID: "tree", Supervisor: &sup.Spec{Children: []sup.ChildSpec{*mule("deep", "init")}}}.WithDefaults()
+	tree := sup.ChildSpec{ID: "tree", Supervisor: &sup.Spec{Children: []sup.ChildSpec{*hangingChild("deep", "init")}}}.WithDefaults()
 	waiting := map[sup.ChildID]fsm.Command{ // by what hangs
 		"handler": {RestartChild: &fsm.RestartChild{Key: inPool("handler")}},
-		"init":    {StartChild: &fsm.StartChild{Supervisor: "pool", Spec: mule("init", "init")}},
+		"init":    {StartChild: &fsm.StartChild{Supervisor: "pool", Spec: hangingChild("init", "init")}},
 		"deep":    {StartChild: &fsm.StartChild{Supervisor: "pool", Spec: &tree}},
 		"stuck":   {RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: "group", Child: "stuck"}}},
 	}
@@ -105,7 +105,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 		_, err := n.Do(ctx, cmd, "")
 		var p *sup.Problem
 		if !errors.As(err, &p) || p.Code != sup.CodeStopPending || p.Child != what {
-			err = fmt.Errorf("whoever waits for %s gets %w", what, err)
+			err = fmt.Errorf("waiting for %s returned %w", what, err)
 		} else {
 			err = nil
 		}
@@ -115,7 +115,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 		go ask(what, cmd)
 	}
 	await.True(t, "all hang", func() bool { return len(c.hung(ctx)) == 5 })
-	go ask("stuck", fsm.Command{StartChild: &fsm.StartChild{Supervisor: "group", Spec: mule("behind", "")}})
+	go ask("stuck", fsm.Command{StartChild: &fsm.StartChild{Supervisor: "group", Spec: hangingChild("behind", "")}})
 	for id, node := range c.hung(ctx) {
 		if node != "n2" {
 			t.Errorf("%s hangs on %s", id, node)
@@ -155,7 +155,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 	}
 }
 
-// hung are the children that are said to hang, and where.
+// hung returns the children reported as hanging, with their nodes.
 func (c *cluster) hung(ctx context.Context) map[sup.ChildID]sup.NodeName {
 	a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryEvents})
 	if err != nil {
@@ -165,7 +165,7 @@ func (c *cluster) hung(ctx context.Context) map[sup.ChildID]sup.NodeName {
 	for _, e := range a.Events {
 		if e.Type == sup.EventChildHanging {
 			if all[e.Child] != "" {
-				c.t.Errorf("%s is told twice to hang", e.Child)
+				c.t.Errorf("%s was reported as hanging twice", e.Child)
 			}
 			all[e.Child] = e.Node
 		}

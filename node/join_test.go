@@ -37,7 +37,8 @@ func startAlone(ctx context.Context, t *testing.T, addr string) *Node {
 	return n
 }
 
-// E2: a node whose program reads less than the cluster's version becomes no server: its log would end it.
+// E2: a node that does not support the cluster's version cannot become a server, because the log
+// would crash it.
 func TestOlderServerIsNotAdded(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
@@ -55,7 +56,7 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 	}
 	var p *sup.Problem
 	if _, err := n.AddServer(WithLeaderTimeout(ctx, time.Second), "old"); !errors.As(err, &p) || p.Code != sup.CodeNodeUnreachable {
-		t.Errorf("it has just opened its port, and is taken for an old one: %v", err)
+		t.Errorf("a node that just opened its port was mistaken for an old version: %v", err)
 	}
 	old.Handle(membership.MethodJoin, func(context.Context, sup.NodeName, []byte) (any, error) {
 		return membership.JoinReply{ID: "old/disk", Reads: 1}, nil
@@ -68,7 +69,7 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 	}
 }
 
-// B4: neither does the leader ask a node to run Raft before.
+// B4: the leader does not invite a node to run Raft before the state records it.
 func TestReplacementIsInvitedAfterStateListsIt(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
@@ -94,14 +95,15 @@ func TestReplacementIsInvitedAfterStateListsIt(t *testing.T) {
 	select {
 	case known := <-summoned:
 		if !known {
-			t.Error("it is summoned before the state knows it")
+			t.Error("the server was invited before the state recorded it")
 		}
 	case <-ctx.Done():
-		t.Error("it is never summoned")
+		t.Error("the server was never invited")
 	}
 }
 
-// C3: a server that is recovered while an agent talks to it has another cluster all at once. The agent does not take it for a foreign one.
+// C3: recovery changes a server's cluster ID while an agent is connected. The agent must not treat it
+// as a foreign cluster.
 func TestAgentSurvivesServerRecovery(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "a1")
@@ -132,12 +134,12 @@ func TestAgentSurvivesServerRecovery(t *testing.T) {
 		select {
 		case <-asked:
 		case <-n.Done():
-			t.Fatalf("the node has ended: %v", n.Err())
+			t.Fatalf("the node stopped: %v", n.Err())
 		}
 	}
 }
 
-// A node that left before its data_dir named a cluster would be welcome in any other.
+// A node that left before its data_dir named a cluster could join any other.
 func TestNodeIsNotReadyBeforeItKnowsItsCluster(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
@@ -170,7 +172,7 @@ func TestNodeIsNotReadyBeforeItKnowsItsCluster(t *testing.T) {
 	}
 }
 
-// A server that ended in the midst of the beginning goes on whenever it starts again, without anybody's leave but its own disk's.
+// A server that crashed during bootstrap resumes from its own disk, without consulting its peers.
 func TestServerResumesMissedBootstrap(t *testing.T) {
 	t.Parallel()
 	dir, configs := t.TempDir(), map[sup.NodeName]Config{}
@@ -192,7 +194,7 @@ func TestServerResumesMissedBootstrap(t *testing.T) {
 		t.Cleanup(func() { n.Close() })
 		return n
 	}
-	// n3 answers, and is gone before it has begun.
+	// n3 responds, then stops before bootstrapping.
 	id, err := identity.Open(ctx, identity.Options{Dir: configs["n3"].DataDir, Name: "n3"})
 	if err != nil {
 		t.Fatal(err)

@@ -15,30 +15,30 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// seen gathers what a callback is told.
-type seen struct {
+// eventRecorder collects the events passed to a callback.
+type eventRecorder struct {
 	mu   sync.Mutex
 	list []sup.Event
 }
 
-func (s *seen) add(e sup.Event) {
+func (s *eventRecorder) add(e sup.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.list = append(s.list, e)
 }
 
-func (s *seen) all() []sup.Event {
+func (s *eventRecorder) all() []sup.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.list)
 }
 
-func (s *seen) has(typ sup.EventType, child sup.ChildID) bool {
+func (s *eventRecorder) has(typ sup.EventType, child sup.ChildID) bool {
 	return slices.ContainsFunc(s.all(), func(e sup.Event) bool { return e.Type == typ && e.Child == child })
 }
 
-// Subscribers of every node are told of what happens from their subscription on, in order, without a gap and each once, also
-// while the leader changes; and one that starts from an id is told what came after it.
+// Subscribers on every node receive each later event once, in order and without gaps, even across a
+// leader change. A subscriber that starts from an id receives the events after it.
 func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
@@ -47,11 +47,11 @@ func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 	ctx := bounded(t, await.Patience)
 	leader := c.leader()
 	watched := []sup.NodeName{"a1", c.follower()}
-	told, up, down := map[sup.NodeName]*seen{}, map[sup.NodeName]*seen{}, map[sup.NodeName]*seen{}
+	told, up, down := map[sup.NodeName]*eventRecorder{}, map[sup.NodeName]*eventRecorder{}, map[sup.NodeName]*eventRecorder{}
 	began, first := map[sup.NodeName]uint64{}, map[sup.NodeName]uint64{}
 	for _, name := range watched {
 		n := c.nodes[name]
-		told[name], up[name], down[name] = &seen{}, &seen{}, &seen{}
+		told[name], up[name], down[name] = &eventRecorder{}, &eventRecorder{}, &eventRecorder{}
 		newest, err := n.LastEvent(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -80,14 +80,14 @@ func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 		return slices.ContainsFunc(up["a1"].all(), func(e sup.Event) bool { return e.Node == leader })
 	})
 	for _, name := range watched {
-		await.True(t, "all is told at "+string(name), func() bool {
+		await.True(t, "all events are delivered on "+string(name), func() bool {
 			return told[name].has(sup.EventSupervisorStopped, "") && len(up[name].all()) > 0 && len(down[name].all()) > 0
 		})
 		if first[name] = told[name].all()[0].ID; first[name] <= began[name] {
-			t.Errorf("%s: told of event %d, which was there before %d", name, first[name], began[name])
+			t.Errorf("%s: received event %d, which precedes %d", name, first[name], began[name])
 		}
 		if !slices.ContainsFunc(told[name].all(), func(e sup.Event) bool { return e.Type == sup.EventChildStarted && e.Child == "w1" }) {
-			t.Errorf("%s: %+v", name, told[name].all()) // it was told from the subscription on
+			t.Errorf("%s: %+v", name, told[name].all()) // delivery began at the subscription
 		}
 		for i, e := range told[name].all() {
 			if e.ID != first[name]+uint64(i) {
@@ -97,7 +97,7 @@ func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 		if d := down[name].all(); len(d) != 1 || d[0].Node != leader || d[0].Reason == "" {
 			t.Errorf("%s: down: %+v", name, d)
 		}
-		// Whoever knows what it has seen goes on from there, anywhere.
+		// A client can resume from its last event on any node.
 		enough := errors.New("enough")
 		var again []sup.Event
 		err := c.nodes[name].Follow(ctx, first["a1"]+2, func(e sup.Event) error {
@@ -112,8 +112,8 @@ func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 	}
 }
 
-// A subscriber that is slow keeps its own pace, and delays neither the cluster nor others; when the history no longer holds
-// what it has not seen, who follows is told so, and a subscription goes on with what is left.
+// A slow subscriber delays neither the cluster nor other subscribers. If unseen events are evicted, a
+// follower gets an error and a subscription continues with the remaining events.
 func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
@@ -125,10 +125,10 @@ func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 	c.ready()
 	ctx := bounded(t, await.Patience)
 	n := c.nodes["n1"]
-	var slow, quick seen
+	var slow, quick eventRecorder
 	began, goOn := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(goOn) })
-	t.Cleanup(release) // or the node would wait for it for good
+	t.Cleanup(release) // otherwise the node would wait forever
 	var once sync.Once
 	stopSlow := n.OnLifecycleEvent(func(e sup.Event) {
 		once.Do(func() { close(began) })
@@ -167,12 +167,12 @@ func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, "the quick one has all", func() bool { a := quick.all(); return len(a) > 0 && a[len(a)-1].ID >= newest })
+	await.True(t, "the fast subscriber has every event", func() bool { a := quick.all(); return len(a) > 0 && a[len(a)-1].ID >= newest })
 	if got := quick.all(); got[0].ID+uint64(len(got))-1 != got[len(got)-1].ID {
-		t.Errorf("the quick one has a gap: %d events from %d to %d", len(got), got[0].ID, got[len(got)-1].ID)
+		t.Errorf("the fast subscriber has a gap: %d events from %d to %d", len(got), got[0].ID, got[len(got)-1].ID)
 	}
 	release()
-	await.True(t, "the slow one goes on", func() bool { a := slow.all(); return len(a) > 0 && a[len(a)-1].ID >= newest })
+	await.True(t, "the slow subscriber continues", func() bool { a := slow.all(); return len(a) > 0 && a[len(a)-1].ID >= newest })
 	got := slow.all()
 	gaps := 0
 	for i := 1; i < len(got); i++ {
@@ -194,11 +194,11 @@ func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	if after := len(quick.all()); after != before {
-		t.Error("told after stop")
+		t.Error("callback ran after stop")
 	}
 }
 
-// stop returns when the callback is not running; the end of the node ends subscriptions and those who follow.
+// stop waits for a running callback. Stopping the node ends subscriptions and followers.
 func TestSubscriptionStop(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false })
@@ -244,11 +244,11 @@ func TestSubscriptionStop(t *testing.T) {
 	if err := <-followed; code(err) != sup.CodeNoLeader {
 		t.Errorf("%v", err)
 	}
-	n.OnNodeUp(func(sup.NodeName) {})() // of a node that is over: neither told nor waited for
+	n.OnNodeUp(func(sup.NodeName) {})() // on a stopped node: never called or awaited
 }
 
-// An id that is beyond the newest event is of another history: whoever follows from there is told where to go on, at a node without a
-// replica too.
+// An id beyond the newest event belongs to another history. The error says where to resume, even on a
+// node without a replica.
 func TestFollowRejectsForeignEventID(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, nil)

@@ -16,8 +16,8 @@ func sleeping(command string) sup.Spec {
 		Args: []json.RawMessage{json.RawMessage(`{"command": "` + command + `", "args": ["1000"]}`)}}}}
 }
 
-// A supervisor that is not as the config file says is left alone and told of, with the command that mends it, until somebody does. A
-// change that is known to fail stops nothing.
+// A supervisor that differs from the config file is left alone and reported, with the command that
+// fixes it, until it is fixed. An apply that fails preflight stops nothing.
 func TestConfigDriftIsReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
@@ -34,7 +34,7 @@ func TestConfigDriftIsReported(t *testing.T) {
 		return err == nil && before.Status == sup.StatusRunning
 	})
 	if apart := n.Status().Apart; len(apart) != 0 {
-		t.Errorf("it is as the file says, and differs: %q", apart)
+		t.Errorf("drift reported for a matching supervisor: %q", apart)
 	}
 
 	for command, why := range map[string]string{
@@ -53,7 +53,7 @@ func TestConfigDriftIsReported(t *testing.T) {
 		}
 	}
 	if now, err := n.Child(ctx, w1); err != nil || now.Incarnation != before.Incarnation || now.Status != sup.StatusRunning {
-		t.Errorf("what ran was stopped: %+v %v", now, err)
+		t.Errorf("the running child was stopped: %+v %v", now, err)
 	}
 
 	if _, err := n.ApplyManifest(ctx, sleeping("/usr/bin/sleep")); err != nil {
@@ -67,7 +67,7 @@ func TestConfigDriftIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	if apart := n.Status().Apart; len(apart) != 0 {
-		t.Errorf("it is mended, and differs: %q", apart)
+		t.Errorf("drift reported after the fix: %q", apart)
 	}
 }
 

@@ -39,8 +39,8 @@ func (c *cluster) servers(ctx context.Context, want ...sup.NodeName) {
 	}
 }
 
-// A cluster of one grows, also when the new servers have nobody but its leader to ask about it; its first server leaves while it
-// leads, goes on as an agent, and becomes a server again with the log that it has.
+// A one-server cluster grows even if the new servers know only its leader. The first server is
+// removed while leading, continues as an agent, and rejoins as a server with its existing log.
 func TestGrowFromOneToThreeServers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 2, nil)
@@ -61,7 +61,7 @@ func TestGrowFromOneToThreeServers(t *testing.T) {
 	}
 	c.servers(ctx, "a1", "a2")
 	await.True(t, "n1 is an agent", func() bool { return c.nodes["n1"].Status().Role == "agent" })
-	for _, name := range []sup.NodeName{"n1", "a1"} { // what they are outlasts a restart
+	for _, name := range []sup.NodeName{"n1", "a1"} { // roles survive a restart
 		c.stop(name)
 		c.start(name)
 	}
@@ -72,7 +72,8 @@ func TestGrowFromOneToThreeServers(t *testing.T) {
 	c.servers(ctx, "a1", "a2", "n1")
 }
 
-// Servers that move to other addresses are found: by what the moved one announces, though the others' files have its former one.
+// A server that changes address is found through its announcement, although the other config files
+// list its old address.
 func TestServersMoveToNewAddresses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -98,7 +99,8 @@ func TestServersMoveToNewAddresses(t *testing.T) {
 	c.servers(ctx, "n1", "n2", "n3")
 }
 
-// A plain agent that runs on while all servers move knows old addresses alone: the new leader tells it the new ones.
+// An agent that keeps running while all servers move knows only their old addresses. The new leader
+// sends it the new ones.
 func TestAgentLearnsNewServerAddresses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
@@ -119,7 +121,7 @@ func TestAgentLearnsNewServerAddresses(t *testing.T) {
 	c.ready()
 }
 
-// B6: what would leave the cluster without a majority is refused in words that say why.
+// B6: a change that would lose the quorum is rejected with the reason.
 func TestRemovalThatBreaksQuorumIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -131,20 +133,20 @@ func TestRemovalThatBreaksQuorumIsRejected(t *testing.T) {
 	stays := c.follower()
 	err := c.nodes[stays].RemoveServer(ctx, stays)
 	if code(err) != sup.CodeNodeInUse || !strings.Contains(err.Error(), "no majority") || !strings.Contains(err.Error(), string(gone)) {
-		t.Errorf("while %s is down %s may not go: %v", gone, stays, err)
+		t.Errorf("while %s is down, removing %s must fail: %v", gone, stays, err)
 	}
 	if err := c.nodes[stays].RemoveServer(ctx, gone); err != nil {
-		t.Errorf("the one that is down may go: %v", err)
+		t.Errorf("removing the server that is down: %v", err)
 	}
 	if _, err := c.nodes[stays].ReplaceServer(node.WithLeaderTimeout(ctx, time.Second), stays); code(err) != sup.CodeNodeInUse {
 		t.Errorf("a server that has its disk is not replaced: %v", err)
 	}
 	if _, err := c.nodes[stays].AddServer(node.WithLeaderTimeout(ctx, time.Second), "n9"); code(err) != sup.CodeNodeUnreachable || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a node that nobody has seen: %v", err)
+		t.Errorf("unknown node: %v", err)
 	}
 }
 
-// B6: a server that was removed while it was away hears of it from the others, and goes on as an agent.
+// B6: a server that was removed while it was down learns this from its peers and continues as an agent.
 func TestServerRemovedWhileDownBecomesAgent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)

@@ -14,9 +14,9 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// through runs a change of the servers and kills the leader at every step of it, that is whenever the servers are others than before; it is
-// started again at once.
-func (c *cluster) through(ctx context.Context, change func() error) (kills int) {
+// changeWithFailovers runs a membership change, and kills and restarts the leader each time the set of servers
+// changes.
+func (c *cluster) changeWithFailovers(ctx context.Context, change func() error) (kills int) {
 	c.t.Helper()
 	seen := func() string {
 		a, err := c.nodes["a2"].Read(node.WithLeaderTimeout(ctx, 200*time.Millisecond), node.Query{Kind: node.QueryServers})
@@ -33,7 +33,8 @@ func (c *cluster) through(ctx context.Context, change func() error) (kills int) 
 	done := make(chan error, 1)
 	go func() { done <- change() }()
 	for {
-		// A server that is being reinstalled is not the cluster's to kill; another one leads soon, or the change is over.
+		// Do not kill a server that is being reinstalled. Another will lead soon, or the change will
+		// finish.
 		if now, leader := seen(), c.nodes["a2"].Status().Leader; now != "" && now != was && c.nodes[leader] != nil {
 			was = now
 			c.stop(leader)
@@ -51,8 +52,8 @@ func (c *cluster) through(ctx context.Context, change func() error) (kills int) 
 	}
 }
 
-// B4: a server is reinstalled while one leads that became a server later: the file of the one does not list the other, and that one's has
-// another list.
+// B4: a server is reinstalled under a leader that joined later. Its config file does not list the
+// leader, whose own file has a different list.
 func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) {
@@ -83,11 +84,11 @@ func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 	c.servers(ctx, "a1", "n1", "n2", "n3")
 }
 
-// B3, B4, B6: a server joins, is reinstalled and leaves while clients write, and the leader is killed at every step. What was
-// acknowledged is there in the end, and the command of a node that runs on has noticed nothing.
+// B3, B4, B6: a server joins, is reinstalled and leaves while clients write, and the leader is killed
+// at every step. Acknowledged writes survive, and a command on an uninvolved node is unaffected.
 func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, node.MaxLeaseTTL) }) // two leaders in a row may go before a lease is renewed
+	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, node.MaxLeaseTTL) }) // two leaders in a row may fail before a lease is renewed
 	c.start("n1", "n2", "n3", "a1", "a2")
 	c.ready()
 	ctx := bounded(t, await.Patience)
@@ -124,7 +125,7 @@ func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 			}
 		}
 	})
-	kills := c.through(ctx, func() error { _, err := through.AddServer(ctx, "a1"); return err })
+	kills := c.changeWithFailovers(ctx, func() error { _, err := through.AddServer(ctx, "a1"); return err })
 	c.servers(ctx, "a1", "n1", "n2", "n3")
 
 	c.stop("n2")
@@ -138,7 +139,7 @@ func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 		reinstalled, err = node.Start(ctx, c.configs["n2"])
 		again <- err
 	}()
-	kills += c.through(ctx, func() error { _, err := through.ReplaceServer(ctx, "n2"); return err })
+	kills += c.changeWithFailovers(ctx, func() error { _, err := through.ReplaceServer(ctx, "n2"); return err })
 	if err := <-again; err != nil {
 		t.Fatal(err)
 	}
@@ -151,9 +152,9 @@ func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 	leads := c.leader()
 	remove := func() error { return through.RemoveServer(ctx, leads) }
 	add := func() error { _, err := through.AddServer(ctx, leads); return err }
-	kills += c.through(ctx, remove)
+	kills += c.changeWithFailovers(ctx, remove)
 	for kills < 5 { // a busy machine does not see every step
-		kills += c.through(ctx, add) + c.through(ctx, remove)
+		kills += c.changeWithFailovers(ctx, add) + c.changeWithFailovers(ctx, remove)
 	}
 	stop()
 	writing.Wait()

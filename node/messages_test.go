@@ -18,15 +18,15 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// What the desks of these tests are told.
+// Messages for the desk behavior.
 var (
 	deskAdd    = actor.DefineCall[int, int]("desk.add")
 	deskEffect = actor.DefineCall[string, string]("desk.effect") // has an effect that the test counts
-	deskHold   = actor.DefineCall[string, string]("desk.hold")   // has one too, and then hangs until the test lets go
-	deskLong   = actor.DefineCall[int, string]("desk.long")      // answers so many bytes
+	deskHold   = actor.DefineCall[string, string]("desk.hold")   // has an effect, then blocks until released
+	deskLong   = actor.DefineCall[int, string]("desk.long")      // replies with this many bytes
 	deskFail   = actor.DefineCall[string, int]("desk.fail")
 	deskPanic  = actor.DefineCall[string, int]("desk.panic")
-	deskAsk    = actor.DefineCall[deskRound, int]("desk.ask") // asks the next desk, and that the one after it
+	deskAsk    = actor.DefineCall[deskRound, int]("desk.ask") // calls a chain of desks
 	deskNote   = actor.DefineCast[int]("desk.note")
 	deskNotes  = actor.DefineCall[struct{}, []int]("desk.notes")
 	deskAlien  = actor.DefineCall[int, int]("desk.alien")
@@ -42,12 +42,12 @@ type desk struct {
 	notes []int
 }
 
-// office is what all desks of a test share, whatever their nodes.
+// office is the state shared by all desks of a test, across nodes.
 type office struct {
 	mu      sync.Mutex // guards effects
 	effects map[string]int
-	held    chan string   // a desk holds
-	letGo   chan struct{} // closed: all desks let go
+	held    chan string   // signaled when a desk blocks
+	letGo   chan struct{} // closed to release all desks
 }
 
 func newOffice() *office {
@@ -99,7 +99,7 @@ func (o *office) cluster(t *testing.T, servers, agents int) *cluster {
 	return newCluster(t, servers, agents, func(cfg *node.Config) { cfg.Behaviors = o.registry() })
 }
 
-// deskOn is a desk that runs on one node and never elsewhere; on none it may run anywhere.
+// deskOn returns a desk pinned to the given node, or unpinned if none is given.
 func deskOn(id string, pin sup.NodeName) sup.ChildSpec {
 	spec := sup.ChildSpec{ID: sup.ChildID(id), Behavior: "desk"}
 	if pin != "" {
@@ -142,13 +142,13 @@ func TestMessagesReachActorsOnEveryNode(t *testing.T) {
 			t.Errorf("%s: a call to a command: %v", from, err)
 		}
 		if _, err := deskAdd.Call(ctx, n.Ref("pool", "nobody"), 1); !errors.Is(err, actor.ErrGone) {
-			t.Errorf("%s: a call to nobody: %v", from, err)
+			t.Errorf("%s: a call to an unknown child: %v", from, err)
 		}
 		if _, err := n.CallChild(ctx, inPool("nobody"), jsonCall("x", "1"), 0, ""); code(err) != sup.CodeChildNotFound {
-			t.Errorf("%s: a call to nobody: %v", from, err)
+			t.Errorf("%s: a call to an unknown child: %v", from, err)
 		}
 		if err := n.CastChild(ctx, sup.Key{Supervisor: "none", Child: "x"}, jsonCall("x", "1"), ""); code(err) != sup.CodeSupervisorNotFound {
-			t.Errorf("%s: a cast to no supervisor: %v", from, err)
+			t.Errorf("%s: a cast to an unknown supervisor: %v", from, err)
 		}
 	}
 }
@@ -177,7 +177,7 @@ func (c *cluster) converse(ctx context.Context, t *testing.T, n *node.Node, to s
 		{"desk.ask", `{"m": 1}`}:       {"value", `unknown field "m"`},
 		{"desk.note", `1`}:             {"type", "as a call: it is a cast"},
 		{"desk with a blank", `1`}:     {"invalid message type"},
-		{"desk.ask", `{"next": [{}]}`}: nil, // a ref that names nobody
+		{"desk.ask", `{"next": [{}]}`}: nil, // a ref to an unknown child
 	} {
 		_, err := n.CallChild(ctx, inPool(to), jsonCall(in[0], in[1]), 0, "")
 		var p *sup.Problem
@@ -219,21 +219,21 @@ func (c *cluster) converse(ctx context.Context, t *testing.T, n *node.Node, to s
 	if err := n.CastChild(ctx, inPool(to), jsonCall("desk.note", "1"), ""); err != nil {
 		t.Error(err)
 	}
-	// A round of calls over all desks, and one that comes back to a desk that waits.
+	// A call chain through all desks, and a cycle back to a waiting desk.
 	round := deskRound{Next: []actor.Ref{actor.RefTo("pool", "n1"), actor.RefTo("pool", "n2"), actor.RefTo("pool", "a1")}}
 	first := round.Next[0]
 	round.Next = slices.DeleteFunc(round.Next, func(r actor.Ref) bool { return r.Key().Child == to })
 	if n, err := deskAsk.Call(ctx, ref, round); err != nil || n != 2 {
-		t.Errorf("a round: %d %v", n, err)
+		t.Errorf("call chain: %d %v", n, err)
 	}
 	began := time.Now()
 	round.Next = append(round.Next, actor.RefTo("pool", to))
 	if _, err := deskAsk.Call(ctx, ref, round); err == nil || !strings.Contains(err.Error(), actor.ErrDeadlock.Error()) || time.Since(began) > 20*time.Second {
-		t.Errorf("a round that bites its tail (from %s): %v after %s", first, err, time.Since(began))
+		t.Errorf("call cycle (from %s): %v after %s", first, err, time.Since(began))
 	}
 }
 
-// A panic is named to the caller on another node, and its stack is on record.
+// A panic is reported to a remote caller, and its stack is recorded.
 func TestPanicOnAnotherNodeIsNamed(t *testing.T) {
 	t.Parallel()
 	c := newOffice().cluster(t, 3, 0)
@@ -293,7 +293,7 @@ func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 			t.Errorf("%s: a cast: %v", from, err)
 		}
 		if _, err := deskAdd.Call(ctx, n.Actors().Bind(pinned), 1); !errors.Is(err, actor.ErrStale) {
-			t.Errorf("%s: a call to an incarnation that is over: %v", from, err)
+			t.Errorf("%s: a call to a previous incarnation: %v", from, err)
 		}
 	}
 	answers := make(chan error, 2)
@@ -309,7 +309,7 @@ func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	// The node of the child waits for it just so: also for one that will run elsewhere.
+	// A caller on the child's node also waits, even if the child will restart elsewhere.
 	if _, err := c.nodes["n1"].Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -374,7 +374,7 @@ func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 	}
 }
 
-// Whatever befalls the nodes of its child, a call has its effect at most once, and exactly once when it was answered.
+// Under any node failure, a call takes effect at most once, and exactly once if it was answered.
 func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 	t.Parallel()
 	o := newOffice()
@@ -384,7 +384,7 @@ func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 	ctx := bounded(t, await.Patience)
 	start := startSupervisor(deskOn("w", ""), deskOn("v", ""))
 	start.StartSupervisor.Spec.Intensity.MaxRestarts = 1000
-	for i := range start.StartSupervisor.Spec.Children { // at home on the agent as long as there is one
+	for i := range start.StartSupervisor.Spec.Children { // prefers the agent while it is up
 		start.StartSupervisor.Spec.Children[i].Selector = &sup.Selector{Kind: sup.SelectNode, Node: "a1", Fallback: sup.SelectLeastLoaded}
 	}
 	if _, err := c.nodes["n1"].Do(ctx, start, ""); err != nil {
@@ -454,6 +454,6 @@ func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 	}
 	t.Logf("%d answered, %d with an unknown outcome", answered, unknown)
 	if answered < 200 {
-		t.Error("hardly a call was answered")
+		t.Error("too few calls were answered")
 	}
 }

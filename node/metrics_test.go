@@ -50,7 +50,7 @@ func TestFailoversAreTimedByPhase(t *testing.T) {
 			await.True(t, string(name)+" times the phase "+phase, func() bool { return observed(t, n, "supnode_failover_seconds", phase) >= 1 })
 		}
 	}
-	// An agent has figures too, of what it has.
+	// An agent exports only the metrics that apply to it.
 	families, err := c.nodes["a1"].Metrics().Gather()
 	if err != nil {
 		t.Fatal(err)

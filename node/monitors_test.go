@@ -9,7 +9,8 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// An actor is told once when a child on another node ends, and at once of one that does not run.
+// A monitoring actor is notified once when a remote child exits, and immediately if the child is not
+// running.
 func TestActorMonitorsChildrenOnOtherNodes(t *testing.T) {
 	t.Parallel()
 	watch := actor.DefineCall[actor.Ref, bool]("watcher.watch")
@@ -42,10 +43,10 @@ func TestActorMonitorsChildrenOnOtherNodes(t *testing.T) {
 		select {
 		case e := <-downs:
 			if e.Key.Child != "w2" || uint64(e.Incarnation) != inc || e.Reason != reason {
-				t.Errorf("told of %+v, want incarnation %d, %s", e, inc, reason)
+				t.Errorf("got %+v, want incarnation %d, %s", e, inc, reason)
 			}
 		case <-ctx.Done():
-			t.Fatal("it was not told")
+			t.Fatal("no notification")
 		}
 	}
 	ask(actor.RefTo("pool", "w2").PinnedTo(actor.Incarnation(first)))
@@ -53,12 +54,12 @@ func TestActorMonitorsChildrenOnOtherNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	select {
-	case e := <-downs: // of the crash, or, where the look came after it, that it is gone
+	case e := <-downs: // reports the crash or, if the lookup came later, that the child is gone
 		if uint64(e.Incarnation) != first || e.Reason != actor.Error && e.Reason != actor.Gone {
 			t.Errorf("%+v", e)
 		}
 	case <-ctx.Done():
-		t.Fatal("it was not told")
+		t.Fatal("no notification")
 	}
 	ask(actor.RefTo("pool", "w2").PinnedTo(actor.Incarnation(first)))
 	down(first, actor.Gone)

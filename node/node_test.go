@@ -64,7 +64,7 @@ func TestEveryNodeAnswers(t *testing.T) {
 			t.Errorf("%s: %v, want child_not_found", name, err)
 		}
 		if _, err := n.Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "pool", After: "w1"}); code(err) != sup.CodeInvalidSpec {
-			t.Errorf("%s: a cursor that is none: %v, want invalid_spec", name, err)
+			t.Errorf("%s: invalid cursor: %v, want invalid_spec", name, err)
 		}
 	}
 	if len(on) != 4 {
@@ -75,7 +75,7 @@ func TestEveryNodeAnswers(t *testing.T) {
 	}
 }
 
-// A log that was removed is written to as before, and gone when the process ends.
+// Writes to an unlinked log still succeed, but are lost when the process exits.
 func TestRemovedLogIsReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 0, nil)
@@ -90,7 +90,7 @@ func TestRemovedLogIsReported(t *testing.T) {
 	}
 }
 
-// The same key and body has its effect once, whatever node is asked and whoever leads (S36).
+// The same key and body take effect once, through any node and under any leader (S36).
 func TestRule_S36_KeyAcrossLeaders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -129,8 +129,8 @@ func withDefaults(c sup.ChildSpec) *sup.ChildSpec {
 	return &s.Children[0]
 }
 
-// Without a quorum a write is answered no_leader in time, and the children of the minority stop at their lease; all resumes
-// with the quorum (S27).
+// Without a quorum, a write returns no_leader on time and the minority's children stop when the lease
+// expires. Everything resumes with the quorum (S27).
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -217,7 +217,7 @@ func incarnations(t *testing.T, ctx context.Context, n *node.Node) map[sup.Child
 	return m
 }
 
-// The whole runs under mutual TLS too.
+// The cluster also works with mutual TLS.
 func TestClusterUnderTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -237,7 +237,7 @@ func TestClusterUnderTLS(t *testing.T) {
 	if _, err := c.nodes["n2"].Do(bounded(t, await.Patience), startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
-	// Their certificates end within the hour, and the CA within a day.
+	// Their certificates expire within the hour, and the CA within a day.
 	said := fmt.Sprint(c.nodes["n1"].Ready())
 	for _, word := range []string{"(rpc.tls.cert) expires in", "(rpc.tls.ca) expires in 23 hours"} {
 		if !strings.Contains(said, word) {
@@ -246,7 +246,7 @@ func TestClusterUnderTLS(t *testing.T) {
 	}
 	for _, field := range []string{"rpc.tls.cert", "rpc.tls.ca"} {
 		if at := labelled(t, c.nodes["n1"], live.Metric, field); at < float64(time.Now().Unix()) {
-			t.Errorf("%s ends at %v", field, at)
+			t.Errorf("%s expires at %v", field, at)
 		}
 	}
 }
@@ -261,11 +261,11 @@ func TestEmptiedDataDirIsRefused(t *testing.T) {
 	if err := os.RemoveAll(c.configs["n3"].DataDir); err != nil {
 		t.Fatal(err)
 	}
-	waits(t, c.configs["n3"], "supnode servers replace n3")
+	startUnadmitted(t, c.configs["n3"], "supnode servers replace n3")
 }
 
-// waits starts a node that is not to be let in, until it has said why.
-func waits(t *testing.T, cfg node.Config, words string) {
+// startUnadmitted starts a node that must not be admitted, and waits for it to report why.
+func startUnadmitted(t *testing.T, cfg node.Config, words string) {
 	t.Helper()
 	ctx, enough := context.WithCancel(bounded(t, await.Patience))
 	said := false
@@ -278,15 +278,15 @@ func waits(t *testing.T, cfg node.Config, words string) {
 	n, err := node.Start(ctx, cfg)
 	if err == nil {
 		n.Close()
-		t.Fatalf("%s was let in", cfg.Name)
+		t.Fatalf("%s was admitted", cfg.Name)
 	}
 	if !said {
 		t.Errorf("it did not say %q: %v", words, err)
 	}
 }
 
-// A server that has a log but no leader may lag: that it does not know a node says nothing, and one with an emptied
-// data_dir must not vote on its word.
+// A leaderless server may lag, so it proves nothing by not knowing a node. A server with an emptied
+// data_dir must not vote on that basis.
 func TestLaggingServerRejectsWipedDataDir(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -302,14 +302,15 @@ func TestLaggingServerRejectsWipedDataDir(t *testing.T) {
 	n, err := node.Start(bounded(t, 2*time.Second), c.configs["n3"])
 	if err == nil {
 		n.Close()
-		t.Fatal("a server with an emptied data_dir was let in by one that has no leader")
+		t.Fatal("a server with an emptied data_dir was admitted by a leaderless server")
 	}
 	if !strings.Contains(err.Error(), "n1") {
 		t.Errorf("%v does not say whom it waits for", err)
 	}
 }
 
-// Servers whose files name different voters could elect two leaders: they do not begin together, and each says why.
+// Servers whose files name different voters could elect two leaders: they refuse to bootstrap, and
+// each reports why.
 func TestDifferentServerListsPreventBootstrap(t *testing.T) {
 	t.Parallel()
 	ctx, enough := context.WithCancel(bounded(t, await.Patience))
@@ -329,7 +330,7 @@ func TestDifferentServerListsPreventBootstrap(t *testing.T) {
 	other := right
 	other.Servers = append(slices.Clone(other.Servers), node.Server{Name: "n4", Addr: machine.Addr()}, node.Server{Name: "n5", Addr: machine.Addr()})
 	c.configs["n3"] = other
-	for name, err := range c.startsInVain(ctx) {
+	for name, err := range c.startExpectingFailure(ctx) {
 		if _, ok := told.Load(name); !ok || !errors.Is(err, context.Canceled) {
 			t.Errorf("%s did not name the difference: %v", name, err)
 		}
@@ -339,10 +340,11 @@ func TestDifferentServerListsPreventBootstrap(t *testing.T) {
 	c.ready()
 	c.stop("n3")
 	other.DataDir += "-new"
-	waits(t, other, "supnode servers replace n3")
+	startUnadmitted(t, other, "supnode servers replace n3")
 }
 
-// A cluster begins when all of its servers have started, and until then each says which does not answer, where, and why.
+// A cluster bootstraps once all its servers have started. Until then each reports the unreachable
+// peers, with address and error.
 func TestBootstrapRequiresAllServers(t *testing.T) {
 	t.Parallel()
 	ctx, enough := context.WithCancel(bounded(t, await.Patience))
@@ -357,7 +359,7 @@ func TestBootstrapRequiresAllServers(t *testing.T) {
 	absent := c.configs["n3"]
 	want = "n3 at " + absent.RPC.Listen + ": connect: connection refused"
 	delete(c.configs, "n3")
-	for name, err := range c.startsInVain(ctx) {
+	for name, err := range c.startExpectingFailure(ctx) {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -405,7 +407,7 @@ func TestManifestsStartOnce(t *testing.T) {
 	}
 }
 
-// lines is a log to look at.
+// lines captures log output.
 type lines struct {
 	mu   sync.Mutex // guards text
 	text strings.Builder
@@ -423,7 +425,8 @@ func (l *lines) say(words ...string) bool {
 	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(l.text.String(), w) })
 }
 
-// B2: the voters are Raft's configuration, whatever the file of a server lists: that is told, and the server takes part.
+// B2: the Raft configuration defines the voters. A server whose config file differs logs a warning
+// and still participates.
 func TestDifferentServerListWarns(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
@@ -435,14 +438,14 @@ func TestDifferentServerListWarns(t *testing.T) {
 	c.configs["n1"] = fewer
 	c.start("n1")
 	c.ready()
-	await.True(t, "the log says it", func() bool { return log.say("cluster.servers in the config file", "n3") })
+	await.True(t, "the warning is logged", func() bool { return log.say("cluster.servers in the config file", "n3") })
 	c.stop("n2")
 	if leader := c.leader(); leader == "n2" {
-		t.Error("n1 and n3 do not go on")
+		t.Error("n1 and n3 make no progress")
 	}
 }
 
-// A server's address under a name that is none of theirs is refused, and both are named.
+// A node with a server's address but an unlisted name is rejected, and the error includes both.
 func TestInvalidServerListsAreRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)

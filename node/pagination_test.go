@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Whoever lists what is large gets it page by page, each of bounded size, and all of it once.
+// Large lists are returned in pages of bounded size, with each item exactly once.
 func TestPagesAreBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	s := fsm.New()
@@ -83,7 +83,7 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 	}
 	for _, q := range []Query{{Kind: QuerySupervisors, After: "x"}, {Kind: QueryChildren, After: "x"}, {Kind: QueryChildren, After: "1.0-x"}} {
 		if _, err := n.query(s, q, ""); err == nil {
-			t.Errorf("%s: %q is taken for a cursor", q.Kind, q.After)
+			t.Errorf("%s: %q was accepted as a cursor", q.Kind, q.After)
 		}
 	}
 }

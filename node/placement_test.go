@@ -93,7 +93,7 @@ func TestPlacementFollowsTagsAndSelectors(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 
-	// The leader is lost: its successor asks its own selectors, and what has no room waits.
+	// The leader is lost: its successor asks its own selectors, and a child that fits nowhere waits.
 	lost := c.leader()
 	c.stop(lost)
 	await.True(t, "all but the fourth run again", func() bool {

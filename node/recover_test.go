@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-// C3: an agent goes to the cluster that was recovered out of its own, one that ran on and one that was away.
+// C3: agents join the cluster recovered from their own, whether they kept running or were down.
 func TestAgentFollowsRecoveredCluster(t *testing.T) {
 	t.Parallel()
 	dirs := map[supervisor.NodeName]string{}
@@ -39,7 +39,7 @@ func TestAgentFollowsRecoveredCluster(t *testing.T) {
 	if ready := c.Node("n1").Ready(); !slices.ContainsFunc(ready.Checks, func(is node.Check) bool {
 		return is.Name == "children" && strings.Contains(is.Detail, " leases have expired, at ")
 	}) {
-		t.Errorf("/readyz does not say until when nothing runs: %+v", ready)
+		t.Errorf("/readyz does not say when the hold ends: %+v", ready)
 	}
 	c.Wait("the agents to be up in the new cluster", func() bool {
 		a, err := c.Node("n1").Read(ctx, node.Query{Kind: node.QueryNodes})

@@ -15,8 +15,8 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// What a program asks for is checked before it reaches the log: a spec that breaks a rule, and text that no replica could read
-// back, are refused as invalid_spec, and the cluster goes on.
+// Requests are validated before they reach the log. An invalid spec or undecodable text is rejected
+// as invalid_spec, and the cluster is unaffected.
 func TestInvalidRequestsNeverReachLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
@@ -73,7 +73,7 @@ func TestInvalidRequestsNeverReachLog(t *testing.T) {
 		}
 		var large *sup.PayloadTooLargeError
 		if err := n.StopSupervisor(ctx, "pool", strings.Repeat("because ", node.MaxRequest/8)); !errors.As(err, &large) || large.Bound != node.MaxRequest {
-			t.Errorf("more than the log takes: %.100v", err)
+			t.Errorf("too large for the log: %.100v", err)
 		}
 		if _, err := n.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{}}, ""); code(err) != sup.CodeInvalidSpec {
 			t.Errorf("without a name: %v", err)
@@ -119,7 +119,7 @@ func TestRule_S36_HandlesTakeKey(t *testing.T) {
 	}
 }
 
-// Whose patience is over while a request waits for others is told what it waits for.
+// A request that times out in the queue reports what it was waiting for.
 func TestTimedOutRequestReportsWaitReason(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
@@ -143,7 +143,7 @@ func TestTimedOutRequestReportsWaitReason(t *testing.T) {
 		err := c.nodes[at].RestartChild(ctx, sup.Key{Supervisor: "pool/sub", Child: "far"})
 		var none *sup.NoAvailableNodeError
 		if !errors.As(err, &none) {
-			t.Errorf("what waits itself is told, and not waited for: %v", err)
+			t.Errorf("a pending child should be reported, not awaited: %v", err)
 		}
 		short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 		_, err = c.nodes[at].StartChild(short, "pool/sub", child("more", "n1"))
@@ -153,7 +153,8 @@ func TestTimedOutRequestReportsWaitReason(t *testing.T) {
 		}
 		cancel()
 	}
-	// The node that was asked ends meanwhile: what the leader has goes on, and its client is not told that nothing was done.
+	// The receiving node shuts down. The leader continues the request, so the error must not claim
+	// that it had no effect.
 	leader, follower := c.nodes[c.leader()], c.nodes[c.follower()]
 	waits := func() float64 { return labelled(t, leader, "supnode_queue_length", "requests") }
 	await.True(t, "the requests to be given up", func() bool { return waits() == 0 })

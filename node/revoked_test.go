@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// Whoever has the certificate of a node that was removed with it is refused, also after the server has started again.
+// A removed node's revoked certificate is rejected, even after the server restarts.
 func TestRemovedNodesCertificateIsRefused(t *testing.T) {
 	t.Parallel()
 	ca, err := rpc.NewCA(t.TempDir(), 0)
@@ -51,7 +51,7 @@ func TestRemovedNodesCertificateIsRefused(t *testing.T) {
 	})
 	for range 2 {
 		if why := call("a1"); !strings.Contains(why, "the certificate of a1 was revoked") {
-			t.Errorf("a1 is let in: %q", why)
+			t.Errorf("a1 was admitted: %q", why)
 		}
 		if why := call("a2"); strings.Contains(why, "revoked") {
 			t.Error(why)

@@ -32,7 +32,7 @@ func TestDeepestTreeIsForwarded(t *testing.T) {
 	}
 }
 
-// What clients may not give never reaches the log, where every replica would stop at it.
+// Commands that clients may not submit never reach the log, where they would stop every replica.
 func TestOnlyRequestsAreProposedForClients(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]fsm.Command{

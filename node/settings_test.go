@@ -14,8 +14,9 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-// D1: the cluster's settings count, and a node whose file has others says so. A lease is longer at once, and shorter only as far as elections
-// allow: the refusal names the next step, and who has to restart or does not answer.
+// D1: the cluster's settings take precedence, and a node reports where its config file differs. The
+// lease can be raised immediately, but lowered only as far as the election timeouts allow. The error
+// names the next step and the servers that must restart or did not respond.
 func TestLeaseReductionLimit(t *testing.T) {
 	t.Parallel()
 	log := &lines{}
@@ -38,7 +39,7 @@ func TestLeaseReductionLimit(t *testing.T) {
 			}
 		}
 	}
-	set(4*time.Second, 0) // a server that is killed before it hears of the next one begins with this, which 3s outlasts
+	set(4*time.Second, 0) // a server killed before it sees the next setting restarts with this one, which 3s covers
 	set(time.Second, 100*time.Millisecond, "`supnode cluster set lease_ttl=1.86s heartbeat_interval=100ms`", "restart n1, n2 and n3 one at a time")
 	set(1860*time.Millisecond, 100*time.Millisecond)
 	set(time.Second, 0, "restart n1, n2 and n3 one at a time")
@@ -50,7 +51,8 @@ func TestLeaseReductionLimit(t *testing.T) {
 	set(3*time.Second, 0)
 }
 
-// D1: a server that was killed before it heard of a shorter lease comes back with the time-outs of the former one, and says so.
+// D1: a server killed before it saw a shorter lease restarts with the previous timeouts and reports
+// that.
 func TestServerThatMissedShorterLease(t *testing.T) {
 	t.Parallel()
 	log, dir := &lines{}, ""
@@ -61,7 +63,7 @@ func TestServerThatMissedShorterLease(t *testing.T) {
 	}))
 	c.Kill("n3")
 	if log.say("restart this server") {
-		t.Error("it is to restart though it has missed nothing")
+		t.Error("an up-to-date server asks for a restart")
 	}
 	id, err := identity.Open(t.Context(), identity.Options{Dir: dir, Name: "n3"})
 	if err == nil {
@@ -71,5 +73,5 @@ func TestServerThatMissedShorterLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Join("n3")
-	c.Wait("n3 says that it is to restart", func() bool { return log.say("restart this server") })
+	c.Wait("n3 asks for a restart", func() bool { return log.say("restart this server") })
 }

@@ -11,7 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// An answer that was forwarded is the answer that was given, to the nanosecond.
+// Forwarding preserves an answer exactly, to the nanosecond.
 func TestAnswerCrossesNodePort(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 3, 4, 5, 6, 7, 123456789, time.UTC)

@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// Whoever waits for events gets them when they happen, at every node, also at one without a replica.
+// A waiting client receives events as they happen, on any node, even one without a replica.
 func TestEventWaitWorksOnEveryNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
@@ -44,7 +44,7 @@ func TestEventWaitWorksOnEveryNode(t *testing.T) {
 			t.Errorf("%s: %+v, %v", g.name, g.ans.Events, g.err)
 		}
 	}
-	// Nothing happens: the wait has its end.
+	// With no events, the wait times out.
 	newest, err := c.nodes["a1"].Read(ctx, node.Query{Kind: node.QueryEvents, Limit: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -55,14 +55,14 @@ func TestEventWaitWorksOnEveryNode(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, a.Events, err)
 		}
 	}
-	// Nothing is too old about the events after an id that nobody will ever see.
+	// A far-future id is not reported as too old.
 	for _, name := range []sup.NodeName{"n1", "a1"} {
 		a, err := c.nodes[name].Read(ctx, node.Query{Kind: node.QueryEvents, Since: math.MaxUint64})
 		if err != nil || len(a.Events) != 0 {
 			t.Errorf("%s: %+v, %v", name, a.Events, err)
 		}
 	}
-	// The end of the caller's patience, or of the node, ends the wait too.
+	// The wait also ends when the caller's context is done or the node stops.
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
 	if _, err := c.nodes["n1"].Read(short, node.Query{Kind: node.QueryEvents, Stale: true, Since: newest.LastEvent + 1000, Wait: node.MaxWait}); !errors.Is(err, context.DeadlineExceeded) {

@@ -30,10 +30,10 @@ func TestA5_DuplicateSpawnReportsCurrentState(t *testing.T) {
 	r.spawn("a", 10)
 	r.wantNothing()
 	r.step(Started{Key: key("a"), Inc: inc(10), PID: 7})
-	r.wantTold("a 10 running as 7")
+	r.wantSentReports("a 10 running as 7")
 	r.ack("a", 10, fsm.ReportRunning)
 	r.spawn("a", 10)
-	r.wantTold("a 10 running as 7")
+	r.wantSentReports("a 10 running as 7")
 	if has[Spawn](r.got) {
 		t.Error("started again")
 	}
@@ -45,9 +45,9 @@ func TestA5_LowerOrEndedIncarnationIsRefused(t *testing.T) {
 	r.spawn("a", 9)
 	r.wantNothing()
 	r.end("a", 10, sup.ExitError)
-	r.wantTold("a 10 ended error")
+	r.wantSentReports("a 10 ended error")
 	r.spawn("a", 10)
-	r.wantTold("a 10 ended error") // again, it is not acknowledged
+	r.wantSentReports("a 10 ended error") // resent because it was not acknowledged
 	r.ack("a", 10, fsm.ReportEnded)
 	r.spawn("a", 10)
 	r.wantNothing()
@@ -65,19 +65,19 @@ func TestA5_NeverTwoIncarnationsOfChild(t *testing.T) {
 	r.wantNothing()
 	r.end("a", 10, sup.ExitError)
 	if got := find[Spawn](r.spawn("a", 12)); len(got) != 1 {
-		t.Errorf("after its end: %v", r.got)
+		t.Errorf("after its exit: %v", r.got)
 	}
 }
 
 func TestA5_StopRaisesMarkEvenWhenNothingRan(t *testing.T) {
 	r := leased(t, 1)
 	r.stop("a", 10, sec)
-	r.wantTold("a 10 ended shutdown")
+	r.wantSentReports("a 10 ended shutdown")
 	r.ack("a", 10, fsm.ReportEnded)
 	r.spawn("a", 10) // it was delayed
 	r.wantNothing()
 	r.stop("a", 10, sec)
-	r.wantTold("a 10 ended shutdown")
+	r.wantSentReports("a 10 ended shutdown")
 	if got := find[Spawn](r.spawn("a", 11)); len(got) != 1 {
 		t.Errorf("the next incarnation: %v", r.got)
 	}
@@ -107,7 +107,7 @@ func TestStopIsRepeatedOnlyForEarlierDeadline(t *testing.T) {
 		t.Errorf("farther: %v", r.got)
 	}
 	r.end("a", 10, sup.ExitShutdown)
-	r.wantTold("a 10 ended shutdown")
+	r.wantSentReports("a 10 ended shutdown")
 }
 
 func TestA5_ReportsAreRepeatedUntilAcknowledged(t *testing.T) {
@@ -116,20 +116,20 @@ func TestA5_ReportsAreRepeatedUntilAcknowledged(t *testing.T) {
 	r.spawn("b", 11)
 	r.step(Started{Key: key("b"), Inc: inc(11)})
 	r.end("a", 10, sup.ExitNormal)
-	r.wantTold("a 10 ended normal")
+	r.wantSentReports("a 10 ended normal")
 	r.grant()
 	r.pass(h)
-	r.wantTold("b 11 running", "a 10 ended normal")
+	r.wantSentReports("b 11 running", "a 10 ended normal")
 	r.step(StreamUp{Stream: 2})
-	r.wantTold()
+	r.wantSentReports()
 	r.welcome(session(1), true)
-	r.wantTold("b 11 running", "a 10 ended normal")
+	r.wantSentReports("b 11 running", "a 10 ended normal")
 	r.ack("a", 10, fsm.ReportEnded)
 	r.pass(h)
-	r.wantTold("b 11 running")
+	r.wantSentReports("b 11 running")
 	r.ack("b", 11, fsm.ReportRunning)
 	r.pass(h)
-	r.wantTold()
+	r.wantSentReports()
 }
 
 func TestRule_S14_HangIsReportedOnceInItsSession(t *testing.T) {
@@ -137,23 +137,23 @@ func TestRule_S14_HangIsReportedOnceInItsSession(t *testing.T) {
 	r.run("a", 10)
 	r.frame(lease.ToAgent{Stops: []lease.Stop{{Session: session(1), Key: key("a"), Inc: inc(10)}}})
 	r.step(Hanging{Key: key("a"), Inc: inc(9)})
-	r.wantTold()
+	r.wantSentReports()
 	r.step(Hanging{Key: key("a"), Inc: inc(10)})
-	r.wantTold("a 10 hanging")
+	r.wantSentReports("a 10 hanging")
 	r.pass(h)
-	r.wantTold("a 10 hanging")
+	r.wantSentReports("a 10 hanging")
 	r.ack("a", 10, fsm.ReportHanging)
 	r.pass(h)
-	r.wantTold()
+	r.wantSentReports()
 	r.end("a", 10, sup.ExitKilled)
-	r.wantTold("a 10 ended killed") // that it hung does not make its end old
+	r.wantSentReports("a 10 ended killed") // the hang report does not make the exit stale
 	r.run("b", 11)
 	r.step(Hanging{Key: key("b"), Inc: inc(11)})
 	r.end("b", 11, sup.ExitKilled)
 	r.ack("b", 11, fsm.ReportEnded)
 	r.ack("a", 10, fsm.ReportEnded)
 	r.pass(h)
-	r.wantTold() // with its end it is of no interest any more
+	r.wantSentReports() // the exit supersedes it
 }
 
 func TestEventsOfOtherIncarnationsAreIgnored(t *testing.T) {
@@ -173,14 +173,14 @@ func TestEventsOfOtherIncarnationsAreIgnored(t *testing.T) {
 	r.step(Started{Key: key("b"), Inc: inc(11)}) // its slot no longer waits for that
 	r.wantNothing()
 	r.end("b", 11, sup.ExitShutdown)
-	r.wantTold("b 11 ended shutdown")
+	r.wantSentReports("b 11 ended shutdown")
 }
 
 func TestFailedInitIsReported(t *testing.T) {
 	r := leased(t, 1)
 	r.spawn("a", 10)
 	r.step(Ended{Key: key("a"), Inc: inc(10), Reason: sup.ExitError, Detail: "no such file\xff", InitFailed: true})
-	r.wantTold("a 10 init_failed error")
+	r.wantSentReports("a 10 init_failed error")
 	if d := find[Send](r.got)[0].Frame.Reports[0].Detail; !utf8.ValidString(d) {
 		t.Errorf("detail %q", d)
 	}
@@ -193,14 +193,14 @@ func TestExitDuringInitIsInitFailure(t *testing.T) {
 	r := leased(t, 1)
 	r.spawn("a", 10)
 	r.end("a", 10, sup.ExitKilled)
-	r.wantTold("a 10 init_failed killed")
+	r.wantSentReports("a 10 init_failed killed")
 	r.spawn("b", 11)
 	r.end("b", 11, sup.ExitNodeDown) // lost with its guardian
-	r.wantTold("b 11 ended node_down")
+	r.wantSentReports("b 11 ended node_down")
 	r.spawn("c", 12)
 	r.stop("c", 12, sec)
-	r.end("c", 12, sup.ExitShutdown) // asked to
-	r.wantTold("c 12 ended shutdown")
+	r.end("c", 12, sup.ExitShutdown) // requested stop
+	r.wantSentReports("c 12 ended shutdown")
 }
 
 func TestReportsAreBatchedAndPaced(t *testing.T) {
@@ -226,7 +226,7 @@ func TestReportsAreBatchedAndPaced(t *testing.T) {
 	}
 	for i := range n {
 		r.ack(fmt.Sprintf("c%d", i), 10, fsm.ReportRunning)
-		total += len(told(r.got))
+		total += len(sentReports(r.got))
 	}
 	if total < n || r.m.Status().Unacknowledged != 0 || len(r.m.reports.queue) != 0 {
 		t.Errorf("%d of %d sent, %d open", total, n, r.m.Status().Unacknowledged)
@@ -243,10 +243,10 @@ func TestBoundedMarksRejectOldSpawns(t *testing.T) {
 		}
 	}
 	if m.below(key("0"), inc(1)) || m.below(key("new"), inc(2)) {
-		t.Error("an old incarnation counts as news")
+		t.Error("an old incarnation is treated as new")
 	}
 	if !m.below(key("0"), inc(marked+1)) {
-		t.Error("a new incarnation does not count as news")
+		t.Error("a new incarnation is not treated as new")
 	}
 	last := fmt.Sprint(marked - 1)
 	if m.forgotten(key(last)) || !m.forgotten(key("0")) {
@@ -261,5 +261,5 @@ func TestSpawnBelowMarkFloorIsAnswered(t *testing.T) {
 	if has[Spawn](r.got) {
 		t.Error("started")
 	}
-	r.wantTold("a 50 init_failed error")
+	r.wantSentReports("a 50 init_failed error")
 }

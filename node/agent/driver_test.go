@@ -108,7 +108,7 @@ func TestDriverFencesWhileMachineHangs(t *testing.T) {
 		}
 		close(block)
 		if err := <-b.result; err == nil {
-			t.Error("Run ended without an error")
+			t.Error("Run returned without an error")
 		}
 		b.Close()
 		b.stop()
@@ -133,9 +133,10 @@ func TestDriverExitsIfChildCannotBeStopped(t *testing.T) {
 	})
 }
 
-// A3: an agent that gets no turn between a fence and its end hears what has ended before it judges.
+// A3: an agent that is not scheduled between a fence and its deadline processes child exits before
+// deciding to exit.
 func TestDriverProcessesExitsBeforeExiting(t *testing.T) {
-	for range 20 { // two things wait for it then, of which it may take either first
+	for range 20 { // two events are then ready, in either order
 		bubble(t, func(t *testing.T, b *bench) {
 			turn := make(chan struct{})
 			b.log = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: writer(func() { <-turn })}) // of the lapse
@@ -150,7 +151,7 @@ func TestDriverProcessesExitsBeforeExiting(t *testing.T) {
 			close(turn)
 			synctest.Wait()
 			if len(b.exits) != 0 {
-				t.Fatal("exit, although all had ended")
+				t.Fatal("the agent exited although all children had exited")
 			}
 			b.end(t)
 		})
@@ -175,7 +176,7 @@ func TestDriverResumedAfterSleepFencesFirst(t *testing.T) {
 			t.Errorf("runner %v", b.runner.log)
 		}
 		if len(b.exits) != 0 {
-			t.Error("exit, although all ended")
+			t.Error("the agent exited although all children had exited")
 		}
 		if s := b.Status(); s.Session != session(2) || !s.Live {
 			t.Errorf("status %+v", s)
@@ -290,7 +291,7 @@ func TestDriverEndsWhenClusterRefusesNode(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		if _, err := b.Leave(t.Context()); err == nil {
-			t.Error("a goodbye after the end")
+			t.Error("goodbye after shutdown")
 		}
 		b.stop()
 	})
@@ -344,7 +345,7 @@ func TestGateStartsNothingWithoutLease(t *testing.T) {
 		t.Error("at the deadline")
 	}
 	if g.lease(Lease{Session: session(1), Deadline: 300, Fence: 20}) || !r.did("fence") {
-		t.Error("a lease that was over was renewed")
+		t.Error("an expired lease was renewed")
 	}
 	if g.spawn(r, sp) {
 		t.Error("after the deadline")
@@ -361,7 +362,7 @@ func TestGateStartsNothingWithoutLease(t *testing.T) {
 	}
 }
 
-// A frame with many orders is taken in several turns, so that a grant waits for few of them (F2).
+// A frame with many orders is processed in chunks, so that it barely delays a grant (F2).
 func TestF2OrdersAreProcessedInBatches(t *testing.T) {
 	f := lease.ToAgent{Acks: make([]lease.Ack, 3)}
 	for i := range uint64(lease.MaxBatch) {
@@ -371,7 +372,7 @@ func TestF2OrdersAreProcessedInBatches(t *testing.T) {
 	acks, last := 0, uint64(0)
 	next := func(i sup.Incarnation) {
 		if last++; i != inc(last) {
-			t.Fatalf("%v comes as number %d", i, last)
+			t.Fatalf("%v arrived at position %d", i, last)
 		}
 	}
 	for _, ev := range splitOrders(Received{Stream: 5, Frame: f}) {
@@ -391,24 +392,24 @@ func TestF2OrdersAreProcessedInBatches(t *testing.T) {
 	}
 }
 
-// crowd is a runner each of whose children begins in a goroutine of its own.
-type crowd struct {
+// concurrentRunner is a runner that starts each child in its own goroutine.
+type concurrentRunner struct {
 	*testRunner
-	waiting atomic.Int64 // children that have not had their turn on a core
-	most    int64        // that waited at once
+	waiting atomic.Int64 // children not yet scheduled
+	most    int64        // peak number waiting
 }
 
-func (r *crowd) Spawn(s Spawn) {
+func (r *concurrentRunner) Spawn(s Spawn) {
 	r.testRunner.Spawn(s)
 	r.most = max(r.most, r.waiting.Add(1))
 	go r.waiting.Add(-1)
 }
 
-// Thousands of children that start together must not stand before Raft and the lease when these want a core (F2).
+// Thousands of concurrent starts must not starve Raft and lease renewal of CPU (F2).
 func TestF2ManyChildrenDoNotFillSchedulersQueue(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	bubble(t, func(t *testing.T, b *bench) {
-		r := &crowd{testRunner: &testRunner{sink: b.Sink}}
+		r := &concurrentRunner{testRunner: &testRunner{sink: b.Sink}}
 		b.Use(r, "actor")
 		b.run()
 		const frames = 8

@@ -18,7 +18,7 @@ import (
 
 // testLeader answers every agent as a leader with an ideal log would.
 type testLeader struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	seq     uint64
 	mute    bool // no grants
 	down    bool // no connections
@@ -137,11 +137,11 @@ func (c *testConn) spawn(id string, e uint64) {
 	c.in <- lease.ToAgent{Spawns: []lease.Spawn{{Session: c.l.session(), Key: key(id), Inc: inc(e), Behavior: "exec", ShutdownTimeout: sec}}}
 }
 
-// testRunner starts at once; a child ends when it is told to, unless it is stubborn.
+// testRunner starts children immediately. A child exits on request unless it is stubborn.
 type testRunner struct {
 	sink func(Event)
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	held     map[sup.Key]sup.Incarnation
 	log      []string
 	stubborn bool

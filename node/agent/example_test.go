@@ -45,7 +45,7 @@ func Example() {
 	step(agent.StreamUp{Stream: 1})
 	n := nonce(from(lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Leader: "n2", Gen: 1, TTL: ttl, H: h}}))
 	step(from(lease.ToAgent{Registered: &lease.Registered{Nonce: n, Session: session}}))
-	now += int64(100 * time.Millisecond) // the answer takes its time, and the lease counts from the question
+	now += int64(100 * time.Millisecond) // the reply is delayed, and the lease counts from the request
 	step(from(lease.ToAgent{Grant: &lease.Grant{Session: session, Seq: 1, TTL: ttl, Fence: ttl / 6, H: h}}))
 	now += ttl
 	step(agent.Tick{})

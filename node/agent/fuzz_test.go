@@ -8,7 +8,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// Whatever a leader says, its agent goes on, and has no lease once it is no longer granted one.
+// No leader input crashes the agent, and its lease expires once grants stop.
 func FuzzWhatALeaderSays(f *testing.F) {
 	for _, said := range []lease.ToAgent{
 		{Welcome: &lease.Welcome{Term: 2, Leader: "n3", Gen: 1, Current: session(1), Live: true, TTL: ttl, H: h}},
@@ -34,7 +34,7 @@ func FuzzWhatALeaderSays(f *testing.F) {
 		r.frame(frame)
 		r.pass(2 * ttl)
 		if r.m.live() {
-			t.Error("it has a lease that nobody gave it")
+			t.Error("the agent holds a lease that was not granted")
 		}
 	})
 }

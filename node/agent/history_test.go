@@ -13,17 +13,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// history is a machine among things that go wrong: frames are lost, late, doubled and reordered, streams break, the
-// process is paused, children end as they please. A leader that keeps its own rules answers it; whatever the order of
-// events, the machine must keep the rules that are checked here.
+// history runs a machine under faults: frames are lost, delayed, duplicated and reordered, streams
+// break, the process pauses and children exit at random. The simulated leader is correct. The machine
+// must satisfy the rules checked here for any order of events.
 type history struct {
 	m    *Machine
 	draw func(n int) int // 0 … n-1
 	now  Instant
 	log  []string
 
-	up       []lease.FromAgent // on their way to the leader
-	down     []lease.ToAgent   // on their way to the agent, or delivered: they may come again
+	up       []lease.FromAgent // in flight to the leader
+	down     []lease.ToAgent   // in flight to the agent, or delivered and available for duplication
 	streams  uint64
 	current  uint64 // the stream that is up; 0 = none
 	wake     Instant
@@ -32,13 +32,13 @@ type history struct {
 	by       Instant // of a goodbye
 	granting uint64  // the renewal that the frame being delivered answers
 
-	// What the runners know.
+	// Runner state.
 	lease Lease
 	open  bool
 	held  map[sup.Key]*heldChild
 	exit  Instant // when something must have ended
 
-	// What was seen to be sent.
+	// Observed output.
 	sentAt map[uint64]Instant
 	marks  map[sup.Key]sup.Incarnation // of the session of the lease
 
@@ -93,10 +93,10 @@ func (x *history) step(ev Event) {
 		x.fail("A3: no wake by the deadline")
 	}
 	if x.exit != 0 && len(x.held) > 0 && x.now >= x.exit {
-		x.fail("A3: something is left after deadline + F, and the process goes on")
+		x.fail("A3: children remain after deadline + F, but the process did not exit")
 	}
 	if x.by != 0 && x.now >= x.by {
-		x.fail("P3: the goodbye did not end by its instant")
+		x.fail("P3: the goodbye missed its deadline")
 	}
 }
 
@@ -118,7 +118,7 @@ func (x *history) act(a Action) {
 		}
 	case Lease:
 		if x.open && a.Session == x.lease.Session && a.Deadline <= x.lease.Deadline {
-			x.fail("A1: the deadline fell")
+			x.fail("A1: the deadline moved backward")
 		}
 		if a.Session != x.lease.Session {
 			x.marks = map[sup.Key]sup.Incarnation{}
@@ -211,7 +211,7 @@ func keysOf[V any](m map[sup.Key]V) []sup.Key {
 	return keys
 }
 
-// lead is the leader taking a frame.
+// lead makes the leader process a frame.
 func (x *history) lead(f lease.FromAgent) {
 	say := func(a lease.ToAgent) { x.down = append(x.down, a) }
 	if f.Hello != nil {
@@ -251,7 +251,7 @@ func (x *history) lead(f lease.FromAgent) {
 
 var historyKeys = []sup.Key{key("a"), key("b"), key("c")}
 
-// order is the leader wanting something.
+// order makes the leader send an order.
 func (x *history) order() {
 	if !x.live {
 		return
@@ -284,7 +284,7 @@ func (x *history) deliver(f lease.ToAgent) {
 	x.step(Received{Stream: id, Frame: f})
 }
 
-// pass lets time go by; a paused process hears its timer only at the end.
+// pass advances time. A paused process sees its timer only at the end.
 func (x *history) pass(d int64, paused bool) {
 	end := x.now + d
 	for !paused && !x.over && x.bad == "" && x.wake <= end {
@@ -331,7 +331,7 @@ func (x *history) random() {
 	case p < 95:
 		x.step(GuardianLapsed{Session: x.lease.Session})
 	case p < 96:
-		if x.live && x.now > x.expiry { // by time-out (L1)
+		if x.live && x.now > x.expiry { // by timeout (L1)
 			x.freeAll(true)
 			x.live = false
 		}
@@ -350,7 +350,7 @@ func (x *history) random() {
 	}
 }
 
-// child lets something become of a child. One that was fenced ends.
+// child generates an event for a child. A fenced child exits.
 func (x *history) child(ends bool) {
 	for _, k := range keysOf(x.held) {
 		c := x.held[k]
@@ -370,7 +370,7 @@ func (x *history) child(ends bool) {
 	}
 }
 
-// settle ends all trouble; the agent must come to a lease and tell everything.
+// settle stops all faults. The agent must then obtain a lease and deliver every report.
 func (x *history) settle() {
 	x.up, x.streams = nil, x.streams+1
 	x.current = x.streams
@@ -455,7 +455,7 @@ func TestRulesHoldInManyLongHistories(t *testing.T) {
 		lapses += x.m.Status().Lapses
 	}
 	if spawned < 400 || lapses < 200 {
-		t.Errorf("only %d incarnations and %d lapses: nothing was tried", spawned, lapses)
+		t.Errorf("only %d incarnations and %d lapses: insufficient coverage", spawned, lapses)
 	}
 }
 

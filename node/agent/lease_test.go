@@ -40,7 +40,7 @@ func TestA1_AnswerCountsForItsOwnRenewalAndOnlyOnce(t *testing.T) {
 		t.Errorf("its duplicate gave %v", l)
 	}
 	if l := find[Lease](answer(9)); len(l) != 0 {
-		t.Errorf("an answer to nothing gave %v", l)
+		t.Errorf("an unsolicited answer gave %v", l)
 	}
 	if l := find[Lease](answer(3)); len(l) != 1 || l[0].Deadline != start+2*h+ttl {
 		t.Errorf("the answer to the newer one gave %v", l)
@@ -67,11 +67,11 @@ func TestA5_ForeignOrZeroGrantIsIgnored(t *testing.T) {
 		r.wantNothing()
 	}
 	if r.grant(); len(find[Lease](r.got)) != 1 {
-		t.Errorf("the true one after them: %v", r.got)
+		t.Errorf("the valid grant that followed: %v", r.got)
 	}
 }
 
-// An agent uses the TTL, F and H of its newest grant, whatever its file says.
+// An agent uses the TTL, F and H of its newest grant, regardless of its config file.
 func TestA1_SettingsComeFromGrant(t *testing.T) {
 	r := leased(t, 1)
 	r.pass(h)
@@ -154,7 +154,7 @@ func TestA3_ResumedProcessFencesBeforeQueuedEvents(t *testing.T) {
 				t.Errorf("did %v", r.got)
 			}
 			if has[Lease](r.got) || has[Spawn](r.got) {
-				t.Errorf("went on: %v", r.got)
+				t.Errorf("kept running: %v", r.got)
 			}
 		})
 	}
@@ -186,7 +186,7 @@ func TestA3_TimelyFenceKeepsProcessRunning(t *testing.T) {
 	r.now += ttl/6 - 1
 	r.end("a", 10, sup.ExitKilled)
 	if acts := r.pass(10 * sec); has[Exit](acts) {
-		t.Errorf("exit although all ended: %v", acts)
+		t.Errorf("the agent exited although all children had exited: %v", acts)
 	}
 }
 
@@ -221,19 +221,19 @@ func TestA4_LapseIsFinal(t *testing.T) {
 	r.frame(lease.ToAgent{Spawns: []lease.Spawn{{Session: session(1), Key: key("b"), Inc: inc(11)}}})
 	r.wantNothing()
 	r.end("a", 10, sup.ExitKilled)
-	r.wantTold() // its slot is freed by the next registration
+	r.wantSentReports() // its slot is freed by the next registration
 }
 
 func TestA4_LapseCauses(t *testing.T) {
 	for name, ev := range map[string]Event{
-		"refused":                  Received{1, lease.ToAgent{Refused: &lease.Refused{Session: session(3), Gen: 1}}},
-		"a newer generation":       Received{1, lease.ToAgent{Refused: &lease.Refused{Gen: 2}}},
-		"welcomed as another":      Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session(4), Live: true, TTL: ttl, H: h}}},
-		"welcomed as dead":         Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session(3), TTL: ttl, H: h}}},
-		"welcomed by a newer gen":  Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 2, Current: session(3), Live: true, TTL: ttl, H: h}}},
-		"the guardian's timer":     GuardianLapsed{},
-		"its timer of the session": GuardianLapsed{Session: session(3)},
-		"the guardian is lost":     GuardianLost{},
+		"refused":                        Received{1, lease.ToAgent{Refused: &lease.Refused{Session: session(3), Gen: 1}}},
+		"a newer generation":             Received{1, lease.ToAgent{Refused: &lease.Refused{Gen: 2}}},
+		"welcomed with another session":  Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session(4), Live: true, TTL: ttl, H: h}}},
+		"welcomed as dead":               Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session(3), TTL: ttl, H: h}}},
+		"welcomed by a newer gen":        Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 2, Current: session(3), Live: true, TTL: ttl, H: h}}},
+		"the guardian's timer":           GuardianLapsed{},
+		"guardian timer of this session": GuardianLapsed{Session: session(3)},
+		"the guardian is lost":           GuardianLost{},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := leased(t, 3)
@@ -244,12 +244,12 @@ func TestA4_LapseCauses(t *testing.T) {
 		})
 	}
 	for name, ev := range map[string]Event{
-		"another session refused":   Received{1, lease.ToAgent{Refused: &lease.Refused{Session: session(2), Gen: 1}}},
-		"a refusal on an old one":   Received{9, lease.ToAgent{Refused: &lease.Refused{Session: session(3), Gen: 1}}},
-		"welcomed by the past":      Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session(2), Live: true, TTL: ttl, H: h}}},
-		"an old guardian's timer":   GuardianLapsed{Session: session(2)},
-		"the stream went":           StreamDown{Stream: 1},
-		"a stale registered answer": Received{1, lease.ToAgent{Registered: &lease.Registered{Nonce: 5, Session: session(4)}}},
+		"another session refused":    Received{1, lease.ToAgent{Refused: &lease.Refused{Session: session(2), Gen: 1}}},
+		"a refusal on an old stream": Received{9, lease.ToAgent{Refused: &lease.Refused{Session: session(3), Gen: 1}}},
+		"a stale welcome":            Received{1, lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session(2), Live: true, TTL: ttl, H: h}}},
+		"an old guardian's timer":    GuardianLapsed{Session: session(2)},
+		"the stream closed":          StreamDown{Stream: 1},
+		"a stale registered answer":  Received{1, lease.ToAgent{Registered: &lease.Registered{Nonce: 5, Session: session(4)}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := leased(t, 3)
@@ -273,11 +273,12 @@ func TestStaleLeaderIsDisconnected(t *testing.T) {
 	}
 	r.frame(lease.ToAgent{Refused: &lease.Refused{Session: session(3), Gen: 1}})
 	if has[Fence](r.got) {
-		t.Errorf("believes it: %v", r.got)
+		t.Errorf("accepted: %v", r.got)
 	}
 }
 
-// It is cut off, with a lease or before it was ever granted one, an operator removes it meanwhile, and the process goes on.
+// A node is partitioned, with or without a lease, and an operator removes it while its process keeps
+// running.
 func TestRemovedNodeRejoins(t *testing.T) {
 	for name, granted := range map[string]bool{"its lease has lapsed": true, "it never had one": false} {
 		t.Run(name, func(t *testing.T) {
@@ -347,7 +348,8 @@ func TestSilentStreamIsClosed(t *testing.T) {
 	}
 }
 
-// A new leader that grants and never welcomes is hung up like a silent one, only later.
+// An agent disconnects from a leader that grants but sends no Welcome, though later than from a
+// silent one.
 func TestUnansweredHelloClosesStream(t *testing.T) {
 	r := leased(t, 1)
 	r.step(StreamDown{Stream: 1})
@@ -355,7 +357,7 @@ func TestUnansweredHelloClosesStream(t *testing.T) {
 	r.pass(h)
 	r.grant()
 	if acts := r.pass(h + ttl/3 - 1); has[Hangup](acts) {
-		t.Fatal("hung up a leader that has just granted")
+		t.Fatal("disconnected from a leader that had just granted a lease")
 	}
 	if !has[Hangup](r.pass(1)) || !r.m.live() {
 		t.Errorf("it waits for a welcome with %d left", r.m.left())

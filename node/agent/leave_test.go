@@ -37,7 +37,7 @@ func TestP3_LeaderMovesChildrenThenProcessLeaves(t *testing.T) {
 		t.Fatalf("stop %v", r.got)
 	}
 	r.end("a", 10, sup.ExitShutdown)
-	r.wantTold("a 10 ended shutdown")
+	r.wantSentReports("a 10 ended shutdown")
 	if len(goodbyes(r.got)) != 0 {
 		t.Error("done before the report is acknowledged")
 	}
@@ -63,7 +63,7 @@ func TestP3_GoodbyeIsResentToEveryLeader(t *testing.T) {
 	}
 }
 
-// A leader that hears of the end first would start the child here again.
+// A leader that learns of the exit first would start the child here again.
 func TestP3_NewLeaderGetsGoodbyeWithReports(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
@@ -102,7 +102,7 @@ func TestP3_WithNoOtherNodeChildrenStopInPlace(t *testing.T) {
 		t.Fatalf("stops %v", got)
 	}
 	r.end("a", 10, sup.ExitShutdown)
-	r.wantTold() // no exit: Left frees its slot, uncounted
+	r.wantSentReports() // no exit: Left frees its slot, uncounted
 	if got := goodbyes(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || !got[0].Done || got[0].Why != "no eligible node" {
 		t.Fatalf("then %v", r.got)
 	}
@@ -194,7 +194,7 @@ func TestP3_MoveIsReportedAsMoved(t *testing.T) {
 	r.end("a", 10, sup.ExitShutdown)
 	r.wantReport("a", 10, fsm.ReportMoved)
 	move("b", 11)
-	r.stop("b", 11, sec) // the Move is committed, or another stop has overtaken it
+	r.stop("b", 11, sec) // the Move is committed, or another stop has superseded it
 	r.end("b", 11, sup.ExitShutdown)
 	r.wantReport("b", 11, fsm.ReportEnded)
 	r.stop("c", 12, sec)
@@ -205,7 +205,7 @@ func TestP3_MoveIsReportedAsMoved(t *testing.T) {
 	r.wantReport("d", 13, fsm.ReportMoved)
 }
 
-// wantReport wants the newest report of an incarnation to be of a kind.
+// wantReport checks the kind of an incarnation's newest report.
 func (r *rig) wantReport(k string, inc uint64, kind fsm.ReportKind) {
 	r.t.Helper()
 	for _, s := range find[Send](r.got) {
@@ -253,7 +253,7 @@ func TestP3_LeaderStopDuringInPlaceStopIsHandover(t *testing.T) {
 	r.frame(lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "no eligible node"}})
 	r.stop("a", 10, sec)
 	r.end("a", 10, sup.ExitShutdown)
-	r.wantTold("a 10 ended shutdown")
+	r.wantSentReports("a 10 ended shutdown")
 	r.ack("a", 10, fsm.ReportEnded)
 	r.frame(lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 	r.wantLeft()

@@ -35,13 +35,13 @@ func TestA4_BeforeFirstGrantNothingRuns(t *testing.T) {
 	if has[Spawn](r.got) {
 		t.Fatalf("spawned without a grant: %v", r.got)
 	}
-	r.wantTold("b 11 ended shutdown")
+	r.wantSentReports("b 11 ended shutdown")
 	got := find[Spawn](r.grant())
 	if len(got) != 2 || got[0].Key != key("a") || got[1].Key != key("c") {
 		t.Fatalf("after the grant: %v", got)
 	}
 	if !first[Lease](r.got) {
-		t.Errorf("spawned before the lease was told: %v", r.got)
+		t.Errorf("spawned before the lease was announced: %v", r.got)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestA4_RetriesWithNewNonceAndTakesOnlyNewestAnswer(t *testing.T) {
 	}
 	r.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: one, Session: session(2), Current: session(2)}})
 	if !r.m.session.IsZero() {
-		t.Fatal("the answer to an older attempt was taken")
+		t.Fatal("the answer to an older attempt was accepted")
 	}
 	stale := registers(r.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: again[0].Nonce, Current: session(2)}}))
 	if len(stale) != 1 || stale[0].Replaces != session(2) {
@@ -95,7 +95,7 @@ func TestA4_RetriesWithNewNonceAndTakesOnlyNewestAnswer(t *testing.T) {
 	}
 	r.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: stale[0].Nonce, Session: session(9)}})
 	if r.m.session != session(3) {
-		t.Error("a second answer was taken")
+		t.Error("a second answer was accepted")
 	}
 }
 
@@ -129,7 +129,7 @@ func TestGenerations(t *testing.T) {
 		r.step(StreamUp{Stream: 1})
 		r.frame(lease.ToAgent{Welcome: &lease.Welcome{Gen: 3, Current: session(1), Live: true, TTL: ttl, H: h}})
 		if len(registers(r.got)) != 0 {
-			t.Fatalf("registers in the past: %v", r.got)
+			t.Fatalf("registered in an older generation: %v", r.got)
 		}
 		if hung := find[Hangup](r.pass(h)); len(hung) != 1 {
 			t.Errorf("keeps the stream: %v", hung)
@@ -141,7 +141,7 @@ func TestGenerations(t *testing.T) {
 			t.Errorf("does not register: %v", r.got)
 		}
 	})
-	t.Run("a session of an older one is over before it begins", func(t *testing.T) {
+	t.Run("a session from an older generation must be discarded", func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.Gen = 5 })
 		r.step(StreamUp{Stream: 1})
 		r.frame(lease.ToAgent{Welcome: &lease.Welcome{Gen: 5, TTL: ttl, H: h}})

@@ -32,7 +32,7 @@ func inc(e uint64) sup.Incarnation { return sup.Incarnation{Gen: 1, Index: e} }
 
 func key(id string) sup.Key { return sup.Key{Supervisor: "s", Child: sup.ChildID(id)} }
 
-// rig is a machine with somebody who plays its leader and its runner.
+// rig is a machine with a simulated leader and runner.
 type rig struct {
 	t   *testing.T
 	m   *Machine
@@ -54,7 +54,7 @@ func (r *rig) step(ev Event) []Action {
 	return r.got
 }
 
-// pass lets time go by without an event but the wakes that the machine asked for.
+// pass advances time, delivering only the wakeups that the machine requested.
 func (r *rig) pass(d int64) (all []Action) {
 	r.t.Helper()
 	end := r.now + d
@@ -181,8 +181,8 @@ func goodbyes(acts []Action) []*lease.Goodbye {
 	return sent(acts, func(f lease.FromAgent) *lease.Goodbye { return f.Goodbye })
 }
 
-// told returns the reports as "child e kind".
-func told(acts []Action) (all []string) {
+// sentReports returns the reports as "child e kind".
+func sentReports(acts []Action) (all []string) {
 	kinds := map[fsm.ReportKind]string{fsm.ReportRunning: "running", fsm.ReportEnded: "ended", fsm.ReportInitFailed: "init_failed", fsm.ReportHanging: "hanging"}
 	for _, s := range find[Send](acts) {
 		for _, r := range s.Frame.Reports {
@@ -199,9 +199,9 @@ func told(acts []Action) (all []string) {
 	return all
 }
 
-func (r *rig) wantTold(want ...string) {
+func (r *rig) wantSentReports(want ...string) {
 	r.t.Helper()
-	if got := told(r.got); !slices.Equal(got, want) {
+	if got := sentReports(r.got); !slices.Equal(got, want) {
 		r.t.Errorf("reports %q, want %q", got, want)
 	}
 }

@@ -23,7 +23,7 @@ const (
 	envWay  = "CRASH_TEST_WAY"
 )
 
-// ways are how code of an actor, or of nobody, ends the process that runs it.
+// ways lists the ways in which code, inside or outside an actor, can crash its process.
 var ways = map[string]struct {
 	init, handler func()
 	want          *sup.Crash
@@ -34,9 +34,9 @@ var ways = map[string]struct {
 		want: &sup.Crash{Why: "panic: no such table", Behavior: "bomb"}},
 	"a timer": {init: func() { time.AfterFunc(0, func() { panic("late") }) },
 		want: &sup.Crash{Why: "panic: late"}},
-	"a stack without end": {init: func() { debug.SetMaxStack(1 << 20); deeper(0) },
+	"a stack overflow": {init: func() { debug.SetMaxStack(1 << 20); deeper(0) },
 		want: &sup.Crash{Why: "a fatal error of Go's runtime", Child: w1, Incarnation: sup.Incarnation{Gen: 1, Index: 5}, Behavior: "bomb"}},
-	"a map that two write": {init: func() { twoWriters() },
+	"concurrent map writes": {init: func() { twoWriters() },
 		want: &sup.Crash{Why: "a fatal error of Go's runtime", Child: w1, Incarnation: sup.Incarnation{Gen: 1, Index: 5}, Behavior: "bomb"}},
 	"os.Exit": {init: func() { os.Exit(2) }},
 	"SIGQUIT": {init: func() { _ = syscall.Kill(os.Getpid(), syscall.SIGQUIT) }},
@@ -54,7 +54,7 @@ func twoWriters() {
 	}
 }
 
-// deeper ends when its stack does: n never falls below zero before.
+// deeper recurses until the stack overflows; n is never negative.
 func deeper(n int) int {
 	if depth = n; n < 0 {
 		return n
@@ -78,7 +78,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// end runs an actor that ends the process.
+// end runs an actor that crashes the process.
 func end(init, handler func()) {
 	hit := actor.DefineCast[int]("hit")
 	b := actor.New("bomb", func(*actor.Context, struct{}) (int, error) {
@@ -109,7 +109,7 @@ func TestCrashAttribution(t *testing.T) {
 			cmd := exec.Command("/proc/self/exe")
 			cmd.Env = append(os.Environ(), envFile+"="+path, envWay+"="+name)
 			if out, err := cmd.CombinedOutput(); err == nil {
-				t.Fatalf("it ended well: %s", out)
+				t.Fatalf("the process exited cleanly: %s", out)
 			}
 			text, err := os.ReadFile(path)
 			if err != nil {

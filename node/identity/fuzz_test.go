@@ -7,7 +7,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Whatever one field of state.db becomes, the file is refused or this node is the one that it was.
+// If any one field of state.db is corrupted, either the file is rejected or the identity is
+// unchanged.
 func FuzzLoad(f *testing.F) {
 	is := record{ID: "31467720-088b-41b0-a1df-ef2763935826", Name: "n1", Cluster: "c", Gen: 3, Raft: true, location: location{device: 1, inode: 2, machine: "m"}}
 	for _, field := range append(is.fields(), [2]string{"sum", is.sum()}, [2]string{"place_sum", is.placeSum()}) {
@@ -30,7 +31,7 @@ func FuzzLoad(f *testing.F) {
 			t.Fatal(err)
 		}
 		got, found, err := load(db)
-		got.location = is.location // which has a sum of its own
+		got.location = is.location // has its own checksum
 		if err == nil && (!found || got != is) {
 			t.Errorf("%s = %q: %+v", key, value, got)
 		}

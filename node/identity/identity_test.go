@@ -76,7 +76,7 @@ func open(t *testing.T, dir string) *Identity {
 	return i
 }
 
-// refused opens a directory as n1 and wants it refused with these words.
+// refused opens a directory as n1 and expects an error containing the given text.
 func refused(t *testing.T, dir string, words ...string) {
 	t.Helper()
 	i, err := Open(context.Background(), Options{Dir: dir, Name: "n1", Wait: -1})
@@ -149,7 +149,7 @@ func TestP1_SecondProcessIsRefusedByName(t *testing.T) {
 	}
 	_, err = Adopt(dir)
 	expect.Error(t, err, "process "+strconv.Itoa(pid))
-	first.kill() // kill -9 lets go of it
+	first.kill() // kill -9 releases the lock
 	open(t, dir).Close()
 
 	mine := open(t, dir)
@@ -198,7 +198,7 @@ func TestP1_CopiedDirectoryIsRefusedUntilAdopted(t *testing.T) {
 	if _, err := Open(context.Background(), Options{Dir: copied, Name: "n1"}); !errors.As(err, &ce) {
 		t.Errorf("%T", err)
 	}
-	open(t, dir).Close() // the original is as good as ever
+	open(t, dir).Close() // the original is still valid
 
 	got, err := Adopt(copied)
 	if want := (Adopted{Name: "n1", ID: id, Cluster: "c1"}); err != nil || got != want {
@@ -260,7 +260,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	}
 }
 
-// raftLog makes what stands for a Raft log.
+// raftLog creates a placeholder Raft log.
 func raftLog(t *testing.T, i *Identity) string {
 	t.Helper()
 	path := filepath.Join(i.RaftDir(), "raft.db")

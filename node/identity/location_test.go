@@ -21,19 +21,20 @@ func TestP1_DiskMayBeRenumberedAndNotCopied(t *testing.T) {
 		{"a copy on another file system with the same inode, whose device has the old number", func(p *location) { p.system = "ext4-b" }, false},
 		{"a clone of the disk beside it", func(p *location) { p.device++; p.disk = "serial 2" }, false},
 		{"another machine", func(p *location) { p.machine = "n" }, false},
-		{"another number, and no word of the disk", func(p *location) { p.device++; p.disk = "" }, false},
-		{"another number, and no word of the file system", func(p *location) { p.device++; p.system = "" }, false},
-		{"the same number, and no word of either", func(p *location) { p.system, p.disk = "", "" }, true},
+		{"another number, disk unknown", func(p *location) { p.device++; p.disk = "" }, false},
+		{"another number, file system unknown", func(p *location) { p.device++; p.system = "" }, false},
+		{"the same number, both unknown", func(p *location) { p.system, p.disk = "", "" }, true},
 	} {
 		now := made
 		c.move(&now)
 		if made.same(now) != c.same || now.same(made) != c.same {
-			t.Errorf("%s: the same is %t", c.name, !c.same)
+			t.Errorf("%s: same = %t", c.name, !c.same)
 		}
 	}
 }
 
-// A record that a former version wrote, or changed, counts as one that says nothing of the file system; it is filled in.
+// A record written or changed by an older version is treated as having no file system information,
+// which is then filled in.
 func TestOldRecordGainsFileSystemID(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	i := open(t, dir)

@@ -18,13 +18,13 @@ func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w.want(len(w.spawns(acts, "n1")) == 1, "spawned")
 	w.seen()
 	w.advance(499 * ms)
-	w.want(len(w.spawns(w.seen(), "n1")) == 0, "not again before H")
+	w.want(len(w.spawns(w.seen(), "n1")) == 0, "not resent before H")
 	w.advance(ms)
-	w.want(len(w.spawns(w.seen(), "n1")) == 1, "again after H")
+	w.want(len(w.spawns(w.seen(), "n1")) == 1, "resent after H")
 	w.running()
 	w.seen()
 	w.advance(2 * second)
-	w.want(len(w.spawns(w.seen(), "n1")) == 0, "not when it runs")
+	w.want(len(w.spawns(w.seen(), "n1")) == 0, "not resent once the child runs")
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x")}})
 	acts = w.commit()
 	st := w.stops(acts, "n1")
@@ -39,7 +39,7 @@ func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w.settle()
 	w.seen()
 	w.advance(2 * second)
-	w.want(len(w.stops(w.seen(), "n1")) == 0 && len(w.m.orders.of) == 0, "not when it is gone")
+	w.want(len(w.stops(w.seen(), "n1")) == 0 && len(w.m.orders.of) == 0, "not resent once the child has exited")
 }
 
 func TestHelloIsReconciledWithState(t *testing.T) {
@@ -69,7 +69,7 @@ func TestHelloIsReconciledWithState(t *testing.T) {
 	w.settle()
 	w.seen()
 	w.advance(500 * ms)
-	w.want(len(w.stops(w.seen(), "n1")) == 1, "and no more once it has ended")
+	w.want(len(w.stops(w.seen(), "n1")) == 1, "not resent once the stray has exited")
 }
 
 func TestOrdersSpawnNothingBeforeFirstGrant(t *testing.T) {
@@ -80,7 +80,7 @@ func TestOrdersSpawnNothingBeforeFirstGrant(t *testing.T) {
 	w.from("n1", lease.FromAgent{Register: w.registration("n1")})
 	w.ask(start("a", nil, "x"))
 	w.settle()
-	w.want(w.node(key("a", "x")) == "n1", "a freshly registered node is placed on")
+	w.want(w.node(key("a", "x")) == "n1", "a newly registered node receives placements")
 	w.want(len(w.spawns(w.seen(), "n1")) == 0, "nothing is spawned before the first grant")
 	w.session["n1"] = w.st.Node("n1").Session
 	w.renew("n1", 0)
@@ -129,9 +129,9 @@ func TestOrdersComeInBoundedFrames(t *testing.T) {
 		n += len(f.Spawns)
 	}
 	w.want(n == 2000 && large == 2, "%d spawns, %d large frames", n, large)
-	// Unconfirmed, they are repeated one frame's worth an H.
+	// Unconfirmed orders are resent at one frame per H.
 	w.advance(500 * ms)
-	w.want(len(w.spawns(w.seen(), "n1")) <= lease.MaxBatch, "a repetition is bounded")
+	w.want(len(w.spawns(w.seen(), "n1")) <= lease.MaxBatch, "resends are bounded")
 	w.advance(10 * second)
 	w.want(len(w.spawns(w.seen(), "n1")) <= 21*lease.MaxBatch, "always")
 }
@@ -150,11 +150,11 @@ func TestOrdersOfLostSessionAreForgotten(t *testing.T) {
 	w.ask(start("a", sup.OnNode("n2"), "x"))
 	w.settle()
 	w.down("n2")
-	w.want(len(w.m.orders.of) == 0, "the stream's end forgets them")
+	w.want(len(w.m.orders.of) == 0, "closing the stream drops the orders")
 	w.up("n2")
-	w.want(len(w.spawns(w.seen(), "n2")) == 1, "the Hello finds them again")
+	w.want(len(w.spawns(w.seen(), "n2")) == 1, "the Hello restores the orders")
 	w.join("n2")
-	w.want(len(w.m.orders.of) == 1, "the new session's order alone")
+	w.want(len(w.m.orders.of) == 1, "only the new session's order is sent")
 }
 
 func TestOrdersAreResentAfterStaleSessionFrame(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// waiting is a leader with a child, "x", that waits a second before it is started again.
+// waiting returns a leader whose child "x" is in a one-second backoff.
 func waiting(t *testing.T) *world {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
@@ -21,7 +21,7 @@ func waiting(t *testing.T) *world {
 	return w
 }
 
-// S20: the leader places a child as soon as its wait is over, and does nothing about it before.
+// S20: the leader places a child as soon as its backoff ends, and not before.
 func TestS20ChildIsPlacedAfterBackoff(t *testing.T) {
 	w := waiting(t)
 	x := w.st.Child(key("a", "x"))
@@ -40,12 +40,12 @@ func TestS20ChildIsPlacedAfterBackoff(t *testing.T) {
 	w.want(w.node(key("a", "x")) != "", "it is placed: %+v", w.st.Child(key("a", "x")))
 }
 
-// A new leader waits for the rest of it.
+// A new leader waits out the remaining backoff.
 func TestS20NewLeaderWaitsRemainingBackoff(t *testing.T) {
 	w := waiting(t)
 	at := w.st.Child(key("a", "x")).NotBefore
 	w.run(400 * ms)
-	w.apply(fsm.Entry{Clock: at - 600*ms}) // the last that the old leader wrote
+	w.apply(fsm.Entry{Clock: at - 600*ms}) // the old leader's last entry
 	w.lead()
 	w.ready("n1", "n2", "n3")
 	w.settle()

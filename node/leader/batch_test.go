@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The bound of an entry holds whatever its commands say.
+// The size estimate of an entry is an upper bound for any command.
 func TestCommandSizeEstimateIsUpperBound(t *testing.T) {
 	child := sup.ChildSpec{ID: "c", Behavior: "exec", Args: sup.Args(strings.Repeat("x", 1000)), Require: map[string]string{},
 		Selector: &sup.Selector{Kind: sup.SelectNode, Node: "n1", Fallback: sup.SelectLeastLoaded},

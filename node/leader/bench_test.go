@@ -9,8 +9,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// BenchmarkNodeLoss is the leader's own work when a node of three with a third of the children is lost: from the proof to
-// the last spawn order, commits included (Apply's work too), without disk and network.
+// BenchmarkNodeLoss measures the leader's work when one of three equally loaded nodes is lost: from
+// the proof to the last spawn order, commits included (Apply's work too), without disk and network.
 func BenchmarkNodeLoss(b *testing.B) {
 	for _, children := range []int{1000, 10000, 30000} {
 		b.Run(fmt.Sprint(children), func(b *testing.B) {
@@ -48,7 +48,7 @@ func BenchmarkNodeLoss(b *testing.B) {
 	}
 }
 
-// BenchmarkStart is a manifest of children started at once.
+// BenchmarkStart measures starting all children of a manifest at once.
 func BenchmarkStart(b *testing.B) {
 	const children = 10000
 	for b.Loop() {
@@ -82,7 +82,7 @@ func BenchmarkIdleAgents(b *testing.B) {
 		w.acts = nil
 	}
 	for range 4 {
-		round() // what remains of the start
+		round() // left over from startup
 	}
 	for b.Loop() {
 		round()

@@ -36,7 +36,7 @@ func TestS28MaxPerNodeHoldsWithinOneEntry(t *testing.T) {
 	for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
 		w.want(w.st.CountOf("a", n) == 1, "%s has %d", n, w.st.CountOf("a", n))
 	}
-	// One more than there is room for fails, and says why for each node.
+	// A child that fits nowhere fails, with a reason for each node.
 	spec := child("4")
 	spec.MaxPerNode = 1
 	w.ask(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: spec}})
@@ -112,10 +112,10 @@ func TestS29SpreadHoldsWithinOneEntry(t *testing.T) {
 	w.ask(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: pinned}})
 	w.ask(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: child("8")}})
 	w.settle()
-	w.want(w.node(key("a", "7")) == "n3" && w.node(key("a", "8")) != "n3", "a pin is stronger, the next one evens out: %s %s", w.node(key("a", "7")), w.node(key("a", "8")))
+	w.want(w.node(key("a", "7")) == "n3" && w.node(key("a", "8")) != "n3", "a pin overrides spread, and the next child compensates: %s %s", w.node(key("a", "7")), w.node(key("a", "8")))
 }
 
-// spread comes before the selector, and counts what runs already; a node that a selector names comes before both.
+// Spread takes precedence over the selector and counts running children. A pin overrides both.
 func TestS29SpreadComesBeforeSelector(t *testing.T) {
 	w := zones(t)
 	c := start("a", sup.LeastLoaded, "1", "2", "3", "4")
@@ -134,15 +134,15 @@ func TestS29SpreadComesBeforeSelector(t *testing.T) {
 	w.ask(start("load", sup.OnNode("n1"), "1", "2", "3", "4", "5", "6"))
 	w.settle()
 	w.running()
-	w.want(add("load", "7", sup.LeastLoaded) == "n2" && w.st.CountOn("n3") > w.st.CountOn("n2"), "n2 has least")
+	w.want(add("load", "7", sup.LeastLoaded) == "n2" && w.st.CountOn("n3") > w.st.CountOn("n2"), "n2 is least loaded")
 	w.ask(start("more", sup.OnNode("n2"), "1", "2", "3", "4", "5", "6"))
 	w.settle()
 	w.running()
-	w.want(w.st.CountOn("n3") < min(w.st.CountOn("n1"), w.st.CountOn("n2")), "n3 has least")
+	w.want(w.st.CountOn("n3") < min(w.st.CountOn("n1"), w.st.CountOn("n2")), "n3 is least loaded")
 	got := add("a", "6", nil)
 	w.want(got == "n1" || got == "n2", "zone a has fewest of its children: %s", got)
 	for _, id := range []string{"7", "8"} {
-		w.want(add("a", id, &sup.Selector{Kind: sup.SelectNode, Node: "n3", Fallback: sup.SelectLeastLoaded}) == "n3", "the node that it names is stronger")
+		w.want(add("a", id, &sup.Selector{Kind: sup.SelectNode, Node: "n3", Fallback: sup.SelectLeastLoaded}) == "n3", "a pin overrides spread")
 		w.running()
 	}
 }

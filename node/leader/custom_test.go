@@ -26,8 +26,8 @@ func selectors(names ...string) func(*Config) {
 	}
 }
 
-// questions are those since the last look.
-func (w *world) questions() []Select { return of[Select](w.seen()) }
+// selectorQueries returns the selector queries since the last call.
+func (w *world) selectorQueries() []Select { return of[Select](w.seen()) }
 
 func (w *world) answer(q Select, n sup.NodeName, why string) {
 	w.t.Helper()
@@ -43,24 +43,24 @@ func TestS29CustomSelectorCallsAreSequential(t *testing.T) {
 	w.ask(start("b", sup.Custom("gpu"), "z"))
 	w.want(len(w.log[0].Entry.Placements) == 0, "no prediction: %+v", w.log[0].Entry)
 	w.settle()
-	qs := w.questions()
-	w.want(len(qs) == 2 && qs[0].Key == key("a", "x") && qs[1].Key == key("b", "z"), "one a supervisor: %+v", qs)
+	qs := w.selectorQueries()
+	w.want(len(qs) == 2 && qs[0].Key == key("a", "x") && qs[1].Key == key("b", "z"), "one query per supervisor: %+v", qs)
 	q := qs[0]
 	w.want(q.Selector == "gpu" && len(q.Nodes) == 3 && q.Nodes[1].Name == "n2" && q.Nodes[1].Children == 0 && q.Nodes[1].Behaviors[0] == "job" &&
 		q.Child.Supervisor == "a" && q.Child.Spec.ID == "x", "%+v", q)
 	w.want(w.st.Child(q.Key).Wants, "the slot waits")
 	*q.Child.Spec.ShutdownTimeout, q.Nodes[0].Behaviors[0] = 0, "scribbled"
-	w.want(w.st.Child(q.Key).ShutdownTimeout() > 0 && w.st.Node("n1").Behaviors[0] == "job", "what a selector is given is its own")
+	w.want(w.st.Child(q.Key).ShutdownTimeout() > 0 && w.st.Node("n1").Behaviors[0] == "job", "the selector receives a copy")
 	w.answer(q, "n2", "")
 	w.want(w.node(key("a", "x")) == "n2", "placed on %s", w.node(key("a", "x")))
-	next := w.questions()
-	w.want(len(next) == 1 && next[0].Key == key("a", "y") && next[0].Nodes[1].Children == 1, "the next one sees it: %+v", next)
+	next := w.selectorQueries()
+	w.want(len(next) == 1 && next[0].Key == key("a", "y") && next[0].Nodes[1].Children == 1, "the next query sees the placement: %+v", next)
 	w.answer(qs[1], "n3", "")
 	w.answer(next[0], "n1", "")
 	w.running()
 	w.want(w.node(key("b", "z")) == "n3" && w.node(key("a", "y")) == "n1" && w.st.Supervisor("a").Status == sup.StatusRunning, "all run")
-	w.answer(qs[0], "n3", "") // an answer that comes twice
-	w.want(w.node(key("a", "x")) == "n2" && len(w.questions()) == 0, "answered once")
+	w.answer(qs[0], "n3", "") // duplicate answer
+	w.want(w.node(key("a", "x")) == "n2" && len(w.selectorQueries()) == 0, "answered once")
 }
 
 func TestS29WithoutChoiceNothingIsPlaced(t *testing.T) {
@@ -74,10 +74,10 @@ func TestS29WithoutChoiceNothingIsPlaced(t *testing.T) {
 		{"an error", "gpu", "", "all are busy", sup.CodeNoAvailableNode, `selector "gpu" chose no node: all are busy`},
 		{"no such node", "gpu", "n9", "", sup.CodeNoAvailableNode, `selector "gpu" chose node "n9", which is not eligible`},
 		{"no node", "gpu", "", "", sup.CodeNoAvailableNode, `selector "gpu" chose node ""`},
-		{"words that are no text", "gpu", "", "all \xff busy", sup.CodeNoAvailableNode, "chose no node: all \uFFFD busy"},
-		{"words without end", "gpu", "", strings.Repeat("é", fsm.MaxDetail), sup.CodeNoAvailableNode, "chose no node: ééé"},
-		{"a name without end", "gpu", strings.Repeat("\x00", fsm.MaxDetail), "", sup.CodeNoAvailableNode, `chose node "\x00\x00`},
-		{"it is not there", "best", "", "", sup.CodeSelectorNotRegistered, `the leader, n1, has no selector "best"`},
+		{"invalid UTF-8", "gpu", "", "all \xff busy", sup.CodeNoAvailableNode, "chose no node: all \uFFFD busy"},
+		{"oversized message", "gpu", "", strings.Repeat("é", fsm.MaxDetail), sup.CodeNoAvailableNode, "chose no node: ééé"},
+		{"oversized node name", "gpu", strings.Repeat("\x00", fsm.MaxDetail), "", sup.CodeNoAvailableNode, `chose node "\x00\x00`},
+		{"unregistered selector", "best", "", "", sup.CodeSelectorNotRegistered, `the leader, n1, has no selector "best"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := three(t, selectors("gpu"))
@@ -89,19 +89,19 @@ func TestS29WithoutChoiceNothingIsPlaced(t *testing.T) {
 			spec.Selector = sup.Custom(c.selector)
 			w.ask(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: spec}})
 			w.settle()
-			for _, q := range w.questions() {
+			for _, q := range w.selectorQueries() {
 				w.answer(q, sup.NodeName(c.node), c.why)
 			}
 			o, _, _ := w.st.Outcome("key-" + itoa(w.serial))
 			w.want(o != nil && o.Problem != nil && o.Problem.Code == c.code && strings.Contains(o.Problem.Detail, c.words), "%+v", o)
 			w.want(c.code != sup.CodeSelectorNotRegistered || o.Problem.Selector == c.selector, "%+v", o.Problem)
-			w.want(utf8.ValidString(o.Problem.Detail) && len(o.Problem.Detail) <= fsm.MaxDetail, "%d bytes, which no log may take", len(o.Problem.Detail))
+			w.want(utf8.ValidString(o.Problem.Detail) && len(o.Problem.Detail) <= fsm.MaxDetail, "%d bytes is too large for the log", len(o.Problem.Detail))
 			w.want(w.st.Child(key("a", "x")) == nil, "nothing is kept")
 		})
 	}
 }
 
-// alive is run, with all nodes that are up renewing their leases.
+// alive is like run, but all live nodes renew their leases.
 func (w *world) alive(d int64) {
 	w.t.Helper()
 	for end := w.now + d; w.now < end; {
@@ -127,35 +127,35 @@ func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.Custom("gpu"), "x"))
 	w.settle()
-	w.answer(w.questions()[0], "n1", "")
+	w.answer(w.selectorQueries()[0], "n1", "")
 	w.running()
 	w.seen()
 	w.report(key("a", "x"), fsm.ReportEnded, sup.ExitError)
 	w.settle()
-	q := w.questions()
+	q := w.selectorQueries()
 	w.want(len(q) == 1 && q[0].Child.LastNode == "n1" && q[0].Child.RestartCount == 1, "%+v", q)
 	w.answer(q[0], "", "not now")
 	x := w.st.Child(key("a", "x"))
 	w.want(x.Wants && x.PendingReason == `no_available_node: selector "gpu" chose no node: not now`, "%+v", x)
 	entries := len(w.entries)
 	w.alive(selectorRetryDelay)
-	q = w.questions()
+	q = w.selectorQueries()
 	w.want(len(q) == 1, "asked again: %+v", q)
 	w.answer(q[0], "", "not now")
 	said := 0
 	for _, e := range w.entries[entries:] {
 		said += len(e.Unplaced)
 	}
-	w.want(said == 0, "the same words are proposed once")
+	w.want(said == 0, "an unchanged reason is proposed once")
 	w.alive(selectorRetryDelay)
-	q = w.questions()
+	q = w.selectorQueries()
 	w.want(len(q) == 1, "and again: %+v", q)
 
-	// What has happened since overtakes the answer: the node that it names is lost, so it is asked anew.
+	// The chosen node is lost before the answer arrives, so the selector is queried again.
 	w.apply(fsm.Entry{Commands: []fsm.Command{{NodeDown: &fsm.NodeDown{Node: "n3", Session: w.session["n3"]}}}})
 	w.answer(q[0], "n3", "")
 	w.want(w.st.Child(key("a", "x")).Wants, "not placed on a node that is down")
-	q = w.questions()
+	q = w.selectorQueries()
 	w.want(len(q) == 1 && len(q[0].Nodes) == 2, "%+v", q)
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x")}})
 	w.settle()
@@ -163,7 +163,7 @@ func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 	w.want(w.st.Child(key("a", "x")) == nil && len(w.m.placer.selectorCalls.asking)+len(w.m.placer.selectorCalls.chosen) == 0, "nothing is left of it")
 }
 
-// Behaviors of programs hang, panic and are slow; the leader's loop is not concerned.
+// Application selectors that hang, panic or run slowly do not affect the leader's loop.
 func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan struct{})
@@ -201,7 +201,7 @@ func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
 		if refused != 1 {
 			t.Errorf("%d were refused", refused)
 		}
-		d.end() // what hangs does not hold it up
+		d.end() // a hung selector does not block this
 		close(hang)
 	})
 }

@@ -26,7 +26,7 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 		if res.Status != fsm.Pending {
 			t.Fatalf("result %+v", res)
 		}
-		time.Sleep(time.Second) // virtual: everything that is to happen happens
+		time.Sleep(time.Second) // virtual time: lets all pending work finish
 		for _, c := range []string{"x", "y", "z"} {
 			if p, n := r.phase(key("a", c)); p != fsm.Running {
 				t.Errorf("%s is %s on %q", c, p, n)
@@ -51,7 +51,7 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 		if _, err := r.ReadIndex(context.Background()); !errors.Is(err, ErrOver) {
 			t.Errorf("afterwards: %v", err)
 		}
-		c := newToyConn()
+		c := newFakeConn()
 		r.ServeSync(c) // returns at once
 		<-c.closed
 	})
@@ -101,7 +101,7 @@ func TestDriverCancelsProbeWhenNodeResponds(t *testing.T) {
 		if probing != 1 {
 			t.Errorf("%d probes", probing)
 		}
-		again := &toyAgent{name: "n2", conn: newToyConn(), session: n2.session}
+		again := &fakeAgent{name: "n2", conn: newFakeConn(), session: n2.session}
 		r.tasks.Go(again.run)
 		r.tasks.Go(func() { r.ServeSync(again.conn) })
 		time.Sleep(100 * time.Millisecond)
@@ -138,7 +138,7 @@ func TestDriverResignsWhenOutcomeIsUnknown(t *testing.T) {
 	})
 }
 
-// TestDriverClosesWhileLogHangs: agents are to find the next leader.
+// TestDriverClosesWhileLogHangs: streams close so that agents can find the next leader.
 func TestDriverClosesWhileLogHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
@@ -151,7 +151,7 @@ func TestDriverClosesWhileLogHangs(t *testing.T) {
 			_, err := r.ReadIndex(context.Background())
 			read <- err
 		}()
-		time.Sleep(time.Minute) // virtual; that nothing commits is seen to elsewhere
+		time.Sleep(time.Minute) // virtual time; commit stalls are detected elsewhere
 		began := time.Now()
 		if err := r.over(); err != nil {
 			t.Error(err)
@@ -168,7 +168,7 @@ func TestDriverClosesWhileLogHangs(t *testing.T) {
 func TestDriverClosesImpersonatingStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
-		a := &toyAgent{name: "n2", conn: newToyConn()}
+		a := &fakeAgent{name: "n2", conn: newFakeConn()}
 		a.conn.peer = "n3"
 		r.tasks.Go(a.run)
 		r.ServeSync(a.conn)
@@ -186,9 +186,9 @@ func TestDriverClosesImpersonatingStream(t *testing.T) {
 func TestDriverClosesStalledAgentStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
-		c := newToyConn()
+		c := newFakeConn()
 		r.tasks.Go(func() {
-			for { // it talks and never listens
+			for { // the agent sends but never reads
 				select {
 				case c.toLeader <- lease.FromAgent{Hello: &lease.Hello{Node: "n2", Settings: settings}}:
 				case <-c.closed:
@@ -240,7 +240,7 @@ func TestDriverUnderLoad(t *testing.T) {
 	t.Logf("1000 starts and 1000 reads in %d entries", r.log.count)
 }
 
-// A lease is renewed while an entry before it takes long to be applied, and the Machine can't see the state (F2).
+// A lease is renewed even while a slow apply keeps the Machine from reading the state (F2).
 func TestF2DriverRenewsLeasesWhileEntryIsApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)

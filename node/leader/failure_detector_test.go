@@ -15,7 +15,7 @@ func TestP2NewLeaderProbesEverySilentNodeAtOnce(t *testing.T) {
 	w.want(len(ps) == 2 && ps[0].Node == "n2" && ps[1].Node == "n3", "probes %+v", ps)
 	w.want(ps[0].Session == w.session["n2"] && ps[0].Addr == "127.0.0.1:712", "probe %+v", ps[0])
 	stop := of[ProbeStop](w.up("n2"))
-	w.want(len(stop) == 1 && stop[0].Node == "n2", "n2 is heard of: its probe ends, %+v", stop)
+	w.want(len(stop) == 1 && stop[0].Node == "n2", "hearing from n2 cancels its probe: %+v", stop)
 }
 
 func TestP2RefusedConnectionAfterBrokenSessionIsProof(t *testing.T) {
@@ -24,7 +24,7 @@ func TestP2RefusedConnectionAfterBrokenSessionIsProof(t *testing.T) {
 	w.seen()
 	ps := of[Probe](w.down("n2"))
 	w.want(len(ps) == 1 && ps[0].Session == w.session["n2"], "a broken stream is probed, %+v", ps)
-	w.want(len(w.log) == 0, "and proves nothing")
+	w.want(len(w.log) == 0, "a broken stream proves nothing")
 	w.step(Probed{Node: "n2", Session: w.session["n2"]})
 	w.want(len(w.log) == 0, "a reset or a time-out proves nothing")
 	w.seen()
@@ -60,7 +60,7 @@ func TestP2CommandsHave100MillisecondsMore(t *testing.T) {
 	}
 	w := refused()
 	w.advance(99 * ms)
-	w.want(len(w.log) == 0, "declared dead before")
+	w.want(len(w.log) == 0, "declared dead too early")
 	w.advance(ms)
 	w.want(len(w.log) == 1 && w.log[0].Entry.Commands[0].NodeDown != nil, "declared dead after 100 ms")
 	// A fresh stream of the same session within that time cancels.
@@ -135,10 +135,10 @@ func TestA4RegisterAnswersStaleAndRefused(t *testing.T) {
 	fs = w.frames(w.commit(), "n2")
 	w.want(len(fs) == 1 && fs[0].Registered.Refused != "" && fs[0].Registered.Session.IsZero(), "refused: %+v", fs[0].Registered)
 	w.from("n2", lease.FromAgent{Register: &fsm.Register{Level: format.Version, Node: "n3"}})
-	w.want(len(w.log) == 0, "an agent registers itself alone")
+	w.want(len(w.log) == 0, "an agent can register only itself")
 }
 
-// D1: the cluster's settings count, and a node whose file has others is told which.
+// D1: the cluster's settings take precedence, and a node is warned where its config file differs.
 func TestSettingsMismatchReportsBothValues(t *testing.T) {
 	w := three(t)
 	s := settings
@@ -160,7 +160,7 @@ func TestNewStreamReplacesPrevious(t *testing.T) {
 	w.want(len(cs) == 1 && cs[0].Stream == old, "%+v", cs)
 	w.seen()
 	w.step(StreamDown{Stream: old})
-	w.want(len(of[Probe](w.seen())) == 0, "the end of the former one is no news")
+	w.want(len(of[Probe](w.seen())) == 0, "closing the previous stream has no effect")
 }
 
 func TestRestoreNothingIsPlacedBeforeW(t *testing.T) {
@@ -204,7 +204,7 @@ func TestRestoreHoldSurvivesLeaderChange(t *testing.T) {
 		}
 		w.want(led < wait+second, "no leader ends the hold")
 	}
-	w.want(led >= wait, "released after %d ms of leaders, %d ms are needed", led/ms, wait/ms)
+	w.want(led >= wait, "released after %d ms of leadership, %d ms are needed", led/ms, wait/ms)
 }
 
 func TestRestoreForeignAgentForcesNewGeneration(t *testing.T) {
@@ -220,11 +220,11 @@ func TestRestoreForeignAgentForcesNewGeneration(t *testing.T) {
 		want    uint64 // the generation afterwards
 	}{
 		{"a fresh node", 0, sup.Session{}, 1},
-		{"everyday life", 1, sup.Session{Gen: 1, Seq: 2}, 1},
-		{"a session that is over", 1, sup.Session{Gen: 1, Seq: 1}, 1},
+		{"normal operation", 1, sup.Session{Gen: 1, Seq: 2}, 1},
+		{"an ended session", 1, sup.Session{Gen: 1, Seq: 1}, 1},
 		{"a node that only remembers the generation", 1, sup.Session{}, 1},
 		{"a larger generation", 4, sup.Session{}, 5},
-		{"a session that was never given", 1, sup.Session{Gen: 1, Seq: 99}, 2},
+		{"a session that was never issued", 1, sup.Session{Gen: 1, Seq: 99}, 2},
 	}
 	for _, c := range cases {
 		w := three(t)
@@ -262,8 +262,8 @@ func TestRestoreEqualGenerationIsForeignWhileStateIsHeld(t *testing.T) {
 	w.stream["n2"] = w.serial
 	w.step(StreamUp{Stream: w.serial}, w.frame("n2", lease.FromAgent{Hello: &lease.Hello{Node: "n2", Gen: 2, Settings: settings}}))
 	w.settle()
-	w.want(w.st.Gen() == 3, "an agent that was told of generation 2 by nobody here: generation %d", w.st.Gen())
-	// Told by this leader, it may come back with it.
+	w.want(w.st.Gen() == 3, "the agent learned of generation 2 elsewhere: generation %d", w.st.Gen())
+	// An agent may reconnect with a generation that it learned from this leader.
 	w.serial++
 	w.stream["n2"] = w.serial
 	w.step(StreamUp{Stream: w.serial}, w.frame("n2", lease.FromAgent{Hello: &lease.Hello{Node: "n2", Gen: 3, Settings: settings}}))
@@ -285,16 +285,16 @@ func TestP3GoodbyeMovesChildrenAndThenEndsSession(t *testing.T) {
 	w.from("n2", bye)
 	w.want(len(w.log) == 1 && len(moved(w.log[0].Entry)) == 1 && w.log[0].Entry.Commands[1].Leave != nil, "Leave is proposed once, with the first moves: %+v", w.log)
 	acts := w.commit()
-	w.want(len(w.stops(acts, "n2")) == 1 && w.stops(acts, "n2")[0].Key == key("b", "y"), "what others can take is stopped: %+v", w.stops(acts, "n2"))
+	w.want(len(w.stops(acts, "n2")) == 1 && w.stops(acts, "n2")[0].Key == key("b", "y"), "movable children are stopped: %+v", w.stops(acts, "n2"))
 	w.report(key("b", "y"), fsm.ReportEnded, sup.ExitShutdown)
 	w.settle()
 	y := w.st.Child(key("b", "y"))
 	w.want(y.Phase == fsm.Placed && y.Node != "n2" && y.RestartCount <= 1, "y moves: %+v", y)
 	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 0, "the pinned child runs as long as others move")
 	w.running()
-	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 1, "then the node is told to stop what nobody takes")
+	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 1, "the node is then ordered to stop the unmovable children")
 	w.from("n2", bye)
-	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 1, "and again when it asks again")
+	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 1, "the order is resent on a retry")
 	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Done: true}})
 	w.want(len(w.frames(w.seen(), "n2")) == 0, "no farewell before the commit")
 	acts = w.commit()
@@ -303,16 +303,16 @@ func TestP3GoodbyeMovesChildrenAndThenEndsSession(t *testing.T) {
 	w.want(w.st.Node("n2").Status == fsm.MemberLeft, "n2 has left")
 	w.settle()
 	w.want(w.st.Child(key("a", "p")).PendingReason != "", "the pinned child waits for n2")
-	// Asked again, it is told again.
+	// A retry gets the same response.
 	acts = w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Done: true}})
-	w.want(len(w.frames(acts, "n2")) == 1 && w.frames(acts, "n2")[0].Farewell.Done, "told again")
+	w.want(len(w.frames(acts, "n2")) == 1 && w.frames(acts, "n2")[0].Farewell.Done, "the response is resent")
 }
 
 func TestP3ChildrenStopInPlaceWithoutEligibleNode(t *testing.T) {
 	w := three(t)
 	w.ready("n2")
 	bye := lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}}
-	w.want(len(w.frames(w.from("n2", bye), "n2")) == 0 && len(w.log) == 0, "n1 and n3 may turn up: nothing is decided")
+	w.want(len(w.frames(w.from("n2", bye), "n2")) == 0 && len(w.log) == 0, "n1 and n3 may still connect: nothing is decided")
 	for end := w.now + w3 + second; w.now < end; {
 		w.renew("n2", second)
 		w.run(100 * ms)

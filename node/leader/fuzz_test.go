@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Whatever an agent says, the leader goes on, what it proposes leaves a sound state, and another agent keeps its lease.
+// No agent input crashes the leader, corrupts the state or costs another agent its lease.
 func FuzzWhatAnAgentSays(f *testing.F) {
 	s, k, inc := sup.Session{Gen: 1, Seq: 2}, key("pool", "b"), sup.Incarnation{Gen: 1, Index: 8}
 	for _, said := range []lease.FromAgent{

@@ -28,7 +28,7 @@ func TestL1GrantWaitsForCommitProposedAfterRenewal(t *testing.T) {
 	w.want(len(w.log) == 1, "the read proposed %d entries", len(w.log))
 	acts := w.renew("n2", 2*second)
 	w.want(len(w.grants(acts, "n2")) == 0, "granted before a commit")
-	w.want(len(w.log) == 2, "the first renewal of a term goes at once, %d proposals", len(w.log))
+	w.want(len(w.log) == 2, "the first renewal of a term is proposed immediately, %d proposals", len(w.log))
 	acts = w.commit() // proposed before the renewal came
 	w.want(len(w.grants(acts, "n2")) == 0, "granted by an entry that was proposed before the renewal came")
 	acts = w.commit()
@@ -41,7 +41,7 @@ func TestL1AnyEntryServesAsTick(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.renew("n2", 2*second)
-	w.want(len(w.log) == 0, "a renewal with time left is gathered")
+	w.want(len(w.log) == 0, "a renewal with time left is batched")
 	w.ask(start("a", nil, "x"))
 	w.want(len(w.log) == 1 && w.log[0].Entry.Commands[0].StartSupervisor != nil, "the request is proposed at once")
 	acts := w.commit()
@@ -144,7 +144,7 @@ func TestL3WaitsForLargerTTLUntilItIsRetired(t *testing.T) {
 		if mut != "" {
 			continue
 		}
-		// It is retired by a leader that waited the old W, and from then on the small one counts.
+		// A leader retires the old TTL after waiting the old W. The smaller TTL then applies.
 		for w.st.Retiring() != 0 && w.now < 1010*second {
 			w.renew("n1", 400*ms)
 			w.run(50 * ms)
@@ -158,7 +158,7 @@ func TestL3WaitsForLargerTTLUntilItIsRetired(t *testing.T) {
 		}
 		w.renew("n1", 0)
 		w.settle()
-		w.want(w.m.members["n1"].expiry == w.now+small, "the small W counts now")
+		w.want(w.m.members["n1"].expiry == w.now+small, "the smaller W now applies")
 	}
 }
 
@@ -172,8 +172,8 @@ func TestL4NoGrantAfterNodeDownIsProposed(t *testing.T) {
 			w.run(50 * ms)
 		}
 		w.renew("n2", 0)    // its Tick is proposed …
-		w.advance(110 * ms) // … before its end is
-		w.want(len(downs(w.seen())) == 1, "the end of n2 is proposed")
+		w.advance(110 * ms) // … before its NodeDown
+		w.want(len(downs(w.seen())) == 1, "NodeDown is proposed for n2")
 		w.commit()
 		granted := len(w.grants(w.seen(), "n2")) > 0
 		w.want(granted == (mut != ""), "mutant %q: granted %v", mut, granted)
@@ -224,7 +224,8 @@ func TestClusterTimePausesWithoutLeader(t *testing.T) {
 	w.want(w.st.Clock() == 6*second, "cluster time %d", w.st.Clock())
 }
 
-// What the Machine vouches for is granted by the commit of whatever went to the log after it came, while the Machine is busy.
+// While the Machine is busy, a renewal of a session that it has approved is granted by the commit of
+// any entry proposed after the renewal arrived.
 func TestF2RenewalFastPath(t *testing.T) {
 	w := three(t)
 	r := w.m.renewals
@@ -245,7 +246,7 @@ func TestF2RenewalFastPath(t *testing.T) {
 	w.want(len(grants) == 1 && grants[0].Frame.Grant.Seq == 101 && grants[0].Until == w.now+2*second, "grants %+v", grants)
 	w.want(r.Due() == never, "nothing waits")
 
-	w.now += w3 // the last that the Machine knows to have been granted is over, what was granted beside it is not
+	w.now += w3 // the last lease known to the Machine has expired, but the concurrently granted one has not
 	w.step(Tick{})
 	w.want(!w.m.members["n2"].down, "declared dead while its lease may last")
 	ask(102)
@@ -253,10 +254,10 @@ func TestF2RenewalFastPath(t *testing.T) {
 	w.now += ms
 	w.step(Tick{})
 	w.want(w.m.members["n2"].down, "nothing was granted for W")
-	w.want(len(r.Commit(riding, w.now)) == 0, "granted after its end is proposed (L4)")
+	w.want(len(r.Commit(riding, w.now)) == 0, "granted after NodeDown is proposed (L4)")
 }
 
-// An agent with many children needs long for its Hello, and its lease may not last as long: the session is word enough.
+// A large Hello can take longer than the lease, so the session alone is enough to renew.
 func TestF2NewLeaderGrantsBeforeHello(t *testing.T) {
 	for _, c := range []struct {
 		what    string
@@ -266,9 +267,9 @@ func TestF2NewLeaderGrantsBeforeHello(t *testing.T) {
 	}{
 		{"its live session", "", func(w *world) sup.Session { return w.session["n2"] }, true},
 		{"with its own certificate", "n2", func(w *world) sup.Session { return w.session["n2"] }, true},
-		{"with another node's", "n3", func(w *world) sup.Session { return w.session["n2"] }, false},
-		{"one that is nobody's", "", func(*world) sup.Session { return sup.Session{Gen: 9, Seq: 9} }, false},
-		{"one that is being declared dead", "", func(w *world) sup.Session {
+		{"with another node's certificate", "n3", func(w *world) sup.Session { return w.session["n2"] }, false},
+		{"an unknown session", "", func(*world) sup.Session { return sup.Session{Gen: 9, Seq: 9} }, false},
+		{"a session being declared dead", "", func(w *world) sup.Session {
 			w.m.members["n2"].down = true
 			return w.session["n2"]
 		}, false},

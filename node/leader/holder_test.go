@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// What a node says of another node's child counts for nothing.
+// A node's report about another node's child is ignored.
 func TestNodeReportsOnlyItsOwnChildren(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
@@ -22,5 +22,5 @@ func TestNodeReportsOnlyItsOwnChildren(t *testing.T) {
 	}
 	w.from(other, lease.FromAgent{Reports: []fsm.Report{{Key: k, Inc: w.st.Child(k).Inc, Kind: fsm.ReportEnded, Reason: sup.ExitError}}})
 	w.settle()
-	w.want(w.st.Child(k).Phase == fsm.Running, "the word of %s ended the child of %s", other, holder)
+	w.want(w.st.Child(k).Phase == fsm.Running, "a report from %s stopped a child on %s", other, holder)
 }

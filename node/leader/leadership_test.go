@@ -17,22 +17,22 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// toyLog commits entries in memory after a delay.
-type toyLog struct {
+// fakeLog commits entries in memory after a delay.
+type fakeLog struct {
 	delay time.Duration
-	mu    sync.RWMutex // guards what follows
+	mu    sync.RWMutex // guards the fields below
 	st    *fsm.State
-	queue []*toyFuture
-	held  []*toyFuture // while it hangs
+	queue []*fakeFuture
+	held  []*fakeFuture // while it hangs
 	hangs bool
 	lost  bool
 	count int
-	term  uint64        // in which entries are taken
-	known int           // how many of queue are committed
-	busy  chan struct{} // closed when what is being applied is; nil = nothing is
+	term  uint64        // term of new entries
+	known int           // number of committed entries in queue
+	busy  chan struct{} // closed when the current apply finishes; nil if idle
 }
 
-type toyFuture struct {
+type fakeFuture struct {
 	entry   fsm.Entry
 	known   chan struct{} // closed when it is committed, in term
 	term    uint64
@@ -41,15 +41,15 @@ type toyFuture struct {
 	err     error
 }
 
-func newToyLog(delay time.Duration) *toyLog {
-	l := &toyLog{delay: delay, st: fsm.New(), term: 1}
+func newFakeLog(delay time.Duration) *fakeLog {
+	l := &fakeLog{delay: delay, st: fsm.New(), term: 1}
 	l.st.Apply(1, fsm.Entry{Commands: []fsm.Command{
 		{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: settings, Version: format.Version}}, {Establish: &fsm.Establish{Term: 1, Leader: "n1"}},
 	}})
 	return l
 }
 
-func (l *toyLog) View(f func(*fsm.State)) {
+func (l *fakeLog) View(f func(*fsm.State)) {
 	l.idle()
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -57,7 +57,7 @@ func (l *toyLog) View(f func(*fsm.State)) {
 }
 
 // idle waits until nothing is being applied.
-func (l *toyLog) idle() {
+func (l *fakeLog) idle() {
 	l.mu.RLock()
 	busy := l.busy
 	l.mu.RUnlock()
@@ -66,8 +66,8 @@ func (l *toyLog) idle() {
 	}
 }
 
-// apply has an entry applied for d.
-func (l *toyLog) apply(d time.Duration) {
+// apply simulates an apply that takes d.
+func (l *fakeLog) apply(d time.Duration) {
 	busy := make(chan struct{})
 	l.mu.Lock()
 	l.busy = busy
@@ -79,9 +79,9 @@ func (l *toyLog) apply(d time.Duration) {
 	close(busy)
 }
 
-func (l *toyLog) Propose(b []byte) Future {
+func (l *fakeLog) Propose(b []byte) Future {
 	e, err := fsm.Decode(b)
-	f := &toyFuture{entry: e, known: make(chan struct{}), done: make(chan struct{}), err: err}
+	f := &fakeFuture{entry: e, known: make(chan struct{}), done: make(chan struct{}), err: err}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count++
@@ -94,7 +94,7 @@ func (l *toyLog) Propose(b []byte) Future {
 	return f
 }
 
-func (l *toyLog) commit() {
+func (l *fakeLog) commit() {
 	l.mu.Lock()
 	if !l.lost {
 		f := l.queue[l.known]
@@ -117,7 +117,7 @@ func (l *toyLog) commit() {
 	close(f.done)
 }
 
-func (f *toyFuture) Committed(ctx context.Context) (uint64, error) {
+func (f *fakeFuture) Committed(ctx context.Context) (uint64, error) {
 	select {
 	case <-f.known:
 		return f.term, nil
@@ -128,7 +128,7 @@ func (f *toyFuture) Committed(ctx context.Context) (uint64, error) {
 	}
 }
 
-func (f *toyFuture) Wait(ctx context.Context) (fsm.Applied, error) {
+func (f *fakeFuture) Wait(ctx context.Context) (fsm.Applied, error) {
 	select {
 	case <-f.done:
 		return f.applied, f.err
@@ -137,8 +137,8 @@ func (f *toyFuture) Wait(ctx context.Context) (fsm.Applied, error) {
 	}
 }
 
-// toyConn is an agent's stream in memory.
-type toyConn struct {
+// fakeConn is an agent's stream in memory.
+type fakeConn struct {
 	toLeader chan lease.FromAgent
 	toAgent  chan lease.ToAgent
 	once     sync.Once
@@ -146,11 +146,11 @@ type toyConn struct {
 	peer     sup.NodeName
 }
 
-func newToyConn() *toyConn {
-	return &toyConn{toLeader: make(chan lease.FromAgent), toAgent: make(chan lease.ToAgent), closed: make(chan struct{})}
+func newFakeConn() *fakeConn {
+	return &fakeConn{toLeader: make(chan lease.FromAgent), toAgent: make(chan lease.ToAgent), closed: make(chan struct{})}
 }
 
-func (c *toyConn) Recv() (lease.FromAgent, error) {
+func (c *fakeConn) Recv() (lease.FromAgent, error) {
 	select {
 	case f := <-c.toLeader:
 		return f, nil
@@ -159,7 +159,7 @@ func (c *toyConn) Recv() (lease.FromAgent, error) {
 	}
 }
 
-func (c *toyConn) Send(f lease.ToAgent) error {
+func (c *fakeConn) Send(f lease.ToAgent) error {
 	select {
 	case c.toAgent <- f:
 		return nil
@@ -168,29 +168,29 @@ func (c *toyConn) Send(f lease.ToAgent) error {
 	}
 }
 
-func (c *toyConn) Close() error {
+func (c *fakeConn) Close() error {
 	c.once.Do(func() { close(c.closed) })
 	return nil
 }
 
-func (c *toyConn) Peer() sup.NodeName { return c.peer }
+func (c *fakeConn) Peer() sup.NodeName { return c.peer }
 
-func (c *toyConn) say(f lease.FromAgent) {
+func (c *fakeConn) say(f lease.FromAgent) {
 	select {
 	case c.toLeader <- f:
 	case <-c.closed:
 	}
 }
 
-// toyAgent registers, renews every H and does what it is told at once, until its stream ends.
-type toyAgent struct {
+// fakeAgent registers, renews every H and executes orders immediately, until its stream ends.
+type fakeAgent struct {
 	name    sup.NodeName
-	conn    *toyConn
+	conn    *fakeConn
 	session sup.Session
 	grants  atomic.Int64
 }
 
-func (a *toyAgent) run() {
+func (a *fakeAgent) run() {
 	go a.conn.say(lease.FromAgent{Hello: &lease.Hello{Node: a.name, ID: string(a.name), Session: a.session, Settings: settings}})
 	renew := time.NewTicker(time.Duration(settings.HeartbeatInterval))
 	defer renew.Stop()
@@ -231,11 +231,11 @@ func (a *toyAgent) run() {
 	}
 }
 
-// reign is a running driver with its log.
-type reign struct {
+// driverRig is a running driver with its log.
+type driverRig struct {
 	*Driver
 	t       *testing.T
-	log     *toyLog
+	log     *fakeLog
 	tasks   sync.WaitGroup
 	stop    context.CancelFunc
 	ended   chan error
@@ -244,8 +244,8 @@ type reign struct {
 	mu      sync.Mutex // guards probing
 }
 
-func begin(t *testing.T, delay time.Duration, agents ...sup.NodeName) *reign {
-	r := &reign{t: t, log: newToyLog(delay), ended: make(chan error, 1), refuse: map[string]chan struct{}{"127.0.0.1:1": make(chan struct{})}}
+func begin(t *testing.T, delay time.Duration, agents ...sup.NodeName) *driverRig {
+	r := &driverRig{t: t, log: newFakeLog(delay), ended: make(chan error, 1), refuse: map[string]chan struct{}{"127.0.0.1:1": make(chan struct{})}}
 	r.Driver = NewDriver(Options{
 		Machine: Config{Name: "n1", Term: 1}, Clock: clock.NewTimed(), Wall: func() int64 { return time.Now().UnixNano() },
 		View: r.log.View, Propose: r.log.Propose, Logger: hclog.NewNullLogger(),
@@ -275,15 +275,15 @@ func begin(t *testing.T, delay time.Duration, agents ...sup.NodeName) *reign {
 	return r
 }
 
-func (r *reign) agent(n sup.NodeName) *toyAgent {
-	a := &toyAgent{name: n, conn: newToyConn()}
+func (r *driverRig) agent(n sup.NodeName) *fakeAgent {
+	a := &fakeAgent{name: n, conn: newFakeConn()}
 	r.tasks.Go(a.run)
 	r.tasks.Go(func() { r.ServeSync(a.conn) })
 	return a
 }
 
-// over ends the reign and waits for all of it.
-func (r *reign) over() error {
+// over stops the driver and waits for its goroutines.
+func (r *driverRig) over() error {
 	r.stop()
 	err := <-r.ended
 	r.tasks.Wait()
@@ -295,7 +295,7 @@ func request(key string, c fsm.Command) fsm.Command {
 	return c
 }
 
-func (r *reign) ask(key string, c fsm.Command) fsm.Result {
+func (r *driverRig) ask(key string, c fsm.Command) fsm.Result {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
 	defer cancel()
@@ -306,7 +306,7 @@ func (r *reign) ask(key string, c fsm.Command) fsm.Result {
 	return res
 }
 
-func (r *reign) phase(k sup.Key) (p fsm.Phase, n sup.NodeName) {
+func (r *driverRig) phase(k sup.Key) (p fsm.Phase, n sup.NodeName) {
 	r.log.View(func(s *fsm.State) {
 		if c := s.Child(k); c != nil {
 			p, n = c.Phase, c.Node

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// moved are the children that an entry begins to move.
+// moved returns the children that an entry starts moving.
 func moved(e fsm.Entry) (keys []sup.Key) {
 	for _, c := range e.Commands {
 		if c.Move != nil {
@@ -37,7 +37,7 @@ func (w *world) startOn(n sup.NodeName, name sup.Name, behavior string, count in
 	}
 	w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s.WithDefaults(), Home: n}})
 	w.settle()
-	for range count { // those that start in order do so one after another
+	for range count { // ordered children start one at a time
 		if w.running(); w.underWay() == 0 {
 			break
 		}
@@ -67,8 +67,8 @@ func (w *world) underWay() (count int) {
 	return count + w.st.WantingCount()
 }
 
-// ends has a node report the end of what it is to stop, up to limit.
-func (w *world) ends(n sup.NodeName, limit int) {
+// reportExits makes a node report up to limit of its stopping children as exited.
+func (w *world) reportExits(n sup.NodeName, limit int) {
 	w.t.Helper()
 	var rs []fsm.Report
 	for c := range w.st.On(n) {
@@ -105,9 +105,9 @@ func TestDrainMovesAFewCommandsAtATime(t *testing.T) {
 	w.drain("n2", false)
 	w.want(w.stopping("n2") == MaxCommandMoves, "%d move", w.stopping("n2"))
 	for i := 0; w.st.CountOn("n2") > 0; i++ {
-		w.want(i < 100, "it goes on for ever")
+		w.want(i < 100, "the moves never finish")
 		w.want(w.underWay() <= MaxCommandMoves, "%d are missing at once", w.underWay())
-		w.ends("n2", 1)
+		w.reportExits("n2", 1)
 		w.settle()
 		w.running()
 	}
@@ -120,9 +120,9 @@ func TestDrainBatchesNextMoveWithRunningReport(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 12, sup.OneForOne)
 	w.drain("n2", false)
-	w.ends("n2", 3)
+	w.reportExits("n2", 3)
 	w.settle()
-	w.want(w.stopping("n2") == 1, "three are on their way: %d", w.stopping("n2"))
+	w.want(w.stopping("n2") == 1, "three moves are in progress: %d", w.stopping("n2"))
 	w.entries = nil
 	w.running() // a commit for each node
 	begun := 0
@@ -148,7 +148,7 @@ func TestDrainChildrenThatStopAtOnceMoveTogether(t *testing.T) {
 	w.settle()
 	w.want(len(w.entries) == 1 && w.stopping("n2") == 1000, "%d stop after %d entries", w.stopping("n2"), len(w.entries))
 	w.entries = nil
-	w.ends("n2", 1000)
+	w.reportExits("n2", 1000)
 	w.settle()
 	w.want(len(w.entries) <= 2 && w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0, "all are placed after %d entries", len(w.entries))
 }
@@ -159,7 +159,7 @@ func TestDrainNotifiesNodeBeforeCommit(t *testing.T) {
 	w.seen()
 	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}})
 	told := w.stops(w.seen(), "n2")
-	w.want(len(told) == 600 && told[0].Move && len(w.log) == 1, "%d are told, %d entries", len(told), len(w.log))
+	w.want(len(told) == 600 && told[0].Move && len(w.log) == 1, "%d stop orders, %d entries", len(told), len(w.log))
 	var rs []fsm.Report
 	for _, st := range told {
 		rs = append(rs, fsm.Report{Key: st.Key, Inc: st.Inc, Kind: fsm.ReportMoved, Reason: sup.ExitShutdown})
@@ -168,7 +168,7 @@ func TestDrainNotifiesNodeBeforeCommit(t *testing.T) {
 	w.from("n2", lease.FromAgent{Reports: rs[300:]})
 	w.want(len(w.log) == 3, "the reports do not wait for the commit: %d entries", len(w.log))
 	w.commit()
-	w.want(len(w.stops(w.seen(), "n2")) == 0, "who has said that it is done is not told again")
+	w.want(len(w.stops(w.seen(), "n2")) == 0, "no order is resent for a child that has reported")
 	w.commit()
 	w.commit()
 	w.want(w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0 && len(w.log) == 0, "all are placed: %d on n2, %d want a node", w.st.CountOn("n2"), w.st.WantingCount())
@@ -182,7 +182,7 @@ func TestDrainReportsLostMoveToNewLeader(t *testing.T) {
 	w.seen()
 	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}})
 	told := w.stops(w.seen(), "n2")
-	w.want(len(told) == 3, "%d are told", len(told))
+	w.want(len(told) == 3, "%d stop orders", len(told))
 	w.lead() // nothing of it was committed
 	w.ready("n1", "n2", "n3")
 	for _, st := range told {
@@ -195,7 +195,7 @@ func TestDrainReportsLostMoveToNewLeader(t *testing.T) {
 	w.want(in.TotalRestarts == 0 && in.RestartsInWindow == 0, "uncounted: %+v", in)
 }
 
-// What a former leader had stopped counts among the few that move at a time.
+// Moves started by a previous leader count toward the concurrency limit.
 func TestDrainCountsLostMoveTowardsLimit(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
@@ -205,21 +205,22 @@ func TestDrainCountsLostMoveTowardsLimit(t *testing.T) {
 	for _, st := range w.stops(w.seen(), "n2") {
 		rs = append(rs, fsm.Report{Key: st.Key, Inc: st.Inc, Kind: fsm.ReportMoved, Reason: sup.ExitShutdown})
 	}
-	w.want(len(rs) == MaxCommandMoves, "%d are told", len(rs))
+	w.want(len(rs) == MaxCommandMoves, "%d stop orders", len(rs))
 	w.lead()
 	w.ready("n1", "n2", "n3")
 	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}, Reports: rs})
 	w.settle()
 	for i := 0; w.st.CountOn("n2") > 0; i++ {
-		w.want(i < 100, "it goes on for ever")
+		w.want(i < 100, "the moves never finish")
 		w.want(w.underWay() <= MaxCommandMoves, "%d are missing at once", w.underWay())
 		w.running()
-		w.ends("n2", 1)
+		w.reportExits("n2", 1)
 		w.settle()
 	}
 }
 
-// A temporary child may run by the time its Move would be committed: then it stays, so it is not stopped before.
+// A temporary child stays if it is running when its Move commits, so it must not be stopped before
+// the commit.
 func TestDrainTemporaryChildIsNotStoppedBeforeItsMoveIsCommitted(t *testing.T) {
 	w := commanders(t)
 	s := sup.Spec{Name: "pool", Selector: &sup.Selector{Kind: sup.SelectNode, Node: "n2", Fallback: sup.SelectLeastLoaded},
@@ -233,10 +234,10 @@ func TestDrainTemporaryChildIsNotStoppedBeforeItsMoveIsCommitted(t *testing.T) {
 		Goodbye: &lease.Goodbye{Session: w.session["n2"]},
 		Reports: []fsm.Report{{Key: k, Inc: c.Inc, Kind: fsm.ReportRunning}},
 	})
-	w.want(len(w.stops(w.seen(), "n2")) == 0, "it is told before the commit")
+	w.want(len(w.stops(w.seen(), "n2")) == 0, "stop ordered before the commit")
 	w.settle()
 	if c := w.st.Child(k); c.Phase == fsm.Running {
-		w.want(len(w.stops(w.seen(), "n2")) == 0, "it runs, and is never started again: it stays")
+		w.want(len(w.stops(w.seen(), "n2")) == 0, "a running temporary child does not move")
 	} else {
 		w.want(c.Phase == fsm.Stopping && !c.Started(), "it moves before it has run: %+v", c)
 	}
@@ -260,27 +261,27 @@ func TestDrainSlowMoveDoesNotDelayOthers(t *testing.T) {
 	w.want(w.stopping("n2") == 2*MaxCommandMoves, "%d are being stopped", w.stopping("n2"))
 	w.run(laneHoldTime + 10*ms)
 	w.want(w.stopping("n2") == 3*MaxCommandMoves, "%d are being stopped", w.stopping("n2"))
-	w.ends("n2", 3*MaxCommandMoves)
+	w.reportExits("n2", 3*MaxCommandMoves)
 	w.settle()
 	w.running()
 	w.want(w.stopping("n2") == MaxCommandMoves, "%d are being stopped after them", w.stopping("n2"))
 }
 
-// A node that leaves starts nothing: what was just placed there moves on, also in a supervisor that starts its children in
-// order.
+// A leaving node starts nothing. Children just placed there move, even in a supervisor with ordered
+// starts.
 func TestDrainMovesNewlyPlacedChild(t *testing.T) {
 	for _, strategy := range []sup.Strategy{sup.OneForOne, sup.OneForAll} {
 		w := commanders(t)
 		w.startOn("n2", "pool", "exec", 1, strategy)
 		w.drain("n2", false)
-		w.ends("n2", 1)
+		w.reportExits("n2", 1)
 		w.settle()
 		next := w.node(key("pool", "c0000"))
 		w.want(next != "n2", "it is placed on %s", next)
 		w.from(next, lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session[next]}})
 		w.settle()
 		w.want(w.stopping(next) == 1, "%s: it moves on from %s", strategy, next)
-		w.ends(next, 1)
+		w.reportExits(next, 1)
 		w.settle()
 		w.running()
 		c := w.st.Child(key("pool", "c0000"))
@@ -296,12 +297,12 @@ func TestDrainMovesNewlyPlacedChild(t *testing.T) {
 	w.from(first, lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session[first]}})
 	w.settle()
 	w.want(w.stopping(first) == 1, "a moves on")
-	w.ends(first, 1)
+	w.reportExits(first, 1)
 	w.settle()
 	w.running()
 	w.running()
 	in, _ := w.st.Info("pool")
-	w.want(in.Status == sup.StatusRunning && in.ChildrenByNode[first] == 0, "the start goes on: %+v", in)
+	w.want(in.Status == sup.StatusRunning && in.ChildrenByNode[first] == 0, "the start continues: %+v", in)
 }
 
 func TestDrainChildrenThatStartInOrderMoveOneAfterAnother(t *testing.T) {
@@ -310,13 +311,13 @@ func TestDrainChildrenThatStartInOrderMoveOneAfterAnother(t *testing.T) {
 	before := w.st.Child(key("pool", "c0000")).Inc
 	w.drain("n2", false)
 	for i := 0; w.st.CountOn("n2") > 0; i++ {
-		w.want(i < 20, "it goes on for ever")
+		w.want(i < 20, "the moves never finish")
 		w.want(w.underWay() == 1, "%d are missing at once", w.underWay())
 		w.entries = nil
-		w.ends("n2", 5)
+		w.reportExits("n2", 5)
 		w.settle()
 		w.running()
-		w.want(len(w.entries) <= 3, "%d entries a move", len(w.entries))
+		w.want(len(w.entries) <= 3, "%d entries per move", len(w.entries))
 	}
 	c := w.st.Child(key("pool", "c0000"))
 	w.want(before.Less(c.Inc) && c.RestartCount == 1, "once each: %+v", c)
@@ -328,13 +329,13 @@ func TestDrainContinuesUnderNewLeader(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 20, sup.OneForOne)
 	w.drain("n2", false)
-	w.ends("n2", 4)
+	w.reportExits("n2", 4)
 	w.settle()
 	w.lead()
 	w.ready("n1", "n2", "n3")
 	for i := 0; w.st.CountOn("n2") > 0; i++ {
-		w.want(i < 100, "it goes on for ever")
-		w.ends("n2", 2)
+		w.want(i < 100, "the moves never finish")
+		w.reportExits("n2", 2)
 		w.settle()
 		w.running()
 	}
@@ -348,14 +349,14 @@ func TestDrainStopsOnUndrain(t *testing.T) {
 	w.drain("n2", true)
 	w.entries = nil
 	for w.underWay() > 0 {
-		w.ends("n2", 3)
+		w.reportExits("n2", 3)
 		w.settle()
 		w.running()
 	}
 	for _, e := range w.entries {
 		w.want(len(moved(e)) == 0, "nothing more moves")
 	}
-	w.want(w.st.CountOn("n2") == 20, "what had been stopped may come back: its selector wants it there")
+	w.want(w.st.CountOn("n2") == 20, "a stopped child may return if its selector prefers the node")
 }
 
 func TestDrainKeepsChildUntilNodeIsEligible(t *testing.T) {
@@ -368,13 +369,13 @@ func TestDrainKeepsChildUntilNodeIsEligible(t *testing.T) {
 	w.startOn("n2", "pool", "exec", 3, sup.OneForOne)
 	w.drain("n2", false)
 	w.run(2 * second)
-	w.want(w.stopping("n2") == 0 && w.st.CountOn("n2") == 3, "nobody has exec: they run on")
+	w.want(w.stopping("n2") == 0 && w.st.CountOn("n2") == 3, "no other node has exec, so the children keep running")
 	stay := w.st.Staying("n2", 10)
 	w.want(len(stay) == 3 && stay[0].Reason != "", "the node says why: %+v", stay)
 	w.join("n4", "exec")
 	w.renew("n2", 2*second)
 	w.run(second)
-	w.want(w.stopping("n2") == 3, "somebody has it now: %d move", w.stopping("n2"))
+	w.want(w.stopping("n2") == 3, "another node now has exec: %d move", w.stopping("n2"))
 }
 
 func TestDrainOfLeaderTransfersLeadershipFirst(t *testing.T) {
@@ -402,14 +403,14 @@ func TestDrainOfLeaderTransfersLeadershipFirst(t *testing.T) {
 		}
 	}
 	goOn(4)
-	w.want(w.stopping("n1") == 3, "nobody took it: they move all the same")
-	w.want(len(of[HandOver](w.seen())) == 0, "it is not offered at every step")
+	w.want(w.stopping("n1") == 3, "the children move even though the transfer failed")
+	w.want(len(of[HandOver](w.seen())) == 0, "the transfer is not retried at every step")
 	goOn(12)
-	w.want(len(of[HandOver](w.seen())) == 1, "it is offered again")
+	w.want(len(of[HandOver](w.seen())) == 1, "the transfer is retried")
 	w.drain("n3", false)
 	w.lead()
 	w.ready("n1", "n2", "n3")
-	w.want(len(of[HandOver](w.seen())) == 0, "all servers are drained: it leads on")
+	w.want(len(of[HandOver](w.seen())) == 0, "the leader stays if all servers are drained")
 }
 
 func TestRebalanceMovesWithinSameBounds(t *testing.T) {
@@ -434,18 +435,18 @@ func TestRebalanceMovesWithinSameBounds(t *testing.T) {
 		w.want(a.ID == id && len(a.Result.Outcome.Moves) == 20, "%d moves", len(a.Result.Outcome.Moves))
 	}
 	for i := 0; w.st.Rebalancing() > 0 || w.underWay() > 0; i++ {
-		w.want(i < 100, "it goes on for ever")
+		w.want(i < 100, "the moves never finish")
 		w.want(w.underWay() <= MaxCommandMoves || i > 2 && i < 6 && w.underWay() <= MaxCommandMoves+2, "%d are missing at once", w.underWay())
-		if i == 2 { // another leader goes on; it does not know of the two that start just then
+		if i == 2 { // a new leader continues, unaware of the two children that are starting
 			w.lead()
 			w.ready("n1", "n2", "n3")
 		}
-		w.ends("n2", 2)
+		w.reportExits("n2", 2)
 		w.settle()
 		w.running()
 	}
 	w.want(w.st.CountOn("n1") == 10 && w.st.CountOn("n2") == 11 && w.st.CountOn("n3") == 10, "%d, %d, %d", w.st.CountOn("n1"), w.st.CountOn("n2"), w.st.CountOn("n3"))
-	w.want(w.node(key("pool", "c0000")) == "n2", "what a client plans does not count")
+	w.want(w.node(key("pool", "c0000")) == "n2", "a client-supplied plan is ignored")
 }
 
 func TestRemovedAgentDoesNotForceNewGeneration(t *testing.T) {
@@ -467,12 +468,12 @@ func TestRemovedAgentDoesNotForceNewGeneration(t *testing.T) {
 	w.settle()
 	w.want(w.st.Gen() == 1, "no new generation: %d", w.st.Gen())
 	fs := w.frames(acts, "n3")
-	w.want(len(fs) == 1 && fs[0].Welcome != nil && fs[0].Welcome.Current.IsZero(), "it is told that it has no session: %+v", fs)
+	w.want(len(fs) == 1 && fs[0].Welcome != nil && fs[0].Welcome.Current.IsZero(), "the node learns that it has no session: %+v", fs)
 	w.join("n3", "exec")
-	w.want(w.st.Node("n3").Session != old, "it joins anew")
+	w.want(w.st.Node("n3").Session != old, "the node rejoins")
 }
 
-// What a Rebalance moves goes where it was to go, whatever its selector would choose now.
+// A rebalanced child goes to its planned node, regardless of what its selector would now choose.
 func TestRebalanceUsesTargetNode(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "exec", 2, sup.OneForOne)
@@ -480,18 +481,18 @@ func TestRebalanceUsesTargetNode(t *testing.T) {
 	w.apply(fsm.Entry{Commands: []fsm.Command{{Rebalance: &fsm.Rebalance{Moves: []sup.Move{
 		{Supervisor: k.Supervisor, Child: k.Child, Incarnation: w.st.Child(k).Inc, To: "n3"},
 	}}}}})
-	w.want(w.st.Rebalancing() == 1, "it is to move")
-	w.lead() // who goes on with it
+	w.want(w.st.Rebalancing() == 1, "the child is moving")
+	w.lead() // continues the move
 	w.ready("n1", "n2", "n3")
 	w.alive(second)
 	w.want(w.stopping("n2") == 1 && w.st.Child(k).Phase == fsm.Stopping, "it is %s, %s toward %s", w.st.Child(k).Phase, w.st.Child(k).Why, w.st.Child(k).Toward)
-	w.ends("n2", 1)
+	w.reportExits("n2", 1)
 	w.settle()
 	w.running()
 	w.want(w.node(k) == "n3", "it is on %s", w.node(k))
 }
 
-// A look at all children of a node costs more than a change of one: of very many the next look rests a while.
+// Scanning a node's children costs more than changing one, so scans of large nodes are rate-limited.
 func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "job", unthrottledScanSize+500, sup.OneForAll)
@@ -499,11 +500,11 @@ func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
 	d := w.m.moves.of["n2"]
 	w.want(d.waits == unthrottledScanSize+499, "%d wait for the first", d.waits)
 	looked := d.rest
-	w.ends("n2", 1)
+	w.reportExits("n2", 1)
 	w.settle()
-	w.want(w.m.moves.of["n2"].rest == looked, "a change has it looked at again at once")
+	w.want(w.m.moves.of["n2"].rest == looked, "a change triggered an immediate rescan")
 	w.now = looked
 	w.step(Tick{})
 	w.settle()
-	w.want(w.m.moves.of["n2"].rest > looked, "it is looked at when it may")
+	w.want(w.m.moves.of["n2"].rest > looked, "the node is rescanned after the delay")
 }

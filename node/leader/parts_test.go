@@ -10,7 +10,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The next part goes when this server has applied the last one, and the other servers the one before.
+// The next part is proposed once this server has applied the previous part and the other servers the
+// one before that.
 func TestF1OnePartIsInFlight(t *testing.T) {
 	w := newWorld(t)
 	w.member("n1")
@@ -35,13 +36,13 @@ func TestF1OnePartIsInFlight(t *testing.T) {
 	w.settle()
 	asked := of[CatchUp](w.seen())
 	w.want(len(asked) == 1 && len(asked[0].Servers) == 1 && asked[0].Servers[0] == "n2", "the other server is asked %v", asked)
-	w.want(w.st.Unfinished(), "all parts went, and n2 has applied none")
+	w.want(w.st.Unfinished(), "all parts were proposed before n2 applied any")
 	there := w.st.Counts("a").Specs
 	w.step(Tick{})
 	w.settle()
-	w.want(w.st.Counts("a").Specs == there, "a part went before n2 was there")
+	w.want(w.st.Counts("a").Specs == there, "a part was proposed before n2 caught up")
 	for i := 0; w.st.Unfinished(); i++ {
-		w.want(i < 10, "it has no end")
+		w.want(i < 10, "the batch never finishes")
 		asked = append(asked, of[CatchUp](w.seen())...)
 		w.step(CaughtUp{Index: asked[len(asked)-1].Index})
 		w.want(carried() <= 1, "%d parts are under way", carried())
@@ -50,7 +51,7 @@ func TestF1OnePartIsInFlight(t *testing.T) {
 	w.want(w.st.Counts("a").Specs == 5, "there are %d children", w.st.Counts("a").Specs)
 }
 
-// A manifest that an entry can't have comes in parts, and one that would be refused does not come at all.
+// A manifest too large for one entry is staged in parts, unless it would be rejected.
 func TestF1LargeManifestIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, 2*time.Millisecond, "n1", "n2", "n3")

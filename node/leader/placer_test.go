@@ -44,7 +44,7 @@ func TestBatchCrashIsOneCommit(t *testing.T) {
 	acts := w.commit()
 	w.want(len(w.log) == 0 && len(w.entries) == 1, "one entry")
 	c := w.st.Child(key("a", "x"))
-	w.want(c.Phase == fsm.Placed && old.Less(c.Inc), "placed anew in the same entry: %+v", c)
+	w.want(c.Phase == fsm.Placed && old.Less(c.Inc), "placed again in the same entry: %+v", c)
 	w.want(len(w.spawns(acts, c.Node)) == 1, "and spawned")
 	var acked int
 	for _, f := range w.frames(acts, "n1") {
@@ -133,7 +133,7 @@ func TestS29LeastLoadedCountsPendingPlacements(t *testing.T) {
 	}
 }
 
-// The cursor is the state's: what this leader or another one chose last, in whichever entry, is where round_robin goes on.
+// The round_robin cursor is replicated state, so it carries over between entries and leaders.
 func TestS29RoundRobinResumesFromReplicatedCursor(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
@@ -146,10 +146,10 @@ func TestS29RoundRobinResumesFromReplicatedCursor(t *testing.T) {
 		w.running()
 		return w.node(key("a", id))
 	}
-	w.want(w.node(key("a", "2")) == "n2" && add("3") == "n3" && add("4") == "n1", "the next greater name, and around")
+	w.want(w.node(key("a", "2")) == "n2" && add("3") == "n3" && add("4") == "n1", "the next name is chosen, wrapping around")
 	w.lead()
 	w.ready("n1", "n2", "n3")
-	w.want(add("5") == "n2" && add("6") == "n3", "another leader goes on")
+	w.want(add("5") == "n2" && add("6") == "n3", "another leader continues")
 }
 
 func TestS29LeaderChoosesRandomNode(t *testing.T) {
@@ -158,7 +158,7 @@ func TestS29LeaderChoosesRandomNode(t *testing.T) {
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.Random, "x", "y", "z"))
 	w.settle()
-	w.want(w.node(key("a", "x")) == "n3" && w.node(key("a", "y")) == "n1" && w.node(key("a", "z")) == "n2", "the draws decide")
+	w.want(w.node(key("a", "x")) == "n3" && w.node(key("a", "y")) == "n1" && w.node(key("a", "z")) == "n2", "the random source decides")
 }
 
 func TestS25LostNodesChildrenMoveInSameEntry(t *testing.T) {
@@ -182,15 +182,15 @@ func TestS28OnlyConnectedNodesTakeChildren(t *testing.T) {
 	w.ready("n1", "n2")
 	w.ask(start("a", sup.RoundRobin, "1", "2", "3"))
 	w.settle()
-	w.want(w.st.WantingCount() == 3, "a leader that has just begun gives n3 the time to turn up")
+	w.want(w.st.WantingCount() == 3, "a new leader gives n3 time to connect")
 	w.advance(2 * w.st.Lease().H)
 	w.settle()
 	w.want(w.st.CountOn("n1") == 2 && w.st.CountOn("n2") == 1, "n3 is silent")
-	w.now += 2300 * ms // n2 and n1 are connected, and not heard of for a TTL
+	w.now += 2300 * ms // n2 and n1 are connected but silent for a TTL
 	w.renew("n1", second)
 	w.ask(start("b", sup.RoundRobin, "1", "2"))
 	w.settle()
-	w.want(w.st.CountOn("n2") == 1, "n2 was not heard of for a TTL")
+	w.want(w.st.CountOn("n2") == 1, "n2 was silent for a TTL")
 }
 
 func TestS19LeaderWaitsForFirstNode(t *testing.T) {
@@ -200,11 +200,11 @@ func TestS19LeaderWaitsForFirstNode(t *testing.T) {
 	w.want(len(of[Answer](w.seen())) == 1 && w.st.WantingCount() == 1, "it waits for %d", id)
 	w.up("n3")
 	w.settle()
-	w.want(w.st.WantingCount() == 1, "the first that turns up is not given everything")
+	w.want(w.st.WantingCount() == 1, "the first node to connect does not get every child")
 	w.up("n1")
 	w.up("n2")
 	w.settle()
-	w.want(w.node(key("a", "x")) == "n1", "placed as soon as all have turned up: %s", w.node(key("a", "x")))
+	w.want(w.node(key("a", "x")) == "n1", "placed as soon as all have connected: %s", w.node(key("a", "x")))
 }
 
 func TestS19FirstStartWithoutNodeFails(t *testing.T) {
@@ -216,19 +216,19 @@ func TestS19FirstStartWithoutNodeFails(t *testing.T) {
 	w.seen()
 	w.commit()
 	key := fmt.Sprint("key-", id)
-	w.want(len(w.log) == 1 && len(w.log[0].Entry.Unplaced) == 1, "told at once: %+v", w.log)
+	w.want(len(w.log) == 1 && len(w.log[0].Entry.Unplaced) == 1, "reported immediately: %+v", w.log)
 	w.want(w.log[0].Entry.Unplaced[0].Problem.Code == sup.CodeBehaviorNotFound, "%+v", w.log[0].Entry.Unplaced[0].Problem)
 	w.settle()
 	o, _, _ := w.st.Outcome(key)
 	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeBehaviorNotFound && o.Problem.Behavior == "nothing", "%+v", o)
-	// Pinned to a node that has not the behavior.
+	// Pinned to a node that lacks the behavior.
 	c = start("b", sup.OnNode("n2"), "x")
 	c.StartSupervisor.Spec.Children[0].Behavior = "nothing"
 	id = w.ask(c)
 	w.settle()
 	o, _, _ = w.st.Outcome(fmt.Sprint("key-", id))
 	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeBehaviorNotFound && o.Problem.Node == "n2", "%+v", o)
-	// Pinned to a node that nobody knows.
+	// Pinned to an unknown node.
 	id = w.ask(start("c", sup.OnNode("n9"), "x"))
 	w.settle()
 	o, _, _ = w.st.Outcome(fmt.Sprint("key-", id))
@@ -256,19 +256,19 @@ func TestS19S26PinnedChildWaitsAndReportsReasonOnce(t *testing.T) {
 		}
 		return n
 	}
-	w.want(told() == 2, "each is told once: %d", told())
+	w.want(told() == 2, "each reason is reported once: %d", told())
 	for range 100 {
 		for _, n := range []sup.NodeName{"n1", "n3"} {
 			w.renew(n, second)
 		}
 		w.run(100 * ms)
 	}
-	w.want(told() == 2, "and not over and over: %d", told())
+	w.want(told() == 2, "reasons are not repeated: %d", told())
 	// The reasons change with the nodes.
 	w.session["n4"] = sup.Session{}
 	w.join("n4")
 	w.settle()
-	w.want(told() == 4, "told anew: %d", told())
+	w.want(told() == 4, "changed reasons are reported: %d", told())
 	w.join("n2")
 	w.settle()
 	w.want(w.node(key("a", "x")) == "n2" && w.node(key("a", "y")) == "n2", "they start when it is back")
@@ -316,7 +316,7 @@ func TestIgnoredPlacementIsRetriedWithoutSpinning(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.OnNode("n2"), "x"))
-	// n2 registers anew before the placement is applied.
+	// n2 registers again before the placement is applied.
 	w.apply(fsm.Entry{Commands: []fsm.Command{{Register: w.registration("n2")}}})
 	w.commit()
 	w.want(w.st.Child(key("a", "x")).Wants, "ignored")

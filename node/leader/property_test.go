@@ -12,9 +12,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// life drives a machine with whatever may happen to a leader, in any order: it plays well-behaved agents without their
-// timers, a log that commits late, and clients.
-type life struct {
+// simulation drives a machine with random events in any order. It simulates well-behaved agents without
+// their timers, a log that commits late, and clients.
+type simulation struct {
 	*world
 	rt     *rapid.T
 	nodes  []sup.NodeName
@@ -24,7 +24,7 @@ type life struct {
 	twin   *Machine                 // the same events must give the same actions
 }
 
-func (l *life) do(evs ...Event) {
+func (l *simulation) do(evs ...Event) {
 	acts := l.step(evs...)
 	if again := l.twin.StepAll(evs, l.now, l.st); !reflect.DeepEqual(acts, again) {
 		l.rt.Fatalf("the same events gave other actions:\n%+v\n%+v", acts, again)
@@ -32,8 +32,8 @@ func (l *life) do(evs ...Event) {
 	l.check(acts)
 }
 
-// check holds what must hold of every action.
-func (l *life) check(acts []Action) {
+// check verifies the invariants of every action.
+func (l *simulation) check(acts []Action) {
 	for _, a := range acts {
 		switch a := a.(type) {
 		case Propose:
@@ -61,7 +61,7 @@ func (l *life) check(acts []Action) {
 	}
 }
 
-func (l *life) heard(n sup.NodeName, f lease.ToAgent) {
+func (l *simulation) heard(n sup.NodeName, f lease.ToAgent) {
 	if g := f.Grant; g != nil && g.Session == l.session[n] {
 		l.leases[n] = max(l.leases[n], l.asked[g.Seq]+g.TTL)
 	}
@@ -78,7 +78,7 @@ func (l *life) heard(n sup.NodeName, f lease.ToAgent) {
 	}
 }
 
-func (l *life) commitOne() {
+func (l *simulation) commitOne() {
 	if len(l.log) == 0 {
 		return
 	}
@@ -87,7 +87,7 @@ func (l *life) commitOne() {
 	l.do(Committed{Proposal: p.Proposal, Applied: l.apply(p.Entry)})
 }
 
-func (l *life) hello(n sup.NodeName) {
+func (l *simulation) hello(n sup.NodeName) {
 	l.serial++
 	l.stream[n] = l.serial
 	h := &lease.Hello{Node: n, ID: "id-" + string(n), Gen: l.session[n].Gen, Session: l.session[n], Settings: settings}
@@ -97,7 +97,7 @@ func (l *life) hello(n sup.NodeName) {
 	l.do(StreamUp{Stream: l.serial}, l.frame(n, lease.FromAgent{Hello: h}))
 }
 
-func (l *life) keys(n sup.NodeName) (ks []sup.Key) {
+func (l *simulation) keys(n sup.NodeName) (ks []sup.Key) {
 	for s := range 3 {
 		for c := range 4 {
 			k := key(sup.Name(fmt.Sprint("s", s)), fmt.Sprint("c", c))
@@ -109,7 +109,7 @@ func (l *life) keys(n sup.NodeName) (ks []sup.Key) {
 	return ks
 }
 
-func (l *life) act() {
+func (l *simulation) act() {
 	n := rapid.SampledFrom(l.nodes).Draw(l.rt, "node")
 	sup2 := sup.Name(fmt.Sprint("s", rapid.IntRange(0, 2).Draw(l.rt, "supervisor")))
 	kid := fmt.Sprint("c", rapid.IntRange(0, 3).Draw(l.rt, "child"))
@@ -166,7 +166,7 @@ func (l *life) act() {
 	case 11:
 		l.do(l.frame(n, lease.FromAgent{Goodbye: &lease.Goodbye{Session: l.session[n], Done: rapid.Bool().Draw(l.rt, "done")}}))
 	case 12:
-		// A refusal is the truth: the process is gone, and with it what it held and its lease.
+		// A refused connection is accurate: the process, its children and its lease are gone.
 		l.do(StreamDown{Stream: l.stream[n]})
 		gone := l.session[n]
 		l.session[n], l.holds[n], l.leases[n] = sup.Session{}, map[sup.Key]sup.Incarnation{}, 0
@@ -174,19 +174,20 @@ func (l *life) act() {
 	}
 }
 
-// TestAnyHistory plays random histories: same events, same actions (with a twin); no death by time-out before the lease and
-// the fence are over; bounded entries; and at the end, with everybody well, everything that is to run is placed on live
-// sessions, everything asked is answered, and nothing more is proposed than renewals need.
+// TestAnyHistory plays random histories: same events, same actions (with a twin); no death by
+// timeout before the lease and the fence are over; bounded entries; and at the end, once all nodes
+// are healthy, every child that should run is placed on a live session, every request is answered,
+// and nothing more is proposed than renewals need.
 func TestAnyHistory(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)
-		l := &life{world: w, rt: rt, nodes: []sup.NodeName{"n1", "n2", "n3"},
+		l := &simulation{world: w, rt: rt, nodes: []sup.NodeName{"n1", "n2", "n3"},
 			holds: map[sup.NodeName]map[sup.Key]sup.Incarnation{}, leases: map[sup.NodeName]Instant{}, asked: map[uint64]Instant{}}
 		for _, n := range l.nodes {
 			l.holds[n] = map[sup.Key]sup.Incarnation{}
 			if rapid.Bool().Draw(rt, "registered") {
 				w.member(n)
-				l.leases[n] = w.now + 3*second // by the former leader
+				l.leases[n] = w.now + 3*second // by the previous leader
 			}
 		}
 		w.term++
@@ -201,8 +202,8 @@ func TestAnyHistory(t *testing.T) {
 	})
 }
 
-// heal lets everybody do well for a while and looks at what is left.
-func (l *life) heal() {
+// heal runs without faults for a while and checks that no work remains.
+func (l *simulation) heal() {
 	for _, n := range l.nodes {
 		l.hello(n)
 	}
@@ -219,7 +220,7 @@ func (l *life) heal() {
 			for c := range l.st.On(n) {
 				switch {
 				case c.Session != l.session[n]:
-				case c.Phase == fsm.Placed, l.m.orders.of[c.Key] != nil && !l.m.orders.of[c.Key].stop: // a spawn of what runs is answered (A5)
+				case c.Phase == fsm.Placed, l.m.orders.of[c.Key] != nil && !l.m.orders.of[c.Key].stop: // a repeated spawn of a running child is answered (A5)
 					rs = append(rs, fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportRunning})
 				case c.Phase == fsm.Stopping:
 					rs = append(rs, fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})

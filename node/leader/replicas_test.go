@@ -35,7 +35,7 @@ func TestDrainKeepsBudgetAcrossLeaders(t *testing.T) {
 	w.commit()
 	w.want(len(moved(w.log[0].Entry)) == 1 && len(w.stops(w.seen(), "n2")) == 0, "a replica must not stop before its Move commits")
 	for range 4 {
-		for _, step := range []func(){func() { w.ends("n2", 9) }, w.running} {
+		for _, step := range []func(){func() { w.reportExits("n2", 9) }, w.running} {
 			w.lead()
 			w.ready("n1", "n2", "n3")
 			w.run(second)
@@ -90,7 +90,7 @@ func TestSpreadSurvivesRestartAndRebalance(t *testing.T) {
 			w.want(w.underWay() == 1 || c.Drain != nil, "%d replicas are down", w.underWay())
 			for range 3 {
 				for n := range w.session {
-					w.ends(n, 9)
+					w.reportExits(n, 9)
 				}
 				w.settle()
 				w.running()

@@ -8,7 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// S34: the ids of children that several requests make at once are foreseen: all are placed by the entries that make them.
+// S34: the leader predicts the ids of concurrently created children, so each is placed in the entry
+// that creates it.
 func TestS34TemplateChildrenArePlacedInSameEntry(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")

@@ -41,7 +41,7 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// apply puts an entry into the state at once, as if a former leader had committed it.
+// apply puts an entry into the state at once, as if a previous leader had committed it.
 func (w *world) apply(e fsm.Entry) fsm.Applied {
 	w.index++
 	a := w.st.Apply(w.index, e)
@@ -126,7 +126,7 @@ func (w *world) settle() {
 	w.t.Helper()
 	for i := 0; len(w.log) > 0; i++ {
 		if i == 1000 {
-			w.t.Fatal("the machine proposes without end")
+			w.t.Fatal("the machine never stops proposing")
 		}
 		w.commit()
 	}
@@ -146,7 +146,7 @@ func (w *world) walk(d int64, after func()) {
 	end := w.now + d
 	for i := 0; w.wake <= end; i++ {
 		if i == 100000 {
-			w.t.Fatalf("the machine wakes without end at %d", w.now)
+			w.t.Fatalf("the machine wakes in a loop at %d", w.now)
 		}
 		w.now, w.wake = max(w.now, w.wake), never
 		w.step(Tick{})
@@ -239,7 +239,7 @@ func (w *world) report(k sup.Key, kind fsm.ReportKind, reason sup.ExitReason) fs
 	w.t.Helper()
 	c := w.st.Child(k)
 	if c == nil || c.Inc.IsZero() {
-		w.t.Fatalf("nobody holds %s", k)
+		w.t.Fatalf("no node holds %s", k)
 	}
 	r := fsm.Report{Key: k, Inc: c.Inc, Kind: kind, Reason: reason}
 	w.from(c.Node, lease.FromAgent{Reports: []fsm.Report{r}})

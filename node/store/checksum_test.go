@@ -30,7 +30,7 @@ func (d *tampered) GetLog(index uint64, e *raft.Log) error {
 
 func TestDamagedEntryIsNeitherReturnedNorStored(t *testing.T) {
 	t.Parallel()
-	var fatal deaths
+	var fatal fatalRecorder
 	disk, repairs := &tampered{}, 0
 	s, err := store.Open(store.Options{
 		Dir: t.TempDir(), Fatal: fatal.fatal,
@@ -118,7 +118,7 @@ func TestEveryBitFlipInSnapshotMetadataIsDetectedOrHarmless(t *testing.T) {
 	if err := errors.Join(s.Close(), os.Remove(filepath.Join(filepath.Dir(path), "meta.sum"))); err != nil {
 		t.Fatal(err)
 	}
-	open(t, dir, &deaths{}).Close()
+	open(t, dir, &fatalRecorder{}).Close()
 	write(path, bytes.Replace(intact, []byte(`"Index":20`), []byte(`"Index":30`), 1))
 	if _, err := store.Open(o); err == nil || !strings.Contains(err.Error(), "is damaged") {
 		t.Errorf("Open with a wrong index: %v", err)

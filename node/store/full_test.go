@@ -24,7 +24,7 @@ func TestFullDiskStopsStoreUntilSpaceIsFreed(t *testing.T) {
 	if err := os.WriteFile(ballast, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var d deaths
+	var d fatalRecorder
 	s := open(t, dir, &d)
 	var stored uint64
 	for i := uint64(1); i < 10_000 && d.count() == 0; i++ {
@@ -46,7 +46,7 @@ func TestFullDiskStopsStoreUntilSpaceIsFreed(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	d = deaths{}
+	d = fatalRecorder{}
 	s = open(t, dir, &d)
 	defer s.Close()
 	if last, err := s.Log().LastIndex(); err != nil || last != stored {

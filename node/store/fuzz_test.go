@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Whatever bytes of a file are others than were written: it is refused in words, or bbolt can read it and write to it.
+// A corrupted file is either rejected with an error, or bbolt can read and write it.
 func FuzzSound(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "whole")
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: 1024})
@@ -63,7 +63,7 @@ func FuzzSound(f *testing.F) {
 		defer db.Close()
 		if err := db.Update(func(tx *bbolt.Tx) error {
 			if err := tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-				if b == nil { // it says that it is none, which whoever looks for it is told
+				if b == nil { // not a bucket; callers get an error
 					return nil
 				}
 				return b.ForEach(func(_, _ []byte) error { return nil })

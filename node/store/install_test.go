@@ -19,7 +19,7 @@ type server struct {
 	store  *store.Store
 	raft   *raft.Raft
 	fsm    *count
-	deaths deaths
+	deaths fatalRecorder
 }
 
 // start starts a server of the three, and connects it with those that run. see is how Raft sees the log; nil = as it is.
@@ -72,7 +72,7 @@ func (s *server) stop(t *testing.T, id raft.ServerID, running map[raft.ServerID]
 	}
 }
 
-// write has whoever leads append n entries, and returns the last one's index.
+// write has the leader append n entries, and returns the last one's index.
 func write(t *testing.T, running map[raft.ServerID]*server, n int) (last uint64) {
 	t.Helper()
 	for n > 0 {
@@ -90,7 +90,7 @@ func write(t *testing.T, running map[raft.ServerID]*server, n int) (last uint64)
 	return last
 }
 
-// plain hides that the log is to be cleared after an install, as it was not always.
+// plain hides that the log must be cleared after an install, as in earlier versions.
 type plain struct{ raft.LogStore }
 
 // uncleaned is a log from which nothing can be deleted.
@@ -98,8 +98,8 @@ type uncleaned struct{ store.Log }
 
 func (uncleaned) DeleteRange(_, _ uint64) error { return errDisk }
 
-// TestRestartAfterSnapshotInstall: Raft leaves the end of the old log before a gap, and an end of the process may leave
-// all of it.
+// TestRestartAfterSnapshotInstall: Raft leaves the end of the old log before a gap, and a crash may
+// leave all of it.
 func TestRestartAfterSnapshotInstall(t *testing.T) {
 	for name, c := range map[string]struct {
 		see   func(raft.LogStore) raft.LogStore
@@ -136,7 +136,7 @@ func TestRestartAfterSnapshotInstall(t *testing.T) {
 			})
 			if c.wrap == nil {
 				last := write(t, running, 20)
-				await.True(t, "n3 goes on", func() bool { return n3.raft.AppliedIndex() >= last })
+				await.True(t, "n3 makes progress", func() bool { return n3.raft.AppliedIndex() >= last })
 				if first, err := n3.store.Log().FirstIndex(); err != nil || (first > before) != c.clean {
 					t.Errorf("the log begins at %d, %v; before the snapshot it ended at %d", first, err, before)
 				}
@@ -160,7 +160,7 @@ func TestRestartAfterSnapshotInstall(t *testing.T) {
 // TestLogWithGapThatNoSnapshotCoversIsRefused: entries are lost.
 func TestLogWithGapThatNoSnapshotCoversIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	var d deaths
+	var d fatalRecorder
 	s := open(t, dir, &d)
 	snapshot(t, s, 50, 1)
 	for _, l := range [][]*raft.Log{entries(40, 60, 1), entries(62, 90, 1)} {
@@ -171,7 +171,7 @@ func TestLogWithGapThatNoSnapshotCoversIsRefused(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // nothing is cleaned away that was refused
+	for range 2 { // a rejected log is left untouched
 		_, err := store.Open(store.Options{Dir: dir, Fatal: d.fatal})
 		expect.Error(t, err, "begins at entry 62", "supnode servers replace")
 	}

@@ -22,25 +22,25 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// deaths counts what Fatal was called with.
-type deaths struct {
+// fatalRecorder records the calls to Fatal.
+type fatalRecorder struct {
 	mu  sync.Mutex // guards all
 	all []error
 }
 
-func (d *deaths) fatal(err error) {
+func (d *fatalRecorder) fatal(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.all = append(d.all, err)
 }
 
-func (d *deaths) count() int {
+func (d *fatalRecorder) count() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.all)
 }
 
-func open(t *testing.T, dir string, d *deaths) *store.Store {
+func open(t *testing.T, dir string, d *fatalRecorder) *store.Store {
 	t.Helper()
 	s, err := store.Open(store.Options{Dir: dir, Fatal: d.fatal})
 	if err != nil {
@@ -75,7 +75,7 @@ func snapshot(t *testing.T, s *store.Store, index, term uint64) string {
 
 func TestWritesSurviveReopen(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "raft")
-	var d deaths
+	var d fatalRecorder
 	s := open(t, dir, &d)
 	if err := s.Log().StoreLogs(entries(1, 1000, 2)); err != nil {
 		t.Fatal(err)
@@ -128,12 +128,12 @@ func TestWritesSurviveReopen(t *testing.T) {
 		}
 	}
 	if d.count() != 0 {
-		t.Errorf("fatal in good health: %v", d.all)
+		t.Errorf("fatal called on a healthy store: %v", d.all)
 	}
 }
 
 func TestNotFoundIsNotFatal(t *testing.T) {
-	var d deaths
+	var d fatalRecorder
 	s := open(t, t.TempDir(), &d)
 	defer s.Close()
 	if err := s.Log().GetLog(1, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
@@ -191,7 +191,7 @@ func (b *broken) Get(k []byte) ([]byte, error) {
 	return b.Log.Get(k)
 }
 
-// TestAnyFailureOfStoreIsFatalOnce (protocol.md, fact 7): after it nothing is written any more, whatever it is.
+// TestAnyFailureOfStoreIsFatalOnce (protocol.md, fact 7): nothing is written after any failure.
 func TestAnyFailureOfStoreIsFatalOnce(t *testing.T) {
 	for op, do := range map[string]func(s *store.Store) error{
 		"StoreLogs":   func(s *store.Store) error { return s.Log().StoreLogs(entries(5, 6, 1)) },
@@ -202,7 +202,7 @@ func TestAnyFailureOfStoreIsFatalOnce(t *testing.T) {
 		"Get":         func(s *store.Store) error { _, err := s.Stable().Get([]byte("k")); return err },
 	} {
 		t.Run(op, func(t *testing.T) {
-			var d deaths
+			var d fatalRecorder
 			var b *broken
 			s, err := store.Open(store.Options{Dir: t.TempDir(), Fatal: d.fatal, Wrap: func(l store.Log) store.Log {
 				b = &broken{Log: l}
@@ -222,13 +222,13 @@ func TestAnyFailureOfStoreIsFatalOnce(t *testing.T) {
 			if d.count() != 1 || !errors.Is(d.all[0], errDisk) {
 				t.Fatalf("fatal was called with %v", d.all)
 			}
-			b.op = "" // the disk seems well again: too late
+			b.op = "" // the disk recovers, but the store stays failed
 			writes := map[string]error{
 				"StoreLogs": s.Log().StoreLogs(entries(7, 7, 1)), "DeleteRange": s.Log().DeleteRange(1, 1),
 				"Set": s.Stable().Set([]byte("a"), nil), "SetUint64": s.Stable().SetUint64([]byte("a"), 1),
 			}
 			for w, err := range writes {
-				if err == nil || !strings.Contains(err.Error(), errDisk.Error()) { // raft.LogCache keeps the text alone
+				if err == nil || !strings.Contains(err.Error(), errDisk.Error()) { // raft.LogCache keeps only the error text
 					t.Errorf("%s after the failure: %v", w, err)
 				}
 			}
@@ -240,15 +240,16 @@ func TestAnyFailureOfStoreIsFatalOnce(t *testing.T) {
 				t.Errorf("fatal was called %d times", d.count())
 			}
 			if i, err := b.Log.LastIndex(); err != nil || i > 6 {
-				t.Errorf("the log goes on to %d, %v", i, err)
+				t.Errorf("the log extends to %d, %v", i, err)
 			}
 		})
 	}
 }
 
-// Who reads a store that is closed is refused; that is no failure of a disk, which would be told as the reason for the node's end.
+// Reading a closed store fails, but is not a disk failure, which would be reported as the reason the
+// node stopped.
 func TestClosedStoreDoesNotFail(t *testing.T) {
-	var d deaths
+	var d fatalRecorder
 	s := open(t, t.TempDir(), &d)
 	if err := errors.Join(s.Log().StoreLogs(entries(1, 4, 1)), s.Close()); err != nil {
 		t.Fatal(err)
@@ -264,7 +265,7 @@ func TestClosedStoreDoesNotFail(t *testing.T) {
 
 func TestSnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
 	dir := t.TempDir()
-	var d deaths
+	var d fatalRecorder
 	s := open(t, dir, &d)
 	defer s.Close()
 	_, trans := raft.NewInmemTransport("n1")
@@ -288,7 +289,7 @@ func TestSnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
 }
 
 func TestCanceledSnapshotIsNotFatal(t *testing.T) {
-	var d deaths
+	var d fatalRecorder
 	s := open(t, t.TempDir(), &d)
 	defer s.Close()
 	_, trans := raft.NewInmemTransport("n1")
@@ -303,7 +304,7 @@ func TestCanceledSnapshotIsNotFatal(t *testing.T) {
 
 func TestLogIsLockedAgainstSecondProcess(t *testing.T) {
 	dir := t.TempDir()
-	var d deaths
+	var d fatalRecorder
 	s := open(t, dir, &d)
 	defer s.Close()
 	_, err := store.Open(store.Options{Dir: dir, Fatal: d.fatal})
@@ -357,7 +358,7 @@ func TestDamagedNewestSnapshotIsRefusedWithRemedy(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			var d deaths
+			var d fatalRecorder
 			s := open(t, dir, &d)
 			var newest string
 			for _, i := range c.snapshots {
@@ -391,7 +392,7 @@ func TestDamagedNewestSnapshotIsRefusedWithRemedy(t *testing.T) {
 
 func TestOldSnapshotsMayBeHalfReaped(t *testing.T) {
 	dir := t.TempDir()
-	var d deaths
+	var d fatalRecorder
 	s := open(t, dir, &d)
 	old := snapshot(t, s, 50, 2)
 	snapshot(t, s, 100, 2)
@@ -474,7 +475,7 @@ func TestRecentEntryCacheIsBounded(t *testing.T) {
 	}
 	write(entries(590, 595, 3))
 	if n := read(590, 595, 3) + read(589, 589, 2); n != 1 {
-		t.Errorf("%d entries are read from disk after a new end", n)
+		t.Errorf("%d entries are read from disk after the tail was replaced", n)
 	}
 	large := entries(596, 615, 3)
 	for _, l := range large {
@@ -489,7 +490,7 @@ func TestRecentEntryCacheIsBounded(t *testing.T) {
 // TestRaftRunsOnStore runs a real server on it, through snapshots, compaction and restarts.
 func TestRaftRunsOnStore(t *testing.T) {
 	dir := t.TempDir()
-	var d deaths
+	var d fatalRecorder
 	total := 0
 	for round := range 3 {
 		s := open(t, dir, &d)
@@ -536,6 +537,6 @@ func TestFreeSpace(t *testing.T) {
 		t.Errorf("%d of %d, %v", free, total, err)
 	}
 	if _, _, err := store.FreeSpace("/nowhere"); err == nil {
-		t.Error("free space nowhere")
+		t.Error("got free space for a missing path")
 	}
 }

@@ -11,12 +11,13 @@ type fullDisk struct{ raft.StableStore }
 
 func (fullDisk) SetUint64([]byte, uint64) error { return errors.New("no space left on device") }
 
-// A disk that takes no more ends the node, not the program that it is part of: Raft, which would panic, hears of no error.
+// A full disk stops the node but not the embedding program. Raft would panic, so it never sees the
+// error.
 func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 	joined := make(chan struct{})
 	s := terms{fullDisk{}, joined}
 	if err := s.SetUint64(nil, 1); err == nil {
-		t.Error("while the node starts, the error is the start's")
+		t.Error("during startup the error should be returned")
 	}
 	close(joined)
 	ended := make(chan struct{})
@@ -27,6 +28,6 @@ func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 		returned = true
 	}()
 	if <-ended; returned {
-		t.Error("Raft went on")
+		t.Error("Raft continued")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log that was cut short is refused in words, wherever it was cut.
+// A log truncated at any point is rejected with an error.
 func TestTruncatedLogIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }})

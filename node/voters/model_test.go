@@ -12,8 +12,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The model: Raft as hashicorp/raft votes and replicates, over disks that are cut off, lag, reboot and are emptied, while an operator
-// adds, replaces and removes servers. What changes the configuration is the product's own decision, or a mutant of it.
+// The model: Raft as hashicorp/raft votes and replicates, over disks that are cut off, lag, reboot
+// and are emptied, while an operator adds, replaces and removes servers. Configuration changes come
+// from the real decision code or a mutant of it.
 
 // line is an entry of a modelled log.
 type line struct {
@@ -22,7 +23,7 @@ type line struct {
 	conf  []raft.Server // nil = none
 }
 
-// voterDisk is a server: an emptied one is another.
+// voterDisk is a server. An emptied disk is a different server.
 type voterDisk struct {
 	id     raft.ServerID
 	log    []line
@@ -32,7 +33,7 @@ type voterDisk struct {
 	commit int
 	runs   bool // Raft runs on it
 	up     bool
-	side   int // of a network that is in two
+	side   int // side of the network partition
 }
 
 func (d *voterDisk) conf() []raft.Server {
@@ -63,17 +64,17 @@ func suffrage(conf []raft.Server, id raft.ServerID) (in, votes bool) {
 	return false, false
 }
 
-// rules are what the model is played with.
+// rules selects the variant of the model.
 type rules struct {
 	next      func([]Found) (Move, map[raft.ServerID]string)
 	mayRemove func([]Found, raft.ServerID) string
-	sameID    bool // an emptied disk is taken for the one it was
+	sameID    bool // an emptied disk keeps its previous identity
 }
 
 type memberships struct {
 	rules
 	rnd    *rand.Rand
-	disks  []*voterDisk // those that are somebody's now
+	disks  []*voterDisk // disks currently in use
 	ids    int
 	writes int
 	acked  []line // every committed entry: clients and configurations rely on it
@@ -92,7 +93,8 @@ func (m *memberships) disk(name sup.NodeName) *voterDisk {
 	return nil
 }
 
-// reach is the disk with an ID, if a message from one gets there: a Raft connection names the ID that it means.
+// reach returns the disk with the given ID if the sender can reach it. A Raft connection names its
+// target ID.
 func (m *memberships) reach(from *voterDisk, id raft.ServerID) *voterDisk {
 	for _, d := range m.disks {
 		if d.id == id && d.up && d.runs && d.side == from.side {
@@ -107,7 +109,7 @@ func (m *memberships) newDisk(name sup.NodeName) *voterDisk {
 	return &voterDisk{id: raft.ServerID(fmt.Sprintf("%s/%d", name, m.ids)), up: true}
 }
 
-// elect lets a server ask for votes. It says what is wrong with the leader that comes of it.
+// elect runs an election for a server and returns any violation by the resulting leader.
 func (m *memberships) elect(c *voterDisk) string {
 	conf := c.conf()
 	if _, votes := suffrage(conf, c.id); !c.up || !c.runs || !votes || c.leads != 0 && c.leads == c.term {
@@ -172,7 +174,7 @@ func lastTerm(log []line) int {
 
 // replicate has a leader send its log, all of it or a part, and commits what a majority has.
 func (m *memberships) replicate(l *voterDisk, whole bool) {
-	if l.leads == 0 || l.leads != l.term { // it gave way a moment ago
+	if l.leads == 0 || l.leads != l.term { // it just stepped down
 		return
 	}
 	for _, s := range l.conf() {
@@ -196,7 +198,7 @@ func (m *memberships) replicate(l *voterDisk, whole bool) {
 		if !whole {
 			upTo = same + m.rnd.IntN(len(l.log)-same+1)
 		}
-		if upTo > same { // what does not contradict stays
+		if upTo > same { // keep the entries that do not conflict
 			d.log = slices.Clone(l.log[:upTo])
 		}
 	}
@@ -225,7 +227,7 @@ func (m *memberships) replicate(l *voterDisk, whole bool) {
 	}
 }
 
-// look is what a leader finds of its servers.
+// look returns the leader's view of its servers.
 func (m *memberships) look(l *voterDisk) (all []Found) {
 	for _, s := range l.conf() {
 		is := Found{Server: s}
@@ -254,7 +256,7 @@ func (m *memberships) admit(l, d *voterDisk) {
 	}
 }
 
-// tend is a leader's next step with joins; it summons the new ones first.
+// tend runs the leader's next join step, inviting new servers first.
 func (m *memberships) tend(l *voterDisk) {
 	if !l.settled() {
 		return
@@ -286,7 +288,8 @@ func (m *memberships) leaders() (all []*voterDisk) {
 	return all
 }
 
-// play lets things happen, then all is up, and an operator replaces what was emptied. It says what is wrong.
+// play runs random events, then brings all servers up and replaces the emptied ones. It returns any
+// violation.
 func (m *memberships) play(steps int) string {
 	m.led = map[int]raft.ServerID{}
 	var begin []raft.Server
@@ -349,14 +352,14 @@ func (m *memberships) play(steps int) string {
 	return m.recover()
 }
 
-// recover has all servers up, connected, and let in anew where they were emptied. While a majority of the voters has its disks that ends
-// with a leader, and every node a server.
+// recover starts and connects all servers and readmits the emptied ones. If a majority of voters kept
+// their disks, a leader must emerge and every node must become a server.
 func (m *memberships) recover() string {
 	for _, d := range m.disks {
 		d.side, d.up = 0, true
 	}
 	for range 60 {
-		for _, i := range m.rnd.Perm(len(m.disks)) { // as random time-outs do
+		for _, i := range m.rnd.Perm(len(m.disks)) { // as random timeouts do
 			if len(m.leaders()) == 0 {
 				if wrong := m.elect(m.disks[i]); wrong != "" {
 					return wrong
@@ -394,7 +397,7 @@ func (m *memberships) recover() string {
 	if leaders := m.leaders(); len(leaders) != 1 {
 		for _, s := range newest.conf() {
 			if d := m.reach(newest, s.ID); d != nil {
-				if _, votes := suffrage(d.conf(), newest.id); !votes { // Raft refuses a candidate whose vote a server has not heard of
+				if _, votes := suffrage(d.conf(), newest.id); !votes { // a server rejects a candidate that it does not yet know as a voter
 					m.stuck = true
 					return ""
 				}
@@ -403,14 +406,15 @@ func (m *memberships) recover() string {
 		return fmt.Sprintf("%d of %d voters have their disks and all is up, and there are %d leaders", have, all, len(leaders))
 	}
 	if conf := newest.conf(); len(conf) != len(m.disks) || slices.ContainsFunc(conf, func(s raft.Server) bool { return Joins(conf, s) || m.reach(newest, s.ID) == nil }) {
-		return fmt.Sprintf("the joins do not end: %v", conf)
+		return fmt.Sprintf("the joins never finish: %v", conf)
 	}
 	return ""
 }
 
-// However servers lag, reboot, are cut off, emptied, added, replaced and removed: no two lead one term, no leader lacks what was
-// acknowledged, and in the end all are servers again. A change that is cut short and a disk that is lost in the same moment may leave a
-// majority without a leader; what the rules of joining are for is that it takes both.
+// However servers lag, reboot, or are partitioned, emptied, added, replaced and removed, no term has
+// two leaders, no leader lacks an acknowledged entry, and all nodes end up as servers. An interrupted
+// change combined with a disk loss may leave a majority leaderless; the join rules ensure that it
+// takes both.
 func TestMembershipChangesLoseNoWrites(t *testing.T) {
 	search := func(r rules) (wrong string, joined, stuck int) {
 		for seed := range uint64(1500) {
@@ -430,11 +434,11 @@ func TestMembershipChangesLoseNoWrites(t *testing.T) {
 		t.Error(wrong)
 	}
 	if joined < 1500 || stuck > 15 {
-		t.Errorf("%d servers got a vote, and %d stories ended without a leader", joined, stuck)
+		t.Errorf("%d servers got a vote, and %d runs ended without a leader", joined, stuck)
 	}
 	emptied := right
 	emptied.sameID = true
 	if wrong, _, _ := search(emptied); wrong == "" {
-		t.Error("an emptied disk votes as the one that it was, and nothing is lost")
+		t.Error("the mutant in which an emptied disk keeps its identity lost no entry")
 	}
 }

@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What hashicorp/raft does when servers join, leave, come back emptied, hang or are recovered: each of these is why a rule is as it is. A
-// story that goes another way after an update of Raft means that its rule may be simpler, or is not enough.
+// These tests record how hashicorp/raft behaves when servers join, leave, return empty, hang or are
+// recovered. Each justifies a rule. If one fails after a Raft update, its rule may be either
+// unnecessary or insufficient.
 
-// B0: a disk that was emptied has forgotten what it had, and its votes. Under its former ID it takes part all the same.
+// B0: an emptied disk has lost its log and votes, but still participates under its previous ID.
 func TestWipedDiskIsDifferentServer(t *testing.T) {
 	for _, c := range []struct {
 		disk string // of the emptied ones
@@ -30,7 +31,7 @@ func TestWipedDiskIsDifferentServer(t *testing.T) {
 				t.Errorf("disk %s: n3, which lagged, leads: %t", c.disk, l != nil)
 			}
 		})
-		play(t, func(w *rafts) { // two that were removed come back emptied, to one that has not heard of it
+		play(t, func(w *rafts) { // two removed servers return empty and reach a server that missed their removal
 			m := w.begin("n1/a", "n2/a", "n3/a", "n4/a", "n5/a")
 			w.split("n1 n2 n4 n5", "n3")
 			for _, gone := range []int{4, 3} {
@@ -44,7 +45,7 @@ func TestWipedDiskIsDifferentServer(t *testing.T) {
 			w.start(empty(raft.ServerID("n5/" + c.disk)))
 			w.split("n1 n2", "n3 n4 n5")
 			if l := w.leader(m[2]); (l != nil) != c.harm || w.leader(m[0]) == nil {
-				t.Errorf("disk %s: beside n1 leads n3: %t", c.disk, l != nil)
+				t.Errorf("disk %s: n3 leads concurrently with n1: %t", c.disk, l != nil)
 			}
 		})
 		play(t, func(w *rafts) { // one that had voted in a term votes in it again
@@ -65,7 +66,7 @@ func TestWipedDiskIsDifferentServer(t *testing.T) {
 	}
 }
 
-// C1: a server that was recovered under its former ID is deposed by the former majority, for good.
+// C1: a server that was recovered under its previous ID is deposed by the previous majority, for good.
 func TestRecoveredServerGetsNewID(t *testing.T) {
 	for id, stays := range map[raft.ServerID]bool{"n3/a": false, "n3/b": true} {
 		play(t, func(w *rafts) {
@@ -84,7 +85,7 @@ func TestRecoveredServerGetsNewID(t *testing.T) {
 			w.split()
 			time.Sleep(20 * beat)
 			if leads := n3.raft.State() == raft.Leader; leads != stays {
-				t.Errorf("as %s it leads on: %t", id, leads)
+				t.Errorf("as %s it remains leader: %t", id, leads)
 			}
 		})
 	}
@@ -121,7 +122,7 @@ func TestUnsafeRemovalStallsLog(t *testing.T) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		w.lagging(m[0], m[2])
 		if why := MayRemove(w.found(m[0]), m[1].id); why == "" {
-			t.Error("n2 may go while n3 lags")
+			t.Error("n2 can be removed while n3 lags")
 		}
 		removed := m[0].raft.RemoveServer(m[1].id, 0, 0)
 		began := time.Now()
@@ -145,7 +146,7 @@ func (w *rafts) lagging(l, m *member) {
 	time.Sleep(2 * beat)
 }
 
-// B6: Raft ends on a leader that is removed, unless it is told not to.
+// B6: by default, Raft shuts down on a leader that is removed.
 func TestRaftAfterLeaderRemoval(t *testing.T) {
 	for ends, want := range map[bool]raft.RaftState{true: raft.Shutdown, false: raft.Follower} {
 		play(t, func(w *rafts) {
@@ -163,7 +164,8 @@ func TestRaftAfterLeaderRemoval(t *testing.T) {
 	}
 }
 
-// B6: a server that is removed while it is down does not hear of it, and asks for votes for ever. So it has to ask the others.
+// B6: a server removed while it is down never learns of it and campaigns forever, so it must query
+// its peers.
 func TestServerIsRemovedWhileItIsDown(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
@@ -177,7 +179,8 @@ func TestServerIsRemovedWhileItIsDown(t *testing.T) {
 	})
 }
 
-// What Raft says of its configuration: no index that could guard a change; one address for each server; who votes keeps the vote.
+// Raft's configuration has no index that could guard a change, allows one server per address, and
+// lets an existing voter keep its vote.
 func TestRaftConfigurationReporting(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a")
@@ -195,7 +198,7 @@ func TestRaftConfigurationReporting(t *testing.T) {
 	})
 }
 
-// C4: when the leader dies in Raft's own restore, its state lacks for good what the others have.
+// C4: when the leader dies in Raft's own restore, its state permanently lacks what the others have.
 func TestNativeRestoreLosesEntries(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
@@ -207,7 +210,7 @@ func TestNativeRestoreLosesEntries(t *testing.T) {
 		w.split("n1", "n2 n3")
 		var killed *store
 		m[0].state.restored = func() { killed = m[0].disk.clone(t) }
-		_ = m[0].raft.Restore(meta, bytes.NewReader(backup), 3*beat) // nobody hears of it
+		_ = m[0].raft.Restore(meta, bytes.NewReader(backup), 3*beat) // no peer receives it
 		next := w.leader(m[1:]...)
 		w.write(next, "next")
 		w.stop(m[0])
@@ -216,7 +219,7 @@ func TestNativeRestoreLosesEntries(t *testing.T) {
 		w.start(m[0])
 		time.Sleep(10 * beat)
 		if l := w.leader(m[1:]...); l == nil || !l.state.has("web") || !m[0].state.has("next") {
-			w.t.Fatal("the servers do not go on together")
+			w.t.Fatal("the servers do not converge")
 		}
 		if m[0].state.has("web") {
 			t.Error("n1 has all: the rule could be simpler")
@@ -278,7 +281,8 @@ func (s *store) clone(t *testing.T) *store {
 	return c
 }
 
-// D1: time-outs are raised while Raft runs, and lowered only as far as the leader's lease, which can't be.
+// D1: timeouts can be raised at run time, but lowered only as far as the leader lease, which is
+// fixed.
 func TestReloadableRaftTimeouts(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a")
@@ -290,7 +294,7 @@ func TestReloadableRaftTimeouts(t *testing.T) {
 		set.HeartbeatTimeout, set.ElectionTimeout = 10*beat, 10*beat
 		w.must(m[0].raft.ReloadConfig(set))
 	})
-	play(t, func(w *rafts) { // on one server after the other: who leads goes on
+	play(t, func(w *rafts) { // one server at a time; the leader is unchanged
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		term := m[0].raft.CurrentTerm()
 		for _, next := range m {
@@ -305,7 +309,8 @@ func TestReloadableRaftTimeouts(t *testing.T) {
 	})
 }
 
-// L6: while the leader's disk hangs Raft hands nothing over; a follower that is asked beside it leads at once.
+// L6: Raft cannot transfer leadership while the leader's disk hangs, but a follower that is asked
+// directly leads immediately.
 func TestNativeTransferFailsWithHungDisk(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
@@ -346,7 +351,8 @@ func (mute) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowReques
 	return errors.New("time-out")
 }
 
-// Handover: after Raft's own transfer to a server that hangs, or lags, the leader takes no entry for long.
+// Handover: after Raft's own transfer to a server that hangs, or lags, the leader accepts no entries
+// for a long time.
 func TestNativeTransferStallsLog(t *testing.T) {
 	refuses := func(w *rafts, l, to *member) time.Duration {
 		began := time.Now()
@@ -366,19 +372,20 @@ func TestNativeTransferStallsLog(t *testing.T) {
 		w.lead(m[0])
 		w.write(m[0], "web")
 		if took := refuses(w, m[0], m[1]); took < ioTimeout {
-			t.Errorf("n2 hangs: nothing is taken for %s", took)
+			t.Errorf("n2 hangs: no entry is accepted for %s", took)
 		}
 	})
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
 		w.lagging(m[0], m[2])
 		if took := refuses(w, m[0], m[2]); took < beat {
-			t.Errorf("n3 lags: nothing is taken for %s", took)
+			t.Errorf("n3 lags: no entry is accepted for %s", took)
 		}
 	})
 }
 
-// F1: entries are acknowledged as fast as the leader applies them. What the others still have to apply, the next leader's first entry waits for.
+// F1: entries are acknowledged as fast as the leader applies them. The next leader's first entry
+// waits for its apply backlog.
 func TestNewLeaderAppliesBacklog(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		play(t, func(w *rafts) {

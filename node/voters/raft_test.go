@@ -15,14 +15,14 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// beat is each of Raft's time-outs in these tests, on virtual time.
+// beat is each of Raft's timeouts in these tests, on virtual time.
 const beat = 100 * time.Millisecond
 
-// rafts are servers with hashicorp/raft as it is, over a network and disks in memory.
+// rafts is a set of unmodified hashicorp/raft servers with an in-memory network and disks.
 type rafts struct {
 	t     *testing.T
 	up    []*member
-	parts []string // of the network, each the names of its nodes; nil = it is whole
+	parts []string // node names by network partition; nil = no partition
 }
 
 type member struct {
@@ -87,9 +87,9 @@ func (image) Release() {}
 // store is a disk that may be slow, or hang.
 type store struct {
 	*raft.InmemStore
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	slow  time.Duration
-	hangs chan struct{} // until it is closed; nil = it does not
+	hangs chan struct{} // blocks until closed; nil = never blocks
 }
 
 func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
@@ -105,7 +105,7 @@ func (s *store) StoreLogs(all []*raft.Log) error {
 	return s.InmemStore.StoreLogs(all)
 }
 
-// play plays a story on virtual time.
+// play runs a scenario in virtual time.
 func play(t *testing.T, story func(w *rafts)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -142,7 +142,7 @@ func configuration(ids ...raft.ServerID) (c raft.Configuration) {
 	return c
 }
 
-// begin begins a cluster; the first server leads.
+// begin bootstraps a cluster; the first server leads.
 func (w *rafts) begin(ids ...raft.ServerID) (all []*member) {
 	w.t.Helper()
 	for _, id := range ids {
@@ -183,7 +183,7 @@ func (w *rafts) stop(m *member) {
 	w.connect()
 }
 
-// split cuts the network into parts; without any it is whole.
+// split partitions the network. With no arguments it heals it.
 func (w *rafts) split(parts ...string) {
 	w.parts = parts
 	w.connect()
@@ -203,7 +203,7 @@ func (w *rafts) connect() {
 	}
 }
 
-// leader is who leads among some servers within 50 time-outs; nil = nobody does.
+// leader returns the leader among the given servers, or nil if none emerges within 50 timeouts.
 func (w *rafts) leader(among ...*member) *member {
 	for range 500 {
 		for _, m := range among {
@@ -225,7 +225,7 @@ func (w *rafts) lead(m *member) {
 			return
 		}
 		if l != nil {
-			_ = l.raft.LeadershipTransferToServer(m.id, raft.ServerAddress(m.id)).Error() // it is looked at again
+			_ = l.raft.LeadershipTransferToServer(m.id, raft.ServerAddress(m.id)).Error() // checked on the next iteration
 		}
 	}
 	w.t.Fatalf("%s does not lead", m.id)

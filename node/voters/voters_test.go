@@ -22,7 +22,8 @@ func conf(servers ...string) (all []Found) {
 	return all
 }
 
-// B3, B4: each of these is a moment at which another order of steps loses entries, or leaves a majority that is up without a leader.
+// B3, B4: in each case, a different order of steps loses entries, or leaves a majority that is up
+// without a leader.
 func TestJoinSteps(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -32,14 +33,14 @@ func TestJoinSteps(t *testing.T) {
 	}{
 		{"all are up: the new one gets its vote", conf("n1/a", "n2/b", "n3/c", "(n4/d)"), Move{Vote: "n4/d"}, ""},
 		{"it lacks a part of the log", conf("n1/a", "n2/b", "n3/c", "(n4/d) its log has entry 5 of 9"), Move{}, "its log has entry 5 of 9"},
-		{"3 → 4 while one reboots: with three of four up nobody could lead", conf("n1/a it reboots", "n2/b", "n3/c", "(n4/d)"), Move{}, "n1: it reboots"},
+		{"3 → 4 while one reboots: with three of four up no server could lead", conf("n1/a it reboots", "n2/b", "n3/c", "(n4/d)"), Move{}, "n1: it reboots"},
 		{"a replaced one is not waited for", conf("n1/a", "n2/b it is gone", "n3/c", "(n2/d)"), Move{Vote: "n2/d"}, ""},
 		{"two are replaced at the same time", conf("n1/a", "n2/b it is gone", "n3/c it is gone", "n4/d", "n5/e", "(n2/f)", "(n3/g)"), Move{Vote: "n2/f"}, ""},
 		{"while it is replaced another one reboots", conf("n1/a it reboots", "n2/b it is gone", "n3/c", "(n2/d)"), Move{}, "n1: it reboots"},
-		{"the new disk votes: the former one goes", conf("n1/a", "n2/b it is gone", "n3/c", "n2/d"), Move{Remove: "n2/b"}, ""},
-		{"it goes only while the others are a majority without it", conf("n1/a it reboots", "n2/b it is gone", "n3/c", "n2/d it lags"), Move{}, "no majority"},
-		{"a join that waits holds up no other", conf("n1/a", "n2/b it is gone", "n3/c", "(n4/d) it is gone", "(n2/e)"), Move{Vote: "n2/e"}, "n4/d:it is gone"},
-		{"a disk that was emptied again before it had a vote goes", conf("n1/a", "n2/b it is gone", "n3/c", "(n2/d) it is gone", "(n2/e)"), Move{Remove: "n2/d"}, ""},
+		{"the new disk votes: the previous one is removed", conf("n1/a", "n2/b it is gone", "n3/c", "n2/d"), Move{Remove: "n2/b"}, ""},
+		{"removal needs a majority without it", conf("n1/a it reboots", "n2/b it is gone", "n3/c", "n2/d it lags"), Move{}, "no majority"},
+		{"a waiting join blocks no other", conf("n1/a", "n2/b it is gone", "n3/c", "(n4/d) it is gone", "(n2/e)"), Move{Vote: "n2/e"}, "n4/d:it is gone"},
+		{"a disk emptied again before it could vote is removed", conf("n1/a", "n2/b it is gone", "n3/c", "(n2/d) it is gone", "(n2/e)"), Move{Remove: "n2/d"}, ""},
 		{"nothing joins", conf("n1/a", "n2/b it is gone", "n3/c"), Move{}, ""},
 	} {
 		got, waits := Next(c.conf)

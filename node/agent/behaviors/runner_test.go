@@ -91,7 +91,7 @@ func (r *rig) ref() actor.Ref { return r.runner.System().Ref("pool", "w") }
 func TestChildrenStartAndStop(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.spawn(one, "41")
-		r.spawn(one, "41") // its state is the agent's to repeat
+		r.spawn(one, "41") // the agent, not the runner, repeats its state
 		r.started(one)
 		n, err := get.Call(context.Background(), r.ref(), struct{}{})
 		if err != nil || n != 42 {
@@ -142,7 +142,7 @@ func TestRule_S14_HangingChildEndsWhenItReturns(t *testing.T) {
 			t.Errorf("%+v, want Hanging", e)
 		}
 		if len(r.events) > 0 || len(r.runner.System().Hanging(time.Second)) != 1 {
-			t.Fatal("it was said to have ended, or not to hang")
+			t.Fatal("reported as exited or as not hanging")
 		}
 		close(until)
 		r.ended(one, sup.ExitKilled, false, "did not stop within 1s")

@@ -15,7 +15,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// What a server with an empty data_dir does with what it hears.
+// A server with an empty data_dir decides whether to bootstrap from its peers' responses.
 func TestBootstrapDecision(t *testing.T) {
 	t.Parallel()
 	empty := func(id string) answer { return answer{Reply: Reply{Who: peers.WhoReply{New: true}, ID: id}} }
@@ -35,21 +35,21 @@ func TestBootstrapDecision(t *testing.T) {
 		want         *Decision
 		says         string
 	}{
-		{"all are empty, the first one begins", "n1", empty("b"), empty("c"), &Decision{Founders: Founders{"n1": "me", "n2": "b", "n3": "c"}}, ""},
+		{"all are empty, the first one bootstraps", "n1", empty("b"), empty("c"), &Decision{Founders: Founders{"n1": "me", "n2": "b", "n3": "c"}}, ""},
 		{"all are empty, another one waits for it", "n2", empty("a"), empty("c"), nil, "waiting for n1 to bootstrap"},
 		{"one does not answer", "n1", empty("b"), down, nil, "n3 at h3:1: connection refused"},
 		{"one does not reach it", "n1", empty("b"), answer{Reply: Reply{Who: peers.WhoReply{New: true}, ID: "c", Not: "no route"}}, nil, "n3 at h3:1: no route"},
-		{"one has begun with it", "n3", down, begun(Founders{"n1": "a", "n2": "b", "n3": "me"}), &Decision{Founders: Founders{"n1": "a", "n2": "b", "n3": "me"}}, ""},
-		{"one has begun with its former disk", "n3", empty("a"), begun(Founders{"n1": "a", "n2": "b", "n3": "c"}), nil, "put the directory back"},
+		{"a peer bootstrapped with it", "n3", down, begun(Founders{"n1": "a", "n2": "b", "n3": "me"}), &Decision{Founders: Founders{"n1": "a", "n2": "b", "n3": "me"}}, ""},
+		{"a peer bootstrapped with its previous disk", "n3", empty("a"), begun(Founders{"n1": "a", "n2": "b", "n3": "c"}), nil, "put the directory back"},
 		{"two of three are emptied", "n3", empty("d"), answer{Reply: Reply{IDs: []raft.ServerID{"n1/a", "n2/b", "n3/c"}}}, nil, "`supnode raft recover`"},
 		{"two emptied ones, and one that lags", "n1", empty("b"), old(peers.WhoReply{}), nil, "n3 at h3:1: it has served this cluster"},
 		{"the leader of an older cluster knows another disk", "n1", down, old(peers.WhoReply{Known: true, ID: "a", Sure: true}), nil, "put the directory back"},
 		{"the leader of an older cluster has never heard of it", "n1", down, old(peers.WhoReply{Sure: true}), &Decision{Founders: Founders{}}, ""},
-		{"the others are of an earlier version, and as new", "n3", old(peers.WhoReply{New: true}), old(peers.WhoReply{New: true}), &Decision{Founders: Founders{"n1": "", "n2": "", "n3": "me"}}, ""},
+		{"the others are empty and run an earlier version", "n3", old(peers.WhoReply{New: true}), old(peers.WhoReply{New: true}), &Decision{Founders: Founders{"n1": "", "n2": "", "n3": "me"}}, ""},
 		{"the leader counts it among the servers", "n3", led("n1/a", "n2/b", "n3/c", "n3/me"), down, &Decision{Joins: true}, ""},
-		{"the leader counts its former disk", "n3", led("n1/a", "n2/b", "n3/c"), down, nil, "run `supnode servers replace n3`"},
-		{"the cluster has begun without it", "n3", led("n1/a", "n2/b"), down, &Decision{Agent: true}, ""},
-		{"a cluster of the first release has it, and it never was there", "n3", ledByName("n1", "n2", "n3"), down, &Decision{Founders: Founders{}}, ""},
+		{"the leader lists its previous disk", "n3", led("n1/a", "n2/b", "n3/c"), down, nil, "run `supnode servers replace n3`"},
+		{"the cluster bootstrapped without it", "n3", led("n1/a", "n2/b"), down, &Decision{Agent: true}, ""},
+		{"a first-release cluster lists it, but it never joined", "n3", ledByName("n1", "n2", "n3"), down, &Decision{Founders: Founders{}}, ""},
 	} {
 		cfg, answers := Config{Name: c.me}, map[sup.NodeName]answer{}
 		said := []answer{c.other, c.third}
@@ -73,37 +73,37 @@ func TestBootstrapDecision(t *testing.T) {
 // disk is a server's data directory in the model below.
 type disk struct {
 	id      string
-	log     []int // what was acknowledged, as far as it has it; nil = empty
+	log     []int // the acknowledged writes that it holds; nil = empty
 	with    Founders
 	process *Bootstrapper // nil = down
 	round   map[sup.NodeName]answer
 }
 
-// begins is a model of servers that start, crash, are emptied and acknowledge writes in any order, with the product's own
-// decision, or another one, in their midst.
-type begins struct {
+// bootstrapModel models servers that start, crash, lose their disks and acknowledge writes in any order,
+// using the real bootstrap decision or a mutant.
+type bootstrapModel struct {
 	rnd    *rand.Rand
 	cfg    Config
 	disks  map[sup.NodeName]*disk
 	decide func(Config, string, map[sup.NodeName]answer) (*Decision, string)
 	ids    int
-	acked  []map[sup.NodeName]string // of each write: the disks that there were
+	acked  []map[sup.NodeName]string // the disks that existed at each write
 }
 
-func (m *begins) empty(name sup.NodeName) {
+func (m *bootstrapModel) empty(name sup.NodeName) {
 	m.ids++
 	m.disks[name] = &disk{id: fmt.Sprint("disk", m.ids)}
 }
 
-func (m *begins) start(d *disk) {
+func (m *bootstrapModel) start(d *disk) {
 	d.process, d.round = &Bootstrapper{}, map[sup.NodeName]answer{}
 	if d.with != nil {
 		d.process.Finish(d.with)
 	}
 }
 
-// ask has a server hear one other, and decide when it has heard all.
-func (m *begins) ask(me peers.Server, to peers.Server) {
+// ask makes a server query one peer, and decide once it has queried all.
+func (m *bootstrapModel) ask(me peers.Server, to peers.Server) {
 	d, other := m.disks[me.Name], m.disks[to.Name]
 	if d.process == nil || d.with != nil || me == to {
 		return
@@ -130,8 +130,9 @@ func (m *begins) ask(me peers.Server, to peers.Server) {
 	d.round = map[sup.NodeName]answer{}
 }
 
-// write has a majority elect the one with the longest log, which acknowledges a write. It says what is lost by that.
-func (m *begins) write() string {
+// write has a majority elect the one with the longest log, which acknowledges a write. It reports any
+// lost write.
+func (m *bootstrapModel) write() string {
 	var voters []*disk
 	for _, i := range m.rnd.Perm(len(m.cfg.Servers)) {
 		if d := m.disks[m.cfg.Servers[i].Name]; d.process != nil && d.with != nil && len(voters) <= len(m.cfg.Servers)/2 {
@@ -165,15 +166,15 @@ func (m *begins) write() string {
 	return ""
 }
 
-// play lets things happen, then everything starts and nothing fails any more. It says what is wrong.
-func (m *begins) play(servers, steps int) string {
+// play runs random events, then starts all servers without further faults. It returns any violation.
+func (m *bootstrapModel) play(servers, steps int) string {
 	m.disks = map[sup.NodeName]*disk{}
 	for i := range servers {
 		s := peers.Server{Name: sup.NodeName(fmt.Sprintf("n%d", i+1)), Addr: "h:1"}
 		m.cfg.Servers = append(m.cfg.Servers, s)
 		m.empty(s.Name)
 	}
-	emptied := false // after the cluster had begun
+	emptied := false // after bootstrap
 	any := func() peers.Server { return m.cfg.Servers[m.rnd.IntN(servers)] }
 	for range steps {
 		s := any()
@@ -211,19 +212,19 @@ func (m *begins) play(servers, steps int) string {
 	}
 	for name, d := range m.disks {
 		if d.with == nil {
-			return fmt.Sprintf("%s never begins, though all are up and none was emptied", name)
+			return fmt.Sprintf("%s never bootstraps, though all are up and none was emptied", name)
 		}
 	}
 	return ""
 }
 
-// However servers start, crash and are emptied while a cluster begins and after it: no acknowledged write is lost while a majority
-// of the servers keep their disks, and unless a server was emptied all begin in the end.
+// For any order of starts, crashes and disk losses during and after bootstrap, no acknowledged write
+// is lost while a majority keep their disks. If no disk is lost, all servers eventually bootstrap.
 func TestClusterBootstrapsOnce(t *testing.T) {
 	t.Parallel()
 	search := func(decide func(Config, string, map[sup.NodeName]answer) (*Decision, string)) string {
 		for seed := range uint64(4000) {
-			m := begins{rnd: rand.New(rand.NewPCG(seed, 1)), decide: decide}
+			m := bootstrapModel{rnd: rand.New(rand.NewPCG(seed, 1)), decide: decide}
 			if wrong := m.play(3+2*int(seed%2), 300); wrong != "" {
 				return fmt.Sprintf("seed %d: %s", seed, wrong)
 			}
@@ -233,14 +234,14 @@ func TestClusterBootstrapsOnce(t *testing.T) {
 	if wrong := search(decide); wrong != "" {
 		t.Error(wrong)
 	}
-	// What the rule is for: each of these finds its loss, or its cluster that never begins.
+	// Each mutant of the rule must lose a write or fail to bootstrap.
 	for name, mutant := range map[string]func(Config, string, map[sup.NodeName]answer) (*Decision, string){
-		"who answers is enough": func(c Config, id string, answers map[sup.NodeName]answer) (*Decision, string) {
+		"responding servers suffice": func(c Config, id string, answers map[sup.NodeName]answer) (*Decision, string) {
 			answers = maps.Clone(answers)
 			maps.DeleteFunc(answers, func(_ sup.NodeName, a answer) bool { return a.failure != "" })
 			return decide(c, id, answers)
 		},
-		"founders are not asked for": func(c Config, id string, answers map[sup.NodeName]answer) (*Decision, string) {
+		"initial voters are not checked": func(c Config, id string, answers map[sup.NodeName]answer) (*Decision, string) {
 			answers = maps.Clone(answers)
 			for name, a := range answers {
 				a.Founders = nil
@@ -248,7 +249,7 @@ func TestClusterBootstrapsOnce(t *testing.T) {
 			}
 			return decide(c, id, answers)
 		},
-		"a founder's name is enough": func(c Config, id string, answers map[sup.NodeName]answer) (*Decision, string) {
+		"initial voters match by name": func(c Config, id string, answers map[sup.NodeName]answer) (*Decision, string) {
 			for _, a := range answers {
 				if a.Founders != nil {
 					return &Decision{Founders: a.Founders}, ""

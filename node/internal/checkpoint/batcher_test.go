@@ -16,27 +16,27 @@ func childKey(i int) sup.Key {
 	return sup.Key{Supervisor: "pool", Child: sup.ChildID(fmt.Sprintf("w%d", i))}
 }
 
-// A child waits for others when many keep something, unless it does so often.
+// Checkpoints are batched when many children save them, except for a child that saves frequently.
 func TestWhichCheckpointsAreDelayed(t *testing.T) {
 	b, at := New(nil, nil), time.Now()
 	for i := range minWriters {
 		if b.shouldBatch(childKey(i), at) {
-			t.Errorf("child %d is one of few, and waits", i)
+			t.Errorf("child %d was delayed although few children are saving", i)
 		}
 	}
 	at = at.Add(window)
 	if b.shouldBatch(childKey(0), at) {
-		t.Error("a child that has just kept something waits")
+		t.Error("a child that just saved was delayed")
 	}
 	if !b.shouldBatch(childKey(1000), at) {
-		t.Error("one of many does not wait")
+		t.Error("a child was not batched although many are saving")
 	}
 	if b.shouldBatch(childKey(9000), at.Add(3*window)) {
-		t.Error("long after the crowd a child waits")
+		t.Error("a child was delayed long after the burst")
 	}
 }
 
-// Checkpoints of many children go together, soon, and each hears how its own went.
+// Checkpoints of many children are sent promptly in batches, and each child gets its own result.
 func TestCheckpointsAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -63,10 +63,10 @@ func TestCheckpointsAreBatched(t *testing.T) {
 			}()
 		}
 		if b := <-went; b != maxBatch || time.Since(began) != 0 {
-			t.Errorf("%d went after %s: as many as may go do so at once", b, time.Since(began))
+			t.Errorf("%d sent after %s; want a full batch immediately", b, time.Since(began))
 		}
 		if b := <-went; b != maxBatch/2 || time.Since(began) != maxDelay {
-			t.Errorf("%d went after %s; want the rest, after %s", b, time.Since(began), maxDelay)
+			t.Errorf("%d sent after %s; want the rest, after %s", b, time.Since(began), maxDelay)
 		}
 		cancel()
 	})

@@ -6,7 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// An election is begun early by at most one server, and only if a majority finds the leader gone and nobody doubts it.
+// At most one server starts an early election, and only if a majority finds the leader gone and no
+// server disagrees.
 func TestFastElectionCandidate(t *testing.T) {
 	t.Parallel()
 	gone := func(last uint64) GoneReply { return GoneReply{Gone: true, LastIndex: last} }

@@ -9,7 +9,8 @@ import (
 
 const testStall = 8 * time.Second
 
-// watched runs a log watch in virtual time and says when it asked another server to lead, at most once.
+// watched runs a log watch in virtual time and returns when it asked another server to lead, at most
+// once.
 func watched(t *testing.T, tick func(since time.Duration) logState) (asked time.Duration, lagging bool) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -42,17 +43,17 @@ func TestL6HangingWriteTransfersLeadership(t *testing.T) {
 	}
 }
 
-// TestL6SlowProgressIsNotStall: a log that moves at all is not given up, however slowly it does.
+// TestL6SlowProgressIsNotStall: any progress, however slow, keeps the leader in place.
 func TestL6SlowProgressIsNotStall(t *testing.T) {
 	t.Parallel()
 	const slowly = maxIdle - testStall/8
 	for name, tick := range map[string]func(since time.Duration) logState{
-		"each write takes long": func(since time.Duration) logState {
+		"slow writes": func(since time.Duration) logState {
 			return logState{writing: true, written: uint64(since / (testStall / 2))}
 		},
-		"commits take long":    func(since time.Duration) logState { return logState{committed: uint64(since / slowly)} },
-		"the state takes long": func(since time.Duration) logState { return logState{committed: 9, applied: uint64(since / slowly)} },
-		"an entry is applied long": func(since time.Duration) logState {
+		"slow commits":       func(since time.Duration) logState { return logState{committed: uint64(since / slowly)} },
+		"slow state machine": func(since time.Duration) logState { return logState{committed: 9, applied: uint64(since / slowly)} },
+		"one slow apply": func(since time.Duration) logState {
 			time.Sleep(time.Minute) // the state is read between two entries
 			return logState{committed: 9, applied: uint64(since)}
 		},
@@ -63,7 +64,7 @@ func TestL6SlowProgressIsNotStall(t *testing.T) {
 	}
 }
 
-// TestL6ProcessPauseIsNotStall: after it a write seems to have taken as long as the pause.
+// TestL6ProcessPauseIsNotStall: a pause must not be mistaken for a slow write.
 func TestL6ProcessPauseIsNotStall(t *testing.T) {
 	t.Parallel()
 	pauses := 0

@@ -9,7 +9,8 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 )
 
-// Leadership is offered to nobody who lags, or whose own disk is slow: Raft would take no entry until it knows better.
+// Leadership is not transferred to a server that lags or has a slow disk, because Raft accepts no
+// entries until the transfer ends.
 func TestTransferCandidateEligibility(t *testing.T) {
 	t.Parallel()
 	m := &Manager{peers: &peers.Client{}}

@@ -8,7 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A server is up when it answers and has the log of a second ago: one that answers and gets no log is not.
+// A server is up if it responds and its log is at most a second behind. Responding alone is not
+// enough.
 func TestServerHealthStatus(t *testing.T) {
 	t.Parallel()
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }

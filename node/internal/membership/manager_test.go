@@ -14,7 +14,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Who has just become a server may be asked to lead at once, and needs the votes of servers that its file does not name.
+// A new server may be asked to lead immediately, and needs votes from servers that its config file
+// does not list.
 func TestNewServerFindsOthersInState(t *testing.T) {
 	t.Parallel()
 	f := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
@@ -32,7 +33,7 @@ func TestNewServerFindsOthersInState(t *testing.T) {
 	}
 }
 
-// A change of the servers is asked for again when its answer got lost: that it was made by then is no failure.
+// A membership change is retried if its response is lost. Finding it already applied is not an error.
 func TestRepeatedMembershipChange(t *testing.T) {
 	t.Parallel()
 	gone, has := &sup.Problem{Code: sup.CodeNodeNotFound}, &sup.Problem{Code: sup.CodeNodeInUse}

@@ -7,12 +7,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A node dials a server where it was found last, and sends others to where the server says that it is: its own way may be no way for them.
+// A node dials a server at its last working address, but refers others to the advertised address,
+// because its own route may not work for them.
 func TestAdvertisedAddressIsShared(t *testing.T) {
 	t.Parallel()
 	b := NewBook([]Server{{"n1", "localhost:7101"}}, nil, func(map[sup.NodeName]string) error { return nil })
 	if got := b.Advertised("n1"); got != "" {
-		t.Errorf("with nothing heard others are sent to %q", got)
+		t.Errorf("before any contact, others are sent to %q", got)
 	}
 	if err := b.Update([]Server{{"n1", "10.0.0.1:7101"}}); err != nil {
 		t.Fatal(err)
@@ -23,17 +24,18 @@ func TestAdvertisedAddressIsShared(t *testing.T) {
 	}
 }
 
-// What one server says of another may be no way from here: an address that answered, the file's and the server's own word come first.
+// An address learned from another server may be unreachable. A working address, the configured
+// address and the advertised address take precedence.
 func TestSecondHandAddressIsTriedLast(t *testing.T) {
 	t.Parallel()
 	b := NewBook([]Server{{"n1", "gateway:7101"}}, nil, func(map[sup.NodeName]string) error { return nil })
 	b.AddHint("n1", "10.0.0.1:7101")
 	b.AddHint("n4", "10.0.0.4:7101")
 	if got := b.Addrs("n1"); !slices.Equal(got, []string{"gateway:7101", "10.0.0.1:7101"}) {
-		t.Errorf("n1 is looked for at %q", got)
+		t.Errorf("n1 is dialed at %q", got)
 	}
 	if all := b.All(); len(all) != 2 || all[1] != (Server{"n4", "10.0.0.4:7101"}) {
-		t.Errorf("a leader that is in no file is not looked for: %v", all)
+		t.Errorf("a leader missing from the config file is not dialed: %v", all)
 	}
 	b.MarkReachable("n1", "10.0.0.1:7101")
 	if got := b.Addr("n1"); got != "10.0.0.1:7101" {

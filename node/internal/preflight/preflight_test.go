@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// What nodes say of a command decides whether a change is refused, or warned of.
+// The nodes' preflight results decide whether a change is rejected or gets a warning.
 func TestPreflightVerdicts(t *testing.T) {
 	t.Parallel()
 	start := func(behavior string, nodes ...sup.NodeName) fsm.Start {
@@ -32,15 +32,15 @@ func TestPreflightVerdicts(t *testing.T) {
 		code    sup.Code
 		words   string
 	}{
-		"all can":          {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": ""}, "", ""},
-		"none can":         {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there", "n2": "it is not there"}, sup.CodeNoAvailableNode, "child pool/w1 cannot start: n1, n2: it is not there"},
-		"one can":          {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": "it is not there"}, "", "cannot start on every eligible node: n2: it is not there"},
-		"nobody says":      {start("exec", "n1", "n2"), nil, "", "whether child pool/w1 can start: n1, n2 did not answer"},
-		"one does not say": {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there"}, "", "n2 did not answer within 1s; n1: it is not there"},
-		"no behavior":      {without(start("Exec"), false, lacks, lacks), nil, sup.CodeBehaviorNotFound, `no node has behavior "Exec": the behavior for commands is "exec", in lowercase`},
-		"no node":          {without(start("exec"), false, "down", "draining"), nil, sup.CodeNoAvailableNode, "no node can take child pool/w1: n1: down; n2: draining"},
-		"it waits anyway":  {without(start("exec"), true, "down"), nil, "", "n1: down; it will remain pending"},
-		"a Go behavior":    {start("worker", "n1"), nil, "", ""},
+		"all can":                   {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": ""}, "", ""},
+		"none can":                  {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there", "n2": "it is not there"}, sup.CodeNoAvailableNode, "child pool/w1 cannot start: n1, n2: it is not there"},
+		"one can":                   {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": "it is not there"}, "", "cannot start on every eligible node: n2: it is not there"},
+		"no node responds":          {start("exec", "n1", "n2"), nil, "", "whether child pool/w1 can start: n1, n2 did not answer"},
+		"one node does not respond": {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there"}, "", "n2 did not answer within 1s; n1: it is not there"},
+		"no behavior":               {without(start("Exec"), false, lacks, lacks), nil, sup.CodeBehaviorNotFound, `no node has behavior "Exec": the behavior for commands is "exec", in lowercase`},
+		"no node":                   {without(start("exec"), false, "down", "draining"), nil, sup.CodeNoAvailableNode, "no node can take child pool/w1: n1: down; n2: draining"},
+		"already pending":           {without(start("exec"), true, "down"), nil, "", "n1: down; it will remain pending"},
+		"a Go behavior":             {start("worker", "n1"), nil, "", ""},
 	} {
 		p, warning := evaluate(c.start, func(node sup.NodeName) (string, bool) { why, known := c.replies[node]; return why, known })
 		code, words := sup.Code(""), warning

@@ -15,7 +15,8 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// An entry is known to be committed while those before it are still being applied, and a snapshot has what Raft takes it to have.
+// An entry is known to be committed while those before it are still being applied, and a snapshot
+// contains the index that Raft expects.
 func TestF2CommitsAreKnownBeforeTheyAreApplied(t *testing.T) {
 	t.Parallel()
 	f := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
@@ -71,7 +72,7 @@ func (*memorySink) Cancel() error { return nil }
 
 func (*memorySink) Close() error { return nil }
 
-// Raft leaves futures without an answer when it ends: nobody may wait for them for good.
+// Raft leaves futures unresolved at shutdown. Callers must not block on them forever.
 func TestFuturesEndWithRaft(t *testing.T) {
 	t.Parallel()
 	conf := raft.DefaultConfig()
@@ -109,7 +110,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	}
 }
 
-// slowMachine applies its first entry when it may.
+// slowMachine blocks in its first apply until released.
 type slowMachine struct {
 	raft.FSM
 	entered, leave chan struct{}

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A server that is down for a day must not fill a disk with the words of that.
+// Logging about a server that is down for a day must not fill the disk.
 func TestRepeatedRaftMessagesAreRateLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

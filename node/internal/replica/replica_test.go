@@ -13,7 +13,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A server that has just been started knows of no entry but those it has: it is not caught up because it applied all of them.
+// A newly started server knows only its own entries, so applying them all does not mean that it has
+// caught up.
 func TestServerLagsUntilItKnowsOfItsOwnRegistration(t *testing.T) {
 	t.Parallel()
 	r := &Replica{id: "n1", FSM: fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })}
@@ -35,30 +36,30 @@ func TestServerLagsUntilItKnowsOfItsOwnRegistration(t *testing.T) {
 		return own
 	}
 	if r.LacksSession(sup.Session{}) {
-		t.Error("a server without a session has no lease either, which is said")
+		t.Error("a missing session should be reported as a missing lease, not as lag")
 	}
 	if !r.LacksSession(sup.Session{Gen: 1, Seq: 1}) {
-		t.Error("it has nothing, and does not lag")
+		t.Error("an empty replica is not reported as lagging")
 	}
 	apply(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9, FastFailover: "off", EventHistory: 1 << 20}}})
 	before := register(sup.Session{})
 	if r.LacksSession(before) {
-		t.Error("it has all, and lags")
+		t.Error("an up-to-date replica is reported as lagging")
 	}
 	now := sup.Session{Gen: before.Gen, Seq: before.Seq + 1}
 	if !r.LacksSession(now) {
-		t.Error("it knows the session of its former process alone, and does not lag")
+		t.Error("a replica that knows only its previous session is not reported as lagging")
 	}
 	if got := register(before); got != now || r.LacksSession(now) {
-		t.Errorf("session %s; it has all, and lags: %v", got, r.LacksSession(now))
+		t.Errorf("session %s: an up-to-date replica is reported as lagging: %v", got, r.LacksSession(now))
 	}
 }
 
-// B6: a server that is removed while it leads runs on as an agent. Raft's default would end it.
+// B6: a server that is removed while it leads continues as an agent. By default Raft would shut down.
 func TestRaftOutlivesItsRemoval(t *testing.T) {
 	t.Parallel()
 	if raftConfig(time.Second, nil, nil).ShutdownOnRemove {
-		t.Error("Raft ends when its server is removed")
+		t.Error("Raft shuts down when its server is removed")
 	}
 }
 
@@ -72,11 +73,12 @@ func TestCatchUpBatchFitsSlowLink(t *testing.T) {
 	}
 }
 
-// B4: a node that runs Raft registers as a server's new disk, and is refused for good when the state knows only the former one.
+// B4: a node that runs Raft registers as a server's new disk, and is permanently rejected if the
+// state knows only the previous one.
 func TestReplacementStartsRaftAfterStateListsIt(t *testing.T) {
 	t.Parallel()
 	former, joins := raft.Server{ID: "n3/former", Suffrage: raft.Voter}, raft.Server{ID: "n3/new", Suffrage: raft.Nonvoter}
-	for why, told := range map[string][]fsm.Server{"just upgraded, it was told nothing": nil, "it was told of the former one": ServerList([]raft.Server{former})} {
+	for why, told := range map[string][]fsm.Server{"just upgraded, no servers recorded": nil, "only the previous disk is recorded": ServerList([]raft.Server{former})} {
 		if ids := admitted(told, []raft.Server{former, joins}); !slices.Equal(ids, []raft.ServerID{former.ID}) {
 			t.Errorf("%s: %v", why, ids)
 		}

@@ -10,7 +10,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Many children that stop together may take long on a busy machine. One of them hangs only when none of them ends any more.
+// Many children that stop together may take long on a busy machine. A child counts as hanging only
+// once no others are exiting.
 func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 	t.Parallel()
 	s := fsm.New()
@@ -38,7 +39,7 @@ func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 
 	var detector HangDetector
 	now, limit := time.Now(), overdueAfter+s.Child(start.Placements[0].Key).StopTimeout().Std()
-	for i := range 4 { // the first one, which is waited for, is the last to end
+	for i := range 4 { // the awaited child exits last
 		if p := detector.Overdue(s, stop, now); p != nil {
 			t.Fatalf("after %d ends: %+v", i, p)
 		}
@@ -50,6 +51,6 @@ func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 		t.Errorf("too early: %+v", p)
 	}
 	if p := detector.Overdue(s, stop, now.Add(limit)); p == nil || p.Code != sup.CodeStopPending || p.Child != "w0" {
-		t.Errorf("nothing ends any more: %+v", p)
+		t.Errorf("after exits stopped: %+v", p)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A request that waits at a host that is gone without a word goes to the next leader as soon as one is known.
+// A request waiting on a silent host is redirected as soon as a new leader is known.
 func TestRequestAbandonsDeposedLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestRequestAbandonsDeposedLeader(t *testing.T) {
 		defer release()
 		time.Sleep(time.Minute) // of the bubble
 		if asked.Err() != nil {
-			t.Error("left although it leads")
+			t.Error("abandoned a server that is still the leader")
 		}
 		cancel()
 		<-asked.Done()
