@@ -20,7 +20,7 @@ type testAPI struct {
 	*memory
 	handler http.Handler
 	api     *api
-	forged  bool // its node refuses with what no node would
+	forged  bool // its node returns errors that a real node never would
 }
 
 func newTestAPI(t *testing.T) *testAPI {
@@ -51,7 +51,7 @@ func (f *testAPI) ask(method, path, body string, headers ...string) *httptest.Re
 	return w
 }
 
-// must is ask for what is expected to succeed.
+// must is like ask, but requires success.
 func (f *testAPI) must(status int, method, path, body string, headers ...string) map[string]any {
 	f.t.Helper()
 	w := f.ask(method, path, body, headers...)

@@ -12,8 +12,9 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// A manifest is applied to real commands while their leader goes: each goes and comes once, in order, those that the manifest
-// leaves as they are run on, and the request that was asked through another node is answered.
+// The leader fails while a manifest is applied to real commands. Each changed command stops and
+// starts once, in order, the others keep running, and the request, sent through another node,
+// completes.
 func TestApplySurvivesLeaderLoss(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
@@ -64,7 +65,7 @@ func TestApplySurvivesLeaderLoss(t *testing.T) {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 	if got := actions(f.must(http.StatusOK, http.MethodPut, "/v1/supervisors/pool", second)); got != "" {
-		t.Errorf("there is something left to do: %s", got)
+		t.Errorf("changes remain: %s", got)
 	}
 	var ids []string
 	for _, c := range f.must(http.StatusOK, http.MethodGet, "/v1/supervisors/pool/children", "")["children"].([]any) {

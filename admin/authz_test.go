@@ -15,8 +15,8 @@ import (
 	"github.com/supnode/supnode/node"
 )
 
-// Who may do what is the same at every door: each route that the API describes, with each role, at the leader, a follower, an
-// agent, and an agent that has no tokens itself.
+// Authorization is the same on every node. The test tries each documented route with each role on the
+// leader, a follower, an agent, and an agent without tokens of its own.
 func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	t.Parallel()
 	c := NewTestCluster(t, 3, 2, commands)
@@ -72,7 +72,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	forAdmins := []string{"DELETE /v1/nodes/{node}", "PATCH /v1/cluster", "POST /v1/cluster/upgrade", "GET /v1/snapshot", "POST /v1/raft/transfer-leadership",
 		"POST /v1/servers", "DELETE /v1/servers/{server}", "POST /v1/servers/{server}/replace",
 		"POST /v1/cluster/shutdown", "POST /v1/nodes/{node}/release"}
-	ofItself := []string{"/v1/status", "/metrics", "/openapi.json"} // what a node without tokens tells everybody
+	ofItself := []string{"/v1/status", "/metrics", "/openapi.json"} // public on a node without tokens
 	walked := 0
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths)) {
 		for method, op := range doc.Paths[path] {
@@ -90,9 +90,9 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 				needs = ""
 			}
 			if strings.HasPrefix(path, "/v1/") && op.Role != needs {
-				t.Errorf("%s %s says that it needs %q, not %q", method, path, op.Role, needs)
+				t.Errorf("%s %s is documented to need %q, want %q", method, path, op.Role, needs)
 			}
-			// Nothing has these names, so that what is allowed changes nothing.
+			// These names do not exist, so permitted requests change nothing.
 			asked := strings.NewReplacer("{sup}", "none", "{child}", "none", "{node}", "none", "{server}", "none", "{name}", "none").Replace(path)
 			if strings.HasSuffix(path, "transfer-leadership") {
 				asked += "?to=none"
@@ -125,7 +125,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	}
 }
 
-// Whatever a client sends is answered, in a way that the API describes, and is no fault of the node.
+// Any request gets a documented response that is not a server error.
 func FuzzWhatAClientSends(f *testing.F) {
 	f.Add("limit=10&after=%00", "k1", `{"children": [{"id": "a", "behavior": "exec", "args": [{"command": "/bin/true"}]}]}`)
 	f.Add("consistency=stale&limit=-1", "", `{"children": [{"id": "a", "id": "b"}], "restart_intensity": {"within": "1h"}}`)

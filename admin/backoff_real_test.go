@@ -8,7 +8,8 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// S20 on real nodes: a command that keeps failing is started again after ever longer waits, which a new leader keeps.
+// S20 on real nodes: a command that keeps failing is restarted with growing delays, which survive a
+// leader change.
 func TestS20RealCommandBacksOff(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
@@ -61,6 +62,6 @@ func TestS20RealCommandBacksOff(t *testing.T) {
 	}
 	r := f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
 	if r["status"] != "running" {
-		t.Errorf("by hand it starts at once: %v", r)
+		t.Errorf("a manual restart should skip the backoff: %v", r)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// Each node announces the behaviors that it has; a child runs where its behavior is, and a behavior that nobody has, or that
-// the pinned node has not, is told.
+// Each node announces its behaviors, and a child runs where its behavior is registered. A behavior
+// missing from all nodes, or from the pinned node, is reported.
 func TestRule_S28_BehaviorsAreAnnouncedAndPlacementRespectsThem(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3, func(c *node.Config) {

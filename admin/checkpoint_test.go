@@ -9,14 +9,14 @@ import (
 	"github.com/supnode/supnode/fsm"
 )
 
-// Whatever bytes are put are what a GET answers, whatever type they are said to be of.
+// GET returns exactly the bytes that were PUT, regardless of their content type.
 func TestCheckpointIsOpaqueBytes(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	const at = "/v1/supervisors/pool/children/w1/checkpoint"
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep"}]}]}`)
 	if w := f.ask(http.MethodGet, at, ""); w.Code != http.StatusNoContent {
-		t.Errorf("before it has kept anything: %d %s", w.Code, w.Body)
+		t.Errorf("before the first checkpoint: %d %s", w.Code, w.Body)
 	}
 	for _, state := range []string{`{"n": 1}`, "plain\x00\xff bytes", "", strings.Repeat("x", fsm.MaxCheckpoint)} {
 		if w := f.ask(http.MethodPut, at, state); w.Code != http.StatusNoContent {
@@ -27,10 +27,10 @@ func TestCheckpointIsOpaqueBytes(t *testing.T) {
 		}
 	}
 	if w := f.ask(http.MethodPut, at, strings.Repeat("x", fsm.MaxCheckpoint+1)); w.Code != http.StatusRequestEntityTooLarge {
-		t.Errorf("too much: %d %s", w.Code, w.Body)
+		t.Errorf("too large: %d %s", w.Code, w.Body)
 	}
 	if w := f.ask(http.MethodPut, "/v1/supervisors/pool/children/w2/checkpoint", "x"); w.Code != http.StatusNotFound {
-		t.Errorf("of a child that is not there: %d %s", w.Code, w.Body)
+		t.Errorf("unknown child: %d %s", w.Code, w.Body)
 	}
 	if w := f.ask(http.MethodDelete, at, ""); w.Code != http.StatusNoContent {
 		t.Errorf("delete: %d %s", w.Code, w.Body)

@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// Idle connections make way for new ones, those that are served do not.
+// Idle connections are evicted for new ones; active connections are not.
 func TestIdleConnectionsDoNotBlockClients(t *testing.T) {
 	t.Parallel()
 	present := newConnLimiter(4)
@@ -52,7 +52,7 @@ func TestIdleConnectionsDoNotBlockClients(t *testing.T) {
 	}
 	close(release)
 	if b, err := io.ReadAll(long); err != nil || !strings.HasSuffix(string(b), "served") {
-		t.Errorf("a request that was served was cut off: %q %v", b, err)
+		t.Errorf("an active request was cut off: %q %v", b, err)
 	}
 	await.True(t, "connections are counted until they end", func() bool {
 		present.mu.Lock()
@@ -61,7 +61,7 @@ func TestIdleConnectionsDoNotBlockClients(t *testing.T) {
 	})
 }
 
-// What a client sends to a request without a body is not taken in.
+// A body sent to a route that takes none is not read.
 func TestBodiesAreReadOnlyOnRoutesWithBody(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -88,7 +88,7 @@ func (c *counted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// What requests hold in memory has a bound, and is given back.
+// Memory held by requests is bounded and released.
 func TestRequestMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	var l memoryBudget
@@ -101,20 +101,20 @@ func TestRequestMemoryIsBounded(t *testing.T) {
 		all = append(all, s)
 	}
 	if most := maxLoad / (bodyWeight * MaxBody); len(all) != most {
-		t.Errorf("%d large bodies are taken in at once, not %d", len(all), most)
+		t.Errorf("%d large bodies were read concurrently, want %d", len(all), most)
 	}
 	for _, s := range all {
 		s.release()
 	}
 	if held := l.held.Load(); held != 0 {
-		t.Errorf("%d bytes are held by nobody", held)
+		t.Errorf("%d bytes leaked", held)
 	}
 	if p := (&reservation{of: &l}).take(2 * maxLoad); p != nil {
-		t.Errorf("a request that is alone is refused: %v", p)
+		t.Errorf("a single request was rejected: %v", p)
 	}
 }
 
-// Of a body in which everything is wrong no more is looked at than what is told.
+// Validation of a body full of errors stops at the reporting limit.
 func TestErrorsStopAtFirstHundred(t *testing.T) {
 	f := newTestAPI(t)
 	for item, words := range map[string]string{"{}": "a child needs an id", `{"x":1}`: `unknown field \"x\"`, "1": "expected object"} {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The page comes to whoever asks, since it has no word of the cluster in it; what it shows it must ask for with a token.
+// The page is public because it contains no cluster data. It fetches the data with a token.
 func TestDashboardIsPublicButDataRequiresToken(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
@@ -51,7 +51,7 @@ func TestDashboardIsPublicButDataRequiresToken(t *testing.T) {
 	}
 }
 
-// What a client may do is told to it: the role of its token, or everything where there are none.
+// A client can read its permissions: its token's role, or full access if no tokens are configured.
 func TestMe(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)

@@ -41,7 +41,8 @@ func lines(t *testing.T, s *Server, headers ...string) (*http.Response, *bufio.S
 	return res, bufio.NewScanner(res.Body)
 }
 
-// ids reads a stream up to the event with the id last and checks that nothing is missing, doubled or out of order.
+// ids reads a stream up to the event with the id last and checks that nothing is missing, duplicated
+// or out of order.
 func ids(t *testing.T, in *bufio.Scanner, first, last uint64) {
 	t.Helper()
 	for next := first; in.Scan(); {
@@ -73,8 +74,8 @@ func (f *testAPI) newest() uint64 {
 	return newest
 }
 
-// happen makes one event.
-func (f *testAPI) happen() {
+// emitEvent generates one event.
+func (f *testAPI) emitEvent() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.apply(fsm.Command{Establish: &fsm.Establish{Term: f.clockTerm(), Leader: "n1"}})
@@ -91,7 +92,7 @@ func TestEventsAreStreamedInOrderWithoutGaps(t *testing.T) {
 	go func() {
 		defer close(done)
 		for range 30 {
-			f.happen()
+			f.emitEvent()
 		}
 	}()
 	res, in := lines(t, s)
@@ -100,10 +101,10 @@ func TestEventsAreStreamedInOrderWithoutGaps(t *testing.T) {
 	}
 	ids(t, in, 1, start+30)
 	<-done
-	// A client that comes again goes on where it was, whatever its URL says.
+	// A reconnecting client resumes from its last event, regardless of its URL.
 	_, again := lines(t, s, fmt.Sprintf("Last-Event-ID: %d", start+25))
 	ids(t, again, start+26, start+30)
-	f.happen()
+	f.emitEvent()
 	ids(t, again, start+31, start+31)
 	ids(t, in, start+31, start+31)
 }
@@ -126,7 +127,7 @@ func TestIdleStreamSendsHeartbeats(t *testing.T) {
 			t.Fatalf("%q", in.Text())
 		}
 	}
-	f.happen()
+	f.emitEvent()
 	ids(t, in, f.newest(), f.newest())
 }
 
@@ -134,7 +135,7 @@ func TestStreamOfCompactedEventsIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for range 200 {
-		f.happen() // the history has 4 KiB
+		f.emitEvent() // the history has 4 KiB
 	}
 	for _, headers := range [][]string{{"Accept: text/event-stream", "Last-Event-ID: 3"}, {"Accept: text/html, text/event-stream;q=0.9"}, {"Accept: */*"}} {
 		w := f.ask(http.MethodGet, "/v1/events?since=2", "", headers...)
@@ -167,7 +168,7 @@ func TestStreamsEndWithServer(t *testing.T) {
 		t.Error(err)
 	}
 	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("the server's end took %s", took)
+		t.Errorf("server shutdown took %s", took)
 	}
 	if err := <-served; err != nil {
 		t.Error(err)
@@ -205,7 +206,7 @@ func TestLongPollAnswersWithNextEvent(t *testing.T) {
 	answers := make(chan *httptest.ResponseRecorder, 1)
 	go func() { answers <- f.ask(http.MethodGet, fmt.Sprintf("/v1/events?follow=true&since=%d", since), "") }()
 	await.True(t, "the poll waits", func() bool { return len(f.api.followers.places) == 1 })
-	f.happen()
+	f.emitEvent()
 	w := <-answers
 	var page eventList
 	if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil {
@@ -214,7 +215,7 @@ func TestLongPollAnswersWithNextEvent(t *testing.T) {
 	if len(page.Events) != 1 || page.Events[0].ID != since+1 || page.Next != since+1 || page.LastID != since+1 {
 		t.Errorf("%s", w.Body)
 	}
-	// What is there already is not waited for.
+	// Existing events are returned without waiting.
 	if w := f.ask(http.MethodGet, "/v1/events?follow=true&since=0&limit=1", ""); w.Code != http.StatusOK {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
@@ -272,8 +273,9 @@ func TestFollowersAreBounded(t *testing.T) {
 	f.must(http.StatusOK, http.MethodGet, "/v1/events", "")
 }
 
-// Whoever comes with an id of another cluster, or from before a restore, is told so instead of waiting for ever. A browser, and whoever
-// else resumes by Last-Event-ID, would give up at a refusal: its stream says so and goes on with what there is.
+// An id from another cluster, or from before a restore, gets an error instead of waiting forever.
+// Clients that resume by Last-Event-ID, such as browsers, would give up on an error, so their stream
+// reports the gap and continues with the available events.
 func TestForeignEventIDIsReported(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -299,7 +301,7 @@ func TestForeignEventIDIsReported(t *testing.T) {
 	ids(t, in, 1, newest)
 }
 
-// An EventSource comes again by itself after a broken connection, but never after a refusal.
+// An EventSource reconnects after a broken connection, but never after an error response.
 func TestBrowserStreamSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	s := serve(t, Starting())
@@ -319,7 +321,7 @@ func TestBrowserStreamSurvivesRestart(t *testing.T) {
 	}
 	f := newTestAPI(t)
 	for range 200 {
-		f.happen() // the history has 4 KiB
+		f.emitEvent() // the history has 4 KiB
 	}
 	s.Handle(f.handler)
 	_, in := lines(t, s, "User-Agent: Mozilla/5.0", "Last-Event-ID: 3")

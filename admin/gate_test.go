@@ -25,7 +25,7 @@ func TestBodySizeLimit(t *testing.T) {
 	if w := f.ask(http.MethodPost, "/v1/supervisors", body(MaxBody)); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "is not a supervisor name") {
 		t.Errorf("a body of the largest size: %d %.200s", w.Code, w.Body)
 	}
-	for _, length := range []int64{-1, MaxBody + 1} { // unknown, and said beforehand
+	for _, length := range []int64{-1, MaxBody + 1} { // length unknown, and declared in advance
 		r := httptest.NewRequest(http.MethodPost, "/v1/supervisors", strings.NewReader(body(MaxBody+1)))
 		r.Host, r.ContentLength = "localhost:8101", length
 		w := httptest.NewRecorder()
@@ -36,7 +36,7 @@ func TestBodySizeLimit(t *testing.T) {
 	}
 }
 
-// How deep a value is, and how long its keys are, is the client's choice.
+// The client controls nesting depth and key length.
 func TestDeeplyNestedBodyIsCheap(t *testing.T) {
 	const depth = 9000
 	step := `{"` + strings.Repeat("k", MaxBody/depth-8) + `":`
@@ -58,7 +58,7 @@ func TestValidationErrorsAreCapped(t *testing.T) {
 	f := newTestAPI(t)
 	w := f.ask(http.MethodPost, "/v1/supervisors", `{"name": "pool", "children": [1`+strings.Repeat(",1", 9999)+`]}`)
 	if got := strings.Count(w.Body.String(), `"location"`); got != 100 || !strings.Contains(w.Body.String(), "children[0]: expected object, such as {id: w1} (and at least 100 more)") {
-		t.Errorf("%d errors are told: %d %.300s", got, w.Code, w.Body)
+		t.Errorf("%d errors are reported: %d %.300s", got, w.Code, w.Body)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestCrossSiteRequestsAreRejected(t *testing.T) {
 			t.Errorf("%q: %d %s", headers, w.Code, w.Body)
 		}
 	}
-	// A name that was made to point at the loopback address.
+	// DNS rebinding: a foreign name that resolves to loopback.
 	for host, want := range map[string]int{
 		"evil.example:8101": 403, "127.0.0.1:8101": 200, "localhost:8101": 200, "[::1]:8101": 200, "n1.localhost": 200, "10.0.0.1": 200,
 	} {
@@ -168,7 +168,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 	f.must(http.StatusOK, http.MethodGet, "/readyz", "")
 	cancel()
 	for range MaxInFlight {
-		// The node is told to give up: what became of the request is not known.
+		// The request is cancelled on the node, so its outcome is unknown.
 		if code := <-done; code != http.StatusBadGateway {
 			t.Fatalf("a cancelled write was answered with %d", code)
 		}

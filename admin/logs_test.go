@@ -64,7 +64,7 @@ func TestLogIsReadAsTextOrAsRecords(t *testing.T) {
 	}
 }
 
-// follow asks a server for a log that is followed.
+// follow requests a log in follow mode.
 func followLog(t *testing.T, s *Server, path, accept string) *http.Response {
 	t.Helper()
 	r, err := http.NewRequest(http.MethodGet, "http://"+s.Addr().String()+path, nil)
@@ -104,7 +104,7 @@ func TestFollowedLogSendsHeartbeatsUntilClose(t *testing.T) {
 	for in.Scan() {
 	}
 	if !errors.Is(in.Err(), io.ErrUnexpectedEOF) {
-		t.Errorf("this is not the log's end: %v", in.Err())
+		t.Errorf("expected the end of the log: %v", in.Err())
 	}
 }
 
@@ -147,7 +147,7 @@ func TestLogOfRealCommand(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		await.True(f.t, "its first words are read through "+string(n.Name()), func() bool {
+		await.True(f.t, "its first output is read through "+string(n.Name()), func() bool {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(http.MethodGet, logPath+"?lines=100000", nil)
 			r.Host = "127.0.0.1:8101"
@@ -184,7 +184,7 @@ func TestLogOfRealCommand(t *testing.T) {
 	await.True(f.t, "it begins", shown(1, ""))
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
 	await.True(f.t, "it begins again", shown(2, "pool/w1 restarted on node n3"))
-	if err := nodes[2].Close(); err != nil { // no goodbye: as a crash
+	if err := nodes[2].Close(); err != nil { // like a crash, without a goodbye
 		t.Fatal(err)
 	}
 	nodes[2] = nil
@@ -196,7 +196,7 @@ func TestLogOfRealCommand(t *testing.T) {
 	if !shown(3, "pool/w1 was removed")() {
 		t.Errorf("%s", notes.String())
 	}
-	// What was shown is what was written: each life's lines in order, none missing.
+	// The stream has every line of each incarnation, in order.
 	for i, life := range strings.Split(strings.TrimPrefix(text.String(), "begin\n"), "begin\n") {
 		lines := strings.Split(strings.TrimSuffix(life, "\n"), "\n")
 		for n, line := range lines {
@@ -211,7 +211,7 @@ func TestLogOfRealCommand(t *testing.T) {
 	} {
 		w := f.ask(http.MethodGet, path, "")
 		if w.Code != want || want == http.StatusOK && !strings.HasSuffix(text.String(), "\n"+w.Body.String()) {
-			t.Errorf("%s of a child that is no more: %d %s", path, w.Code, w.Body)
+			t.Errorf("%s of a removed child: %d %s", path, w.Code, w.Body)
 		}
 	}
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", `{"id": "w2", "behavior": "exec", "restart": "transient", "args": [{"command": "/bin/sh", "args": ["-c", "echo once; exit 0"]}]}`)

@@ -21,24 +21,24 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// memory is a Node with the real replicated state and no cluster around it: commands are applied at once, and one
-// pretended member, n1, starts and stops children as soon as it is told.
+// memory is a Node with the real replicated state and no cluster around it: commands are applied at
+// once, and one simulated member, n1, starts and stops children immediately.
 type memory struct {
 	t *testing.T
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	state *fsm.State
 	clock int64
 
-	leader  sup.NodeName  // as Status says; empty: no leader, every request fails
-	permit  error         // what Permit says
+	leader  sup.NodeName  // reported by Status; empty: no leader, every request fails
+	permit  error         // result of Permit
 	refuse  error         // what every request fails with, when set
 	moved   chan struct{} // closed at the next entry
 	hanging bool          // children do not finish starting
 	seen    []string      // idempotency keys
 	waited  time.Duration // the timeout of the last call
 	signals []string      // that were sent
-	words   string        // the last ones of whatever crashes
+	words   string        // last output of any child that crashes
 	logs    []node.LogPiece
 	asked   node.LogQuery // of the last log
 }
@@ -68,7 +68,7 @@ func (m *memory) commit(e fsm.Entry) fsm.Applied {
 	return m.state.Apply(m.state.Index()+1, e)
 }
 
-// settle places what wants a node and lets the pretended member do what it is told, until nothing changes any more.
+// settle places waiting slots and runs the simulated member until nothing changes.
 func (m *memory) settle() {
 	for changed := true; changed; {
 		changed = false
@@ -122,9 +122,11 @@ func (m *memory) settle() {
 }
 
 // crash ends a child.
-func (m *memory) crash(sup_ sup.Name, child sup.ChildID) { m.crashSaying(sup_, child, "exit status 3") }
+func (m *memory) crash(sup_ sup.Name, child sup.ChildID) {
+	m.crashWithOutput(sup_, child, "exit status 3")
+}
 
-func (m *memory) crashSaying(sup_ sup.Name, child sup.ChildID, detail string) {
+func (m *memory) crashWithOutput(sup_ sup.Name, child sup.ChildID, detail string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.state.Child(sup.Key{Supervisor: sup_, Child: child})
@@ -307,7 +309,8 @@ func (m *memory) await(ctx context.Context, q node.Query) error {
 	}
 }
 
-// CallChild answers every call with its value; a cast to a child that is not there is refused, all others are taken.
+// CallChild answers every call with its value; a cast to a child that does not exist is rejected, and
+// all others are accepted.
 func (m *memory) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration, key string) (json.RawMessage, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -333,7 +336,7 @@ func (m *memory) PutCheckpoint(_ context.Context, child sup.Ref, state []byte) e
 	return m.refuse
 }
 
-// Connect knows who is there, and that nobody listens.
+// Connect looks up the child and reports that nothing is listening.
 func (m *memory) Connect(_ context.Context, k sup.Key, name string, port int) (*node.Tunnel, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -348,7 +351,7 @@ func (m *memory) Connect(_ context.Context, k sup.Key, name string, port int) (*
 	return nil, &sup.Problem{Code: sup.CodeNotListening, Supervisor: k.Supervisor, Child: k.Child, Detail: fmt.Sprintf("nobody listens on port %d", port)}
 }
 
-// SignalChild takes every signal to a child that runs.
+// SignalChild accepts any signal for a running child.
 func (m *memory) SignalChild(ctx context.Context, k sup.Key, signal string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -373,7 +376,7 @@ func (m *memory) TransferLeadership(_ context.Context, to sup.NodeName) (sup.Nod
 	return "", &sup.Problem{Code: sup.CodeNodeNotFound, Node: to, Detail: "there is no such server"}
 }
 
-// AddServer lets n4 in; n5 waits for its vote.
+// AddServer admits n4; n5 waits for its vote.
 func (m *memory) AddServer(_ context.Context, name sup.NodeName) (sup.ServerInfo, error) {
 	switch name {
 	case "n4":
@@ -425,7 +428,7 @@ func mustJSON(t *testing.T, v any) string {
 	return string(b)
 }
 
-// Logs gives the pieces of m.logs; a log that is followed then has no end.
+// Logs returns the chunks in m.logs. A followed log then stays open.
 func (m *memory) Logs(ctx context.Context, q node.LogQuery) (node.LogReader, error) {
 	if _, err := m.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: q.Supervisor, Child: q.Child}); err != nil {
 		return nil, err

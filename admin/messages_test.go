@@ -36,7 +36,7 @@ func tills() *actor.Registry {
 	return r
 }
 
-// Actors are called and cast to through any node, and every answer is as the description says.
+// Calls and casts work through any node, and every response matches the OpenAPI document.
 func TestActorsAreCalledThroughAnyNode(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3, func(c *node.Config) { c.Behaviors = tills() })

@@ -38,7 +38,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	}
 }
 
-// TestRealNodeExportsMetrics kills a child's process and looks whether the figures say so.
+// TestRealNodeExportsMetrics kills a child's process and checks that the metrics reflect it.
 func TestRealNodeExportsMetrics(t *testing.T) {
 	t.Parallel()
 	ca, err := rpc.NewCA(t.TempDir(), 0)
@@ -90,7 +90,7 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 	documented(t, got)
 }
 
-// documented compares docs/metrics.md with what a node that has done something says of its metrics.
+// documented compares docs/metrics.md with the metrics that an active node exports.
 func documented(t *testing.T, metrics string) {
 	t.Helper()
 	kinds, labels, helps := map[string]string{}, map[string][]string{}, map[string]string{}

@@ -12,7 +12,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// TestEveryCodeHasItsStatusAndExactlyItsFields is the table of the documentation, word by word.
+// TestEveryCodeHasItsStatusAndExactlyItsFields mirrors the table in the documentation.
 func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 	t.Parallel()
 	table := map[sup.Code]struct {
@@ -67,7 +67,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 	}
 	for code, want := range table {
 		t.Run(string(code), func(t *testing.T) {
-			// Every field is set: those that are not the code's must not show.
+			// Every field is set, but only those that belong to the code may appear.
 			p := &sup.Problem{Code: code, Detail: "d", Supervisor: "s", Child: "c", Node: "n", Behavior: "b", Strategy: "x", Reason: "r",
 				Reasons: []sup.NodeReason{{Node: "n1", Reason: "down"}}, MaxRestarts: 3, Within: 5e9, Bound: 7, Name: "x", Selector: "y",
 				Errors: []sup.FieldError{{Location: "l", Message: "m"}}}

@@ -60,7 +60,7 @@ func (f *testAPI) untilReady() {
 	await.True(f.t, "the node to be ready", func() bool { return f.ask(http.MethodGet, "/readyz", "").Code == http.StatusOK })
 }
 
-// TestAPIWithRealNode takes a supervisor with real commands through its life.
+// TestAPIWithRealNode takes a supervisor with real commands through its lifecycle.
 func TestAPIWithRealNode(t *testing.T) {
 	t.Parallel()
 	f, _ := startReal(t, 1)
@@ -116,7 +116,7 @@ func TestAPIWithRealNode(t *testing.T) {
 	}
 }
 
-// A minority answers no_leader when the client's patience is over, and reads from what it has.
+// A minority returns no_leader at the client's timeout, and serves reads from its local state.
 func TestTimeoutAppliesWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3, func(cfg *node.Config) { cfg.LeaseTTL = 3 * time.Second })
@@ -137,7 +137,7 @@ func TestTimeoutAppliesWithoutQuorum(t *testing.T) {
 		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `"no_leader"`) || w.Header().Get("Retry-After") == "" {
 			t.Errorf("%s %s: %d %s", c.method, c.path, w.Code, w.Body)
 		}
-		if took < 250*time.Millisecond || took > 9*time.Second { // 10 s are what it waits without being told
+		if took < 250*time.Millisecond || took > 9*time.Second { // the default timeout is 10 s
 			t.Errorf("%s %s took %s", c.method, c.path, took)
 		}
 	}
@@ -145,5 +145,5 @@ func TestTimeoutAppliesWithoutQuorum(t *testing.T) {
 	if _, err := strconv.ParseUint(w.Header().Get("X-Supnode-Applied-Index"), 10, 64); w.Code != http.StatusOK || err != nil {
 		t.Errorf("%d %s %v", w.Code, w.Body, err)
 	}
-	await.True(t, "a lonely server not to be ready any more", func() bool { return f.ask(http.MethodGet, "/readyz", "").Code == http.StatusServiceUnavailable })
+	await.True(t, "an isolated server to become unready", func() bool { return f.ask(http.MethodGet, "/readyz", "").Code == http.StatusServiceUnavailable })
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// docs/http.md is what /openapi.json says, for people.
+// docs/http.md is generated from /openapi.json.
 func TestHTTPReferenceMatchesAPI(t *testing.T) {
 	t.Parallel()
 	var d described
@@ -25,7 +25,7 @@ func TestHTTPReferenceMatchesAPI(t *testing.T) {
 	expect.File(t, filepath.Join("..", "docs", "http.md"), d.markdown())
 }
 
-// described is the part of an OpenAPI document that the reference tells.
+// described is the part of an OpenAPI document that the reference covers.
 type described struct {
 	Paths      map[string]map[string]endpoint
 	Components struct{ Schemas map[string]*schema }
@@ -69,7 +69,7 @@ type schema struct {
 	Pattern     string
 }
 
-// name is a type as a reader calls it.
+// name returns a human-readable type name.
 func (s *schema) name() string {
 	if s == nil {
 		return "anything"
@@ -115,7 +115,7 @@ func (s *schema) name() string {
 	return "anything"
 }
 
-// limits tells default and bounds.
+// limits describes the default and bounds.
 func (s *schema) limits() string {
 	var all []string
 	if s != nil && s.Default != nil {
@@ -143,7 +143,7 @@ func sentence(parts ...string) string {
 func (d *described) markdown() string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(referenceIntro, "´", "`"))
-	everywhere := d.everywhere()
+	everywhere := d.commonResponses()
 	b.WriteString("\nAny request can fail with:\n\n")
 	for _, answer := range slices.Sorted(maps.Keys(everywhere)) {
 		fmt.Fprintf(&b, "- %s\n", answer)
@@ -209,7 +209,7 @@ func (d *described) endpoint(b *strings.Builder, title string, o endpoint, every
 	}
 }
 
-// answers is a line for each status.
+// answers formats one line per status.
 func (o endpoint) answers() (lines []string) {
 	for _, status := range slices.Sorted(maps.Keys(o.Responses)) {
 		r := o.Responses[status]
@@ -224,8 +224,8 @@ func (o endpoint) answers() (lines []string) {
 	return lines
 }
 
-// everywhere are the answers that all endpoints can give.
-func (d *described) everywhere() map[string]bool {
+// commonResponses returns the responses common to all endpoints.
+func (d *described) commonResponses() map[string]bool {
 	count, endpoints := map[string]int{}, 0
 	for _, methods := range d.Paths {
 		for _, o := range methods {

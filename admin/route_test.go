@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// ?dry_run without a value is no dry run for whoever reads it as false: it must not move anything.
+// ?dry_run without a value could be parsed as false. It must not move anything.
 func TestParameterWithoutValueIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -30,7 +30,7 @@ func TestParameterWithoutValueIsRefused(t *testing.T) {
 			t.Errorf("%s %s: %d %s", c.method, c.path, w.Code, w.Body)
 		}
 	}
-	f.must(http.StatusOK, http.MethodGet, "/v1/supervisors/pool/children?after=", "")                      // what the last page's next says
+	f.must(http.StatusOK, http.MethodGet, "/v1/supervisors/pool/children?after=", "")                      // the value of next on the last page
 	for _, keys := range [][]string{{"Idempotency-Key: "}, {"Idempotency-Key: a", "Idempotency-Key: b"}} { // a script's variable was not set
 		w := f.ask(http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "", keys...)
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "expected exactly one non-empty key") {
@@ -39,7 +39,8 @@ func TestParameterWithoutValueIsRefused(t *testing.T) {
 	}
 }
 
-// A path with .. or an empty element in it leads nowhere: a client that followed a redirect from it would stop the supervisor.
+// A path with .. or an empty element is not redirected: a client that followed the redirect could
+// stop the supervisor.
 func TestPathIsNotNormalized(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)

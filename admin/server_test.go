@@ -48,7 +48,7 @@ func serve(t *testing.T, h http.Handler) *Server {
 	return s
 }
 
-// A request that does not heed its end is cut off, which is no fault of the node's own end.
+// A request that ignores cancellation is cut off, and shutdown still succeeds.
 func TestHangingRequestDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	began, hang := make(chan struct{}), make(chan struct{})
@@ -89,7 +89,7 @@ func TestLongRequestOutlivesDeadlinesOfItsConnection(t *testing.T) {
 		defer f.mu.Unlock()
 		return f.state.CountOn("n1") == 1
 	})
-	// Nothing but the end of the server ends it.
+	// Only server shutdown ends this request.
 	conn.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 	if n, err := conn.Read(make([]byte, 1)); n > 0 || err == nil {
 		t.Fatal("the request was answered")
@@ -214,7 +214,7 @@ func TestServeTLS(t *testing.T) {
 	}
 }
 
-// A browser opens connections before it needs them. Nobody waits for those when the node ends.
+// Browsers open connections in advance. Shutdown does not wait for them.
 func TestIdleConnectionDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	s, err := Listen("127.0.0.1:0", "", "", hclog.NewNullLogger())

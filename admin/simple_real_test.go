@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// follower is a face of a node that does not lead, and the leader's node.
+// follower returns the API of a follower, and the leader's node.
 func follower(t *testing.T, nodes []*node.Node) (*testAPI, *node.Node) {
 	t.Helper()
 	var leader, other *node.Node
@@ -31,7 +31,7 @@ func follower(t *testing.T, nodes []*node.Node) (*testAPI, *node.Node) {
 	return &testAPI{t: t, handler: g, api: a}, leader
 }
 
-// untilAllUp waits until so many nodes take children.
+// untilAllUp waits until the given number of nodes accept children.
 func (f *testAPI) untilAllUp(nodes int) {
 	f.t.Helper()
 	await.True(f.t, "all nodes to be up", func() bool {
@@ -46,8 +46,8 @@ func (f *testAPI) untilAllUp(nodes int) {
 	})
 }
 
-// S34 on real nodes: children made from a template are spread over the cluster, those that end for good are gone, and the
-// ids go on where they were when another node leads.
+// S34 on real nodes: children made from a template are spread over the cluster, finished children are
+// removed, and the id sequence survives a leader change.
 func TestS34ChildrenFromTemplateOnRealNodes(t *testing.T) {
 	t.Parallel()
 	f, nodes := startReal(t, 3)
@@ -78,7 +78,7 @@ func TestS34ChildrenFromTemplateOnRealNodes(t *testing.T) {
 	if c := start(http.StatusCreated, "exit 0"); c["id"] != "child_4" {
 		t.Errorf("%v", c)
 	}
-	await.True(f.t, "the one that ended well to be gone", func() bool { return count()["specs"] == 3.0 })
+	await.True(f.t, "the finished child to be removed", func() bool { return count()["specs"] == 3.0 })
 	f.must(http.StatusNotFound, http.MethodGet, "/v1/supervisors/jobs/children/child_4", "")
 
 	if err := leader.Close(); err != nil {

@@ -68,7 +68,7 @@ func TestRenewedCertificateIsServedWithoutRestart(t *testing.T) {
 	}
 	for _, f := range [][2]string{{files.Cert, renewed.Cert}, {files.Key, renewed.Key}} {
 		if _, serial := ask("/healthz"); serial != first {
-			t.Error("half a pair is served")
+			t.Error("a half-updated key pair was served")
 		}
 		if b, err := os.ReadFile(f[1]); errors.Join(err, os.WriteFile(f[0], b, 0o600)) != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ func TestTokenRoles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.routes["GET /v1/status"] = route{role: Admin} // something that only the highest role may
+	g.routes["GET /v1/status"] = route{role: Admin} // requires the highest role
 	f.handler = g
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool, "Authorization: Bearer o-secret")
 	tokens := []string{"", "Bearer wrong", "Basic v-secret", "Bearer v-secret", "bearer o-secret", "Bearer a-secret"}
@@ -47,7 +47,7 @@ func TestTokenRoles(t *testing.T) {
 			if (w.Code == http.StatusUnauthorized) != (w.Header().Get("WWW-Authenticate") != "") {
 				t.Errorf("%s with %q: header %v", c.path, token, w.Header())
 			}
-			if strings.Contains(w.Body.String(), "-secret") { // as every token here ends
+			if strings.Contains(w.Body.String(), "-secret") { // the suffix of every token in this test
 				t.Errorf("%s shows a token: %s", c.path, w.Body)
 			}
 		}
@@ -58,7 +58,7 @@ func TestTokenRoles(t *testing.T) {
 	}
 }
 
-// Nobody without a token makes a node read a body.
+// The body of an unauthenticated request is never read.
 func TestBodyIsReadAfterAuthorization(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -76,7 +76,8 @@ func TestBodyIsReadAfterAuthorization(t *testing.T) {
 	}
 }
 
-// A token that was taken away opens nothing more, and ends what it follows; the log names tokens and never tells one.
+// A revoked token is rejected and its streams are closed. The log contains token names, never their
+// secrets.
 func TestTokensReloadWhileInUse(t *testing.T) {
 	t.Parallel()
 	var said bytes.Buffer
@@ -94,9 +95,9 @@ func TestTokensReloadWhileInUse(t *testing.T) {
 	_, stays := lines(t, s, "Authorization: Bearer o-secret")
 	hands.Name = "new hands"
 	tokens.Set([]Token{hands, NewToken("boss", Admin, "a-secret")})
-	for gone.Scan() { // to its end
+	for gone.Scan() { // until EOF
 	}
-	f.happen()
+	f.emitEvent()
 	ids(t, stays, 1, f.newest())
 	for token, want := range map[string]int{"v-secret": 401, "o-secret": 200, "a-secret": 200} {
 		f.must(want, http.MethodGet, "/v1/supervisors", "", "Authorization: Bearer "+token)
@@ -106,12 +107,12 @@ func TestTokensReloadWhileInUse(t *testing.T) {
 	}
 	for word, want := range map[string]int{"by=hands": 1, "path=/v1/supervisors status=201": 1, "request rejected": 1, "secret": 0, "guess": 0} {
 		if n := strings.Count(said.String(), word); n != want {
-			t.Errorf("%q is said %d times, not %d:\n%s", word, n, want, &said)
+			t.Errorf("%q was logged %d times, not %d:\n%s", word, n, want, &said)
 		}
 	}
 }
 
-// What a command has said may be a secret: viewers learn how it ended, and no more.
+// Command output may contain secrets, so viewers see only how the command exited.
 func TestCommandOutputRequiresOperator(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -127,7 +128,7 @@ func TestCommandOutputRequiresOperator(t *testing.T) {
 		"probe: exit status 1: password=hush": sup.ForOperators,
 		"exit status 1: hush":                 sup.ForOperators,
 	} {
-		f.crashSaying("pool", "w1", said)
+		f.crashWithOutput("pool", "w1", said)
 		for _, path := range []string{"/v1/supervisors/pool/children/w1", "/v1/supervisors/pool/children", "/v1/supervisors/pool/children?consistency=stale"} {
 			for token, want := range map[string]string{"v-secret": shown, "o-secret": said} {
 				w := f.ask(http.MethodGet, path, "", "Authorization: Bearer "+token)

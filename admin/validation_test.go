@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// All that is wrong with a manifest is told at once: what its description does not know, and what its rules forbid.
+// All errors in a manifest are reported together, from both the schema and the validation rules.
 func TestAllManifestErrorsAreReported(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)

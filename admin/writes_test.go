@@ -29,7 +29,7 @@ func TestIdempotencyKeysReachNode(t *testing.T) {
 	}
 }
 
-// S36: the answer to a repeated request is the first one, also when what it made is gone again.
+// S36: a repeated request gets the original response, even if the object that it created is gone.
 func TestRetriedStartSucceedsAfterChildRemoval(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -46,7 +46,8 @@ func TestRetriedStartSucceedsAfterChildRemoval(t *testing.T) {
 	f.must(http.StatusNotFound, http.MethodGet, "/v1/supervisors/pool/children/w1", "")
 }
 
-// S36: the answer to a repeated request is the first one, whatever became of what it made, or of its name.
+// S36: a repeated request gets the original response, even if the object changed or its name was
+// reused.
 func TestRepeatedRequestIsAnsweredWithFirstOutcome(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
@@ -75,16 +76,16 @@ func TestRepeatedRequestIsAnsweredWithFirstOutcome(t *testing.T) {
 	stopped := stop()
 	same("a start, after the stop", started, start(), sup...)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool", "restart_intensity": {"max_restarts": 9}}`)
-	same("a start, the name used anew", started, start(), sup[:6]...)
-	f.forged = true // nobody knows any more what strategy it had
-	same("a stop, the name used anew", stopped, stop(), "name", "status", "reason")
+	same("a start, the name reused", started, start(), sup[:6]...)
+	f.forged = true // its strategy is no longer known
+	same("a stop, the name reused", stopped, stop(), "name", "status", "reason")
 }
 
-// The leader may go between the commit and the look at what was done: that is still a success.
+// A write still succeeds if the leader fails between the commit and the read of the result.
 func TestFailedReadBackDoesNotFailWrite(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
-	h, err := New(&forgetful{memory: m}, Options{})
+	h, err := New(&unreadableNode{memory: m}, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,9 +161,9 @@ func TestCompactedEvents(t *testing.T) {
 	}
 }
 
-// forgetful is a node that can't be read.
-type forgetful struct{ *memory }
+// unreadableNode is a node that can't be read.
+type unreadableNode struct{ *memory }
 
-func (*forgetful) Read(context.Context, node.Query) (node.Answer, error) {
+func (*unreadableNode) Read(context.Context, node.Query) (node.Answer, error) {
 	return node.Answer{}, &sup.Problem{Code: sup.CodeNoLeader}
 }

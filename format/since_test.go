@@ -20,7 +20,7 @@ type manifest struct {
 type child struct {
 	ID    string `json:"id"`
 	Count int    `json:"count" since:"2"`
-	Args  string `json:"args"` // a ready, in a form of its own
+	Args  string `json:"args"` // a ready with a custom encoding
 }
 
 type ready struct {
@@ -34,7 +34,7 @@ func (c child) Held() (string, any) {
 	return "args[0]", ready{c.Args}
 }
 
-// An older reader gets what it knows, and the value that it was made from stays as it is.
+// An older reader gets only the fields that it knows, and the original value is not modified.
 func TestForOmitsNewerFields(t *testing.T) {
 	full := func() manifest {
 		return manifest{Name: "a", Order: "together", Hint: "x", Children: []child{{ID: "w", Count: 3, Args: "2s"}},
@@ -56,7 +56,7 @@ func TestForOmitsNewerFields(t *testing.T) {
 	}
 }
 
-// What a request has that came later is named by its place; what may be left out is no need.
+// A request's newer fields are reported by path. Fields that may be dropped require no version.
 func TestNeeds(t *testing.T) {
 	for place, m := range map[string]manifest{
 		"":                          {Name: "a", Hint: "x", Children: []child{{ID: "w"}}},
@@ -79,7 +79,7 @@ func TestNeeds(t *testing.T) {
 	}
 }
 
-// What came later is found in the arguments of a command too, which are JSON.
+// Newer fields are also found in a command's JSON arguments.
 func TestNeedsOfCommand(t *testing.T) {
 	for text, place := range map[string]string{
 		`{"command": "/x", "liveness": {"tcp": "a:1"}}`: "",

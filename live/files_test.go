@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// kept is a file whose text is in force unless it is "bad".
+// kept is a watched file whose contents are accepted unless they are "bad".
 type kept struct {
 	t     *testing.T
 	path  string
@@ -51,7 +51,7 @@ func (k *kept) write(text string) {
 	}
 }
 
-// after looks once and returns what is in force and what was said.
+// after polls once and returns the active contents and the log output.
 func (k *kept) after(asked bool) string {
 	k.said.Reset()
 	k.poll(asked)
@@ -74,8 +74,8 @@ func TestFailedReloadKeepsPreviousContents(t *testing.T) {
 	k.write("bad")
 	look(false) // it may be half written
 	look(false)
-	look(false) // said once
-	look(true)  // and to whoever asks
+	look(false) // logged once
+	look(true)  // and reported on request
 	k.write("two")
 	look(false)
 	want := []string{"one:", "two: reloaded\n", "two:", "two:" + wrong, "two:", "two:" + wrong, "two: reloaded\n"}
@@ -120,7 +120,7 @@ func TestCertificateExpiryWarnsTwice(t *testing.T) {
 	}, told(365*day, 100*day, 31*day, 30*day-1, 29*day, 7*day-1, day, 0, -day)); diff != "" {
 		t.Error(diff)
 	}
-	// One of a day that is renewed in time is told of at the start, and when it was not renewed.
+	// A one-day certificate gets a warning at startup, and again only if it is not renewed in time.
 	if diff := cmp.Diff([]string{
 		what + "expires in 23 hours, " + at + ": renew it",
 		what + "expires in 5 hours, " + at + ": renew it",

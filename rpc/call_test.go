@@ -83,7 +83,7 @@ func TestDeadlinePropagates(t *testing.T) {
 		return nil, ctx.Err()
 	})
 	echo(p)
-	mustEcho(t, q, p) // connected: the time is the call's alone
+	mustEcho(t, q, p) // connect first, so that the timeout covers only the call
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	err := q.Call(ctx, p.Advertise(), "n1", "wait", nil, nil)
@@ -92,7 +92,7 @@ func TestDeadlinePropagates(t *testing.T) {
 	}
 	<-over
 	<-ctx.Done()
-	for range 10 { // too late before anything is sent: the outcome is known
+	for range 10 { // the deadline passes before anything is sent, so the outcome is known
 		err := q.Call(ctx, p.Advertise(), "n1", "wait", nil, nil)
 		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, rpc.ErrOutcomeUnknown) {
 			t.Fatalf("a call after its deadline: %v", err)
@@ -269,11 +269,11 @@ func TestSilentConnectionIsNotUsedAgain(t *testing.T) {
 	if err := q.Call(t.Context(), hole.Addr, "n1", "echo", "hi", &got); err != nil {
 		t.Fatal(err)
 	}
-	hole.Swallow.Store(true) // what is open now stays open, and brings nothing any more
+	hole.Swallow.Store(true) // open connections stay open but deliver nothing
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if err := q.Call(ctx, hole.Addr, "n1", "echo", "hi", &got); !errors.Is(err, rpc.ErrOutcomeUnknown) {
-		t.Fatalf("into the hole: %v", err)
+		t.Fatalf("during the partition: %v", err)
 	}
 	hole.Swallow.Store(false)
 	if err := q.Call(t.Context(), hole.Addr, "n1", "echo", "hi", &got); err != nil {

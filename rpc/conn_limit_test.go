@@ -7,7 +7,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// Whoever opens connections and says nothing keeps no node out.
+// Silent connections cannot lock other nodes out.
 func TestPendingHandshakesAreEvicted(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	rpc.LimitConnections(p, 64, 8)
@@ -21,7 +21,7 @@ func TestPendingHandshakesAreEvicted(t *testing.T) {
 		defer c.Close()
 		silent = append(silent, c)
 	}
-	if _, err := silent[0].Read(make([]byte, 1)); err == nil { // it made way
+	if _, err := silent[0].Read(make([]byte, 1)); err == nil { // evicted
 		t.Error("a silent connection was answered")
 	}
 	mustEcho(t, open(t, rpc.Config{Node: "n2"}), p)

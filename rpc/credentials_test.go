@@ -16,7 +16,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// put makes files at old say what those at f say.
+// put copies the files of f over those of old.
 func put(t *testing.T, old string, f string) {
 	t.Helper()
 	b, err := os.ReadFile(f)
@@ -28,8 +28,8 @@ func put(t *testing.T, old string, f string) {
 	}
 }
 
-// shown is the serial number of the certificate that a port answers with.
-func shown(t *testing.T, p *rpc.Port) string {
+// servedSerial returns the serial number of the certificate that a port presents.
+func servedSerial(t *testing.T, p *rpc.Port) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", p.Advertise(), &tls.Config{InsecureSkipVerify: true})
 	if err != nil {
@@ -47,23 +47,23 @@ func TestCertificatesReloadAtomically(t *testing.T) {
 	q := open(t, rpc.Config{Node: "n2", TLS: issue(t, ca, "n2")})
 	echo(p)
 	echo(q)
-	first := shown(t, p)
+	first := servedSerial(t, p)
 
-	put(t, files.Cert, renewed.Cert) // its key is still to come
+	put(t, files.Cert, renewed.Cert) // its key has not been written yet
 	p.Reread()
 	log.await(t, "is not the key of")
-	if now := shown(t, p); now != first {
-		t.Errorf("half a pair is served: %s after %s", now, first)
+	if now := servedSerial(t, p); now != first {
+		t.Errorf("a half-updated key pair was served: %s after %s", now, first)
 	}
 	mustEcho(t, q, p)
 	put(t, files.Key, renewed.Key)
-	await.True(t, "the renewed certificate", func() bool { return shown(t, p) != first }) // nobody asks for it
+	await.True(t, "the renewed certificate", func() bool { return servedSerial(t, p) != first }) // without an explicit reload
 	mustEcho(t, q, p)
 	mustEcho(t, p, q)
 }
 
-// greets makes a new connection, with a handshake of its own.
-func greets(t *testing.T, from, at *rpc.Port) error {
+// dialFresh makes a new connection, with a handshake of its own.
+func dialFresh(t *testing.T, from, at *rpc.Port) error {
 	t.Helper()
 	c, err := from.DialMessages(t.Context(), at.Advertise(), at.Node())
 	if err == nil {
@@ -72,15 +72,15 @@ func greets(t *testing.T, from, at *rpc.Port) error {
 	return err
 }
 
-// served is a port that takes such connections.
+// served returns a port that accepts such connections.
 func served(t *testing.T, cfg rpc.Config) *rpc.Port {
 	p := open(t, cfg)
 	p.OnMessages(func(*rpc.MessageConn) {})
 	return p
 }
 
-// The CA of a cluster is replaced without a stop: first every node trusts both, then has a certificate of the new one, then the
-// old one goes.
+// The CA is rotated without downtime: every node trusts both CAs, then gets a new certificate, and
+// then drops the old CA.
 func TestCARotationWithoutRestart(t *testing.T) {
 	old, next := newCA(t), newCA(t)
 	a, b, c := issue(t, old, "n1"), issue(t, old, "n2"), issue(t, old, "n3")
@@ -113,11 +113,11 @@ func TestCARotationWithoutRestart(t *testing.T) {
 		step()
 		p.Reread()
 		q.Reread()
-		if err := errors.Join(greets(t, p, q), greets(t, q, p)); err != nil {
+		if err := errors.Join(dialFresh(t, p, q), dialFresh(t, q, p)); err != nil {
 			t.Fatalf("after step %d: %v", i+1, err)
 		}
 	}
-	expect.Error(t, greets(t, stranger, p), "not signed by the CA")
+	expect.Error(t, dialFresh(t, stranger, p), "not signed by the CA")
 }
 
 func TestCertificateExpiryWarning(t *testing.T) {
@@ -146,7 +146,7 @@ func TestCertificateExpiryWarning(t *testing.T) {
 	}
 }
 
-// Between the first node that has the new ca.pem and the last, all understand each other.
+// All nodes can communicate while the new ca.pem is being distributed.
 func TestRenewedCAInteroperatesWithPrevious(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 20*24*time.Hour)
@@ -169,7 +169,7 @@ func TestRenewedCAInteroperatesWithPrevious(t *testing.T) {
 		}
 	}
 	files[1].CA = former
-	var ports []*rpc.Port // with all that is new, with the former CA, with a former certificate
+	var ports []*rpc.Port // fully updated, with the previous CA, and with a previous certificate
 	for i, f := range files {
 		ports = append(ports, served(t, rpc.Config{Node: sup.NodeName(fmt.Sprintf("n%d", i+1)), TLS: &f}))
 	}
@@ -178,7 +178,7 @@ func TestRenewedCAInteroperatesWithPrevious(t *testing.T) {
 			if p == q {
 				continue
 			}
-			if err := greets(t, p, q); err != nil {
+			if err := dialFresh(t, p, q); err != nil {
 				t.Errorf("%s to %s: %v", p.Node(), q.Node(), err)
 			}
 		}
@@ -196,12 +196,12 @@ func TestRenewedCertificateKeepsItsNamesAndKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := open(t, rpc.Config{Node: "n1", TLS: &f})
-	before := shown(t, p)
+	before := servedSerial(t, p)
 	if _, until, err := ca.Renew("n1"); err != nil || time.Until(until) < 24*time.Hour {
 		t.Fatal(until, err)
 	}
 	p.Reread()
-	if shown(t, p) == before {
+	if servedSerial(t, p) == before {
 		t.Error("the renewed certificate is not served")
 	}
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)

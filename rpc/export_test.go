@@ -2,13 +2,13 @@ package rpc
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// Rename makes a port claim another name than its certificate's.
+// Rename makes a port claim a name that differs from its certificate's.
 func Rename(p *Port, name sup.NodeName) { p.cfg.Node = name }
 
 // LimitFrames lowers MaxFrame for the connections that a port has from now on.
 func LimitFrames(p *Port, n int) { p.maxFrame = n }
 
-// LimitStream lowers MaxFrame for what one end of a stream sends and takes.
+// LimitStream lowers MaxFrame for what one end of a stream sends and receives.
 func LimitStream(s *SyncConn, n int) { s.f.limit = n }
 
 // LimitConnections bounds the connections of a port.
@@ -18,5 +18,5 @@ func LimitConnections(p *Port, accepted, greeting int) {
 	p.maxAccepted, p.maxGreeting = accepted, greeting
 }
 
-// ReadCrashReport reads what a port's guardian says for it.
+// ReadCrashReport reads the crash report that a guardian serves on a node's port.
 var ReadCrashReport = readCrashReport

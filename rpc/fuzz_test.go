@@ -25,8 +25,8 @@ func framed(f *testing.F, v any) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }
 
-// hearAll reads a message stream to its end.
-func hearAll(c *rpc.MessageConn) {
+// readAllMessages reads a message stream to its end.
+func readAllMessages(c *rpc.MessageConn) {
 	for {
 		var parcels []byte
 		var err error
@@ -44,7 +44,7 @@ func hearAll(c *rpc.MessageConn) {
 	}
 }
 
-// Whatever a connection says, it ends, and the port goes on to serve the others.
+// For any input, the connection ends and the port keeps serving others.
 func FuzzWhatAPortIsTold(f *testing.F) {
 	hello := func(class int) []byte {
 		return append([]byte("SUPN\x01"), framed(f, map[int]any{1: class, 4: "n2", 5: "n1"})...)
@@ -72,7 +72,7 @@ func FuzzWhatAPortIsTold(f *testing.F) {
 	f.Fuzz(func(t *testing.T, told []byte) {
 		at, other := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "n3"})
 		echo(at)
-		at.OnMessages(hearAll)
+		at.OnMessages(readAllMessages)
 		leads(at)
 		at.OnSync(func(c *rpc.SyncConn) {
 			for _, err := c.RecvFromAgent(); err == nil; _, err = c.RecvFromAgent() {
@@ -97,7 +97,7 @@ func FuzzWhatAPortIsTold(f *testing.F) {
 	})
 }
 
-// Whatever answers at the port of a node that is gone, what is taken for last words can be told.
+// Any crash report accepted from a dead node's port is safe to display.
 func FuzzLastWords(f *testing.F) {
 	f.Add(rpc.LastWords(&sup.Crash{Child: sup.Key{Supervisor: "pool", Child: "w1"}}))
 	f.Add([]byte("supnode-last-words {"))

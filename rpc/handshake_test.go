@@ -21,8 +21,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// knock sends bytes to a port and returns what comes back until the port closes the connection.
-func knock(t *testing.T, p *rpc.Port, b []byte) []byte {
+// sendRaw sends bytes to a port and returns what comes back until the port closes the connection.
+func sendRaw(t *testing.T, p *rpc.Port, b []byte) []byte {
 	t.Helper()
 	c, err := net.Dial("tcp", p.Addr().String())
 	if err != nil {
@@ -88,10 +88,10 @@ func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
 		hello(1, map[int]any{1: 3, 4: "N 2", 5: "n1"}),
 		hello(1, map[int]any{4: strings.Repeat("x", 5000)}),
 		append(hello(1, valid), 0x7f, 0xff, 0xff, 0xff),             // a call frame that is too long
-		append(hello(1, valid), 0, 0, 0, 3, 0xff, 0xff, 0xff),       // one that is no CBOR
-		append(hello(1, valid), 0, 0, 0, 4, 0xa1, 0x18, 0x63, 0x01), // one with an unknown field
-		append(hello(1, valid), 0, 0, 0, 5, 0xa2, 1, 1, 1, 1),       // one with a field twice
-		append(hello(1, valid), 0, 0, 0, 3, 0xa1, 1, 1),             // one that asks nothing
+		append(hello(1, valid), 0, 0, 0, 3, 0xff, 0xff, 0xff),       // invalid CBOR
+		append(hello(1, valid), 0, 0, 0, 4, 0xa1, 0x18, 0x63, 0x01), // an unknown field
+		append(hello(1, valid), 0, 0, 0, 5, 0xa2, 1, 1, 1, 1),       // a duplicate field
+		append(hello(1, valid), 0, 0, 0, 3, 0xa1, 1, 1),             // no request
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20 {
@@ -103,7 +103,7 @@ func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
 	}
 	began := time.Now()
 	for _, b := range junk {
-		knock(t, p, b)
+		sendRaw(t, p, b)
 	}
 	most := 2 + int(time.Since(began)/time.Second)
 	kinds := map[string]int{}
@@ -118,7 +118,7 @@ func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
 		}
 	}
 	if len(kinds) < 3 || len(kinds) > 5 {
-		t.Errorf("%d kinds of warnings, want each that the junk gives cause for, and no other:\n%s", len(kinds), &log)
+		t.Errorf("%d kinds of warnings, want exactly one per kind of junk:\n%s", len(kinds), &log)
 	}
 	if err := s.SendFromAgent(lease.FromAgent{Hello: &lease.Hello{Node: "n2"}}); err != nil {
 		t.Fatal(err)
@@ -126,10 +126,10 @@ func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
 	select {
 	case m := <-frames:
 		if m.Hello == nil || m.Hello.Node != "n2" {
-			t.Errorf("the stream beside the junk brought %+v", m)
+			t.Errorf("the concurrent stream received %+v", m)
 		}
 	case <-time.After(await.Patience):
-		t.Fatal("the stream beside the junk stands still")
+		t.Fatal("the concurrent stream stalled")
 	}
 	mustEcho(t, q, p)
 }
@@ -144,7 +144,7 @@ func TestSlowHandshakesEndAtTheirDeadline(t *testing.T) {
 	defer c.Close()
 	stop := make(chan struct{})
 	dripped := make(chan struct{})
-	go func() { // a byte now and then, never a whole greeting
+	go func() { // trickle bytes without completing the handshake
 		defer close(dripped)
 		for _, b := range hello(1, map[int]any{1: 3, 4: "n2", 5: "n1"}) {
 			if _, err := c.Write([]byte{b}); err != nil {
@@ -170,7 +170,7 @@ func TestSlowHandshakesEndAtTheirDeadline(t *testing.T) {
 	mustEcho(t, q, p)
 }
 
-// TestUnservedPortTimesOut is the backlog that accepts while a guardian cleans up.
+// TestUnservedPortTimesOut covers connections accepted into the backlog while a guardian cleans up.
 func TestUnservedPortTimesOut(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -196,7 +196,7 @@ func TestUnservedPortTimesOut(t *testing.T) {
 
 func TestProtocolVersionMismatchIsReported(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1", Version: "1.2.3"})
-	answer := knock(t, p, hello(7, map[int]any{1: 3, 99: "of the future"}))
+	answer := sendRaw(t, p, hello(7, map[int]any{1: 3, 99: "of the future"}))
 	if !bytes.HasPrefix(answer, []byte("SUPN\x01")) || !bytes.Contains(answer, []byte("n1 (supnode 1.2.3) speaks protocol version 1, not 7")) {
 		t.Errorf("answer: %q", answer)
 	}
@@ -252,7 +252,7 @@ func TestForeignServiceAtAddress(t *testing.T) {
 		_, err = q.DialSync(t.Context(), l.Addr().String(), "n1")
 		expect.Error(t, err, "n1", c.want)
 		if rpc.TurnedAway(err) != (c.says != "") {
-			t.Errorf("whether another try may end otherwise is mistaken: %v", err)
+			t.Errorf("wrong retry classification: %v", err)
 		}
 		l.Close()
 		<-done

@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// lines collects what is logged from a level on.
+// lines collects log output at or above a level.
 type lines struct {
 	mu sync.Mutex // guards buf
 	b  bytes.Buffer
@@ -33,7 +33,7 @@ func (l *lines) logger() hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Output: l, Level: hclog.Warn})
 }
 
-// await waits until a line says word.
+// await waits until a line contains word.
 func (l *lines) await(t *testing.T, word string) {
 	t.Helper()
 	await.True(t, "a log line that says "+word, func() bool { return strings.Contains(l.String(), word) })

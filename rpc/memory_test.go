@@ -62,7 +62,8 @@ func dialIn(hosts map[string]*memory) func(context.Context, string, string) (net
 	}
 }
 
-// TestPortsRunOnVirtualTime: whole nodes are tested in a synctest bubble, which stands still when a lock is held across a wait.
+// TestPortsRunOnVirtualTime: whole nodes are tested in a synctest bubble, which deadlocks when a lock
+// is held across a wait.
 func TestPortsRunOnVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hosts := map[string]*memory{"n1:1": newMemory("n1:1"), "n2:1": newMemory("n2:1")}

@@ -8,7 +8,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// The end of a stream shows before anybody reads it.
+// A closed stream is detected without reading from it.
 func TestClosedMessageStream(t *testing.T) {
 	at, from := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "n2"})
 	end := make(chan struct{})
@@ -22,11 +22,11 @@ func TestClosedMessageStream(t *testing.T) {
 		t.Errorf("at first: over %t, free %t", c.Over(), c.Free())
 	}
 	var looks sync.WaitGroup
-	for range 2 { // who writes looks, and who would write next: the race detector says whether they may
+	for range 2 { // the current and next writers check concurrently, under the race detector
 		looks.Go(func() {
 			for range 100 {
 				if c.Over() || !c.Free() {
-					t.Error("two that look at it at a time get in each other's way")
+					t.Error("concurrent checks interfere")
 					return
 				}
 			}
@@ -36,6 +36,6 @@ func TestClosedMessageStream(t *testing.T) {
 	close(end)
 	await.True(t, "its end", c.Over)
 	if c.Free() {
-		t.Error("it takes messages when it is over")
+		t.Error("a closed stream accepts messages")
 	}
 }

@@ -188,7 +188,8 @@ func TestCloseEndsEverything(t *testing.T) {
 	}
 }
 
-// At boot an address may come later than the node. Here it never does, and whoever waits gives up.
+// At boot, the listen address may appear after the node starts. Here it never does, and the wait is
+// abandoned.
 func TestListenWaitsForAddress(t *testing.T) {
 	var log lines
 	stop, done := make(chan struct{}), make(chan error, 1)

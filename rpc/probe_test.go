@@ -28,7 +28,7 @@ func TestP2_RefusedIsProof(t *testing.T) {
 
 // TestP2_NothingElseIsProof: a backlog that accepts, a live node, a reset and an address that does not answer.
 func TestP2_NothingElseIsProof(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // the backlog accepts, nobody answers: a stopped process
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // the backlog accepts, but nothing answers: a stopped process
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestP2_NothingElseIsProof(t *testing.T) {
 	}
 }
 
-// TestP2_ProbeDoesNotWarn: probes are no junk in the log of the node probed.
+// TestP2_ProbeDoesNotWarn: probes cause no warnings on the probed node.
 func TestP2_ProbeDoesNotWarn(t *testing.T) {
 	var log lines
 	for _, files := range []*rpc.TLSFiles{nil, issue(t, newCA(t), "n1")} {
@@ -95,7 +95,7 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0); err != nil || flags&unix.O_NONBLOCK == 0 {
 		t.Errorf("status flags %x, %v: the shared listener became blocking", flags, err)
 	}
-	mustEcho(t, q, p) // accepting goes on
+	mustEcho(t, q, p) // accepting continues
 	addr := p.Addr().String()
 	p.Close() // and Close does not hang
 
@@ -115,7 +115,7 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 		t.Error("the last listener is closed and the probe does not say so")
 	}
 	if d := time.Since(began); d > machine.Stretch(2*time.Second) { // it was given a minute
-		t.Errorf("it was seen after %v only", d)
+		t.Errorf("detected only after %v", d)
 	}
 }
 

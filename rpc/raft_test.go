@@ -133,7 +133,7 @@ func TestRaftRunsOverNodePort(t *testing.T) {
 	if log.String() != "" {
 		t.Errorf("errors in a healthy cluster:\n%s", &log)
 	}
-	// The leader dies; the others elect another and go on.
+	// The leader dies; the others elect another and continue.
 	delete(members, lead.port.Node())
 	lead.stop(t)
 	add(16)
@@ -252,7 +252,7 @@ func TestClosingRaftLayerLeavesRestAlone(t *testing.T) {
 		t.Errorf("an accepted connection ends with %v, want EOF", err)
 	}
 	if _, err := out.Read(make([]byte, 1)); err == nil {
-		t.Error("the dialled end lives on")
+		t.Error("the dialing end is still open")
 	}
 	mustEcho(t, q, p)
 	out.Close()

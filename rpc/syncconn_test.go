@@ -23,7 +23,8 @@ func leads(p *rpc.Port) {
 	p.SetLeader(func() (sup.NodeName, string, bool) { return p.Node(), p.Advertise(), true })
 }
 
-// stream opens a sync stream from n2 to n1 and gives both ends, the leader's to serve until the test ends.
+// stream opens a sync stream from n2 to n1 and returns both ends. The leader's end is served until
+// the test ends.
 func stream(t *testing.T, tls bool) (agent, leader *rpc.SyncConn) {
 	t.Helper()
 	c1, c2 := rpc.Config{Node: "n1"}, rpc.Config{Node: "n2"}
@@ -112,7 +113,8 @@ func TestLeaderMayServeItself(t *testing.T) {
 	c.Close()
 }
 
-// TestFinalFramesAreDelivered: closing while the agent still sends must not destroy what the leader said last.
+// TestFinalFramesAreDelivered: closing while the agent still sends must not discard the leader's
+// final frames.
 func TestFinalFramesAreDelivered(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	leads(p)
@@ -172,7 +174,7 @@ func TestStalledPeerIsDisconnected(t *testing.T) {
 	case err := <-served:
 		t.Log(err)
 	case <-time.After(await.Patience):
-		t.Fatal("the leader waits for ever for an agent that reads nothing")
+		t.Fatal("the leader waits forever for an agent that reads nothing")
 	}
 }
 
@@ -243,7 +245,7 @@ func TestClosingStreamWakesItsReader(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 		case <-time.After(await.Patience):
-			t.Fatal("a reader sleeps on")
+			t.Fatal("a reader is still blocked")
 		}
 	}
 }

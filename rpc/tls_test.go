@@ -50,10 +50,11 @@ func TestCertificateAuthenticatesOnlyItsNode(t *testing.T) {
 	ca := newCA(t)
 	p := open(t, rpc.Config{Node: "n1", TLS: issue(t, ca, "n1")})
 	q := open(t, rpc.Config{Node: "n2", TLS: issue(t, ca, "n2")})
-	// The node that answers has another name than the one meant.
+	// The responding node is not the one that was dialed.
 	expect.Error(t, q.Call(t.Context(), p.Advertise(), "n3", "echo", "x", nil),
 		"certificate is for n1, not n3", "cluster.servers")
-	// A node that claims a name which its certificate has not is refused, even by one that a wildcard would fool.
+	// A node that claims a name missing from its certificate is rejected, even if a wildcard would
+	// match.
 	f, err := ca.IssueNode(t.TempDir(), "n9", []string{"*", "127.0.0.1"}, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -175,11 +176,11 @@ func TestCAFilePermissions(t *testing.T) {
 	_, err = rpc.LoadCA(dir)
 	expect.Error(t, err, "the CA's key is needed")
 	if strings.Contains(err.Error(), "PRIVATE") {
-		t.Error("the error tells a secret")
+		t.Error("the error leaks a secret")
 	}
 }
 
-// A slip in a list of hosts is told, rather than signed.
+// A typo in the host list is rejected, not signed.
 func TestCertificateIsForHostNamesAndAddresses(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 0)

@@ -9,11 +9,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A tunnel is its users' own, and known by its ticket. Many of them leave a node its other connections.
+// A tunnel is a dedicated connection identified by its ticket. Many tunnels do not crowd out a node's
+// other connections.
 func TestTunnelCarriesData(t *testing.T) {
 	a, b := open(t, rpc.Config{Node: "a"}), open(t, rpc.Config{Node: "b"})
 	if _, err := a.DialTunnel(t.Context(), b.Advertise(), "b", "t"); err == nil {
-		t.Error("nobody serves tunnels, and one is opened")
+		t.Error("a tunnel opened although no handler serves tunnels")
 	}
 	echo(b)
 	b.OnTunnel(func(from sup.NodeName, ticket string, c net.Conn) {

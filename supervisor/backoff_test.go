@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// S20: the first wait, each further one longer by the factor, none above the longest.
+// S20: the delay starts at the initial value and grows by the factor, up to the maximum.
 func TestS20BackoffGrowsToMax(t *testing.T) {
 	b := Backoff{Initial: 100e6, Max: 1e9, Factor: 2}
 	for i, want := range []string{"100ms", "200ms", "400ms", "800ms", "1s", "1s"} {
@@ -30,7 +30,7 @@ func TestS20BackoffGrowsToMax(t *testing.T) {
 	}
 }
 
-// Chance shortens a wait by up to jitter of it, and spreads the waits.
+// Jitter shortens each delay by a random fraction.
 func TestS20JitterShortensBackoff(t *testing.T) {
 	b := Backoff{Initial: 10e9, Max: 10e9, Factor: 2, Jitter: 0.2}
 	least, most := Duration(math.MaxInt64), Duration(0)
@@ -43,20 +43,20 @@ func TestS20JitterShortensBackoff(t *testing.T) {
 	}
 	b.Jitter = 1
 	if got := b.Wait(1, 1_000_000); got != 0 {
-		t.Errorf("all of it: %s", got)
+		t.Errorf("full jitter: %s", got)
 	}
 	if got := (Backoff{Initial: 500, Max: 500, Factor: 2, Jitter: 0.5}).Wait(1, 1_000_000); got != 250 {
-		t.Errorf("of a very short one: %d ns", got)
+		t.Errorf("very short delay: %d ns", got)
 	}
 	if got := (Backoff{Initial: MaxBackoff, Max: MaxBackoff, Factor: 2, Jitter: 0.5}).Wait(1, 1_000_000); got != MaxBackoff/2 {
-		t.Errorf("of the longest one: %s", got)
+		t.Errorf("maximum delay: %s", got)
 	}
 }
 
 func TestS20BackoffResetsAfterLongRun(t *testing.T) {
 	b := DefaultBackoff
 	if b.RanLong(59_999e6) || !b.RanLong(60e9) {
-		t.Error("a minute is long, less is not")
+		t.Error("the backoff should reset after a minute, and no sooner")
 	}
 	b.ResetAfter = Infinity
 	if b.RanLong(math.MaxInt64) {

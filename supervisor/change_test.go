@@ -21,7 +21,7 @@ func TestChangesListDifferences(t *testing.T) {
 	a, b, c := `{"id": "a", "behavior": "x", "args": [{"k": 1, "l": [true]}]}`, `{"id": "b", "behavior": "x"}`, `{"id": "c", "behavior": "x"}`
 	for _, test := range []struct{ name, next, want string }{
 		{"none", now, ""},
-		{"what is said in other words", `{"name": "pool", "strategy": "one_for_one", "selector": "local_first", "children": [` +
+		{"equivalent spelling", `{"name": "pool", "strategy": "one_for_one", "selector": "local_first", "children": [` +
 			`{"id": "a", "behavior": "x", "restart": "permanent", "args": [ { "l" : [ true ], "k":1 } ]}, {"id": "b", "behavior": "x", "shutdown_timeout": "5000ms"}, ` + c + `]}`, ""},
 		{"one more", children(a + "," + b + "," + c + `, {"id": "d", "behavior": "x"}`), "start d"},
 		{"one more in between", children(a + `, {"id": "d", "behavior": "x"},` + b + "," + c), "reorder; start d"},
@@ -33,7 +33,7 @@ func TestChangesListDifferences(t *testing.T) {
 		{"one arg more", children(a + `, {"id": "b", "behavior": "x", "args": [null]},` + c), "restart b args"},
 		{"several fields", children(a + `, {"id": "b", "behavior": "y", "restart": "transient", "shutdown_timeout": "1s", "init_timeout": "1s", "significant": true, "selector": "random", "backoff": {}},` + c),
 			"restart b behavior+restart+selector+shutdown_timeout+init_timeout+significant+backoff"},
-		{"where it may run", children(a + `, {"id": "b", "behavior": "x", "require": {"zone": "a"}, "max_per_node": 2}, {"id": "c", "behavior": "x", "require": {}}`), "restart b require+max_per_node"},
+		{"placement constraints", children(a + `, {"id": "b", "behavior": "x", "require": {"zone": "a"}, "max_per_node": 2}, {"id": "c", "behavior": "x", "require": {}}`), "restart b require+max_per_node"},
 		{"spread", `{"name": "pool", "spread": "zone", "children": [` + a + "," + b + "," + c + `]}`, `set  spread "">"zone"`},
 		{"names", children(a + `, {"id": "b", "behavior": "x", "names": ["db", "cache"]},` + c), `set b names []>["db","cache"]`},
 		{"settings", `{"name": "pool", "selector": {"node": "n2"}, "restart_intensity": {"max_restarts": 9, "within": "1m"}, "auto_shutdown": "any_significant", "children": [` + a + "," + b + "," + c + `]}`,

@@ -20,7 +20,8 @@ func ids(s Spec) (all []string) {
 	return all
 }
 
-// A child with a count is so many children; another number starts or stops the last ones and leaves the others alone.
+// A count expands to that many children. Changing it starts or stops the last ones and leaves the
+// others alone.
 func TestCount(t *testing.T) {
 	manifest := func(n int) Spec {
 		s, wrong := parse(t, fmt.Sprintf(`{"name": "pool", "children": [{"id": "a", "behavior": "x", "count": %d}, {"id": "b", "behavior": "x"},
@@ -92,7 +93,7 @@ func TestCountsAreBounded(t *testing.T) {
 	}
 }
 
-// However often an order of stops that is the default is said, nothing changes by it.
+// Stating the default stop order explicitly is not a change.
 func TestStopOrderIsSetting(t *testing.T) {
 	var got []string
 	for _, text := range []string{`{}`, `{"stop_order": "reverse"}`, `{"stop_order": "together"}`} {

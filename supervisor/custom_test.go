@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A mistake in the registration of a selector is one of the program, and is told at once.
+// An invalid selector registration is a programming error and is reported immediately.
 func TestSelectorsAreRegisteredOnce(t *testing.T) {
 	pick := func(nodes []SelectorNode, _ SelectorChild) (NodeName, error) { return nodes[0].Name, nil }
 	s := NewSelectors()
@@ -17,7 +17,7 @@ func TestSelectorsAreRegisteredOnce(t *testing.T) {
 	}
 	var none *Selectors
 	if _, ok := none.Get("a"); ok || none.Names() != nil {
-		t.Error("no selectors have one")
+		t.Error("an empty registry returned a selector")
 	}
 	for name, register := range map[string]func(){
 		"already registered":    func() { s.Register("a", pick) },

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Every code has a type of its own, named for it, which says something.
+// Every error code has its own type, named after it, with a message.
 func TestEveryCodeHasItsType(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "problem.go", nil, 0)
 	if err != nil {
@@ -36,7 +36,7 @@ func TestEveryCodeHasItsType(t *testing.T) {
 			t.Errorf("%s is a %s, not a %s", text, got, want)
 		}
 		if typed.Error() == "" {
-			t.Errorf("%s says nothing", text)
+			t.Errorf("%s has an empty message", text)
 		}
 		return true
 	})
@@ -44,6 +44,6 @@ func TestEveryCodeHasItsType(t *testing.T) {
 		t.Errorf("only %d codes found", codes)
 	}
 	if errors.Unwrap(&Problem{Code: "teapot"}) != nil {
-		t.Error("a code of nobody has a type")
+		t.Error("an unknown code has a type")
 	}
 }

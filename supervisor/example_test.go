@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A program holds a supervisor through its node; the examples of package supnode run.
+// A program gets a supervisor handle from its node. See package supnode for runnable examples.
 func ExampleStart() {
 	work := func(ctx context.Context, n sup.Cluster) error { // n is a *node.Node
 		pool, err := sup.Start(ctx, n, sup.Options{

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A permanent child runs again after each exit, whatever is normal.
+// A permanent child restarts after every exit, regardless of normal_exit.
 func TestNormalExitOnPermanentChildWarns(t *testing.T) {
 	for restart, want := range map[Restart]int{Permanent: 1, "": 1, Transient: 0} {
 		s := Spec{Children: []ChildSpec{{ID: "job", Behavior: ExecBehavior, Restart: restart, Args: Args(ExecArgs{Command: "/x", NormalExit: []int{0, 3}})}}}

@@ -64,7 +64,7 @@ func TestWindowNeverHoldsMoreThanMaxRestarts(t *testing.T) {
 		now := int64(0)
 		for range rapid.IntRange(1, 60).Draw(rt, "crashes") {
 			now += int64(rapid.IntRange(0, 30).Draw(rt, "gap"))
-			n := 0 // restarts in the window that ends now, counted anew
+			n := 0 // restarts in the window that ends now, counted independently
 			for _, s := range all {
 				if now-s <= int64(in.Within) {
 					n++
@@ -149,15 +149,15 @@ func TestChoose(t *testing.T) { // S29
 		{"local_first without its home is least_loaded", *LocalFirst, three, "n9", "", 0, "n2"},
 		{"least_loaded, then the name", *LeastLoaded, three, "n1", "", 0, "n2"},
 		{"round_robin begins at the first", *RoundRobin, three, "", "", 0, "n1"},
-		{"round_robin goes on", *RoundRobin, three, "", "n1", 0, "n2"},
+		{"round_robin continues", *RoundRobin, three, "", "n1", 0, "n2"},
 		{"round_robin wraps", *RoundRobin, three, "", "n3", 0, "n1"},
-		{"round_robin goes on from a name that is gone", *RoundRobin, []Candidate{{Name: "n1"}, {Name: "n3"}}, "", "n2", 0, "n3"},
+		{"round_robin continues from a removed node", *RoundRobin, []Candidate{{Name: "n1"}, {Name: "n3"}}, "", "n2", 0, "n3"},
 		{"random is the draw", *Random, three, "", "", 5, "n3"},
 		{"a node", *OnNode("n3"), three, "n1", "", 0, "n3"},
 		{"a pin waits for its node", *OnNode("n4"), three, "n1", "", 0, ""},
 		{"a fallback", Selector{Kind: SelectNode, Node: "n4", Fallback: SelectLeastLoaded}, three, "n1", "", 0, "n2"},
-		{"a fallback is not used before it must", Selector{Kind: SelectNode, Node: "n1", Fallback: SelectLeastLoaded}, three, "", "", 0, "n1"},
-		{"custom is for others", Selector{Kind: SelectCustom, Custom: "x"}, three, "n1", "", 0, ""},
+		{"a fallback is used only when needed", Selector{Kind: SelectNode, Node: "n1", Fallback: SelectLeastLoaded}, three, "", "", 0, "n1"},
+		{"custom is resolved elsewhere", Selector{Kind: SelectCustom, Custom: "x"}, three, "n1", "", 0, ""},
 		{"nobody", *LocalFirst, nil, "n1", "", 0, ""},
 	} {
 		got, ok := Choose(c.sel, c.from, c.home, c.cursor, c.draw)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Whoever comes from a tool whose commands are read by a shell is told that these are not.
+// Shell syntax in a command gets a warning, because commands are not run by a shell.
 func TestShellSyntaxWarns(t *testing.T) {
 	for args, want := range map[string]string{
 		`{"command": "app", "args": ["--port", "$PORT"]}`:                         `$PORT in args of "w"`,

@@ -12,7 +12,7 @@ func TestSizes(t *testing.T) {
 	for _, text := range []string{"", "MiB", "1.5MiB", "-1B", "64", "64mb", "99999999999TiB"} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken for %d bytes", text, s)
+			t.Errorf("%q was parsed as %d bytes", text, s)
 		}
 	}
 }

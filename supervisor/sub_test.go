@@ -20,7 +20,7 @@ func TestNamesOfSubSupervisors(t *testing.T) {
 	}
 }
 
-// tree is a manifest of so many levels of supervisors.
+// tree returns a manifest with the given depth.
 func tree(levels int) Spec {
 	text := `{"children": [{"id": "w", "behavior": "x"}]}`
 	for range levels - 1 {
@@ -38,7 +38,7 @@ func TestTreesAreBounded(t *testing.T) {
 	if errors := s.Validate(); len(errors) != 0 || s.Levels() != MaxDepth || s.Supervisors() != MaxDepth {
 		t.Errorf("%d levels, %d supervisors, %v", s.Levels(), s.Supervisors(), errors)
 	}
-	wide := tree(MaxDepth).WithDefaults() // what stands side by side makes no tree deeper
+	wide := tree(MaxDepth).WithDefaults() // siblings do not add depth
 	for i := range 2 * MaxDepth {
 		c := wide.Children[0]
 		c.ID, c.Restart = ChildID(fmt.Sprint("s", i)), []Restart{Permanent, Transient, Temporary}[i%3]
@@ -53,7 +53,7 @@ func TestTreesAreBounded(t *testing.T) {
 	}
 }
 
-// What belongs to the children of a sub-supervisor is refused on itself, and each word says where it belongs.
+// Worker fields are rejected on a sub-supervisor, and each error says where the field belongs.
 func TestSubSupervisorRejectsWorkerFields(t *testing.T) {
 	for _, test := range []struct{ field, at, word string }{
 		{`"restart": "always"`, "restart", "permanent"},
@@ -66,7 +66,7 @@ func TestSubSupervisorRejectsWorkerFields(t *testing.T) {
 		{`"names": ["a"]`, "names", "on its children"},
 		{`"shutdown_timeout": "1s"`, "shutdown_timeout", "on its children"},
 		{`"init_timeout": "1s"`, "init_timeout", "on its children"},
-		{`"shutdown_timeout": "infinity"`, "", ""}, // what it is anyway
+		{`"shutdown_timeout": "infinity"`, "", ""}, // the implied value
 	} {
 		s := parse(t, fmt.Sprintf(`{"name": "pool", "children": [{"id": "db", "supervisor": {"children": []}, %s}]}`, test.field))
 		errors := s.WithDefaults().Validate()
@@ -82,7 +82,7 @@ func TestSubSupervisorRejectsWorkerFields(t *testing.T) {
 	}
 }
 
-// A sub-supervisor has the defaults of any supervisor, but its parent's selector and no time-outs of its own.
+// A sub-supervisor has the defaults of any supervisor, but its parent's selector and no timeouts of its own.
 func TestDefaultsInTree(t *testing.T) {
 	s := Spec{Selector: RoundRobin, Children: []ChildSpec{{ID: "db", Supervisor: &Spec{Children: []ChildSpec{{ID: "d1", Behavior: "x"}}}}}}
 	c := s.WithDefaults().Children[0]

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// S34: the args of the template come first, those of the call behind them, and the template stays what it is.
+// S34: the call's args are appended to the template's, and the template is not modified.
 func TestS34ChildIsMadeFromTemplate(t *testing.T) {
 	args := make([]json.RawMessage, 1, 8)
 	args[0] = json.RawMessage(`"a"`)
@@ -45,6 +45,6 @@ func TestArgsAreBoundedWhateverBehavior(t *testing.T) {
 		}
 	}
 	if wrong := (ChildSpec{Behavior: ExecBehavior}).Make("c", [][]byte{[]byte(`5`)}).ArgsBeyond(); wrong != nil {
-		t.Errorf("what a behavior makes of its args is not looked at: %v", wrong)
+		t.Errorf("a behavior's args should not be validated: %v", wrong)
 	}
 }

@@ -51,7 +51,7 @@ func TestReferenceManifest(t *testing.T) {
 	}
 }
 
-// What is wrong is told at its place, with what would be right.
+// Each error has the field's path and a remedy.
 func TestInvalidManifests(t *testing.T) {
 	child := func(fields string) string {
 		return `{"name": "pool", "children": [{"id": "w0", "behavior": "x"}, {"id": "w1", "behavior": "x", ` + fields + `}]}`
@@ -216,7 +216,7 @@ func TestInvalidManifests(t *testing.T) {
 		t.Errorf("problem: %+v", p)
 	}
 	if InvalidSpec(nil) != nil {
-		t.Error("nothing wrong is a problem")
+		t.Error("an empty error list became a problem")
 	}
 	c := ChildSpec{ID: "w", Behavior: "x", Restart: "always"}
 	if errs := c.Validate(); len(errs) != 1 || errs[0].Location != "restart" {
@@ -227,7 +227,7 @@ func TestInvalidManifests(t *testing.T) {
 		hundreds.Children = append(hundreds.Children, ChildSpec{})
 	}
 	if n := len(hundreds.Validate()); n != maxFieldErrors {
-		t.Errorf("%d errors are told", n)
+		t.Errorf("%d errors are reported", n)
 	}
 }
 
@@ -352,7 +352,7 @@ func TestDurations(t *testing.T) {
 	for _, text := range []string{"-1s", "5", "", "forever"} {
 		var d Duration
 		if err := d.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is a duration: %s", text, d)
+			t.Errorf("%q was accepted as a duration: %s", text, d)
 		}
 	}
 }
@@ -369,11 +369,11 @@ func TestSelectorsRoundTrip(t *testing.T) {
 		}
 	}
 	if text := fmt.Sprint(RoundRobin, OnNode("n2"), Selector{Kind: SelectNode, Node: "n2", Fallback: SelectRandom}, Custom("gpu")); text != "round_robin only n2 n2, else random custom gpu" {
-		t.Errorf("to people: %s", text)
+		t.Errorf("display form: %s", text)
 	}
 	for _, text := range []string{`"best"`, `{}`, `{"node":"n1","custom":"x"}`, `{"nod":"n1"}`, `5`} {
 		if err := json.Unmarshal([]byte(text), new(Selector)); err == nil {
-			t.Errorf("%s is a selector", text)
+			t.Errorf("%s was accepted as a selector", text)
 		}
 	}
 }

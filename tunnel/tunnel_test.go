@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// pair is a TCP connection, by both ends.
+// pair returns both ends of a TCP connection.
 func pair(t *testing.T) (a, b *net.TCPConn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -35,8 +35,8 @@ func pair(t *testing.T) (a, b *net.TCPConn) {
 	return there.(*net.TCPConn), here.(*net.TCPConn)
 }
 
-// through is a client and a server with a tunnel of two parts between them, and what breaks the tunnel.
-func through(t *testing.T) (client, server *net.TCPConn, cut func(), ends chan error) {
+// newTunnel returns a client and a server joined by a two-hop tunnel, and a way to break it.
+func newTunnel(t *testing.T) (client, server *net.TCPConn, cut func(), ends chan error) {
 	client, near := pair(t)
 	far, server := pair(t)
 	a, b := pair(t)
@@ -48,9 +48,10 @@ func through(t *testing.T) (client, server *net.TCPConn, cut func(), ends chan e
 	return client, server, func() { b.Close() }, ends
 }
 
-// A request that ends before its answer begins arrives whole, and so does the answer; nobody reads more than is asked for.
+// A request that half-closes before its response starts arrives intact, as does the response. Neither
+// side reads ahead.
 func TestHalfClose(t *testing.T) {
-	client, server, _, ends := through(t)
+	client, server, _, ends := newTunnel(t)
 	request, answer := bytes.Repeat([]byte("question "), 1<<18), bytes.Repeat([]byte("answer "), 1<<18)
 	go func() {
 		client.Write(request)
@@ -69,14 +70,14 @@ func TestHalfClose(t *testing.T) {
 	}
 	for range 2 {
 		if err := <-ends; err != nil {
-			t.Errorf("an end that both have seen: %v", err)
+			t.Errorf("clean close: %v", err)
 		}
 	}
 }
 
-// A break is no end: who has read a part would take it for the whole.
+// A broken tunnel must not look like EOF, or a reader would mistake partial data for all of it.
 func TestFailureIsNotEOF(t *testing.T) {
-	client, server, cut, ends := through(t)
+	client, server, cut, ends := newTunnel(t)
 	server.Write([]byte("a part"))
 	b := make([]byte, 6)
 	if _, err := io.ReadFull(client, b); err != nil {
@@ -90,12 +91,12 @@ func TestFailureIsNotEOF(t *testing.T) {
 	}
 	for range 2 {
 		if err := <-ends; err == nil {
-			t.Error("a break is taken for an end")
+			t.Error("a broken tunnel was reported as a clean close")
 		}
 	}
 }
 
-// A peer that is gone without a word is given up; one that has nothing to say is not.
+// A peer that disappears silently times out; an idle peer does not.
 func TestSilentPeerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
@@ -126,15 +127,15 @@ func TestSilentPeerTimesOut(t *testing.T) {
 	})
 }
 
-// Whoever has said its last hears that it was seen, however long the other one's words take.
+// A half-close is acknowledged, however long the other direction stays open.
 func TestResponseEndsBeforeRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()
 		a, b := net.Pipe()
 		ends := make(chan error, 2)
-		go func() { ends <- Carry(halved{near}, a) }()
-		go func() { ends <- Carry(ended{far}, b) }() // the server says nothing at all
+		go func() { ends <- Carry(halfCloser{near}, a) }()
+		go func() { ends <- Carry(ended{far}, b) }() // the server sends nothing
 		request := bytes.Repeat([]byte("x"), 10*chunk)
 		go func() {
 			client.Write(request)
@@ -156,18 +157,18 @@ func TestResponseEndsBeforeRequest(t *testing.T) {
 	})
 }
 
-// halved is a connection of which one direction can end.
-type halved struct{ net.Conn }
+// halfCloser is a connection that supports half-close.
+type halfCloser struct{ net.Conn }
 
-func (halved) CloseWrite() error { return nil }
+func (halfCloser) CloseWrite() error { return nil }
 
-// ended is one whose other side says nothing, and has ended.
+// ended is a connection whose peer closed without sending anything.
 type ended struct{ net.Conn }
 
 func (ended) CloseWrite() error        { return nil }
 func (ended) Read([]byte) (int, error) { return 0, io.EOF }
 
-// Whatever comes through a carrier ends, and what is written to the connection was in it.
+// Any carrier input terminates, and the connection receives only bytes from that input.
 func FuzzCarrier(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 2, 'h', 'i', 0xFF, 0xFF, 0xFF, 0xFE})
 	f.Add([]byte{0xFF, 0xFF, 0, 1, 'x'})
@@ -187,7 +188,7 @@ func FuzzCarrier(f *testing.F) {
 	})
 }
 
-// script is a carrier that says something and ends.
+// script is a carrier that returns fixed data and then EOF.
 type script struct{ io.Reader }
 
 func (script) Write(b []byte) (int, error) { return len(b), nil }
