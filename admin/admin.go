@@ -26,7 +26,7 @@ type Options struct {
 	Server *Server      // optional; /readyz and /metrics report its certificate's expiry
 }
 
-// api is the handler's parts.
+// api holds the handler's state.
 type api struct {
 	node adapter
 	huma huma.API
@@ -137,7 +137,7 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 	op.Extensions = map[string]any{"x-supnode-role": role}
 	op.Security = []map[string][]string{{bearer: {}}, {}}
 	op.Metadata = map[string]any{ours: true}
-	op.MaxBodyBytes = MaxBody + 1 // the gate has checked; huma counts the bound itself as too many
+	op.MaxBodyBytes = MaxBody + 1 // checked by the gate; huma's limit is exclusive
 	op.BodyReadTimeout = -1       // the gate has read it
 	op.SkipValidateBody = true    // likewise
 	huma.Register(a.huma, op, func(ctx context.Context, in *I) (*O, error) {
@@ -200,7 +200,7 @@ type Writing struct {
 	IdempotencyKey string `header:"Idempotency-Key" maxLength:"255" doc:"Repeating a request with the same key within 24 hours returns the first outcome instead of running it again."`
 }
 
-// read is the answer to a read.
+// read is the response to a read.
 type read[T any] struct {
 	AppliedIndex string `header:"X-Supnode-Applied-Index" doc:"The Raft index of the state that was read."`
 	Body         T

@@ -19,17 +19,17 @@ const (
 	refusedNext  = time.Second
 )
 
-// maxLoggedPath bounds what is logged of a request's path, in bytes.
+// maxLoggedPath bounds the logged length of a request's path, in bytes.
 const maxLoggedPath = 512
 
 // audit logs writes, by token name, and rejected requests.
 type audit struct {
 	log hclog.Logger
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	row      string     // the client and reason of the last refusal that was logged
-	loggedAt time.Time  // when
-	more     int        // refusals since
+	loggedAt time.Time  // when it was logged
+	more     int        // refusals suppressed since then
 }
 
 // admitted adds the client's identity to the request's context.

@@ -49,7 +49,7 @@ func readBody(w http.ResponseWriter, r *http.Request, held *reservation) ([]byte
 	switch {
 	case r.ContentLength > MaxBody:
 		return nil, tooLarge
-	case size < 0: // it is not known
+	case size < 0: // unknown length
 		size = MaxBody
 	}
 	if p := held.take(bodyWeight * size); p != nil {
@@ -58,7 +58,7 @@ func readBody(w http.ResponseWriter, r *http.Request, held *reservation) ([]byte
 	body, err := io.ReadAll(io.LimitReader(r.Body, MaxBody+1))
 	switch {
 	case err != nil:
-		w.Header().Set("Connection", "close") // the rest is not waited for
+		w.Header().Set("Connection", "close") // do not wait for the rest
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil, invalidAt("body", "the body did not arrive within %s", bodyTimeout)
 		}
@@ -67,7 +67,7 @@ func readBody(w http.ResponseWriter, r *http.Request, held *reservation) ([]byte
 		return nil, tooLarge
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
-	body = bytes.TrimPrefix(body, []byte("\ufeff")) // as some editors begin their files
+	body = bytes.TrimPrefix(body, []byte("\ufeff")) // some editors write a byte order mark
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	if len(body) == 0 {
 		return nil, nil
@@ -104,7 +104,7 @@ func parse(data []byte) (v any, err error) {
 	return v, noDuplicates(data)
 }
 
-// explain says where JSON goes wrong.
+// explain adds the location to a JSON error.
 func explain(data []byte, v any, err error) error {
 	var syntax *json.SyntaxError
 	var wrong *json.UnmarshalTypeError

@@ -88,7 +88,7 @@ func readOctets(w http.ResponseWriter, r *http.Request, held *reservation) *sup.
 	if r.Body != nil {
 		var err error
 		if body, err = io.ReadAll(io.LimitReader(r.Body, fsm.MaxCheckpoint+1)); err != nil {
-			w.Header().Set("Connection", "close") // the rest is not waited for
+			w.Header().Set("Connection", "close") // do not wait for the rest
 			return invalidAt("body", "the body could not be read: %s", err)
 		}
 	}

@@ -37,7 +37,7 @@ type startChild struct {
 	Writing
 	Supervisor sup.Name      `path:"sup"`
 	Wait       string        `query:"wait" enum:"started,committed" default:"started" doc:"Return when the child has started, or as soon as the request is committed."`
-	Body       sup.ChildSpec // or args alone, for simple_one_for_one
+	Body       sup.ChildSpec // or only args, for simple_one_for_one
 }
 
 // OneChild names a child in a path.
@@ -229,7 +229,7 @@ func (a *api) childAfter(ctx context.Context, done fsm.Outcome, key sup.Key, kno
 		return childView(*now.Child)
 	}
 	if done.Incarnation != 0 {
-		known.Status = sup.StatusRunning // so it was, whatever became of it
+		known.Status = sup.StatusRunning // its state when the request completed
 	}
 	if ok && known.Behavior == "" { // a restart keeps the previous spec
 		restarted := *now.Child
@@ -279,7 +279,7 @@ func childView(c sup.ChildInfo) sup.ChildInfo {
 	return c
 }
 
-// compactArgs takes the white space out of args: they are kept in the log as they are given.
+// compactArgs removes white space from args, which are stored in the log verbatim.
 func compactArgs(specs ...sup.ChildSpec) {
 	for _, s := range specs {
 		if s.Supervisor != nil {
@@ -297,7 +297,7 @@ func compactArgs(specs ...sup.ChildSpec) {
 func compact(arg json.RawMessage) json.RawMessage {
 	var b bytes.Buffer
 	if err := json.Compact(&b, arg); err != nil {
-		return arg // it came from a JSON document: it is valid
+		return arg // already parsed, so it is valid JSON
 	}
 	return b.Bytes()
 }

@@ -13,13 +13,13 @@ import (
 type connLimiter struct {
 	limit int
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	conns map[net.Conn]*connState
 }
 
 // connState tracks whether a connection is idle, and since when.
 type connState struct {
-	served bool      // a request of it is being served
+	served bool      // a request is in progress
 	since  time.Time // time of the accept or the last response
 }
 
@@ -42,7 +42,7 @@ func (c *connLimiter) changed(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// evict closes the connection that has waited longest, or else the one that came last. c.mu is held.
+// evict closes the connection that has waited longest, or else the newest one. c.mu is held.
 func (c *connLimiter) evict(last net.Conn) {
 	longest := last
 	for conn, v := range c.conns {
@@ -76,12 +76,12 @@ func socketOf(conn net.Conn) net.Conn {
 
 type connKey struct{}
 
-// with makes a connection known to its requests.
+// with makes a connection's state available through its requests' contexts.
 func (c *connLimiter) with(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, conn)
 }
 
-// serve notes that a request is served until the function returned is called.
+// serve marks the connection as active until the returned function is called.
 func (c *connLimiter) serve(r *http.Request) (served func()) {
 	conn, _ := r.Context().Value(connKey{}).(net.Conn)
 	note := func(served bool) {

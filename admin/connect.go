@@ -116,7 +116,7 @@ type muxTunnel struct {
 
 func (muxTunnel) Close() {}
 
-// Serve keeps checking the client's permission, because a carrier goes on opening connections.
+// Serve keeps checking the client's permission, because a carrier keeps opening connections.
 func (t muxTunnel) Serve(ctx context.Context, carrier net.Conn) {
 	var forwarding sync.WaitGroup
 	defer forwarding.Wait()

@@ -15,7 +15,7 @@ type listEvents struct {
 	Since  uint64 `query:"since" doc:"Return events after this ID; 0 starts at the oldest retained event."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
 	Follow bool   `query:"follow" doc:"Wait up to 20 seconds for an event if there is none yet."`
-	// LastEventID is read by the stream alone.
+	// LastEventID applies only to streams.
 	LastEventID string `header:"Last-Event-ID" doc:"Overrides since for a stream."`
 }
 

@@ -16,7 +16,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The bounds of following events.
+// Limits for event streams and long polls.
 const (
 	// MaxFollowers limits concurrent streams and long polls. Further ones fail with busy.
 	MaxFollowers = 96
@@ -25,7 +25,7 @@ const (
 	heartbeatEvery = 5 * time.Second
 	// longPoll is how long ?follow=true waits for an event.
 	longPoll = 20 * time.Second
-	// followTimeout bounds how long a client may take to read what is written at once; a slower one is dropped.
+	// followTimeout bounds each write to a stream. Slower clients are disconnected.
 	followTimeout = 10 * time.Second
 	// reconnectDelay is the retry interval sent to browsers.
 	reconnectDelay = time.Second
@@ -35,7 +35,7 @@ const (
 
 // followers limits the clients that stream events or logs.
 type followers struct {
-	places    chan struct{} // one taken by each
+	places    chan struct{} // semaphore
 	heartbeat time.Duration
 	patience  time.Duration
 }
@@ -168,7 +168,7 @@ func beginStream(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // for a proxy before the node
+	h.Set("X-Accel-Buffering", "no") // for reverse proxies
 	w.WriteHeader(http.StatusOK)
 }
 
@@ -207,7 +207,7 @@ type eventStream struct {
 	page     bytes.Buffer
 }
 
-// writeGap says that events are missing.
+// writeGap reports that events are missing.
 func (s *eventStream) writeGap(gap *sup.Problem) error {
 	b, err := json.Marshal(problem{gap})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // MaxInFlight limits concurrent requests. A low file descriptor limit reduces it.
 const MaxInFlight = 1024
 
-// answerTimeout bounds how long a client may take to read an answer.
+// answerTimeout bounds how long a client may take to read a response.
 const answerTimeout = 30 * time.Second
 
 // gate is the middleware in front of every route: concurrency limit, origin check, authorization
@@ -30,7 +30,7 @@ type gate struct {
 	node   Node
 	mux    *http.ServeMux
 	origin *http.CrossOriginProtection
-	slots  chan struct{} // one taken for each request that is served
+	slots  chan struct{} // semaphore for requests in progress
 	tokens *Tokens
 	audit  audit
 	routes map[string]route // by the mux's pattern
@@ -175,7 +175,7 @@ func (g *gate) forwarded(r *http.Request, pattern string) (*http.Request, *sup.P
 	return r, p
 }
 
-// bearerOf is the token that a request was sent with; "" = none.
+// bearerOf returns the request's bearer token, or "".
 func bearerOf(r *http.Request) string {
 	scheme, text, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
@@ -242,7 +242,7 @@ func (g *gate) refuse(w http.ResponseWriter, r *http.Request) {
 	writeProblem(w, &sup.Problem{Code: codeNotFound, Detail: fmt.Sprintf("unknown path %s; see /openapi.json", r.URL.Path)})
 }
 
-// statusOnly keeps an answer's status and header and drops its body.
+// statusOnly keeps a response's status and header and drops its body.
 type statusOnly struct {
 	header http.Header
 	status int
@@ -257,7 +257,7 @@ type answer struct {
 	http.ResponseWriter
 	node  Node
 	begun bool
-	code  int // 0 = nothing was answered
+	code  int // 0 until a response is written
 }
 
 func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
@@ -278,7 +278,7 @@ func (a *answer) WriteHeader(status int) {
 	a.ResponseWriter.WriteHeader(status)
 }
 
-// Hijack implements http.Hijacker, for a connection that speaks another protocol from now on.
+// Hijack implements http.Hijacker for protocol upgrades.
 func (a *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	a.begun, a.code = true, http.StatusSwitchingProtocols
 	return http.NewResponseController(a.ResponseWriter).Hijack()

@@ -58,7 +58,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 	if m := missing.FindStringSubmatch(d.Message); m != nil {
 		return sup.FieldError{Location: strings.TrimPrefix(d.Location+"."+m[1], "body."), Message: "this field is required"}
 	}
-	if at, why, ok := strings.Cut(d.Message, placed); ok {
+	if at, why, ok := strings.Cut(d.Message, locationSeparator); ok {
 		return sup.FieldError{Location: cmp.Or(at, e.Location), Message: why}
 	}
 	name := e.Location[strings.LastIndexByte(e.Location, '.')+1:]

@@ -138,7 +138,7 @@ func (l *logWriter) begin() {
 	}
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // for a proxy before the node
+	h.Set("X-Accel-Buffering", "no") // for reverse proxies
 	l.w.WriteHeader(http.StatusOK)
 }
 

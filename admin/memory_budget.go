@@ -23,7 +23,7 @@ const (
 // memoryBudget tracks the memory held by requests.
 type memoryBudget struct {
 	held       atomic.Int64
-	validation chan struct{} // taken while a large body is looked at: it takes much memory for a moment
+	validation chan struct{} // serializes the validation of large bodies, which briefly needs much memory
 }
 
 // reservation is one request's memory reservation. Only the request's goroutine uses it.
@@ -36,7 +36,7 @@ type reservation struct {
 // take grows the reservation, or fails if the budget is exhausted.
 func (s *reservation) take(bytes int) *sup.Problem {
 	n := int64(bytes)
-	if held := s.of.held.Add(n); held > maxLoad && held > n { // alone, a request has room for whatever it may have
+	if held := s.of.held.Add(n); held > maxLoad && held > n { // a lone request may exceed the budget
 		s.of.held.Add(-n)
 		return &sup.Problem{Code: sup.CodeBusy, Bound: maxLoad, Detail: fmt.Sprintf("requests in progress on this node already use %d MiB of memory", maxLoad>>20)}
 	}
@@ -63,7 +63,7 @@ func (s *reservation) endValidation() {
 	}
 }
 
-// release gives a share back.
+// release returns the reservation to the budget.
 func (s *reservation) release() {
 	s.endValidation()
 	s.of.held.Add(-s.bytes)

@@ -34,7 +34,7 @@ type deleteName struct {
 	OneName
 }
 
-// nameRoutes are about the global names of children (S43).
+// nameRoutes registers the operations on global names (S43).
 func (a *api) nameRoutes() {
 	path, tags := "/v1/names/{name}", []string{"names"}
 	register(a, huma.Operation{
@@ -119,7 +119,7 @@ func (a *api) namedMessageRoutes() {
 	})
 }
 
-// named is the child that has a name.
+// named resolves a global name to its child.
 func (a *api) named(ctx context.Context, t Patience, name string) (OneChild, error) {
 	ans, err := a.read(ctx, Reading{Patience: t}, node.Query{Kind: node.QueryNames, Name: name})
 	if err != nil {

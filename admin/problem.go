@@ -26,7 +26,7 @@ type refusal struct {
 	again  bool // send Retry-After
 }
 
-// refusals is the one table from codes to HTTP.
+// refusals maps error codes to HTTP responses.
 var refusals = map[sup.Code]refusal{
 	sup.CodeInvalidSpec:           {http.StatusBadRequest, "Invalid request", []string{"errors"}, false},
 	sup.CodeUnauthorized:          {http.StatusUnauthorized, "A valid token is required", nil, false},
@@ -120,7 +120,7 @@ func (p problem) MarshalJSON() ([]byte, error) {
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false) // people read this
+	e.SetEscapeHTML(false) // keep the output human-readable
 	for i, m := range members {
 		if i == 0 {
 			b.WriteByte('{')
@@ -184,7 +184,7 @@ func orNull(s string) any {
 	return s
 }
 
-// writeProblem answers outside of huma.
+// writeProblem writes an error response without huma.
 func writeProblem(w http.ResponseWriter, p *sup.Problem) {
 	for k, v := range (problem{p}).GetHeaders() {
 		w.Header()[k] = v

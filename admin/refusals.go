@@ -65,7 +65,7 @@ func (a *api) describeRest() {
 	lease.Nullable, lease.Description = true, "Remaining lease time according to the leader; null if unknown."
 	node.Properties["lease_expires_in"] = &lease
 	children, most := a.huma.OpenAPI().Components.Schemas.Map()["Manifest"].Properties["children"], fsm.MaxChanges
-	children.MaxItems = &most // a body has no room for so many that are right
+	children.MaxItems = &most // no body can hold this many valid items
 	children.PrecomputeMessages()
 	plain := func(description, kind string, schema *huma.Schema) *huma.Response {
 		return &huma.Response{Description: description, Content: map[string]*huma.MediaType{kind: {Schema: schema}}}

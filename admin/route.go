@@ -19,7 +19,7 @@ import (
 // rather than ignored: ?limt=10 would list everything.
 type route struct {
 	role  Role
-	query []string // the parameters there are, sorted
+	query []string // accepted parameters, sorted
 	text  []string // parameters that may be empty
 	keyed bool     // it takes an Idempotency-Key
 	own   bool     // it reads only local state
@@ -102,7 +102,7 @@ func unread(w http.ResponseWriter, r *http.Request) *sup.Problem {
 	_ = control.SetReadDeadline(time.Now().Add(unreadTimeout))
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxUnread+1))
 	if err != nil || len(body) > maxUnread {
-		w.Header().Set("Connection", "close") // the rest is not waited for
+		w.Header().Set("Connection", "close") // do not wait for the rest
 		return none
 	}
 	_ = control.SetReadDeadline(time.Time{})

@@ -14,7 +14,7 @@ func schemas() huma.Registry {
 	alias := func(t, described reflect.Type) { r.RegisterTypeAlias(t, described) }
 	alias(reflect.TypeFor[sup.Selector](), reflect.TypeFor[selectorSchema]())
 	alias(reflect.TypeFor[sup.Duration](), reflect.TypeFor[durationSchema]())
-	r.Schema(reflect.TypeFor[sup.ExecArgs](), true, "") // no body has it: args are of any kind
+	r.Schema(reflect.TypeFor[sup.ExecArgs](), true, "") // unreferenced, because args can have any type
 	return r
 }
 
@@ -104,7 +104,7 @@ func (durationSchema) Schema(huma.Registry) *huma.Schema {
 	}
 }
 
-// problemSchema describes what every refusal looks like.
+// problemSchema returns the schema of error responses.
 func problemSchema() *huma.Schema {
 	text := func(doc string) *huma.Schema { return &huma.Schema{Type: huma.TypeString, Description: doc} }
 	var codes []any

@@ -16,14 +16,14 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// The bounds of a connection.
+// Connection limits.
 const (
 	headerTimeout = 5 * time.Second // for a client to send a request's header
 	idleTimeout   = 2 * time.Minute // between two requests
 	maxHeader     = 64 << 10        // bytes
 )
 
-// maxConnections is how many connections a server has at most: a quarter of the files that this process may open.
+// maxConnections returns the connection limit: a quarter of the process's open file limit.
 func maxConnections() int { return min(4096, rpc.MaxFiles()/4) }
 
 // maxInFlight returns the limit of concurrent requests, leaving spare connections for health
@@ -81,7 +81,7 @@ func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 	return s, nil
 }
 
-// listenError says why an address can't be listened on, and what would help.
+// listenError adds the cause and a remedy to a listen failure.
 func listenError(addr string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -117,7 +117,7 @@ func (s *Server) Serve() error {
 	for range open {
 		if err := <-served; !errors.Is(err, http.ErrServerClosed) && failed == nil {
 			failed = fmt.Errorf("serve the admin address: %w", err)
-			s.http.Close() // the other one too
+			s.http.Close() // stop the other listener too
 		}
 	}
 	return failed

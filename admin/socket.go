@@ -29,7 +29,7 @@ func (s *Server) ListenUnix(path string, mode fs.FileMode) error {
 			return fmt.Errorf("admin.socket: remove stale socket: %w", err)
 		}
 	}
-	before := unix.Umask(0o177) // nobody connects before the mode is right
+	before := unix.Umask(0o177) // block connections until the mode is set
 	l, err := net.Listen("unix", path)
 	unix.Umask(before)
 	if err == nil {

@@ -31,7 +31,7 @@ func openKeyPair(cert, key string, log hclog.Logger) (*keyPair, error) {
 	return p, p.files.Open()
 }
 
-// listener speaks TLS on l.
+// listener wraps l in TLS.
 func (p *keyPair) listener(l net.Listener) net.Listener {
 	return tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.inUse.Load(), nil }})

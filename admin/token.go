@@ -23,10 +23,11 @@ const (
 // Roles lists the roles from least to most privileged.
 var Roles = sup.Roles
 
-// needs is the key of an operation's metadata for the role it needs; without it reads need Viewer, writes Operator.
+// needs is the operation metadata key for the required role. By default, reads need Viewer and writes
+// need Operator.
 const needs = "needs"
 
-// needed is the role that a method needs unless its operation says otherwise.
+// needed returns the default role for an HTTP method.
 func needed(method string) Role {
 	if method == http.MethodGet || method == http.MethodHead {
 		return Viewer
@@ -52,7 +53,7 @@ type Tokens struct {
 	inUse atomic.Pointer[map[[sha256.Size]byte]*grant]
 }
 
-// grant is a token in force.
+// grant is an active token.
 type grant struct {
 	Token
 	gone chan struct{} // closed when the token is revoked or its role changes

@@ -12,15 +12,16 @@ import (
 // with the value's location.
 type typeError struct{ at, why string }
 
-func (m *typeError) Error() string { return m.at + placed + m.why }
+func (m *typeError) Error() string { return m.at + locationSeparator + m.why }
 
-// placed ends the place in front of a text.
-const placed = "\x00"
+// locationSeparator separates the location from the message.
+const locationSeparator = "\x00"
 
-// maxLook bounds how many levels of a body are looked through for a typeError: each is read anew.
-const maxLook = 50
+// maxTypeErrorDepth bounds the search for a typeError, because each level is parsed again.
+const maxTypeErrorDepth = 50
 
-// findTypeError finds the first value of a body that does not fit into t, where huma's look found nothing wrong; nil when all do.
+// findTypeError returns the first value in a body that passed huma's validation but does not decode
+// into t, or nil.
 func findTypeError(data []byte, t reflect.Type, at string, depth int) *typeError {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -32,7 +33,7 @@ func findTypeError(data []byte, t reflect.Type, at string, depth int) *typeError
 	var fields map[string]json.RawMessage
 	var items []json.RawMessage
 	switch {
-	case depth > maxLook:
+	case depth > maxTypeErrorDepth:
 	case t.Kind() == reflect.Struct && json.Unmarshal(data, &fields) == nil:
 		for i := range t.NumField() {
 			name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")

@@ -19,9 +19,9 @@ type Holder interface {
 // field is a struct field that was added after version 1 or may contain such a field.
 type field struct {
 	index    int
-	name     string // as people write it; empty where they don't
-	label    string // name, or else that of Go
-	since    int    // 0 = from the beginning
+	name     string // user-facing name; empty if there is none
+	label    string // name, or the Go field name
+	since    int    // 0 = present since version 1
 	optional bool
 	deep     bool // contains a versioned field
 	holds    bool // there may be a Holder in it
@@ -84,7 +84,7 @@ func name(f reflect.StructField) string {
 	return ""
 }
 
-// isLate and isHolder are what has looks for.
+// isLate and isHolder are predicates for has.
 func isLate(_ reflect.Type, f *reflect.StructField) bool {
 	if f == nil {
 		return false

@@ -74,7 +74,8 @@ type ToAgent struct {
 	Spawns     []Spawn     `cbor:"5,keyasint,omitempty"`
 	Stops      []Stop      `cbor:"6,keyasint,omitempty"`
 	Acks       []Ack       `cbor:"7,keyasint,omitempty"`
-	// Farewell answers Goodbye: Left is committed (Done), or the leader can't move anything and the node is to stop in place.
+	// Farewell answers Goodbye: Left is committed (Done), or the leader can't move anything and the
+	// node must stop its children in place.
 	Farewell *Farewell `cbor:"8,keyasint,omitempty"`
 	// Shutdown tells the holder of a session to leave because the cluster is shutting down.
 	Shutdown *sup.Session `cbor:"120,keyasint,omitempty" since:"3"`
@@ -89,7 +90,8 @@ type Welcome struct {
 	Live    bool         `cbor:"5,keyasint"` // whether Current is live
 	TTL     int64        `cbor:"6,keyasint"`
 	H       int64        `cbor:"7,keyasint"`
-	// Refused is set when this node may not join; the text says what to do. The stream is closed after it.
+	// Refused is set when this node may not join; the text gives the remedy. The stream is closed
+	// after it.
 	Refused string `cbor:"8,keyasint,omitempty"`
 	// Differs describes how the node's config file differs from the cluster settings.
 	Differs string `cbor:"9,keyasint,omitempty" since:"2,optional"`
@@ -118,7 +120,7 @@ type Grant struct {
 	Stagger int64 `cbor:"190,keyasint,omitempty" since:"3,optional"`
 }
 
-// Refused says that Session is not the node's live session, or that Gen is newer: a lapse (A4).
+// Refused reports that Session is not the node's live session, or that Gen is newer: a lapse (A4).
 type Refused struct {
 	Session sup.Session `cbor:"1,keyasint"`
 	Gen     uint64      `cbor:"2,keyasint"`
@@ -146,18 +148,18 @@ type Spawn struct {
 	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
-// Stop orders an incarnation to be stopped: asked to, waited for, then killed (S14).
+// Stop orders an incarnation to stop gracefully. It is killed after the timeout (S14).
 type Stop struct {
 	Session sup.Session     `cbor:"1,keyasint"`
 	Key     sup.Key         `cbor:"2,keyasint"`
 	Inc     sup.Incarnation `cbor:"3,keyasint"`
 	Timeout int64           `cbor:"4,keyasint"`           // ns, 0 = kill at once, -1 = infinity
-	Move    bool            `cbor:"5,keyasint,omitempty"` // its Move is proposed; its end is reported as ReportMoved
+	Move    bool            `cbor:"5,keyasint,omitempty"` // its Move is proposed; its exit is reported as ReportMoved
 	// InPlace stops a child of a leaving node without freeing its slot. Stopped confirms it (P4).
 	InPlace bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
-// Ack says that a report of Inc of that kind is committed or was stale: it need not be repeated.
+// Ack confirms that a report of that kind for Inc is committed or stale, and need not be resent.
 type Ack struct {
 	Key  sup.Key         `cbor:"1,keyasint"`
 	Inc  sup.Incarnation `cbor:"2,keyasint"`

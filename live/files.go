@@ -25,7 +25,7 @@ type Files struct {
 	Certificates func() []Certificate
 	Log          hclog.Logger
 
-	mu    sync.Mutex // held while the files are looked at; guards what follows
+	mu    sync.Mutex // held during a poll; guards the fields below
 	seen  [sha256.Size]byte
 	wrong bool // the last reload failed
 	told  bool // the failure has been logged

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// IsLoopback reports whether an address (host or host:port) reaches this host alone: a loopback IP or "localhost".
-// An empty host means every interface and is not loopback.
+// IsLoopback reports whether an address (host or host:port) reaches only this host: a loopback IP or
+// "localhost". An empty host means every interface and is not loopback.
 func IsLoopback(addr string) bool {
 	host := addr
 	if h, _, err := net.SplitHostPort(addr); err == nil {

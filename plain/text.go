@@ -40,7 +40,7 @@ func Text(file []byte) ([]byte, error) {
 	if bytes.IndexByte(file, '\r') < 0 {
 		return file, nil
 	}
-	if bytes.IndexByte(file, '\n') < 0 { // the line ends of old Macs, as some exports still have them
+	if bytes.IndexByte(file, '\n') < 0 { // classic Mac OS line endings, which some exports still use
 		return bytes.ReplaceAll(file, []byte("\r"), []byte("\n")), nil
 	}
 	return bytes.ReplaceAll(file, []byte("\r\n"), []byte("\n")), nil

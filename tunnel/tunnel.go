@@ -63,12 +63,12 @@ type end struct {
 	conn    net.Conn
 	carrier io.ReadWriteCloser
 	others  sync.WaitGroup
-	writing chan struct{} // has a value while something is written to the carrier
+	writing chan struct{} // lock for writes to the carrier
 	ended   atomic.Bool   // conn reached EOF
 	failed  atomic.Pointer[error]
 }
 
-// fail breaks both connections; the first reason counts.
+// fail aborts both connections and keeps the first error.
 func (e *end) fail(err error) {
 	if e.failed.CompareAndSwap(nil, &err) {
 		if t, ok := e.conn.(interface{ SetLinger(int) error }); ok {
@@ -162,7 +162,7 @@ func (e *end) receive() error {
 			if _, err := io.ReadFull(e.carrier, b[:n]); err != nil {
 				return fmt.Errorf("tunnel failed: %w", err)
 			}
-			quiet.Stop() // whoever takes it may be slow
+			quiet.Stop() // the reader may be slow
 			if _, err := e.conn.Write(b[:n]); err != nil {
 				return err
 			}

@@ -15,7 +15,7 @@ type bootTimer struct {
 	mu     sync.Mutex // guards at and closed
 	at     int64      // 0 = not set
 	closed bool
-	change chan struct{} // set or closed anew; holds one
+	change chan struct{} // signals a set or close; capacity 1
 }
 
 func newBootTimer() (*bootTimer, error) { return &bootTimer{change: make(chan struct{}, 1)}, nil }

@@ -37,7 +37,7 @@ type Fake struct {
 	alarms alarms
 }
 
-// NewFake makes a Fake clock that shows now.
+// NewFake returns a Fake clock set to now.
 func NewFake(now int64) *Fake { return &Fake{now: now} }
 
 // Now implements Clock.

@@ -12,7 +12,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxRead bounds what is read of a file.
+// maxRead bounds the bytes read from a crash file.
 const maxRead = 64 << 10
 
 // Record directs the runtime's crash output to path and returns the crash of the previous process,

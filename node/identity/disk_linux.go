@@ -52,7 +52,7 @@ func disk(device uint64) string {
 			return f + " " + strings.TrimSpace(string(b)) + part
 		}
 	}
-	if strings.Contains(dir, "/virtual/") { // nothing but its number
+	if strings.Contains(dir, "/virtual/") { // only the device number is known
 		return ""
 	}
 	return filepath.Dir(dir) + part

@@ -159,7 +159,7 @@ func lock(ctx context.Context, dir string, wait time.Duration) (*bbolt.DB, error
 	var db *bbolt.DB
 	var err error
 	for {
-		db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: min(max(wait, 1), lockPoll)}) // 0 would be for ever
+		db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: min(max(wait, 1), lockPoll)}) // 0 would wait forever
 		if !errors.Is(err, berrors.ErrTimeout) || time.Since(began) >= wait || ctx.Err() != nil {
 			break
 		}
@@ -259,7 +259,7 @@ func (i *Identity) update(change func(*record) error) error {
 	return nil
 }
 
-// prepare makes the data directory, or checks the one there is.
+// prepare creates the data directory or checks the existing one.
 func prepare(dir string) error {
 	st, err := os.Stat(dir)
 	switch {

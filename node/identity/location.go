@@ -36,7 +36,7 @@ func (p location) String() string {
 	return fmt.Sprintf("inode %d of device %d:%d on machine %s", p.inode, unix.Major(p.device), unix.Minor(p.device), m)
 }
 
-// machineIDs are the files that hold a machine's id; the first that has one counts.
+// machineIDs are the files that hold a machine's id; the first ID found is used.
 var machineIDs = []string{"/etc/machine-id", "/var/lib/dbus/machine-id"}
 
 // locate returns the location of a file.

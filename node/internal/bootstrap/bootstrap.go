@@ -49,7 +49,7 @@ type Bootstrapper struct {
 	log   hclog.Logger
 	empty atomic.Bool // its Raft log was empty at this start
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	done     bool
 	voters   Founders                // nil if an older version bootstrapped the cluster
 	failures map[sup.NodeName]string // errors of the last poll; nil before the first

@@ -19,7 +19,8 @@ type JoinRequest struct {
 	// ID is the Raft ID with which the node must start Raft. If empty, the node only reports its
 	// ID.
 	ID raft.ServerID `cbor:"1,keyasint,omitempty"`
-	// Leader is the caller's Raft ID. The second server of a cluster has nobody else to confirm it.
+	// Leader is the caller's Raft ID. The second server of a cluster has no other server to confirm
+	// it.
 	Leader raft.ServerID `cbor:"2,keyasint,omitempty"`
 }
 

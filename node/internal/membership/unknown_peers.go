@@ -25,7 +25,7 @@ const (
 // unknownPeers tracks servers that are missing from the local, possibly outdated, Raft
 // configuration.
 type unknownPeers struct {
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	confirmed map[raft.ServerID]time.Time
 	waiting   map[sup.NodeName]arrival
 }
