@@ -67,7 +67,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			emitted := func(typ sup.EventType) bool {
 				return slices.ContainsFunc(events, func(e sup.Event) bool { return e.Type == typ && e.Supervisor == appName })
 			}
-			omits := func(r *revision) bool { return r.Number > last && !g.isPermanentPath(r.Spec, k, e) }
+			omits := func(r *revision) bool { return r.Number > last && !g.isPermanentPath(r.manifest(), k, e) }
 			switch {
 			case emitted(sup.EventCheckpointsEvicted):
 			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):

@@ -13,7 +13,7 @@ import (
 // they can change only with the state version.
 const recordOverhead = 128
 
-// childOverhead covers a ChildSpec and the small values it points to. Revisions store one per replica.
+// childOverhead covers a ChildSpec and the small values it points to.
 const childOverhead = 384
 
 func childSize(c *sup.ChildSpec) int64 {

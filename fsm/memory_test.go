@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -17,9 +18,25 @@ func TestInitialChildrenShareSpecsWithHistory(t *testing.T) {
 	}
 }
 
-func TestRevisionIsChargedForEveryReplica(t *testing.T) {
-	spec := deployment(t, `{"id": "web", "command": "/$V", "count": 100}`, "v1")
-	if got, least := specSize(&spec), 100*int64(reflect.TypeFor[sup.ChildSpec]().Size()); got < least {
-		t.Errorf("charged %d bytes, but the child specs alone take %d", got, least)
+func TestRevisionStoresReplicaSetOnce(t *testing.T) {
+	const sets = `{"id": "web", "command": "/$V", "count": 100, "port": 8000}, {"id": "db", "command": "/db"},
+		{"id": "shard", "count": 3, "supervisor": {"children": [{"id": "w", "command": "/w", "count": 50}]}}`
+	for name, tc := range map[string]struct {
+		edit func(*sup.Spec)
+		runs []int
+	}{
+		"uniform":       {func(*sup.Spec) {}, []int{100, 1, 3, 50}},
+		"gap":           {func(s *sup.Spec) { s.Children = slices.Delete(s.Children, 98, 99) }, []int{98, 1, 1, 3, 50}},
+		"named replica": {func(s *sup.Spec) { s.Children[99].Names = []string{"x"} }, []int{99, 1, 1, 3, 50}},
+	} {
+		spec := deployment(t, sets, "v1")
+		tc.edit(&spec)
+		var r revision
+		if r.setManifest(&spec); !slices.Equal(r.Runs, tc.runs) || r.Size > specSize(&spec)/20 {
+			t.Errorf("%s: got runs %v and %d of %d bytes, want runs %v", name, r.Runs, r.Size, specSize(&spec), tc.runs)
+		}
+		if !reflect.DeepEqual(r.manifest(), &spec) {
+			t.Errorf("%s: the manifest changed in the history", name)
+		}
 	}
 }

@@ -10,13 +10,23 @@ import (
 
 // revision is a manifest that was started or applied successfully. It is immutable.
 type revision struct {
-	Number  uint64       `cbor:"1,keyasint"`
-	Index   uint64       `cbor:"2,keyasint"`
-	Wall    int64        `cbor:"3,keyasint"`
-	Spec    *sup.Spec    `cbor:"4,keyasint"` // as prepared for the log
-	Size    int64        `cbor:"5,keyasint"`
-	Changes []sup.Change `cbor:"6,keyasint,omitempty"` // the first differences from the previous revision
-	More    int          `cbor:"7,keyasint,omitempty"` // the number of further differences
+	Number   uint64       `cbor:"1,keyasint"`
+	Index    uint64       `cbor:"2,keyasint"`
+	Wall     int64        `cbor:"3,keyasint"`
+	Spec     *sup.Spec    `cbor:"4,keyasint"` // packed; see manifest
+	Size     int64        `cbor:"5,keyasint"`
+	Changes  []sup.Change `cbor:"6,keyasint,omitempty"` // the first differences from the previous revision
+	More     int          `cbor:"7,keyasint,omitempty"` // the number of further differences
+	Runs     []int        `cbor:"8,keyasint,omitempty"` // see packReplicas
+	Children int          `cbor:"9,keyasint,omitempty"` // direct children, counting every replica
+}
+
+// manifest returns the manifest as it was prepared for the log, with replicas expanded.
+func (r *revision) manifest() *sup.Spec { return unpackReplicas(r.Spec, r.Runs) }
+
+func (r *revision) setManifest(spec *sup.Spec) {
+	r.Spec, r.Runs = packReplicas(spec)
+	r.Size, r.Children = specSize(r.Spec), len(spec.Children)
 }
 
 // maxRevisionChanges bounds revision.Changes.
@@ -27,14 +37,14 @@ func (t *tree) manifest() *sup.Spec {
 	if t == nil || len(t.Revisions) == 0 {
 		return nil
 	}
-	return t.Revisions[len(t.Revisions)-1].Spec
+	return t.Revisions[len(t.Revisions)-1].manifest()
 }
 
 func (t *tree) oldRevisions() []*revision { return t.Revisions[:max(len(t.Revisions)-1, 0)] }
 
 // addRevision appends a manifest to the history, unless it equals the last one.
 func (s *State) addRevision(t *tree, spec *sup.Spec) {
-	r := &revision{Number: 1, Index: s.index, Wall: s.wall, Spec: spec, Size: specSize(spec)}
+	r := &revision{Number: 1, Index: s.index, Wall: s.wall}
 	changes := []sup.Change{{Action: sup.ChangeCreate}}
 	if last := t.manifest(); last != nil {
 		if r.Number += t.Revisions[len(t.Revisions)-1].Number; last.Strategy == spec.Strategy {
@@ -43,10 +53,11 @@ func (s *State) addRevision(t *tree, spec *sup.Spec) {
 	}
 	if len(changes) == 0 { // keep the new spelling, which may add replica sets
 		last := *t.Revisions[len(t.Revisions)-1]
-		last.Spec, last.Size = spec, r.Size
+		last.setManifest(spec)
 		t.Revisions = append(slices.Clone(t.oldRevisions()), &last)
 		return
 	}
+	r.setManifest(spec)
 	n := min(len(changes), maxRevisionChanges)
 	r.Changes, r.More = slices.Clone(changes[:n]), len(changes)-n
 	t.Revisions = append(slices.Clone(t.Revisions[max(len(t.Revisions)+1-MaxRevisions, 0):]), r)
@@ -147,7 +158,7 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 				changes[i].Fields, changes[i].From, changes[i].To = slices.Clone(c.Fields), slices.Clone(c.From), slices.Clone(c.To)
 			}
 			list = append(list, sup.Revision{
-				Revision: r.Number, Time: time.Unix(0, r.Wall).UTC(), Children: len(r.Spec.Children),
+				Revision: r.Number, Time: time.Unix(0, r.Wall).UTC(), Children: r.Children,
 				Changes: changes, MoreChanges: r.More,
 			})
 		}
@@ -170,7 +181,7 @@ func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 		return sup.Spec{}, notRetained(n)
 	case number > 0:
 		if i := slices.IndexFunc(t.Revisions, func(r *revision) bool { return r.Number == number }); i >= 0 {
-			return *t.Revisions[i].Spec, nil
+			return *t.Revisions[i].manifest(), nil
 		}
 		return sup.Spec{}, &sup.Problem{Code: sup.CodeNotRetained, Supervisor: n, Detail: fmt.Sprintf(
 			"supervisor %q has no revision %d; `supnode sup history %s` lists the retained revisions", n, number, n)}

@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/supnode/supnode/internal/fastcbor"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// packReplicas replaces each run of replicas in a prepared manifest by its first replica. lengths
+// has the run length of every remaining child, in preorder, or is nil if nothing was packed. Unlike
+// Spec.Collapsed it is lossless, also for sets with gaps or differing replicas.
+func packReplicas(spec *sup.Spec) (packed *sup.Spec, lengths []int) {
+	if !hasReplicas(spec) {
+		return spec, nil
+	}
+	var pack func(sup.Spec) *sup.Spec
+	pack = func(s sup.Spec) *sup.Spec {
+		rest := s.Children
+		for s.Children = nil; len(rest) > 0; {
+			first, n := rest[0], runLength(rest)
+			if lengths = append(lengths, n); first.Supervisor != nil {
+				first.Supervisor = pack(*first.Supervisor)
+			}
+			s.Children, rest = append(s.Children, first), rest[n:]
+		}
+		return &s
+	}
+	packed = pack(*spec)
+	return packed, lengths
+}
+
+// unpackReplicas reverses packReplicas.
+func unpackReplicas(packed *sup.Spec, lengths []int) *sup.Spec {
+	if len(lengths) == 0 {
+		return packed
+	}
+	var unpack func(sup.Spec) *sup.Spec
+	unpack = func(s sup.Spec) *sup.Spec {
+		firsts := s.Children
+		s.Children = nil
+		for _, first := range firsts {
+			n := lengths[0]
+			if lengths = lengths[1:]; first.Supervisor != nil {
+				first.Supervisor = unpack(*first.Supervisor)
+			}
+			s.Children = append(s.Children, first)
+			for i := 1; i < n; i++ {
+				s.Children = append(s.Children, laterReplica(first, i))
+			}
+		}
+		return &s
+	}
+	return unpack(*packed)
+}
+
+func hasReplicas(spec *sup.Spec) bool {
+	for i := range spec.Children {
+		if c := &spec.Children[i]; c.ReplicaOf != "" || c.Supervisor != nil && hasReplicas(c.Supervisor) {
+			return true
+		}
+	}
+	return false
+}
+
+// runLength returns how many leading children laterReplica can derive from the first.
+func runLength(children []sup.ChildSpec) int {
+	var specs specComparer
+	var want sup.ChildSpec
+	n := 1
+	for ; n < len(children) && children[0].ReplicaOf != ""; n++ {
+		if want = laterReplica(children[0], n); want.ID != children[n].ID || !specs.equal(&want, &children[n]) {
+			break
+		}
+	}
+	return n
+}
+
+// laterReplica returns the spec of replica 1+offset, given that of replica 1.
+func laterReplica(c sup.ChildSpec, offset int) sup.ChildSpec {
+	if c.ID = c.ReplicaOf + "." + sup.ChildID(strconv.Itoa(1+offset)); c.Port != 0 {
+		c.Port += offset
+	}
+	return c
+}
+
+// specComparer compares specs by their encoding, so that a snapshot round trip cannot change the
+// result. It reuses its buffers.
+type specComparer struct{ a, b []byte }
+
+func (c *specComparer) equal(a, b *sup.ChildSpec) bool {
+	var errA, errB error
+	c.a, errA = fastcbor.Append(c.a[:0], a)
+	c.b, errB = fastcbor.Append(c.b[:0], b)
+	return errA == nil && errB == nil && bytes.Equal(c.a, c.b)
+}
