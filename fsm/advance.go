@@ -14,7 +14,11 @@ func (s *State) touch(sv *supervisor) {
 func (s *State) advanceAll() {
 	for len(s.turn.touched) > 0 {
 		sv := s.turn.touched[0]
-		s.turn.touched = s.turn.touched[1:]
+		if len(s.turn.touched) == 1 {
+			s.turn.touched = s.turn.touched[:0] // keep the capacity for the next command
+		} else {
+			s.turn.touched = s.turn.touched[1:]
+		}
 		sv.touched = false
 		if s.supervisors.get(sv.record.Name) == sv {
 			s.advance(sv)

@@ -9,7 +9,7 @@ import (
 // Apply applies one log entry: its commands in order, then its placements, then its placement
 // failures. It is a pure function of the state and the entry. It panics on a broken invariant or
 // an empty command, because a replica that cannot follow the log must stop. The state keeps
-// references to e, which must not be modified afterwards.
+// references to the values that the commands point to, which must not be modified afterwards.
 func (s *State) Apply(index uint64, e Entry) Applied {
 	if index <= s.index {
 		panic(fmt.Sprintf("fsm: apply: entry %d after entry %d", index, s.index))

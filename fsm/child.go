@@ -103,8 +103,8 @@ type Child struct {
 	// Unmovable is set if no other node could start the command when a drain tried to move it.
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
 
-	rev   uint64 // the turn that made this copy; it may change the copy until it ends
-	noted uint64 // the turn that noted a change of it
+	noted bool   // this copy is listed in Applied.Changed
+	rev   uint64 // the Apply call that made this copy and may still modify it
 }
 
 // Window holds the cluster times of counted restarts in ascending order. The last may be in the

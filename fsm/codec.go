@@ -5,17 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/fxamacker/cbor/v2"
+	"github.com/klauspost/compress/s2"
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/fastcbor"
 )
 
-// The envelope of a log entry: a magic byte, the version of the format that it needs, the CRC-32C of what follows and of the
-// version, and the entry in core-deterministic CBOR.
+// A log entry consists of a magic byte, the format version, a CRC-32C of the version and the body,
+// and the body in core-deterministic CBOR. From version 3 on, a large body is a Snappy block, which
+// is flagged in the version byte. Bulk entries repeat the same specs and names thousands of times.
 const (
-	entryMagic  = 0xE5
-	entryHeader = 6
+	entryMagic      = 0xE5
+	entryHeader     = 6
+	entryCompressed = 0x80
+
+	// Bodies outside these bounds are not compressed.
+	minCompressed, maxCompressed = 4 << 10, 64 << 20
 )
 
 var (
@@ -61,11 +68,18 @@ func Encode(e Entry, stateVersion ...int) ([]byte, error) {
 		}
 	}
 	e = format.For(e, version).(Entry)
-	b, err := fastcbor.Append(make([]byte, entryHeader, 256), &e)
+	header := [entryHeader]byte{entryMagic, byte(version)}
+	var b []byte
+	err := fastcbor.WithEncoded(&e, func(body []byte) {
+		if version >= 3 && len(body) >= minCompressed && len(body) <= maxCompressed {
+			header[1] |= entryCompressed
+			body = s2.EncodeSnappy(nil, body)
+		}
+		b = slices.Concat(header[:], body)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("encode a log entry: %w", err)
 	}
-	b[0], b[1] = entryMagic, byte(version)
 	binary.BigEndian.PutUint32(b[2:], envelopeSum(b))
 	return b, nil
 }
@@ -81,19 +95,50 @@ func Verify(b []byte) error {
 	return nil
 }
 
-// Decode takes an entry out of its envelope. The error is ErrCorrupt or ErrUnknownVersion.
-func Decode(b []byte) (Entry, error) {
-	var e Entry
+// EntrySize returns the size that an encoded entry has without compression.
+func EntrySize(b []byte) int {
+	if len(b) > entryHeader && b[0] == entryMagic && b[1]&entryCompressed != 0 {
+		if n, err := s2.DecodedLen(b[entryHeader:]); err == nil {
+			return entryHeader + n
+		}
+	}
+	return len(b)
+}
+
+// Decode reverses Encode. The error is ErrCorrupt or ErrUnknownVersion.
+func Decode(b []byte) (Entry, error) { return new(entryDecoder).decode(b) }
+
+// entryDecoder reuses memory that Apply does not retain. The Commands and Placements of an entry
+// are valid until the next call, but the values that they point to remain so.
+type entryDecoder struct {
+	body  []byte
+	entry Entry
+}
+
+func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 	if err := Verify(b); err != nil {
-		return e, err
+		return Entry{}, err
 	}
-	if b[1] == 0 || b[1] > format.Version {
-		return e, fmt.Errorf("log entry has format %d, but this supnode supports at most %d: run the same version as the other servers: %w", b[1], format.Version, ErrUnknownVersion)
+	if v := b[1] &^ entryCompressed; v == 0 || v > format.Version {
+		return Entry{}, fmt.Errorf("log entry has format %d, but this supnode supports at most %d: run the same version as the other servers: %w", v, format.Version, ErrUnknownVersion)
 	}
-	if err := decMode.Unmarshal(b[entryHeader:], &e); err != nil {
-		return e, fmt.Errorf("log entry contains fields unknown to this supnode: %w (%w)", ErrUnknownVersion, err)
+	body := b[entryHeader:]
+	if b[1]&entryCompressed != 0 {
+		if n := EntrySize(b) - entryHeader; n > maxCompressed {
+			return Entry{}, fmt.Errorf("log entry expands to %d bytes: %w", n, ErrCorrupt)
+		}
+		if d.body, err = s2.Decode(d.body, body); err != nil {
+			return Entry{}, fmt.Errorf("decompress a log entry: %w (%w)", ErrCorrupt, err)
+		}
+		body = d.body
 	}
-	return e, nil
+	clear(d.entry.Commands)
+	clear(d.entry.Placements)
+	d.entry = Entry{Commands: d.entry.Commands[:0], Placements: d.entry.Placements[:0]}
+	if err := decMode.UnmarshalReusing(body, &d.entry); err != nil {
+		return Entry{}, fmt.Errorf("log entry contains fields unknown to this supnode: %w (%w)", ErrUnknownVersion, err)
+	}
+	return d.entry, nil
 }
 
 func envelopeSum(b []byte) uint32 {

@@ -23,6 +23,8 @@ type turn struct {
 	// room is the remaining budget of children to free from lost sessions or add to starting
 	// supervisors.
 	room int
+	// countedOp is a copy that countInitDone made in this entry and may modify again.
+	countedOp *Op
 	// pacing is set while pace runs.
 	pacing bool
 	// trees may have changed in size, and limitChanged is set if retained_bytes may have.
@@ -55,7 +57,7 @@ func (s *State) editChild(sv *supervisor, c *Child) *Child {
 		return c
 	}
 	e := *c
-	e.rev = s.turn.rev
+	e.rev, e.noted = s.turn.rev, false
 	sv.children.set(&e)
 	switch {
 	case e.Wants:
@@ -68,10 +70,10 @@ func (s *State) editChild(sv *supervisor, c *Child) *Child {
 
 // note records that a slot changed. c must be the current entry's copy.
 func (s *State) note(c *Child) {
-	if c.noted == s.turn.rev {
+	if c.noted {
 		return
 	}
-	c.noted = s.turn.rev
+	c.noted = true
 	if !s.turn.gone[c.Key] {
 		s.turn.applied.Changed = append(s.turn.applied.Changed, c.Key)
 	}

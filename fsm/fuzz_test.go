@@ -32,11 +32,13 @@ func busyWorld(t tb) *world {
 // FuzzDecode feeds the entry decoder arbitrary input with a valid checksum.
 func FuzzDecode(f *testing.F) {
 	for _, b := range busyWorld(f).log {
-		f.Add(b[entryHeader:])
+		f.Add(b[1], b[entryHeader:])
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
+	compressed := mustEncode(f, bulkEntry(100), format.Version)
+	f.Add(compressed[1], compressed[entryHeader:])
+	f.Fuzz(func(t *testing.T, version byte, body []byte) {
 		b := make([]byte, entryHeader, entryHeader+len(body))
-		b[0], b[1] = entryMagic, format.Version
+		b[0], b[1] = entryMagic, version
 		b = append(b, body...)
 		binary.BigEndian.PutUint32(b[2:], envelopeSum(b))
 		e, err := Decode(b)

@@ -15,6 +15,9 @@ func newOrderedMap[K comparable, R any](key func(*R) K) orderedMap[K, R] {
 	return orderedMap[K, R]{at: map[K]int{}, key: key}
 }
 
+// reserve sizes an empty map for n records.
+func (r *orderedMap[K, R]) reserve(n int) { r.rows, r.at = make([]*R, 0, n), make(map[K]int, n) }
+
 // minHoles is the number of holes below which a orderedMap is not squeezed.
 const minHoles = 32
 

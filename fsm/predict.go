@@ -154,14 +154,14 @@ func prospectsOfSupervisor(rec *Supervisor, most int) []Prospect {
 func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []Prospect {
 	prospects := make([]Prospect, 0, min(len(children), limit))
 	selector := sv.record.selector()
-	for _, spec := range children {
-		if len(prospects) >= limit {
-			break
-		}
-		if spec.Selector == nil && spec.Supervisor == nil { // the state may have a stopped one of this name, with another selector
+	for i := 0; i < len(children) && len(prospects) < limit; i++ {
+		spec := &children[i]
+		// Before the start, the state may have a stopped supervisor of this name with another selector.
+		if !sv.record.starting() && spec.Selector == nil && spec.Supervisor == nil {
+			spec = new(*spec)
 			spec.Selector = &selector
 		}
-		prospects = append(prospects, sv.someOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: &spec}, nil, limit-len(prospects))...)
+		prospects = append(prospects, sv.someOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: spec}, nil, limit-len(prospects))...)
 	}
 	return prospects
 }
@@ -288,8 +288,8 @@ type ending struct {
 // failure, or 0. An ordered supervisor starts at most one, and none while siblings are starting or
 // stopping.
 func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
-	var prospects []Prospect
 	if !sv.record.Spec.Strategy.InOrder() {
+		prospects := make([]Prospect, 0, len(ends))
 		for _, e := range ends {
 			if e.again && !e.later {
 				prospects = append(prospects, sv.prospectsOfChild(e.child, e.avoid)...)

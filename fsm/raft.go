@@ -19,9 +19,10 @@ type FSM struct {
 
 	mu      sync.RWMutex // guards what follows
 	state   *State
+	decoder entryDecoder
 	broken  error         // set once; nothing is applied afterwards
 	moved   chan struct{} // closed when index moves
-	watched bool          // somebody waits for moved
+	watched bool          // moved has a waiter
 
 	watchMu  sync.RWMutex // guards watchers
 	watchers []func(Applied)
@@ -112,7 +113,7 @@ func (f *FSM) applyAll(logs []*raft.Log, answers []any, applied *[]Applied) erro
 			answers[i] = f.broken
 			continue
 		}
-		entry, err := Decode(log.Data)
+		entry, err := f.decoder.decode(log.Data)
 		if err != nil {
 			err = fmt.Errorf("entry %d of the Raft log: %w", log.Index, err)
 			f.broken, answers[i] = err, err

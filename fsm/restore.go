@@ -83,9 +83,9 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 
 // builder makes a state from the frames of a snapshot.
 type builder struct {
-	s    *State
-	sv   *supervisor
-	kids []*Child // that hold a seat
+	s     *State
+	sv    *supervisor
+	seats []seat
 }
 
 func (b *builder) add(kind frameKind, body []byte) error {
@@ -127,6 +127,10 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, c); err != nil {
 			return err
 		}
+		if c.Spec == nil && b.sv != nil && b.sv.children.len() > 0 { // see frameWriter.children
+			c.Spec = new(*b.sv.children.last().Spec)
+			c.Spec.ID = c.Key.Child
+		}
 		if b.sv == nil || c.Spec == nil || c.Key.Supervisor != b.sv.record.Name || b.sv.children.get(c.Key.Child) != nil {
 			return fmt.Errorf("child %s has no spec, is duplicated or belongs to another supervisor", c.Key)
 		}
@@ -152,7 +156,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			b.sv.dues++
 		}
 		if c.Seat != 0 {
-			b.kids = append(b.kids, c)
+			b.seats = append(b.seats, seat{c.Seat, c})
 		}
 	case frameRequest:
 		r := new(request)
@@ -195,9 +199,10 @@ func (b *builder) add(kind frameKind, body []byte) error {
 // supervisors.
 func (b *builder) index() error {
 	s := b.s
-	slices.SortFunc(b.kids, func(x, y *Child) int { return cmp.Compare(x.Seat, y.Seat) })
-	for i, c := range b.kids {
-		if i > 0 && b.kids[i-1].Seat == c.Seat {
+	slices.SortFunc(b.seats, func(x, y seat) int { return cmp.Compare(x.no, y.no) })
+	for i, seat := range b.seats {
+		c := seat.child
+		if i > 0 && b.seats[i-1].no == c.Seat {
 			return fmt.Errorf("snapshot: two slots have seat %d: %w", c.Seat, ErrCorrupt)
 		}
 		m, sv := s.member(c.Node), s.supervisors.get(c.Key.Supervisor)

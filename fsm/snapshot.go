@@ -121,7 +121,11 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	}
 	for _, x := range m.supervisors {
 		f.frame(frameSupervisor, x.record)
-		writeFrames(f, frameChild, x.children)
+		if m.head.Version >= 3 {
+			f.children(x.children)
+		} else {
+			writeFrames(f, frameChild, x.children)
+		}
 	}
 	writeFrames(f, frameRequest, m.requests)
 	writeFrames(f, frameStaged, m.staged)
@@ -147,13 +151,32 @@ func writeFrames[R any](f *frameWriter, kind frameKind, records []*R) {
 	}
 }
 
+// children writes the children of a supervisor, omitting each spec that equals the previous one
+// except for its ID.
+func (f *frameWriter) children(records []*Child) {
+	var specs specComparer
+	var previous sup.ChildSpec
+	var record Child
+	for _, c := range records {
+		if c == nil {
+			continue
+		}
+		first := record.Key == sup.Key{}
+		if record, previous.ID = *c, c.Key.Child; !first && specs.equal(&previous, c.Spec) {
+			record.Spec = nil
+		}
+		previous = *c.Spec
+		f.frame(frameChild, &record)
+	}
+}
+
 // frameWriter writes frames and sums what it wrote. After an error it does nothing.
 type frameWriter struct {
-	w   *bufio.Writer
-	sum hash.Hash32
-	buf []byte
-	n   int64
-	err error
+	w         *bufio.Writer
+	sum       hash.Hash32
+	head, buf []byte
+	n         int64
+	err       error
 }
 
 func (f *frameWriter) raw(b []byte) {
@@ -173,6 +196,7 @@ func (f *frameWriter) frame(kind frameKind, v any) {
 	if f.buf, f.err = fastcbor.Append(f.buf[:0], v); f.err != nil {
 		return
 	}
-	f.raw(binary.AppendUvarint([]byte{byte(kind)}, uint64(len(f.buf))))
+	f.head = binary.AppendUvarint(append(f.head[:0], byte(kind)), uint64(len(f.buf)))
+	f.raw(f.head)
 	f.raw(f.buf)
 }

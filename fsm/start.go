@@ -37,6 +37,7 @@ func (s *State) beginStart(spec sup.Spec, rec *Supervisor) {
 	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, s.index, sup.StatusStarting, s.wall, s.turn.rev
 	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
 	sv := newSupervisor(rec)
+	sv.children.reserve(len(children))
 	s.supervisors.add(sv)
 	s.running++
 	s.touch(sv)
@@ -70,12 +71,13 @@ func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
 		return s.quota(n, "", "children of a supervisor", MaxChildren)
 	}
 	ids := make(map[sup.ChildID]bool, len(spec.Children))
-	for _, c := range spec.Children {
+	for i := range spec.Children {
+		c := &spec.Children[i]
 		if ids[c.ID] {
 			return s.duplicateChild(n, c.ID)
 		}
 		ids[c.ID] = true
-		if p := s.maySub(n, &c); p != nil {
+		if p := s.maySub(n, c); p != nil {
 			return p
 		}
 	}
@@ -129,9 +131,11 @@ func (s *State) countInitDone(sv *supervisor) {
 	if !sv.record.starting() {
 		return
 	}
-	less := *sv.record.Op
-	less.Left--
-	s.edit(sv).Op = &less
+	if sv.record.Op != s.turn.countedOp {
+		s.turn.countedOp = new(*sv.record.Op)
+	}
+	s.turn.countedOp.Left--
+	s.edit(sv).Op = s.turn.countedOp
 }
 
 // abandonStart abandons a child's first start. This fails the supervisor's start (S12) or the

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +30,8 @@ const (
 
 // encodeFrame is v as a frame: four bytes of length, big-endian, then CBOR.
 func encodeFrame(v any, limit int) ([]byte, error) {
-	b, err := fastcbor.Append(make([]byte, frameHeader, 128), v)
+	var b []byte
+	err := fastcbor.WithEncoded(v, func(body []byte) { b = slices.Concat(make([]byte, frameHeader), body) })
 	if err != nil {
 		return nil, fmt.Errorf("encode a frame: %w", err)
 	}

@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"encoding/json"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -51,7 +50,7 @@ func (s Spec) counted() Spec {
 			continue
 		}
 		n := *c.Count
-		c.Count = nil
+		c.Count, children = nil, slices.Grow(children, n)
 		for i := range n {
 			one := c
 			one.ID, one.ReplicaOf = c.ID.nth(i+1), c.ID
@@ -76,7 +75,7 @@ func (s Spec) counts() bool {
 }
 
 // nth returns the ID of the nth replica.
-func (id ChildID) nth(n int) ChildID { return ChildID(fmt.Sprintf("%s.%d", id, n)) }
+func (id ChildID) nth(n int) ChildID { return id + "." + ChildID(strconv.Itoa(n)) }
 
 // nthOf is the inverse of nth. n is 0 if id does not have the form of a replica ID.
 func (id ChildID) nthOf() (of ChildID, n int) {

@@ -29,6 +29,15 @@ func (d Decoder) Unmarshal(data []byte, v any) error {
 	return d.Library.Unmarshal(data, v)
 }
 
+// UnmarshalReusing is like Unmarshal, but reuses the capacity of empty slices in *v. That capacity
+// and the rest of *v must be zero.
+func (d Decoder) UnmarshalReusing(data []byte, v any) error {
+	if decodeOrZero(data, reflect.ValueOf(v)) {
+		return nil
+	}
+	return d.Library.Unmarshal(data, v)
+}
+
 type reader struct {
 	data []byte
 	pos  int
@@ -44,9 +53,10 @@ var readers = sync.Pool{New: func() any { return new(reader) }}
 // tryDecode leaves v unchanged if it returns false.
 func tryDecode(data []byte, v any) bool {
 	ptr := reflect.ValueOf(v)
-	if ptr.Kind() != reflect.Pointer || ptr.IsNil() || !pointsToZero(ptr) {
-		return false
-	}
+	return ptr.Kind() == reflect.Pointer && !ptr.IsNil() && pointsToZero(ptr) && decodeOrZero(data, ptr)
+}
+
+func decodeOrZero(data []byte, ptr reflect.Value) bool {
 	r := readers.Get().(*reader)
 	r.data, r.pos, r.elements = data, 0, uint64(len(data))
 	ok := r.value(planOf(ptr.Type().Elem()), ptr.UnsafePointer(), 0) && r.pos == len(data)
@@ -173,10 +183,13 @@ func (r *reader) slice(p *plan, v unsafe.Pointer, depth int) bool {
 		return false
 	}
 	r.elements -= n
-	data := reflect.MakeSlice(p.typ, int(n), int(n)).UnsafePointer()
-	*(*sliceHeader)(v) = sliceHeader{data, int(n), int(n)}
+	s := (*sliceHeader)(v)
+	if s.data == nil || s.cap < int(n) {
+		s.data, s.cap = reflect.MakeSlice(p.typ, int(n), int(n)).UnsafePointer(), int(n)
+	}
+	s.len = int(n)
 	for i := range uintptr(n) {
-		if !r.value(p.elem, unsafe.Add(data, i*p.elem.size), depth) {
+		if !r.value(p.elem, unsafe.Add(s.data, i*p.elem.size), depth) {
 			return false
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -28,6 +29,23 @@ func Append(b []byte, v any) ([]byte, error) {
 	}
 	encoded, err := library.Marshal(v)
 	return append(b, encoded...), err
+}
+
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// maxPooled is the capacity of the largest buffer that WithEncoded keeps.
+const maxPooled = 1 << 20
+
+// WithEncoded calls use with the encoding of v, in a buffer that is reused afterwards.
+func WithEncoded(v any, use func([]byte)) (err error) {
+	b := buffers.Get().(*[]byte)
+	if *b, err = Append((*b)[:0], v); err == nil {
+		use(*b)
+	}
+	if cap(*b) <= maxPooled {
+		buffers.Put(b)
+	}
+	return err
 }
 
 func tryAppend(b []byte, v any) ([]byte, bool) {

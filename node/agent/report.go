@@ -108,6 +108,9 @@ func (m *Machine) flush() {
 		}
 		r.stream, r.sent = m.stream.id, m.now
 		m.due(m.now + repeat)
+		if f.Reports == nil {
+			f.Reports = make([]fsm.Report, 0, min(min(len(m.reports.open), maxInFlight)-n+1, lease.MaxBatch))
+		}
 		if f.Reports = append(f.Reports, r.Report); len(f.Reports) == lease.MaxBatch {
 			m.ask(f)
 			f = lease.FromAgent{}

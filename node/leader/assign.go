@@ -176,6 +176,7 @@ func (m *Machine) repeatOrders() {
 				v.fresh = append(v.fresh, o)
 				again++
 			}
+			v.sent[0] = nil
 			v.sent = v.sent[1:]
 		}
 		if again == lease.MaxBatch {

@@ -111,27 +111,27 @@ func prematureResult(c fsm.Command) *fsm.Outcome {
 // reports queues an agent's reports, skipping duplicates.
 func (m *Machine) reports(s *stream, rs []fsm.Report) {
 	for i := range rs {
-		r := rs[i]
+		r := &rs[i]
 		if c := m.st.Child(r.Key); c != nil && c.Inc == r.Inc && c.Node != s.node {
 			continue // a node speaks for its own children alone
 		}
 		if o, ok := m.st.Orphan(r.Key, r.Inc); ok && o.Node != s.node {
 			continue
 		}
-		m.noteMoveStopped(&r)
-		m.noteMoveStarted(&r)
+		m.noteMoveStopped(r)
+		m.noteMoveStarted(r)
 		if r.Kind.Final() {
-			m.strayEnded(s, &r)
+			m.strayEnded(s, r)
 		}
-		if it := m.queues.reported[idOf(&r)]; it != nil {
+		if it := m.queues.reported[idOf(r)]; it != nil {
 			it.stream = s.id // it is acknowledged where it was repeated last
 			continue
 		}
 		if len(m.queues.agents) >= MaxReports {
 			return
 		}
-		it := newItem(fsm.Command{Report: &r}, s.id)
-		m.queues.reported[idOf(&r)] = it
+		it := newItem(fsm.Command{Report: r}, s.id)
+		m.queues.reported[idOf(r)] = it
 		m.queues.agents = append(m.queues.agents, it)
 	}
 }

@@ -56,7 +56,7 @@ func (r *recentLog) StoreLogs(logs []*raft.Log) error {
 		if n := len(r.entries); n > 0 && l.Index != r.entries[n-1].Index+1 {
 			r.forget()
 		}
-		r.entries = append(r.entries, l)
+		r.entries = append(r.entries, new(*l)) // l is part of a future, which holds the results
 		r.bytes += len(l.Data)
 	}
 	for len(r.entries) > CachedEntries || r.bytes > CachedBytes {

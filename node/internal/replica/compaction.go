@@ -48,8 +48,9 @@ func (u *logUsage) add(logs []*raft.Log) {
 	defer u.mu.Unlock()
 	for _, e := range logs {
 		u.pending.entries++
-		u.pending.bytes += int64(len(e.Data))
-		u.sizes = append(u.sizes, len(e.Data))
+		size := fsm.EntrySize(e.Data) // uncompressed, which also bounds the time to replay the log
+		u.pending.bytes += int64(size)
+		u.sizes = append(u.sizes, size)
 	}
 	u.sizes = u.sizes[max(0, len(u.sizes)-trailingEntries):]
 	if u.pending.bytes >= u.limit {

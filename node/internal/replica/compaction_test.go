@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,6 +70,12 @@ func commit(t *testing.T, r *Replica, c fsm.Command) {
 // filler takes up space in the log but not in the state.
 func filler(data []byte) fsm.Command { return fsm.Command{Checkpoint: &fsm.Checkpoint{State: data}} }
 
+func incompressible(size int) []byte {
+	b := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}
+
 func inLog(r *Replica, index uint64) bool {
 	first, _ := r.Store.Log().FirstIndex()
 	return first != 0 && first <= index
@@ -79,7 +86,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	r := startSingle(t)
 	const entry = 1 << 20
 	for range snapshotBytes / entry {
-		commit(t, r, filler(make([]byte, entry)))
+		commit(t, r, filler(incompressible(entry)))
 	}
 	last := r.Raft.LastIndex()
 	await.True(t, "the log is truncated", func() bool { return !inLog(r, last-snapshotBytes/2/entry) })
@@ -110,7 +117,7 @@ func TestDamagedEntryIsReplacedBySnapshot(t *testing.T) {
 	r := startSingle(t)
 	commit(t, r, filler([]byte("MARKER")))
 	index := r.Raft.LastIndex()
-	commit(t, r, filler(make([]byte, store.CachedBytes))) // evicts the cache
+	commit(t, r, filler(incompressible(store.CachedBytes))) // evicts the cache
 	db, err := os.OpenFile(store.Path(r.dir), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)

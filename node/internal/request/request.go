@@ -161,7 +161,7 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 		return nil, err
 	}
 	// Earlier releases expand count without recording sets, and may have seen this request.
-	if cmd.StartSupervisor != nil || cmd.ApplyManifest != nil {
+	if key != "" && (cmd.StartSupervisor != nil || cmd.ApplyManifest != nil) {
 		if needs, _ := format.Needs(cmd); needs <= 2 {
 			if b, err = rpc.Encode(format.For(cmd, 2)); err != nil {
 				return nil, fmt.Errorf("encode the request: %w", err)
