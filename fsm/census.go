@@ -12,7 +12,7 @@ type Census struct {
 	ToMove      int // other children on draining nodes or chosen by a Rebalance
 }
 
-// Census counts everything; it looks at each child once.
+// Census returns the counts, visiting each child once.
 func (s *State) Census() Census {
 	c := Census{Children: map[sup.Status]int{}, Supervisors: map[sup.Status]int{}, Nodes: map[NodeStatus]int{}}
 	for v := range s.Supervisors() {

@@ -14,7 +14,7 @@ type Checkpoint struct {
 	Inc   sup.Incarnation `cbor:"2,keyasint"`
 	Seq   uint64          `cbor:"3,keyasint,omitempty"`
 	State []byte          `cbor:"4,keyasint,omitempty"`
-	// Forget removes what is kept.
+	// Forget deletes the checkpoint.
 	Forget bool `cbor:"5,keyasint,omitempty"`
 }
 
@@ -33,7 +33,7 @@ func (k *Kept) size() int {
 	return len(k.State)
 }
 
-// checkpoint keeps the state of a child.
+// checkpoint saves a child's state.
 func (s *State) checkpoint(k *Checkpoint) Result {
 	sv := s.supervisors.get(k.Key.Supervisor)
 	if sv == nil || sv.children.get(k.Key.Child) == nil {

@@ -16,7 +16,7 @@ type Child struct {
 	// Avoid lists nodes that this decision excludes when another one is eligible (S18, S25).
 	Avoid []sup.NodeName `cbor:"7,keyasint,omitempty"`
 
-	// Of a slot that is not Unplaced:
+	// Set unless the slot is Unplaced:
 	Node    sup.NodeName    `cbor:"8,keyasint,omitempty"`
 	Session sup.Session     `cbor:"9,keyasint"`
 	Inc     sup.Incarnation `cbor:"10,keyasint"`
@@ -25,7 +25,7 @@ type Child struct {
 
 	// LastNode is the node of the last successful start, if any.
 	LastNode sup.NodeName `cbor:"13,keyasint,omitempty"`
-	// PendingReason says why no node could be found for a wanting slot (S19).
+	// PendingReason explains why no node is eligible for a slot that awaits placement (S19).
 	PendingReason string `cbor:"15,keyasint,omitempty"`
 	StartedAt     int64  `cbor:"16,keyasint,omitempty"` // wall time of the last init's return, Unix ns
 	LastExit      *Exit  `cbor:"17,keyasint,omitempty"`
@@ -82,7 +82,7 @@ type Child struct {
 	Lost uint8 `cbor:"14,keyasint,omitempty"`
 	// Due is set while an Unplaced child waits for its turn to start (S10).
 	Due bool `cbor:"20,keyasint,omitempty"`
-	// Hanging says that the incarnation should have ended and that its code still runs (S14).
+	// Hanging is set if the incarnation should have exited but its code is still running (S14).
 	Hanging bool `cbor:"50,keyasint,omitempty"`
 	// Part is the child's role in the apply in progress, or 0.
 	Part Part `cbor:"23,keyasint,omitempty"`
@@ -119,7 +119,7 @@ type Exit struct {
 	Detail string         `cbor:"2,keyasint,omitempty"`
 	At     int64          `cbor:"3,keyasint"`                     // wall time, Unix ns
 	Output string         `cbor:"4,keyasint,omitempty" since:"2"` // a command's last words
-	// BeforeChange: the child has been given another spec since.
+	// BeforeChange is set if the child's spec has changed since this exit.
 	BeforeChange bool `cbor:"5,keyasint,omitempty" since:"2"`
 }
 

@@ -106,7 +106,7 @@ func (s *State) setTTL(c *SetTTL) Result {
 	return Result{Status: OK}
 }
 
-// ttlRetired drops the larger, former TTL.
+// ttlRetired drops the previous, longer TTL.
 func (s *State) ttlRetired(c *TTLRetired) Result {
 	if s.retiring == 0 || s.retiring != c.LeaseTTL {
 		return stale()

@@ -26,9 +26,10 @@ const (
 )
 
 var (
-	// ErrCorrupt says that bytes of the log or of a snapshot are not those that were written. The node must stop.
+	// ErrCorrupt means that a log entry or snapshot is corrupt. The node must stop.
 	ErrCorrupt = errors.New("corrupt")
-	// ErrUnknownVersion says that an entry or a snapshot was written by a later version of supnode. The node must stop.
+	// ErrUnknownVersion means that an entry or a snapshot was written by a later version of supnode.
+	// The node must stop.
 	ErrUnknownVersion = errors.New("unknown version")
 )
 

@@ -108,7 +108,8 @@ type Servers struct {
 	List []Server `cbor:"1,keyasint"`
 }
 
-// Establish is the first command of every leader (its barrier): leader_changed. Stale unless Term is larger than the last one.
+// Establish is every leader's first command, its barrier, and emits leader_changed. It is stale
+// unless Term exceeds the last one.
 type Establish struct {
 	Term   uint64       `cbor:"1,keyasint"`
 	Leader sup.NodeName `cbor:"2,keyasint"`
@@ -405,7 +406,7 @@ type Outcome struct {
 	Reply       []byte       `cbor:"22,keyasint,omitempty"` // for Deliver: the call's JSON reply
 	Unkept      int          `cbor:"23,keyasint,omitempty"` // bytes of a Reply that is not kept
 	Claim       uint64       `cbor:"24,keyasint,omitempty"` // for a pending Deliver; not stored
-	// OrphanNodes may still run a copy of what was stopped. The leader adds them to its reply.
+	// OrphanNodes may still run a copy of the stopped children. The leader adds them to its reply.
 	OrphanNodes []sup.NodeName `cbor:"120,keyasint,omitempty" since:"3,optional"`
 	Rollout     *Rollout       `cbor:"100,keyasint,omitempty" since:"3"` // of a RollingRestart
 

@@ -24,7 +24,7 @@ func entryBudget(most int) int {
 	return most
 }
 
-// Unfinished reports whether there is something for CarryOn.
+// Unfinished reports whether CarryOn has work to do.
 func (s *State) Unfinished() bool { return s.unfreed > 0 || len(s.growing) > 0 }
 
 // nextIncomplete returns the next supervisor with initial children left to add, or nil.

@@ -19,11 +19,12 @@ type Node struct {
 	Tags      []Tag        `cbor:"8,keyasint,omitempty"`
 	Behaviors []string     `cbor:"9,keyasint,omitempty"`
 	Level     uint64       `cbor:"10,keyasint"`
-	// Drained: an operator drained it. It has no live session, or is Draining, until that is undone.
+	// Drained is set by an operator's drain. Until it is undone, the node is Draining or has no live
+	// session.
 	Drained bool `cbor:"20,keyasint,omitempty"`
 	// Goodbye is set if a Drained node is also leaving.
 	Goodbye bool `cbor:"21,keyasint,omitempty"`
-	// Since is the wall time at which it got its status, Unix ns.
+	// Since is the wall time of the last status change, in Unix nanoseconds.
 	Since int64 `cbor:"22,keyasint,omitempty" since:"2"`
 	// Losses lists ended sessions that still hold slots, oldest first. CarryOn frees them.
 	Losses []Loss `cbor:"23,keyasint,omitempty" since:"2"`

@@ -45,7 +45,7 @@ func (r *orderedMap[K, R]) add(x *R) {
 func (r *orderedMap[K, R]) set(x *R) {
 	i, ok := r.at[r.key(x)]
 	if !ok {
-		panic("fsm: orderedMap: a record that is not there is replaced")
+		panic("fsm: orderedMap: replacing a missing record")
 	}
 	r.rows[i] = x
 }
@@ -54,7 +54,7 @@ func (r *orderedMap[K, R]) set(x *R) {
 func (r *orderedMap[K, R]) drop(k K) {
 	i, ok := r.at[k]
 	if !ok {
-		panic("fsm: orderedMap: a record that is not there is dropped")
+		panic("fsm: orderedMap: dropping a missing record")
 	}
 	r.rows[i] = nil
 	delete(r.at, k)

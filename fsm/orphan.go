@@ -15,8 +15,8 @@ type Abandon struct {
 	Inc sup.Incarnation `cbor:"2,keyasint"`
 }
 
-// Orphan is an abandoned incarnation that may still be running. The record outlives the child and
-// its supervisor, so that a later child with the same key cannot run next to it unawares (K9).
+// Orphan is an abandoned incarnation that may still be running. The record outlives the child and its
+// supervisor, so that a later child with the same key cannot run concurrently with it (K9).
 type Orphan struct {
 	Key             sup.Key         `cbor:"1,keyasint"`
 	Inc             sup.Incarnation `cbor:"2,keyasint"`

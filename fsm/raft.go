@@ -86,7 +86,7 @@ func (f *FSM) WaitIndex(ctx context.Context, index uint64) error {
 // to it, as when a leader loses and regains leadership unnoticed. The entry has no effect.
 var ErrFormerTerm = errors.New("the entry was proposed in an earlier term")
 
-// Apply implements raft.FSM. It answers Applied, ErrFormerTerm, or an error when the FSM is broken.
+// Apply implements raft.FSM. It returns Applied, ErrFormerTerm, or an error when the FSM is broken.
 func (f *FSM) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
 
 // ApplyBatch implements raft.BatchingFSM.

@@ -78,12 +78,12 @@ func (s *State) Ancestors() (clusters []string) {
 	return clusters
 }
 
-// CameFrom reports whether this cluster was recovered out of another one.
+// CameFrom reports whether this cluster was recovered from the given one.
 func (s *State) CameFrom(cluster string) bool {
 	return slices.ContainsFunc(s.former, func(f Former) bool { return f.Cluster == cluster })
 }
 
-// WasServer reports whether a node was a server that got lost, and has not been replaced.
+// WasServer reports whether a node is a lost server that has not been replaced.
 func (s *State) WasServer(n sup.NodeName) bool {
 	return slices.ContainsFunc(s.former, func(f Former) bool { return slices.Contains(f.Lost, n) })
 }

@@ -19,7 +19,7 @@ type Swap struct {
 	Heir sup.ChildID `cbor:"4,keyasint,omitempty"`
 	// Halted is set if the child had been stopped manually (S47).
 	Halted bool `cbor:"5,keyasint,omitempty"`
-	// Exit is how an Idle one had ended.
+	// Exit is the last exit of an Idle child.
 	Exit *Exit `cbor:"6,keyasint,omitempty"`
 }
 

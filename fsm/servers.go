@@ -6,7 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Server is one server of Raft's configuration. A server whose disk was emptied is another one, with another ID.
+// Server is a member of the Raft configuration. A server whose disk was emptied gets a new ID.
 type Server struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
 	ID   string       `cbor:"2,keyasint,omitempty"` // UUID of its data_dir; empty for servers from the first release

@@ -92,7 +92,7 @@ func (l Lease) TimerDelay() int64 { return l.TTL / 12 }
 // Stall returns T_stall. A leader steps down if one log write takes half of it (L6).
 func (l Lease) Stall() int64 { return l.TTL / 3 }
 
-// RaftTimeout is Raft's heartbeat, election and leader lease time-out.
+// RaftTimeout is Raft's heartbeat, election and leader lease timeout.
 func (l Lease) RaftTimeout() int64 { return l.TTL / 10 }
 
 // Election is E: the worst election with one split vote, and the barrier.

@@ -63,7 +63,7 @@ type snapshotHeader struct {
 	Orphans  []Orphan     `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
-// Image is a state as it was when it was captured. It stays so while the state changes.
+// Image is an immutable point-in-time copy of a State.
 type Image struct {
 	head        snapshotHeader
 	nodes       []*Node

@@ -53,7 +53,7 @@ type State struct {
 	turn turn
 }
 
-// New is the state before the first entry.
+// New returns the state before the first entry.
 func New() *State {
 	return &State{
 		version:     1,
@@ -108,7 +108,7 @@ func (s *State) Retiring() int64 { return s.retiring }
 // Held reports whether the state is held after a Bump: nothing is placed and no stop is acknowledged until Released.
 func (s *State) Held() bool { return s.held }
 
-// HeldAt is the cluster time of the Bump by which the state is Held; 0 = unknown, as in states of version 1.
+// HeldAt is the cluster time of the Bump that began the hold; 0 = unknown, as in states of version 1.
 func (s *State) HeldAt() int64 { return s.heldAt }
 
 // Node is a member's record, or nil.
@@ -142,7 +142,8 @@ func (s *State) Nodes() iter.Seq[*Node] {
 	}
 }
 
-// Supervisor is a supervisor's record, or nil; a stopped one is still there for a while (S37).
+// Supervisor returns a supervisor's record, or nil. Stopped supervisors are retained for a while
+// (S37).
 func (s *State) Supervisor(n sup.Name) *Supervisor {
 	if sv := s.supervisors.get(n); sv != nil {
 		return sv.record
@@ -150,7 +151,7 @@ func (s *State) Supervisor(n sup.Name) *Supervisor {
 	return nil
 }
 
-// Supervisors yields the supervisors by creation, stopped ones too.
+// Supervisors yields all supervisors, including stopped ones, in creation order.
 func (s *State) Supervisors() iter.Seq[*Supervisor] {
 	return func(yield func(*Supervisor) bool) {
 		for sv := range s.supervisors.all() {
@@ -213,7 +214,7 @@ func (s *State) Selector(c *Child) sup.Selector {
 	return *sup.LocalFirst
 }
 
-// CountChildren is the number of children of one supervisor, whatever they do.
+// CountChildren returns the number of a supervisor's children in any state.
 func (s *State) CountChildren(of sup.Name) int {
 	if sv := s.supervisors.get(of); sv != nil {
 		return sv.children.len()

@@ -19,7 +19,7 @@ type Supervisor struct {
 	StartedAt int64        `cbor:"8,keyasint,omitempty"` // wall time at which its start began, then was complete, Unix ns
 	// Op is the one operation in progress; nil = none (protocol.md, Group operations).
 	Op *Op `cbor:"9,keyasint,omitempty"`
-	// Queue are the requests that wait for Op to end, in order; at most MaxQueue.
+	// Queue holds the requests that wait for Op to end, in order; at most MaxQueue.
 	Queue []Queued `cbor:"10,keyasint,omitempty"`
 	// Stamps are the cluster times of the counted restarts that may still be within the window, ascending (S15).
 	Stamps              []int64 `cbor:"11,keyasint,omitempty"`
@@ -96,7 +96,7 @@ type Queued struct {
 	RestartChild *RestartChild `cbor:"3,keyasint,omitempty"`
 	// ApplyManifest targets a supervisor that existed when the request was queued.
 	ApplyManifest *ApplyManifest `cbor:"4,keyasint,omitempty"`
-	// StopChild is of a child that a change takes down.
+	// StopChild targets a child that an apply is stopping.
 	StopChild      *StopChild      `cbor:"5,keyasint,omitempty" since:"2"`
 	RollingRestart *RollingRestart `cbor:"100,keyasint,omitempty" since:"3"`
 }

@@ -20,7 +20,7 @@ func ForClient(ctx context.Context, c Client) context.Context {
 	return context.WithValue(ctx, clientKey{}, &c)
 }
 
-// SameClient returns ctx with the client of the context of.
+// SameClient returns a copy of ctx that carries the other context's client.
 func SameClient(ctx, of context.Context) context.Context {
 	return context.WithValue(ctx, clientKey{}, ClientOf(of))
 }

@@ -38,7 +38,8 @@ func newMessageConn(c *conn, peer sup.NodeName) *MessageConn {
 	return m
 }
 
-// DialMessages opens a message stream to node to, at addr. ctx bounds the dialling only, as does the handshake time-out.
+// DialMessages opens a message stream to node to, at addr. ctx and the handshake timeout bound only
+// the dial.
 func (p *Port) DialMessages(ctx context.Context, addr string, to sup.NodeName) (*MessageConn, error) {
 	c, err := p.dial(ctx, addr, to, classMessage)
 	if err != nil {

@@ -268,7 +268,7 @@ func (p *Port) Node() sup.NodeName { return p.cfg.Node }
 // Advertise is the address that other nodes dial.
 func (p *Port) Advertise() string { return p.advertise }
 
-// Addr is the address that is listened on.
+// Addr returns the listen address.
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 
 // SetCluster sets the cluster UUID. Handshakes with nodes of other clusters then fail.

@@ -113,9 +113,9 @@ func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, network, addr)
 }
 
-// DupListener duplicates the listening socket for the guardian, which holds it until no command is left (P0). The
-// duplicate is close-on-exec, and the caller's to close. It shares the socket's non-blocking mode: whoever inherits it
-// must not make it blocking, or Close here would hang.
+// DupListener duplicates the listening socket for the guardian, which holds it until no command is
+// left (P0). The duplicate is close-on-exec, and the caller must close it. It shares the socket's
+// non-blocking mode: a process that inherits it must not make it blocking, or Close here would hang.
 func (p *Port) DupListener() (fd int, err error) {
 	s, ok := p.listener.(syscall.Conn)
 	if !ok {

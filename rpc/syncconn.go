@@ -28,8 +28,8 @@ func newSyncConn(p *Port, c *conn, peer sup.NodeName) *SyncConn {
 	return &SyncConn{f: newFramed(c), port: p, peer: peer}
 }
 
-// DialSync opens a sync stream to node to, at addr. When that node is not the leader the error is a *NotLeader, which
-// may name the node to try next. ctx bounds the dialling only, as does the handshake time-out.
+// DialSync opens a sync stream to node to, at addr. When that node is not the leader the error is a
+// *NotLeader, which may name the node to try next. ctx and the handshake timeout bound only the dial.
 func (p *Port) DialSync(ctx context.Context, addr string, to sup.NodeName) (*SyncConn, error) {
 	return p.DialSyncWith(ctx, addr, to, SyncOptions{})
 }
@@ -68,8 +68,8 @@ func (s *SyncConn) SendFromAgent(m lease.FromAgent) error {
 	return s.send(m)
 }
 
-// SendToAgent sends a frame to the agent, with the same bounds. A frame that is too large because of its spawns goes as
-// several, in order.
+// SendToAgent sends a frame to the agent, with the same bounds. A frame that is too large because of
+// its spawns is split, preserving order.
 func (s *SyncConn) SendToAgent(m lease.ToAgent) error {
 	err := s.send(m)
 	if !errors.Is(err, ErrFrameTooLarge) || len(m.Spawns) < 2 {
@@ -93,14 +93,14 @@ func (s *SyncConn) send(m any) error {
 	return err
 }
 
-// RecvFromAgent waits for the agent's next frame. io.EOF: the agent closed the stream.
+// RecvFromAgent waits for the agent's next frame. It returns io.EOF if the agent closed the stream.
 func (s *SyncConn) RecvFromAgent() (lease.FromAgent, error) {
 	var m lease.FromAgent
 	err := s.recv(&m)
 	return m, err
 }
 
-// RecvToAgent waits for the leader's next frame. io.EOF: the leader closed the stream.
+// RecvToAgent waits for the leader's next frame. It returns io.EOF if the leader closed the stream.
 func (s *SyncConn) RecvToAgent() (lease.ToAgent, error) {
 	var m lease.ToAgent
 	err := s.recv(&m)
@@ -118,8 +118,8 @@ func (s *SyncConn) recv(m any) error {
 	return err
 }
 
-// Close ends the stream; Recv and Send return ErrClosed. What was sent before still reaches the peer when this node
-// accepted the stream.
+// Close ends the stream; Recv and Send return ErrClosed. On an accepted stream, frames already sent
+// still reach the peer.
 func (s *SyncConn) Close() error {
 	if !s.f.conn.accepted {
 		s.f.close()

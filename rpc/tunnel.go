@@ -20,7 +20,7 @@ func (p *Port) OnTunnel(f func(from sup.NodeName, ticket string, c net.Conn)) {
 	p.onTunnel = f
 }
 
-// DialTunnel opens a tunnel to node to, at addr. ctx bounds the dialling only, as does the handshake time-out.
+// DialTunnel opens a tunnel to node to, at addr. ctx and the handshake timeout bound only the dial.
 func (p *Port) DialTunnel(ctx context.Context, addr string, to sup.NodeName, ticket string) (net.Conn, error) {
 	c, err := p.dialWith(ctx, addr, to, greeting{Class: classTunnel, Ticket: ticket})
 	if err != nil {

@@ -44,7 +44,7 @@ type Selectors struct {
 	byName map[string]SelectorFunc
 }
 
-// NewSelectors makes an empty set.
+// NewSelectors returns an empty registry.
 func NewSelectors() *Selectors { return &Selectors{} }
 
 // Register adds a selector. It panics if the name is invalid or already registered, or if f is nil.

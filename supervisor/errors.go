@@ -109,7 +109,7 @@ func (e *InvalidSpecError) Error() string {
 type UnauthorizedError struct{}
 
 func (*UnauthorizedError) Error() string {
-	return "a valid token is needed"
+	return "a valid token is required"
 }
 
 // ForbiddenError means that the token's role does not permit the operation.
@@ -229,7 +229,7 @@ func (e *SelectorNotRegisteredError) Error() string {
 	return fmt.Sprintf("the leader has no selector %q", e.Selector)
 }
 
-// NoAvailableNodeError means that no node can take the child; Reasons says why for each.
+// NoAvailableNodeError means that no node can take the child; Reasons gives the reason for each node.
 type NoAvailableNodeError struct {
 	Child   ChildID
 	Reasons []NodeReason // sorted by node

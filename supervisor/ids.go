@@ -26,8 +26,8 @@ func (k Key) String() string { return string(k.Supervisor) + "/" + string(k.Chil
 // KeyOf converts the key of a Ref.
 func KeyOf(k ref.Key) Key { return Key{Name(k.Supervisor), ChildID(k.Child)} }
 
-// Session is (g, σ): one registration of a node with the cluster (protocol.md, Names).
-// Gen is the cluster generation; Seq counts registrations and never falls within a generation.
+// Session is (g, σ): one registration of a node with the cluster (protocol.md, Names). Gen is the
+// cluster generation; Seq counts registrations and never decreases within a generation.
 type Session struct {
 	Gen uint64 `json:"gen" cbor:"1,keyasint"`
 	Seq uint64 `json:"seq" cbor:"2,keyasint"`

@@ -15,7 +15,7 @@ const (
 // Roles lists all roles from least to most privileged.
 var Roles = []Role{RoleViewer, RoleOperator, RoleAdmin}
 
-// Known reports whether there is such a role.
+// Known reports whether r is a valid role.
 func (r Role) Known() bool { return slices.Contains(Roles, r) }
 
 // Includes reports whether r grants the permissions of needed.

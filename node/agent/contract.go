@@ -14,23 +14,23 @@ type Event interface{ agentEvent() }
 
 // The events of the agent machine.
 type (
-	// StreamUp: a sync stream to a leader was opened. Stream numbers increase.
+	// StreamUp reports that a sync stream to a leader was opened. Stream numbers increase.
 	StreamUp struct{ Stream uint64 }
-	// StreamDown: the stream is gone.
+	// StreamDown reports that the stream has closed.
 	StreamDown struct{ Stream uint64 }
-	// Received: a frame came on a stream.
+	// Received carries a frame from the leader.
 	Received struct {
 		Stream uint64
 		Frame  lease.ToAgent
 	}
-	// Started: the init of an incarnation has returned. PID is that of a command's first process.
+	// Started reports that an incarnation's init has returned. PID is a command's main process.
 	Started struct {
 		Key sup.Key
 		Inc sup.Incarnation
 		PID int
 	}
-	// Ended: an incarnation has exited completely. The machine also assumes InitFailed if there was
-	// neither a Started nor a stop request.
+	// Ended reports that an incarnation has exited completely. The machine also assumes InitFailed if
+	// there was neither a Started nor a stop request.
 	Ended struct {
 		Key        sup.Key
 		Inc        sup.Incarnation
@@ -40,22 +40,23 @@ type (
 		InitFailed bool
 		Unfit      bool // with InitFailed: the node could not start it at all
 	}
-	// Hanging: a stopped incarnation's code has not returned (S14). Ended follows if it does.
+	// Hanging reports that a stopped incarnation's code has not returned (S14). Ended follows if it
+	// does.
 	Hanging struct {
 		Key sup.Key
 		Inc sup.Incarnation
 	}
-	// GuardianLapsed: the guardian's timer fired before a renewal reached it (A6). Session is the
-	// affected session, or zero if unknown.
+	// GuardianLapsed reports that the guardian's timer fired before a renewal reached it (A6).
+	// Session is the affected session, or zero if unknown.
 	GuardianLapsed struct{ Session sup.Session }
-	// GuardianLost: the guardian and its commands have died. It precedes their Ended events, so
-	// that they do not count as crashes (A6).
+	// GuardianLost reports that the guardian and its commands have died. It precedes their Ended
+	// events, so that they do not count as crashes (A6).
 	GuardianLost struct{}
-	// ClusterChanged: the node follows a recovery into another cluster (C3, C6).
+	// ClusterChanged reports that the node follows a recovery into another cluster (C3, C6).
 	ClusterChanged struct{}
-	// Leave: the node was asked to shut down gracefully, with the deadline By.
+	// Leave requests a graceful shutdown with the deadline By.
 	Leave struct{ By Instant }
-	// Tick: the timer set by Wake fired.
+	// Tick reports that the timer set by Wake fired.
 	Tick struct{}
 )
 
@@ -76,7 +77,7 @@ type Action interface{ agentAction() }
 
 // The actions of the agent machine.
 type (
-	// Send a frame on a stream; dropped when that stream is gone.
+	// Send sends a frame on a stream. The frame is dropped if the stream has closed.
 	Send struct {
 		Stream uint64
 		Frame  lease.FromAgent
@@ -107,12 +108,13 @@ type (
 	Fence struct{}
 	// Exit terminates the process because a child outlived the deadline + F (A3).
 	Exit struct{ Why string }
-	// Left: the node has left and the process may exit. Kept lists the children stopped in place.
+	// Left reports that the node has left and the process may exit. Kept lists the children stopped
+	// in place.
 	Left struct {
 		Kept []sup.Key
 		Why  string // why they could not be moved
 	}
-	// Rejected: the cluster permanently refuses this node, and the process must exit.
+	// Rejected reports that the cluster permanently refuses this node, and the process must exit.
 	Rejected struct{ Why string }
 	// Remember persists the highest generation and the cluster's lease settings in state.db.
 	Remember struct {
@@ -148,6 +150,6 @@ type Runner interface {
 	Kill(Kill)
 	Lease(Lease)
 	Fence()
-	// Close kills everything, waits until nothing is left, and ends the runner.
+	// Close kills all children, waits for them to exit and stops the runner.
 	Close()
 }

@@ -12,12 +12,13 @@ import (
 
 // Connector finds the leader.
 type Connector interface {
-	// Connect returns an open sync stream to whoever is the leader now. ctx bounds the search, not the stream.
+	// Connect returns an open sync stream to the current leader. ctx bounds the search, not the
+	// stream.
 	Connect(ctx context.Context) (Conn, error)
 }
 
-// Conn is one sync stream. One goroutine sends while another receives; Close may come from anywhere, more than once, and
-// makes both return.
+// Conn is one sync stream. One goroutine sends while another receives; Close may be called from any
+// goroutine, more than once, and unblocks both.
 type Conn interface {
 	Send(lease.FromAgent) error
 	Recv() (lease.ToAgent, error)

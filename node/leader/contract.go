@@ -79,25 +79,25 @@ type Action interface{ leaderAction() }
 
 // The actions of the leader machine.
 type (
-	// Propose an entry to the log. Committed or Failed follows.
+	// Propose appends an entry to the log. Committed or Failed follows.
 	Propose struct {
 		Proposal uint64
 		Entry    fsm.Entry
 		Version  int // state version, which limits the entry's format
 	}
-	// Send a frame on an agent's stream; dropped when the stream is gone.
+	// Send sends a frame to an agent. The frame is dropped if the stream has closed.
 	Send struct {
 		Stream uint64
 		Frame  lease.ToAgent
 	}
-	// CloseStream after what was sent on it.
+	// CloseStream closes a stream after its queued frames are sent.
 	CloseStream struct{ Stream uint64 }
-	// Answer a request: its result at the commit (OK, Stale, Refused or Pending).
+	// Answer returns a request's result at commit: OK, Stale, Refused or Pending.
 	Answer struct {
 		ID     uint64
 		Result fsm.Result
 	}
-	// ReadReady: the state as of Index is recent enough for the read.
+	// ReadReady reports that the state as of Index is recent enough for the read.
 	ReadReady struct {
 		ID    uint64
 		Index uint64

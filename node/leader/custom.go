@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// MaxSelecting bounds the custom selectors that are asked at the same time, each for another supervisor.
+	// MaxSelecting limits concurrent custom selector calls. Each supervisor has at most one.
 	MaxSelecting = 64
 	// selectorRetryDelay is the retry delay after a custom selector finds no node.
 	selectorRetryDelay = int64(5 * sup.Duration(1e9))

@@ -31,8 +31,8 @@ type Future interface {
 	// Committed waits for the entry's commit and returns its term. The entry may be applied much
 	// later. Any error means that the outcome is unknown.
 	Committed(ctx context.Context) (term uint64, err error)
-	// Wait returns what the entry did, once it is applied to the state that Options.View shows. Any error, ctx's too,
-	// means that the outcome is unknown.
+	// Wait returns the entry's effects once it is applied to the state that Options.View shows. Any
+	// error, including the context's, means that the outcome is unknown.
 	Wait(ctx context.Context) (fsm.Applied, error)
 }
 
@@ -52,9 +52,10 @@ type Options struct {
 	// held until the peer closes it or ctx ends. No other result counts as a refusal (P2). The
 	// Crash is the guardian's report of why the node exited.
 	Probe func(ctx context.Context, addr string) (refused bool, x *sup.Crash)
-	// HandOver offers leadership to a server; it returns when that is done or failed, or ctx ends.
+	// HandOver transfers leadership to a server. It returns when the transfer succeeds or fails, or
+	// ctx is done.
 	HandOver func(ctx context.Context, to sup.NodeName) error
-	// CatchUp returns when servers have applied an entry, or take too long.
+	// CatchUp waits, for a bounded time, until servers have applied an entry.
 	CatchUp func(ctx context.Context, index uint64, servers []sup.NodeName)
 	// CheckStarts reports for each start whether all its nodes refuse the command. It may be nil.
 	CheckStarts func(context.Context, []fsm.Start) (unfit []bool)

@@ -7,9 +7,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Ask proposes a client's request and returns its result at the commit: OK, Refused, or Pending when its outcome follows
-// under the request's key. The error is ErrOver or ctx's; then the outcome is unknown. A manifest that is too large for one
-// entry goes to the log in parts before (F1), unless it would be refused.
+// Ask proposes a client's request and returns its result at the commit: OK, Refused, or Pending when
+// its outcome follows under the request's key. The error is ErrOver or ctx's; then the outcome is
+// unknown. A manifest that is too large for one entry is first staged in parts (F1), unless it would
+// be refused.
 func (d *Driver) Ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	large := Split(c, MaxPlacements)
 	if large == nil {
@@ -80,8 +81,8 @@ func ask[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answe
 	}
 }
 
-// LeaseLeft is how much of its lease a node has at most, in ns, by this leader's last grant; false when it granted none.
-// It may be negative. It does not wait for the loop.
+// LeaseLeft returns an upper bound on a node's remaining lease in nanoseconds, or false if this
+// leader has granted it none. It may be negative. It does not wait for the loop.
 func (d *Driver) LeaseLeft(n sup.NodeName) (left int64, ok bool) {
 	d.mu.Lock()
 	until, ok := d.leases[n]

@@ -7,7 +7,7 @@ type Queues struct {
 	InFlight int // handed to the log, not yet applied; at most MaxInFlight
 }
 
-// Queues are the queues' lengths now.
+// Queues returns the current queue lengths.
 func (d *Driver) Queues() Queues {
 	return Queues{Inputs: len(d.in), Entries: len(d.entries), InFlight: len(d.futures)}
 }

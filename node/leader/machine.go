@@ -9,7 +9,8 @@ import (
 
 // Bounds of a leadership.
 const (
-	// MaxInFlight is how many entries may be proposed and not yet applied. Whatever comes meanwhile is batched into the next.
+	// MaxInFlight is how many entries may be proposed and not yet applied. Further commands are
+	// batched into the next entry.
 	MaxInFlight = 4
 	// MaxCommands bounds the commands of one entry.
 	MaxCommands = 1024
@@ -19,7 +20,8 @@ const (
 	MaxPlacements = 4096
 	// MaxRequests bounds the requests that wait to be proposed; more are answered busy.
 	MaxRequests = 4096
-	// MaxReports bounds the agents' reports that wait to be proposed; more are dropped, agents repeat them.
+	// MaxReports bounds the agents' reports that wait to be proposed; further reports are dropped,
+	// and agents resend them.
 	MaxReports = 65536
 )
 
@@ -32,7 +34,7 @@ type Config struct {
 	Term uint64
 	// Draw returns random numbers for the random selector (S29). If nil, zero is used.
 	Draw func() uint64
-	// HasSelector reports whether a custom selector can be asked; nil = none can.
+	// HasSelector reports whether a custom selector is registered. If nil, none is.
 	HasSelector func(name string) bool
 	// MaxTTL is the largest lease TTL that the cluster may ever have used, in ns; 0 means the
 	// current TTL. It determines how long a restored state is held, because leases granted after

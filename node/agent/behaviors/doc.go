@@ -5,6 +5,6 @@
 //	driver.Use(runner, registry.Names()...)
 //
 // Every dispatch and every reply checks that the node's lease is valid (A2). A handler that does not
-// return cannot be killed (S14): it is logged, listed by System.Hanging, and its end is reported only once it returns; at
-// the end of a lease the driver's fence ends the process for it (A3).
+// return cannot be killed (S14): it is logged, listed by System.Hanging, and its exit is reported
+// only once it returns. If the lease expires first, the driver's fence exits the process (A3).
 package behaviors
