@@ -120,11 +120,13 @@ func (r *Replica) Start(o Options) error {
 		return err
 	}
 	r.applier = newApplier(r.FSM, r.usage, r.digester)
-	r.Raft, err = raft.NewRaft(rc, r.applier, st.Log(), st.Terms(r.started), st.Snapshots(), r.trans)
+	retrying := &retryingTransport{transport: r.trans, log: rlog}
+	r.Raft, err = raft.NewRaft(rc, r.applier, st.Log(), st.Terms(r.started), st.Snapshots(), retrying)
 	if err != nil {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
 	}
+	retrying.raft.Store(r.Raft)
 	close(r.started)
 	r.proposer = newProposer(r.Raft)
 	return nil
