@@ -75,8 +75,6 @@ type backgroundContext struct {
 	until phase // canceled from this phase on
 }
 
-type backgroundKey struct{}
-
 func (b backgroundContext) Done() <-chan struct{} { return b.cell.done(b.until) }
 
 func (b backgroundContext) Err() error { return b.cell.err(b.until) }
@@ -84,19 +82,21 @@ func (b backgroundContext) Err() error { return b.cell.err(b.until) }
 func (b backgroundContext) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 func (b backgroundContext) Value(key any) any {
-	if _, ok := key.(backgroundKey); ok {
-		return &b.cell.ctx
+	if _, ok := key.(contextKey); ok {
+		return b.cell
 	}
 	return b.cell.behavior.labels.Value(key)
 }
 
 // From returns the Context of the actor that ctx derives from, or nil if there is none.
 func From(ctx context.Context) *Context {
-	if c, ok := ctx.Value(contextKey{}).(*Context); ok {
+	switch c := ctx.Value(contextKey{}).(type) {
+	case *Context:
 		return c
+	case *cell:
+		return &c.ctx
 	}
-	c, _ := ctx.Value(backgroundKey{}).(*Context)
-	return c
+	return nil
 }
 
 // Func returns a behavior that runs f once the child has started. The child exits when f returns,

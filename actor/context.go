@@ -30,6 +30,8 @@ func (c *Context) until() phase {
 	return killed
 }
 
+// contextKey finds the actor that a context derives from: a *Context in a callback, or a *cell in a
+// background goroutine. They share one key because every message pays for the lookup.
 type contextKey struct{}
 
 // Self returns a ref to this child. Use PinnedTo(c.Incarnation()) to address only this incarnation.

@@ -177,7 +177,7 @@ func (t CallMessage[Q, R]) Name() string { return t.def.name }
 func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 	mustDefine(t.def)
 	var none R
-	s, sl, from, err := resolve(ctx, &to)
+	s, sl, caller, err := resolve(ctx, &to)
 	if err != nil {
 		return none, err
 	}
@@ -188,6 +188,7 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 			return none, s.notSent(sl, m, err)
 		}
 	}
+	from := caller.handler
 	if from != nil {
 		from.beginCall(sl)
 		defer from.endCall(sl)

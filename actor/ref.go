@@ -1,6 +1,7 @@
 package actor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -25,30 +26,36 @@ func (sl *slot) Here() (Incarnation, bool) {
 // ref returns a ref to the slot's child, pinned if inc is nonzero.
 func (sl *slot) ref(inc Incarnation) Ref { return ref.At(sl.key, inc, sl) }
 
-// resolve returns the System and slot that r is sent through, and the calling actor, if any.
-func resolve(ctx context.Context, r *Ref) (*System, *slot, *cell, error) {
-	var from *cell
-	if c, ok := ctx.(*Context); ok {
-		from = c.cell
-	} else if c, ok := ctx.Value(contextKey{}).(*Context); ok {
-		from = c.cell
+// sender is the actor that sends a message. It is zero outside actors.
+type sender struct {
+	handler    *cell // set if a callback sends
+	background *cell // set if a background goroutine sends
+}
+
+// resolve returns the System and slot that r is sent through, and the sender.
+func resolve(ctx context.Context, r *Ref) (*System, *slot, sender, error) {
+	var from sender
+	switch c := ctx.Value(contextKey{}).(type) {
+	case *Context:
+		from.handler = c.cell
+	case *cell:
+		from.background = c
 	}
 	place, _ := r.Aim()
-	if sl, ok := place.(*slot); ok && (from == nil || from.slot.sys == sl.sys) {
-		return sl.sys, sl, from, nil
+	if sl, ok := place.(*slot); ok {
+		if from.handler == nil || from.handler.slot.sys == sl.sys {
+			return sl.sys, sl, from, nil
+		}
+		if sl.sys.o.External {
+			return sl.sys, sl, sender{}, nil
+		}
 	}
-	if sl, ok := place.(*slot); ok && sl.sys.o.External {
-		return sl.sys, sl, nil, nil
-	}
-	at := from
-	if c, ok := ctx.Value(backgroundKey{}).(*Context); ok && at == nil {
-		at = c.cell
-	}
+	at := cmp.Or(from.handler, from.background)
 	switch {
 	case r.IsZero():
-		return nil, nil, nil, fmt.Errorf("%w: zero Ref", ErrUnbound)
+		return nil, nil, from, fmt.Errorf("%w: zero Ref", ErrUnbound)
 	case at == nil:
-		return nil, nil, nil, fmt.Errorf("%w: %s", ErrUnbound, *r)
+		return nil, nil, from, fmt.Errorf("%w: %s", ErrUnbound, *r)
 	}
 	s := at.slot.sys
 	return s, s.slot(r.Key()), from, nil

@@ -7,34 +7,37 @@ import (
 )
 
 // cast queues a message for a child.
-func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, from *cell, m Message) error {
+func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, from sender, m Message) error {
 	c, last := sl.cell.Load(), running
 	switch {
-	case from != nil && from.slot == sl && !from.is(over):
-		c, last = from, interrupted // a handler may queue follow-up work during the drain
-	case c == nil:
-		self := From(ctx)
-		if self == nil || self.cell.slot != sl || self.cell.is(over) {
-			return s.castRemote(ctx, sl, inc, m)
-		}
-		c, last = self.cell, self.cell.lastPhaseForBackground()
+	case from.handler.occupies(sl):
+		c, last = from.handler, interrupted // a handler may queue follow-up work during the drain
+	case c != nil:
+	case from.background.occupies(sl):
+		c, last = from.background, from.background.lastPhaseForBackground()
+	default:
+		return s.castRemote(ctx, sl, inc, m)
 	}
 	if inc != 0 && c.inc != inc {
 		return ErrStale
 	}
-	err := c.postDuring(starting, last, envelope{Message: m})
-	switch err {
-	case nil:
-	case ErrBusy:
+	wasIdle, err := c.queue(starting, last, envelope{Message: m})
+	switch {
+	case wasIdle:
+		s.workers.work(c)
+	case err == nil:
+	case err == ErrBusy:
 		s.busy.Add(1)
-	case errEnded:
-		if self := From(ctx); self != nil && self.cell == c {
-			return notRunning(inc) // waiting for its own successor would block the stop
-		}
+	case c == from.handler || c == from.background:
+		return notRunning(inc) // waiting for its own successor would block the stop
+	default:
 		return s.castRemote(ctx, sl, inc, m)
 	}
 	return err
 }
+
+// occupies reports whether c, which may be nil, is an incarnation of sl's child that has not exited.
+func (c *cell) occupies(sl *slot) bool { return c != nil && c.slot == sl && !c.is(over) }
 
 // notRunning returns the error for a cast to a child that is not running.
 func notRunning(pinned Incarnation) error {
@@ -55,7 +58,7 @@ func (s *System) castRemote(ctx context.Context, sl *slot, inc Incarnation, m Me
 			return err
 		}
 		if sl.cell.Load() != nil {
-			return s.cast(ctx, sl, inc, nil, m)
+			return s.cast(ctx, sl, inc, sender{}, m)
 		}
 	}
 	return notRunning(inc)

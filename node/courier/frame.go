@@ -139,20 +139,21 @@ func (v value) appendTo(b []byte) []byte {
 	return append(appendText(append(b, isWire|isJSON), v.wire), v.json...)
 }
 
-func (p *frame) value() (v value) {
+// value reads the last field of a frame. Unlike a struct, its results stay in registers.
+func (p *frame) value() (wire, json []byte) {
 	switch p.byte() {
 	case isWire:
-		v.wire = p.b
+		wire = p.b
 	case isJSON:
-		v.json = p.b
+		json = p.b
 	case isWire | isJSON:
-		v.wire = p.text()
-		v.json = p.b
+		wire = p.text()
+		json = p.b
 	default:
 		p.bad = true
 	}
 	p.b = nil
-	return v
+	return wire, json
 }
 
 // request is a cast or call frame.
@@ -197,7 +198,7 @@ func (p *frame) request(call bool, m *request) {
 			m.chain = append(m.chain, actor.Hop{Key: p.key(), Incarnation: actor.Incarnation(p.uint())})
 		}
 	}
-	m.value = p.value()
+	m.wire, m.json = p.value()
 }
 
 // maxLeft is a year in microseconds.
@@ -226,7 +227,7 @@ func (a *answer) appendTo(b []byte) []byte {
 func (p *frame) answer() (a answer) {
 	a.id, a.verdict = p.uint(), rpc.Verdict(p.byte())
 	if a.verdict == rpc.VerdictReply {
-		a.value = p.value()
+		a.wire, a.json = p.value()
 		return a
 	}
 	a.cause, a.text, a.stack = p.byte(), string(p.text()), string(p.text())

@@ -139,7 +139,9 @@ func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value [
 		return false
 	}
 	had := len(l.out)
-	l.begin()
+	if had == 0 {
+		l.begin()
+	}
 	at := len(l.out)
 	l.out = append(append(l.out, x.head...), value...)
 	rpc.EndParcel(l.out, at)

@@ -189,12 +189,13 @@ func (in *receiver) handleFrame(b []byte) error {
 	p := frame{b: b}
 	switch p.byte() {
 	case frameCast:
-		child, typ, inc, v := p.uint(), p.uint(), actor.Incarnation(p.uint()), p.value()
+		child, typ, inc := p.uint(), p.uint(), actor.Incarnation(p.uint())
+		wire, json := p.value()
 		if p.bad || child >= uint64(len(in.children)) || typ >= uint64(len(in.types)) {
 			return errFrame
 		}
 		in.c.received.Add(1)
-		return in.cast(in.children[child], in.types[typ], inc, v)
+		return in.cast(in.children[child], in.types[typ], inc, wire, json)
 	case frameCall:
 		var m request
 		p.request(true, &m)
@@ -248,10 +249,10 @@ func (in *receiver) handleFrame(b []byte) error {
 }
 
 // cast queues a cast, or counts it as lost.
-func (in *receiver) cast(x *child, typ *kind, inc actor.Incarnation, v value) error {
+func (in *receiver) cast(x *child, typ *kind, inc actor.Incarnation, wire, json []byte) error {
 	var err error
 	if in.old { // legacy peers have no flow control
-		err = in.c.system.CastJSON(x.Ref().PinnedTo(inc), actor.Incoming{Type: typ.name, Value: v.json})
+		err = in.c.system.CastJSON(x.Ref().PinnedTo(inc), actor.Incoming{Type: typ.name, Value: json})
 	} else {
 		if in.casting != x {
 			if err := in.post(); err != nil {
@@ -259,7 +260,7 @@ func (in *receiver) cast(x *child, typ *kind, inc actor.Incarnation, v value) er
 			}
 			in.casting = x
 		}
-		err = x.Cast(inc, typ.casts, v.wire, v.json)
+		err = x.Cast(inc, typ.casts, wire, json)
 	}
 	if err == nil || errors.Is(err, actor.ErrUnhandled) { // which the System counts
 		return nil
