@@ -75,6 +75,22 @@ func (c *Client) ChildrenWithStatus(ctx context.Context, n supervisor.Name, stat
 	return fetchAll[supervisor.ChildInfo](ctx, c, get("supervisors", string(n), "children").param("status", string(status)))
 }
 
+// ChildFilter selects children. An empty field matches all of them.
+type ChildFilter struct {
+	Supervisor supervisor.Name
+	Node       supervisor.NodeName
+	Status     supervisor.Status
+}
+
+// FindChildren lists the children in the cluster that match f.
+func (c *Client) FindChildren(ctx context.Context, f ChildFilter) ([]supervisor.ChildInfo, error) {
+	r := get("children")
+	if f.Supervisor != "" {
+		r = get("supervisors", string(f.Supervisor), "children")
+	}
+	return fetchAll[supervisor.ChildInfo](ctx, c, r.param("node", string(f.Node)).param("status", string(f.Status)))
+}
+
 // Child implements [supervisor.Handle.Child].
 func (c *Client) Child(ctx context.Context, k supervisor.Key) (supervisor.ChildInfo, error) {
 	return fetch[supervisor.ChildInfo](ctx, c, get(childPath(k)...))

@@ -105,6 +105,18 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 // AtOnce makes stops, terminations and restarts requested with ctx kill the children immediately.
 func AtOnce(ctx context.Context) context.Context { return reqctx.WithAtOnce(ctx) }
 
+type responseHookKey struct{}
+
+// WithResponseHook calls hook with the HTTP result of each request sent with ctx, including every
+// retry and every page of a list. It gives access to headers and to fields that the typed results
+// omit. The hook runs on the caller's goroutine. It is not called for event streams.
+func WithResponseHook(ctx context.Context, hook func(transport.Answer, error)) context.Context {
+	return context.WithValue(ctx, responseHookKey{}, hook)
+}
+
+// transient reports whether err may go away without a change to the configuration.
+func transient(err error) bool { return transport.Passing(err) && !transport.Untrusted(err) }
+
 // request is an API request with a path relative to /v1.
 type request struct {
 	method  string
@@ -190,6 +202,7 @@ func (c *Client) send(ctx context.Context, r request) (answer transport.Answer, 
 	}
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
+	hook, _ := ctx.Value(responseHookKey{}).(func(transport.Answer, error))
 	var firstFailure time.Time
 	uncertain := false
 	// A busy node may reject a retry without looking up its key, which settles nothing.
@@ -197,7 +210,10 @@ func (c *Client) send(ctx context.Context, r request) (answer transport.Answer, 
 		return transport.Passing(err) || uncertain && errors.As(err, new(*supervisor.BusyError))
 	}
 	_ = poll.Until(ctx, func() (bool, error) {
-		if answer, err = c.http.Do(ctx, req); err == nil {
+		if answer, err = c.http.Do(ctx, req); hook != nil {
+			hook(answer, err)
+		}
+		if err == nil || transport.Untrusted(err) {
 			return true, nil
 		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
@@ -235,6 +251,7 @@ func fetch[T any](ctx context.Context, c *Client, r request) (result T, err erro
 
 // fetchAll reads every page of a list. Its field has the name of the last path element.
 func fetchAll[T any](ctx context.Context, c *Client, r request) (all []T, err error) {
+	var invalid error // reported at the end, so that a response hook sees every page
 	for {
 		page, err := fetch[map[string]json.RawMessage](ctx, c, r)
 		if err != nil {
@@ -242,15 +259,17 @@ func fetchAll[T any](ctx context.Context, c *Client, r request) (all []T, err er
 		}
 		var items []T
 		var next string
-		if err = json.Unmarshal(page[r.path[len(r.path)-1]], &items); err == nil && page["next"] != nil {
-			err = json.Unmarshal(page["next"], &next)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("decode response: %w", err)
+		invalid = cmp.Or(invalid, json.Unmarshal(page[r.path[len(r.path)-1]], &items))
+		if page["next"] != nil {
+			invalid = cmp.Or(invalid, json.Unmarshal(page["next"], &next))
 		}
 		if all = append(all, items...); next == "" {
-			return all, nil
+			break
 		}
 		r = r.param("after", next)
 	}
+	if invalid != nil {
+		return nil, fmt.Errorf("decode response: %w", invalid)
+	}
+	return all, nil
 }

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,7 +13,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/client"
@@ -162,5 +166,32 @@ func TestTLS(t *testing.T) {
 func TestTokenWithNewlineIsRejected(t *testing.T) {
 	if _, err := client.New(client.Config{Addrs: []string{"unix:" + t.TempDir()}, Token: "secret\n"}); err == nil {
 		t.Error("New accepted a token that no request can carry")
+	}
+}
+
+func TestUntrustedCertificateIsNotRetried(t *testing.T) {
+	s := httptest.NewTLSServer(nil)
+	defer s.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	cfg := client.Config{Addrs: []string{s.URL}, RetryFor: time.Hour}
+	c := connect(t, cfg)
+	for method, err := range map[string]error{
+		"Follow": c.Follow(ctx, 0, nil), "WaitReady": c.WaitReady(ctx, 1), "DeleteName": c.DeleteName(ctx, "x"),
+	} {
+		if err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "certificate") {
+			t.Errorf("%s: got %v, want an immediate certificate error", method, err)
+		}
+	}
+
+	// One bad certificate does not end the retries on other addresses.
+	var attempts atomic.Int32
+	c = connect(t, cfg, func(w http.ResponseWriter, _ *http.Request) {
+		if attempts.Add(1) > 1 {
+			io.WriteString(w, "id: 1\ndata: {}\n\n")
+		}
+	})
+	if err := c.Follow(ctx, 0, func(supervisor.Event) error { return io.EOF }); err != io.EOF {
+		t.Errorf("with a second address: got %v, want an event", err)
 	}
 }

@@ -26,22 +26,37 @@ func (c *Client) LastEvent(ctx context.Context) (uint64, error) {
 // pass the ID of the last event handled.
 //
 // If the events after since are no longer retained, the error is a *supervisor.EventsCompactedError.
+// Follow also fails if the token is rejected or no address has a trusted certificate.
 func (c *Client) Follow(ctx context.Context, since uint64, f func(supervisor.Event) error) error {
+	return c.FollowJSON(ctx, since, func(id uint64, raw json.RawMessage) error {
+		var e supervisor.Event
+		if err := json.Unmarshal(raw, &e); err != nil {
+			return fmt.Errorf("decode event %d: %w", id, err)
+		}
+		return f(e)
+	}, nil)
+}
+
+// FollowJSON is like Follow, but passes each event as the node sent it. If retry is not nil, it is
+// called whenever all addresses have failed with a transient error, and reports whether to continue.
+func (c *Client) FollowJSON(
+	ctx context.Context, since uint64, f func(id uint64, event json.RawMessage) error, retry func(error) bool,
+) error {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
 	var stopped error // by the consumer, as opposed to the connection
 	err := poll.Until(ctx, func() (_ bool, err error) {
-		since, err = c.http.Stream(ctx, since, func(raw transport.Event) error {
-			var e supervisor.Event
-			if err := json.Unmarshal(raw.Data, &e); err != nil {
-				stopped = fmt.Errorf("decode event %d: %w", raw.ID, err)
-			} else if stopped = contextError(ctx); stopped == nil {
-				stopped = f(e)
+		since, err = c.http.Stream(ctx, since, func(e transport.Event) error {
+			if stopped = contextError(ctx); stopped == nil {
+				stopped = f(e.ID, e.Data)
 			}
 			return stopped
 		})
-		if stopped != nil || transport.Passing(err) || errors.As(err, new(*supervisor.BusyError)) {
-			return false, stopped
+		if stopped != nil || ctx.Err() != nil {
+			return true, stopped
+		}
+		if (transient(err) || errors.As(err, new(*supervisor.BusyError))) && (retry == nil || retry(err)) {
+			return false, nil
 		}
 		return true, err
 	})
@@ -64,7 +79,7 @@ func (c *Client) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) {
 	go func() {
 		defer close(done)
 		err := poll.Until(ctx, func() (bool, error) {
-			if unreachable != nil && !transport.Passing(unreachable) {
+			if unreachable != nil && !transient(unreachable) {
 				return true, unreachable
 			}
 			if unreachable != nil {

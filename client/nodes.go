@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	transport "github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -13,6 +12,11 @@ import (
 // Nodes lists the cluster's members by name.
 func (c *Client) Nodes(ctx context.Context) ([]supervisor.NodeInfo, error) {
 	return fetchAll[supervisor.NodeInfo](ctx, c, get("nodes"))
+}
+
+// Node returns the status of one member.
+func (c *Client) Node(ctx context.Context, name supervisor.NodeName) (supervisor.NodeInfo, error) {
+	return fetch[supervisor.NodeInfo](ctx, c, get("nodes", string(name)))
 }
 
 // WaitReady waits until the cluster is reachable, has a leader and has at least the given number of
@@ -23,7 +27,7 @@ func (c *Client) WaitReady(ctx context.Context, nodes int) error {
 		all, err := c.Nodes(ctx)
 		if err == nil {
 			up = supervisor.CountUp(all)
-		} else if transport.Passing(err) && ctx.Err() == nil && !errors.Is(err, ErrClosed) {
+		} else if transient(err) && ctx.Err() == nil && !errors.Is(err, ErrClosed) {
 			return false, nil
 		}
 		return up >= nodes, err
@@ -38,14 +42,19 @@ func (c *Client) WaitReady(ctx context.Context, nodes int) error {
 // move are listed in Staying of the result; see [supervisor.NodeInfo.DrainFinished]. The drain
 // continues if ctx ends, and lasts until Undrain.
 func (c *Client) Drain(ctx context.Context, name supervisor.NodeName) (info supervisor.NodeInfo, err error) {
-	if err := c.do(ctx, post("nodes", string(name), "drain")); err != nil {
+	if err := c.StartDrain(ctx, name); err != nil {
 		return info, err
 	}
 	err = poll.Until(ctx, func() (_ bool, err error) {
-		info, err = fetch[supervisor.NodeInfo](ctx, c, get("nodes", string(name)))
+		info, err = c.Node(ctx, name)
 		return info.DrainFinished(), err
 	})
 	return info, err
+}
+
+// StartDrain is like Drain, but does not wait for the children to move.
+func (c *Client) StartDrain(ctx context.Context, name supervisor.NodeName) error {
+	return c.do(ctx, post("nodes", string(name), "drain"))
 }
 
 // Undrain lets a drained node accept children again.

@@ -160,11 +160,19 @@ func MayCommit(err error) bool {
 	if p := (*Problem)(nil); errors.As(err, &p) {
 		return p.MayCommit || p.Code == "" || unknown(err)
 	}
-	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errUnknownAuthority) {
+	if Untrusted(err) {
 		return false
 	}
 	var op *net.OpError
 	return !errors.As(err, &op) || op.Op != "dial"
+}
+
+// Untrusted reports whether every address failed certificate verification. Retrying cannot help.
+func Untrusted(err error) bool {
+	if attempts, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(attempts.Unwrap(), func(err error) bool { return !Untrusted(err) })
+	}
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errUnknownAuthority)
 }
 
 // PreferNext makes later requests begin with the next address, and reports whether there is another.
