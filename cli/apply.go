@@ -72,7 +72,6 @@ func (c *command) apply() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 			for i := range files {
 				if err := files[i].ask(cmd.Context(), cl, true); err != nil {
 					return err
@@ -97,7 +96,7 @@ func (c *command) apply() *cobra.Command {
 			}
 			for i := range files {
 				told := files[i].Warnings
-				stopProgress := c.showProgress(cmd.Context(), cl, files[i].Supervisor)
+				stopProgress := c.showProgress(cmd.Context(), files[i].Supervisor)
 				err := files[i].ask(cmd.Context(), cl, false)
 				if stopProgress(); err != nil {
 					return c.stoppedAt(files, i, err)

@@ -1,44 +1,49 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/supervisor"
 )
 
 func (c *command) checkpoints() *cobra.Command {
-	of := func(args []string, method string, body []byte) client.Request {
-		return client.Request{Method: method, Path: append(childPath(args[0], args[1]), "checkpoint"), Body: body}
+	refOf := func(args []string) supervisor.Ref { return actor.RefTo(args[0], args[1]) }
+	store := func(args []string, state []byte) operation[any] {
+		return func(cl *api.Client, ctx context.Context) (any, error) {
+			return nil, cl.PutCheckpoint(ctx, refOf(args), state)
+		}
 	}
 	get := &cobra.Command{
 		Use: "get SUP CHILD", Short: "Print a child's checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cl, err := c.cluster()
+			cl, err := c.connect()
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
-			ans, err := cl.Do(cmd.Context(), of(args, http.MethodGet, nil))
+			state, found, err := cl.Checkpoint(cmd.Context(), refOf(args))
 			switch {
 			case err != nil:
 				return err
-			case ans.Status == http.StatusNoContent:
+			case !found:
 				return fmt.Errorf("%s/%s has no checkpoint", args[0], args[1])
-			case c.output == "json" && json.Valid(ans.Body):
-				return writeIndented(c.Out, ans.Body)
+			case c.output == "json" && json.Valid(state):
+				return writeIndented(c.Out, state)
 			case c.output == "json":
-				return json.NewEncoder(c.Out).Encode(ans.Body) // bytes become base64
+				return json.NewEncoder(c.Out).Encode(state) // bytes become base64
 			}
 			screen := eventline.ForLog(c.Out)
-			_, err = screen.Write(ans.Body)
+			_, err = screen.Write(state)
 			return errors.Join(err, screen.Finish())
 		},
 	}
@@ -58,13 +63,13 @@ func (c *command) checkpoints() *cobra.Command {
 			if err != nil {
 				return usagef("read checkpoint: %w", err)
 			}
-			return c.show(cmd.Context(), of(args, http.MethodPut, state), c.printsLine("%s/%s: checkpoint saved for the next start", args[0], args[1]))
+			return display(cmd.Context(), c, store(args, state), c.printsLine("%s/%s: checkpoint saved for the next start", args[0], args[1]))
 		},
 	}
 	remove := &cobra.Command{
 		Use: "delete SUP CHILD", Short: "Permanently delete a child's checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), of(args, http.MethodDelete, nil), c.printsLine("%s/%s: checkpoint deleted", args[0], args[1]))
+			return display(cmd.Context(), c, store(args, nil), c.printsLine("%s/%s: checkpoint deleted", args[0], args[1]))
 		},
 	}
 	acceptChildPath(get, put, remove)

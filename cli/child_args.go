@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -40,7 +41,7 @@ func (c *command) inferOnlyChild(cmds ...*cobra.Command) {
 		}
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && !strings.Contains(args[0], "/") {
-				child, err := c.onlyChild(cmd.Context(), args[0], cmd.Name() == "logs")
+				child, err := c.onlyChild(cmd.Context(), args[0], cmd.Name() == "logs" || cmd.Name() == "show")
 				if errors.Is(err, errSeveralChildren) && cmd.Name() == "logs" {
 					err = nil // the empty ID selects all of them
 				}
@@ -63,8 +64,7 @@ func (c *command) onlyChild(ctx context.Context, sup string, sets bool) (string,
 	if err != nil {
 		return "", err
 	}
-	defer cl.Close()
-	var page struct{ Children []supervisor.ChildInfo }
+	var page struct{ Children []supervisor.ChildInfo } // the first page is enough
 	if err := cl.Get(ctx, &page, nil, "v1", "supervisors", sup, "children"); err != nil {
 		return "", err
 	}
@@ -92,7 +92,7 @@ func (c *command) onlyChild(ctx context.Context, sup string, sets bool) (string,
 // formerChildren lists the ended workers and the sub-supervisors of a stopped supervisor.
 func (c *command) formerChildren(ctx context.Context, sup string) []supervisor.ChildInfo {
 	children := c.ended(ctx, sup)
-	all, _ := c.listSupervisors(ctx)
+	all, _ := fetch(ctx, c, (*api.Client).Supervisors)
 	for _, s := range all {
 		if k, nested := s.Name.Parent(); nested && string(k.Supervisor) == sup {
 			children = append(children, supervisor.ChildInfo{ID: k.Child, Type: supervisor.TypeSupervisor})

@@ -1,17 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -23,24 +23,14 @@ func (c *command) children() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show SUP CHILD", Short: "Show a child's status, spec and last exit", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			err := c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: childPath(args[0], args[1])}, c.printChild)
-			if isChildNotFound(err) {
-				if was, known := c.endedChild(cmd.Context(), args[0], args[1]); known {
-					return errors.Join(c.printAnswer(was, c.printChild), err)
-				}
-			}
-			return err
+			return c.showChild(cmd.Context(), args[0], args[1])
 		},
 	}
 	terminate := &cobra.Command{
 		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: childPath(args[0], args[1]), Query: atOnce(now)}, func(client.Answer) error {
-				if c.output == "table" {
-					fmt.Fprintf(c.Out, "%s/%s is terminated\n", args[0], args[1])
-				}
-				return nil
-			})
+			return display(atOnce(cmd.Context(), now), c, action((*api.Client).TerminateChild, childKey(args[0], args[1])),
+				c.printsLine("%s/%s is terminated", args[0], args[1]))
 		},
 	}
 	restart := &cobra.Command{
@@ -51,7 +41,7 @@ func (c *command) children() *cobra.Command {
 				ctx, cancel = context.WithTimeout(ctx, c.timeout+timeoutGrace)
 			}
 			defer cancel()
-			err := c.show(ctx, client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "restart"), Query: atOnce(now)}, c.printChild)
+			err := display(atOnce(ctx, now), c, action((*api.Client).RestartChild, childKey(args[0], args[1])), c.printChild)
 			if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode children show %s %s", args[0], args[1], c.timeout, args[0], args[1])
 			}
@@ -62,7 +52,8 @@ func (c *command) children() *cobra.Command {
 	stop := &cobra.Command{
 		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "stop"), Query: atOnce(now)}, func(ans client.Answer) error {
+			op := action((*api.Client).StopChild, childKey(args[0], args[1]))
+			return display(atOnce(cmd.Context(), now), c, op, func(ans client.Answer) error {
 				undo := "children restart"
 				if ch := new(supervisor.ChildInfo); ans.Into(ch) == nil && ch.Schedule != nil {
 					undo = "schedules resume"
@@ -96,11 +87,37 @@ func addNowFlag(cmd *cobra.Command, now *bool) {
 	cmd.Flags().BoolVar(now, "now", false, "kill immediately, even if a graceful stop is in progress")
 }
 
-func atOnce(now bool) url.Values {
-	if !now {
-		return nil
+// atOnce applies --now to the stops requested with ctx.
+func atOnce(ctx context.Context, now bool) context.Context {
+	if now {
+		return api.AtOnce(ctx)
 	}
-	return url.Values{"now": {"true"}}
+	return ctx
+}
+
+// showChild prints a child, every replica of a set, or the record of a removed child.
+func (c *command) showChild(ctx context.Context, sup, id string) error {
+	err := display(ctx, c, with((*api.Client).Child, childKey(sup, id)), c.printChild)
+	if !isChildNotFound(err) {
+		return err
+	}
+	_, replicas, _ := c.members(ctx, childKey(sup, id))
+	if len(replicas) == 0 {
+		if was, known := c.endedChild(ctx, sup, id); known {
+			return errors.Join(c.printAnswer(was, c.printChild), err)
+		}
+		return err
+	}
+	if c.output == "json" {
+		return c.printJSONList("children", replicas)
+	}
+	for i, raw := range replicas {
+		fmt.Fprint(c.Out, when(i > 0, "\n"))
+		if err := c.printChild(client.Answer{Body: raw}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *command) signalChild() *cobra.Command {
@@ -111,16 +128,9 @@ func (c *command) signalChild() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			body, err := json.Marshal(map[string]any{"signal": signal})
-			if err != nil {
-				return err
-			}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "signal"), Body: body}, func(client.Answer) error {
-				if c.output == "table" {
-					fmt.Fprintf(c.Out, "%s/%s was sent %s\n", args[0], args[1], signal)
-				}
-				return nil
-			})
+			return display(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (any, error) {
+				return nil, cl.SignalChild(ctx, childKey(args[0], args[1]), string(signal))
+			}, c.printsLine("%s/%s was sent %s", args[0], args[1], signal))
 		},
 	}
 }
@@ -131,15 +141,14 @@ func (c *command) ended(ctx context.Context, sup string) []supervisor.ChildInfo 
 	if err != nil {
 		return nil
 	}
-	defer cl.HTTP().Close()
 	children, _ := cl.ChildrenWithStatus(ctx, supervisor.Name(sup), supervisor.StatusEnded)
 	return children
 }
 
-// endedChild returns the record of a removed child, if the supervisor still has it.
+// endedChild returns the record of a removed child, or of the last replica of a removed set.
 func (c *command) endedChild(ctx context.Context, sup, child string) (ans client.Answer, known bool) {
 	for _, ch := range c.ended(ctx, sup) {
-		if string(ch.ID) == child {
+		if string(ch.ID) == child || string(ch.ReplicaOf) == child {
 			body, err := json.Marshal(ch)
 			return client.Answer{Body: body}, err == nil
 		}
@@ -147,44 +156,14 @@ func (c *command) endedChild(ctx context.Context, sup, child string) (ans client
 	return ans, false
 }
 
-func isChildNotFound(err error) bool {
-	var p *client.Problem
-	return errors.As(err, &p) && p.Code == string(supervisor.CodeChildNotFound)
+func isChildNotFound(err error) bool { return failedWith(err, supervisor.CodeChildNotFound) }
+
+func childKey(sup, child string) supervisor.Key {
+	return supervisor.Key{Supervisor: supervisor.Name(sup), Child: supervisor.ChildID(child)}
 }
 
 func childPath(sup, child string) []string {
 	return []string{"v1", "supervisors", sup, "children", child}
-}
-
-// pages fetches every page of a list and returns the items under key.
-func (c *command) pages(ctx context.Context, key string, query url.Values, path ...string) ([]json.RawMessage, error) {
-	cl, err := c.cluster()
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	all := []json.RawMessage{}
-	for {
-		var page map[string]json.RawMessage
-		if err := cl.Get(ctx, &page, query, path...); err != nil {
-			return nil, err
-		}
-		var items []json.RawMessage
-		var next string
-		if err := json.Unmarshal(page[key], &items); err != nil {
-			return nil, fmt.Errorf("decode response: %w", err)
-		}
-		all = append(all, items...)
-		if page["next"] != nil {
-			if err := json.Unmarshal(page["next"], &next); err != nil {
-				return nil, fmt.Errorf("decode response: %w", err)
-			}
-		}
-		if next == "" {
-			return all, nil
-		}
-		query.Set("after", next)
-	}
 }
 
 func (c *command) listChildren() *cobra.Command {
@@ -192,36 +171,27 @@ func (c *command) listChildren() *cobra.Command {
 	filter := childFilterFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return c.printAllChildren(cmd.Context(), "", filter())
+			return c.printAllChildren(cmd.Context(), "", *filter)
 		}
-		return c.printChildren(cmd, args[0], filter())
+		filter.Supervisor = supervisor.Name(args[0])
+		return c.printChildren(cmd.Context(), *filter)
 	}
 	return cmd
 }
 
-// printChildren follows the pages to the end.
-func (c *command) printChildren(cmd *cobra.Command, sup string, query url.Values) error {
-	all, err := c.pages(cmd.Context(), "children", query, "v1", "supervisors", sup, "children")
-	if err != nil {
-		return err
-	}
-	if c.output == "json" {
-		body, err := json.Marshal(map[string]any{"children": all, "next": ""})
-		if err != nil {
-			return err
+// printChildren lists the children of one supervisor.
+func (c *command) printChildren(ctx context.Context, filter api.ChildFilter) error {
+	return displayList(ctx, c, with((*api.Client).FindChildren, filter), "children", func(all []supervisor.ChildInfo) error {
+		if len(all) == 0 {
+			c.warnOfUnknownNode(ctx, filter.Node)
 		}
-		return writeIndented(c.Out, body)
-	}
-	rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
-	for _, raw := range all {
-		var ch supervisor.ChildInfo
-		if err := json.Unmarshal(raw, &ch); err != nil {
-			return fmt.Errorf("decode response: %w", err)
+		rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
+		for _, ch := range all {
+			rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount),
+				string(ch.Restart), cmp.Or(ch.PendingReason, hanging(ch), lastExit(ch))})
 		}
-		rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount),
-			string(ch.Restart), orElse(orElse(ch.PendingReason, hanging(ch)), lastExit(ch))})
-	}
-	return table(c.Out, rows)
+		return table(c.Out, rows)
+	})
 }
 
 func (c *command) printChild(ans client.Answer) error {

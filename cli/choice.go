@@ -2,7 +2,9 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,6 +62,11 @@ func flagError(cmd *cobra.Command, err error) error {
 		want = "a non-negative integer"
 	case kind == "duration":
 		want = "a duration, such as 500ms or 10s"
+		if days, ok := strings.CutSuffix(bad.GetValue(), "d"); ok {
+			if n, err := strconv.ParseFloat(days, 64); err == nil && n > 0 {
+				want = fmt.Sprintf("a duration in h, m, s or ms; use %.10gh", 24*n)
+			}
+		}
 	case kind == "bool":
 		want = "true or false"
 	}

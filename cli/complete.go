@@ -61,7 +61,6 @@ func (c *command) named(cmd *cobra.Command, list, name string, path ...string) (
 	if err != nil {
 		return nil
 	}
-	defer cl.Close()
 	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
 	defer cancel()
 	var answer map[string]any

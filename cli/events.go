@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -30,19 +31,18 @@ func (c *command) events() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "events", Short: "Print cluster events, one per line", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cl, err := c.cluster()
+			cl, err := c.connect()
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
-			since, err := eventCursor(cmd.Context(), cl, from)
+			since, err := eventCursor(cmd.Context(), cl.HTTP(), from)
 			if err != nil {
 				return err
 			}
 			if follow {
 				return c.followEvents(cmd.Context(), cl, since)
 			}
-			return c.printEvents(cmd.Context(), cl, since)
+			return c.printEvents(cmd.Context(), cl.HTTP(), since)
 		},
 	}
 	cmd.Flags().StringVar(&from, "since", "0", "only events after this event ID, age (such as 1h) or RFC 3339 time")
@@ -51,7 +51,7 @@ func (c *command) events() *cobra.Command {
 	return cmd
 }
 
-// printEvents prints page after page. With -o json it prints an event a line.
+// printEvents prints all events after since. Under -o json, each event is one line.
 func (c *command) printEvents(ctx context.Context, cl *client.Client, since uint64) error {
 	lines := eventline.New(c.Out)
 	for {
@@ -76,27 +76,31 @@ func (c *command) printEvents(ctx context.Context, cl *client.Client, since uint
 
 // followEvents streams events until ctx is done, resuming after the last event if the stream
 // breaks. Every node serves the same sequence, even without a leader.
-func (c *command) followEvents(ctx context.Context, cl *client.Client, since uint64) error {
+func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64) error {
 	lines := eventline.New(c.Out)
-	troubled := false
-	for {
-		last, err := cl.Stream(ctx, since, func(e client.Event) error {
-			troubled = false
-			return c.printEvent(lines, e.Data)
-		})
-		since = last
-		switch {
-		case ctx.Err() != nil:
-			return nil // interrupted: that is how following ends
-		case c.passGap(err, &since):
-			continue
-		case !client.Passing(err):
-			return err
-		case !troubled:
+	warned := false
+	print := func(id uint64, event json.RawMessage) error {
+		since, warned = id, false
+		return c.printEvent(lines, event)
+	}
+	retry := func(err error) bool {
+		if failedWith(err, supervisor.CodeBusy) {
+			return false
+		}
+		if !warned {
 			fmt.Fprintf(c.Err, "supnode: %s; retrying\n", err)
 		}
-		troubled = true
-		wait(ctx, retryEvery)
+		warned = true
+		return true
+	}
+	for {
+		err := cl.FollowJSON(ctx, since, print, retry)
+		if ctx.Err() != nil {
+			return nil // an interrupt is the normal way to stop
+		}
+		if !c.passGap(err, &since) {
+			return err
+		}
 	}
 }
 

@@ -104,7 +104,6 @@ func (f *forwarder) run(ctx context.Context, listen string) (err error) {
 	if f.cluster, err = f.c.cluster(); err != nil {
 		return err
 	}
-	defer f.cluster.Close()
 	addr, err := listenAt(listen)
 	if err != nil {
 		return err

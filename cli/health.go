@@ -2,12 +2,11 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -15,17 +14,6 @@ const (
 	workloadTimeout = 2 * time.Second // status must stay quick when the cluster is down
 	maxUnhealthy    = 10              // supervisors or nodes that status names
 )
-
-func (c *command) listSupervisors(ctx context.Context) ([]supervisor.Info, error) {
-	all, err := c.pages(ctx, "supervisors", url.Values{}, "v1", "supervisors")
-	infos := make([]supervisor.Info, len(all))
-	for i, raw := range all {
-		if err := json.Unmarshal(raw, &infos[i]); err != nil {
-			return nil, fmt.Errorf("decode response: %w", err)
-		}
-	}
-	return infos, err
-}
 
 // readyCount formats ready/desired. h is nil if the leader runs an older version.
 func readyCount(h *supervisor.Health) string {
@@ -61,12 +49,7 @@ func (c *command) describeAbsentNodes(ctx context.Context, hasLeader bool) strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.timeout))
 	defer cancel()
-	cl, err := c.connect()
-	if err != nil {
-		return ""
-	}
-	defer cl.HTTP().Close()
-	nodes, _ := cl.Nodes(ctx)
+	nodes, _ := fetch(ctx, c, (*api.Client).Nodes)
 	var absent []string
 	left := 0
 	for _, n := range nodes {
@@ -93,7 +76,7 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) string 
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.timeout))
 	defer cancel()
-	sups, err := c.listSupervisors(ctx)
+	sups, err := fetch(ctx, c, (*api.Client).Supervisors)
 	if err != nil {
 		return "unknown: " + err.Error()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/yamlfile"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -22,19 +23,19 @@ func (c *command) historyCommands() []*cobra.Command {
 			"children that were added individually, but not temporary ones. If a child fails to start, the\n" +
 			"supervisor stays stopped and nothing is lost.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "resume"), c.printSupervisor)
+			return display(cmd.Context(), c, action((*api.Client).ResumeSupervisor, supervisor.Name(args[0])), c.printSupervisor)
 		},
 	}
 	purge := &cobra.Command{
 		Use: "purge SUP", Short: "Delete a stopped supervisor with its checkpoints and history", Args: takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "purge"), c.printsLine("purged %s", args[0]))
+			return display(cmd.Context(), c, action((*api.Client).PurgeSupervisor, supervisor.Name(args[0])), c.printsLine("purged %s", args[0]))
 		},
 	}
 	history := &cobra.Command{
 		Use: "history SUP", Short: "List the last ten successful manifests", Args: takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), supRequest(http.MethodGet, args[0], "history"), c.printRevisions)
+			return display(cmd.Context(), c, with((*api.Client).History, supervisor.Name(args[0])), c.printRevisions)
 		},
 	}
 	all := []*cobra.Command{resume, purge, history, c.supExport(), c.supRollback()}
@@ -110,8 +111,9 @@ func (c *command) supRollback() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
-			ans, err := c.doWithProgress(cmd.Context(), cl, args[0], r)
+			stopProgress := c.showProgress(cmd.Context(), args[0])
+			ans, err := cl.Do(cmd.Context(), r)
+			stopProgress()
 			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}
 			if err == nil {
 				err = ans.Into(&result[0])

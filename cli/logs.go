@@ -46,7 +46,6 @@ func (c *command) logs() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 			if raw || c.output == "json" {
 				return c.printLogs(cmd.Context(), cl, q)
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -73,7 +74,7 @@ func (m *logMerger) commands(ctx context.Context, sup string, ended bool) (keys 
 	if ended {
 		children = m.formerChildren(ctx, sup)
 	} else {
-		children, err = m.fetchChildren(ctx, url.Values{}, "v1", "supervisors", sup, "children")
+		children, err = fetch(ctx, m.command, with((*api.Client).Children, supervisor.Name(sup)))
 	}
 	seen := map[supervisor.ChildID]bool{} // an ID can have ended more than once
 	for _, ch := range children {

@@ -1,36 +1,27 @@
 package cli
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
-// names are the commands about global names (S43).
+// names returns the commands that manage global names.
 func (c *command) names() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List global names", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := c.pages(cmd.Context(), "names", url.Values{}, "v1", "names")
-			if err != nil {
-				return err
-			}
-			body, err := json.Marshal(map[string]any{"names": all, "next": ""})
-			if err != nil {
-				return err
-			}
-			return c.printAnswer(client.Answer{Body: body}, c.printNames)
+			return displayList(cmd.Context(), c, (*api.Client).Names, "names", c.printNames)
 		},
 	}
 	get := &cobra.Command{
 		Use: "get NAME", Short: "Resolve a name to its child and node", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: aName.path(args)}, c.printName)
+			return display(cmd.Context(), c, with((*api.Client).Named, args[0]), c.printName)
 		},
 	}
 	put := &cobra.Command{
@@ -39,17 +30,15 @@ func (c *command) names() *cobra.Command {
 			"If a manifest manages the child, add the name to its names field too, or the next apply\n" +
 			"removes it.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := json.Marshal(map[string]string{"supervisor": args[1], "child": args[2]})
-			if err != nil {
-				return err
-			}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPut, Path: aName.path(args), Body: body}, c.printName)
+			return display(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (any, error) {
+				return nil, cl.PutName(ctx, args[0], cl.Ref(supervisor.Name(args[1]), supervisor.ChildID(args[2])))
+			}, c.printName)
 		},
 	}
 	remove := &cobra.Command{
 		Use: "delete NAME", Short: "Unregister a name; the child keeps running", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: aName.path(args)}, c.printsLine("name %s unregistered", args[0]))
+			return display(cmd.Context(), c, action((*api.Client).DeleteName, args[0]), c.printsLine("name %s unregistered", args[0]))
 		},
 	}
 	call, cast := c.call(aName), c.cast(aName)
@@ -58,13 +47,9 @@ func (c *command) names() *cobra.Command {
 	return group("names", "Manage global names of children", all...)
 }
 
-func (c *command) printNames(ans client.Answer) error {
-	var l struct{ Names []supervisor.NameInfo }
-	if err := ans.Into(&l); err != nil {
-		return err
-	}
+func (c *command) printNames(names []supervisor.NameInfo) error {
 	rows := [][]string{{"NAME", "CHILD", "STATUS", "NODE"}}
-	for _, n := range l.Names {
+	for _, n := range names {
 		rows = append(rows, []string{n.Name, string(n.Supervisor) + "/" + string(n.Child), string(n.Status), string(n.Node)})
 	}
 	return table(c.Out, rows)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -19,7 +21,7 @@ func (c *command) nodes() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List nodes", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "nodes"}}, func(ans client.Answer) error {
+			return display(cmd.Context(), c, (*api.Client).Nodes, func(ans client.Answer) error {
 				var l struct{ Nodes []supervisor.NodeInfo }
 				if err := ans.Into(&l); err != nil {
 					return err
@@ -35,7 +37,7 @@ func (c *command) nodes() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show NODE", Short: "Show a node's status", Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "nodes", args[0]}}, func(ans client.Answer) error {
+			return display(cmd.Context(), c, with((*api.Client).Node, supervisor.NodeName(args[0])), func(ans client.Answer) error {
 				var n supervisor.NodeInfo
 				if err := ans.Into(&n); err != nil {
 					return err
@@ -55,7 +57,7 @@ func (c *command) nodes() *cobra.Command {
 			})
 		},
 	}
-	drain := c.changeNode(http.MethodPost, "drain", "Move children off a node and stop placing new ones on it", func(ans client.Answer) error {
+	drain := c.changeNode((*api.Client).StartDrain, "drain", "Move children off a node and stop placing new ones on it", func(ans client.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {
 			return err
@@ -64,7 +66,7 @@ func (c *command) nodes() *cobra.Command {
 		return nil
 	})
 	c.waitsForDrain(drain)
-	undrain := c.changeNode(http.MethodPost, "undrain", "Allow children on a drained node again", func(ans client.Answer) error {
+	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again", func(ans client.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {
 			return err
@@ -101,12 +103,14 @@ func (c *command) nodes() *cobra.Command {
 	return group("nodes", "Manage nodes", c.adopt(), list, show, drain, undrain, release, remove, rebalance)
 }
 
-// changeNode is a command that asks something of one node.
-func (c *command) changeNode(method, verb, short string, print func(client.Answer) error) *cobra.Command {
+// changeNode returns a command that calls method for one node.
+func (c *command) changeNode(
+	method func(*api.Client, context.Context, supervisor.NodeName) error, verb, short string, print func(client.Answer) error,
+) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " NODE", Short: short, Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: method, Path: []string{"v1", "nodes", args[0], verb}}, print)
+			return display(cmd.Context(), c, action(method, supervisor.NodeName(args[0])), print)
 		},
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -21,12 +23,7 @@ func (c *command) releaseNode() *cobra.Command {
 		Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			release := client.Request{Method: http.MethodPost, Path: []string{"v1", "nodes", args[0], "release"}}
-			return c.show(cmd.Context(), release, func(client.Answer) error {
-				if c.output == "table" {
-					fmt.Fprintf(c.Out, "%s released\n", args[0])
-				}
-				return nil
-			})
+			return c.show(cmd.Context(), release, c.printsLine("%s released", args[0]))
 		},
 	}
 }
@@ -46,12 +43,11 @@ func (c *command) clusterShutdown() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 			_, err = cl.Do(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "shutdown"}})
 			if err != nil {
 				return err
 			}
-			return c.awaitShutdown(cmd.Context(), cl)
+			return c.awaitShutdown(cmd.Context())
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all children are to be stopped")
@@ -59,18 +55,14 @@ func (c *command) clusterShutdown() *cobra.Command {
 }
 
 // awaitShutdown polls the nodes until none is leaving any more.
-func (c *command) awaitShutdown(ctx context.Context, cl *client.Client) error {
+func (c *command) awaitShutdown(ctx context.Context) error {
 	for shown := 0; ; {
-		var list struct{ Nodes []supervisor.NodeInfo }
-		ans, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: []string{"v1", "nodes"}})
-		if err == nil {
-			err = ans.Into(&list)
-		}
-		if err != nil {
+		r, err := send(ctx, c, (*api.Client).Nodes)
+		if err = cmp.Or(err, r.decodeErr); err != nil {
 			return err
 		}
 		var leaving, unreachable []supervisor.NodeName
-		for _, n := range list.Nodes {
+		for _, n := range r.value {
 			switch status := fsm.NodeStatus(n.Status); {
 			case status == fsm.MemberUp:
 				return fmt.Errorf("node %s joined during the shutdown and accepts children; run the command again", n.Name)
@@ -85,7 +77,7 @@ func (c *command) awaitShutdown(ctx context.Context, cl *client.Client) error {
 			return fmt.Errorf("all reachable children have stopped, but commands with on_disconnect: keep may still be "+
 				"running on %s; stop supnode there", nodeList(unreachable))
 		case len(leaving) == 0:
-			return c.printAnswer(ans, func(client.Answer) error {
+			return c.printAnswer(r.pages[0], func(client.Answer) error {
 				_, err := fmt.Fprintln(c.Out, "all children have stopped; you can now stop the hosts in any order")
 				return err
 			})

@@ -34,13 +34,20 @@ type Program struct {
 
 // Run runs the command that args name and returns the process's exit status.
 func (p Program) Run(ctx context.Context, args []string, std IO) int {
-	root := p.Command(std)
+	c := &command{IO: std, program: p}
+	root := c.root()
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
+	if c.api != nil {
+		c.api.Close()
+	}
 	if err != nil && wantsJSON(args) {
 		printJSONError(std.Err, err)
 	} else if err != nil {
 		printError(std.Err, err)
+		if needsUpgrade(err) {
+			fmt.Fprintln(std.Err, upgradeHint)
+		}
 	}
 	return exitStatus(err)
 }

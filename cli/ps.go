@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -17,7 +17,7 @@ func (c *command) ps() *cobra.Command {
 	cmd := &cobra.Command{Use: "ps [SUP]", Short: "List all children, or those in one supervisor's tree", Args: optional("SUP")}
 	filter := childFilterFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return c.printAllChildren(cmd.Context(), strings.Join(args, ""), filter())
+		return c.printAllChildren(cmd.Context(), strings.Join(args, ""), *filter)
 	}
 	c.addClientFlags(cmd)
 	return cmd
@@ -33,31 +33,50 @@ func optional(argument string) cobra.PositionalArgs {
 	}
 }
 
-// childFilterFlags adds --node and --status, and returns a function that builds their query.
-func childFilterFlags(cmd *cobra.Command) func() url.Values {
-	var node, status string
-	cmd.Flags().StringVar(&node, "node", "", "only children on this node")
+// childFilterFlags adds --node and --status, and returns the filter that they set.
+func childFilterFlags(cmd *cobra.Command) *api.ChildFilter {
+	f := &api.ChildFilter{}
+	cmd.Flags().StringVar((*string)(&f.Node), "node", "", "only children on this node")
 	states := []string{"pending", "starting", "running", "stopping", "restarting", "backoff", "disconnected", "passive", "idle", "exited", "stopped", "ended"}
-	choose(cmd, &status, "status", "", "only children that are "+oneOf(states)+" (the last 100 removed children)", states...)
-	return func() url.Values {
-		query := url.Values{}
-		for k, v := range map[string]string{"node": node, "status": status} {
-			if v != "" {
-				query.Set(k, v)
-			}
-		}
-		return query
+	choose(cmd, (*string)(&f.Status), "status", "", "only children that are "+oneOf(states)+" (the last 100 removed children)", states...)
+	return f
+}
+
+// warnOfUnknownNode explains a list that is empty because --node names no member.
+func (c *command) warnOfUnknownNode(ctx context.Context, node supervisor.NodeName) {
+	if node == "" {
+		return
+	}
+	if _, err := fetch(ctx, c, with((*api.Client).Node, node)); failedWith(err, supervisor.CodeNodeNotFound) {
+		fmt.Fprintf(c.Err, "warning: there is no node %q; see supnode nodes list\n", node)
 	}
 }
 
+// selectChildren lists the children that match filter and keep, both decoded and as received.
+func (c *command) selectChildren(
+	ctx context.Context, filter api.ChildFilter, keep func(supervisor.ChildInfo) bool,
+) (children []supervisor.ChildInfo, raw []json.RawMessage, err error) {
+	r, err := send(ctx, c, with((*api.Client).FindChildren, filter))
+	if err = cmp.Or(err, r.decodeErr); err != nil {
+		return nil, nil, err
+	}
+	items, err := r.items("children")
+	raw = items[:0]
+	for i, item := range items {
+		if keep(r.value[i]) {
+			children, raw = append(children, r.value[i]), append(raw, item)
+		}
+	}
+	return children, raw, err
+}
+
 // printAllChildren lists the children in the tree of root, or in the whole cluster if root is empty.
-func (c *command) printAllChildren(ctx context.Context, root string, query url.Values) error {
+func (c *command) printAllChildren(ctx context.Context, root string, filter api.ChildFilter) error {
 	inTree := func(n supervisor.Name) bool { return root == "" || strings.HasPrefix(string(n)+"/", root+"/") }
-	sups, err := c.listSupervisors(ctx)
+	sups, err := fetch(ctx, c, (*api.Client).Supervisors)
 	if err != nil {
 		return err
 	}
-	path := []string{"v1", "children"}
 	matches := 0
 	for _, s := range sups {
 		if !inTree(s.Name) {
@@ -71,38 +90,30 @@ func (c *command) printAllChildren(ctx context.Context, root string, query url.V
 	selected := func(ch supervisor.ChildInfo) bool { return inTree(ch.Supervisor) }
 	if k, nested := supervisor.Name(root).Parent(); nested && matches == 0 { // a child or a replica set
 		selected = func(ch supervisor.ChildInfo) bool { return ch.ID == k.Child || ch.ReplicaOf == k.Child }
-		path = []string{"v1", "supervisors", string(k.Supervisor), "children"}
-	} else if root != "" && (matches <= 1 || query.Get("status") == string(supervisor.StatusEnded)) {
-		path = []string{"v1", "supervisors", root, "children"}
+		filter.Supervisor = k.Supervisor
+	} else if root != "" && (matches <= 1 || filter.Status == supervisor.StatusEnded) {
+		filter.Supervisor = supervisor.Name(root)
 	}
-	mustExist := root != "" && matches == 0 && len(query) == 0
-	all, err := c.pages(ctx, "children", query, path...)
-	if err != nil {
-		return err
-	}
-	listed := []json.RawMessage{}
-	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "DETAIL"}}
-	for _, raw := range all {
-		var ch supervisor.ChildInfo
-		if err := json.Unmarshal(raw, &ch); err != nil {
-			return fmt.Errorf("decode response: %w", err)
-		}
+	children, raw, err := c.selectChildren(ctx, filter, func(ch supervisor.ChildInfo) bool {
 		// A running nested supervisor is represented by its children.
-		if selected(ch) && (ch.Type != supervisor.TypeSupervisor || ch.Status != supervisor.StatusRunning) {
-			listed, rows = append(listed, raw), append(rows, psRow(ch))
-		}
-	}
-	if mustExist && len(listed) == 0 {
-		return fmt.Errorf("there is no supervisor, replica set or child %q", root)
-	}
-	if c.output == "table" {
-		return table(c.Out, rows)
-	}
-	body, err := json.Marshal(map[string]any{"children": listed, "next": ""})
-	if err != nil {
+		return selected(ch) && (ch.Type != supervisor.TypeSupervisor || ch.Status != supervisor.StatusRunning)
+	})
+	mustExist := root != "" && matches == 0 && filter.Node == "" && filter.Status == ""
+	switch {
+	case err != nil:
 		return err
+	case mustExist && len(children) == 0:
+		return fmt.Errorf("there is no supervisor, replica set or child %q", root)
+	case c.output == "json":
+		return c.printJSONList("children", raw)
+	case len(children) == 0:
+		c.warnOfUnknownNode(ctx, filter.Node)
 	}
-	return writeIndented(c.Out, body)
+	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "DETAIL"}}
+	for _, ch := range children {
+		rows = append(rows, psRow(ch))
+	}
+	return table(c.Out, rows)
 }
 
 func psRow(ch supervisor.ChildInfo) []string {

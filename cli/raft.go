@@ -59,7 +59,6 @@ func (c *command) printPeers(cmd *cobra.Command, ans client.Answer) error {
 	}
 	states := map[supervisor.NodeName]string{} // an agent does not look at the servers
 	if cl, err := c.cluster(); err == nil {
-		defer cl.Close()
 		var l struct{ Nodes []supervisor.NodeInfo }
 		if cl.Get(cmd.Context(), &l, url.Values{"consistency": {"stale"}}, "v1", "nodes") == nil {
 			for _, n := range l.Nodes {

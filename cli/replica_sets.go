@@ -4,35 +4,28 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
 // maxConcurrent bounds the requests that one command sends at the same time.
 const maxConcurrent = 16
 
-// fetchChildren reads all pages of a list of children.
-func (c *command) fetchChildren(ctx context.Context, query url.Values, path ...string) ([]supervisor.ChildInfo, error) {
-	all, err := c.pages(ctx, "children", query, path...)
-	children := make([]supervisor.ChildInfo, len(all))
-	for i, raw := range all {
-		if err := json.Unmarshal(raw, &children[i]); err != nil {
-			return nil, fmt.Errorf("decode response: %w", err)
-		}
-	}
-	return children, err
+// members returns the child with the given key, or the replicas of the set with that key.
+func (c *command) members(ctx context.Context, k supervisor.Key) ([]supervisor.ChildInfo, []json.RawMessage, error) {
+	return c.selectChildren(ctx, api.ChildFilter{Supervisor: k.Supervisor}, func(ch supervisor.ChildInfo) bool {
+		return ch.ID == k.Child || ch.ReplicaOf == k.Child
+	})
 }
 
 // replicas returns the members of a replica set, or none if there is no such set.
 func (c *command) replicas(ctx context.Context, sup, set string) ([]supervisor.ChildInfo, error) {
-	children, err := c.fetchChildren(ctx, url.Values{}, "v1", "supervisors", sup, "children")
+	children, err := fetch(ctx, c, with((*api.Client).Children, supervisor.Name(sup)))
 	return slices.DeleteFunc(children, func(ch supervisor.ChildInfo) bool { return string(ch.ReplicaOf) != set }), err
 }
 
@@ -54,11 +47,14 @@ func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
 		if verb == "restart" && active && !*now {
 			return c.rollingRestart(ctx, sup, supervisor.RestartOptions{Set: replicas[0].ReplicaOf, MinHealthyTime: supervisor.Of(watchTime)})
 		}
-		ans, err := c.postToEach(ctx, replicas, verb, atOnce(*now))
+		method, done := (*api.Client).StopChild, "stopped"
+		if verb == "restart" {
+			method, done = (*api.Client).RestartChild, "restarted"
+		}
+		ans, err := c.forEachChild(atOnce(ctx, *now), replicas, method)
 		if err != nil {
 			return err
 		}
-		done := map[string]string{"stop": "stopped", "restart": "restarted"}[verb]
 		return c.printAnswer(ans, c.printsLine("%s/%s: %d %s", sup, set, len(replicas), done))
 	}
 }
@@ -89,13 +85,10 @@ func isDown(ch supervisor.ChildInfo) bool {
 	return ch.Status == supervisor.StatusStopped || ch.Status == supervisor.StatusExited
 }
 
-// postToEach performs an operation on several children and returns the responses as one list.
-func (c *command) postToEach(ctx context.Context, children []supervisor.ChildInfo, verb string, query url.Values) (client.Answer, error) {
-	cl, err := c.cluster()
-	if err != nil {
-		return client.Answer{}, err
-	}
-	defer cl.Close()
+// forEachChild calls a method for several children and returns the responses as one list.
+func (c *command) forEachChild(
+	ctx context.Context, children []supervisor.ChildInfo, method func(*api.Client, context.Context, supervisor.Key) error,
+) (client.Answer, error) {
 	bodies, errs := make([]json.RawMessage, len(children)), make([]error, len(children))
 	slots := make(chan struct{}, maxConcurrent)
 	var wg sync.WaitGroup
@@ -103,9 +96,10 @@ func (c *command) postToEach(ctx context.Context, children []supervisor.ChildInf
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			path := append(childPath(string(ch.Supervisor), string(ch.ID)), verb)
-			ans, err := cl.Do(ctx, client.Request{Method: http.MethodPost, Path: path, Query: query})
-			bodies[i], errs[i] = ans.Body, err
+			r, err := send(ctx, c, action(method, supervisor.Key{Supervisor: ch.Supervisor, Child: ch.ID}))
+			if errs[i] = err; err == nil {
+				bodies[i] = r.pages[0].Body
+			}
 		})
 	}
 	wg.Wait()

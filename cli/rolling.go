@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -17,7 +18,6 @@ func (c *command) restartFromClient(ctx context.Context, sup string, watch time.
 	if err != nil {
 		return err
 	}
-	defer cl.HTTP().Close()
 	info, err := cl.Supervisor(ctx, supervisor.Name(sup))
 	if err != nil {
 		return err
@@ -38,7 +38,7 @@ func (c *command) restartFromClient(ctx context.Context, sup string, watch time.
 		for _, ch := range batch {
 			ids = append(ids, ch.ID)
 		}
-		if _, err = c.postToEach(ctx, batch, "restart", nil); err == nil {
+		if _, err = c.forEachChild(ctx, batch, (*api.Client).RestartChild); err == nil {
 			err = c.watch(ctx, sup, ids, watch)
 		}
 		if left -= len(batch); err != nil {

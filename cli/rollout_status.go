@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -59,15 +59,15 @@ func describeValues(values []supervisor.FieldChange, reveal bool) string {
 
 // showProgress prints the progress of a supervisor's rollout to stderr until stop is called. Quick
 // operations print nothing.
-func (c *command) showProgress(ctx context.Context, cl *client.Client, sup string) (stop func()) {
+func (c *command) showProgress(ctx context.Context, sup string) (stop func()) {
 	const delay, interval = 2 * time.Second, 500 * time.Millisecond
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := ""
 		for wait(ctx, delay); ctx.Err() == nil && c.output == "table"; wait(ctx, interval) {
-			var s supervisor.Info
-			if cl.Get(ctx, &s, nil, "v1", "supervisors", sup) != nil {
+			s, err := fetch(ctx, c, with((*api.Client).Supervisor, supervisor.Name(sup)))
+			if err != nil {
 				continue
 			}
 			if line, _ := notReady(s); line != "" && line != shown {
@@ -80,9 +80,4 @@ func (c *command) showProgress(ctx context.Context, cl *client.Client, sup strin
 		cancel()
 		wg.Wait()
 	}
-}
-
-func (c *command) doWithProgress(ctx context.Context, cl *client.Client, sup string, r client.Request) (client.Answer, error) {
-	defer c.showProgress(ctx, cl, sup)()
-	return cl.Do(ctx, r)
 }

@@ -1,22 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"os/signal"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -44,40 +42,31 @@ func (c *command) restartAll() *cobra.Command {
 	return cmd
 }
 
-func failedWith(err error, codes ...supervisor.Code) bool {
-	var p *client.Problem
-	return errors.As(err, &p) && slices.Contains(codes, supervisor.Code(p.Code))
-}
-
 // rollingRestart runs a server-side restart and cancels it if the command is interrupted.
 func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.RestartOptions) error {
 	cl, err := c.cluster()
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	r := supRequest(http.MethodPost, sup, "restart")
-	r.Key = rand.Text()
-	if r.Body, err = json.Marshal(o); err != nil {
-		return err
-	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ans, err := c.doWithProgress(ctx, cl, sup, r)
+	key := rand.Text()
+	stopProgress := c.showProgress(ctx, sup)
+	r, err := send(ctx, c, func(cl *api.Client, ctx context.Context) (supervisor.RolloutInfo, error) {
+		return cl.RollingRestart(api.WithIdempotencyKey(ctx, key), supervisor.Name(sup), o)
+	})
+	stopProgress()
 	if err != nil && ctx.Err() != nil {
 		stop() // a second signal ends the command
 		cancel := supRequest(http.MethodPost, sup, "cancel")
-		cancel.Query = url.Values{"request": {r.Key}}
+		cancel.Query = url.Values{"request": {key}}
 		if _, err := cl.Do(context.WithoutCancel(ctx), cancel); err != nil {
 			return fmt.Errorf("interrupted, but the restart was not cancelled: %w", err)
 		}
 		return fmt.Errorf("interrupted; the restart of %s was cancelled", sup)
 	}
-	var info supervisor.RolloutInfo
-	if err == nil {
-		err = ans.Into(&info)
-	}
-	switch {
+	info := r.value
+	switch err := cmp.Or(err, r.decodeErr); {
 	case err != nil:
 		return err
 	case info.Total == 0:
@@ -86,7 +75,7 @@ func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.R
 		return fmt.Errorf("no child of %s was restarted: no node is eligible to run them again", sup)
 	}
 	skipped := when(info.Skipped > 0, fmt.Sprintf(", %d skipped (stopped, or no eligible node)", info.Skipped))
-	return c.printAnswer(ans, c.printsLine("%s%s: %d restarted%s", sup, when(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
+	return c.printAnswer(r.pages[0], c.printsLine("%s%s: %d restarted%s", sup, when(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
 }
 
 func (c *command) cancelRollout() *cobra.Command {
@@ -96,7 +85,8 @@ func (c *command) cancelRollout() *cobra.Command {
 			"may finish. Children that were already replaced keep the new spec; to revert those too, use\n" +
 			"sup rollback or apply the previous manifest.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), supRequest(http.MethodPost, args[0], "cancel"), c.printsLine("%s: rollout cancelled", args[0]))
+			return display(cmd.Context(), c, action((*api.Client).CancelRollout, supervisor.Name(args[0])),
+				c.printsLine("%s: rollout cancelled", args[0]))
 		},
 	}
 }
@@ -127,9 +117,8 @@ func (c *command) scale() *cobra.Command {
 					return err
 				}
 			}
-			return c.show(cmd.Context(), client.Request{
-				Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "sets", set, "scale"},
-				Body: fmt.Appendf(nil, `{"count":%d}`, count),
+			return display(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (any, error) {
+				return cl.Scale(ctx, childKey(sup, set), count)
 			}, c.printsLine("%s/%s: scaled to %d", sup, set, count))
 		},
 	}

@@ -64,6 +64,7 @@ children:
 	applied := s.background(t.Context(), "apply "+bad)
 	s.eventuallyPrints("sup show shop", "apply running: 0 of 2 done; now web.1")
 	s.prints(1, "scale shop/web 3", "rollout is in progress")
+	s.prints(1, "wait shop/web --timeout 100ms", "timed out")
 	s.prints(1, "wait shop --timeout 300ms", "timed out")
 	s.prints(0, "sup cancel shop")
 	if out := applied(); !strings.Contains(out, "was cancelled") {
@@ -77,7 +78,13 @@ children:
 	s.prints(0, "children show shop/web.3", "8002")
 	s.prints(1, "scale shop/migrate 2", "single child")
 	s.prints(0, "wait shop", "ready")
+	s.prints(0, "wait shop/web", "shop/web is ready")
+	s.prints(0, "wait shop/migrate -o json", `"id": "migrate"`)
+	s.prints(1, "wait shop/wbe", `no supervisor, replica set or child "shop/wbe"`)
+	s.prints(0, "children show shop/web", "shop/web.1", "shop/web.3")
+	s.prints(0, "children show shop/web -o json", `"children": [`, `"id": "web.3"`)
 	s.prints(0, "stop shop/web", "3 stopped")
+	s.prints(1, "wait shop/web", "shop/web is stopped")
 	s.prints(0, "restart shop/web", "3 restarted")
 	s.prints(0, "sup restart shop/web --watch 0", "3 restarted")
 
@@ -90,6 +97,7 @@ children:
 
 	s.run(0, "run", "job", "--wait", "--", "/bin/sh", "-c", "exit 0")
 	s.run(7, "run", "job", "--wait", "--", "/bin/sh", "-c", "exit 7")
+	s.run(137, "run", "job", "--wait", "--", "/bin/sh", "-c", "echo last output; kill -KILL $$")
 	s.prints(0, "run pool --count 2 --ready-after 1ms -- /bin/sleep 1000", "main.2")
 	s.prints(0, "scale pool 1", "pool/main")
 	s.prints(1, "nodes drain n1 --wait", "cannot move", "pool/main.1")

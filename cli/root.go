@@ -113,7 +113,7 @@ func (c *command) addOutputFlag(cmd *cobra.Command) {
 	choose(cmd, &c.output, "output", "o", "output format: table or json", "table", "json")
 }
 
-// cluster returns the transport of connect, for commands that print the API's response verbatim.
+// cluster returns the transport of connect, for requests that have no typed method.
 func (c *command) cluster() (*client.Client, error) {
 	cl, err := c.connect()
 	if err != nil {
@@ -123,7 +123,7 @@ func (c *command) cluster() (*client.Client, error) {
 }
 
 // connect returns the client that all requests of this invocation share, so that only the first
-// waits for an unresponsive address. Callers may close its transport, which stays usable.
+// waits for an unresponsive address.
 func (c *command) connect() (*api.Client, error) {
 	c.connectOnce.Do(func() { c.api, c.connectErr = c.newClient() })
 	return c.api, c.connectErr
@@ -156,28 +156,6 @@ func (c *command) newClient() (*api.Client, error) {
 		return nil, usageError{err}
 	}
 	return cl, nil
-}
-
-// show sends a request and prints the response: verbatim under -o json, otherwise with print.
-func (c *command) show(ctx context.Context, r client.Request, print func(client.Answer) error) error {
-	cl, err := c.cluster()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	ans, err := cl.Do(ctx, r)
-	if err != nil {
-		return err
-	}
-	c.warnOfOrphans(ans)
-	return c.printAnswer(ans, print)
-}
-
-func (c *command) printAnswer(ans client.Answer, print func(client.Answer) error) error {
-	if c.output == "json" && len(ans.Body) > 0 {
-		return writeIndented(c.Out, ans.Body)
-	}
-	return print(ans)
 }
 
 // group returns a command that only holds subcommands.

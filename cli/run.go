@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -106,7 +106,6 @@ func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []by
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	ans, err := cl.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
 	if err != nil {
 		return err
@@ -115,10 +114,12 @@ func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []by
 		return err
 	}
 	if replicated {
-		return c.printChildren(cmd, name, url.Values{})
+		return c.printChildren(ctx, api.ChildFilter{Supervisor: supervisor.Name(name)})
 	}
-	ans, err = cl.Do(ctx, client.Request{Method: http.MethodGet, Path: childPath(name, soleChild)})
-	if isChildNotFound(err) {
+	r, err := send(ctx, c, with((*api.Client).Child, childKey(name, soleChild)))
+	if err == nil {
+		ans = r.pages[0]
+	} else if isChildNotFound(err) {
 		if was, known := c.endedChild(ctx, name, soleChild); known {
 			ans, err = was, nil
 		}

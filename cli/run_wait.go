@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"syscall"
 
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -23,7 +27,6 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	ans, err := cl.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
 	if err == nil {
 		err = c.printWarnings(ans)
@@ -31,7 +34,7 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if err != nil {
 		return err
 	}
-	_, err = pollUntil(ctx, c, 0, []string{"v1", "supervisors", name}, func(s supervisor.Info) (string, error) {
+	_, err = pollUntil(ctx, c, 0, with((*api.Client).Supervisor, supervisor.Name(name)), func(s supervisor.Info) (string, error) {
 		return when(s.Status != supervisor.StatusStopped, fmt.Sprintf("waiting for %s; for its output: supnode logs -f %[1]s", name)), nil
 	})
 	if err != nil {
@@ -46,9 +49,28 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if ch.LastExit.Reason == supervisor.ExitNormal {
 		return err
 	}
-	failed := jobError{errors.New(eventline.Printable(name + " failed" + when(ch.LastExit.Output != "", ": "+ch.LastExit.Output))), 0}
-	if _, err := fmt.Sscanf(ch.LastExit.Detail, "exit status %d", &failed.status); err != nil || failed.status == 0 {
-		failed.status = exitRefused // killed, stopped or lost with its node
+	failure := name + " failed" + when(ch.LastExit.Output != "", ": "+ch.LastExit.Output)
+	return jobError{errors.New(eventline.Printable(failure)), jobStatus(ch.LastExit)}
+}
+
+// exitSignal finds the signal in an exit detail, where it may follow a cause such as an OOM kill.
+var exitSignal = regexp.MustCompile(`(?:^|\()signal: ([\w/ ]*\w)`)
+
+// jobStatus returns the nonzero status that a shell would report for a failed job.
+func jobStatus(exit *supervisor.Exit) (status int) {
+	const signaled, maxSignal = 128, 64
+	if _, err := fmt.Sscanf(exit.Detail, "exit status %d", &status); err == nil {
+		return cmp.Or(status, exitRefused)
 	}
-	return failed
+	if exit.Reason == supervisor.ExitKilled {
+		return signaled + int(syscall.SIGKILL)
+	}
+	if m := exitSignal.FindStringSubmatch(exit.Detail); m != nil {
+		for n := 1; n <= maxSignal; n++ {
+			if syscall.Signal(n).String() == m[1] {
+				return signaled + n
+			}
+		}
+	}
+	return exitRefused // for example, lost with its node
 }

@@ -1,11 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -13,26 +13,23 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
 func (c *command) schedules() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list [SUP]", Short: "List schedules with their next and last runs",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return takes("SUP")(cmd, args)
+		Args: optional("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.listSchedules(cmd.Context(), cmp.Or(args...))
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return c.listSchedules(cmd.Context(), args...) },
 	}
 	perChild := []*cobra.Command{
 		{
 			Use: "history SUP CHILD", Short: "List the last 50 runs, newest first", Args: takes("SUP", "CHILD"),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				path := append(childPath(args[0], args[1]), "schedule")
-				return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: path}, c.printRuns)
+				return display(cmd.Context(), c, with((*api.Client).Schedule, childKey(args[0], args[1])), c.printRuns)
 			},
 		},
 		c.scheduleAction(supervisor.ScheduleRun, "Begin a run now, even while paused", "run started"),
@@ -52,31 +49,20 @@ func (c *command) scheduleAction(action supervisor.ScheduleAction, short, result
 	return &cobra.Command{
 		Use: string(action) + " SUP CHILD", Short: short, Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r := client.Request{Method: http.MethodPost, Path: append(childPath(args[0], args[1]), "schedule", string(action))}
-			return c.show(cmd.Context(), r, c.printsLine("%s/%s: %s", args[0], args[1], result))
+			return display(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (any, error) {
+				return cl.ControlSchedule(ctx, childKey(args[0], args[1]), action)
+			}, c.printsLine("%s/%s: %s", args[0], args[1], result))
 		},
 	}
 }
 
-func (c *command) listSchedules(ctx context.Context, sup ...string) error {
-	all, err := c.pages(ctx, "schedules", url.Values{"supervisor": sup}, "v1", "schedules")
-	if err != nil {
-		return err
-	}
-	body, err := json.Marshal(map[string]any{"schedules": all})
-	if err != nil {
-		return err
-	}
-	return c.printAnswer(client.Answer{Body: body}, c.printSchedules)
+func (c *command) listSchedules(ctx context.Context, sup string) error {
+	return displayList(ctx, c, with((*api.Client).Schedules, supervisor.Name(sup)), "schedules", c.printSchedules)
 }
 
-func (c *command) printSchedules(ans client.Answer) error {
-	var list struct{ Schedules []supervisor.ScheduleInfo }
-	if err := ans.Into(&list); err != nil {
-		return err
-	}
+func (c *command) printSchedules(all []supervisor.ScheduleInfo) error {
 	rows, warned := [][]string{{"CHILD", "SCHEDULE", "STATUS", "NEXT RUN", "LAST RUN"}}, map[string]bool{"": true}
-	for _, s := range list.Schedules {
+	for _, s := range all {
 		status := string(s.Status) + when(s.Paused, ", paused") + when(s.Blocked != "", ", blocked") + when(s.Overdue > 0, ", overdue")
 		last := ""
 		if r := s.LastRun; r != nil {

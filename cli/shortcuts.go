@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -28,13 +29,8 @@ func (c *command) restart() *cobra.Command {
 	restart, resume := cmd.RunE, subcommand(c.sup(), "resume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && !strings.Contains(args[0], "/") {
-			cl, err := c.cluster()
+			s, err := fetch(cmd.Context(), c, with((*api.Client).Supervisor, supervisor.Name(args[0])))
 			if err != nil {
-				return err
-			}
-			defer cl.Close()
-			var s supervisor.Info
-			if err := cl.Get(cmd.Context(), &s, nil, "v1", "supervisors", args[0]); err != nil {
 				return err
 			}
 			if s.Status == supervisor.StatusStopped {

@@ -32,7 +32,6 @@ func (c *command) snapshot() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 			var saved backup
 			var data bytes.Buffer // a pipe cannot take back a download that fails halfway
 			if err := cl.Snapshot(cmd.Context(), func(from io.Reader) (err error) {

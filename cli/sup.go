@@ -2,17 +2,16 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -20,17 +19,13 @@ func (c *command) sup() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List supervisors", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := c.pages(cmd.Context(), "supervisors", url.Values{}, "v1", "supervisors")
-			if err != nil {
-				return err
-			}
-			return c.printSupervisors(all)
+			return displayList(cmd.Context(), c, (*api.Client).Supervisors, "supervisors", c.printSupervisors)
 		},
 	}
 	show := &cobra.Command{
 		Use: "show SUP", Short: "Show a supervisor's status and settings", Args: takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", args[0]}}, func(ans client.Answer) error {
+			return display(cmd.Context(), c, with((*api.Client).Supervisor, supervisor.Name(args[0])), func(ans client.Answer) error {
 				return c.describeSupervisor(ans, c.whyStopped(cmd.Context(), ans))
 			})
 		},
@@ -65,15 +60,8 @@ func (c *command) sup() *cobra.Command {
 			"start or apply a manifest with the same name, or the retained_bytes limit evicts them.\n" +
 			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{}
-			if now {
-				query.Set("now", "true")
-			}
-			if reason != "" {
-				query.Set("reason", reason)
-			}
-			return c.show(cmd.Context(), client.Request{
-				Method: http.MethodDelete, Path: []string{"v1", "supervisors", args[0]}, Query: query,
+			return display(atOnce(cmd.Context(), now), c, func(cl *api.Client, ctx context.Context) (any, error) {
+				return nil, cl.StopSupervisor(ctx, supervisor.Name(args[0]), reason)
 			}, c.printSupervisor)
 		},
 	}
@@ -86,20 +74,9 @@ func (c *command) sup() *cobra.Command {
 	return g
 }
 
-func (c *command) printSupervisors(all []json.RawMessage) error {
-	if c.output == "json" {
-		body, err := json.Marshal(map[string]any{"supervisors": all})
-		if err != nil {
-			return err
-		}
-		return writeIndented(c.Out, body)
-	}
+func (c *command) printSupervisors(all []supervisor.Info) error {
 	rows := [][]string{{"NAME", "STATUS", "STRATEGY", "CHILDREN", "RESTARTS", "UPTIME", "READY", "HEALTH"}}
-	for _, raw := range all {
-		var s supervisor.Info
-		if err := json.Unmarshal(raw, &s); err != nil {
-			return fmt.Errorf("decode response: %w", err)
-		}
+	for _, s := range all {
 		rows = append(rows, []string{string(s.Name), state(s), string(s.Strategy), fmt.Sprint(s.ChildCount),
 			fmt.Sprint(s.TotalRestarts), uptime(s), readyCount(s.Health), describeHealth(s.Health)})
 	}

@@ -1,16 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -19,12 +20,9 @@ const maxOutage = time.Minute
 
 // pollUntil reads a resource until check returns an error or no longer names anything to wait for,
 // and returns the last response. A timeout of 0 means no limit.
-func pollUntil[T any](ctx context.Context, c *command, timeout time.Duration, path []string, check func(T) (waiting string, err error)) (client.Answer, error) {
-	cl, err := c.cluster()
-	if err != nil {
-		return client.Answer{}, err
-	}
-	defer cl.Close()
+func pollUntil[T any](
+	ctx context.Context, c *command, timeout time.Duration, op operation[T], check func(T) (waiting string, err error),
+) (result[T], error) {
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %s", timeout))
@@ -32,22 +30,18 @@ func pollUntil[T any](ctx context.Context, c *command, timeout time.Duration, pa
 	}
 	var reached time.Time
 	for shown := "no response"; ; wait(ctx, watchEvery) {
-		ans, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: path})
+		r, err := send(ctx, c, op)
 		switch {
 		case ctx.Err() != nil:
-			return ans, fmt.Errorf("%w: %s", context.Cause(ctx), shown)
+			return r, fmt.Errorf("%w: %s", context.Cause(ctx), shown)
 		case err != nil && client.Passing(err) && time.Since(reached) < maxOutage:
 			continue
-		case err != nil:
-			return ans, err
+		case err != nil || r.decodeErr != nil:
+			return r, cmp.Or(err, r.decodeErr)
 		}
-		var v T
-		if err := ans.Into(&v); err != nil {
-			return ans, err
-		}
-		waiting, err := check(v)
+		waiting, err := check(r.value)
 		if waiting == "" || err != nil {
-			return ans, err
+			return r, err
 		}
 		if waiting != shown && c.output == "table" {
 			fmt.Fprintln(c.Err, eventline.Printable(waiting))
@@ -62,27 +56,81 @@ func (c *command) waitReady() *cobra.Command {
 		Use: "wait SUP", Short: "Wait until a supervisor's rollout is over and its children are ready", Args: takes("SUP"),
 		Long: "Wait until no rollout is running and all children in the supervisor's tree are ready, except\n" +
 			"those that were stopped or have finished. The exit status is 1 if the last rollout failed or\n" +
-			"was cancelled, if the supervisor or all its children are stopped, or after --timeout.",
+			"was cancelled, if the supervisor or all its children are stopped, or after --timeout.\n\n" +
+			"With SUP/ID, only that replica set or child must be ready.",
 		Example: "  supnode wait shop --timeout 5m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if timeout < 0 {
 				return usagef("--timeout %s: must not be negative", timeout)
 			}
-			ans, err := pollUntil(cmd.Context(), c, timeout, []string{"v1", "supervisors", args[0]}, notReady)
+			name := supervisor.Name(args[0])
+			r, err := pollUntil(cmd.Context(), c, timeout, with((*api.Client).Supervisor, name), notReady)
+			if k, nested := name.Parent(); nested && failedWith(err, supervisor.CodeSupervisorNotFound) {
+				return c.waitForSet(cmd.Context(), k, timeout)
+			}
 			if err != nil {
 				return err
 			}
-			var s supervisor.Info
-			if err := ans.Into(&s); err != nil {
-				return err
-			}
-			caveat := when(s.Health.Crashing+s.Health.Stopped > 0, "; health: "+describeHealth(s.Health))
-			return c.printAnswer(ans, c.printsLine("%s is ready%s", args[0], caveat))
+			h := r.value.Health
+			caveat := when(h.Crashing+h.Stopped > 0, "; health: "+describeHealth(h))
+			return c.printAnswer(r.pages[0], c.printsLine("%s is ready%s", name, caveat))
 		},
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait (default: no limit)")
 	c.addClientFlags(cmd)
 	return cmd
+}
+
+// waitForSet waits for a replica set or a child. It also waits for the supervisor's rollout, which
+// may not have reached the set yet.
+func (c *command) waitForSet(ctx context.Context, k supervisor.Key, timeout time.Duration) error {
+	var members []supervisor.ChildInfo
+	var raw []json.RawMessage
+	_, err := pollUntil(ctx, c, timeout, with((*api.Client).Supervisor, k.Supervisor), func(s supervisor.Info) (string, error) {
+		s.Health = &supervisor.Health{} // other children do not matter
+		waiting, err := notReady(s)
+		if waiting != "" && s.Status == supervisor.StatusRunning || err != nil {
+			return waiting, err
+		}
+		switch members, raw, err = c.members(ctx, k); {
+		case err != nil && client.Passing(err):
+			return err.Error(), nil // the next poll handles the outage
+		case err != nil:
+			return "", err
+		case len(members) == 0:
+			return "", fmt.Errorf("there is no supervisor, replica set or child %q", k)
+		}
+		return membersNotReady(k, members)
+	})
+	if err != nil {
+		return err
+	}
+	if c.output == "json" {
+		return c.printJSONList("children", raw)
+	}
+	_, err = fmt.Fprintf(c.Out, "%s is ready\n", k)
+	return err
+}
+
+// membersNotReady counts ready and desired children by the rules of supervisor.Health.
+func membersNotReady(k supervisor.Key, members []supervisor.ChildInfo) (string, error) {
+	var ready, unready, stopped int
+	for _, ch := range members {
+		failed := ch.LastExit != nil && ch.LastExit.Reason == supervisor.ExitError && !ch.LastExit.BeforeChange
+		switch {
+		case ch.Status == supervisor.StatusStopped:
+			stopped++
+		case ch.Schedule != nil, ch.Status == supervisor.StatusPassive, ch.Status == supervisor.StatusExited && !failed:
+		case ch.Status == supervisor.StatusRunning:
+			ready++
+		default:
+			unready++
+		}
+	}
+	if stopped > 0 && ready+unready == 0 {
+		return "", fmt.Errorf("%s is stopped", k)
+	}
+	return when(unready > 0, fmt.Sprintf("%s: %d of %d ready", k, ready, ready+unready)), nil
 }
 
 func notReady(s supervisor.Info) (string, error) {
@@ -111,34 +159,33 @@ func (c *command) waitsForDrain(cmd *cobra.Command) {
 		if !*waits {
 			return run(cmd, args)
 		}
-		return c.drainAndWait(cmd.Context(), args[0])
+		return c.drainAndWait(cmd.Context(), supervisor.NodeName(args[0]))
 	}
 }
 
-func (c *command) drainAndWait(ctx context.Context, node string) error {
-	cl, err := c.cluster()
+func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) error {
+	cl, err := c.connect()
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	moving, err := c.fetchChildren(ctx, url.Values{"node": {node}}, "v1", "children")
+	moving, err := cl.FindChildren(ctx, api.ChildFilter{Node: node})
 	if err == nil {
-		_, err = cl.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "nodes", node, "drain"}})
+		err = cl.StartDrain(ctx, node)
 	}
 	if err != nil {
 		return err
 	}
-	ans, err := pollUntil(ctx, c, c.timeout, []string{"v1", "nodes", node}, func(n supervisor.NodeInfo) (string, error) {
+	r, err := pollUntil(ctx, c, c.timeout, with((*api.Client).Node, node), func(n supervisor.NodeInfo) (string, error) {
 		if waiting, err := notEmpty(n); waiting != "" || err != nil {
 			return waiting, err
 		}
 		for ; len(moving) > 0; moving = moving[1:] {
-			ch := supervisor.ChildInfo{Supervisor: moving[0].Supervisor, ID: moving[0].ID}
-			switch err := cl.Get(ctx, &ch, nil, childPath(string(ch.Supervisor), string(ch.ID))...); {
+			k := supervisor.Key{Supervisor: moving[0].Supervisor, Child: moving[0].ID}
+			switch ch, err := cl.Child(ctx, k); {
 			case err != nil && client.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
-				return fmt.Sprintf("%s: waiting for %s/%s to start", node, ch.Supervisor, ch.ID), nil
+				return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
 			case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:
-				return "", fmt.Errorf("%s is empty, but %s/%s is not running elsewhere (status: %s)", node, ch.Supervisor, ch.ID, ch.Status)
+				return "", fmt.Errorf("%s is empty, but %s is not running elsewhere (status: %s)", node, k, ch.Status)
 			}
 		}
 		return "", nil
@@ -146,7 +193,7 @@ func (c *command) drainAndWait(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	return c.printAnswer(ans, c.printsLine("%s is drained", node))
+	return c.printAnswer(r.pages[0], c.printsLine("%s is drained", node))
 }
 
 // maxStaying is the number of unmovable children that the API lists for a node.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -29,11 +29,10 @@ func addWatchFlag(cmd *cobra.Command, d *time.Duration) {
 // watch returns an error if one of the listed children (any child, if only is empty) exits within
 // d. A failed status request does not count as a failure.
 func (c *command) watch(ctx context.Context, sup string, only []supervisor.ChildID, d time.Duration) error {
-	cl, err := c.cluster()
+	cl, err := c.connect()
 	if err != nil || d <= 0 {
 		return err
 	}
-	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, d+watchTime)
 	defer cancel()
 	next := time.NewTicker(watchEvery)
@@ -52,9 +51,9 @@ func (c *command) watch(ctx context.Context, sup string, only []supervisor.Child
 }
 
 // ended returns the children's failures as died, and a failed request as err.
-func ended(ctx context.Context, cl *client.Client, sup string, only []supervisor.ChildID) (died, err error) {
-	var now supervisor.Info
-	if err := cl.Get(ctx, &now, nil, "v1", "supervisors", sup); err != nil {
+func ended(ctx context.Context, cl *api.Client, sup string, only []supervisor.ChildID) (died, err error) {
+	now, err := cl.Supervisor(ctx, supervisor.Name(sup))
+	if err != nil {
 		return nil, err
 	}
 	stopped := now.Status == supervisor.StatusStopped && now.Reason == supervisor.ReasonMaxRestartsExceeded
@@ -62,8 +61,8 @@ func ended(ctx context.Context, cl *client.Client, sup string, only []supervisor
 	if stopped {
 		query.Set("status", string(supervisor.StatusEnded))
 	}
-	var page struct{ Children []supervisor.ChildInfo }
-	err = cl.Get(ctx, &page, query, "v1", "supervisors", sup, "children")
+	var page struct{ Children []supervisor.ChildInfo } // one page keeps each poll cheap
+	err = cl.HTTP().Get(ctx, &page, query, "v1", "supervisors", sup, "children")
 	if !stopped {
 		return errors.Join(failures(sup, page.Children, only)...), err
 	}

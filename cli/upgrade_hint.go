@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+const upgradeHint = "the node may run an older version of supnode; upgrade all nodes, then run supnode cluster upgrade"
+
+// needsUpgrade reports whether a node rejected a route, parameter or field that this version has.
+func needsUpgrade(err error) bool {
+	p, _ := errors.AsType[*client.Problem](err)
+	if file, ok := errors.AsType[refusedFile](err); ok {
+		p = file.problem
+	}
+	if p == nil {
+		return false
+	}
+	// Released nodes mark unknown names only in the message.
+	return failedWith(p, "not_found", "method_not_allowed") || slices.ContainsFunc(p.Errors, func(e client.Wrong) bool {
+		return strings.HasPrefix(e.Message, "unknown parameter ") || strings.HasPrefix(e.Message, "unknown field ") &&
+			(hasField(reflect.TypeFor[supervisor.Spec](), e.Location) || hasField(reflect.TypeFor[supervisor.ChildSpec](), e.Location))
+	})
+}
+
+// hasField reports whether a JSON path such as children[0].count exists in t, which tells a new
+// field from a typo.
+func hasField(t reflect.Type, path string) bool {
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	name, rest, _ := strings.Cut(path, ".")
+	if name, _, _ = strings.Cut(name, "["); name == "args" && rest != "" {
+		return hasField(reflect.TypeFor[supervisor.ExecArgs](), rest)
+	}
+	for f := range t.Fields() {
+		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag == name {
+			return rest == "" || hasField(f.Type, rest)
+		}
+	}
+	return false
+}
