@@ -23,7 +23,7 @@ func TestCallsAndCasts(t *testing.T) {
 	want(t, "5 + 2", n, 7)
 	_, err = r.run(ref, func(c *actor.Context, s *state) (int, error) { return 0, errors.New("not today") })
 	if err == nil || err.Error() != "not today" {
-		t.Errorf("the handler's error came as %v", err)
+		t.Errorf("handler error: got %v", err)
 	}
 	n, err = add.Call(context.Background(), ref, 1) // with the default deadline
 	wantErr(t, err, nil)
@@ -124,7 +124,7 @@ func TestRule_S14a_InitOutcomes(t *testing.T) {
 		ended        string
 	}{
 		{"error", "no such table", "ended w 1 error in init"},
-		{"nil pointer", "nil *actor_test.mishap returned as a non-nil error", "ended w 1 error in init"},
+		{"nil pointer", "nil *actor_test.nilPanicError returned as a non-nil error", "ended w 1 error in init"},
 		{"stop", "Stop was called during init", "ended w 1 normal in init"},
 		{"panic", "panic in init: init went wrong", "ended w 1 error in init"},
 		{"hang", "init did not return within 1s", "ended w 1 error in init"},
@@ -264,7 +264,7 @@ func TestRule_S14_HangingHandlerIsReported(t *testing.T) {
 	}
 	wantErr(t, note.Cast(t.Context(), ref, 1), actor.ErrGone)
 	if err := r.s.Spawn(r.spec("w", 2)); err == nil {
-		t.Error("something replaced a hanging child")
+		t.Error("a hanging child was replaced")
 	}
 	want(t, "events", len(r.all()), 1)
 	end <- true
@@ -332,7 +332,7 @@ func TestDeadlocksAreDetected(t *testing.T) {
 	a, b, c := r.spawn("a", 1), r.spawn("b", 2), r.spawn("c", 3)
 	calling := func(to actor.Ref, then func(*actor.Context, *state) (int, error)) func(*actor.Context, *state) (int, error) {
 		return func(c *actor.Context, s *state) (int, error) {
-			ctx, cancel := context.WithTimeout(c, time.Minute) // made from it
+			ctx, cancel := context.WithTimeout(c, time.Minute) // a derived context
 			defer cancel()
 			return do.Call(ctx, to, doing{then})
 		}
@@ -344,7 +344,7 @@ func TestDeadlocksAreDetected(t *testing.T) {
 	n, err := r.run(a, calling(b, calling(c, func(*actor.Context, *state) (int, error) { return 3, nil })))
 	wantErr(t, err, nil)
 	want(t, "a chain without a ring", n, 3)
-	// Afterwards they are not in anybody's chain.
+	// After the call returns, they are no longer part of a call chain.
 	n, err = r.run(c, calling(b, calling(a, func(*actor.Context, *state) (int, error) { return 4, nil })))
 	wantErr(t, err, nil)
 	want(t, "the other way round", n, 4)
@@ -402,7 +402,7 @@ func TestMessagesWithoutHandler(t *testing.T) {
 	n, err := add.Call(r.bounded(), ref, 1)
 	wantErr(t, err, nil)
 	want(t, "the actor goes on", n, 1)
-	// The same name with another type is not taken for it.
+	// A message with the same name but another type does not match.
 	twin := actor.DefineCall[string, int]("test.add")
 	_, err = twin.Call(r.bounded(), ref, "1")
 	wantErr(t, err, actor.ErrUnhandled)
@@ -440,8 +440,8 @@ func TestJSON(t *testing.T) {
 	wantErr(t, err, actor.ErrDeadlock)
 }
 
-// What goes to another node is written before the actor's next handler changes it, and code of a behavior that panics as it
-// is asked for words or JSON ends at most that actor.
+// A remote reply is encoded before the next handler can modify it. A panic in an Error or marshal
+// method stops at most that actor.
 func TestRepliesAreEncodedBeforeTheNextMessage(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
@@ -465,13 +465,13 @@ func TestRepliesAreEncodedBeforeTheNextMessage(t *testing.T) {
 	}
 	_, err := call("test.fuss", "{}")
 	if err == nil || !strings.Contains(err.Error(), "panic while decoding the value: read me not") {
-		t.Errorf("a value that panics as it is read: %v", err)
+		t.Errorf("panic while decoding the request: %v", err)
 	}
 	want(t, "ended", len(r.ends), 0)
 	_, err = call("test.show", "false")
 	var p *actor.PanicError
 	if !errors.As(err, &p) || p.Value != "write me not" || !strings.Contains(r.exit("w", 1).Detail, "write me not") {
-		t.Errorf("an answer that panics as it is written: %v", err)
+		t.Errorf("panic while encoding the reply: %v", err)
 	}
 }
 
@@ -502,12 +502,12 @@ func TestRule_A2_ClosedGateStopsEverything(t *testing.T) {
 	})
 	ref := r.spawn("w", 1)
 	_, err := r.run(ref, func(c *actor.Context, s *state) (int, error) { set(false); return 1, nil })
-	wantErr(t, err, actor.ErrOutcomeUnknown) // the reply does not leave
+	wantErr(t, err, actor.ErrOutcomeUnknown) // the reply is withheld
 	note.Cast(t.Context(), ref, 1)
 	want(t, "the next dispatch ends it", r.exit("w", 1).Reason, actor.Killed)
 }
 
-// A child that dies at once is never a child that runs: its start is told first, and then its end.
+// A child that exits immediately is reported as started first and as exited afterwards.
 func TestWatcherIsNotifiedBeforeFirstMessage(t *testing.T) {
 	r := newRig(t)
 	for inc := 1; inc <= 200; inc++ {
@@ -543,7 +543,7 @@ func TestWaitingCallCanBeCanceled(t *testing.T) {
 	want(t, "work that nobody waits for is not started", n, 1)
 }
 
-// What a panic says may be as long as it likes: the caller and the log get its beginning, and the stack.
+// A long panic value is truncated, so that the caller and the log still get the stack.
 func TestLongPanicKeepsItsStack(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)

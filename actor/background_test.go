@@ -37,7 +37,8 @@ func TestBackgroundFailureCrashesTheActor(t *testing.T) {
 	}
 }
 
-// It is asked to stop with the actor, whose Terminate does not wait for it, and the actor has not ended before it has returned.
+// Background work is canceled when the actor stops. Terminate does not wait for it, but the exit
+// does.
 func TestExitWaitsForBackgroundWork(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
@@ -57,13 +58,13 @@ func TestExitWaitsForBackgroundWork(t *testing.T) {
 	<-stopped
 	want(t, "Terminate", <-r.ends, actor.Shutdown)
 	if r.has("ended w 1 shutdown") {
-		t.Error("it has ended, and its code runs")
+		t.Error("the exit was reported while background work was running")
 	}
 	close(done)
 	want(t, "reason", r.exit("w", 1).Reason, actor.Shutdown)
 }
 
-// What does not return when it is killed is told as hanging (S14), though no handler runs.
+// Background work that ignores a kill is reported as hanging (S14), even if no handler is running.
 func TestRule_S14_HungBackgroundWorkIsReported(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
@@ -80,7 +81,7 @@ func TestRule_S14_HungBackgroundWorkIsReported(t *testing.T) {
 	want(t, "reason", r.exit("w", 1).Reason, actor.Killed)
 }
 
-// From beside the handlers an actor is called as from outside: nothing waits for it there. Refs work as they are.
+// Background work can call its own actor without a deadlock, and can use unbound refs.
 func TestCallsFromBackgroundWork(t *testing.T) {
 	r := newRig(t)
 	w := r.spawn("w", 1)
@@ -134,7 +135,7 @@ func TestTimers(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour + 2*time.Second)
-		noted(1222) // a handler that takes long finds one message, not 1200
+		noted(1222) // ticks coalesce behind a slow handler
 		time.Sleep(2 * time.Second)
 		noted(12222)
 		cancel()
@@ -145,7 +146,7 @@ func TestTimers(t *testing.T) {
 		r.exit("w", 1)
 		w = r.spawn("w", 2)
 		time.Sleep(time.Minute)
-		noted(0) // they have ended with their incarnation
+		noted(0) // canceled with their incarnation
 		r.s.Close()
 	})
 }
@@ -220,7 +221,7 @@ func TestLaterAnswers(t *testing.T) {
 	got := make(chan string, 1)
 	call(func(n int, err error) { got <- fmt.Sprint(n, err) })
 	answer := <-answers
-	if n, err := add.Call(r.bounded(), w, 2); n != 2 || err != nil { // it goes on meanwhile
+	if n, err := add.Call(r.bounded(), w, 2); n != 2 || err != nil { // the actor keeps handling messages
 		t.Fatal(n, err)
 	}
 	answer(5, nil)

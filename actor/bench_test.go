@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// Each benchmark has its bare limit, a channel or a goroutine, beside it in the same run.
+// Each benchmark has a baseline in the same run: a channel or a goroutine.
 
 var (
 	tick   = actor.DefineCast[*int]("bench.tick")
@@ -48,7 +48,7 @@ func benchRef(b *testing.B, s *actor.System, i int) actor.Ref {
 	return ref
 }
 
-// casts has pairs of senders and receivers; a sender that meets a full mailbox yields.
+// casts runs pairs of senders and receivers. A sender yields if the mailbox is full.
 func casts(b *testing.B, pairs int) {
 	s := benchSystem(b)
 	var refs []actor.Ref
@@ -140,8 +140,8 @@ func BenchmarkChannelRoundTrip(b *testing.B) {
 	<-done
 }
 
-// BenchmarkRatios sets calls and casts against channels in turns, so that what else the machine does meets both, and reports
-// the best of each kind as a ratio (G9).
+// BenchmarkRatios alternates calls and casts with channels, so that background load affects both,
+// and reports the ratio of the best times (G9).
 func BenchmarkRatios(b *testing.B) {
 	const turns, each = 12, 20_000
 	s := benchSystem(b)
@@ -192,7 +192,7 @@ func BenchmarkRatios(b *testing.B) {
 				ping.Call(ctx, refs[0], 1)
 			}
 		}, func() { bareCalls(each) }},
-		{"parts/channel", func() { // what a call cannot do without: it can be cancelled, and the clock is read for its deadline and twice for the lease
+		{"parts/channel", func() { // the minimum for a call: cancellation and three clock reads (one for the deadline, two for the lease)
 			ask, reply := make(chan any), make(chan any, 1)
 			go func() {
 				for n := range ask {
@@ -244,7 +244,7 @@ func bareCalls(n int) {
 	close(ask)
 }
 
-// clock is what was read last.
+// clock holds the last clock reading.
 var clock time.Duration
 
 func BenchmarkSpawn(b *testing.B) {
@@ -281,8 +281,8 @@ func BenchmarkGoroutine(b *testing.B) {
 	all.Wait()
 }
 
-// An actor at rest, once it has handled a message, costs about 250 bytes, its key included; the bound is the goal (G7). There
-// is no init timeout here: when the runtime frees a timer that was stopped is its own affair.
+// An idle actor that has handled a message costs about 250 bytes, including its key (G7). There is
+// no init timeout, because the runtime frees stopped timers lazily.
 func TestIdleActorIsSmall_G7(t *testing.T) {
 	const n, idleBound = 20_000, 300
 	s := benchSystem(t)

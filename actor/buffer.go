@@ -36,7 +36,7 @@ func (b *buffers) get() *buffer {
 	return &buffer{s: make([]envelope, 0, 4)}
 }
 
-// getLarge is get for many messages.
+// getLarge returns a buffer for a large batch.
 func (b *buffers) getLarge() *buffer {
 	select {
 	case f := <-b.large:

@@ -8,7 +8,7 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// With Options.Encode a test on one node finds what would break between two.
+// Options.Encode lets a single-node test find messages that would fail between nodes.
 func TestEncodedMessages(t *testing.T) {
 	r := newRig(t, func(o *actor.Options) { o.Encode = true })
 	ref := r.spawn("w", 1)
@@ -26,18 +26,19 @@ func TestEncodedMessages(t *testing.T) {
 			t.Errorf("a message with a function: %v", err)
 		}
 	}
-	// An answer is the caller's own.
+	// The caller gets a copy of the reply.
 	first, err := show.Call(r.bounded(), ref, true)
 	wantErr(t, err, nil)
 	if seen, ok := first.(map[int]int); !ok || seen != nil {
-		t.Errorf("an answer in an any: %#v", first)
+		t.Errorf("reply in an interface: %#v", first)
 	}
 	if _, err := show.Call(r.bounded(), ref, false); !errors.As(err, &wrong) || !wrong.Answer {
-		t.Errorf("a struct in an any: %v", err)
+		t.Errorf("struct in an interface: %v", err)
 	}
 }
 
-// A handler that answers with an error and a call without an answer are told apart, also when the handler's error is that of a call of its own.
+// Handler errors are distinct from delivery errors, even if the handler returns the delivery error
+// of a nested call.
 func TestHandlerAndDeliveryErrors(t *testing.T) {
 	for _, encode := range []bool{false, true} {
 		r := newRig(t, func(o *actor.Options) { o.Encode = encode })
@@ -61,7 +62,7 @@ func TestHandlerAndDeliveryErrors(t *testing.T) {
 	}
 }
 
-// sour answers with the error that it is asked for.
+// sour returns the requested error.
 type sour struct{}
 
 func (sour) Init(*actor.Context, actor.Args) error { return nil }

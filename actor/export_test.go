@@ -2,7 +2,7 @@ package actor
 
 import "unsafe"
 
-// What an actor at rest is made of, for the benchmark.
+// The parts of an idle actor, exported for the benchmark.
 const (
 	CellBytes = unsafe.Sizeof(cell{})
 	SlotBytes = unsafe.Sizeof(slot{})

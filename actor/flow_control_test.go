@@ -7,7 +7,7 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// The senders of another node have room of their own, are told when some of it is free again, and have no more.
+// Each remote node has its own bounded window and is notified when space becomes free.
 func TestFlowControlWindow(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)
@@ -26,12 +26,12 @@ func TestFlowControlWindow(t *testing.T) {
 	wantErr(t, note.Cast(t.Context(), ref, 1), actor.ErrBusy)
 	for i := range actor.DefaultMailbox {
 		if err := room.Cast(0, typ, nil, one); err != nil {
-			t.Fatal("beside a full mailbox", i, err)
+			t.Fatal("cast rejected while the local mailbox is full", i, err)
 		}
 	}
 	wantErr(t, room.Cast(0, typ, nil, one), actor.ErrBusy)
 	wantErr(t, room.Cast(2, typ, nil, one), actor.ErrStale)
-	want(t, "taken", room.Taken(actor.DefaultMailbox), 2) // those that were refused
+	want(t, "taken", room.Taken(actor.DefaultMailbox), 2) // the rejected casts
 	want(t, "told", len(told), 0)
 	want(t, "in vain", room.Post(), 0)
 	end <- true
@@ -39,7 +39,7 @@ func TestFlowControlWindow(t *testing.T) {
 	want(t, "taken", room.Taken(1), actor.DefaultMailbox+2)
 }
 
-// Casts whose incarnation ended before they were in its mailbox are counted, and take no room.
+// Casts to an incarnation that exited before delivery are counted and release their window space.
 func TestRemoteCastsToExitedActor(t *testing.T) {
 	r := newRig(t)
 	ref := r.spawn("w", 1)

@@ -144,7 +144,7 @@ func (c *cell) callTerminate(reason Reason) {
 // maxFrames bounds the stack of a panic.
 const maxFrames = 32
 
-// stackOfPanic is the stack of the panic that is being recovered, from where it happened up to this package.
+// stackOfPanic returns the stack of the current panic, from its origin up to this package.
 func stackOfPanic() string {
 	pcs := make([]uintptr, maxFrames+16)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(1, pcs)])

@@ -16,7 +16,7 @@ var Up = DefineCast[Ref]("actor.up")
 type monitor struct {
 	by  *cell
 	key Key
-	inc Incarnation // 0 = whichever runs
+	inc Incarnation // 0 = any incarnation
 
 	mu     sync.Mutex // guards what follows
 	over   bool

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// watch keeps what a System tells.
+// watch records a System's notifications.
 type watch struct {
 	mu     sync.Mutex // guards what follows
 	cond   *sync.Cond
@@ -65,7 +65,7 @@ func (w *watch) Hanging(k actor.Key, inc actor.Incarnation) {
 	w.add(fmt.Sprintf("hanging %s %d", k.Child, inc))
 }
 
-// wait waits until something was told; a test that waits in vain is ended by its own timeout.
+// wait blocks until a notification arrives. Only the test timeout limits it.
 func (w *watch) wait(what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -100,7 +100,7 @@ func (w *watch) all() []string {
 	return append([]string(nil), w.events...)
 }
 
-// The behavior of the tests does what messages tell it.
+// The test behavior runs the instructions in its messages.
 type doing struct {
 	fn func(c *actor.Context, s *state) (int, error)
 }
@@ -116,20 +116,20 @@ type settings struct {
 	Fail  string `json:"fail"`
 }
 
-// mishap is an error whose Error needs it to be there.
-type mishap struct{ what string }
+// nilPanicError is an error whose Error method panics on a nil receiver.
+type nilPanicError struct{ what string }
 
-func (m *mishap) Error() string { return m.what }
+func (m *nilPanicError) Error() string { return m.what }
 
-// fussy can be neither read nor written.
-type fussy struct{}
+// unencodable can be neither encoded nor decoded.
+type unencodable struct{}
 
-func (fussy) MarshalJSON() ([]byte, error) { panic("write me not") }
-func (*fussy) UnmarshalJSON([]byte) error  { panic("read me not") }
+func (unencodable) MarshalJSON() ([]byte, error) { panic("write me not") }
+func (*unencodable) UnmarshalJSON([]byte) error  { panic("read me not") }
 
 var (
-	fuss  = actor.DefineCall[fussy, int]("test.fuss")
-	show  = actor.DefineCall[bool, any]("test.show") // the state's own map
+	fuss  = actor.DefineCall[unencodable, int]("test.fuss")
+	show  = actor.DefineCall[bool, any]("test.show") // aliases the actor's state
 	do    = actor.DefineCall[doing, int]("test.do")
 	add   = actor.DefineCall[int, int]("test.add")
 	tell  = actor.DefineCast[doing]("test.tell")
@@ -157,7 +157,7 @@ func newRig(t *testing.T, change ...func(*actor.Options)) *rig {
 		case "error":
 			return nil, errors.New("no such table")
 		case "nil pointer":
-			var m *mishap
+			var m *nilPanicError
 			return nil, m
 		case "stop":
 			c.Stop(nil)
@@ -172,10 +172,10 @@ func newRig(t *testing.T, change ...func(*actor.Options)) *rig {
 		return &state{n: a.Start}, nil
 	})
 	actor.OnCall(b, do, func(c *actor.Context, s *state, d doing) (int, error) { return d.fn(c, s) })
-	actor.OnCall(b, fuss, func(*actor.Context, *state, fussy) (int, error) { return 0, nil })
+	actor.OnCall(b, fuss, func(*actor.Context, *state, unencodable) (int, error) { return 0, nil })
 	actor.OnCall(b, show, func(_ *actor.Context, s *state, good bool) (any, error) {
 		if !good {
-			return fussy{}, nil
+			return unencodable{}, nil
 		}
 		return s.seen, nil
 	})
@@ -218,7 +218,7 @@ func (r *rig) spawn(id string, inc int, args ...any) actor.Ref {
 	return r.s.Ref("s", id)
 }
 
-// run has an actor do something while the test waits.
+// run runs a function in an actor and waits for it.
 func (r *rig) run(ref actor.Ref, fn func(c *actor.Context, s *state) (int, error)) (int, error) {
 	return do.Call(r.bounded(), ref, doing{fn})
 }

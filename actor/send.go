@@ -107,7 +107,7 @@ func (s *System) call(ctx context.Context, sl *slot, inc Incarnation, from *cell
 		if inc != 0 {
 			return nil, ErrStale
 		}
-		sl.cell.CompareAndSwap(c, nil) // it has ended: wait for the next
+		sl.cell.CompareAndSwap(c, nil) // exited; wait for the next incarnation
 	}
 }
 

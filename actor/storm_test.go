@@ -14,8 +14,8 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// Callers go on while the child is stopped, killed, crashes and starts again: whatever a caller is told is true (S41), and
-// no two incarnations ever run at once.
+// While a child is stopped, killed, crashed and restarted, every call reports its true outcome
+// (S41) and incarnations never overlap.
 func TestRule_S41_StormOfRestarts(t *testing.T) {
 	r := newRig(t)
 	r.ends = make(chan actor.Reason, 100_000)
@@ -36,7 +36,7 @@ func TestRule_S41_StormOfRestarts(t *testing.T) {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Duration(rand.IntN(3)+1)*time.Millisecond)
 				_, err := do.Call(ctx, ref, doing{func(c *actor.Context, s *state) (int, error) {
 					if alive.Add(1) != 1 {
-						t.Error("two handlers at once")
+						t.Error("two handlers ran concurrently")
 					}
 					defer alive.Add(-1)
 					ran.Add(1)
@@ -82,7 +82,7 @@ func TestRule_S41_StormOfRestarts(t *testing.T) {
 	want(t, "left", r.s.Stats().Actors, 0)
 }
 
-// here is a router that knows one child elsewhere, and that all others belong to this node.
+// here is a router with one remote child. It reports all others as local.
 type here struct {
 	r    *rig
 	mu   sync.Mutex // guards casts and chain
@@ -147,7 +147,8 @@ func TestRouterDeliversRemoteMessages(t *testing.T) {
 	want(t, "the caller itself", h.hops[0], actor.Hop{Key: key("near"), Incarnation: 5})
 }
 
-// Calls share the time of their caller: where goroutines keep all cores busy an actor does not queue behind them for each of its messages.
+// A call inherits its caller's time slice, so the actor does not queue behind busy goroutines for
+// each message.
 func TestCallsAmongBusyGoroutines(t *testing.T) {
 	const calls = 10_000
 	r := newRig(t)
@@ -163,7 +164,7 @@ func TestCallsAmongBusyGoroutines(t *testing.T) {
 	defer busy.Wait()
 	defer quit.Store(true)
 	ctx := r.bounded()
-	for i := range calls { // in a slice of time there is room for thousands
+	for i := range calls { // thousands fit in one time slice
 		if _, err := add.Call(ctx, ref, 1); err != nil {
 			t.Fatalf("call %d: %v", i, err)
 		}

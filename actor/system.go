@@ -313,7 +313,7 @@ func (s *System) slot(k Key) *slot {
 	return sl
 }
 
-// known is the slot of a key, if there is one. mu is held.
+// known returns the slot of a key, or nil. mu is held.
 func (s *System) known(k Key) *slot {
 	if c := s.cells.get(k); c != nil {
 		return c.slot

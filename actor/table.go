@@ -21,7 +21,7 @@ func (t *table) get(k Key) *cell {
 	return t.others[k]
 }
 
-// add adds the cell of a key that has none.
+// add inserts a cell whose key is not in the table.
 func (t *table) add(c *cell) {
 	h := maphash.Comparable(t.seed, c.slot.key)
 	if t.byHash[h] == nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Two keys with the same hash are two children all the same.
+// Keys with the same hash remain distinct.
 func TestTableHashCollisions(t *testing.T) {
 	table := newTable()
 	named := func(id string) *cell { return &cell{slot: &slot{key: Key{Supervisor: "s", Child: id}}} }
@@ -13,12 +13,12 @@ func TestTableHashCollisions(t *testing.T) {
 	table.byHash[maphash.Comparable(table.seed, b.slot.key)] = a // as if a had b's hash
 	for _, cell := range []*cell{b, c} {
 		if found := table.get(cell.slot.key); found != nil {
-			t.Errorf("%s is found before it is there", found.slot.key)
+			t.Errorf("%s was found before it was added", found.slot.key)
 		}
 		table.add(cell)
 	}
 	if table.get(b.slot.key) != b || table.get(c.slot.key) != c || table.len() != 3 {
-		t.Errorf("of %d cells b or c is not found", table.len())
+		t.Errorf("b or c is missing among %d cells", table.len())
 	}
 	seen := map[*cell]int{}
 	table.all(func(c *cell) { seen[c]++ })
@@ -27,7 +27,7 @@ func TestTableHashCollisions(t *testing.T) {
 	}
 	delete(table.byHash, maphash.Comparable(table.seed, b.slot.key)) // a ends
 	if table.get(b.slot.key) != b {
-		t.Error("b is not found once the one with its hash has ended")
+		t.Error("b is missing after the colliding key was removed")
 	}
 	table.drop(b)
 	table.drop(c)

@@ -239,7 +239,7 @@ func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error
 	})
 	if err != nil {
 		if err = f.manifest.place(err); errors.As(err, &refusedFile{}) {
-			return err // it names the file
+			return err // the error includes the file name
 		}
 		return fmt.Errorf("%s: %w", f.File, err)
 	}

@@ -45,7 +45,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
 		switch words := cmd.Flags().Args(); {
-		case len(words) > 1 && (cmd.Name() == "run" || cmd.Flags().Lookup("id") != nil && cmd.Flags().Changed("id")): // the flag is the command's
+		case len(words) > 1 && (cmd.Name() == "run" || cmd.Flags().Lookup("id") != nil && cmd.Flags().Changed("id")): // probably meant for the child's command
 			return usagef("%w; put -- before %s to pass the remaining flags to the command", err, words[1])
 		case cmd.Name() == "apply" && strings.HasSuffix(err.Error(), " in -f"):
 			return usagef("pass files without -f; usage: %s", cmd.UseLine())
@@ -73,7 +73,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usagef("--%s %s: expected %s", bad.GetFlag().Name, bad.GetValue(), want)
 }
 
-// within refuses a number that is out of a flag's bounds.
+// within returns a usage error if a flag's value is out of range.
 func within(flag string, n, least, most int) error {
 	if n < least || n > most {
 		return usagef("--%s %d: must be between %d and %d", flag, n, least, most)

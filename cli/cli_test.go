@@ -19,7 +19,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// cluster is a node that gives the answers of a script.
+// cluster is a fake node with scripted responses.
 type cluster struct {
 	answers map[string]string // "METHOD path?query" → "STATUS body"
 	asked   []string          // with bodies
@@ -52,8 +52,8 @@ func run(t *testing.T, line, stdin string) (status int, stdout, stderr string) {
 	return status, out.String(), err.String()
 }
 
-// TestCommands runs scripts. In them "= METHOD path" lines say what the cluster answers, a "$ supnode …" line is run, and
-// what it asks and prints is golden.
+// TestCommands runs golden scripts. A "= METHOD path" line defines a response. A "$ supnode …" line
+// is run, and its requests and output are compared with the lines that follow.
 func TestCommands(t *testing.T) { expect.Scripts(t, "testdata/*.txt", play) }
 
 func play(t *testing.T, script string) string {
@@ -82,7 +82,7 @@ func play(t *testing.T, script string) string {
 			status, stdout, stderr := run(t, strings.TrimPrefix(line, "$ supnode"), stdin)
 			fmt.Fprintln(&out, line)
 			for _, a := range c.asked {
-				fmt.Fprintln(&out, "asks:   "+a)
+				fmt.Fprintln(&out, "sent:   "+a)
 			}
 			for _, text := range []struct{ name, text string }{{"stdout: ", stdout}, {"stderr: ", stderr}} {
 				for l := range strings.Lines(strings.ReplaceAll(text.text, s.URL, "http://NODE")) {
@@ -123,7 +123,7 @@ func TestAddressesAreTriedInOrder(t *testing.T) {
 	}
 }
 
-// A restart takes as long as its child; who says how long to wait waits no longer.
+// A restart waits for the child, but no longer than --timeout.
 func TestRestartHonorsTimeout(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
@@ -182,7 +182,7 @@ func TestConfigCheckStartsNothing(t *testing.T) {
 		}
 	}
 	if entries, _ := os.ReadDir(dir); len(entries) != 1 {
-		t.Errorf("something was made: %v", entries)
+		t.Errorf("unexpected files were created: %v", entries)
 	}
 }
 
@@ -236,7 +236,7 @@ func (w *watched) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// An id of another cluster is beyond the newest event of this one: it is told, and what there is is printed.
+// An event ID beyond the newest one prints a notice, followed by the retained events.
 func TestForeignEventID(t *testing.T) {
 	t.Parallel()
 	gone := `410 {"title":"Events are no longer retained","status":410,"detail":"event 900 is of another history","code":"events_compacted","bound":3}`

@@ -55,7 +55,7 @@ func (c *command) completes(cmd *cobra.Command) {
 	}
 }
 
-// named asks the cluster for a list, and gives the names in it.
+// named fetches a list and returns the names of its items.
 func (c *command) named(cmd *cobra.Command, list, name string, path ...string) (names []string) {
 	cl, err := c.cluster()
 	if err != nil {

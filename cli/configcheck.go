@@ -53,7 +53,7 @@ func certificates(cfg *config.Config) (all []live.Certificate, err error) {
 	return all, nil
 }
 
-// loadConfig reads a config file; one that can't be read is a usage error too.
+// loadConfig reads a config file. An unreadable file is a usage error.
 func loadConfig(name string) (*config.Config, error) {
 	cfg, err := config.Load(name)
 	if pe := (*fs.PathError)(nil); errors.As(err, &pe) {

@@ -29,7 +29,7 @@ func (e usageError) Unwrap() error { return e.err }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// exitStatus is the status that an error ends the process with.
+// exitStatus returns the process exit status for an error.
 func exitStatus(err error) int {
 	var usage usageError
 	var file yamlfile.Errors

@@ -15,7 +15,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// Each field of a command has flags, and the command is then as they say.
+// Every field of a command can be set with flags.
 func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	t.Parallel()
 	lines := map[string][]string{
@@ -53,7 +53,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		}
 		name = name[:len(name)-len(",omitempty")]
 		if lines[name] == nil {
-			t.Errorf("say %s in flags", name)
+			t.Errorf("add a flag example for %s", name)
 		}
 		line = append(line, lines[name]...)
 	}
@@ -71,7 +71,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	}
 }
 
-// Who types ./app in a directory means that one, and is told when the command will not find a file of it.
+// ./app resolves against the working directory. Relative file arguments cause a warning.
 func TestCommandIsRelativeToWorkingDirectory(t *testing.T) {
 	here := t.TempDir()
 	t.Chdir(here)

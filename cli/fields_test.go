@@ -13,10 +13,10 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// sample is a field as a manifest may have it, and what people are shown of it.
+// sample is a field's value in a manifest and in table output.
 type sample struct{ value, shown string }
 
-// samples of the fields of a child; a field that is new needs one.
+// Samples of the child fields. Every new field needs one.
 var childSamples = map[string]sample{
 	"id":               {`"one"`, "pool/one"},
 	"behavior":         {`"exec"`, "exec"},
@@ -38,8 +38,8 @@ var childSamples = map[string]sample{
 	"names":            {`["db"]`, "db"},
 }
 
-// Whatever a manifest or a flag says of a child is there again in each answer, in words too, and in the reference. A field that
-// is new and missing somewhere is found here.
+// Every child field set by a manifest or flag must appear in responses, table output and the
+// reference.
 func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
@@ -48,7 +48,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	for i := range reflect.TypeFor[supervisor.ChildSpec]().NumField() {
 		f := reflect.TypeFor[supervisor.ChildSpec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "supervisor" || name == "count" || name == "-" || f.Anonymous { // shown as a supervisor of its own, as so many children
+		if name == "supervisor" || name == "count" || name == "-" || f.Anonymous { // shown as a nested supervisor and as replicas
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -72,10 +72,10 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			is(t, name, has.value, s.run(0, "children", "start", "pool", file, "-o", "json"))
 			is(t, name, has.value, s.run(0, "children", "show", "pool", id, "-o", "json"))
 			if text := s.run(0, "children", "show", "pool", id); !strings.Contains(text, has.shown) {
-				t.Errorf("`children show` says nothing of %s:\n%s", name, text)
+				t.Errorf("`children show` omits %s:\n%s", name, text)
 			}
 			s.run(0, "children", "terminate", "pool", id)
-			if name == "args" || name == "selector" { // what follows --, and two flags with words of their own
+			if name == "args" || name == "selector" { // set by the arguments after -- and by two custom flags
 				return
 			}
 			line := []string{"children", "start", "pool", "-o", "json", "--id", "w"}
@@ -89,7 +89,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	}
 }
 
-// samples of the fields of a supervisor, with what they need beside them.
+// Samples of the supervisor fields, with the other fields that they require.
 var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"name":              {`"one"`, "one", ""},
 	"strategy":          {`"rest_for_one"`, "rest_for_one", ""},
@@ -102,7 +102,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"stop_order":        {`"together"`, "together", ""},
 }
 
-// The same of a supervisor.
+// Every supervisor field must appear in responses, table output and the reference.
 func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
@@ -128,13 +128,14 @@ func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 			is(t, name, has.value, s.run(0, "sup", "start", s.write("sup.json", manifest), "-o", "json"))
 			is(t, name, has.value, s.run(0, "sup", "show", sup, "-o", "json"))
 			if text := s.run(0, "sup", "show", sup); !strings.Contains(text, has.shown) {
-				t.Errorf("`sup show` says nothing of %s:\n%s", name, text)
+				t.Errorf("`sup show` omits %s:\n%s", name, text)
 			}
 		})
 	}
 }
 
-// A child with a count is so many children on every face, and another number touches the last ones only.
+// A count appears as that many children in every interface. Changing it affects only the last
+// replicas.
 func TestAppliedCounts(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
@@ -162,7 +163,7 @@ func TestAppliedCounts(t *testing.T) {
 	}
 }
 
-// write makes a file beside the server's.
+// write creates a file in the server's directory.
 func (s *server) write(name, text string) string {
 	s.t.Helper()
 	file := filepath.Join(s.dir, name)
@@ -172,7 +173,7 @@ func (s *server) write(name, text string) string {
 	return file
 }
 
-// is checks a field of an answer.
+// is checks a field of a response.
 func is(t *testing.T, name, want, answer string) {
 	t.Helper()
 	var got map[string]json.RawMessage
@@ -183,11 +184,11 @@ func is(t *testing.T, name, want, answer string) {
 	_ = json.Unmarshal([]byte(want), &a)
 	_ = json.Unmarshal(got[name], &b)
 	if !reflect.DeepEqual(a, b) {
-		t.Errorf("%s was set to %s and is answered as %s", name, want, got[name])
+		t.Errorf("%s was set to %s but returned as %s", name, want, got[name])
 	}
 }
 
-// asFlags is a value as the flags of its field say it.
+// asFlags converts a field's value to flags.
 func asFlags(name string, of reflect.Type, value string) (line []string) {
 	var object map[string]json.RawMessage
 	flag := "--" + strings.ReplaceAll(name, "_", "-")
@@ -204,7 +205,7 @@ func asFlags(name string, of reflect.Type, value string) (line []string) {
 	return line
 }
 
-// isDocumented checks that a field is in the tables of docs/http.md, with words.
+// isDocumented checks that docs/http.md describes a field.
 func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("..", "docs", "http.md"))
@@ -218,7 +219,7 @@ func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 		_, row, there := strings.Cut(rest, "\n| `"+name+"` |")
 		row, _, _ = strings.Cut(row, "\n")
 		if doc := strings.TrimSuffix(f.Tag.Get("doc"), "."); !there || doc == "" || !strings.Contains(row, doc) {
-			t.Errorf("docs/http.md says nothing of %s in %s", name, table)
+			t.Errorf("docs/http.md does not describe %s in %s", name, table)
 		}
 	}
 }

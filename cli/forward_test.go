@@ -23,7 +23,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// asEcho makes this test binary a small server: it says where it runs, then repeats what it is told until that ends, and says how much it was.
+// asEcho makes this test binary a server that sends its node name, echoes its input until EOF and
+// sends the byte count.
 const asEcho = "TEST_AS_ECHO"
 
 func echo(addr string) {
@@ -46,7 +47,8 @@ func echo(addr string) {
 	}
 }
 
-// A client keeps its address while the command moves: its next connection waits, and none is refused.
+// The forwarded address stays valid while the command moves. New connections wait instead of being
+// refused.
 func TestForwardFollowsCommand(t *testing.T) {
 	t.Parallel()
 	program, err := os.Executable()
@@ -58,7 +60,7 @@ func TestForwardFollowsCommand(t *testing.T) {
 		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{program}}
 	}))
 	first := c.Follower()
-	through := c.Leader() // the API that is asked; the command runs elsewhere
+	through := c.Leader() // serves the API; the command runs on another node
 	api, err := admin.New(c.Node(through), admin.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -120,18 +122,18 @@ func TestForwardFollowsCommand(t *testing.T) {
 	soon, enough := context.WithTimeout(t.Context(), 3*time.Second)
 	defer enough()
 	if _, err := c.Node(through).Connect(soon, supervisor.Key{Supervisor: "pool", Child: "db"}, "", machine.Base(1)+1); !errors.As(err, new(*supervisor.NotListeningError)) {
-		t.Errorf("a port at which it does not listen: %v", err)
+		t.Errorf("port without a listener: %v", err)
 	}
 	c.Kill(first)
 	began := time.Now()
 	conn, r, at := connect()
 	t.Logf("the next connection waited for %s", time.Since(began))
 	if at == first {
-		t.Errorf("it still runs on %s", at)
+		t.Errorf("the command still runs on %s", at)
 	}
 	old.SetReadDeadline(time.Now().Add(supnodetest.Patience))
 	if _, err := old.Read(make([]byte, 1)); err != io.EOF && !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("the old connection goes on: %v", err)
+		t.Errorf("the old connection is still open: %v", err)
 	}
 	fmt.Fprint(conn, "hello")
 	conn.(*net.TCPConn).CloseWrite()

@@ -132,7 +132,7 @@ func TestClusterStartupAndTop(t *testing.T) {
 	h.must(<-held)
 	await.Nil(t, "all nodes are up", func() error { return h.run(`0(.* up ){3}`, "nodes list"+addr) })
 
-	// An orphan uses the CPU, on another node than the one that is asked.
+	// An orphan uses CPU on a node other than the one that serves the request.
 	h.must(h.run("0", "apply"+addr+" "+h.write("app.yaml", `{name: app, children: [
   {id: idle, command: sleep, args: [1000]},
   {id: spin, selector: {node: n2}, command: sh, args: [-c, "(env -i setsid sh -c 'while :; do :; done' &); exec sleep 1000"]}]}`)))

@@ -63,7 +63,7 @@ func (c *command) tls() *cobra.Command {
 	return group("tls", "Manage certificates for mutual TLS between nodes", cmd, c.renew())
 }
 
-// renew makes new certificates of nodes.
+// renew issues new node certificates.
 func (c *command) renew() *cobra.Command {
 	dir := "."
 	cmd := &cobra.Command{

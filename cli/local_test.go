@@ -37,7 +37,7 @@ func TestTLSInitCreatesUsableFiles(t *testing.T) {
 	}
 }
 
-// What config check says of certificates ends with what it says to do.
+// Following the advice of config check clears its certificate warning.
 func TestExpiringCertificatesAreReportedAndRenewed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

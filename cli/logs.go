@@ -83,7 +83,7 @@ func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQ
 		case err == nil:
 			return nil
 		case ctx.Err() != nil && q.Follow:
-			return nil // interrupted: that is how following ends
+			return nil // an interrupt is the normal way to stop
 		case !q.Follow || !begun && q.After == "" || !client.Passing(err):
 			return err
 		case !troubled:

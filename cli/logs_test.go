@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// A log that is followed goes on behind what was printed, at the next node, when its node breaks off.
+// If its node disconnects, a followed log resumes on the next node after the last record printed.
 func TestFollowedLogResumesOnAnotherNode(t *testing.T) {
 	var asked []string
 	note := func(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +73,7 @@ func TestLogsErrors(t *testing.T) {
 	}
 }
 
-// An interrupt is how following ends.
+// An interrupt stops following without an error.
 func TestInterruptEndsFollowedLog(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -21,7 +21,7 @@ type manifest struct {
 	part json.RawMessage
 }
 
-// supervisors are the manifests that a node's config file has.
+// supervisors returns the manifests in a node's config file.
 func (m manifest) supervisors(file string) (all []manifest, err error) {
 	var config struct{ Supervisors []json.RawMessage }
 	if json.Unmarshal(m.file.JSON(), &config) != nil || len(config.Supervisors) == 0 {

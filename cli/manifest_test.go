@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/cli/yamlfile"
 )
 
-// What a cluster refuses is told in the order of the file's lines.
+// Errors from the cluster are printed in line order.
 func TestManifestErrorsAreInFileOrder(t *testing.T) {
 	t.Parallel()
 	f, err := yamlfile.Parse("m.yaml", []byte("strategy: one\nchildren:\n- id: a/\n- idd: b\nautoshutdown: x\n"))
@@ -21,7 +21,7 @@ func TestManifestErrorsAreInFileOrder(t *testing.T) {
 	}}
 	var refused refusedFile
 	if !errors.As(manifest{file: f}.place(refusal), &refused) {
-		t.Fatal("it is not placed")
+		t.Fatal("the error has no file position")
 	}
 	var lines []int
 	for _, e := range refused.wrong {

@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/cli/client"
 )
 
-// maxMessage bounds the value of a message, in bytes: what a node takes.
+// maxMessage is the size in bytes of the largest message value that a node accepts.
 const maxMessage = 1 << 20
 
 // addressee identifies an actor by supervisor and ID, or by global name.
@@ -91,7 +91,7 @@ func (to addressee) takesMessage(cmd *cobra.Command, args []string) error {
 	return takes(all...)(cmd, args)
 }
 
-// message is the request that sends a message.
+// message builds the request that sends a message.
 func (c *command) message(to addressee, kind string, args []string, body map[string]any) (client.Request, error) {
 	request := client.Request{Method: http.MethodPost, Path: append(to.path(args), kind), Light: true}
 	args = args[len(to.words):]

@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 )
 
-// writeIndented writes JSON with its keys in their order.
+// writeIndented writes indented JSON, preserving key order.
 func writeIndented(w io.Writer, body []byte) error {
 	var b bytes.Buffer
 	if err := json.Indent(&b, bytes.TrimSpace(body), "", "  "); err != nil {
@@ -36,7 +36,7 @@ func table(w io.Writer, rows [][]string) error {
 	return t.Flush()
 }
 
-// oneLine is the first line of a text that may have several, like the stack of a panic.
+// oneLine truncates multiline text, such as a stack trace, to its first line.
 func oneLine(text string) string {
 	if first, _, more := strings.Cut(text, "\n"); more {
 		return first + " …"

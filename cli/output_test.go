@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What a command says is shown, not obeyed.
+// Control characters in a command's output are escaped.
 func TestOutputEscapesTerminalControls(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer

@@ -55,7 +55,7 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 // Command returns the root command, for example to generate man pages.
 func (p Program) Command(std IO) *cobra.Command { return (&command{IO: std, program: p}).root() }
 
-// name is how the program is called in its help.
+// name returns the program name shown in help.
 func (p Program) name() string {
 	if p.Name == "" {
 		return "supnode"
@@ -112,7 +112,7 @@ func calledAs(executable, arg0 string) string {
 	return goRun(info.Path, info.Main.Path)
 }
 
-// goRun calls a main package from the root of its module.
+// goRun returns the command that runs a main package from its module root.
 func goRun(pkg, module string) string {
 	if below, ok := strings.CutPrefix(pkg, module+"/"); ok && module != "" {
 		return "go run ./" + below

@@ -57,7 +57,7 @@ func (c *command) printPeers(cmd *cobra.Command, ans client.Answer) error {
 	if len(s.Peers) > 0 {
 		return table(c.Out, serverRows(s.Peers))
 	}
-	states := map[supervisor.NodeName]string{} // an agent does not look at the servers
+	states := map[supervisor.NodeName]string{} // agents do not monitor the servers
 	if cl, err := c.cluster(); err == nil {
 		var l struct{ Nodes []supervisor.NodeInfo }
 		if cl.Get(cmd.Context(), &l, url.Values{"consistency": {"stale"}}, "v1", "nodes") == nil {

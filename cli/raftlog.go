@@ -18,7 +18,7 @@ type logLine struct {
 	Time  *time.Time `json:"time,omitempty"` // of the leader's wall clock
 	Kind  string     `json:"kind"`           // command, noop, configuration, …
 	What  []string   `json:"what,omitempty"`
-	Wrong string     `json:"wrong,omitempty"` // why it can't be read
+	Wrong string     `json:"wrong,omitempty"` // decoding error
 }
 
 func logLineOf(e store.Entry) logLine {

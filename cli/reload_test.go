@@ -28,6 +28,6 @@ func TestLogLevelReloads(t *testing.T) {
 		}
 	}
 	if looked != 3 {
-		t.Errorf("the other files were looked at %d times", looked)
+		t.Errorf("the other files were reloaded %d times", looked)
 	}
 }

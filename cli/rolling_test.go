@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// A program that was replaced gets into service a few children at a time, and no further than it works.
+// A new program rolls out a few children at a time, and the rollout stops at a failure.
 func TestRollingRestartIsBatched(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
@@ -45,12 +45,12 @@ children:
 		t.Error(said)
 	}
 	second := pids()
-	if kept(first, second) != 1 || second[8] != 0 { // it is down, and stays so
+	if kept(first, second) != 1 || second[8] != 0 { // a stopped child stays stopped
 		t.Errorf("pids %v, then %v", first, second)
 	}
 	s.write("app", "exit 4")
 	s.run(1, "sup", "restart", "pool")
 	if third := pids(); kept(second, third) != 7 {
-		t.Errorf("pids %v, then %v: a quarter is tried", second, third)
+		t.Errorf("pids %v, then %v; want a quarter restarted", second, third)
 	}
 }

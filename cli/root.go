@@ -30,7 +30,7 @@ type IO struct {
 // Run runs the command that args name and returns the process's exit status.
 func Run(ctx context.Context, args []string, std IO) int { return Program{}.Run(ctx, args, std) }
 
-// command holds what all commands share.
+// command holds the state shared by all commands.
 type command struct {
 	IO
 	program Program
@@ -67,7 +67,7 @@ func (c *command) root() *cobra.Command {
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if words := cmd.Flags().Args(); cmd.HasSubCommands() && len(words) > 0 {
-			return unknownCommand(cmd, words) // it has no such flag because there is no such command
+			return unknownCommand(cmd, words) // the unknown command is the cause
 		}
 		return flagError(cmd, err)
 	})
@@ -101,7 +101,7 @@ func (c *command) addClientFlags(cmds ...*cobra.Command) {
 		cmd.Flags().StringVar(&c.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
 		cmd.Flags().StringVar(&c.caCert, "ca-cert", "", "PEM `file` of the CA that signed the API's certificate (env SUPNODE_CA_CERT)")
 		c.addOutputFlag(cmd)
-		if cmd.Flags().Lookup("timeout") == nil { // a call has its own
+		if cmd.Flags().Lookup("timeout") == nil { // some commands define their own
 			cmd.Flags().DurationVar(&c.timeout, "timeout", 0, "how long to wait for a leader (default 10s)")
 		}
 	}
@@ -173,7 +173,7 @@ func asGroup(g *cobra.Command) {
 	}
 }
 
-// help is the command that shows the help of another.
+// help returns the help command.
 func (c *command) help(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use: "help [COMMAND]", Short: "Help about any command",
@@ -201,7 +201,7 @@ func names(cmd *cobra.Command) []string {
 	return out
 }
 
-// unknownCommand refuses arguments where a command was expected.
+// unknownCommand rejects arguments where a command was expected.
 func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// soleChild is the child of a supervisor that `supnode run` makes.
+// soleChild is the ID of the child that "supnode run" creates.
 const soleChild = "main"
 
 // run keeps one command running, without a manifest.
@@ -82,7 +82,7 @@ func (f *childFlags) manifest(name string, command []string, job bool) ([]byte, 
 		f.exec["ready"] = fields{"after": "1s"}
 	}
 	restart := f.spec["restart"]
-	if f.spec["backoff"] == nil && restart != string(supervisor.Temporary) { // which is never started again
+	if f.spec["backoff"] == nil && restart != string(supervisor.Temporary) { // a temporary child never restarts
 		f.spec["backoff"] = fields{}
 	}
 	if restart == string(supervisor.Temporary) || restart == string(supervisor.Transient) { // free the name once the command finishes

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is a terminal of the kernel's: what is written to tty is read from screen.
+// terminal opens a pseudoterminal. Output written to tty is read from screen.
 func terminal(t *testing.T) (screen, tty *os.File) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -37,7 +37,7 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 	return screen, tty
 }
 
-// What a program or a client wrote moves nothing on a terminal; a pipe gets the bytes.
+// Untrusted output is escaped on a terminal and unchanged in a pipe.
 func TestControlCharactersAreEscapedOnTerminal(t *testing.T) {
 	const said = "\x1b[2Jgone\tü\u202eback\u009b\x9b"
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -66,7 +66,7 @@ func TestControlCharactersAreEscapedOnTerminal(t *testing.T) {
 		if _, err := io.ReadFull(screen, all); err != nil {
 			t.Fatal(err)
 		}
-		shown := strings.ReplaceAll(string(all), "\r\n", "\n") // the terminal's own
+		shown := strings.ReplaceAll(string(all), "\r\n", "\n") // added by the terminal
 		if shown != c.shown {
 			t.Errorf("%s shows %q, not %q", c.line, shown, c.shown)
 		}

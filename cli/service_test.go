@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A service manager hears that the process is ready, what it is about, and its watchdog as long as the node does its work.
+// The service manager gets readiness and status notifications, and watchdog pings while the node is
+// responsive.
 func TestServiceManagerIsNotified(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -43,7 +44,7 @@ func TestServiceManagerIsNotified(t *testing.T) {
 	end := s.startWatchdog(t.Context())
 	<-began
 	if got := heard(200 * time.Millisecond); got != "" {
-		t.Errorf("heard %q of a node that hangs", got)
+		t.Errorf("got notification %q from a hung node", got)
 	}
 	close(hangs)
 	for range 3 {

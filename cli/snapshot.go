@@ -140,7 +140,7 @@ func replaceFile(path string, write func(*os.File) error) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // nothing, once it is in its place
+	defer os.Remove(f.Name()) // a no-op after the rename
 	err = write(f)
 	if err == nil {
 		err = f.Sync()

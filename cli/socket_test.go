@@ -14,7 +14,8 @@ import (
 	"github.com/supnode/supnode/test/process"
 )
 
-// People on a host may ask its node over a Unix socket whose mode says who they are; no port is open for it then.
+// Local users can reach a node through a Unix socket, authorized by its file mode, with no TCP port
+// open.
 func TestAdminUnixSocket(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -27,7 +28,7 @@ exec: {enabled: true, allow: [/bin/*, /usr/bin/*]}
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	left, err := net.Listen("unix", socket) // as a process leaves it that was killed
+	left, err := net.Listen("unix", socket) // a stale socket from a killed process
 	if err != nil {
 		t.Fatal(err)
 	}

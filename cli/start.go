@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// adminGrace is how long requests that are being served may take to end when the node has stopped.
+// adminGrace is how long active requests may take to finish after the node has stopped.
 const adminGrace = time.Second
 
 func (c *command) start() *cobra.Command {
@@ -71,8 +71,8 @@ func newLogger(l config.Log, out io.Writer) hclog.Logger {
 	})
 }
 
-// runNode runs a node with its admin server until a signal, or until it ends by itself. A first signal makes it leave, a
-// second one stops it now.
+// runNode runs a node and its admin server until the node stops. The first signal starts a graceful
+// leave, and the second stops the node immediately.
 func (p Program) runNode(ctx context.Context, cfg *config.Config, log hclog.Logger, signals <-chan os.Signal, reload *reloader) error {
 	log.Info("starting node", "node", cfg.Node.Name, "admin", cfg.Admin.URL(), "node_port", cfg.Node.RPC.Listen,
 		"data_dir", cfg.Node.DataDir, "version", build())

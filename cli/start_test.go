@@ -77,7 +77,7 @@ func (s *server) run(want int, args ...string) string {
 	return out.String() + errs.String()
 }
 
-// pidOf is the process of a child that wrote its pid to a file.
+// pidOf returns the PID that a child wrote to a file.
 func (s *server) pidOf(file string) int {
 	s.t.Helper()
 	var pid int
@@ -132,7 +132,7 @@ func TestNodeRunsUntilSignaled(t *testing.T) {
 				t.Errorf("%s", out)
 			}
 			if !alive(pid) {
-				t.Error("the command does not run")
+				t.Error("the command is not running")
 			}
 			s.Leaves(sig)
 			if alive(pid) {
@@ -142,7 +142,7 @@ func TestNodeRunsUntilSignaled(t *testing.T) {
 	}
 }
 
-// terminal is one that a command can run at, until it is closed.
+// terminal opens a controlling terminal for a command.
 func terminal(t *testing.T) (at func(*exec.Cmd), hangUp func() error) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
@@ -169,7 +169,7 @@ func terminal(t *testing.T) (at func(*exec.Cmd), hangUp func() error) {
 
 func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 	t.Parallel()
-	caught := make(chan os.Signal, 1) // else a test under nohup would hand on that SIGHUP is ignored
+	caught := make(chan os.Signal, 1) // otherwise, under nohup, the child would inherit an ignored SIGHUP
 	signal.Notify(caught, syscall.SIGHUP)
 	defer signal.Stop(caught)
 	at, hangUp := terminal(t)
@@ -196,7 +196,7 @@ func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 	}
 }
 
-// A child that does not stop holds a leaving node up; a second signal does not wait for it.
+// A child that does not stop delays a graceful leave. A second signal skips the wait.
 func TestSecondSignalStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
@@ -236,11 +236,11 @@ func TestAdminAddressInUseFailsCleanly(t *testing.T) {
 		t.Errorf("status %d\n%s", got, s.Said())
 	}
 	if _, err := os.Stat(filepath.Join(s.dir, "data")); !os.IsNotExist(err) {
-		t.Errorf("a data directory was made: %v", err)
+		t.Errorf("a data directory was created: %v", err)
 	}
 }
 
-// Nodes that are told to stop while they still look for another server do so.
+// A node stops on a signal even while it waits for another server.
 func TestSignalAbortsPendingStart(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, machine.Addr(), fmt.Sprintf("[{name: n1, addr: %q}, {name: n2, addr: %q}, {name: n3, addr: %q}]", machine.Addr(), machine.Addr(), machine.Addr()), "")

@@ -89,7 +89,7 @@ func (c *command) startChild() *cobra.Command {
 	return cmd
 }
 
-// describing are the flags that were given to describe a child.
+// describing returns the child spec flags that were set.
 func describing(cmd *cobra.Command) (names []string) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if _, field := flag.Value.(*fieldFlag); field || flag.Name == "selector" || flag.Name == "node" {
@@ -99,7 +99,7 @@ func describing(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-// argsAlone is the body that starts a child of simple_one_for_one.
+// argsAlone builds the request body for a simple_one_for_one child.
 func argsAlone(cmd *cobra.Command, args []string, text string) ([]byte, error) {
 	if names := describing(cmd); names != nil {
 		return nil, usagef("--args cannot be combined with --%s: a simple_one_for_one child is created from the template", names[0])

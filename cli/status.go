@@ -42,7 +42,7 @@ func (c *command) printStatus(ctx context.Context, ans client.Answer) error {
 		servers = append(servers, fmt.Sprintf("%s at %s", v.Name, v.Addr))
 	}
 	between := ", "
-	if len(s.Peers) > 0 { // an agent does not look at the servers
+	if len(s.Peers) > 0 { // agents do not monitor the servers
 		servers, between = nil, "\n"
 		for _, v := range s.Peers {
 			line := fmt.Sprintf("%s at %s: %s", v.Name, v.Addr, upOrNot(v))

@@ -164,7 +164,7 @@ func (c *command) describeSupervisor(ans client.Answer, failed string) error {
 	})
 }
 
-// state is a supervisor's status, with the reason of one that is stopped.
+// state formats a supervisor's status and stop reason.
 func state(s supervisor.Info) string {
 	if s.Reason == "" {
 		return string(s.Status)

@@ -18,7 +18,7 @@ const tokenPrefix = "supnode_"
 
 var roles = []string{string(admin.Viewer), string(admin.Operator), string(admin.Admin)}
 
-// tokens makes what admin.tokens_file of a config file names.
+// tokens returns the commands that manage admin.tokens_file.
 func (c *command) tokens() *cobra.Command {
 	var role, name, file string
 	cmd := &cobra.Command{
@@ -96,7 +96,7 @@ func addLine(file, line string) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if _, err := f.WriteString(line); err != nil {
-		return errors.Join(fmt.Errorf("write the tokens file: %w", err), f.Truncate(int64(len(before)))) // a full disk takes a part
+		return errors.Join(fmt.Errorf("write the tokens file: %w", err), f.Truncate(int64(len(before)))) // a full disk may cause a partial write
 	}
 	if len(before) == 0 {
 		err = shareWithService(file)

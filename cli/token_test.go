@@ -23,7 +23,7 @@ func TestNewTokensGoIntoFile(t *testing.T) {
 		}
 		want = append(want, admin.NewToken("my-"+role, admin.Role(role), strings.TrimSpace(out)))
 		if text, _ := os.ReadFile(file); strings.Contains(string(text), strings.TrimSpace(out)) {
-			t.Errorf("the file tells the token: %s", text)
+			t.Errorf("the file contains the plain token: %s", text)
 		}
 	}
 	list, warnings, err := config.LoadTokens(file)

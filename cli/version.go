@@ -11,7 +11,7 @@ import (
 // Version is set by the linker in release builds. If empty, the module's build info is used.
 var Version = ""
 
-// build is supnode's version, in a program that embeds it too.
+// build returns supnode's version, even in a program that embeds it.
 func build() string {
 	if Version != "" {
 		return Version
@@ -30,7 +30,7 @@ func versionIn(info *debug.BuildInfo) string {
 		if m.Path != module {
 			continue
 		}
-		if m.Replace != nil { // which has no version where it is a directory
+		if m.Replace != nil { // a directory replacement has no version
 			m = m.Replace
 		}
 		if m.Version != "" && m.Version != "(devel)" {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The version is supnode's, in a program of somebody's own too.
+// A program that embeds supnode reports supnode's version.
 func TestVersionFromBuildInfo(t *testing.T) {
 	t.Parallel()
 	supnode := func(version string) *debug.Module { return &debug.Module{Path: module, Version: version} }

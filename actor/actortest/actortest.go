@@ -66,7 +66,7 @@ func Far(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	return started(t, b)(begin(t, b, actor.Options{Encode: true}, nil, args))
 }
 
-// started ends the test when the init has failed.
+// started fails the test if init failed.
 func started(t testing.TB, b actor.Behavior) func(*Actor, error) *Actor {
 	return func(a *Actor, err error) *Actor {
 		t.Helper()

@@ -22,7 +22,7 @@ var (
 	bust   = actor.DefineCast[string]("counter.bust")
 )
 
-// counter counts up to a limit that another child knows.
+// counter counts up to a limit that it gets from another child.
 func counter() actor.Behavior {
 	b := actor.New("counter", func(_ *actor.Context, start int) (*int, error) {
 		if start < 0 {
@@ -77,7 +77,7 @@ func TestHandlersRunSynchronously(t *testing.T) {
 		t.Fatal(n, err)
 	}
 	if _, over := a.Exit(); over {
-		t.Error("it has ended")
+		t.Error("the actor has exited")
 	}
 	if n, err := actortest.Call(a, add, 1000); err != nil || n != 100 {
 		t.Fatal(n, err)
@@ -93,7 +93,7 @@ func TestExitsAreReported(t *testing.T) {
 	}
 	a := actortest.Start(t, counter())
 	if _, err := actortest.Call(a, add, 1); !errors.Is(err, actor.ErrNoNode) {
-		t.Errorf("nobody answers, and the error is %v", err)
+		t.Errorf("call without a responder: got %v", err)
 	}
 	if e := a.Stop(); e.Reason != actor.Shutdown {
 		t.Errorf("%+v", e)
@@ -106,6 +106,6 @@ func TestExitsAreReported(t *testing.T) {
 		t.Errorf("%+v %v", e, over)
 	}
 	if err := actortest.Cast(a, bust, "again"); !errors.Is(err, actor.ErrGone) {
-		t.Errorf("a cast to one that has ended: %v", err)
+		t.Errorf("cast to an exited actor: %v", err)
 	}
 }

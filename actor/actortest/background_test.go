@@ -18,9 +18,9 @@ var (
 	slowly = actor.DefineCall[string, string]("slowly")
 )
 
-// diarist notes what comes to it by itself.
-func diarist() actor.Behavior {
-	b := actor.New("diarist", func(*actor.Context, struct{}) (*[]string, error) { return new([]string), nil })
+// recorder records its asynchronous messages.
+func recorder() actor.Behavior {
+	b := actor.New("recorder", func(*actor.Context, struct{}) (*[]string, error) { return new([]string), nil })
 	actor.OnCast(b, begin, func(c *actor.Context, _ *[]string, _ struct{}) error {
 		c.After(time.Minute, tick.With("after"))
 		c.Every(50*time.Second, tick.With("every"))
@@ -48,10 +48,10 @@ func diarist() actor.Behavior {
 	return b
 }
 
-// Timers, monitors, what runs beside the handlers, and answers that come later are there without a cluster.
+// Timers, monitors, background goroutines and deferred replies work without a cluster.
 func TestAsynchronousMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := actortest.Start(t, diarist())
+		a := actortest.Start(t, recorder())
 		if err := actortest.Cast(a, begin, struct{}{}); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestAsynchronousMessages(t *testing.T) {
 			t.Errorf("heard %v %v, want %v", got, err, want)
 		}
 		if m := a.Monitored(); len(m) != 0 {
-			t.Errorf("monitored after its end: %v", m)
+			t.Errorf("monitor after the exit: %v", m)
 		}
 		if text, err := actortest.Call(a, slowly, "yes"); text != "at last: yes" || err != nil {
 			t.Errorf("%q %v", text, err)

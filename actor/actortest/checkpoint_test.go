@@ -10,7 +10,7 @@ import (
 
 var plus = actor.DefineCall[int, int]("add")
 
-// sum keeps what it has added up.
+// sum checkpoints its running total.
 func sum() actor.Behavior {
 	b := actor.New("sum", func(c *actor.Context, _ struct{}) (*int, error) {
 		n := new(int)
@@ -28,7 +28,7 @@ func TestCheckpointOutlivesItsIncarnation(t *testing.T) {
 	a := actortest.Start(t, sum())
 	var kept int
 	if a.Kept(&kept) {
-		t.Error("it has kept something from the beginning")
+		t.Error("a new actor already has a checkpoint")
 	}
 	if n, err := actortest.Call(a, plus, 3); n != 3 || err != nil || !a.Kept(&kept) || kept != 3 {
 		t.Errorf("added: %d %v, kept %d", n, err, kept)

@@ -16,8 +16,8 @@ var (
 	ended = actor.DefineCast[supervisor.ChildID]("ended")
 )
 
-// foreman has a supervisor of its own, and one more child in it for each that ends.
-func foreman() actor.Behavior {
+// manager starts a supervisor and adds a child whenever one exits.
+func manager() actor.Behavior {
 	hands := func(c *actor.Context) (*supervisor.Handle, error) {
 		h, err := supervisor.Find(c, c.Cluster(), "hands")
 		if missing := new(supervisor.SupervisorNotFoundError); errors.As(err, &missing) {
@@ -26,7 +26,7 @@ func foreman() actor.Behavior {
 		}
 		return h, err
 	}
-	b := actor.New("foreman", func(c *actor.Context, _ struct{}) (struct{}, error) {
+	b := actor.New("manager", func(c *actor.Context, _ struct{}) (struct{}, error) {
 		self := c.Self()
 		c.Go(func(ctx context.Context) error {
 			return c.Cluster().Follow(ctx, 0, func(e supervisor.Event) error {
@@ -61,7 +61,7 @@ func foreman() actor.Behavior {
 
 func TestBehaviorUsesFakeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := actortest.Start(t, foreman())
+		a := actortest.Start(t, manager())
 		if n, err := actortest.Call(a, hire, 3); n != 3 || err != nil {
 			t.Errorf("hired: %d %v", n, err)
 		}
@@ -72,7 +72,7 @@ func TestBehaviorUsesFakeCluster(t *testing.T) {
 		}
 		taken := new(supervisor.NameTakenError)
 		if err := a.Cluster().PutName(t.Context(), "first", a.Cluster().Ref("hands", "child_2")); !errors.As(err, &taken) {
-			t.Errorf("a name of two: %v", err)
+			t.Errorf("duplicate name: %v", err)
 		}
 		if r, err := a.Cluster().Named(t.Context(), "first"); err != nil || r.Key().Child != "child_1" {
 			t.Errorf("first: %v %v", r, err)

@@ -359,7 +359,7 @@ func (r *reader) any(depth int) (any, error) {
 	return nil, fmt.Errorf("unknown tag %d", tag)
 }
 
-// ref reads a ref, which is bound to no node.
+// ref decodes an unbound ref.
 func (r *reader) ref() (ref.Ref, error) {
 	supervisor, err := r.bytes()
 	if err != nil {

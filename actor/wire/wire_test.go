@@ -46,16 +46,16 @@ type (
 	}
 )
 
-// stamped has the JSON methods of the time that is in it, which say nothing of the rest.
+// stamped inherits the JSON methods of its embedded time, which omit its other fields.
 type stamped struct {
 	time.Time
 	Name string
 }
 
-// shy keeps its state to itself.
-type shy struct{ secret int }
+// private has unexported state.
+type private struct{ secret int }
 
-// polygon can be read only by its own method.
+// polygon can be decoded only by its own unmarshaler.
 type polygon struct{ Sides shape }
 type shape interface{ Corners() int }
 type square int
@@ -70,7 +70,7 @@ func (p *polygon) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// there is v as another node reads it.
+// there encodes v and decodes it as another node would.
 func there(v any) (any, error) {
 	into := reflect.New(reflect.TypeOf(v))
 	b, err := wire.Of(into.Type().Elem()).Append([]byte("before"), v)
@@ -122,9 +122,9 @@ func TestLossyValuesAreRejected(t *testing.T) {
 		v    any
 		want string
 	}{
-		{shy{1}, "secret is set but not exported; export it"},
+		{private{1}, "secret is set but not exported; export it"},
 		{locked, "[1].mu is set but not exported"},
-		{order{Held: shy{}}, "Held is a wire_test.shy stored in an interface; use the concrete type"},
+		{order{Held: private{}}, "Held is a wire_test.private stored in an interface; use the concrete type"},
 		{[]any{map[string]any{"a": level(1)}}, "[0][a] is a wire_test.level stored in an interface"},
 		{struct{ Err error }{errors.New("x")}, "Err is a *errors.errorString stored in an interface"},
 		{func() {}, "the value is a func(), which cannot be sent to another node"},
@@ -137,11 +137,11 @@ func TestLossyValuesAreRejected(t *testing.T) {
 	}
 	locked[1].mu.Unlock()
 	if _, err := there(locked); err != nil {
-		t.Errorf("what is not set does not change: %v", err)
+		t.Errorf("unset field: %v", err)
 	}
 }
 
-// Programs of two versions differ in their types.
+// Two versions of a program may define a type differently.
 func TestTypeVersionSkew(t *testing.T) {
 	type before struct {
 		ID string `json:"id"`
@@ -194,7 +194,7 @@ func TestAsJSON(t *testing.T) {
 	}
 }
 
-// Whatever bytes come, reading them ends, and what was read can be written again.
+// Decoding terminates on any input, and a decoded value can be encoded again.
 func FuzzRead(f *testing.F) {
 	at := time.Unix(1, 2)
 	for _, v := range []any{1, "x", order{ID: "x", Next: &order{}, Held: []any{1, map[string]any{"a": at}}, Sum: [3]byte{1}, Price: big.NewInt(3)}, []any{nil}, map[any]any{1: 2}} {
@@ -214,10 +214,10 @@ func FuzzRead(f *testing.F) {
 			}
 			again, err := wire.Of(reflect.TypeOf(into).Elem()).Append(nil, reflect.ValueOf(into).Elem().Interface())
 			if err != nil {
-				t.Fatalf("%#v was read and can't be written: %v", into, err)
+				t.Fatalf("cannot encode the decoded value %#v: %v", into, err)
 			}
 			if err := wire.Read(again, reflect.New(reflect.TypeOf(into).Elem()).Interface()); err != nil {
-				t.Fatalf("%#v was written and can't be read: %v", into, err)
+				t.Fatalf("cannot decode the encoded value %#v: %v", into, err)
 			}
 		}
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// answering is a node that always answers the same, and counts.
+// answering starts a fake node that records requests and always sends the same response.
 func answering(t *testing.T, status int, body string) (*httptest.Server, *[]*http.Request) {
 	t.Helper()
 	var asked []*http.Request
@@ -52,10 +52,11 @@ func TestFailoverTriesNodesInOrder(t *testing.T) {
 	}
 }
 
-// A paused process takes a connection and says nothing: the next node is asked. One that lives is waited for.
+// A paused node accepts connections but never responds, so the client fails over. It waits for a
+// node that is only slow.
 func TestPausedNodeIsSkipped(t *testing.T) {
 	paused := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body) // or the end of the connection is not seen
+		io.Copy(io.Discard, r.Body) // otherwise the server does not notice a disconnect
 		<-r.Context().Done()
 	}))
 	defer paused.Close()
@@ -95,7 +96,7 @@ func TestRefusalIsFinal(t *testing.T) {
 	_, err = c.Do(context.Background(), Request{Method: http.MethodGet})
 	var p *Problem
 	if !errors.As(err, &p) || p.Code != "child_not_found" || err.Error() != "No such child: there is none" || len(*asked) != 0 {
-		t.Errorf("%v, the other was asked %d times", err, len(*asked))
+		t.Errorf("%v; the other node got %d requests", err, len(*asked))
 	}
 }
 
@@ -143,7 +144,7 @@ func TestRequestEncoding(t *testing.T) {
 	}
 }
 
-// What is meant for a child is not done to what its path would lead to: DELETE …/children/.. is not the stop of the supervisor.
+// A request must not reach another resource: DELETE …/children/.. must not stop the supervisor.
 func TestRequestsAreNotRedirected(t *testing.T) {
 	s, asked := answering(t, 200, `{}`)
 	moved := httptest.NewServer(http.RedirectHandler(s.URL+"/v1/supervisors/pool", http.StatusTemporaryRedirect))
@@ -172,8 +173,8 @@ func TestAddressesAreChecked(t *testing.T) {
 	}
 }
 
-// A message is taken once: the node that broke off may have taken it, so the next one is asked under the same key. One node
-// alone is asked without a key.
+// A node that disconnects may have accepted the message, so the retry uses the same idempotency
+// key. With a single address, no key is sent.
 func TestCallIsNotRepeated(t *testing.T) {
 	keys := make(chan string, 9) // by the servers' goroutines
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// streaming is a node that sends text and then says nothing more.
+// streaming starts a fake node that sends text and then stays silent.
 func streaming(t *testing.T, text string) *httptest.Server {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

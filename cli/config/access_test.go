@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What lets in more than one means is refused, or told.
+// Settings that grant unintended access are rejected or cause a warning.
 func TestAccessControlSettings(t *testing.T) {
 	dir := t.TempDir()
 	tokens := writeTokens(t, "- {sha256: "+strings.Repeat("ab", 32)+", role: admin}\n")
@@ -45,7 +45,7 @@ func TestAccessControlSettings(t *testing.T) {
 			t.Errorf("%s: %v, %+v, want %q", c.name, err, cfg, c.warned)
 		}
 	}
-	// Off loopback a plain node port makes tokens worthless.
+	// Outside loopback, an unauthenticated node port would bypass the tokens.
 	src := strings.NewReplacer("127.0.0.1:7101", "10.0.0.1:7101", "127.0.0.1:7102", "10.0.0.2:7102", "127.0.0.1:7103", "10.0.0.3:7103",
 		admin, "  tokens_file: "+tokens).Replace(strings.Replace(good, "  insecure: false", "  insecure: true", 1))
 	if _, err := parse("n1.yaml", []byte(src), "/"); err == nil || !strings.Contains(err.Error(), "bypasses admin.tokens_file") {

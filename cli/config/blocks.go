@@ -110,7 +110,7 @@ func (l *loader) rpc() {
 	}
 }
 
-// listens compares rpc.listen and rpc.advertise with where the other nodes dial this one.
+// listens checks rpc.listen and rpc.advertise against the address that peers dial.
 func (l *loader) listens() {
 	in, out, name := l.in.RPC, &l.out.Node.RPC, l.out.Node.Name
 	own := ""
@@ -233,7 +233,7 @@ func (l *loader) plainNodePort(tokens bool) {
 	}
 }
 
-// socket settles the Unix socket.
+// socket validates the Unix socket settings.
 func (l *loader) socket() {
 	in, out := l.in.Admin, &l.out.Admin
 	if in.Socket == "" {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// duration is a span of time; in a file it reads as "500ms".
+// duration is a time.Duration that is written as, for example, "500ms".
 type duration time.Duration
 
 // UnmarshalText implements encoding.TextUnmarshaler.

@@ -39,7 +39,7 @@ func parse(name string, src []byte, dir string) (*Config, error) {
 	case err != nil:
 		return nil, err
 	}
-	if l.wrong[""] { // it is no file of fields
+	if l.wrong[""] { // the document is not a mapping
 		return nil, l.errs
 	}
 	for _, check := range []func(){l.node, l.cluster, l.rpc, l.admin, l.exec, l.log, l.supervisors, l.valid, l.checkPermissions} {
@@ -64,7 +64,7 @@ type loader struct {
 	holes map[string]bool // blocks with undecodable keys, which may explain missing fields
 }
 
-// undecoded keeps what the decoder refused.
+// undecoded records the decoder's errors.
 func (l *loader) undecoded(errs yamlfile.Errors) {
 	for _, e := range errs {
 		l.errs = append(l.errs, e)
@@ -82,7 +82,7 @@ func (l *loader) errorf(field, format string, args ...any) {
 	l.wrong[field] = true
 }
 
-// missingf keeps that a field is missing.
+// missingf records a missing field.
 func (l *loader) missingf(field, format string, args ...any) {
 	if !l.holes[block(field)] {
 		l.errorf(field, format, args...)
@@ -117,7 +117,7 @@ func (l *loader) within(field string) bool {
 	return l.hasError(field)
 }
 
-// block is the file's block that a field is in.
+// block returns the block that contains a field.
 func block(field string) string { return field[:strings.IndexAny(field+".", ".[")] }
 
 func (l *loader) warn(format string, args ...any) {
@@ -135,7 +135,7 @@ func (l *loader) abs(field, p string) string {
 	return filepath.Join(l.dir, p)
 }
 
-// checkAddr says what is wrong with HOST:PORT; "" when nothing is.
+// checkAddr returns the reason that HOST:PORT is invalid, or "".
 func checkAddr(addr string, mayBeWildcard bool) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -153,9 +153,9 @@ func checkAddr(addr string, mayBeWildcard bool) string {
 	return ""
 }
 
-// checkHost says what is wrong with a host that can be neither an address nor a name; "" when nothing is.
+// checkHost returns the reason that a host is neither an IP address nor a name, or "".
 func checkHost(host string) string {
-	if host == "" || net.ParseIP(host) != nil || strings.Contains(host, ":") { // with a zone, perhaps
+	if host == "" || net.ParseIP(host) != nil || strings.Contains(host, ":") { // may include a zone
 		return ""
 	}
 	if strings.Trim(host, "0123456789.") == "" {

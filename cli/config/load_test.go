@@ -18,7 +18,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// good is the file of the documentation without TLS.
+// good is the documented config file without TLS.
 const good = `node:
   name: n1
   data_dir: ./data/n1
@@ -242,7 +242,7 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 	}
 }
 
-// All that is wrong is said at once, each thing once, in the order of the file; what only follows from it is not.
+// All errors are reported together, once each and in file order, without follow-on errors.
 func TestAllConfigErrorsAreReported(t *testing.T) {
 	src := `node:
   name: N1
@@ -298,7 +298,7 @@ supervisors:
 	}
 }
 
-// A part of restart_intensity that is left out has its default.
+// Omitted fields of restart_intensity get their defaults.
 func TestPartialRestartIntensity(t *testing.T) {
 	for half, want := range map[string]sup.Intensity{
 		"{max_restarts: 7}": {MaxRestarts: 7, Within: 5e9}, "{max_restarts: 0}": {Within: 5e9},

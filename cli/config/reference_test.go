@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// docs/config.md is what the code says of each field.
+// docs/config.md is generated from the field tags.
 func TestReferenceMatchesSchema(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`# The config file
@@ -42,7 +42,7 @@ Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`
 	expect.File(t, filepath.Join("..", "..", "docs", "config.md"), b.String())
 }
 
-// The defaults that the reference names are those that a file gets which leaves them out.
+// The documented defaults match those of a file that omits the fields.
 func TestDocumentedDefaultsAreCorrect(t *testing.T) {
 	const needed = "node: {name: n1, data_dir: /var/n1}\ncluster:\n  servers: [{name: n1, addr: 127.0.0.1:7101}]\n"
 	plain, err := parse("n1.yaml", []byte(needed), "/etc")
@@ -71,7 +71,7 @@ func TestDocumentedDefaultsAreCorrect(t *testing.T) {
 	}
 }
 
-// merge is a YAML file with what two have.
+// merge combines two YAML files.
 func merge(t *testing.T, a, b string) string {
 	t.Helper()
 	var x, y map[string]any
@@ -99,16 +99,16 @@ func into(x, y map[string]any) map[string]any {
 	return x
 }
 
-// field is one field of the config file, for people.
+// field documents one field of the config file.
 type field struct {
 	Key     string // cluster.servers[].addr
 	Type    string
 	Default string // empty: none
 	Doc     string
-	Block   bool // it has fields of its own
+	Block   bool // the field has subfields
 }
 
-// reference lists the fields of the config file in the order in which a file is written.
+// reference lists the fields of the config file in declaration order.
 func reference() []field { return fieldsOf("", reflect.TypeFor[schema]()) }
 
 func fieldsOf(at string, t reflect.Type) (all []field) {

@@ -10,7 +10,7 @@ import (
 	"github.com/supnode/supnode/cli/yamlfile"
 )
 
-// shortToken is the length below which a token could be guessed, in bytes; `supnode token new` makes longer ones.
+// shortToken is the length in bytes below which a token is considered guessable.
 const shortToken = 16
 
 // tokenEntry is one token of a tokens file.

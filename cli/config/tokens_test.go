@@ -82,7 +82,7 @@ func TestTokensAllowNonLoopbackAdmin(t *testing.T) {
 	if err != nil || len(c.Warnings) != 1 {
 		t.Errorf("%v, %+v", err, c)
 	}
-	// A wrong file is shown with the place of its own.
+	// Errors point into the tokens file.
 	bad := writeTokens(t, "- {token: x, role: root}\n")
 	_, err = parse("n1.yaml", []byte(strings.Replace(src, file, bad, 1)), "/")
 	if want := "n1.yaml:21:16: " + bad + `:1:20: "root" is not a role`; err == nil || !strings.HasPrefix(err.Error(), want) {

@@ -17,7 +17,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The pace of chaos.
+// Intervals of chaos mode.
 const (
 	calmFor   = 4 * time.Second // after a fault, and again before the next one
 	faultyFor = 6 * time.Second // longer than a lease: the others take over
@@ -31,14 +31,14 @@ const (
 type chaos struct {
 	cluster   *cluster
 	proxies   proxies
-	witness   string // a directory: each command locks its own file there, and notes its starts in it
+	witness   string // directory in which each command locks a file and records its starts
 	next      *time.Timer
 	todo      []func(member) // the faults of this round
-	rebalance func()         // evens out the nodes
-	heal      func()         // ends the fault that there is; nil = none
+	rebalance func()         // rebalances the nodes
+	heal      func()         // reverts the current fault; nil if there is none
 	away      map[sup.NodeName]bool
 	faults    int
-	settled   bool // the nodes were evened out after the last fault
+	settled   bool // the nodes were rebalanced after the last fault
 }
 
 func newChaos(c *cluster) (*chaos, error) {
@@ -55,7 +55,7 @@ func newChaos(c *cluster) (*chaos, error) {
 	return x, err
 }
 
-// begin lets the first fault come.
+// begin schedules the first fault.
 func (x *chaos) begin(ctx context.Context, all *client.Client) {
 	x.rebalance = func() {
 		ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)

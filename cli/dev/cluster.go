@@ -33,7 +33,7 @@ type Options struct {
 
 	Executable string   // the supnode program
 	Env        []string // additional environment for the nodes
-	Command    string   // how a person calls the program, for the hints
+	Command    string   // the command name to show in hints
 	Out        io.Writer
 }
 
@@ -58,7 +58,7 @@ type cluster struct {
 	began     time.Time // start time; older events are not printed
 }
 
-// Run runs a cluster until ctx ends, then stops it and removes what it made.
+// Run runs a cluster until ctx is done, then stops it and removes its temporary files.
 func Run(ctx context.Context, o Options) (err error) {
 	o.calm = cmp.Or(o.calm, calmFor)
 	c := &cluster{Options: o, processes: map[string]*process{}, exits: make(chan *process), events: make(chan sup.Event),
@@ -91,7 +91,7 @@ func orInterrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// prepare makes the directory and the config files; the function that it returns removes what should not stay.
+// prepare creates the directory and config files, and returns a cleanup function.
 func (c *cluster) prepare() (cleanup func() error, err error) {
 	cleanup = func() error { return nil }
 	if c.Dir == "" {
@@ -166,7 +166,7 @@ func lockDir(dir string) (release func() error, err error) {
 	return d.Close, nil
 }
 
-// removeAll removes a directory that processes which have just ended may still be filling.
+// removeAll removes a directory that exiting processes may still be writing to.
 func removeAll(dir string) error {
 	var err error
 	for range 20 {
@@ -178,7 +178,7 @@ func removeAll(dir string) error {
 	return fmt.Errorf("remove the data: %w", err)
 }
 
-// launch starts a member's process and has its end reported.
+// launch starts a member's process and reports its exit.
 func (c *cluster) launch(m member) error {
 	p, err := c.launcher.start(m)
 	if err != nil {
@@ -187,12 +187,12 @@ func (c *cluster) launch(m member) error {
 	c.processes[m.name] = p
 	go func() {
 		<-p.done
-		c.exits <- p // Run or stop takes it
+		c.exits <- p // received by Run or stop
 	}()
 	return nil
 }
 
-// stop ends every process and waits until all have ended.
+// stop stops all processes and waits for them to exit.
 func (c *cluster) stop() {
 	var ps []*process
 	for _, p := range c.processes {
@@ -209,7 +209,7 @@ func (c *cluster) stop() {
 	<-taken
 }
 
-// awaitReady waits until every node says that it is ready.
+// awaitReady waits until every node is ready.
 func (c *cluster) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
@@ -341,7 +341,7 @@ func (c *cluster) note(format string, args ...any) {
 	fmt.Fprintf(c.Out, "%s  -- %s\n", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-// goRun matches a program that go run has built, for this one time.
+// goRun matches the path of a temporary executable built by go run.
 var goRun = regexp.MustCompile(`/go-build\d+/b\d+/exe/`)
 
 // UnderGoRun reports whether a program was built by go run.

@@ -99,7 +99,7 @@ func (s *session) await(pattern string) (match []string) {
 		select {
 		case err := <-s.done:
 			s.done = nil
-			s.t.Fatalf("it ended (%v) without %q:\n%s", err, pattern, text)
+			s.t.Fatalf("the session exited (%v) without printing %q:\n%s", err, pattern, text)
 		default:
 		}
 		return fmt.Errorf("so far:\n%s", text)
@@ -107,7 +107,7 @@ func (s *session) await(pattern string) (match []string) {
 	return match
 }
 
-// pid is a process of the table that the welcome shows.
+// pid returns a process ID from the welcome table.
 func (s *session) pid(of string) int {
 	s.t.Helper()
 	n, err := strconv.Atoi(s.await(`(?m)^  ` + of + ` +(\d+) `)[1])
@@ -117,7 +117,7 @@ func (s *session) pid(of string) int {
 	return n
 }
 
-// family is a process with all that descends from it.
+// family returns a process and its descendants.
 func family(pid int) []int {
 	all := []int{pid}
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
@@ -151,7 +151,7 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 	defer cl.Close()
 	var demo sup.Info
 	if err := cl.Get(t.Context(), &demo, nil, "v1", "supervisors", "demo"); err != nil || demo.Intensity.Exceeded != sup.ExceededWait {
-		t.Errorf("a crash too many would end the demo: %+v, %v", demo.Intensity, err)
+		t.Errorf("repeated crashes would stop the demo: %+v, %v", demo.Intensity, err)
 	}
 	var processes []int
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -185,7 +185,7 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 	for _, pid := range processes {
 		if alive(pid) {
 			cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-			t.Errorf("process %d is left: %q", pid, cmdline)
+			t.Errorf("process %d is still running: %q", pid, cmdline)
 		}
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
@@ -201,7 +201,7 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 	}
 }
 
-// readme is what the README shows of a session in which a node is killed, a pattern for each line.
+// readme returns a pattern for each line of the README's session in which a node is killed.
 func readme(t *testing.T) (lines []string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
@@ -235,12 +235,12 @@ func TestPausedNodeDoesNotBlockShutdown(t *testing.T) {
 	}
 	for _, pid := range pids {
 		if alive(pid) {
-			t.Errorf("process %d is left", pid)
+			t.Errorf("process %d is still running", pid)
 		}
 	}
 }
 
-// Chaos hits node after node; what the commands themselves have seen is told each time.
+// Chaos mode faults one node after another and reports the commands' own observations each time.
 func TestChaosMovesCommandsAndNoneRunsTwice(t *testing.T) {
 	t.Parallel()
 	s := begin(t, dev.Options{Nodes: 3, BasePort: machine.Base(3), Chaos: true}.Hurry())
@@ -271,11 +271,11 @@ func TestUserDirectoryIsKept(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "n1.yaml")); err != nil {
 		t.Error(err)
 	}
-	// It goes on where it was: the demo is there and runs again (S27).
+	// The cluster resumes with its state, and the demo runs again (S27).
 	s = begin(t, o)
 	s.await(`child_restarted +demo/w6 on n1`)
 	if strings.Contains(s.text(), "supervisor_started") {
-		t.Errorf("old events are told again:\n%s", s.text())
+		t.Errorf("old events were printed again:\n%s", s.text())
 	}
 	if err := s.end(); err != nil {
 		t.Error(err)
@@ -297,7 +297,7 @@ func TestDirectoryInUseIsRejected(t *testing.T) {
 	}
 	after, err := os.ReadFile(filepath.Join(dir, "n1.yaml"))
 	if err != nil || !bytes.Equal(before, after) {
-		t.Errorf("the config file of the first one is another now (%v):\n%s", err, after)
+		t.Errorf("the first session's config file has changed (%v):\n%s", err, after)
 	}
 	if err := s.end(); err != nil {
 		t.Fatal(err)
@@ -321,7 +321,7 @@ func TestPortConflictIsReportedBeforeStart(t *testing.T) {
 func TestNodeStartFailureIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	// A file where the node wants its directory.
+	// A file occupies the path of the node's directory.
 	if err := os.WriteFile(filepath.Join(dir, "n1"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@ package dev
 
 import "time"
 
-// Hurry is o with chaos at a pace for tests.
+// Hurry returns o with shorter chaos intervals.
 func (o Options) Hurry() Options {
 	o.calm = 50 * time.Millisecond
 	return o

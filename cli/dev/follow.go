@@ -12,10 +12,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The rhythm of looking for events.
+// Timing of event polling.
 const (
 	lookEvery   = 100 * time.Millisecond
-	lookTimeout = time.Second // a paused node takes the question and does not answer
+	lookTimeout = time.Second // a paused node accepts requests but does not respond
 )
 
 type page struct {
@@ -47,7 +47,7 @@ func follow(ctx context.Context, nodes []*client.Client, since uint64, to chan<-
 	}
 }
 
-// before is the id of the last event that is older than a time; 0 when none is.
+// before returns the ID of the last event before a time, or 0.
 func before(ctx context.Context, node *client.Client, t time.Time) (uint64, error) {
 	since := uint64(0)
 	for {

@@ -2,8 +2,8 @@ package dev
 
 import "syscall"
 
-// runsCommands says whether there is a demo: its children are commands, which run on Linux only.
+// runsCommands enables the demo, whose commands run only on Linux.
 const runsCommands = false
 
-// ownGroup starts a node in a group of its own.
+// ownGroup starts a node in a new process group.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

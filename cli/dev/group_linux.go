@@ -2,10 +2,10 @@ package dev
 
 import "syscall"
 
-// runsCommands says whether there is a demo: its children are commands, which run on Linux only.
+// runsCommands enables the demo, whose commands run only on Linux.
 const runsCommands = true
 
-// ownGroup starts a node in a group of its own, and ends it with this process.
+// ownGroup starts a node in a new process group and stops it when this process exits.
 func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

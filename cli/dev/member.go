@@ -21,7 +21,7 @@ type member struct {
 
 func (m member) url() string { return "http://" + m.admin }
 
-// members lays the cluster out: n1 has the node port base+1 and the admin port base+1001, and so on.
+// members assigns ports: n1 gets node port base+1 and admin port base+1001, and so on.
 func members(n, base int, dir string) []member {
 	var out []member
 	for i := 1; i <= n; i++ {
@@ -34,7 +34,7 @@ func members(n, base int, dir string) []member {
 	return out
 }
 
-// portsFree says which port of the members is taken, if one is.
+// portsFree returns an error if a member's port is in use.
 func portsFree(ms []member) error {
 	for _, m := range ms {
 		for _, addr := range []string{m.port, m.admin} {
@@ -69,7 +69,8 @@ func writeConfig(m member, all []member, shell string, found func(from, to membe
 	return os.WriteFile(m.config, []byte(b.String()), 0o600)
 }
 
-// allowed are the globs of the commands that may run: the usual ones, and where the shell really is.
+// allowed returns the globs of permitted commands: the standard paths and the shell's resolved
+// path.
 func allowed(shell string) []string {
 	globs := []string{"/bin/*", "/usr/bin/*"}
 	if own := filepath.Dir(shell) + "/*"; !slices.Contains(globs, own) {

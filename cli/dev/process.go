@@ -13,14 +13,14 @@ import (
 type process struct {
 	member member
 	cmd    *exec.Cmd
-	done   chan struct{} // closed when it has ended
-	ended  string        // how; read after done
+	done   chan struct{} // closed when the process has exited
+	ended  string        // exit result; valid after done
 }
 
 func (p *process) pid() int { return p.cmd.Process.Pid }
 
-// launcher starts processes that die when this one does. The kernel ties them to the thread that forks, so one goroutine
-// with a thread of its own does it.
+// launcher starts processes that die with this one. The kernel ties them to the forking thread, so
+// a single goroutine with a locked thread starts them.
 type launcher struct {
 	executable string
 	env        []string
@@ -77,7 +77,7 @@ func (l *launcher) fork(m member) (*process, error) {
 	cmd := exec.Command(l.executable, "start", "--config", m.config)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), l.env...)
-	// A group of its own: Ctrl-C reaches this process alone, which then stops the nodes.
+	// With a separate process group, Ctrl-C reaches only this process, which then stops the nodes.
 	cmd.SysProcAttr = ownGroup()
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", m.name, err)
@@ -101,7 +101,7 @@ func describeExit(err error, state *os.ProcessState) string {
 	return fmt.Sprintf("exited with status %d", state.ExitCode())
 }
 
-// The patience of stopAll.
+// Timeouts of stopAll.
 const (
 	secondSignal = 100 * time.Millisecond // after the first: no need to hand anything over
 	killAfter    = 10 * time.Second

@@ -80,7 +80,7 @@ type proxy struct {
 
 const (
 	reachable = time.Second           // how long a node may take to accept a connection
-	lookAgain = 50 * time.Millisecond // for a node that has ended
+	lookAgain = 50 * time.Millisecond // for a node that has exited
 	pieces    = 32 << 10              // bytes in flight
 )
 
@@ -122,7 +122,7 @@ func (w *proxy) close() {
 	w.served.Wait()
 }
 
-// passes waits until what is sent may pass; false: the proxy is closed.
+// passes waits until traffic is allowed. It reports false if the proxy is closed.
 func (w *proxy) passes() bool {
 	for {
 		w.mu.Lock()
@@ -175,7 +175,7 @@ func (w *proxy) accept(l net.Listener) {
 	}
 }
 
-// keep has a connection end with the proxy; false: it has ended.
+// keep registers a connection to close with the proxy. It reports false if that is already closed.
 func (w *proxy) keep(c net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -209,7 +209,7 @@ func (w *proxy) pump(dst, src net.Conn) {
 	}
 }
 
-// refuse stops listening until somebody listens at the target again.
+// refuse closes the listener until the target accepts connections again.
 func (w *proxy) refuse(l net.Listener) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

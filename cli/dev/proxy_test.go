@@ -36,7 +36,7 @@ func echo(t *testing.T, addr string) net.Listener {
 	return l
 }
 
-func TestAProxyPassesHoldsAndRefusesAsItsNodeDoes(t *testing.T) {
+func TestProxyForwardsPartitionsAndRefuses(t *testing.T) {
 	t.Parallel()
 	node := echo(t, "127.0.0.1:0")
 	w, err := newProxy(node.Addr().String())
@@ -70,7 +70,7 @@ func TestAProxyPassesHoldsAndRefusesAsItsNodeDoes(t *testing.T) {
 	say("two")
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	if got, err := answers.ReadString('\n'); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a node that is cut off says %q (%v)", got, err)
+		t.Errorf("a partitioned node responded with %q (%v)", got, err)
 	}
 	w.release()
 	hear("two")

@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// welcome says what runs and what to try.
+// welcome prints the running nodes and commands to try.
 func (c *cluster) welcome(ctx context.Context, cl *api.Client) error {
 	var running []sup.Info
 	if c.Application {

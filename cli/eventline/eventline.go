@@ -18,10 +18,10 @@ import (
 type Writer struct {
 	out    io.Writer
 	colour bool
-	day    string // of the last event, at first today
+	day    string // of the last event; initially today
 }
 
-// New makes a Writer; it uses colour when out is a terminal and NO_COLOR is not set.
+// New returns a Writer. It uses color if out is a terminal and NO_COLOR is not set.
 func New(out io.Writer) *Writer {
 	return &Writer{out: out, colour: os.Getenv("NO_COLOR") == "" && terminal(out), day: time.Now().UTC().Format(time.DateOnly)}
 }
@@ -35,7 +35,7 @@ func terminal(out io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// The colours of a terminal.
+// Terminal colors.
 const (
 	green, yellow, red, blue, grey = "\x1b[32m", "\x1b[33m", "\x1b[31m", "\x1b[36m", "\x1b[90m"
 	plain                          = "\x1b[0m"
@@ -50,7 +50,8 @@ var colours = map[sup.EventType]string{
 	sup.EventCheckpointsEvicted: red, sup.EventRunStarted: green, sup.EventRunFinished: blue, sup.EventRunSkipped: yellow,
 }
 
-// Write prints one event: its time, its type, and what it concerns. A line with the date comes before the first event of another day.
+// Write prints an event's time, type and subject. The first event of a new day is preceded by the
+// date.
 func (w *Writer) Write(e sup.Event) error {
 	if day := e.Time.UTC().Format(time.DateOnly); day != w.day {
 		w.day = day

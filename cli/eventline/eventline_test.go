@@ -49,7 +49,7 @@ func TestColorOnlyOnTerminals(t *testing.T) {
 	}
 	defer f.Close()
 	if New(f).colour {
-		t.Error("a file is taken for a terminal")
+		t.Error("a file was detected as a terminal")
 	}
 }
 
@@ -68,7 +68,7 @@ func TestEachDayHasItsDate(t *testing.T) {
 	}
 }
 
-// A reason is a client's text: it is one line, and moves nothing on a terminal.
+// A reason is client input, so it is printed on one line with control characters escaped.
 func TestReasonIsPrintedVerbatim(t *testing.T) {
 	var b bytes.Buffer
 	if err := New(&b).Write(sup.Event{Type: sup.EventSupervisorStopped, Supervisor: "pool", Reason: "a\x1b[2J\nb"}); err != nil {
@@ -79,7 +79,7 @@ func TestReasonIsPrintedVerbatim(t *testing.T) {
 	}
 }
 
-// Every type that there is has a colour, and says something.
+// Every event type has a color and a description.
 func TestEveryEventTypeIsFormatted(t *testing.T) {
 	limit, within := 3, sup.Duration(5e9)
 	for kind := range colours {
@@ -90,7 +90,7 @@ func TestEveryEventTypeIsFormatted(t *testing.T) {
 	}
 }
 
-// A text that a command chose moves nothing on a terminal, and does not read otherwise than it is.
+// Text from a command cannot control the terminal or disguise itself.
 func TestPrintableEscapesControlCharacters(t *testing.T) {
 	if got, want := Printable("a\u202eb\u2066c\u009bd\x1b[2Jé\n"), `a\u202eb\u2066c\u009bd\x1b[2Jé`+"\n"; got != want {
 		t.Errorf("%q, want %q", got, want)

@@ -11,15 +11,15 @@ import (
 // receive the original bytes.
 type Screen struct {
 	out    io.Writer
-	escape func(r rune, raw []byte) string // "" = as it is
-	rest   []byte                          // the beginning of a letter
+	escape func(r rune, raw []byte) string // "" = unchanged
+	rest   []byte                          // an incomplete UTF-8 sequence
 }
 
 // ForLog returns a Screen for a command's output.
 func ForLog(out io.Writer) *Screen {
 	return screen(out, func(r rune, raw []byte) string {
 		switch {
-		case r == utf8.RuneError && len(raw) == 1: // some terminals take a byte alone for a control character
+		case r == utf8.RuneError && len(raw) == 1: // some terminals interpret a stray byte as a control character
 			return fmt.Sprintf(`\x%02x`, raw[0])
 		case r != '\t' && hidden(r):
 			return Printable(string(r))

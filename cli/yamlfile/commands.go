@@ -65,7 +65,7 @@ func (r *reader) texts(v *value, of reflect.Type) {
 	}
 }
 
-// typed makes a value the text that was typed.
+// typed converts a value to its source text.
 func (r *reader) typed(v *value) {
 	switch {
 	case v.kind == scalar:

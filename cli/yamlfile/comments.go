@@ -38,7 +38,7 @@ func withoutComments(src string) string {
 	return string(text)
 }
 
-// blankComment blanks the comment that begins at i and answers where it ends.
+// blankComment blanks the comment that begins at i and returns its end.
 func blankComment(text []byte, i int) int {
 	lines := text[i+1] == '*'
 	text[i], text[i+1] = ' ', ' '

@@ -10,8 +10,8 @@ import (
 	"github.com/supnode/supnode/plain"
 )
 
-// Decode fills the struct that into points to. Keys are the fields' yaml tags, else their json tags; a key that no field
-// has is refused. The error is an Errors with all that is wrong.
+// Decode fills the struct that into points to. Keys match yaml tags, or else json tags, and unknown
+// keys are rejected. The error is an Errors that lists every problem.
 func (f *File) Decode(into any) error {
 	d := decoder{file: f}
 	if f.root != nil {
@@ -59,7 +59,7 @@ func (d *decoder) decode(v *value, to reflect.Value, path string) {
 	case *json.RawMessage:
 		*into = v.json()
 		return
-	case Defaulted: // before Unmarshaler: the decoder's own words name the key
+	case Defaulted: // checked before Unmarshaler, so that the error names the key
 		into.SetDefaults()
 		d.decodeStruct(v, to, path)
 		key, wrong := into.Named()
@@ -207,7 +207,7 @@ func (d *decoder) mismatch(v *value, path, want string) {
 	d.refuse(v.at, path, "%s must be %s, not %s", what, want, v.describe())
 }
 
-// describe says what a value is, for a person.
+// describe describes a value for an error message.
 func (v *value) describe() string {
 	switch v.kind {
 	case null:
@@ -226,7 +226,7 @@ func (v *value) describe() string {
 	return "the number " + v.text
 }
 
-// suggest says which of the known names was probably meant, or which there are.
+// suggest returns a hint with the closest known name, or with all of them.
 func suggest(name string, known []string) string {
 	if meant := plain.Closest(name, known); meant != "" {
 		return fmt.Sprintf("did you mean %q?", meant)

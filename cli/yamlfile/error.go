@@ -12,8 +12,8 @@ type Error struct {
 	File         string
 	Line, Column int
 	Message      string
-	Field        string // the path of the value it is about; empty: the file
-	Excerpt      string // the line and a mark below the column; empty when the file is
+	Field        string // path of the invalid value; empty for the whole file
+	Excerpt      string // the line with a caret below the column; empty for an empty file
 }
 
 func (e *Error) Error() string {

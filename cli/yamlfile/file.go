@@ -132,8 +132,8 @@ func ParseAll(name string, src []byte) ([]*File, error) {
 	return files, nil
 }
 
-// Errorf makes an error at the value that path names ("cluster.servers[0].addr"), or at the nearest place above it
-// that the file has.
+// Errorf returns an error located at path, such as "cluster.servers[0].addr", or at its nearest
+// ancestor in the file.
 func (f *File) Errorf(path, format string, args ...any) *Error {
 	at, _ := f.find(path)
 	e := f.at(at, format, args...)
@@ -218,7 +218,7 @@ type step struct {
 	index int // -1: key
 }
 
-// steps takes "a.b[2].c" apart.
+// steps splits a path such as "a.b[2].c".
 func steps(path string) []step {
 	var out []step
 	for _, part := range strings.FieldsFunc(path, func(r rune) bool { return r == '.' || r == '[' }) {

@@ -227,7 +227,7 @@ func TestLongLineIsTrimmedAroundError(t *testing.T) {
 		t.Fatalf("%q", lines)
 	}
 	if at := strings.Index(lines[2], "^"); lines[1][at] != '[' {
-		t.Errorf("the mark stands below %q:\n%s\n%s", lines[1][at], lines[1], lines[2])
+		t.Errorf("the caret is below %q:\n%s\n%s", lines[1][at], lines[1], lines[2])
 	}
 }
 
@@ -247,7 +247,7 @@ func TestEmptyFile(t *testing.T) {
 	}
 }
 
-// What YAML takes for text is text, also where lists stand within braces.
+// Plain scalars remain strings, even in flow collections.
 func TestColonsInLists(t *testing.T) {
 	for src, want := range map[string]string{
 		"{a: [:80, 10.0.0.1:80, ::1, 8080:80, 12:30:45, http://h:1/x?t=a:b, --l=:8]}": `{"a":[":80","10.0.0.1:80","::1","8080:80","12:30:45","http://h:1/x?t=a:b","--l=:8"]}`,
@@ -264,7 +264,7 @@ func TestColonsInLists(t *testing.T) {
 	}
 }
 
-// What parts of a file share is written once.
+// Anchors and merge keys share values within a file.
 func TestAnchorsAndMergeKeys(t *testing.T) {
 	const src = `x-common: &common {a: 1, env: {b: 2}}
 x-more: &more
@@ -299,7 +299,7 @@ func TestMultipleDocuments(t *testing.T) {
 		t.Errorf("%s", e)
 	}
 	if _, err := ParseAll("f", []byte("a: &x 1\n---\nb: *x\n")); err == nil {
-		t.Error("an anchor is known beyond its document")
+		t.Error("an anchor is visible outside its document")
 	}
 }
 
@@ -319,7 +319,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// However people save and type a file, it says the same; or the error names the cause.
+// Encodings and line endings either leave the meaning unchanged or give an error that names the
+// cause.
 func TestEncodingsAndLineEndings(t *testing.T) {
 	const clean = `{"name":"pool","children":[{"id":"w","behavior":"exec","args":[{"command":"a","args":["8080","1.10","True","0x1F","x // y"],"env":{"A":"1_000"}},"5"]}]}`
 	yaml := "name: pool\nchildren:\n  - id: w\n    behavior: exec\n    args:\n      - command: a\n        args: [8080, 1.10, True, 0x1F, x // y]\n        env: {A: 1_000}\n      - 5\n"

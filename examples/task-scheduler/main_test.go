@@ -18,7 +18,7 @@ import (
 
 func TestDemo(t *testing.T) {
 	var out strings.Builder
-	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience) // a call waits as long as its context
+	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience) // the context limits each call
 	defer cancel()
 	err := demo(ctx, &out, func(r Run) error {
 		if r.Name == "broken" {
@@ -95,7 +95,7 @@ func TestNoTaskIsLost(t *testing.T) {
 		}
 		for i, r := range runs[id] {
 			if i > 0 && !r.Again {
-				t.Errorf("task %d was done again without being told so: %v", id, runs[id])
+				t.Errorf("task %d ran again without being marked as a repeat: %v", id, runs[id])
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func TestFullSchedulerRejectsTasks(t *testing.T) {
 		t.Errorf("cancel: %t %v", was, err)
 	}
 	if id, err := actortest.Call(a, Schedule, large); id != accepted+1 || err != nil {
-		t.Errorf("with room again: task %d, %v", id, err)
+		t.Errorf("after capacity was freed: task %d, %v", id, err)
 	}
 }
 

@@ -13,10 +13,10 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-// All tasks are done, and counted, though a node dies in the middle.
+// All tasks are completed and counted although a node is killed.
 func TestDemo(t *testing.T) {
 	var out strings.Builder
-	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience) // a call waits as long as its context
+	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience) // the context limits each call
 	defer cancel()
 	if err := demo(ctx, &out, 40); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
@@ -26,12 +26,13 @@ func TestDemo(t *testing.T) {
 		"6 workers on map[n1:3 n2:3]: 40 tasks done, 0 failed",
 	} {
 		if !strings.Contains(out.String(), want) {
-			t.Errorf("the demo does not say %q:\n%s", want, &out)
+			t.Errorf("the demo does not print %q:\n%s", want, &out)
 		}
 	}
 }
 
-// Nodes die one after another while clients have tasks done: each task is done, and none twice without being told so.
+// Nodes are killed in turn while clients submit tasks. Every task must run, and repeats must be
+// marked.
 func TestNoTaskIsLost(t *testing.T) {
 	var mu sync.Mutex // guards runs
 	runs := map[string][]Task{}
@@ -85,7 +86,7 @@ func TestNoTaskIsLost(t *testing.T) {
 	}
 	for id, of := range runs {
 		if first := slices.DeleteFunc(of, func(r Task) bool { return r.Again }); len(first) > 1 {
-			t.Errorf("%s was done %d times without being told so", id, len(first))
+			t.Errorf("%s ran %d times without being marked as a repeat", id, len(first))
 		}
 	}
 }

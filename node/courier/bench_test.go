@@ -16,9 +16,10 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// Both nodes are in this process, so these are for profiles; bench/ measures between processes, beside TCP (G10).
+// Both nodes share this process, so these benchmarks are for profiling. bench/ measures separate
+// processes against TCP (G10).
 
-func BenchmarkFarCall(b *testing.B) {
+func BenchmarkRemoteCall(b *testing.B) {
 	for name, callers := range map[string]int{"1": 1, "64": 64} {
 		b.Run(name, func(b *testing.B) {
 			from, to := pair(b)
@@ -41,7 +42,7 @@ func BenchmarkFarCall(b *testing.B) {
 	}
 }
 
-func BenchmarkFarCast(b *testing.B) {
+func BenchmarkRemoteCast(b *testing.B) {
 	from, to := pair(b)
 	to.run("w", 1)
 	ref, ctx := from.system.Ref("s", "w"), context.Background()
@@ -61,9 +62,9 @@ func BenchmarkFarCast(b *testing.B) {
 	}
 }
 
-// BenchmarkCastBesideTCP sets casts against messages with a length over buffered TCP, in turns, by the time that both cores spend on one
-// (G10): so what else the machine does counts less.
-func BenchmarkCastBesideTCP(b *testing.B) {
+// BenchmarkCastVersusTCP alternates casts with length-prefixed messages over buffered TCP (G10). It
+// compares CPU time, which is less sensitive to background load.
+func BenchmarkCastVersusTCP(b *testing.B) {
 	const each = 200_000
 	from, to := pair(b)
 	to.run("w", 1)
@@ -138,7 +139,7 @@ func BenchmarkCastBesideTCP(b *testing.B) {
 	b.ReportMetric(float64(best[0])/float64(best[1]), "cast/TCP")
 }
 
-// spent is the time that all cores have spent on this process.
+// spent returns the CPU time of this process.
 func spent() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

@@ -9,30 +9,31 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// taking is a stream that says when something is written, and how much.
-type taking struct {
+// recordingStream is a stream that reports each write and its size.
+type recordingStream struct {
 	silent
 	wrote chan int
 }
 
-func (s taking) Write(b []byte) error {
+func (s recordingStream) Write(b []byte) error {
 	s.wrote <- len(b)
 	return nil
 }
 
-// After a crowd of casts more of them share a write; whoever waits for something does not wait for them, nor does a cast that comes alone.
+// After a burst, casts are batched into larger writes. Urgent frames and isolated casts are not
+// delayed.
 func TestBurstOfCastsIsBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := New(Config{Node: "a", Directory: nowhere{}})
+		c := New(Config{Node: "a", Directory: emptyDirectory{}})
 		defer c.Close()
-		l, conn, r := newPeerConn(c, target{"b", ""}), taking{wrote: make(chan int, 1000)}, &route{}
+		l, conn, r := newPeerConn(c, target{"b", ""}), recordingStream{wrote: make(chan int, 1000)}, &route{}
 		l.conn, l.runs, l.protocol = conn, true, frames
 		broken, done := make(chan error, 1), make(chan struct{})
 		go func() {
 			defer close(done)
 			_ = l.write(conn, broken)
 		}()
-		cast := func(n int) { // as one: meanwhile somebody else seems to write
+		cast := func(n int) { // simulate a write in progress to form one batch
 			t.Helper()
 			held := func(writing bool) {
 				l.mu.Lock()
@@ -79,7 +80,7 @@ func TestBurstOfCastsIsBatched(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_, _ = l.call(ctx, r, &message{to: actor.RefTo("s", "w"), typ: "x", value: value{wire: []byte{0}},
-				wait: &pendingCall{done: make(chan struct{}, 1)}}) // one of the bubble's
+				wait: &pendingCall{done: make(chan struct{}, 1)}}) // created inside the synctest bubble
 		}()
 		takes("what somebody waits for", 0)
 		time.Sleep(2 * time.Second)

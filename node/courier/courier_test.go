@@ -30,22 +30,22 @@ var (
 	nod   = actor.DefineCast[int]("clerk.nod")
 	wall  = actor.DefineCast[string]("clerk.wall")
 	notes = actor.DefineCall[struct{}, []int]("clerk.notes")
-	knot  = actor.DefineCast[knotted]("clerk.knot")
+	knot  = actor.DefineCast[slowValue]("clerk.knot")
 )
 
-// knotted is a note that takes as long to read as untie says.
-type knotted int
+// slowValue is a message whose decoding blocks until decodeGate allows it.
+type slowValue int
 
-var untie chan struct{}
+var decodeGate chan struct{}
 
-func (k *knotted) UnmarshalJSON(b []byte) (err error) {
-	<-untie
+func (k *slowValue) UnmarshalJSON(b []byte) (err error) {
+	<-decodeGate
 	*(*int)(k), err = strconv.Atoi(string(b))
 	return err
 }
 
-// book is a directory that tests write.
-type book struct {
+// fakeDirectory is a fake Directory.
+type fakeDirectory struct {
 	mu     sync.Mutex // guards what follows
 	places map[actor.Key]courier.Place
 	moved  chan struct{}
@@ -53,7 +53,7 @@ type book struct {
 	version atomic.Uint64
 }
 
-func (b *book) write(k actor.Key, at courier.Place) {
+func (b *fakeDirectory) write(k actor.Key, at courier.Place) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.places[k] = at
@@ -62,23 +62,23 @@ func (b *book) write(k actor.Key, at courier.Place) {
 	b.moved = make(chan struct{})
 }
 
-func (b *book) Version() uint64 { return b.version.Load() }
+func (b *fakeDirectory) Version() uint64 { return b.version.Load() }
 
-func (b *book) Known(k actor.Key) (courier.Place, bool) {
+func (b *fakeDirectory) Known(k actor.Key) (courier.Place, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at, ok := b.places[k]
 	return at, ok
 }
 
-func (b *book) Ask(_ context.Context, k actor.Key) (courier.Place, error) {
+func (b *fakeDirectory) Ask(_ context.Context, k actor.Key) (courier.Place, error) {
 	if at, ok := b.Known(k); ok {
 		return at, nil
 	}
 	return courier.Place{}, actor.ErrGone
 }
 
-func (b *book) Find(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (courier.Place, bool, error) {
+func (b *fakeDirectory) Find(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (courier.Place, bool, error) {
 	for {
 		b.mu.Lock()
 		at, ok := b.places[k]
@@ -97,25 +97,25 @@ func (b *book) Find(ctx context.Context, k actor.Key, not actor.Incarnation, wok
 	}
 }
 
-func (b *book) Missed(actor.Key, actor.Incarnation) {}
+func (b *fakeDirectory) Missed(actor.Key, actor.Incarnation) {}
 
 // host is a node with actors and nothing else.
 type host struct {
-	t       testing.TB
-	name    sup.NodeName
-	port    *rpc.Port
-	courier *courier.Courier
-	system  *actor.System
-	book    *book
-	open    atomic.Bool
-	began   chan int      // a hold begins
-	letGo   chan struct{} // a hold may end
-	started chan actor.Key
-	once    sync.Once
+	t             testing.TB
+	name          sup.NodeName
+	port          *rpc.Port
+	courier       *courier.Courier
+	system        *actor.System
+	fakeDirectory *fakeDirectory
+	open          atomic.Bool
+	began         chan int      // a hold begins
+	letGo         chan struct{} // a hold may end
+	started       chan actor.Key
+	once          sync.Once
 }
 
-func newHost(t testing.TB, name sup.NodeName, b *book, old bool) *host {
-	h := &host{t: t, name: name, book: b, began: make(chan int, 100), letGo: make(chan struct{}), started: make(chan actor.Key, 100)}
+func newHost(t testing.TB, name sup.NodeName, b *fakeDirectory, old bool) *host {
+	h := &host{t: t, name: name, fakeDirectory: b, began: make(chan int, 100), letGo: make(chan struct{}), started: make(chan actor.Key, 100)}
 	h.open.Store(true)
 	var err error
 	if h.port, err = rpc.Open(rpc.Config{Node: name, Listen: "127.0.0.1:0", OldMessages: old}); err != nil {
@@ -138,7 +138,7 @@ type clerk struct {
 	notes []int
 }
 
-// smallMailbox is how many messages may wait for the behavior small.
+// smallMailbox is the mailbox size of the behavior small.
 const smallMailbox = 100
 
 func (h *host) behavior(name string) actor.Behavior {
@@ -150,11 +150,11 @@ func (h *host) behavior(name string) actor.Behavior {
 	actor.OnCall(w, hold, func(_ *actor.Context, c *clerk, n int) (int, error) { h.began <- n; <-h.letGo; return n, nil })
 	actor.OnCall(w, big, func(_ *actor.Context, c *clerk, n int) (string, error) { return strings.Repeat("x", n), nil })
 	actor.OnCast(w, note, func(_ *actor.Context, c *clerk, n int) error { c.notes = append(c.notes, n); return nil })
-	actor.OnCast(w, knot, func(_ *actor.Context, c *clerk, n knotted) error { c.notes = append(c.notes, int(n)); return nil })
+	actor.OnCast(w, knot, func(_ *actor.Context, c *clerk, n slowValue) error { c.notes = append(c.notes, int(n)); return nil })
 	actor.OnCast(w, nod, func(*actor.Context, *clerk, int) error { return nil })
 	actor.OnCast(w, wall, func(*actor.Context, *clerk, string) error { return nil })
 	actor.OnCall(w, notes, func(_ *actor.Context, c *clerk, _ struct{}) ([]int, error) { return c.notes, nil })
-	manners(w)
+	resultHandlers(w)
 	return w
 }
 
@@ -171,7 +171,7 @@ func (h *host) Ended(actor.Exit)                         {}
 func (h *host) Unhandled(actor.Key, string)              {}
 func (h *host) Hanging(actor.Key, actor.Incarnation)     {}
 
-// run starts a clerk here and has the directory say so.
+// run starts an actor on this host and registers it in the directory.
 func (h *host) run(id string, inc actor.Incarnation) {
 	h.t.Helper()
 	k := actor.Key{Supervisor: "s", Child: id}
@@ -184,14 +184,14 @@ func (h *host) run(id string, inc actor.Incarnation) {
 	}
 	for k != <-h.started {
 	}
-	h.book.write(k, courier.Place{Node: h.name, Addr: h.port.Advertise(), Incarnation: inc})
+	h.fakeDirectory.write(k, courier.Place{Node: h.name, Addr: h.port.Advertise(), Incarnation: inc})
 }
 
 func pair(t testing.TB) (a, b *host) { return pairOf(t, false, false) }
 
-// pairOf are two hosts, of which some speak messages as the first release did.
+// pairOf returns two hosts, either of which may use the legacy protocol.
 func pairOf(t testing.TB, oldA, oldB bool) (a, b *host) {
-	shared := &book{places: map[actor.Key]courier.Place{}, moved: make(chan struct{})}
+	shared := &fakeDirectory{places: map[actor.Key]courier.Place{}, moved: make(chan struct{})}
 	return newHost(t, "a", shared, oldA), newHost(t, "b", shared, oldB)
 }
 
@@ -201,7 +201,7 @@ func bounded(t testing.TB) context.Context {
 	return ctx
 }
 
-// What a handler answered does not leave the node once its lease is over: the caller learns that the outcome is unknown.
+// After the lease expires, replies are withheld and the caller gets an unknown outcome.
 func TestRule_A2_NoReplyAfterLeaseExpiry(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
@@ -215,7 +215,7 @@ func TestRule_A2_NoReplyAfterLeaseExpiry(t *testing.T) {
 	}
 }
 
-// A stream that breaks while a call is under way makes its outcome unknown; so does word that its node is lost.
+// A broken stream or a lost node gives a call in progress an unknown outcome.
 func TestRule_S41_BrokenStreamIsUnknownOutcome(t *testing.T) {
 	for name, breaks := range map[string]func(a, b *host){
 		"the other node ends":       func(a, b *host) { b.port.Close() },
@@ -237,10 +237,10 @@ func TestRule_S41_BrokenStreamIsUnknownOutcome(t *testing.T) {
 	}
 }
 
-// A call that meets a child that has moved is sent after it, and carried out once.
+// A call follows a child that has moved and runs once.
 func TestRule_S40_CallFollowsItsChild(t *testing.T) {
 	a, b := pair(t)
-	c := newHost(t, "c", a.book, false)
+	c := newHost(t, "c", a.fakeDirectory, false)
 	b.run("w", 1)
 	ref := a.system.Ref("s", "w")
 	if n, err := add.Call(bounded(t), ref, 1); n != 1 || err != nil {
@@ -261,18 +261,18 @@ func TestRule_S40_CallFollowsItsChild(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := add.Call(bounded(t), ref.PinnedTo(1), 1); !errors.Is(err, actor.ErrStale) {
-		t.Errorf("its former incarnation: %v", err)
+		t.Errorf("previous incarnation: %v", err)
 	}
 	c.system.Kill(ref.Key(), 2)
 	go func() { _, err := add.Call(bounded(t), ref, 5); answered <- err }()
 	await.True(t, "it is gone", func() bool { return c.system.Stats().Actors == 0 })
-	a.run("w", 3) // it comes home
+	a.run("w", 3) // the child moves to the caller's node
 	if err := <-answered; err != nil {
 		t.Error(err)
 	}
 }
 
-// A cast to a former incarnation is refused, also where others have just gone to the one that runs.
+// A cast pinned to a previous incarnation is rejected, even right after casts to the current one.
 func TestCastsKnowTheirIncarnation(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
@@ -290,11 +290,11 @@ func TestCastsKnowTheirIncarnation(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := note.Cast(t.Context(), former, 1); !errors.Is(err, actor.ErrStale) {
-		t.Errorf("the former one: %v", err)
+		t.Errorf("previous incarnation: %v", err)
 	}
 }
 
-// Calls and casts of one sender arrive in the order sent, however many there are, and whatever versions the nodes have.
+// One sender's calls and casts arrive in order, at any volume and between any versions.
 func TestRule_S42_PerSenderOrder(t *testing.T) {
 	for name, old := range map[string][2]bool{"new": {}, "from old": {true, false}, "to old": {false, true}} {
 		t.Run(name, func(t *testing.T) { inOrder(t, old) })
@@ -318,18 +318,18 @@ func inOrder(t *testing.T, old [2]bool) {
 		}
 	}
 	if got, err := notes.Call(bounded(t), ref, struct{}{}); err != nil || !slices.Equal(got, want) {
-		t.Fatalf("in the end: %d, %v", len(got), err)
+		t.Fatalf("final count: %d, %v", len(got), err)
 	}
 	if s := a.courier.Stats(); s.Lost != 0 || s.Sent < 5000 || s.Queued != 0 {
 		t.Errorf("%+v", s)
 	}
 }
 
-// What the former stream of a node still holds is delivered before anything that came over a newer one.
+// Messages on a peer's previous stream are delivered before those on its new stream.
 func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
-	untie = make(chan struct{})
+	decodeGate = make(chan struct{})
 	_, b := pair(t)
-	free := sync.OnceFunc(func() { close(untie) })
+	free := sync.OnceFunc(func() { close(decodeGate) })
 	t.Cleanup(free)
 	b.run("w", 1)
 	old, err := rpc.Open(rpc.Config{Node: "a", Listen: "127.0.0.1:0", OldMessages: true})
@@ -361,7 +361,7 @@ func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
 		}
 		return all
 	}
-	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); time.Sleep(time.Millisecond) { // the poll's pace
+	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); time.Sleep(time.Millisecond) { // poll interval
 		if len(got()) != 0 {
 			t.Fatalf("%v came first", got())
 		}
@@ -373,14 +373,14 @@ func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
 	}
 }
 
-// What waits for a node that takes nothing is bounded, and what is lost with its stream is counted.
+// The queue for a stalled peer is bounded, and casts lost with its stream are counted.
 func TestQueuesAreBoundedAndLossesAreCounted(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
 	ref := a.system.Ref("s", "w")
 	var wrong *actor.MessageError
 	if _, err := big.Call(bounded(t), ref, courier.MaxValue); !errors.As(err, &wrong) || !wrong.Answer {
-		t.Errorf("an answer that is too large: %v", err)
+		t.Errorf("oversized reply: %v", err)
 	}
 	text := strings.Repeat("x", 7<<20)
 	var err error
@@ -392,7 +392,7 @@ func TestQueuesAreBoundedAndLossesAreCounted(t *testing.T) {
 		t.Errorf("after %d: %v", taken, err)
 	}
 	if err := wall.Cast(t.Context(), ref, text+text); !errors.As(err, &wrong) || !strings.Contains(err.Error(), "the limit between nodes is 8388608") {
-		t.Errorf("a value that is too large: %v", err)
+		t.Errorf("oversized request: %v", err)
 	}
 	b.close()
 	await.True(t, "what is sent to a dead node is refused or counted", func() bool {
@@ -406,7 +406,7 @@ func TestQueuesAreBoundedAndLossesAreCounted(t *testing.T) {
 	}
 }
 
-// A caller that gives up takes its call out of the other node's mailbox.
+// An abandoned call is skipped in the remote mailbox.
 func TestAbandonedCallsAreSkipped(t *testing.T) {
 	a, b := pair(t)
 	b.run("w", 1)
@@ -438,6 +438,6 @@ func TestAbandonedCallsAreSkipped(t *testing.T) {
 		t.Error(n, err)
 	}
 	if len(b.began) != 0 {
-		t.Error("a call was begun that nobody waited for")
+		t.Error("an abandoned call was started")
 	}
 }

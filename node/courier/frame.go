@@ -120,7 +120,7 @@ func appendKey(b []byte, k actor.Key) []byte { return appendText(appendText(b, k
 // value is an encoded message or reply. It has both encodings while the peer's protocol is unknown.
 type value struct{ wire, json []byte }
 
-// The forms of a value.
+// Value encodings.
 const (
 	isWire = 1 << iota
 	isJSON

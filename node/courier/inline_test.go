@@ -8,8 +8,8 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// A call that comes alone is carried out where its stream is read: an actor that takes its time, or ends its goroutine, holds up no other, nor
-// the end of its node's port.
+// An isolated call runs on the stream's reader. A handler that blocks or calls Goexit delays
+// neither other actors nor closing the port.
 func TestInlineHandlerDoesNotBlockTheStream(t *testing.T) {
 	a, b := pair(t)
 	b.run("other", 1)
@@ -21,14 +21,14 @@ func TestInlineHandlerDoesNotBlockTheStream(t *testing.T) {
 		go func() { _, err := hold.Call(bounded(t), a.system.Ref("s", slow), i); answered <- err }()
 		<-b.began
 		if _, err := add.Call(bounded(t), a.system.Ref("s", "other"), 1); err != nil {
-			t.Errorf("beside an actor that takes its time: %v", err)
+			t.Errorf("call while another actor blocks: %v", err)
 		}
 		b.letGo <- struct{}{}
 		if err := <-answered; err != nil {
-			t.Errorf("an actor that takes its time: %v", err)
+			t.Errorf("call to the blocking actor: %v", err)
 		}
 		if _, err := fail.Call(bounded(t), a.system.Ref("s", gone), "exit"); !errors.Is(err, actor.ErrOutcomeUnknown) {
-			t.Errorf("an actor whose code ends its goroutine: %v", err)
+			t.Errorf("call to an actor that calls Goexit: %v", err)
 		}
 		if sum, err := add.Call(bounded(t), a.system.Ref("s", "other"), 1); err != nil || sum != 2*(i+1) {
 			t.Errorf("after it: %d, %v", sum, err)
@@ -41,7 +41,7 @@ func TestInlineHandlerDoesNotBlockTheStream(t *testing.T) {
 	b.courier.Close()
 	b.port.Close()
 	if err := <-answered; !errors.Is(err, actor.ErrOutcomeUnknown) {
-		t.Errorf("an actor that has not answered when its node ends: %v", err)
+		t.Errorf("call in progress when the node closes: %v", err)
 	}
 	close(b.letGo)
 }

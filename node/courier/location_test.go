@@ -14,11 +14,11 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// A message means the same from the child's own node and from another one.
+// Local and remote messages behave identically.
 
 var errEmpty = errors.New("the drawer is empty")
 
-// odd is a value that only its own node could read.
+// odd is a value that cannot be sent to another node.
 type odd struct {
 	N      any
 	secret int
@@ -30,8 +30,8 @@ var (
 	echo  = actor.DefineCall[odd, odd]("clerk.echo")
 )
 
-// manners are handlers that answer in all ways.
-func manners(b *actor.Typed[*clerk]) {
+// resultHandlers registers a handler for each kind of result.
+func resultHandlers(b *actor.Typed[*clerk]) {
 	actor.OnCall(b, fail, func(_ *actor.Context, _ *clerk, how string) (int, error) {
 		switch how {
 		case "panic":
@@ -63,10 +63,10 @@ func TestRule_S61_LocalAndRemoteErrorsMatch(t *testing.T) {
 				var none *actor.NoAnswerError
 				_, err := fail.Call(bounded(t), ref, "empty")
 				if !errors.As(err, &failed) || errors.As(err, &none) || err.Error() != errEmpty.Error() || failed.Node != "b" || failed.Key != ref.Key() || failed.Type != "clerk.fail" {
-					t.Errorf("%s: what a handler answered: %#v", at.name, err)
+					t.Errorf("%s: handler error: %#v", at.name, err)
 				}
 				if _, err = fail.Call(bounded(t), ref, "busy"); !errors.As(err, &failed) || both && !errors.Is(err, actor.ErrBusy) {
-					t.Errorf("%s: what a handler heard elsewhere: %#v", at.name, err)
+					t.Errorf("%s: error from a nested call: %#v", at.name, err)
 				}
 				var panicked *actor.PanicError
 				if _, err = fail.Call(bounded(t), ref, "panic"); !errors.As(err, &panicked) || !errors.As(err, &none) || !none.Begun || errors.As(err, &failed) {
@@ -100,14 +100,14 @@ func TestRule_S61_LocalAndRemoteValuesMatch(t *testing.T) {
 	var wrong *actor.MessageError
 	far := a.system.Ref("s", "w")
 	if _, err := echo.Call(bounded(t), far, odd{secret: 1}); !errors.As(err, &wrong) || wrong.Answer || !strings.Contains(err.Error(), "secret is set but not exported") {
-		t.Errorf("a message that would change: %v", err)
+		t.Errorf("lossy request: %v", err)
 	}
 	if _, err := echo.Call(bounded(t), far, odd{N: "odd"}); !errors.As(err, &wrong) || !wrong.Answer || !strings.Contains(err.Error(), "secret is set but not exported") {
-		t.Errorf("an answer that would change: %v", err)
+		t.Errorf("lossy reply: %v", err)
 	}
 }
 
-// A full mailbox is ErrBusy for senders on every node, and what was queued is handled.
+// A full mailbox returns ErrBusy to local and remote senders, and all queued messages are handled.
 func TestRule_S61_FullMailboxIsBusyLocallyAndRemotely(t *testing.T) {
 	a, b := pair(t)
 	b.run("small", 1)
@@ -152,5 +152,5 @@ func TestRule_S61_FullMailboxIsBusyLocallyAndRemotely(t *testing.T) {
 
 var incarnations atomic.Uint64
 
-// next is an incarnation above all former ones.
+// next returns an incarnation newer than all previous ones.
 func (h *host) next() actor.Incarnation { return actor.Incarnation(100 + incarnations.Add(1)) }

@@ -41,7 +41,7 @@ type peerConn struct {
 	runs     bool       // run is active
 	protocol protocol
 	out      []byte    // frames waiting to be written
-	spare    []byte    // for out, when that is being written
+	spare    []byte    // replaces out during a write
 	began    time.Time // when the first of them was queued
 	waits    load      // in out
 	urgent   bool      // a caller is waiting on a frame in out
@@ -157,7 +157,8 @@ func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value [
 	return true
 }
 
-// call queues a call and waits for its answer, or until ctx ends. The answer's value is valid until m is released or sent again.
+// call queues a call and waits for the reply or ctx. The reply's value is valid until m is released
+// or resent.
 func (l *peerConn) call(ctx context.Context, r *route, m *message) (answer, error) {
 	w := m.wait
 	if w == nil {

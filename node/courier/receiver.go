@@ -25,7 +25,7 @@ type receiver struct {
 	conn       stream
 	old        bool          // the peer uses the legacy protocol
 	kick       chan struct{} // wakes the writer
-	room       chan struct{} // wakes the reader: the writer took something
+	room       chan struct{} // wakes the reader when the queue has space
 	writerDone chan struct{} // closed when the writer has ended
 	over       chan struct{} // closed when nothing more is read
 
@@ -40,7 +40,7 @@ type receiver struct {
 
 	mu     sync.Mutex // guards what follows
 	out    []byte     // frames waiting to be written
-	spare  []byte     // for out, when that is being written
+	spare  []byte     // replaces out during a write
 	waits  int        // answers in out
 	writes bool       // a write is in progress
 	broken bool       // a write has failed

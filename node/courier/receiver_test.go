@@ -10,7 +10,8 @@ import (
 	"github.com/supnode/supnode/actor"
 )
 
-// Of who asks without taking the answers no more is read until it does, or is gone: what waits for it stays bounded.
+// If a peer does not read its replies, the receiver stops reading until it does or disconnects,
+// which bounds the queue.
 func TestUnreadRepliesStopTheReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "b"})
@@ -24,18 +25,18 @@ func TestUnreadRepliesStopTheReader(t *testing.T) {
 			content := make([]byte, full.size)
 			for range full.count {
 				if !in.awaitRoom() {
-					t.Fatal("there is room")
+					t.Fatal("the reader stopped although the queue has space")
 				}
 				in.answer(answer{value: value{wire: content}})
 			}
 			reads := make(chan bool, 2)
 			go func() { reads <- in.awaitRoom() }()
 			if synctest.Wait(); len(reads) != 0 {
-				t.Fatal("more is read")
+				t.Fatal("the reader continued with a full queue")
 			}
 			takeAll(in)
 			if synctest.Wait(); len(reads) != 1 || !<-reads {
-				t.Fatal("it is read on when some were taken")
+				t.Fatal("the reader did not resume after replies were sent")
 			}
 			for range full.count {
 				in.answer(answer{value: value{wire: content}})
@@ -43,13 +44,13 @@ func TestUnreadRepliesStopTheReader(t *testing.T) {
 			go func() { reads <- in.awaitRoom() }()
 			close(in.writerDone)
 			if synctest.Wait(); len(reads) != 1 || <-reads {
-				t.Fatal("who is gone is not waited for")
+				t.Fatal("the reader did not stop after the peer disconnected")
 			}
 		}
 	})
 }
 
-// What is to be said while somebody writes is said after that.
+// Frames queued during a write are sent after it.
 func TestFramesQueuedDuringAWriteAreSent(t *testing.T) {
 	c := New(Config{Node: "b"})
 	defer c.Close()
@@ -68,23 +69,23 @@ func TestFramesQueuedDuringAWriteAreSent(t *testing.T) {
 		out := in.take()
 		in.mu.Unlock()
 		queueFrame()
-		<-in.kick // the writer looks, and somebody writes
+		<-in.kick // the writer wakes during another write
 		in.mu.Lock()
 		if len(in.take()) > 0 {
-			t.Errorf("%s: two write at once", what)
+			t.Errorf("%s: concurrent writes", what)
 		}
 		in.written(out, nil)
 		in.mu.Unlock()
 		select {
 		case <-in.kick:
 		default:
-			t.Errorf("%s: nobody is told to write it", what)
+			t.Errorf("%s: the writer was not woken", what)
 		}
 		takeAll(in)
 	}
 }
 
-// ended is a stream that the other node has ended, which nobody has read yet.
+// ended is a stream that the peer has closed before the reader noticed.
 type ended struct {
 	silent
 	t *testing.T
@@ -93,13 +94,13 @@ type ended struct {
 func (ended) Over() bool { return true }
 
 func (e ended) Write([]byte) error {
-	e.t.Error("something is written in vain")
+	e.t.Error("wrote to a closed stream")
 	return nil
 }
 
-// A call that meets the end of a stream never left: it may be sent again.
+// A call that finds the stream closed was never sent, so it can be retried.
 func TestRule_S41_NoWriteToAClosedStream(t *testing.T) {
-	c := New(Config{Node: "a", Directory: nowhere{}})
+	c := New(Config{Node: "a", Directory: emptyDirectory{}})
 	defer c.Close()
 	l, conn := newPeerConn(c, target{"b", ""}), ended{t: t}
 	l.conn, l.runs = conn, true
@@ -120,7 +121,7 @@ func TestRule_S41_NoWriteToAClosedStream(t *testing.T) {
 	}
 }
 
-// silent is a stream of which nothing comes, and which takes everything.
+// silent is a stream that discards writes and receives nothing.
 type silent struct{}
 
 func (silent) Write([]byte) error    { return nil }
@@ -140,7 +141,7 @@ var (
 	seen = actor.DefineCast[map[string]any]("fuzz.seen")
 )
 
-// What the fuzz tests begin with: parcels with a length before each.
+// Fuzz seeds: length-prefixed frames.
 func queueFrame(frames ...[]byte) (all []byte) {
 	for _, p := range frames {
 		all = append(append(all, byte(len(p))), p...)
@@ -148,7 +149,7 @@ func queueFrame(frames ...[]byte) (all []byte) {
 	return all
 }
 
-// each calls f with each parcel of b, until that fails.
+// each calls f with each frame of b until f fails.
 func each(b []byte, f func([]byte) error) {
 	for len(b) > 0 {
 		n := min(int(b[0]), len(b)-1)
@@ -159,7 +160,7 @@ func each(b []byte, f func([]byte) error) {
 	}
 }
 
-// Whatever another node sends, this one goes on.
+// No input from a peer can crash the node.
 func FuzzReceiverFrames(f *testing.F) {
 	b := actor.New("fuzz", func(*actor.Context, struct{}) (int, error) { return 0, nil })
 	actor.OnCall(b, sum, func(_ *actor.Context, _ int, all []int) (n int, _ error) { return len(all), nil })
@@ -198,7 +199,7 @@ func FuzzReceiverFrames(f *testing.F) {
 }
 
 func FuzzPeerConnFrames(f *testing.F) {
-	c := New(Config{Node: "a", Directory: nowhere{}})
+	c := New(Config{Node: "a", Directory: emptyDirectory{}})
 	f.Cleanup(c.Close)
 	key := actor.Key{Supervisor: "s", Child: "w"}
 	a, failed := answer{id: 1, value: value{wire: []byte{3, 2}}}, answer{id: 2, verdict: 10, text: "x", stack: "y", cause: 3}
@@ -209,13 +210,13 @@ func FuzzPeerConnFrames(f *testing.F) {
 		l.calls[1], l.children[key] = w, &window{sent: 3, size: 1}
 		each(said, l.handleFrame)
 		if _, waits := l.calls[1]; !waits && len(w.done) != 1 {
-			t.Error("a call is forgotten without an answer")
+			t.Error("a call was dropped without a result")
 		}
 	})
 }
 
-// nowhere is a directory of nothing.
-type nowhere struct{ Directory }
+// emptyDirectory is an empty Directory.
+type emptyDirectory struct{ Directory }
 
-func (nowhere) Known(actor.Key) (Place, bool)       { return Place{}, false }
-func (nowhere) Missed(actor.Key, actor.Incarnation) {}
+func (emptyDirectory) Known(actor.Key) (Place, bool)       { return Place{}, false }
+func (emptyDirectory) Missed(actor.Key, actor.Incarnation) {}

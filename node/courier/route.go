@@ -109,7 +109,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 		case at.Node != c.node:
 			return c.route(to, at, 0), nil
 		}
-		not = max(not, at.Incarnation) // it did run here
+		not = max(not, at.Incarnation) // the local incarnation has exited
 	}
 }
 

@@ -186,7 +186,7 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 // deliver locates the child and sends the call, retrying until a node accepts it. It returns
 // ErrHere if the child runs locally.
 func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error) {
-	var not actor.Incarnation // is known not to run
+	var not actor.Incarnation // known to have exited
 	for {
 		r := c.current(&m.to, not)
 		if r == nil {
