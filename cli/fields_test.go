@@ -44,7 +44,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.Ready(s.admin)
-	s.run(0, "sup", "start", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
+	s.run(0, "sup", "start", "--watch", "0", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
 	for i := range reflect.TypeFor[supervisor.ChildSpec]().NumField() {
 		f := reflect.TypeFor[supervisor.ChildSpec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -125,7 +125,7 @@ func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 			if name == "name" {
 				sup, manifest = "one", `{"name": "one"}`
 			}
-			is(t, name, has.value, s.run(0, "sup", "start", s.write("sup.json", manifest), "-o", "json"))
+			is(t, name, has.value, s.run(0, "sup", "start", "--watch", "0", s.write("sup.json", manifest), "-o", "json"))
 			is(t, name, has.value, s.run(0, "sup", "show", sup, "-o", "json"))
 			if text := s.run(0, "sup", "show", sup); !strings.Contains(text, has.shown) {
 				t.Errorf("`sup show` omits %s:\n%s", name, text)

@@ -114,7 +114,7 @@ func TestNodeRunsUntilSignaled(t *testing.T) {
 			if err := os.WriteFile(manifest, []byte("name: pool\nchildren:\n  - id: w1\n    behavior: exec\n    args: [{command: /bin/sh, args: [-c, 'echo $$ > "+pidFile+"; exec sleep 1000']}]\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			s.run(0, "sup", "start", manifest)
+			s.run(0, "sup", "start", "--watch", "0", manifest)
 			pid := s.pidOf(pidFile)
 			if out := s.run(0, "children", "list", "pool"); !strings.Contains(out, "w1  running  n1") {
 				t.Errorf("%s", out)
@@ -207,7 +207,7 @@ func TestSecondSignalStopsAtOnce(t *testing.T) {
 		"args": [{"command": "/bin/sh", "args": ["-c", "trap '' TERM; echo $$ > `+pidFile+`; while :; do sleep 0.1; done"]}]}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.run(0, "sup", "start", manifest)
+	s.run(0, "sup", "start", "--watch", "0", manifest)
 	pid := s.pidOf(pidFile)
 	s.Signal(syscall.SIGTERM)
 	s.Says("leaving the cluster; send a second signal to stop immediately")

@@ -38,6 +38,9 @@ func TestDemo(t *testing.T) {
 
 // The scheduler's node is killed repeatedly. Every accepted task must run, and repeats must be marked.
 func TestNoTaskIsLost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("kills nodes repeatedly")
+	}
 	var mu sync.Mutex // guards runs
 	runs := map[int][]Run{}
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(taskScheduler(), executor(func(r Run) error {

@@ -34,6 +34,9 @@ func TestDemo(t *testing.T) {
 // Nodes are killed in turn while clients submit tasks. Every task must run, and repeats must be
 // marked.
 func TestNoTaskIsLost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("kills nodes repeatedly")
+	}
 	var mu sync.Mutex // guards runs
 	runs := map[string][]Task{}
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(worker(func(task Task) (string, error) {
