@@ -50,11 +50,13 @@ func (c *actorCluster) bulkOperations(ctx context.Context, m bulkMetrics) error 
 	if err := c.start(ctx, pool); err != nil {
 		return err
 	}
-	if took, err = c.Change(ctx, c.leader, pool); err != nil {
+	return c.Profile(ctx, "G13-change", serversExcept(noNode), func() error {
+		took, err := c.Change(ctx, c.leader, pool)
+		if err == nil {
+			c.time(m.change, took)
+		}
 		return err
-	}
-	c.time(m.change, took)
-	return nil
+	})
 }
 
 // countDisturbances counts the lapsed leases, elections and restarts of bystanders during f, apart
