@@ -71,7 +71,7 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 		w.report(report{Started: &started{ID: s.ID, Refused: true}})
 		return
 	}
-	need, cgroup := 1, -1
+	need := 1
 	if s.InCgroup {
 		need = 2
 	}
@@ -83,9 +83,6 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 		w.report(report{Started: &started{ID: s.ID, Errno: int(unix.EAGAIN)}})
 		return
 	}
-	if s.InCgroup {
-		cgroup = fds[1]
-	}
 	start := uint64(now() / int64(tick))
 	var mark commandMark
 	if of != nil {
@@ -96,9 +93,10 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 	var pid int
 	notify, err := w.openNotifySocket(s)
 	if err == nil {
-		w.threads[mark.thread()].run(func() {
+		err = w.threads[mark.thread()].runWithFiles(fds, func(fds []int) (err error) {
 			mark.inherit()
-			pid, err = w.fork(s, fds[0], cgroup)
+			pid, err = w.fork(s, fds)
+			return err
 		})
 	}
 	if err != nil {

@@ -12,12 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fork starts a command, in the given cgroup unless that is -1. Go cannot run code between fork and
-// exec, so the guardian temporarily applies inheritable settings to itself.
-func (w *reaper) fork(s *spawn, output, cgroup int) (pid int, err error) {
+// fork starts a command and must run on a forkThread. fds holds the output pipe and, if s.InCgroup,
+// the cgroup. Go cannot run code between fork and exec, so the guardian temporarily applies
+// inheritable settings to itself.
+func (w *reaper) fork(s *spawn, fds []int) (pid int, err error) {
+	output := fds[0]
 	attributes := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if cgroup >= 0 {
-		attributes.UseCgroupFD, attributes.CgroupFD = true, cgroup
+	if s.InCgroup {
+		attributes.UseCgroupFD, attributes.CgroupFD = true, fds[1]
 	}
 	if mask, err := strconv.ParseUint(s.Umask, 8, 9); err == nil { // else it has none
 		defer unix.Umask(unix.Umask(int(mask)))
@@ -63,7 +65,7 @@ func openIdlePipe() (int, error) {
 	}
 	defer unix.Close(ends[0])
 	defer unix.Close(ends[1])
-	return unix.Open("/proc/self/fd/"+strconv.Itoa(ends[0]), unix.O_RDWR|unix.O_CLOEXEC, 0)
+	return unix.Open("/proc/thread-self/fd/"+strconv.Itoa(ends[0]), unix.O_RDWR|unix.O_CLOEXEC, 0)
 }
 
 // limitFiles sets RLIMIT_NOFILE of a traced child, which is stopped at exec, and detaches. The

@@ -69,11 +69,7 @@ func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, erro
 
 func fork(c Config, timer int, n *runRecord) (*guardian, error) {
 	var opened []int
-	defer func() {
-		for _, fd := range opened {
-			unix.Close(fd)
-		}
-	}()
+	defer func() { closeAll(opened) }()
 	keep := func(fd int, err error, what string) (int, error) {
 		if err != nil {
 			return -1, os.NewSyscallError(what, err)

@@ -103,7 +103,7 @@ func (w *reaper) prepare(isolation Isolation) (err error) {
 	if err := closeOnExec(fdControl); err != nil {
 		return err
 	}
-	w.score = readOOMScore()
+	w.score = readOOMScore() // before the fork threads copy the descriptor table
 	if err := isolation.enter(); err != nil {
 		return err
 	}
@@ -115,10 +115,8 @@ func (w *reaper) prepare(isolation Isolation) (err error) {
 	// Caught and dropped, not ignored: an ignored signal would stay ignored in commands, which are stopped by SIGTERM.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT,
 		unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
-	for i := range w.threads {
-		if w.threads[i], err = startForkThread(); err != nil {
-			return err
-		}
+	if w.threads, err = startForkThreads(); err != nil {
+		return err
 	}
 	if w.orphans, err = openOwnChildren(os.Getpid()); err != nil {
 		return err
@@ -225,28 +223,39 @@ func (w *reaper) pollTimeout() int {
 // receive takes orders; false when supnode has closed its end.
 func (w *reaper) receive() bool {
 	for range maxReceives {
-		control := make([]byte, unix.CmsgSpace(4*maxFDs))
-		n, controlled, _, _, err := unix.Recvmsg(fdControl, w.buffer, control, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
+		n, fds, err := receiveMessage(fdControl, w.buffer)
 		switch {
-		case errors.Is(err, unix.EINTR):
-			continue
 		case errors.Is(err, unix.EAGAIN):
 			return true
 		case err != nil || n == 0:
 			return false
 		}
-		fds := descriptors(control[:controlled])
 		o, fds, err := decodeOrder(w.buffer[:n], fds)
 		if err != nil { // both ends are the same binary: this one or its memory is broken
 			os.Stderr.WriteString(guardianName + ": " + err.Error() + "\n")
 			return false
 		}
 		w.handleOrder(o, fds)
-		for _, fd := range fds {
-			unix.Close(fd)
-		}
+		closeAll(fds)
 	}
 	return true
+}
+
+// receiveMessage reads a message and its descriptors without blocking.
+func receiveMessage(socket int, buffer []byte) (n int, fds []int, err error) {
+	control := make([]byte, unix.CmsgSpace(4*maxFDs))
+	for {
+		n, controlSize, _, _, err := unix.Recvmsg(socket, buffer, control, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
+		if !errors.Is(err, unix.EINTR) {
+			return n, descriptors(control[:controlSize]), err
+		}
+	}
+}
+
+func closeAll(fds []int) {
+	for _, fd := range fds {
+		unix.Close(fd)
+	}
 }
 
 func descriptors(control []byte) (fds []int) {

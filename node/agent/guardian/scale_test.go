@@ -4,6 +4,8 @@ package guardian
 
 import (
 	"fmt"
+	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -14,6 +16,56 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
+
+// The size of a command's descriptor table shows how many descriptors its fork had to copy.
+func TestForkDoesNotCopyDescriptorsOfOtherCommands(t *testing.T) {
+	if err := unix.CloseRange(math.MaxInt32, math.MaxInt32, 0); err != nil {
+		t.Skip("close_range is unavailable: ", err)
+	}
+	r := newRig(t)
+	tableSize := func() int {
+		s := r.start(sleeper(nil))
+		r.waitStarted(s)
+		size, _ := lastStatusValue(r.pid(s), "FDSize")
+		return size
+	}
+	first := tableSize()
+	for range first {
+		r.waitStarted(r.start(sleeper(nil)))
+	}
+	if last := tableSize(); first == 0 || last != first {
+		t.Errorf("descriptor table grew from %d to %d entries", first, last)
+	}
+}
+
+// The Go runtime throws if it polls on a thread that lacks its descriptors. A thread that kept the
+// lock would delay the node's next start.
+func TestForkThreadsHavePollerButNotLock(t *testing.T) {
+	r := newRig(t)
+	pid := r.guardianPID(0)
+	threads, err := numericEntries(procPath(pid, "task"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	private := 0
+	for _, tid := range threads {
+		var files []string
+		links, _ := filepath.Glob(procPath(pid, fmt.Sprintf("task/%d/fd/*", tid)))
+		for _, link := range links {
+			target, _ := os.Readlink(link)
+			files = append(files, filepath.Base(target))
+		}
+		if !slices.Contains(files, "anon_inode:[eventpoll]") {
+			t.Errorf("thread %d has no poller: %v", tid, files)
+		}
+		if !slices.Contains(files, "guardian.lock") {
+			private++
+		}
+	}
+	if unix.CloseRange(math.MaxInt32, math.MaxInt32, 0) == nil && private != forkThreads {
+		t.Errorf("%d threads do not hold the lock, want %d", private, forkThreads)
+	}
+}
 
 // sleepers starts a runner with n idle commands. restart restarts one of them.
 func sleepers(b *testing.B, n int) (r *Runner, restart func() time.Duration) {
