@@ -9,17 +9,17 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// place is what a Piece's After holds.
+// place is the decoded form of Piece.After.
 type place struct {
 	Node   sup.NodeName        `cbor:"1,keyasint"`
 	Inc    sup.Incarnation     `cbor:"2,keyasint"`
-	Cursor *guardian.LogCursor `cbor:"3,keyasint,omitempty"` // nil = where Inc begins
+	Cursor *guardian.LogCursor `cbor:"3,keyasint,omitempty"` // nil means the start of Inc
 }
 
 func (p place) String() string {
 	b, err := rpc.Encode(p)
 	if err != nil {
-		panic(err) // a value of plain fields
+		panic(err) // a place always encodes
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }

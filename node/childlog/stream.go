@@ -16,19 +16,19 @@ import (
 // pauseFor is the delay after a poll that returned immediately without data.
 const pauseFor = 250 * time.Millisecond
 
-// stream reads a child's log where the child runs, or ran last. It holds no more than a page: a slow reader only delays itself.
+// stream reads a child's log from the node where it runs or last ran. It buffers at most one page.
 type stream struct {
 	from   Source
 	key    sup.Key
 	q      Query
 	notes  []string
-	held   *Piece // to come after the notes
+	held   *Piece // returned after the pending notes
 	drain  bool   // the child moved or was removed; finish this node's log first
 	gone   bool   // the child was removed
-	pause  bool   // before the next look
-	lost   bool   // the node is not reached
+	pause  bool   // sleep before the next poll
+	lost   bool   // the node is unreachable
 	gaps   bool   // a gap was reported and the reader has not caught up
-	ended  bool   // its end has been told
+	ended  bool   // the child's exit has been reported
 	wanted int    // requested lines that the latest incarnation did not supply
 	next   Record
 	place  place
@@ -77,7 +77,7 @@ func newStream(from Source, k sup.Key, q Query) (*stream, error) {
 	return s, nil
 }
 
-// lastExit is the end of a note.
+// lastExit formats the last exit as a suffix for a note.
 func (r Record) lastExit() string {
 	if r.Exit == "" {
 		return ""
@@ -85,7 +85,7 @@ func (r Record) lastExit() string {
 	return "; last exit: " + r.Exit
 }
 
-// where is the node whose log is read.
+// where returns the node whose log is read.
 func (r Record) where() sup.NodeName {
 	if r.Node != "" {
 		return r.Node
@@ -155,7 +155,7 @@ func (s *stream) Next(ctx context.Context) (Piece, error) {
 	}
 }
 
-// rest pauses, when that is due.
+// rest sleeps if a pause is pending.
 func (s *stream) rest(ctx context.Context) error {
 	if !s.pause {
 		return ctx.Err()
@@ -203,7 +203,7 @@ func (s *stream) take(ctx context.Context, p guardian.LogPage) {
 		s.lost = false
 		s.note("node %s is reachable again", s.place.Node)
 	}
-	if p.Lost && !s.gaps { // where output is rotated away faster than it is read, every page has a gap before it
+	if p.Lost && !s.gaps { // if rotation outpaces the reader, every page follows a gap
 		s.note("some output of %s is missing here: its log on node %s was rotated or removed before it was read", s.key, s.place.Node)
 	}
 	s.gaps = p.More && (s.gaps || p.Lost)
@@ -304,7 +304,7 @@ func (s *stream) withMissedRun(ctx context.Context, rec Record) Record {
 	return rec
 }
 
-// notice compares a child's record with what was known.
+// notice handles changes in the child's record.
 func (s *stream) notice(rec Record) {
 	if rec.Node == "" {
 		if !s.ended {

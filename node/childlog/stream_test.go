@@ -15,14 +15,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A played source of logs: on each node a text, in which an incarnation begins at some places.
-type playedLogs struct {
+// fakeSource is a Source with one in-memory log per node.
+type fakeSource struct {
 	rec   Record
 	gone  bool
 	down  map[sup.NodeName]bool
 	texts map[sup.NodeName]string
 	begin map[sup.NodeName][]placeOf
-	lost  bool // the next page says so
+	lost  bool // sets Lost on the next page
 }
 
 type placeOf struct {
@@ -30,7 +30,7 @@ type placeOf struct {
 	at  int
 }
 
-func (l *playedLogs) write(n sup.NodeName, inc uint64, text string) {
+func (l *fakeSource) write(n sup.NodeName, inc uint64, text string) {
 	of := l.begin[n]
 	if len(of) == 0 || of[len(of)-1].inc.Index != inc {
 		l.begin[n] = append(of, placeOf{sup.Incarnation{Index: inc}, len(l.texts[n])})
@@ -38,18 +38,18 @@ func (l *playedLogs) write(n sup.NodeName, inc uint64, text string) {
 	l.texts[n] += text
 }
 
-func (l *playedLogs) runs(n sup.NodeName, inc uint64) {
+func (l *fakeSource) runs(n sup.NodeName, inc uint64) {
 	l.rec = Record{Status: sup.StatusRunning, Node: n, Last: n, Inc: sup.Incarnation{Index: inc}, Exit: l.rec.Exit}
 }
 
-func (l *playedLogs) Child(context.Context, sup.Key, bool) (Record, error) {
+func (l *fakeSource) Child(context.Context, sup.Key, bool) (Record, error) {
 	if l.gone {
 		return Record{}, &sup.Problem{Code: sup.CodeChildNotFound}
 	}
 	return l.rec, nil
 }
 
-func (l *playedLogs) Others(_ context.Context, _ sup.Key, than sup.NodeName) (names []string) {
+func (l *fakeSource) Others(_ context.Context, _ sup.Key, than sup.NodeName) (names []string) {
 	for n := range l.texts {
 		if n != than {
 			names = append(names, string(n))
@@ -59,7 +59,7 @@ func (l *playedLogs) Others(_ context.Context, _ sup.Key, than sup.NodeName) (na
 	return names
 }
 
-func (l *playedLogs) Read(_ context.Context, n sup.NodeName, q guardian.LogRead) (p guardian.LogPage, err error) {
+func (l *fakeSource) Read(_ context.Context, n sup.NodeName, q guardian.LogRead) (p guardian.LogPage, err error) {
 	if l.down[n] {
 		return p, &sup.Problem{Code: sup.CodeNodeUnreachable, Node: n, Detail: fmt.Sprintf("node %s does not answer", n)}
 	}
@@ -94,8 +94,8 @@ func (l *playedLogs) Read(_ context.Context, n sup.NodeName, q guardian.LogRead)
 	return p, nil
 }
 
-// told is a stream as a terminal shows it: output, and notes in brackets.
-type told struct {
+// transcript renders a stream like a terminal, with notes in brackets.
+type transcript struct {
 	t      *testing.T
 	stream Reader
 	text   strings.Builder
@@ -103,7 +103,7 @@ type told struct {
 	err    error
 }
 
-func (o *told) step() (piece Piece) {
+func (o *transcript) step() (piece Piece) {
 	if o.err != nil {
 		return
 	}
@@ -118,8 +118,8 @@ func (o *told) step() (piece Piece) {
 	return piece
 }
 
-// rest steps until three signs of life in a row, or the end.
-func (o *told) rest() string {
+// rest reads until three consecutive keepalives or the end of the stream.
+func (o *transcript) rest() string {
 	for quiet := 0; quiet < 3 && o.err == nil; quiet++ {
 		if p := o.step(); len(p.Data) > 0 || p.Note != "" {
 			quiet = -1
@@ -130,9 +130,9 @@ func (o *told) rest() string {
 	return text
 }
 
-// One that has crashed may run on another node now: who asks for more lines than it has written there is told where those before are.
+// If the current incarnation has fewer lines than requested, a note names nodes with earlier output.
 func TestLogOnAnotherNodeIsReported(t *testing.T) {
-	l := &playedLogs{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
+	l := &fakeSource{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 	l.write("n2", 3, "long ago\n")
 	l.write("n1", 5, "panic\n")
 	l.write("n2", 7, "a\nb\n")
@@ -152,7 +152,7 @@ func TestLogOnAnotherNodeIsReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d := cmp.Diff(c.want, (&told{t: t, stream: s}).rest()); d != "" {
+		if d := cmp.Diff(c.want, (&transcript{t: t, stream: s}).rest()); d != "" {
 			t.Errorf("%+v: %s", c.q, d)
 		}
 	}
@@ -161,16 +161,16 @@ func TestLogOnAnotherNodeIsReported(t *testing.T) {
 func TestFollowingLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := sup.Key{Supervisor: "pool", Child: "w1"}
-		l := &playedLogs{down: map[sup.NodeName]bool{}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
+		l := &fakeSource{down: map[sup.NodeName]bool{}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 		l.write("n1", 3, "old\nolder\n")
 		l.write("n1", 5, "a\nb\n")
 		l.runs("n1", 5)
-		open := func(q Query) *told {
+		open := func(q Query) *transcript {
 			s, err := New(l, key, q, l.rec)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return &told{t: t, stream: s}
+			return &transcript{t: t, stream: s}
 		}
 		want := func(got, want string) {
 			t.Helper()
@@ -181,7 +181,7 @@ func TestFollowingLog(t *testing.T) {
 		once := open(Query{Lines: 100})
 		want(once.rest(), "old\nolder\na\nb\n")
 		if once.err != io.EOF {
-			t.Errorf("the end: %v", once.err)
+			t.Errorf("got %v, want EOF", once.err)
 		}
 
 		f := open(Query{Lines: 1, Follow: true})
@@ -189,16 +189,16 @@ func TestFollowingLog(t *testing.T) {
 		l.write("n1", 5, "c\n")
 		want(f.rest(), "c\n")
 
-		// A restart in place, told where it happened.
+		// A restart on the same node is noted between the two outputs.
 		l.write("n1", 5, "last words\n")
 		l.rec.Exit = "error (exit status 3)"
 		l.runs("n1", 7)
 		l.write("n1", 7, "first words\n")
 		want(f.rest(), "last words\n[pool/w1 restarted on node n1, incarnation 7; last exit: error (exit status 3)]\nfirst words\n")
-		l.runs("n1", 8) // which says nothing
+		l.runs("n1", 8) // writes no output
 		want(f.rest(), "[pool/w1 restarted on node n1, incarnation 8; last exit: error (exit status 3)]\n")
 
-		// A move: what is left on the old node comes first, the new one's from its beginning, and of what the new node has only that.
+		// After a move, the old node's log is drained, and then only the new incarnation is read.
 		l.write("n2", 2, "of long ago\n")
 		l.write("n1", 8, strings.Repeat("x", 100)+"\n")
 		l.runs("n2", 9)
@@ -209,7 +209,7 @@ func TestFollowingLog(t *testing.T) {
 		const gap = "[some output of pool/w1 is missing here: its log on node n2 was rotated or removed before it was read]\n"
 		l.lost = true
 		want(f.rest(), gap)
-		// One that is written faster than it is read has a gap in every page: it is told once, and again when it was caught up with.
+		// Consecutive gaps are reported once, until the reader catches up.
 		long := strings.Repeat("0123456789\n", 8)
 		for range 2 {
 			l.write("n2", 9, long)
@@ -219,7 +219,7 @@ func TestFollowingLog(t *testing.T) {
 			want(f.rest(), gap+long)
 		}
 
-		// A node that is lost, and one that comes back.
+		// The node becomes unreachable, recovers, and fails again.
 		l.down["n2"] = true
 		want(f.rest(), "[node n2 does not answer; waiting for the node to return or the child to move]\n")
 		l.down["n2"] = false
@@ -231,7 +231,7 @@ func TestFollowingLog(t *testing.T) {
 		l.write("n3", 11, "here\n")
 		want(f.rest(), "[the last output from that node may be missing]\n[pool/w1 moved from node n2 to node n3, incarnation 11; last exit: node_down]\nhere\n")
 
-		// On from where another stream was.
+		// Resume from another stream's position.
 		l.write("n3", 11, "there\n")
 		g := open(Query{After: f.after, Follow: true})
 		want(g.rest(), "there\n")
@@ -243,10 +243,10 @@ func TestFollowingLog(t *testing.T) {
 		l.gone = true
 		want(f.rest(), "bye\n[pool/w1 was removed: it was terminated or its supervisor stopped]\n")
 		if f.err != io.EOF {
-			t.Errorf("the end: %v", f.err)
+			t.Errorf("got %v, want EOF", f.err)
 		}
 
-		// One that has not run yet.
+		// The child has not run yet.
 		l.gone, l.rec = false, Record{Status: sup.StatusPending}
 		if e := open(Query{Lines: 9}); e.rest() != "" || e.err != io.EOF {
 			t.Errorf("%v", e.err)
@@ -264,19 +264,19 @@ func TestFollowingLog(t *testing.T) {
 			t.Errorf("a node that does not answer: %v", i.err)
 		}
 		if _, err := New(l, key, Query{After: "x"}, l.rec); !errors.As(err, &p) || p.Code != sup.CodeInvalidSpec {
-			t.Errorf("no place: %v", err)
+			t.Errorf("invalid position: %v", err)
 		}
 	})
 }
 
 func TestFollowShowsRunsThatEndBetweenPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &playedLogs{rec: Record{Status: sup.StatusIdle}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
+		l := &fakeSource{rec: Record{Status: sup.StatusIdle}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 		s, err := New(l, sup.Key{Supervisor: "cron", Child: "job"}, Query{Follow: true, Lines: 10}, l.rec)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out := &told{t: t, stream: s}
+		out := &transcript{t: t, stream: s}
 		for i, node := range []sup.NodeName{"n1", "n2", "n2", "n1"} {
 			line := fmt.Sprintf("output %d\n", i)
 			l.write(node, uint64(10+i), line)

@@ -94,7 +94,7 @@ func follow(path string) (string, bool) {
 	return real, at == real
 }
 
-// firstLink is the path of the first element that is a symbolic link; empty = none is.
+// firstLink returns the shortest prefix of path that is a symbolic link, or "".
 func firstLink(path string) string {
 	for i := 1; i <= len(path); i++ {
 		if i < len(path) && path[i] != '/' {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// now reads CLOCK_BOOTTIME, the clock of all deadlines here: it counts a suspended machine's sleep too.
+// now reads CLOCK_BOOTTIME, which all deadlines use because it advances during suspend.
 func now() agent.Instant {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
@@ -35,7 +35,7 @@ func setTimer(fd int, at agent.Instant) (wasPending bool, err error) {
 	return old.Value.Nano() != 0, nil
 }
 
-// timerPending says whether the timer is set and has not fired.
+// timerPending reports whether the timer is armed and has not fired.
 func timerPending(fd int) bool {
 	var left unix.ItimerSpec
 	return unix.TimerfdGettime(fd, &left) == nil && left.Value.Nano() != 0

@@ -88,10 +88,10 @@ func (g *cgroups) open(where, nodeID string) (err error) {
 	return nil
 }
 
-// cgroupName is the name of the directory that has all cgroups of a node.
+// cgroupName returns the name of the directory that holds a node's cgroups.
 func cgroupName(nodeID string) string { return "supnode-" + nodeID }
 
-// cgroupPath is the path of a process's cgroup in the hierarchy of v2; "" when it is in none.
+// cgroupPath returns the cgroup v2 path of a process, or "".
 func cgroupPath(pid int) string {
 	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	for line := range strings.Lines(string(text)) {
@@ -102,7 +102,7 @@ func cgroupPath(pid int) string {
 	return ""
 }
 
-// ownCgroup is the cgroup of this process, if it is this process's alone.
+// ownCgroup returns this process's cgroup, provided that no other process shares it.
 func ownCgroup() (string, error) {
 	const advice = "; delegate a cgroup v2 to supnode (systemd: Delegate=yes) or set exec.cgroup"
 	mount, err := cgroupMount()
@@ -114,7 +114,7 @@ func ownCgroup() (string, error) {
 		return "", errors.New("supnode is not in a visible cgroup v2" + advice)
 	}
 	base := filepath.Join(mount, path)
-	if filepath.Base(base) == ownLeaf { // it has gone there already
+	if filepath.Base(base) == ownLeaf { // already moved to the leaf
 		return filepath.Dir(base), nil
 	}
 	if _, err := os.Stat(filepath.Join(base, "cgroup.type")); err != nil {
@@ -175,7 +175,7 @@ func cgroupMount() (string, error) {
 	return "", errors.New("this machine has no cgroup v2 mounted")
 }
 
-// moveSelfTo moves this process, with all its threads, to a cgroup, which is made.
+// moveSelfTo creates a cgroup and moves this process into it.
 func moveSelfTo(dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
@@ -183,7 +183,7 @@ func moveSelfTo(dir string) error {
 	return write(dir, "cgroup.procs", strconv.Itoa(os.Getpid()))
 }
 
-// clear removes what an earlier process left, and kills what is in it.
+// clear kills and removes the cgroups left by a previous process.
 func (g *cgroups) clear() {
 	quit := make(chan struct{})
 	t := time.AfterFunc(clearWithin, func() { close(quit) })
@@ -200,7 +200,7 @@ func (g *cgroups) killAll(quit <-chan struct{}) {
 	}
 }
 
-// all are the cgroups that there are.
+// all lists the node's cgroups.
 func (g *cgroups) all() (list []*cgroup) {
 	if g.dir == "" {
 		return nil
@@ -224,7 +224,7 @@ func (g *cgroups) close() {
 	}
 }
 
-// of makes the cgroup of an incarnation; nil when it has no limits.
+// of creates the cgroup of an incarnation. It returns nil if there are no limits.
 func (g *cgroups) of(l *sup.Limits, inc sup.Incarnation) (*cgroup, error) {
 	if l == nil || *l == (sup.Limits{OpenFiles: l.OpenFiles}) {
 		return nil, nil
@@ -356,7 +356,7 @@ func (c *cgroup) empty(quit <-chan struct{}) {
 	}
 }
 
-// pauseUnless pauses for a round; false when quit is closed first.
+// pauseUnless sleeps for one polling interval. It returns false if quit is closed first.
 func pauseUnless(quit <-chan struct{}) bool {
 	select {
 	case <-quit:

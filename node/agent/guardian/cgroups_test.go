@@ -22,8 +22,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// aCgroup makes a cgroup v2 for a test, or says in a line why there is none.
-func aCgroup(t *testing.T) string {
+// tempCgroup creates a cgroup v2 directory, or skips the test.
+func tempCgroup(t *testing.T) string {
 	t.Helper()
 	mount, err := cgroupMount()
 	if err != nil {
@@ -31,10 +31,10 @@ func aCgroup(t *testing.T) string {
 	}
 	dir := filepath.Join(mount, "supnode-test-"+uuid.NewString())
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Skip("skipped: no cgroup can be made here: ", err)
+		t.Skip("cannot create a cgroup: ", err)
 	}
 	t.Cleanup(func() {
-		for _, depth := range []string{"*/*", "*"} { // what a process that was killed left
+		for _, depth := range []string{"*/*", "*"} { // left by killed processes
 			left, _ := filepath.Glob(filepath.Join(dir, depth))
 			for _, path := range left {
 				_ = unix.Rmdir(path)
@@ -49,9 +49,9 @@ func aCgroup(t *testing.T) string {
 
 func inCgroup(c *Config, dir string) { c.Cgroup = dir }
 
-// A command and its probes are in a cgroup of their own from their first moment, and it is gone when their end is reported.
+// A command and its probes start in their own cgroup, which is removed before the exit is reported.
 func TestCommandGetsOwnCgroup(t *testing.T) {
-	dir := aCgroup(t)
+	dir := tempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	if r.cgroups.dir == "" {
 		t.Fatal(r.cgroups.why)
@@ -61,11 +61,11 @@ func TestCommandGetsOwnCgroup(t *testing.T) {
 	}
 	out, probed := filepath.Join(r.dir, "out"), filepath.Join(r.dir, "probed")
 	p := Program{Command: "/bin/sh", Args: []string{"-c", `cat /proc/self/cgroup > $0; setsid sleep 1000 & sleep 1000`, out},
-		Liveness: often("/bin/sh", "-c", "cat /proc/self/cgroup > "+probed)}
+		Liveness: fastProbe("/bin/sh", "-c", "cat /proc/self/cgroup > "+probed)}
 	s := r.start(p)
 	where := fmt.Sprintf("/%s/supnode-%s/%d-2\n", filepath.Base(dir), r.nodeID, s.Inc.Token())
 	for _, file := range []string{out, probed} {
-		await.True(t, "it is in its cgroup", func() bool { text, _ := os.ReadFile(file); return strings.Contains(string(text), where) })
+		await.True(t, "the process is in the command's cgroup", func() bool { text, _ := os.ReadFile(file); return strings.Contains(string(text), where) })
 	}
 	r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
 	if e := r.waitEnd(s); e.Reason != sup.ExitKilled {
@@ -87,21 +87,21 @@ func TestCommandGetsOwnCgroup(t *testing.T) {
 	if e := r.waitEnd(again); e.Detail != "guardian lost" {
 		t.Errorf("%+v", e)
 	}
-	await.True(t, "its cgroup is gone", func() bool { return len(r.cgroups.all()) <= 1 })
+	await.True(t, "the cgroup is removed", func() bool { return len(r.cgroups.all()) <= 1 })
 }
 
-// A command without limits is in its guardian's cgroup, by which it is found although nothing else tells whose it is.
+// A command without limits runs in the guardian's cgroup, which identifies its node.
 func TestCommandsRunInNodeCgroup(t *testing.T) {
-	dir := aCgroup(t)
+	dir := tempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	daemon, file := ticker(r.dir, "daemon", "BARE")
 	s := r.start(daemon)
 	pid := waitTicks(t, file)
 	if path := cgroupPath(pid); !strings.HasSuffix(path, "/supnode-"+r.nodeID+"/guardian-1") {
-		t.Errorf("it is in %s", path)
+		t.Errorf("daemon is in cgroup %s, want the guardian's", path)
 	}
 	if !belongs(pid, []string{r.nodeID}) || cgroupOf(pid, []string{r.nodeID}) == "" || cgroupOf(pid, []string{uuid.NewString()}) != "" {
-		t.Error("it is not known by its cgroup")
+		t.Error("the cgroup does not identify the daemon's node")
 	}
 	g := r.guardianPID(0)
 	_ = unix.Kill(g, unix.SIGKILL)
@@ -111,7 +111,7 @@ func TestCommandsRunInNodeCgroup(t *testing.T) {
 	r.guardianPID(g)
 }
 
-// Before systemd 251 only root could read that a cgroup was delegated; others see that it was given to them.
+// Before systemd 251 only root could read the delegation attribute. Other users check ownership.
 func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 	needRoot(t)
 	user := nobody()
@@ -120,7 +120,7 @@ func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	theirs, roots := filepath.Join(dir, "theirs.service"), filepath.Join(dir, "roots.service")
-	within := filepath.Join(theirs, "app.service") // as the user's own systemd makes them, which then has to say so
+	within := filepath.Join(theirs, "app.service") // a user unit, for which systemctl must be asked
 	for _, d := range []string{theirs, roots, within} {
 		if err := os.Mkdir(d, 0o755); err != nil {
 			t.Fatal(err)
@@ -150,9 +150,9 @@ func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 	}
 }
 
-// What a process that was killed has left is killed, and its cgroups go.
+// Cgroups left by a killed node are emptied and removed.
 func TestLeftoverCgroupsAreCleared(t *testing.T) {
-	dir := aCgroup(t)
+	dir := tempCgroup(t)
 	node := uuid.NewString()
 	left := filepath.Join(dir, "supnode-"+node, "7-1")
 	if err := os.MkdirAll(left, 0o755); err != nil {
@@ -177,14 +177,14 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(await.Patience):
-		t.Error("it lives")
+		t.Error("the leftover process survived")
 		c.Process.Kill()
 		<-ended
 	}
 	g.close()
 }
 
-// Where limits cannot be kept they are refused, with what to do.
+// Limits that cannot be enforced are rejected with an explanation.
 func TestUnenforceableLimits(t *testing.T) {
 	limits := &sup.Limits{Memory: 1 << 28, CPUs: 0.5, PIDs: 100}
 	for where, want := range map[string]string{
@@ -210,7 +210,7 @@ func TestUnenforceableLimits(t *testing.T) {
 	}
 }
 
-// The numbers that the kernel is given, and what is said of the numbers that it gives. (A directory of plain files plays the kernel.)
+// A directory of regular files stands in for the cgroup.
 func TestLimitFileValues(t *testing.T) {
 	dir := t.TempDir()
 	for file, text := range map[string]string{"memory.max": "", "memory.oom.group": "", "cpu.max": "", "pids.max": "", "memory.events": "low 0\noom 1\noom_kill 2\n", "pids.events": "max 0\n"} {
@@ -241,13 +241,13 @@ func TestLimitFileValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.limit(); err == nil {
-		t.Error("a limit that cannot be set is no error")
+		t.Error("limit succeeded without pids.max")
 	}
 }
 
-// The kernel keeps the limits, where it can.
+// Each subtest needs its controller to be available.
 func TestLimitsAreEnforced(t *testing.T) {
-	dir := aCgroup(t)
+	dir := tempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	used := filepath.Join(r.dir, "used")
 	for _, c := range []struct {

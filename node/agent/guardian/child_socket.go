@@ -27,7 +27,7 @@ type childSocket struct {
 	*net.UnixListener
 	owns   func(pid int) bool
 	warned bool
-	places chan struct{} // one for each connection
+	places chan struct{} // semaphore for connections
 	shut   chan struct{} // closed by Close
 	once   sync.Once
 	log    hclog.Logger
@@ -68,7 +68,7 @@ func (d *childSocket) Close() error {
 	return d.UnixListener.Close()
 }
 
-// Accept gives the next connection of a process of the command.
+// Accept returns the next connection from one of the command's processes.
 func (d *childSocket) Accept() (net.Conn, error) {
 	for {
 		select {
@@ -105,7 +105,7 @@ func (c *caller) Close() error {
 	return c.UnixConn.Close()
 }
 
-// peer is the process that made a connection.
+// peer returns the PID of a connection's client.
 func peer(conn *net.UnixConn) (pid int, err error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

@@ -29,6 +29,6 @@ func TestChildSocketPermissions(t *testing.T) {
 		t.Fatalf("%q: %v", runs.Env, err)
 	}
 	if is := info.Sys().(*syscall.Stat_t); is.Uid != uid || info.Mode().Perm() != 0o600 {
-		t.Errorf("it belongs to %d, mode %s; the command runs as %d", is.Uid, info.Mode(), uid)
+		t.Errorf("socket has owner %d and mode %s, want owner %d and mode 0600", is.Uid, info.Mode(), uid)
 	}
 }

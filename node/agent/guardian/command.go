@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A command is one that the guardian started and whose exit is not acknowledged.
+// command is the guardian's record of a command, from its fork until its exit is acknowledged.
 type command struct {
 	id      uint64
 	session sup.Session
@@ -21,7 +21,7 @@ type command struct {
 	inc     sup.Incarnation
 	mark    commandMark
 	state   commandState
-	status  uint32        // as wait4 gives it, once it ended
+	status  uint32        // wait status of the main process
 	start   uint64        // clock ticks since boot, no later than its true start
 	told    agent.Instant // when its exit was last reported
 	of      *command      // the command that this one probes, if any
@@ -50,7 +50,7 @@ type commandState uint8
 const (
 	running commandState = iota
 	ended                // the main process has exited; descendants may remain
-	gone                 // nothing of it is left; to be reported until acknowledged
+	gone                 // all processes are dead; the exit is reported until acknowledged
 )
 
 // spawn starts a command, if the lease allows it at this moment (A2, A5).
@@ -79,7 +79,7 @@ func (w *reaper) spawn(s *spawn, fds []int) {
 		w.report(report{Started: &started{ID: s.ID, Errno: int(unix.EMFILE)}})
 		return
 	}
-	if len(w.commands) >= 2*maxCommands+2*maxProbes { // as many that run, and as many exits to be acknowledged
+	if len(w.commands) >= 2*maxCommands+2*maxProbes { // running commands plus unacknowledged exits
 		w.report(report{Started: &started{ID: s.ID, Errno: int(unix.EAGAIN)}})
 		return
 	}
@@ -149,7 +149,7 @@ func (w *reaper) deadline() {
 	w.fence()
 }
 
-// reportExit reports that nothing of a command is left.
+// reportExit reports that all processes of a command are dead.
 func (w *reaper) reportExit(c *command) {
 	c.told = now()
 	w.report(report{Exit: &exit{ID: c.id, Status: c.status, With: c.of != nil && c.of.state != running, Left: c.left}})
@@ -180,7 +180,7 @@ func (w *reaper) end() {
 	}
 }
 
-// waitForChild waits for a child's death, for one round at most.
+// waitForChild waits up to one polling interval for a child to exit.
 func (w *reaper) waitForChild() {
 	sigchld := []unix.PollFd{{Fd: int32(w.sigchld), Events: unix.POLLIN}}
 	_, _ = unix.Poll(sigchld, w.pollTimeout())

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// maxQueued bounds the pieces of output that wait for a log, of at most pieceSize each.
+	// maxQueued limits the chunks queued per log, and pieceSize the size of each.
 	maxQueued, pieceSize = 8, 32 << 10
 	// stallFor is how long a blocked log may delay a command before output is dropped.
 	stallFor = time.Second
-	// warnEvery is the pause between two warnings of one log.
+	// warnEvery is the minimum interval between warnings about one log.
 	warnEvery = time.Minute
 )
 
-// errStalled is why output is dropped although nothing has failed.
+// errStalled is the reason for dropping output while a write is blocked.
 var errStalled = errors.New("the disk is not responding")
 
 // commandLog writes one child's output. Output that cannot be written is dropped rather than
@@ -36,20 +36,20 @@ type commandLog struct {
 
 	mu       sync.Mutex // guards what follows
 	queue    []piece    // the first is being written
-	writing  bool       // its goroutine lives
+	writing  bool       // the writer goroutine is running
 	progress chan struct{}
-	stalled  bool // nothing was taken for stallFor
+	stalled  bool // the queue made no progress for stallFor
 	lost     int64
 	why      error // why output is being dropped, or nil
 	warned   time.Time
 
-	// Of the goroutine that writes.
+	// Owned by the writer goroutine.
 	file   *os.File
 	opened os.FileInfo // of file, as it was opened
 	length int64
 	times  *lineTimes      // nil = not open
-	inLine bool            // the last byte ends no line
-	fresh  sup.Incarnation // began where the file ends; zero = none
+	inLine bool            // the file ends in an unterminated line
+	fresh  sup.Incarnation // the incarnation that has no output yet, if any
 }
 
 // piece is a chunk of output or the start of an incarnation.
@@ -65,10 +65,10 @@ func newCommandLog(l *Logs, path string) *commandLog {
 	return &commandLog{logs: l, path: path, progress: make(chan struct{})}
 }
 
-// begin notes that what follows is the output of an incarnation.
+// begin marks the start of an incarnation's output.
 func (c *commandLog) begin(inc sup.Incarnation) { c.put(piece{begin: inc}) }
 
-// Write takes output. It does not fail, and does not keep p.
+// Write queues output. It never fails and does not retain p.
 func (c *commandLog) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		text := *pieces.Get().(*[]byte)
@@ -98,7 +98,7 @@ func (c *commandLog) put(p piece) {
 	}
 }
 
-// awaitSpace waits until a piece is taken, c.mu being released meanwhile.
+// awaitSpace waits up to stallFor for space in the queue. It releases c.mu while waiting.
 func (c *commandLog) awaitSpace() {
 	patience := time.NewTimer(stallFor)
 	defer patience.Stop()
@@ -131,7 +131,7 @@ func (c *commandLog) drop(n int, why error) {
 	}
 }
 
-// write writes what is queued, and ends when there is nothing more.
+// write drains the queue.
 func (c *commandLog) write() {
 	c.mu.Lock()
 	for len(c.queue) > 0 {
@@ -161,7 +161,7 @@ func (c *commandLog) write() {
 	c.mu.Unlock()
 }
 
-// closeIfUnused ends a log that has no users and nothing to write. c.mu is held.
+// closeIfUnused closes a log that has no users and no queued output. c.mu must be held.
 func (c *commandLog) closeIfUnused() {
 	c.logs.mu.Lock()
 	defer c.logs.mu.Unlock()
@@ -208,7 +208,7 @@ func (c *commandLog) append(p piece, lost int64, why error) (written int, notice
 		written, err = c.add(p.text, p.at)
 		return written, noticed, err
 	}
-	if c.inLine { // a run begins on a line of its own
+	if c.inLine { // start each incarnation on a new line
 		if _, err := c.add([]byte{'\n'}, p.at); err != nil {
 			return 0, noticed, err
 		}
@@ -284,7 +284,7 @@ func (c *commandLog) openFile() error {
 	}
 	file, err := makeLog(c.path)
 	if errors.Is(err, os.ErrNotExist) {
-		file, err = makeLog(c.path) // the directory was empty, and removed with an old log in between
+		file, err = makeLog(c.path) // retention just removed the empty directory
 	}
 	if err != nil {
 		return err
@@ -316,7 +316,7 @@ func makeLog(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o640)
 }
 
-// rotate makes room.
+// rotate starts a new log file.
 func (c *commandLog) rotate() error {
 	c.close()
 	if err := c.logs.shift(c.path); err != nil {
@@ -342,7 +342,7 @@ func (l *Logs) shift(path string) error {
 	return nil
 }
 
-// rotated is the path of the nth older file of a log, 0 being the one that is written.
+// rotated returns the path of a log's nth rotated file. File 0 is the current one.
 func rotated(path string, n int) string {
 	if n == 0 {
 		return path

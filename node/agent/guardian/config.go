@@ -32,7 +32,7 @@ type Config struct {
 	Users      Users
 	Isolation  Isolation    // default Group
 	Cgroup     string       // parent cgroup: CgroupAuto (default), CgroupOff or a directory
-	Executable string       // what to start as the guardian; default this program
+	Executable string       // the guardian's binary; default this program
 	Logger     hclog.Logger // default none
 
 	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
@@ -71,7 +71,7 @@ type Health struct {
 	Commands int  // commands that have not exited
 }
 
-// The guardian's name in process lists. A pkill for the product's name must not hit both processes.
+// guardianName appears in process lists. It must not match `pkill supnode`.
 const guardianName = "exec-guardian"
 
 // maxCommands bounds the commands of a node.

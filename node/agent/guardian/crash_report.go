@@ -39,7 +39,7 @@ func (w *reaper) cause() *sup.Crash {
 	if x == nil && w.oomHistory.increased(oomKills()) && ends(fdMain, endsWithin) {
 		x = &sup.Crash{Why: "killed by the OOM killer: no memory left", Memory: true}
 		w.attributeOOM(x)
-		_ = crash.Note(file, x) // for the next process, should this one not live to answer
+		_ = crash.Note(file, x) // for the next supnode, in case the guardian dies too
 	}
 	return x
 }
@@ -76,7 +76,7 @@ func answer(x *sup.Crash, lock string) {
 		if err != nil {
 			continue
 		}
-		_, _ = unix.Write(conn, words) // they fit into the buffer of a new connection
+		_, _ = unix.Write(conn, words) // fits in a new connection's send buffer
 		_ = unix.Shutdown(conn, unix.SHUT_WR)
 		unix.Close(conn)
 	}

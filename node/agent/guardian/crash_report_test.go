@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// While a guardian waits for the end of supnode's process, signals come: its children die too.
+// SIGCHLD may interrupt the guardian while it waits for supnode to exit.
 func TestEndsRetriesAfterSignal(t *testing.T) {
-	end, process, err := os.Pipe() // readable when it is over, as a pidfd is
+	end, process, err := os.Pipe() // stands in for a pidfd
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestEndsRetriesAfterSignal(t *testing.T) {
 		answer <- ends(fd, time.Hour)
 	}()
 	tid := <-thread
-	await.True(t, "it waits", func() bool { s, _ := readStat(tid); return s.state == 'S' })
+	await.True(t, "the thread blocks in poll", func() bool { s, _ := readStat(tid); return s.state == 'S' })
 	if err := unix.Tgkill(os.Getpid(), tid, unix.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
@@ -42,19 +42,19 @@ func TestEndsRetriesAfterSignal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !<-answer {
-		t.Error("the process that a signal came before was taken for one that lives on")
+		t.Error("ends returned false after being interrupted by a signal")
 	}
 }
 
-// A look at what the kernel has killed may come when supnode's process is among that already.
+// The latest sample may already include the OOM kill of supnode.
 func TestOOMHistory(t *testing.T) {
 	k := oomHistory{3, 3}
 	k.record(4)
 	if !k.increased(4) {
-		t.Error("the last look took what it found for something of the past")
+		t.Error("an OOM kill in the latest sample was ignored")
 	}
 	k.record(4)
 	if k.increased(4) {
-		t.Error("what was killed two looks ago still counts")
+		t.Error("an OOM kill from two samples ago still counts")
 	}
 }

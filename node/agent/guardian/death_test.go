@@ -25,19 +25,19 @@ func TestP0PortIsRefusedOnlyAfterLastCommandIsGone(t *testing.T) {
 			one, file := ticker(dir, "tick")
 			daemon, daemonFile := ticker(dir, "daemon")
 			bare, bareFile := ticker(dir, "daemon", "BARE")
-			p := playing{Dir: dir, Programs: []Program{one, daemon, bare}}
+			p := nodeConfig{Dir: dir, Programs: []Program{one, daemon, bare}}
 			for len(p.Programs) < n {
 				p.Programs = append(p.Programs, Program{Command: "/bin/sh", Args: []string{"-c", "setsid sh -c 'sleep 1000 & sleep 1000' & exec sleep 1000"}})
 			}
-			l := newPlay(t, p)
+			l := startNodeProcess(t, p)
 			var pids []int
 			for _, f := range []string{file, daemonFile, bareFile} {
 				pids = append(pids, waitTicks(t, f))
 			}
-			await.True(t, "all start", func() bool { return l.said("Started") == len(p.Programs) })
+			await.True(t, "all start", func() bool { return l.countEvents("Started") == len(p.Programs) })
 			began := time.Now()
 			l.kill()
-			refused := func() bool { // as P2 has it: a connection that is made is held until it is reset
+			refused := func() bool { // as in P2, hold an established connection until it is reset
 				c, err := net.DialTimeout("tcp", l.address, time.Second)
 				if err != nil {
 					return errors.Is(err, syscall.ECONNREFUSED)
@@ -51,12 +51,12 @@ func TestP0PortIsRefusedOnlyAfterLastCommandIsGone(t *testing.T) {
 			took := time.Since(began)
 			for _, pid := range pids {
 				if alive(pid) {
-					t.Error("the port is refused while a command lives")
+					t.Error("the port closed while a command was running")
 				}
 			}
-			left := slices.DeleteFunc(leftovers(l.nodeID), func(pid int) bool { return pid == l.guardian }) // which ends with the port
+			left := slices.DeleteFunc(leftovers(l.nodeID), func(pid int) bool { return pid == l.guardian }) // the guardian exits after closing the port
 			if len(left) > 0 {
-				t.Errorf("the port is refused while %v live", left)
+				t.Errorf("the port closed while processes %v were running", left)
 			}
 			t.Logf("refused %v after kill -9", took)
 			if err := lockGone(dir+"/guardian.lock", 2*time.Second); err != nil {
@@ -68,7 +68,7 @@ func TestP0PortIsRefusedOnlyAfterLastCommandIsGone(t *testing.T) {
 
 func TestGuardianIgnoresSignals(t *testing.T) {
 	p, file := ticker(t.TempDir(), "tick")
-	l := newPlay(t, playing{Programs: []Program{p}})
+	l := startNodeProcess(t, nodeConfig{Programs: []Program{p}})
 	pid := waitTicks(t, file)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGPIPE} {
 		if err := syscall.Kill(l.guardian, s); err != nil {
@@ -76,9 +76,9 @@ func TestGuardianIgnoresSignals(t *testing.T) {
 		}
 	}
 	_, _, count := ticks(file)
-	await.True(t, "it ticks on", func() bool { _, _, n := ticks(file); return n > count+20 })
+	await.True(t, "the command keeps running", func() bool { _, _, n := ticks(file); return n > count+20 })
 	if !alive(pid) || !alive(l.guardian) {
-		t.Error("a polite signal ended it")
+		t.Error("a catchable signal killed the guardian or its command")
 	}
 	for _, name := range []string{"comm", "cmdline"} {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", l.guardian, name))
@@ -104,18 +104,18 @@ func TestA6GuardianLoss(t *testing.T) {
 	if err := syscall.Kill(g, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, "the loss is told", func() bool { return r.count(agent.GuardianLost{}) == 1 })
+	await.True(t, "GuardianLost is reported", func() bool { return r.count(agent.GuardianLost{}) == 1 })
 	for _, pid := range pids {
 		if alive(pid) {
-			t.Errorf("%d lives when the loss of its guardian is told", pid)
+			t.Errorf("process %d is alive after GuardianLost", pid)
 		}
 	}
 	if left := leftovers(r.nodeID); len(left) > 0 {
-		t.Errorf("%v live when the loss of their guardian is told", left)
+		t.Errorf("processes %v are alive after GuardianLost", left)
 	}
 	for _, e := range r.seen()[:len(spawns)+1] {
 		if _, is := e.(agent.Ended); is {
-			t.Errorf("an end is told before the loss that it is a part of: %v", e)
+			t.Errorf("exit reported before GuardianLost: %v", e)
 		}
 	}
 	for _, s := range spawns {
@@ -126,7 +126,7 @@ func TestA6GuardianLoss(t *testing.T) {
 	again := r.shell("exec sleep 1000") // waits for the next guardian, in the same session
 	r.waitStarted(again)
 	r.guardianPID(g)
-	for range 3 { // again and again, with a growing pause
+	for range 3 { // repeated losses back off
 		g = r.guardianPID(0)
 		_ = syscall.Kill(g, syscall.SIGKILL)
 		r.guardianPID(g)
@@ -137,12 +137,12 @@ func TestA6GuardianLoss(t *testing.T) {
 func TestP1LeftoversDie(t *testing.T) {
 	dir := t.TempDir()
 	daemon, file := ticker(dir, "daemon")
-	l := newPlay(t, playing{Dir: dir, Programs: []Program{daemon}})
+	l := startNodeProcess(t, nodeConfig{Dir: dir, Programs: []Program{daemon}})
 	pid := waitTicks(t, file)
-	// Both at once: what a daemon of a command survives.
+	// A daemonized descendant survives when supnode and the guardian are killed together.
 	_ = syscall.Kill(l.guardian, syscall.SIGSTOP)
 	if err := lockGone(dir+"/guardian.lock", 50*time.Millisecond); err == nil || !strings.Contains(err.Error(), fmt.Sprint(l.guardian)) {
-		t.Errorf("the lock of a living guardian: %v", err)
+		t.Errorf("got %v, want a lock error that names the guardian", err)
 	}
 	l.kill()
 	_ = syscall.Kill(l.guardian, syscall.SIGKILL)
@@ -157,7 +157,7 @@ func TestP1LeftoversDie(t *testing.T) {
 	t.Logf("%d leftovers of %d processes killed in %v", killed, len(pids()), time.Since(began))
 }
 
-// S14a: whoever waits for a start gets an answer, also when the guardian hangs in it.
+// A start gets a result even if the guardian hangs (S14a).
 func TestGuardianThatHangsInStartIsReplaced(t *testing.T) {
 	r := newRig(t)
 	before := r.shell("exec sleep 1000")
@@ -170,30 +170,30 @@ func TestGuardianThatHangsInStartIsReplaced(t *testing.T) {
 	r.Spawn(s)
 	r.waitEnd(s)
 	r.waitEnd(before)
-	await.True(t, "its loss is told", func() bool { return r.count(agent.GuardianLost{}) == 1 })
+	await.True(t, "GuardianLost is reported", func() bool { return r.count(agent.GuardianLost{}) == 1 })
 	if alive(hung) || r.started(s) {
-		t.Errorf("the guardian lives: %v; it has started: %v", alive(hung), r.started(s))
+		t.Errorf("guardian alive = %v, command started = %v; want neither", alive(hung), r.started(s))
 	}
-	r.session.Seq++ // as its node registers anew
+	r.session.Seq++ // as if the node registered again
 	r.lease(time.Hour)
 	r.waitStarted(r.shell("exec sleep 1000"))
 }
 
-// A stopped guardian tells no exit and stops nothing: the crash of a command must not go unseen, nor a stop wait for ever.
+// A stopped guardian can neither report exits nor stop commands.
 func TestStoppedGuardianIsReplaced(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.ping = 250 * time.Millisecond })
 	good := r.guardianPID(0)
-	r.waitEnd(r.shell("sleep 1")) // many looks, all answered
+	r.waitEnd(r.shell("sleep 1")) // spans several pings
 	if r.guardianPID(0) != good || r.count(agent.GuardianLost{}) != 0 {
 		t.Fatal("a guardian that answers was replaced")
 	}
 	other := r.shell("exec sleep 1000")
 	r.waitStarted(other)
-	spiteful := r.shell("sleep 0.2; kill -STOP $PPID; exec sleep 1000")
-	r.waitEnd(spiteful)
+	stopper := r.shell("sleep 0.2; kill -STOP $PPID; exec sleep 1000")
+	r.waitEnd(stopper)
 	r.waitEnd(other)
 	if r.count(agent.GuardianLost{}) != 1 || alive(good) {
-		t.Errorf("lost %d times, it lives: %v", r.count(agent.GuardianLost{}), alive(good))
+		t.Errorf("%d GuardianLost events, want 1; guardian alive = %v", r.count(agent.GuardianLost{}), alive(good))
 	}
 }
 
@@ -227,7 +227,7 @@ func TestCloseLeavesListenerUsable(t *testing.T) {
 		_, err := listener.Accept()
 		accepted <- err
 	}()
-	listener.Close() // returns, and ends Accept: the duplicate did not make the socket blocking
+	listener.Close() // would hang if duplicating the socket had made it blocking
 	if err := <-accepted; !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}

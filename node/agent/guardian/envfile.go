@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxEnvFile bounds an env_file, in bytes: what the kernel takes as a whole environment is not much more.
+// maxEnvFile limits the bytes in an env_file. It is close to the kernel's environment limit.
 const maxEnvFile = 1 << 20
 
 // readEnvFile returns the NAME=VALUE entries of a file in order. The content is secret, so errors
@@ -95,7 +95,7 @@ func parseEnv(text []byte, warn func(line int, problem string)) (env []string, e
 	return env, nil
 }
 
-// blank is the white space that is no part of a value.
+// blank is the white space trimmed from values.
 const blank = " \t\v\f\r"
 
 // envText is the unparsed remainder of an environment file.
@@ -118,7 +118,7 @@ func (p *envText) entry() (entry, why string) {
 	}
 	before, value, found := bytes.Cut(line, []byte("="))
 	name := string(bytes.TrimRight(before, blank))
-	if word, rest, ok := strings.Cut(name, " "); ok && word == "export" { // as shells want it
+	if word, rest, ok := strings.Cut(name, " "); ok && word == "export" { // shell syntax
 		name = strings.TrimLeft(rest, blank)
 	}
 	switch {

@@ -80,7 +80,7 @@ func FuzzEnvFile(f *testing.F) {
 	})
 }
 
-// The file is read at each start; env comes before it, a later file before an earlier one, and all before supnode's own.
+// Precedence, highest first: env, later files, earlier files, supnode's environment.
 func TestEnvFileIsReadAtEachStart(t *testing.T) {
 	t.Setenv("OWN", "own")
 	t.Setenv("SHARED", "own")
@@ -144,7 +144,7 @@ func TestEnvFileErrorsSuggestRemedy(t *testing.T) {
 	}
 	failed := make(chan error)
 	go func() {
-		runtime.LockOSThread() // it ends with the goroutine: nobody else gets its user
+		runtime.LockOSThread() // never unlocked, so the thread and its fsuid are discarded
 		_, _ = unix.SetfsuidRetUid(65534)
 		_, err := readEnvFile(unreadable, nil)
 		failed <- err

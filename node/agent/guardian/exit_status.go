@@ -47,7 +47,7 @@ func detailOf(status syscall.WaitStatus, reason sup.ExitReason, forcedBecause st
 	return describe(status)
 }
 
-// cannotStart says why the kernel did not start a program, and what to do.
+// cannotStart explains a fork or exec error and suggests a remedy.
 func cannotStart(errno syscall.Errno, file, dir string) string {
 	does := map[syscall.Errno]string{
 		syscall.ENOENT:  fmt.Sprintf("its interpreter (the #! line of a script, the loader of a program) or dir %s does not exist on this node", dir),

@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A command that ended by itself with status 0 says what may be wrong with that, and what to do.
+// An unrequested exit with status 0 gets a hint about the likely cause.
 func TestExitStatusZeroHints(t *testing.T) {
 	r := newRig(t)
 	for name, c := range map[string]struct {
@@ -16,14 +16,14 @@ func TestExitStatusZeroHints(t *testing.T) {
 		mayEnd, stdin bool
 		want          string
 	}{
-		"it left a process in its group":        {"sleep 1000 &", false, false, sup.HintDaemonized},
-		"it left one with a session of its own": {"setsid sleep 1000 & until [ \"$(tr -d '\\0' < /proc/$!/cmdline)\" = sleep1000 ]; do :; done", false, false, sup.HintDaemonized},
-		"a job that left one":                   {"sleep 1000 &", true, false, sup.HintDaemonized},
-		"what it left had ended already":        {"true & while read -r a b s c < /proc/$!/stat && [ \"$s\" != Z ]; do :; done", false, false, sup.HintExitedImmediately + sup.HintStdin},
-		"it ended with its stdin":               {"exec cat", false, false, sup.HintExitedImmediately + sup.HintStdin},
-		"whose stdin is open":                   {"exit 0", false, true, sup.HintExitedImmediately},
-		"a job":                                 {"exit 0", true, false, ""},
-		"it worked for a while":                 {"sleep 4", false, false, ""},
+		"descendant in the process group": {"sleep 1000 &", false, false, sup.HintDaemonized},
+		"descendant in a new session":     {"setsid sleep 1000 & until [ \"$(tr -d '\\0' < /proc/$!/cmdline)\" = sleep1000 ]; do :; done", false, false, sup.HintDaemonized},
+		"job with a descendant":           {"sleep 1000 &", true, false, sup.HintDaemonized},
+		"descendant already exited":       {"true & while read -r a b s c < /proc/$!/stat && [ \"$s\" != Z ]; do :; done", false, false, sup.HintExitedImmediately + sup.HintStdin},
+		"exits on stdin EOF":              {"exec cat", false, false, sup.HintExitedImmediately + sup.HintStdin},
+		"stdin open":                      {"exit 0", false, true, sup.HintExitedImmediately},
+		"a job":                           {"exit 0", true, false, ""},
+		"long run":                        {"sleep 4", false, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r.t = t

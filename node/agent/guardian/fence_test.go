@@ -16,8 +16,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// late is how long after a deadline commands may live here: δ = TTL/12 of the default lease, three seconds. The figures that
-// are logged are those of a machine that is as busy as it happens to be.
+// late is how long commands may outlive a deadline: δ = TTL/12 with the default 3 s lease.
 const late = 250 * time.Millisecond
 
 func TestA3EverythingDiesAtDeadline(t *testing.T) {
@@ -33,7 +32,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 	waitTicks(t, file)
 	pid := waitTicks(t, bareFile)
 	deadline := r.lease(100 * time.Millisecond)
-	await.True(t, "nothing is left", func() bool { return len(leftovers(r.nodeID)) == 0 && !alive(pid) })
+	await.True(t, "all processes are dead", func() bool { return len(leftovers(r.nodeID)) == 0 && !alive(pid) })
 	t.Logf("%d commands gone at most %v after the deadline", len(spawns), time.Duration(now()-deadline))
 	for _, f := range []string{file, bareFile} {
 		_, last, _ := ticks(f)
@@ -57,7 +56,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 		}
 	}
 	if lapses != 1 {
-		t.Errorf("%d lapses told, want 1", lapses)
+		t.Errorf("%d lapses reported, want 1", lapses)
 	}
 	t.Run("a lapse is final", func(t *testing.T) {
 		r.lease(time.Hour)
@@ -66,16 +65,16 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 			t.Errorf("%+v", e)
 		}
 	})
-	t.Run("another session is another lease", func(t *testing.T) {
+	t.Run("a new session can start commands", func(t *testing.T) {
 		r.session.Seq++
 		r.lease(time.Hour)
 		s := r.shell("exec sleep 1000")
 		r.waitStarted(s)
 		if r.count(agent.GuardianLapsed{}) != 1 {
-			t.Error("the former session's lapse was told for this one")
+			t.Error("the previous session's lapse was reported again")
 		}
 	})
-	t.Run("a spawn of the former session is refused", func(t *testing.T) {
+	t.Run("a spawn of the previous session is refused", func(t *testing.T) {
 		former := spawnOf(sup.Session{Gen: 1, Seq: 1}, "former", 10_000, Program{Command: "/bin/sleep", Args: []string{"1000"}})
 		r.Spawn(former)
 		if e := r.waitEnd(former); e.Reason != sup.ExitKilled || r.started(former) {
@@ -88,7 +87,7 @@ func TestA6RenewalAfterTimerExpiryLapses(t *testing.T) {
 	r := newRig(t)
 	s := r.shell("exec sleep 1000")
 	r.waitStarted(s)
-	// The guardian does not see the expiry: it is stopped, and the renewal wipes it out.
+	// The stopped guardian misses the expiry, which the renewal then erases.
 	g := r.guardianPID(0)
 	if err := syscall.Kill(g, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -96,7 +95,7 @@ func TestA6RenewalAfterTimerExpiryLapses(t *testing.T) {
 	r.lease(time.Millisecond)
 	await.True(t, "the timer fires", func() bool { return !timerPending(r.timer) })
 	r.lease(time.Hour)
-	await.True(t, "the lapse is told", func() bool { return r.count(agent.GuardianLapsed{}) == 1 })
+	await.True(t, "the lapse is reported", func() bool { return r.count(agent.GuardianLapsed{}) == 1 })
 	_ = syscall.Kill(g, syscall.SIGCONT)
 	if e := r.waitEnd(s); e.Reason != sup.ExitKilled {
 		t.Errorf("%+v", e)
@@ -131,7 +130,7 @@ func TestFenceKillsEverythingAtOnce(t *testing.T) {
 	if alive(pid) || r.count(agent.GuardianLapsed{}) != 0 {
 		t.Errorf("alive %v, events: %v", alive(pid), r.seen())
 	}
-	for range 20 { // a fence between two spawns stops both
+	for range 20 { // the fence races with the spawn
 		r.session.Seq++
 		r.lease(time.Hour)
 		a := r.shell("exec sleep 1000")
@@ -160,7 +159,7 @@ func TestA3SecondFenceBacksUpGuardian(t *testing.T) {
 	r.waitStarted(r.shell("exec sleep 1000"))
 }
 
-// lastDeadline is the last one that a played supnode set.
+// lastDeadline returns the last lease deadline that a node process set.
 func lastDeadline(t *testing.T, dir string) (last int64) {
 	f, err := os.Open(dir + "/deadline")
 	if err != nil {
@@ -182,7 +181,7 @@ func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
 	bare, bareFile := ticker(dir, "daemon", "BARE")
 	files := []string{file, daemonFile, bareFile}
 	ttl := machine.Stretch(time.Second)
-	l := newPlay(t, playing{Dir: dir, TTL: ttl, Fence: 8 * time.Second, Renew: 50 * time.Millisecond, Programs: []Program{one, daemon, bare}})
+	l := startNodeProcess(t, nodeConfig{Dir: dir, TTL: ttl, Fence: 8 * time.Second, Renew: 50 * time.Millisecond, Programs: []Program{one, daemon, bare}})
 	var pids []int
 	for _, f := range files {
 		pids = append(pids, waitTicks(t, f))
@@ -198,8 +197,8 @@ func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
 		}
 	}
 	l.signal(syscall.SIGCONT)
-	await.True(t, "the lapse and the ends are told", func() bool { return l.said("GuardianLapsed") == 1 && l.said("Ended") == 3 })
-	if l.said("GuardianLost") != 0 {
-		t.Error("a guardian that did its duty was killed")
+	await.True(t, "the lapse and the exits are reported", func() bool { return l.countEvents("GuardianLapsed") == 1 && l.countEvents("Ended") == 3 })
+	if l.countEvents("GuardianLost") != 0 {
+		t.Error("the guardian was killed although it fenced in time")
 	}
 }

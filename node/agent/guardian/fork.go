@@ -21,7 +21,7 @@ func (w *reaper) fork(s *spawn, fds []int) (pid int, err error) {
 	if s.InCgroup {
 		attributes.UseCgroupFD, attributes.CgroupFD = true, fds[1]
 	}
-	if mask, err := strconv.ParseUint(s.Umask, 8, 9); err == nil { // else it has none
+	if mask, err := strconv.ParseUint(s.Umask, 8, 9); err == nil { // empty if unset
 		defer unix.Umask(unix.Umask(int(mask)))
 	}
 	stdin := 0 // the guardian's is /dev/null
@@ -75,7 +75,7 @@ func limitFiles(pid int, most uint64) {
 	for errors.Is(unix.Waitid(unix.P_PID, pid, &info, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
 	}
 	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: most, Max: most}, nil) // lowering is always allowed
-	_ = unix.PtraceDetach(pid)                                                         // one that was killed meanwhile is reaped as any other
+	_ = unix.PtraceDetach(pid)                                                         // fails if the child was killed
 }
 
 // oomScore is the guardian's oom_score_adj. Commands must not inherit it: the kernel should kill a

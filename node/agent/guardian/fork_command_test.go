@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// What a command begins with is what its spec says, and the next one's is not touched by it.
+// A command starts with the attributes in its spec, and they do not leak to the next command.
 func TestInitialProcessAttributes(t *testing.T) {
 	r := newRig(t)
 	show := func(name string, p Program) string {
@@ -30,15 +30,15 @@ func TestInitialProcessAttributes(t *testing.T) {
 	}
 	before := show("before", Program{})
 	if got := show("own", Program{Umask: "027", Limits: &sup.Limits{OpenFiles: 100}}); got != "0027 100 100" {
-		t.Errorf("it begins with %s", got)
+		t.Errorf("umask and file limits are %s, want 0027 100 100", got)
 	}
 	if after := show("after", Program{}); after != before {
-		t.Errorf("the next one begins with %s, want %s", after, before)
+		t.Errorf("the next command has %s, want %s", after, before)
 	}
 	if e := r.waitEnd(r.start(Program{Command: "/bin/true", Limits: &sup.Limits{OpenFiles: 1 << 30}})); !e.InitFailed || !strings.Contains(e.Detail, "LimitNOFILE") {
-		t.Errorf("more than the node has: %+v", e)
+		t.Errorf("open_files above the node's limit: %+v", e)
 	}
-	for open, c := range map[bool]struct{ within, want string }{ // timeout says 124 of what it had to end
+	for open, c := range map[bool]struct{ within, want string }{ // timeout exits with 124 when it expires
 		false: {"180", sup.HintExitedImmediately + sup.HintStdin}, true: {"0.2", "exit status 124"},
 	} {
 		if e := r.waitEnd(r.start(Program{Command: "/usr/bin/timeout", Args: []string{c.within, "cat"}, StdinOpen: open})); e.Detail != c.want {
@@ -59,7 +59,7 @@ func TestStopSignalToMainProcess(t *testing.T) {
 			t.Errorf("%s: %+v", to, e)
 		}
 		if text, _ := os.ReadFile(done); strings.TrimSpace(string(text)) != want {
-			t.Errorf("%s: the worker says %q, want %q", to, text, want)
+			t.Errorf("%s: the worker wrote %q, want %q", to, text, want)
 		}
 	}
 }

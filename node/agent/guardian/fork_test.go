@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The node may be protected from a lack of memory, or be the first to go; what it runs is not, also what a command forks at once.
+// Commands and their descendants start with a neutral score, whatever the node's is.
 func TestCommandsDoNotInheritTheOOMScore(t *testing.T) {
 	const path = "/proc/self/oom_score_adj"
 	before, err := os.ReadFile(path)
@@ -21,11 +21,11 @@ func TestCommandsDoNotInheritTheOOMScore(t *testing.T) {
 	for _, own := range []string{"300", "-500"} {
 		t.Run(own, func(t *testing.T) {
 			if err := os.WriteFile(path, []byte(own), 0); err != nil {
-				t.Skip("skipped: this user may not lower it: ", err)
+				t.Skip("cannot set oom_score_adj: ", err)
 			}
 			r := newRig(t)
 			out := filepath.Join(t.TempDir(), "score")
-			for range 2 { // the guardian has its own again between them
+			for range 2 { // the guardian restores its score after each fork
 				r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", "cat " + path + " /proc/$PPID/oom_score_adj > $0", out}}))
 				if text, _ := os.ReadFile(out); strings.Join(strings.Fields(string(text)), " ") != "0 "+own {
 					t.Errorf("scores of a command and its guardian: %s", text)
@@ -35,7 +35,7 @@ func TestCommandsDoNotInheritTheOOMScore(t *testing.T) {
 	}
 }
 
-// Whoever starts supnode may have blocked signals. Its commands hear theirs all the same.
+// Commands receive signals even if supnode was started with them blocked.
 func TestCommandsBeginWithoutBlockedSignals(t *testing.T) {
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "blocked")
@@ -44,12 +44,12 @@ func TestCommandsBeginWithoutBlockedSignals(t *testing.T) {
 	if text, _ := os.ReadFile(out); string(text) != "SigBlk:\t0000000000000000\n" {
 		t.Errorf("%q", text)
 	}
-	const muffled = "SUPNODE_TEST_MUFFLED"
-	if os.Getenv(muffled) != "" {
+	const masked = "SUPNODE_TEST_MASKED"
+	if os.Getenv(masked) != "" {
 		return
 	}
 	again := exec.Command("/proc/self/exe", "-test.run", "^"+t.Name()+"$")
-	again.Env = append(os.Environ(), "ROLE=muffled", muffled+"=1")
+	again.Env = append(os.Environ(), "ROLE=masked", masked+"=1")
 	if text, err := again.CombinedOutput(); err != nil {
 		t.Errorf("where signals are blocked: %v\n%s", err, text)
 	}

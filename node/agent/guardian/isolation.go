@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// check says whether this process may use the isolation.
+// check returns an error if this process cannot use the isolation mode.
 func (i Isolation) check() error {
 	switch i {
 	case Group:
@@ -32,7 +32,7 @@ func (i Isolation) cloneFlags() uintptr {
 	return 0
 }
 
-// enter finishes the isolation from within the guardian: a /proc that shows the new namespace, invisible outside.
+// enter runs in the guardian and mounts a private /proc for its PID namespace.
 func (i Isolation) enter() error {
 	if i != PIDNamespace {
 		return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// ticking says whether a process, in whatever namespace, was told to tick into one of the files.
+// ticking reports whether a ticker for one of the files is running in any PID namespace.
 func ticking(files ...string) bool {
 	for _, pid := range pids() {
 		env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
@@ -51,21 +51,21 @@ func TestPIDNamespaceKillsAllWithGuardian(t *testing.T) {
 	files := []string{file, daemonFile, bareFile}
 	for _, c := range []struct {
 		name string
-		kill func(*play)
+		kill func(*nodeProcess)
 	}{
-		{"supnode", func(l *play) { l.kill() }},
-		{"both at once", func(l *play) {
+		{"supnode", func(l *nodeProcess) { l.kill() }},
+		{"both at once", func(l *nodeProcess) {
 			_ = syscall.Kill(l.guardian, syscall.SIGKILL)
 			l.kill()
 		}},
-		{"supnode, then a stopped guardian", func(l *play) {
+		{"supnode, then a stopped guardian", func(l *nodeProcess) {
 			_ = syscall.Kill(l.guardian, syscall.SIGSTOP)
 			l.kill()
 			_ = syscall.Kill(l.guardian, syscall.SIGKILL)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := newPlay(t, playing{Dir: dir, Isolation: PIDNamespace, Programs: []Program{one, daemon, bare}})
+			l := startNodeProcess(t, nodeConfig{Dir: dir, Isolation: PIDNamespace, Programs: []Program{one, daemon, bare}})
 			for _, f := range files {
 				waitTicks(t, f)
 			}
@@ -119,8 +119,8 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 	if e := r.waitEnd(other); e.Detail != leaseOver {
 		t.Errorf("%+v", e)
 	}
-	await.True(t, "nothing is left", func() bool { return len(leftovers(r.nodeID)) == 0 })
-	await.True(t, "all ends are told", func() bool { return r.count(agent.Ended{}) == int(r.index) }) // A4
+	await.True(t, "all processes are dead", func() bool { return len(leftovers(r.nodeID)) == 0 })
+	await.True(t, "all exits are reported", func() bool { return r.count(agent.Ended{}) == int(r.index) }) // A4
 	t.Logf("all gone at most %v after the deadline", time.Duration(now()-deadline))
 
 	r.session.Seq++
@@ -144,7 +144,7 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 	}
 }
 
-// What the host mounts after the start is there for commands.
+// Mounts made on the host after the guardian started propagate to commands.
 func TestPIDNamespaceSeesLaterMounts(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
@@ -152,14 +152,14 @@ func TestPIDNamespaceSeesLaterMounts(t *testing.T) {
 	if err := os.Mkdir(late, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	l := newPlay(t, playing{Dir: dir, Isolation: PIDNamespace, Shared: true, Programs: []Program{
+	l := startNodeProcess(t, nodeConfig{Dir: dir, Isolation: PIDNamespace, Shared: true, Programs: []Program{
 		{Command: "/bin/sh", Args: []string{"-c", `echo up > $0/up; until grep -q " $0/late " /proc/self/mounts; do sleep 0.01; done; exit 3`, dir}}}})
 	await.True(t, "the command runs", func() bool { _, err := os.Stat(dir + "/up"); return err == nil })
 	mount := exec.Command("nsenter", "--mount=/proc/"+fmt.Sprint(l.process.Process.Pid)+"/ns/mnt", "mount", "-t", "tmpfs", "late", late)
 	if out, err := mount.CombinedOutput(); err != nil {
 		t.Fatalf("%s %v", out, err)
 	}
-	await.True(t, "the command sees the mount", func() bool { return l.said("exit status 3") == 1 })
+	await.True(t, "the command sees the mount", func() bool { return l.countEvents("exit status 3") == 1 })
 }
 
 func TestIsolationErrors(t *testing.T) {

@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// younger are the system calls that came with Linux 5.1 or later, and that something here would use.
-var younger = []uint32{unix.SYS_PIDFD_SEND_SIGNAL, unix.SYS_PIDFD_OPEN, unix.SYS_CLONE3, unix.SYS_CLOSE_RANGE}
+// newerSyscalls lists the system calls of Linux 5.1 and later that this package uses.
+var newerSyscalls = []uint32{unix.SYS_PIDFD_SEND_SIGNAL, unix.SYS_PIDFD_OPEN, unix.SYS_CLONE3, unix.SYS_CLOSE_RANGE}
 
-// becomeOld starts this binary in another role, as a program of a kernel that does not know the younger system calls.
-func becomeOld(role string) {
+// execOnOldKernel re-executes this binary in a role, with those system calls failing with ENOSYS.
+func execOnOldKernel(role string) {
 	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}} // the call's number
-	for _, call := range younger {
+	for _, call := range newerSyscalls {
 		filter = append(filter, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: call, Jf: 1},
 			unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)})
 	}
@@ -40,35 +40,35 @@ func TestKernelWithoutPidfdsAndCloseRange(t *testing.T) {
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon", "BARE")
 	files := Program{Command: "/bin/sh", Args: []string{"-c", "ls -l /proc/self/fd > $0; exec sleep 1000", dir + "/fds"}}
-	start := func() (*play, []int) {
-		l := newPlay(t, playing{Dir: dir, Old: true, Programs: []Program{one, daemon, files}})
+	start := func() (*nodeProcess, []int) {
+		l := startNodeProcess(t, nodeConfig{Dir: dir, Old: true, Programs: []Program{one, daemon, files}})
 		return l, []int{waitTicks(t, file), waitTicks(t, daemonFile)}
 	}
 
 	l, pids := start()
 	await.True(t, "a command lists its files", func() bool { text, _ := os.ReadFile(dir + "/fds"); return strings.Contains(string(text), " 2 -> ") })
 	if text, _ := os.ReadFile(dir + "/fds"); strings.Contains(string(text), "timerfd") || strings.Contains(string(text), "socket") {
-		t.Errorf("a command has files of its guardian:\n%s", text)
+		t.Errorf("the command inherited descriptors from the guardian:\n%s", text)
 	}
 	l.kill()
 	if err := lockGone(dir+"/guardian.lock", await.Patience); err != nil {
 		t.Fatal(err)
 	}
 	if alive(pids[0]) || alive(pids[1]) {
-		t.Error("the guardian ended before what it started, when supnode was killed")
+		t.Error("the guardian released its lock before its commands were dead")
 	}
 
 	_ = os.Remove(file)
 	_ = os.Remove(daemonFile)
 	l, pids = start()
 	_ = syscall.Kill(l.guardian, syscall.SIGKILL)
-	await.True(t, "the loss of the guardian is told", func() bool { return l.said("GuardianLost") == 1 && l.said("guardian lost") == 3 })
+	await.True(t, "GuardianLost is reported", func() bool { return l.countEvents("GuardianLost") == 1 && l.countEvents("guardian lost") == 3 })
 	if alive(pids[0]) || alive(pids[1]) {
 		t.Error("a command outlives the report of its guardian's loss")
 	}
 }
 
 func TestLimitsOfOldKernel(t *testing.T) {
-	l := newPlay(t, playing{Cgroup: aCgroup(t), Old: true, Programs: []Program{{Command: "/bin/sleep", Args: []string{"1000"}}}})
-	await.True(t, "the command is refused", func() bool { return l.said("its limits need Linux 5.7 or later") == 1 })
+	l := startNodeProcess(t, nodeConfig{Cgroup: tempCgroup(t), Old: true, Programs: []Program{{Command: "/bin/sleep", Args: []string{"1000"}}}})
+	await.True(t, "the command is refused", func() bool { return l.countEvents("its limits need Linux 5.7 or later") == 1 })
 }

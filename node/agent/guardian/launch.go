@@ -19,7 +19,7 @@ import (
 const (
 	// readyWithin bounds the start of a guardian.
 	readyWithin = 10 * time.Second
-	// writeWithin bounds the sending of one order. A guardian that takes none for so long is hung, and is killed.
+	// writeWithin bounds sending one order. The guardian is killed if it expires.
 	writeWithin = 5 * time.Second
 	// silentFor is how long a guardian with an overdue spawn may stay silent before it is
 	// considered hung.
@@ -39,7 +39,7 @@ type guardian struct {
 	lockLimit uint64 // its hard RLIMIT_LOCKS, the base of command marks
 }
 
-// launch starts a guardian and waits until it is ready. On success the lock is the guardian's alone.
+// launch starts a guardian and waits until it is ready. On success only the guardian holds the lock.
 func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, error) {
 	if c.Lock.file == nil {
 		if err := c.Lock.acquire(context.Background(), readyWithin); err != nil {
@@ -133,7 +133,7 @@ func fork(c Config, timer int, n *runRecord) (*guardian, error) {
 		conn.Close()
 		return nil, os.NewSyscallError("fork "+c.Executable, err)
 	}
-	process, err := os.FindProcess(pid) // a child's number is its own until it is reaped
+	process, err := os.FindProcess(pid) // the PID cannot be reused until it is reaped
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -168,7 +168,7 @@ func dupOf(c syscall.Conn) (int, error) {
 	return duplicate, errors.Join(err, failed)
 }
 
-// unixConn makes a connection of a socket, which it takes over.
+// unixConn wraps a socket and takes ownership of it.
 func unixConn(fd int) (*net.UnixConn, error) {
 	file := os.NewFile(uintptr(fd), "control")
 	defer file.Close()

@@ -50,7 +50,7 @@ func (r *Runner) Fence() {
 	}
 }
 
-// lapse is Fence when it was the guardian's timer that ended the lease.
+// lapse ends the session after the guardian's timer has fired.
 func (r *Runner) lapse() {
 	if r.fenced == 0 {
 		r.lapsed = r.session
@@ -135,7 +135,7 @@ func (r *Runner) checkFence() {
 // guardian's child.
 func (r *Runner) killGroups() {
 	if r.config.Isolation != Group {
-		return // the numbers are of another namespace; all dies with the guardian
+		return // the PIDs belong to another namespace, which dies with the guardian
 	}
 	for _, c := range r.tasks {
 		if c.spawn.Keep {

@@ -26,7 +26,7 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 		return 0, errors.New("kill leftovers: no node id")
 	}
 	nodes := append([]string{nodeID}, former...)
-	seen := map[int]uint64{} // with their starts: a dying process loses its environment before its files and sockets
+	seen := map[int]uint64{} // start time by PID; a dying process loses its environment before its sockets
 	for clean := 0; clean < 2; {
 		living, refused := 0, error(nil)
 		for _, pid := range pids() {
@@ -35,7 +35,7 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 				continue
 			}
 			if s.dead() {
-				_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // the first process of a container has orphans
+				_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // as PID 1, supnode inherits orphans
 				continue
 			}
 			living, seen[pid] = pid, s.start
@@ -80,7 +80,7 @@ func belongs(pid int, nodes []string) bool {
 	return false
 }
 
-// cgroupOf is the path, in the cgroup v2 hierarchy, of the process's cgroup if it is one that a node made; else "".
+// cgroupOf returns the cgroup v2 path of a process if one of the nodes created it, or "".
 func cgroupOf(pid int, nodes []string) string {
 	path := cgroupPath(pid)
 	for _, node := range nodes {
@@ -91,7 +91,7 @@ func cgroupOf(pid int, nodes []string) string {
 	return ""
 }
 
-// killHard kills a process, through its cgroup if it is another user's: a setuid program.
+// killHard kills a process. It falls back to cgroup.kill if the process has changed its user.
 func killHard(pid int, nodes []string) error {
 	err := unix.Kill(pid, unix.SIGKILL)
 	if !errors.Is(err, unix.EPERM) {

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nobody is a user without rights, for tests that root runs; others are one themselves.
+// nobody returns unprivileged credentials, or nil if the test is already unprivileged.
 func nobody() *syscall.Credential {
 	if os.Geteuid() != 0 {
 		return nil
@@ -26,7 +26,7 @@ func nobody() *syscall.Credential {
 	return &syscall.Credential{Uid: 65534, Gid: 65534}
 }
 
-// dirOf makes a directory of the user's.
+// dirOf creates a temporary directory owned by user.
 func dirOf(t *testing.T, user *syscall.Credential) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "supnode-guardian")
@@ -42,8 +42,8 @@ func dirOf(t *testing.T, user *syscall.Credential) string {
 	return dir
 }
 
-// capable makes a copy of this binary whose processes hide their environment from other processes of their user, and are not killed
-// with their parent: it has a capability. Only root can give it one.
+// capable copies the test binary and, as root, gives it a file capability. Its processes then hide
+// their environment and lose their parent death signal.
 func capable(t *testing.T, dir string) string {
 	t.Helper()
 	path := filepath.Join(dir, "capable")
@@ -69,8 +69,8 @@ func capable(t *testing.T, dir string) string {
 	return path
 }
 
-// succeed is what a node does first: it ends what its former process has left.
-func succeed(argument string) {
+// runSuccessor kills the leftovers of a previous run, as a starting node does.
+func runSuccessor(argument string) {
 	dir, id, _ := strings.Cut(argument, " ")
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
 	defer cancel()
@@ -78,15 +78,15 @@ func succeed(argument string) {
 	fmt.Print(killed, " ", err)
 }
 
-// killBoth kills supnode and its guardian, which has no time to clean up.
-func (l *play) killBoth() {
+// killBoth kills supnode and its guardian without letting the guardian clean up.
+func (l *nodeProcess) killBoth() {
 	_ = syscall.Kill(l.guardian, syscall.SIGSTOP)
 	l.kill()
 	_ = syscall.Kill(l.guardian, syscall.SIGKILL)
 	await.True(l.t, "both are gone", func() bool { return !alive(l.guardian) && !alive(l.process.Process.Pid) })
 }
 
-// P1, I1: what supnode and its guardian leave when both are killed is found by their successor, whose user is not root.
+// An unprivileged node finds all processes that survived its predecessor and guardian (P1, I1).
 func TestRestartKillsAllLeftovers(t *testing.T) {
 	for _, emptied := range []bool{false, true} {
 		t.Run(fmt.Sprint("data directory emptied ", emptied), func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestRestartKillsAllLeftovers(t *testing.T) {
 			if err := os.Chmod(data, 0o777); err != nil {
 				t.Fatal(err)
 			}
-			l := newPlay(t, playing{Dir: data, Programs: programs, user: user})
+			l := startNodeProcess(t, nodeConfig{Dir: data, Programs: programs, user: user})
 			var pids []int
 			for _, f := range files {
 				pids = append(pids, waitTicks(t, f))
@@ -138,7 +138,7 @@ func TestRestartKillsAllLeftovers(t *testing.T) {
 			}
 			for i, pid := range pids {
 				if alive(pid) {
-					t.Errorf("%s lives beside the successor", files[i])
+					t.Errorf("%s survived the restart", files[i])
 					_ = syscall.Kill(pid, syscall.SIGKILL)
 				}
 			}
@@ -146,10 +146,10 @@ func TestRestartKillsAllLeftovers(t *testing.T) {
 	}
 }
 
-// What a supnode leaves that ends while the next one starts, in an emptied directory, is ended before its note goes.
+// A stale run record is removed only after its processes are killed.
 func TestRunRecordOutlivesLeftovers(t *testing.T) {
 	p, file := ticker(t.TempDir(), "daemon")
-	l := newPlay(t, playing{Programs: []Program{p}})
+	l := startNodeProcess(t, nodeConfig{Programs: []Program{p}})
 	pid := waitTicks(t, file)
 	l.killBoth()
 	n, err := writeRunRecord(l.dir, uuid.NewString())
@@ -158,13 +158,13 @@ func TestRunRecordOutlivesLeftovers(t *testing.T) {
 	}
 	defer n.remove()
 	if former := FormerNodes(l.dir); alive(pid) || len(former) > 0 {
-		t.Errorf("the command lives: %v; former nodes: %v", alive(pid), former)
+		t.Errorf("command alive = %v; previous nodes: %v", alive(pid), former)
 	}
 }
 
-// What a supnode that is killed has outside of its data directory goes with its guardian.
+// The guardian of a killed node removes the node's files outside the data directory.
 func TestKilledNodeLeavesNoFiles(t *testing.T) {
-	l := newPlay(t, playing{})
+	l := startNodeProcess(t, nodeConfig{})
 	found := func() (paths []string) {
 		for _, dir := range runRecordDirs() {
 			all, _ := filepath.Glob(filepath.Join(dir, "*"+l.nodeID+"*"))
@@ -173,13 +173,13 @@ func TestKilledNodeLeavesNoFiles(t *testing.T) {
 		return paths
 	}
 	if len(found()) != 1 {
-		t.Fatalf("its note, and no more: %v", found())
+		t.Fatalf("found %v, want only the run record", found())
 	}
 	socketDir := readRunRecord(found()[0]).socketDir()
 	if err := os.MkdirAll(socketDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(socketDir, "door"), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(socketDir, "socket"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	l.kill()
@@ -189,7 +189,7 @@ func TestKilledNodeLeavesNoFiles(t *testing.T) {
 	}
 }
 
-// A process that was killed takes a while to end, thread by thread. Its node is a former one already.
+// A node whose main thread has exited counts as gone, even if other threads remain.
 func TestExitingNodeCountsAsGone(t *testing.T) {
 	dir, id := t.TempDir(), uuid.NewString()
 	c := exec.Command("/proc/self/exe")
@@ -204,13 +204,13 @@ func TestExitingNodeCountsAsGone(t *testing.T) {
 			n.remove()
 		}
 	}()
-	await.True(t, "its first thread has ended", func() bool { s, _ := readStat(c.Process.Pid); return s.state == 'Z' && !s.dead() })
+	await.True(t, "the main thread exits", func() bool { s, _ := readStat(c.Process.Pid); return s.state == 'Z' && !s.dead() })
 	if former := FormerNodes(dir); len(former) != 1 || former[0] != id {
 		t.Errorf("former nodes: %v", former)
 	}
 }
 
-// A process in the role "ending" has left a note, and ends its first thread: that is the one that runs init.
+// The role "ending" writes a run record and exits only its main thread, on which init runs.
 func init() {
 	argument, is := strings.CutPrefix(os.Getenv("ROLE"), "ending:")
 	if !is {
@@ -223,7 +223,7 @@ func init() {
 	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
 }
 
-// A program that embeds this keeps its children, whatever becomes of the guardian, and gets no other ones.
+// An embedding program keeps its own children when the guardian dies, and adopts no orphans.
 func TestCleanupSparesOwnChildren(t *testing.T) {
 	r := newRig(t)
 	r.waitStarted(r.shell("exec sleep 1000"))
@@ -239,7 +239,7 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 	}
 	defer func() { _ = syscall.Kill(left, syscall.SIGKILL) }()
 	if s, there := readStat(left); !there || s.parent == os.Getpid() {
-		t.Errorf("what a child has left is this process's now: %+v", s)
+		t.Errorf("the orphan was killed or adopted by this process: %+v", s)
 	}
 	child := exec.Command("/bin/sleep", "1000")
 	child.Env, child.SysProcAttr = []string{}, &syscall.SysProcAttr{Setsid: true}
@@ -251,11 +251,11 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 	_ = syscall.Kill(g, syscall.SIGKILL)
 	r.guardianPID(g)
 	if !alive(child.Process.Pid) || !alive(left) {
-		t.Error("a child of this process was killed with what the guardian left")
+		t.Error("cleanup killed a child of the embedding program")
 	}
 	_ = child.Process.Signal(syscall.SIGTERM)
 	if err := child.Wait(); err == nil || err.Error() != "signal: terminated" {
-		t.Errorf("its end: %v", err)
+		t.Errorf("Wait returned %v, want SIGTERM", err)
 	}
 }
 
@@ -264,7 +264,7 @@ func TestMarks(t *testing.T) {
 	for _, c := range []struct{ present, limit uint64 }{
 		{unlimited, 1<<62 - 1<<markBits + 5},
 		{1<<62 - 1<<markBits + 5, 1<<62 - 1<<markBits + 5}, // the same node again
-		{1<<62 - 1<<markBits + 4, 1<<62 - 2<<markBits + 5}, // of a command of another node
+		{1<<62 - 1<<markBits + 4, 1<<62 - 2<<markBits + 5}, // nested under another node
 		{1<<markBits + 5, 1<<markBits + 5},
 		{1<<markBits + 4, 0},
 		{1000, 0},

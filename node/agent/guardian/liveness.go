@@ -16,9 +16,9 @@ type probeSchedule struct {
 	spec     sup.Liveness
 	n        uint64 // the number of the last probe
 	underway bool   // a probe is running
-	late     bool   // its time is over, and counted
+	late     bool   // the probe timed out and was counted as failed
 	until    agent.Instant
-	due      agent.Instant // when the next one is
+	due      agent.Instant // start of the next probe
 	failed   int
 	why      string // of the last failure
 	answered bool   // a probe has succeeded
@@ -33,10 +33,10 @@ type probeAction uint8
 const (
 	probeWait   probeAction = iota
 	probeStart              // begin probe n
-	probeCancel             // end probe n: its time is over
+	probeCancel             // cancel probe n, which timed out
 )
 
-// turn says what to do now, and when to ask again.
+// turn returns the action to take now and the time of the next call.
 func (v *probeSchedule) turn(now agent.Instant) (act probeAction, again agent.Instant) {
 	switch {
 	case v.underway && !v.late && now >= v.until:
@@ -49,7 +49,7 @@ func (v *probeSchedule) turn(now agent.Instant) (act probeAction, again agent.In
 		return probeWait, v.due
 	}
 	v.due = now + int64(v.spec.Interval)
-	if v.underway { // it was to end long ago
+	if v.underway { // the canceled probe has not exited
 		v.fail(noAnswer(v.spec.Timeout.Std()) + ", and the previous probe is still running")
 		return probeWait, v.due
 	}
@@ -68,7 +68,7 @@ func (v *probeSchedule) result(n uint64, why string) {
 	}
 	v.underway = false
 	switch {
-	case v.late: // counted
+	case v.late: // already counted as failed
 	case why == "":
 		v.failed, v.why, v.answered = 0, "", true
 	default:

@@ -12,7 +12,7 @@ func TestProbeSchedule(t *testing.T) {
 	spec := sup.Liveness{Interval: 100, Timeout: 30, Failures: 3, InitialDelay: 50}
 	type step struct {
 		at      int64
-		result  string // of the probe under way, before the turn: "ok", or what was wrong
+		result  string // outcome of the running probe: "ok" or an error
 		act     probeAction
 		again   int64
 		verdict string
@@ -23,11 +23,11 @@ func TestProbeSchedule(t *testing.T) {
 			{250, "", probeStart, 280, ""}, {260, "worst", probeWait, 350, "liveness probe failed 3 times in a row: worst"}},
 		"not in a row": {{50, "", probeStart, 80, ""}, {60, "bad", probeWait, 150, ""}, {150, "", probeStart, 180, ""}, {160, "bad", probeWait, 250, ""},
 			{250, "", probeStart, 280, ""}, {260, "ok", probeWait, 350, ""}, {350, "", probeStart, 380, ""}, {360, "bad", probeWait, 450, ""}},
-		"late ones are ended and count once": {{50, "", probeStart, 80, ""}, {80, "", probeCancel, 150, ""}, {90, "killed", probeWait, 150, ""}, {150, "", probeStart, 180, ""},
+		"a timeout cancels the probe and counts once": {{50, "", probeStart, 80, ""}, {80, "", probeCancel, 150, ""}, {90, "killed", probeWait, 150, ""}, {150, "", probeStart, 180, ""},
 			{181, "", probeCancel, 250, ""}, {182, "ok", probeWait, 250, ""}, {250, "", probeStart, 280, ""}, {280, "", probeCancel, 350, "liveness probe failed 3 times in a row: no answer within 30ns"}},
-		"one that does not end is not begun again, and counts": {{50, "", probeStart, 80, ""}, {80, "", probeCancel, 150, ""}, {150, "", probeWait, 250, ""},
+		"a stuck probe counts and is not started again": {{50, "", probeStart, 80, ""}, {80, "", probeCancel, 150, ""}, {150, "", probeWait, 250, ""},
 			{250, "", probeWait, 350, "liveness probe failed 3 times in a row: no answer within 30ns, and the previous probe is still running"}},
-		"after a pause there is one, not many": {{50, "", probeStart, 80, ""}, {60, "ok", probeWait, 150, ""}, {1000, "", probeStart, 1030, ""}, {1010, "ok", probeWait, 1100, ""}},
+		"missed probes are not made up": {{50, "", probeStart, 80, ""}, {60, "ok", probeWait, 150, ""}, {1000, "", probeStart, 1030, ""}, {1010, "ok", probeWait, 1100, ""}},
 	} {
 		v := newProbeSchedule(spec, 0)
 		for i, s := range steps {
@@ -36,7 +36,7 @@ func TestProbeSchedule(t *testing.T) {
 			} else if s.result != "" {
 				v.result(v.n, s.result)
 			}
-			v.result(v.n-1, "of another one")
+			v.result(v.n-1, "stale result")
 			act, again := v.turn(s.at)
 			if act != s.act || again != s.again || v.verdict() != s.verdict {
 				t.Errorf("%s, step %d: %d again at %d, %q; want %+v", name, i, act, again, v.verdict(), s)

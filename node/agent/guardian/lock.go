@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockRetry is the pause between two tries for a lock.
+// lockRetry is the interval between attempts to take the lock.
 const lockRetry = 5 * time.Millisecond
 
 // Lock is an exclusive lock on the guardian's lock file. [Start] passes it to the guardian, which
@@ -73,7 +73,7 @@ func flock(file *os.File) error {
 	return failed
 }
 
-// holder names the process that wrote itself into the lock file.
+// holder describes the process whose PID is in the lock file.
 func holder(file *os.File) string {
 	text := make([]byte, 32)
 	n, _ := file.ReadAt(text, 0)

@@ -22,7 +22,7 @@ type oldLog struct {
 	path  string // of CHILD.log
 	files []string
 	size  int64
-	last  time.Time // when something was written last
+	last  time.Time // time of the last write
 }
 
 // Keep applies MaxAge and MaxTotal periodically until ctx ends. It never removes the log of a
@@ -50,7 +50,7 @@ func (l *Logs) prune(ctx context.Context, now time.Time) {
 	for _, old := range logs {
 		aged := now.Sub(old.last) > l.config.MaxAge
 		if !aged && total <= most {
-			break // the others are younger
+			break // the rest are newer
 		}
 		if !l.remove(old) {
 			continue
@@ -63,7 +63,7 @@ func (l *Logs) prune(ctx context.Context, now time.Time) {
 	}
 }
 
-// maxTotal is how many bytes all logs together may take.
+// maxTotal returns the size limit for all logs together.
 func (l *Logs) maxTotal() int64 {
 	if l.config.MaxTotal > 0 {
 		return l.config.MaxTotal
@@ -75,7 +75,7 @@ func (l *Logs) maxTotal() int64 {
 	return int64(disk.Blocks) * int64(disk.Bsize) / 10
 }
 
-// remove removes a log unless its command runs here, and the directory that it leaves empty.
+// remove deletes a log, and its directory if that becomes empty, unless the command is running.
 func (l *Logs) remove(old *oldLog) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,7 +97,7 @@ func (l *Logs) remove(old *oldLog) bool {
 // partOfLog finds the log that a file is part of: CHILD.log, CHILD.log.3, .CHILD.log.times, .CHILD.log.times.1.
 var partOfLog = regexp.MustCompile(`^(?:(.+\.log)|\.(.+\.log)\.times)(?:\.[0-9]+)?$`)
 
-// all are the logs below the directory, and how many bytes they take.
+// all returns all logs and their total size.
 func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, err error) {
 	byPath := map[string]*oldLog{}
 	err = filepath.WalkDir(l.dir, func(path string, d fs.DirEntry, err error) error {
@@ -112,7 +112,7 @@ func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, err error)
 		name := partOfLog.FindStringSubmatch(d.Name())
 		info, err := d.Info()
 		if name == nil || err != nil || !info.Mode().IsRegular() {
-			return nil // nothing of ours
+			return nil // not a log file
 		}
 		of := filepath.Join(filepath.Dir(path), strings.Join(name[1:], ""))
 		old := byPath[of]

@@ -15,12 +15,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Old logs of commands that are gone go by age, then by room; what runs, and what is nobody's log, stays.
+// Logs are removed by age, then by total size. Logs of running commands and other files are kept.
 func TestOldLogsAreRemoved(t *testing.T) {
 	now := time.Now()
 	files := map[string]time.Duration{ // age of each, 1,000 bytes
 		"pool/old.log": 40 * time.Hour, "pool/old.log.1": 50 * time.Hour, "pool/.old.log.times": 40 * time.Hour, "pool/.old.log.times.1": 50 * time.Hour,
-		"pool/written.log": time.Hour, "pool/written.log.1": 50 * time.Hour, // its last line is young
+		"pool/written.log": time.Hour, "pool/written.log.1": 50 * time.Hour, // written recently
 		"pool/runs.log":  60 * time.Hour,
 		"gone/db/d1.log": 45 * time.Hour,
 		"pool/a.log":     20 * time.Hour, "pool/b.log": 10 * time.Hour,
@@ -32,8 +32,8 @@ func TestOldLogsAreRemoved(t *testing.T) {
 		left []string
 	}{
 		{"by age", 1 << 30, []string{"pool/a.log", "pool/b.log", "pool/notes.txt", "pool/runs.log", "pool/written.log", "pool/written.log.1"}},
-		{"by room", 4000, []string{"pool/b.log", "pool/notes.txt", "pool/runs.log", "pool/written.log", "pool/written.log.1"}},
-		{"what runs stays", 1, []string{"pool/notes.txt", "pool/runs.log"}},
+		{"by size", 4000, []string{"pool/b.log", "pool/notes.txt", "pool/runs.log", "pool/written.log", "pool/written.log.1"}},
+		{"running commands are kept", 1, []string{"pool/notes.txt", "pool/runs.log"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -66,7 +66,7 @@ func TestOldLogsAreRemoved(t *testing.T) {
 				t.Error(d)
 			}
 			if _, err := os.Stat(filepath.Join(dir, "gone")); !os.IsNotExist(err) {
-				t.Errorf("the directories of a supervisor that is gone: %v", err)
+				t.Errorf("empty directories were not removed: %v", err)
 			}
 		})
 	}

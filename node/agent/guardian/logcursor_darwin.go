@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// cursorOf is the beginning of a file.
+// cursorOf returns a cursor at the start of a file.
 func cursorOf(f *os.File) (LogCursor, error) {
 	info, err := f.Stat()
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cursorOf is the beginning of a file.
+// cursorOf returns a cursor at the start of a file.
 func cursorOf(f *os.File) (LogCursor, error) {
 	raw, err := f.SyscallConn()
 	if err != nil {

@@ -19,7 +19,7 @@ const (
 	MaxLogPage = 256 << 10
 	// MaxLogLines is the maximum value of LogRead.Lines.
 	MaxLogLines = 1_000_000
-	// maxLogWaiters bounds the reads that wait for output; one more is answered at once.
+	// maxLogWaiters limits the reads that wait for output. Further reads return immediately.
 	maxLogWaiters = 128
 )
 
@@ -28,7 +28,7 @@ const (
 type LogCursor struct {
 	Device uint64 `cbor:"1,keyasint"`
 	Inode  uint64 `cbor:"2,keyasint"`
-	Born   int64  `cbor:"3,keyasint"` // ns; 0 where the file system doesn't say
+	Born   int64  `cbor:"3,keyasint"` // creation time in ns, or 0 if unavailable
 	Offset int64  `cbor:"4,keyasint"`
 }
 
@@ -42,7 +42,7 @@ type LogRead struct {
 	Key   sup.Key          `cbor:"1,keyasint"`
 	From  *LogCursor       `cbor:"2,keyasint,omitempty"`
 	Begin *sup.Incarnation `cbor:"3,keyasint,omitempty"`
-	Lines int              `cbor:"4,keyasint,omitempty"` // -1 = all that is kept
+	Lines int              `cbor:"4,keyasint,omitempty"` // -1 for all lines
 	// Wait is how long to wait for new output.
 	Wait time.Duration `cbor:"5,keyasint,omitempty"`
 	// Times prefixes each line with its timestamp.
@@ -60,7 +60,7 @@ type LogPage struct {
 	// Incarnation wrote Data; a page never spans two. It is zero for output from before supnode
 	// last started.
 	Incarnation sup.Incarnation `cbor:"5,keyasint"`
-	// Written is when the log was written last, in ns of Unix time; 0 = there is no log.
+	// Written is the time of the last write in Unix nanoseconds, or 0 if there is no log.
 	Written int64 `cbor:"6,keyasint,omitempty" since:"2"`
 }
 
@@ -137,7 +137,7 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 	case q.Begin != nil:
 		i := slices.IndexFunc(begins, func(b begin) bool { return !b.inc.Less(*q.Begin) })
 		if i < 0 {
-			return p, nil // it has not begun, or it is not written down that it has
+			return p, nil // the incarnation's start is not recorded yet
 		}
 		at = begins[i].at
 	case len(files) == 0:
@@ -160,7 +160,7 @@ type logFile struct {
 	id      LogCursor
 	size    int64
 	written int64      // ns
-	times   *lineTimes // nil = there are none, or they are not asked for
+	times   *lineTimes // nil if unavailable or not requested
 }
 
 // logFiles are the files of a log, the oldest first.
@@ -173,7 +173,7 @@ func openLog(path string, most int) (files logFiles, err error) {
 		f, err := os.OpenFile(rotated(path, n), os.O_RDONLY|unix.O_NONBLOCK, 0)
 		if errors.Is(err, os.ErrNotExist) {
 			if n == 0 {
-				continue // it is just being rotated
+				continue // rotation in progress
 			}
 			break
 		}
@@ -225,7 +225,7 @@ func (files logFiles) last(n int) (LogCursor, error) {
 				return LogCursor{}, err
 			}
 			if i == newest && end == f.size && part[len(part)-1] == '\n' {
-				part = part[:len(part)-1] // it ends the last line, and begins none
+				part = part[:len(part)-1] // a trailing newline does not start a line
 			}
 			for len(part) > 0 {
 				newline := bytes.LastIndexByte(part, '\n')

@@ -55,17 +55,17 @@ type Logs struct {
 	config LogConfig
 	logger hclog.Logger
 	lost   atomic.Uint64
-	work   sync.WaitGroup // what writes
-	places chan struct{}  // one taken by each reader that waits
+	work   sync.WaitGroup // writer goroutines
+	places chan struct{}  // semaphore for waiting readers
 
-	mu      sync.Mutex // guards what follows; the last to be taken
+	mu      sync.Mutex // guards the fields below; last in lock order
 	open    map[string]*commandLog
 	blocked map[string]error     // by path: why output is being dropped
 	begins  map[string][]begin   // by path; the last maxPlaces, in order
 	told    map[string]*listener // by path
 }
 
-// A begin is where the output of an incarnation begins in its log.
+// begin is the position in a log at which an incarnation's output starts.
 type begin struct {
 	inc sup.Incarnation
 	at  LogCursor
@@ -79,7 +79,7 @@ func NewLogs(dir string, c LogConfig, logger hclog.Logger) *Logs {
 	}
 }
 
-// of gives a child's log; the caller releases it.
+// of returns a child's log. The caller must release it.
 func (l *Logs) of(k sup.Key) *commandLog {
 	path := l.path(k)
 	l.mu.Lock()
@@ -96,8 +96,8 @@ func (l *Logs) of(k sup.Key) *commandLog {
 // clashing matches sub-supervisor directory names that could collide with a sibling's log.
 var clashing = regexp.MustCompile(`\.log(\.[0-9]+)?$`)
 
-// path is where a child's log is. The children of the sub-supervisor SUP/ID are in the directory SUP/ID, or in SUP/ID~ when
-// that is the name of a log of SUP's.
+// path returns the path of a child's log. Children of the sub-supervisor SUP/ID log to the directory
+// SUP/ID, or SUP/ID~ if that name could collide with a log file.
 func (l *Logs) path(k sup.Key) string {
 	elements := strings.Split(string(k.Supervisor), "/")
 	for i, e := range elements {
@@ -108,7 +108,7 @@ func (l *Logs) path(k sup.Key) string {
 	return filepath.Join(l.dir, filepath.Join(elements...), string(k.Child)+".log")
 }
 
-// check refuses what is not below the logs' directory.
+// check rejects paths outside the log directory.
 func (l *Logs) check(path string) error {
 	if inside, err := filepath.Rel(l.dir, path); err != nil || !filepath.IsLocal(inside) {
 		return errors.New("it would be outside the data directory")
@@ -116,7 +116,7 @@ func (l *Logs) check(path string) error {
 	return nil
 }
 
-// note keeps where an incarnation begins.
+// note records where an incarnation's output starts.
 func (l *Logs) note(path string, b begin) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,8 +129,8 @@ func (l *Logs) note(path string, b begin) {
 		}
 	}
 	places := slices.DeleteFunc(slices.Clone(l.begins[path]), func(old begin) bool {
-		return old.inc == b.inc || // the file was rotated before anything came
-			old.at.sameFile(b.at) && old.at.Offset > b.at.Offset // it was emptied
+		return old.inc == b.inc || // the file was rotated before the first output
+			old.at.sameFile(b.at) && old.at.Offset > b.at.Offset // the file was truncated
 	})
 	if len(places) == maxPlaces {
 		places = places[1:]
@@ -148,7 +148,7 @@ func (l *Logs) wakeReaders(path string) {
 	}
 }
 
-// block notes why output is being dropped; nil = it is written again.
+// block records why a log's output is being dropped. A nil error clears the record.
 func (l *Logs) block(path string, why error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,11 +28,11 @@ func TestOutputGoesToLog(t *testing.T) {
 	holds := func(want string) func() bool {
 		return func() bool { text, _ := os.ReadFile(path); return string(text) == want }
 	}
-	await.True(t, "the log has both", holds("out\nerr\n"))
+	await.True(t, "the log has stdout and stderr", holds("out\nerr\n"))
 	again := spawnOf(r.session, "c1", 100, Program{Command: "/bin/sh", Args: []string{"-c", "echo again"}})
 	r.Spawn(again)
 	r.waitEnd(again)
-	await.True(t, "the next incarnation's follows", holds("out\nerr\nagain\n"))
+	await.True(t, "the next incarnation's output is appended", holds("out\nerr\nagain\n"))
 }
 
 func TestContinuousOutputDoesNotBlockCommand(t *testing.T) {
@@ -135,7 +135,7 @@ func TestLogPathsAreUnique(t *testing.T) {
 	}
 }
 
-// What cannot be written is counted, told once in the node's log, seen in its health, and noted in the file when it can be again.
+// Dropped output is counted, logged once, shown in Health, and noted in the file after recovery.
 func TestBlockedLogIsReported(t *testing.T) {
 	dir := t.TempDir()
 	var said strings.Builder
@@ -154,7 +154,7 @@ func TestBlockedLogIsReported(t *testing.T) {
 		t.Errorf("%+v", h)
 	}
 	if n := strings.Count(said.String(), "dropping output"); n != 1 {
-		t.Errorf("told %d times: %s", n, said.String())
+		t.Errorf("warned %d times, want 1: %s", n, said.String())
 	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
@@ -175,15 +175,15 @@ func TestBlockedLogIsReported(t *testing.T) {
 	fmt.Fprint(c, "lost\n")
 	c.flush()
 	if h := l.Health(); h.Blocked != 1 || !strings.Contains(h.Why, "w1.log.2") {
-		t.Errorf("a rotation that cannot be: %+v", h)
+		t.Errorf("after a failed rotation: %+v", h)
 	}
 	c.release()
 	if h := l.Health(); h.Blocked != 0 || h.Lost != 55 {
-		t.Errorf("its command has ended: %+v", h)
+		t.Errorf("after release: %+v", h)
 	}
 }
 
-// A disk that hangs holds a command up for a second, once, and not for longer. (A pipe that nobody reads is such a disk.)
+// A FIFO that is never read stands in for a hung disk.
 func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
@@ -211,7 +211,7 @@ func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 	if h := l.Health(); h.Blocked != 1 || h.Lost < 9<<20 || !strings.Contains(h.Why, "not responding") {
 		t.Errorf("%+v", h)
 	}
-	if err := errors.Join(os.Remove(c.path), reader.Close()); err != nil { // the disk answers
+	if err := errors.Join(os.Remove(c.path), reader.Close()); err != nil { // the disk recovers
 		t.Fatal(err)
 	}
 	c.flush()
@@ -224,7 +224,7 @@ func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 	l.work.Wait()
 }
 
-// What is read and where it goes on, over rotations and the ends of files.
+// Cursors remain valid across rotations and file boundaries.
 func TestReadingLog(t *testing.T) {
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{MaxSize: 20}, hclog.NewNullLogger())
@@ -293,11 +293,11 @@ func TestReadingLog(t *testing.T) {
 		t.Errorf("over a rotation, to where another incarnation begins: %q %+v", p.Data, p)
 	}
 	if p = read(LogRead{From: p.Next}); string(p.Data) != "line 4..\nhalf" || p.Lost || p.More {
-		t.Errorf("its output: %q %+v", p.Data, p)
+		t.Errorf("second incarnation: %q %+v", p.Data, p)
 	}
 	write("\nline 5..\n") // rotates
 	if p := read(LogRead{From: p.Next}); string(p.Data) != "\nline 5..\n" || p.Lost {
-		t.Errorf("on from there: %q %+v", p.Data, p)
+		t.Errorf("resumed read: %q %+v", p.Data, p)
 	}
 	if p := read(LogRead{From: after.Next}); !p.Lost || string(p.Data) != "line 2..\nline 3..\n" || p.Incarnation.Index != 1 {
 		t.Errorf("rotated away: %q %+v", p.Data, p)
@@ -308,7 +308,7 @@ func TestReadingLog(t *testing.T) {
 	}
 	begin.Index++
 	if p := read(LogRead{Begin: &begin}); p.Next != nil || len(p.Data) > 0 {
-		t.Errorf("of an incarnation to come: %+v", p)
+		t.Errorf("future incarnation: %+v", p)
 	}
 
 	l.config.MaxSize = DefaultLogSize
@@ -328,7 +328,7 @@ func TestReadingLog(t *testing.T) {
 	}
 }
 
-// Others remove logs, move them away and empty them, as logrotate does: what comes then is in a file where people look for it.
+// After logrotate removes, renames or truncates a log, new output goes to the original path.
 func TestExternallyRotatedLogIsRecreated(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{MaxSize: 30}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "a", Child: "w"})
@@ -365,11 +365,11 @@ func TestExternallyRotatedLogIsRecreated(t *testing.T) {
 	}
 }
 
-// The last words of a command often have no end: what the next run says is not to be taken for theirs.
+// An unterminated last line must not merge with the next incarnation's output.
 func TestIncarnationStartsOnNewLine(t *testing.T) {
 	dir, key := t.TempDir(), sup.Key{Supervisor: "a", Child: "w"}
 	for i, text := range []string{"half", "whole\n", "", "half again", "end"} {
-		l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger()) // of a supnode process that was started again
+		l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger()) // as after a restart of supnode
 		c := l.of(key)
 		c.begin(sup.Incarnation{Gen: 1, Index: uint64(i + 1)})
 		fmt.Fprint(c, text)
@@ -396,7 +396,7 @@ func TestReaderWaitsForOutput(t *testing.T) {
 		}
 		pages <- p
 	}()
-	await.True(t, "it listens", func() bool { return len(l.places) == 1 })
+	await.True(t, "the reader is waiting", func() bool { return len(l.places) == 1 })
 	c := l.of(key)
 	fmt.Fprint(c, "news\n")
 	p := <-pages
@@ -406,18 +406,18 @@ func TestReaderWaitsForOutput(t *testing.T) {
 	c.flush()
 	c.release()
 	if len(l.told) > 0 || len(l.places) > 0 {
-		t.Error("it still listens")
+		t.Error("the reader is still registered")
 	}
 	for range maxLogWaiters {
 		l.places <- struct{}{}
 	}
 	began := time.Now()
 	if p, err := l.Read(t.Context(), LogRead{Key: key, From: p.Next, Wait: time.Minute}); err != nil || time.Since(began) > 30*time.Second || p.Next == nil {
-		t.Errorf("one too many waits: %+v %v", p, err)
+		t.Errorf("read beyond maxLogWaiters: %+v %v", p, err)
 	}
 }
 
-// flush waits until all that was taken is written or dropped.
+// flush waits until all queued output is written or dropped.
 func (c *commandLog) flush() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

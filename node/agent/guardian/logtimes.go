@@ -28,7 +28,7 @@ type span struct {
 const (
 	spanSize, timesHeader = 16, 24
 	timesMagic            = "suptimes"
-	// stampForm is how a time stands before a line.
+	// stampForm is the layout of a line's timestamp prefix.
 	stampForm = "2006-01-02T15:04:05.000Z "
 )
 
@@ -54,14 +54,14 @@ func timesPath(log string) string {
 	return filepath.Join(filepath.Dir(log), "."+filepath.Base(log)+".times")
 }
 
-// lineTimes are the times of one log file.
+// lineTimes holds the timestamps of one log file.
 type lineTimes struct {
 	*os.File
 	count int64
-	last  span // where it is written
+	last  span // the last span written
 
-	known []span // where it is read: some of them
-	all   bool   // they have the last
+	known []span // spans cached for reading
+	all   bool   // known includes the last span
 }
 
 // openTimes opens a timestamp file, whose header identifies its log file.
@@ -120,7 +120,7 @@ func (t *lineTimes) span(i int64) (span, error) {
 
 // add notes when a part of the log was written.
 func (t *lineTimes) add(from int64, length int, at time.Time) error {
-	if from < t.last.from { // the log was emptied
+	if from < t.last.from { // the log was truncated
 		if err := t.Truncate(timesHeader); err != nil {
 			return err
 		}
@@ -220,7 +220,7 @@ func (files logFiles) stamped(i int, part []byte, offset int64, room int) (text 
 	return text, taken, err
 }
 
-// beginsLine reports whether a line begins at an offset of file i: one may go on from the file before.
+// beginsLine reports whether a line starts at an offset of file i. Lines can span files.
 func (files logFiles) beginsLine(i int, offset int64) (bool, error) {
 	for offset == 0 {
 		if i--; i < 0 {

@@ -18,7 +18,7 @@ import (
 
 var stamps = regexp.MustCompile(`(?m)^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) `)
 
-// readAll reads a log from its begin, page by page.
+// readAll reads a whole log, page by page.
 func readAll(t *testing.T, l *Logs, q LogRead) string {
 	t.Helper()
 	text := ""
@@ -34,7 +34,7 @@ func readAll(t *testing.T, l *Logs, q LogRead) string {
 	}
 }
 
-// Each line has its time, over rotations of ours and of others, pages and pieces; lines that were written without one have none.
+// Timestamps survive internal and external rotation. Lines written by other programs have none.
 func TestLogTimestamps(t *testing.T) {
 	dir, key := t.TempDir(), sup.Key{Supervisor: "a", Child: "w"}
 	log := filepath.Join(dir, "a", "w.log")
@@ -95,7 +95,7 @@ func TestLogTimestamps(t *testing.T) {
 	}
 }
 
-// Very short lines could take many times their room: the log is rotated when its times are as large as it may be.
+// Timestamps of short lines outgrow the log, so their size also triggers rotation.
 func TestTimestampFileIsBounded(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{MaxSize: MinLogSize}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "a", Child: "w"})
@@ -112,7 +112,7 @@ func TestTimestampFileIsBounded(t *testing.T) {
 	}
 }
 
-// Lines and pieces of any length: with times it is the same text, and each line has one.
+// With lines and writes of random length, each line gets a timestamp and the text is unchanged.
 func TestTimestampsPreserveText(t *testing.T) {
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -124,20 +124,20 @@ func TestTimestampsPreserveText(t *testing.T) {
 			text := strings.Repeat("x", random.IntN(1+random.IntN(9000))) + strings.Repeat("\n", random.IntN(1+random.IntN(500)))
 			wrote.WriteString(text)
 			fmt.Fprint(c, text)
-			c.flush() // a disk that is slow drops nothing here
+			c.flush() // so that a slow disk drops nothing
 		}
 		c.release()
 		got := readAll(t, l, LogRead{Key: key, Times: true})
 		if lines := strings.Count(strings.TrimSuffix(wrote.String(), "\n"), "\n") + 1; len(stamps.FindAllString(got, -1)) != lines {
-			t.Errorf("seed %d: %d lines have a time, not %d", seed, len(stamps.FindAllString(got, -1)), lines)
+			t.Errorf("seed %d: %d lines have a timestamp, want %d", seed, len(stamps.FindAllString(got, -1)), lines)
 		}
 		if stamps.ReplaceAllString(got, "") != wrote.String() {
-			t.Errorf("seed %d: another text", seed)
+			t.Errorf("seed %d: the text changed", seed)
 		}
 	}
 }
 
-// Whatever is in the files of times: the log is read and written.
+// A corrupt timestamp file does not prevent reading or writing the log.
 func FuzzTimesOfALog(f *testing.F) {
 	f.Add([]byte(nil), true)
 	f.Add([]byte(timesMagic), false)

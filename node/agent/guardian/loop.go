@@ -14,8 +14,8 @@ import (
 const (
 	// maxDispatch limits the spawns sent per iteration, so that a bulk start cannot delay stops.
 	maxDispatch = 64
-	// relaunchMinDelay is the pause before a second try to start a guardian; it doubles up to relaunchMaxDelay. A guardian that lived
-	// for relaunchResetAfter is replaced at once.
+	// The delay before restarting a guardian doubles from relaunchMinDelay to relaunchMaxDelay. A
+	// guardian that ran for relaunchResetAfter is restarted immediately.
 	relaunchMinDelay, relaunchMaxDelay, relaunchResetAfter = 100 * time.Millisecond, 5 * time.Second, 10 * time.Second
 	// closeWithin is how long a guardian may take to shut down before it is killed.
 	closeWithin = 2 * time.Second
@@ -139,7 +139,7 @@ func (r *Runner) turn() (ended bool) {
 	return false
 }
 
-// current says whether a session may have spawns.
+// current reports whether s is the current session and has not been fenced.
 func (r *Runner) current(s sup.Session) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,7 +201,7 @@ func (r *Runner) onPrepared(p preparedTask) {
 	}
 }
 
-// discard undoes what was prepared.
+// discard releases the resources of a task that will not start.
 func (p preparedTask) discard() {
 	if p.output != nil {
 		p.output.discard()
@@ -289,7 +289,7 @@ func (r *Runner) send(o order, fd int) {
 	}
 }
 
-// signal sends a signal to all processes of a command, or to its first one alone.
+// signal signals a command's process group, or only its main process.
 func (r *Runner) signal(c *task, s unix.Signal, main bool) {
 	if r.guardian != nil && !r.loop.leaving {
 		r.send(order{Signal: &signalling{ID: c.number, Signal: int(s), Main: main}}, -1)

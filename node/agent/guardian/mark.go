@@ -27,7 +27,7 @@ func markOf(nodeID string) nodeMark {
 	return nodeMark(binary.BigEndian.Uint64(sum[:]) >> (64 - markBits))
 }
 
-// limitUnder is the highest limit with the mark that is not above the present one; 0 = there is none.
+// limitUnder returns the highest limit up to present that carries the mark, or 0.
 func (m nodeMark) limitUnder(present uint64) uint64 {
 	present = min(present, 1<<62)
 	above := present >> markBits

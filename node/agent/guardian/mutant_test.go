@@ -11,12 +11,12 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// Mutant 15 lives in a supnode that is stopped: what a test of the deadline sees is that the commands tick on.
+// With mutant 15, the commands of a stopped supnode keep running past the deadline.
 func TestMutant15RunsPastDeadline(t *testing.T) {
 	t.Setenv(mutantVariable, "guardian_no_deadline")
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
-	l := newPlay(t, playing{Dir: dir, TTL: time.Second, Renew: 50 * time.Millisecond, Programs: []Program{one}})
+	l := startNodeProcess(t, nodeConfig{Dir: dir, TTL: time.Second, Renew: 50 * time.Millisecond, Programs: []Program{one}})
 	waitTicks(t, file)
 	l.signal(unix.SIGSTOP)
 	deadline := lastDeadline(t, dir)

@@ -22,7 +22,7 @@ type output struct {
 	write int // the command's end, -1 once it is handed over; blocking, as commands expect
 	log   outputLog
 	tail  outputTail    // valid after pump returns
-	ended chan struct{} // closed then
+	ended chan struct{} // closed when pump returns
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
@@ -74,8 +74,7 @@ func (o *output) finish() { _ = o.read.SetReadDeadline(time.Now().Add(drainFor))
 
 var readBuffers = sync.Pool{New: func() any { b := make([]byte, 32<<10); return &b }}
 
-// pump copies the output to the log until the command's end is closed everywhere. It holds a buffer only while there is
-// something to copy.
+// pump copies output to the log until EOF. It holds no buffer while idle.
 func (o *output) pump() {
 	defer close(o.ended)
 	defer o.log.release()

@@ -17,7 +17,7 @@ func (r *Runner) pidOf(c *task) int {
 	return 0
 }
 
-// pidWithin is a process's number in the innermost PID namespace that it is in; 0 = it is gone.
+// pidWithin returns a process's PID in its innermost namespace, or 0 if it has exited.
 func pidWithin(pid int) int {
 	within, _ := lastStatusValue(pid, "NSpid")
 	return within

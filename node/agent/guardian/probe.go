@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxProbes bounds the probes of a node that are under way; further ones wait.
+	// maxProbes limits a node's concurrent probes. Further probes are postponed.
 	maxProbes = 256
 	// probeLater is the retry delay when maxProbes are running.
 	probeLater = 50 * time.Millisecond
@@ -31,7 +31,7 @@ type probe struct {
 	output  *output
 	pid     int // guarded by Runner.mu
 	task    *task
-	exiting bool // its exit was told
+	exiting bool // the guardian reported its exit
 }
 
 // probed is the result of a probe.
@@ -137,7 +137,7 @@ func (r *Runner) beginProbe(c *task) {
 	}
 }
 
-// ended tells the runner's goroutine how a probe ended.
+// ended passes a probe's result to the event loop.
 func (r *Runner) ended(p *probe, why string) {
 	s := p.task.spawn
 	r.touch(id{s.Key, s.Inc}, func(c *task) { c.probed = append(c.probed, probed{p.n, why}) })
@@ -175,7 +175,7 @@ func (r *Runner) runProbe(p *probe) {
 	r.work.Go(p.output.pump)
 }
 
-// onProbeStarted is the guardian's answer to the order to run one.
+// onProbeStarted handles the guardian's reply to a probe's spawn request.
 func (r *Runner) onProbeStarted(p *probe, s started) {
 	if s.PID != 0 {
 		r.mu.Lock()
@@ -220,7 +220,7 @@ func (r *Runner) finishProbe(p *probe, why string) {
 	})
 }
 
-// loseProbes forgets the probes of a guardian that is lost.
+// loseProbes discards the probes of a dead guardian.
 func (r *Runner) loseProbes() {
 	for number, p := range r.loop.probes {
 		delete(r.loop.probes, number)

@@ -20,8 +20,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// often is a liveness that is asked often; how is a command's line, host:port or a URL.
-func often(how ...string) *sup.Liveness {
+// fastProbe returns a frequent liveness probe. how is a command line, host:port or a URL.
+func fastProbe(how ...string) *sup.Liveness {
 	l := &sup.Liveness{Interval: 100e6, Timeout: 5e9, Failures: 2}
 	switch {
 	case strings.HasPrefix(how[0], "http"):
@@ -73,7 +73,7 @@ func TestHungCommandIsCrash(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	probes := func() int64 { // that were made, of all kinds
+	probes := func() int64 { // counts probes of all kinds
 		lines, _ := os.ReadFile(ran)
 		return heard.Load() + int64(len(lines))
 	}
@@ -86,20 +86,20 @@ func TestHungCommandIsCrash(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		l    *sup.Liveness
-		hang func() // makes it fail; until then it is alive
+		hang func() // makes the probe start failing
 		want string
 	}{
-		{"command", often("/bin/sh", "-c", "echo >> "+ran+"; cat "+file), func() { os.Remove(file) }, "liveness probe failed 2 times in a row: exit status 1: cat: " + file + ": No such file"},
-		{"a command that hangs", quick(often("/bin/sh", "-c", "sleep 1000 & sleep 1000")), nil, noAnswer(patience)},
-		{"a command killed", often("/bin/sh", "-c", "kill -SEGV $$"), nil, "signal: segmentation fault"},
-		{"a command that is no program", often("/dev/null"), nil, "/dev/null"},
-		{"tcp", often(listener.Addr().String()), func() { listener.Close() }, "connection refused"},
-		{"tcp at once", often(machine.Addr()), nil, "connection refused"},
-		{"http", often(server.URL), sick(503), "GET " + server.URL + ": 503 Service Unavailable"},
-		{"http that is silent", quick(often(server.URL)), sick(0), noAnswer(patience)},
+		{"command", fastProbe("/bin/sh", "-c", "echo >> "+ran+"; cat "+file), func() { os.Remove(file) }, "liveness probe failed 2 times in a row: exit status 1: cat: " + file + ": No such file"},
+		{"a command that hangs", quick(fastProbe("/bin/sh", "-c", "sleep 1000 & sleep 1000")), nil, noAnswer(patience)},
+		{"a command killed", fastProbe("/bin/sh", "-c", "kill -SEGV $$"), nil, "signal: segmentation fault"},
+		{"command is not executable", fastProbe("/dev/null"), nil, "/dev/null"},
+		{"tcp", fastProbe(listener.Addr().String()), func() { listener.Close() }, "connection refused"},
+		{"tcp never listens", fastProbe(machine.Addr()), nil, "connection refused"},
+		{"http", fastProbe(server.URL), sick(503), "GET " + server.URL + ": 503 Service Unavailable"},
+		{"http timeout", quick(fastProbe(server.URL)), sick(0), noAnswer(patience)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			status.Store(302) // followed nowhere
+			status.Store(302) // a redirect counts as success
 			s := r.start(sleeper(c.l))
 			if c.want == "/dev/null" {
 				if e := r.waitEnd(s); !e.InitFailed || !strings.HasPrefix(e.Detail, "liveness: command") {
@@ -112,7 +112,7 @@ func TestHungCommandIsCrash(t *testing.T) {
 				before := probes()
 				await.True(t, "a few probes", func() bool { return probes() >= before+4 })
 				if _, ended := r.endOf(s); ended {
-					t.Fatal("it was alive")
+					t.Fatal("a healthy command was killed")
 				}
 				c.hang()
 			}
@@ -127,7 +127,7 @@ func TestHungCommandIsCrash(t *testing.T) {
 	}
 }
 
-// A probe is not begun for a command that is to stop, and none is left when its command's end is reported, whatever the reason.
+// A stopping command is not probed, and its probes are dead before its exit is reported.
 func TestNoProbeOutlivesItsCommand(t *testing.T) {
 	r := newRig(t)
 	for name, end := range map[string]func(agent.Spawn){
@@ -137,7 +137,7 @@ func TestNoProbeOutlivesItsCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			probe, file := ticker(r.dir, "daemon")
-			l := often("/usr/bin/env", "ROLE="+probe.Env["ROLE"], probe.Command)
+			l := fastProbe("/usr/bin/env", "ROLE="+probe.Env["ROLE"], probe.Command)
 			l.Timeout = 60e9
 			s := r.start(sleeper(l))
 			pid := waitTicks(t, file)
@@ -155,18 +155,18 @@ func TestNoProbeOutlivesItsCommand(t *testing.T) {
 			}
 		})
 	}
-	deaf := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `trap '' TERM; while :; do sleep 0.05; done`}, Liveness: often("/bin/false")})
-	r.waitStarted(deaf)
-	stopIn(r, 500*time.Millisecond)(deaf) // it is not found hung meanwhile
-	if e := r.waitEnd(deaf); e.Reason == sup.ExitError && !strings.Contains(e.Detail, "liveness") {
+	ignoresStop := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `trap '' TERM; while :; do sleep 0.05; done`}, Liveness: fastProbe("/bin/false")})
+	r.waitStarted(ignoresStop)
+	stopIn(r, 500*time.Millisecond)(ignoresStop) // probes must not fail it during the stop
+	if e := r.waitEnd(ignoresStop); e.Reason == sup.ExitError && !strings.Contains(e.Detail, "liveness") {
 		t.Errorf("%+v", e)
 	}
 	if r.probes.Load() != 0 {
-		await.True(t, "no probe is under way", func() bool { return r.probes.Load() == 0 })
+		await.True(t, "no probe is running", func() bool { return r.probes.Load() == 0 })
 	}
 }
 
-// A command that ends, whatever for, takes its probe along: that is no sign that it hung.
+// A probe that is killed because its command exited does not count as a failure.
 func TestProbeFailureAfterExitIsIgnored(t *testing.T) {
 	r := newRig(t)
 	silent := make(chan struct{})
@@ -177,7 +177,7 @@ func TestProbeFailureAfterExitIsIgnored(t *testing.T) {
 	}))
 	defer server.Close()
 	defer close(silent)
-	l := often(server.URL)
+	l := fastProbe(server.URL)
 	l.Timeout, l.Failures = 60e9, 1
 	fenced := r.start(sleeper(l))
 	<-asked
@@ -189,7 +189,7 @@ func TestProbeFailureAfterExitIsIgnored(t *testing.T) {
 	r.lease(time.Hour)
 
 	ran := filepath.Join(r.dir, "ran")
-	l = often("/bin/sh", "-c", "echo > "+ran+"; exec sleep 1000")
+	l = fastProbe("/bin/sh", "-c", "echo > "+ran+"; exec sleep 1000")
 	l.Timeout, l.Failures = 60e9, 1
 	// Its daemon keeps the guardian busy for a while after the probe is gone.
 	own := r.start(Program{Command: "/bin/sh", Args: []string{"-c", "until [ -s " + ran + " ]; do sleep 0.01; done; env -i sleep 1000 & exit 3"}, Liveness: l})
@@ -207,13 +207,13 @@ func TestExited(t *testing.T) {
 		reason sup.ExitReason
 		detail string
 	}{
-		"by itself":                   {task{}, three, false, sup.ExitError, "exit status 3"},
-		"well":                        {task{}, 0, false, sup.ExitNormal, ""},
-		"hung":                        {task{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
-		"well, before it seemed hung": {task{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
-		"fenced":                      {task{}, killed, true, sup.ExitKilled, leaseOver},
-		"killed by somebody":          {task{}, killed, false, sup.ExitError, "signal: killed"},
-		"asked":                       {task{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
+		"failure":                         {task{}, three, false, sup.ExitError, "exit status 3"},
+		"success":                         {task{}, 0, false, sup.ExitNormal, ""},
+		"hung":                            {task{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
+		"success before the probe's kill": {task{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
+		"fenced":                          {task{}, killed, true, sup.ExitKilled, leaseOver},
+		"killed externally":               {task{}, killed, false, sup.ExitError, "signal: killed"},
+		"asked":                           {task{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
 	} {
 		if e := c.task.exited(c.status, c.fenced); e.Reason != c.reason || e.Detail != c.detail {
 			t.Errorf("%s: %+v", name, e)
@@ -221,10 +221,10 @@ func TestExited(t *testing.T) {
 	}
 }
 
-// The guardian is lost with the probes that it ran; what is started anew is watched again.
+// Probes die with the guardian, and probing works again under the next guardian.
 func TestProbesOfLostGuardian(t *testing.T) {
 	r := newRig(t)
-	l := often("/bin/sleep", "1000")
+	l := fastProbe("/bin/sleep", "1000")
 	l.Timeout = 60e9
 	s := r.start(sleeper(l))
 	await.True(t, "a probe runs", func() bool { return r.probes.Load() == 1 })
@@ -236,28 +236,28 @@ func TestProbesOfLostGuardian(t *testing.T) {
 	if e := r.waitEnd(s); e.Detail != "guardian lost" {
 		t.Errorf("%+v", e)
 	}
-	await.True(t, "no probe is under way", func() bool { return r.probes.Load() == 0 })
+	await.True(t, "no probe is running", func() bool { return r.probes.Load() == 0 })
 	r.guardianPID(pid)
-	again := r.start(sleeper(often("/bin/false")))
+	again := r.start(sleeper(fastProbe("/bin/false")))
 	if e := r.waitEnd(again); !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row") {
 		t.Errorf("%+v", e)
 	}
 }
 
-// A probe that leaves a daemon behind each time does not fill the machine, and takes nobody else's.
+// A probe's daemonized descendants are killed, but those of other commands are not.
 func TestProbeDescendantsAreKilled(t *testing.T) {
 	r := newRig(t)
 	bystander, still := ticker(r.dir, "daemon", "BARE")
 	other := r.start(bystander)
 	keep := waitTicks(t, still)
 	probe, file := ticker(r.dir, "daemon")
-	l := often("/usr/bin/env", "ROLE="+probe.Env["ROLE"], probe.Command)
+	l := fastProbe("/usr/bin/env", "ROLE="+probe.Env["ROLE"], probe.Command)
 	l.Timeout, l.Failures = 1e9, 1000
 	s := r.start(sleeper(l))
 	first := waitTicks(t, file)
-	await.True(t, "the first one is gone", func() bool { return !alive(first) })
+	await.True(t, "the first probe's daemon is dead", func() bool { return !alive(first) })
 	if _, ended := r.endOf(s); ended {
-		t.Error("its command has ended")
+		t.Error("the probed command exited")
 	}
 	if !alive(keep) {
 		t.Error("another command's daemon is gone")

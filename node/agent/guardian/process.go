@@ -21,14 +21,14 @@ type task struct {
 
 	// Guarded by Runner.mu.
 	touched  bool          // is among Runner.touched
-	stop     bool          // Stop was called,
-	stopIn   int64         // with this timeout, -1 = infinity,
-	stopBy   agent.Instant // which ends then
-	kill     string        // Kill was called, or the timeout is over: the detail of its exit
-	tooSlow  bool          // its init_timeout is over
+	stop     bool          // Stop was called
+	stopIn   int64         // stop timeout in ns, or -1 for none
+	stopBy   agent.Instant // stop deadline
+	kill     string        // exit detail, set once a kill is requested
+	tooSlow  bool          // init_timeout has expired
 	handed   bool          // the guardian was told to start it
-	pid      int           // of its process once it runs
-	probePID int           // of a probe's that runs
+	pid      int           // main process, or 0 before the start
+	probePID int           // running probe, or 0
 	cleared  *string       // set after cleanup: the resource limit it hit, if any
 	tail     *outputTail   // last output, set with cleared
 	signals  []unix.Signal // signals waiting to be sent
@@ -41,20 +41,20 @@ type task struct {
 	// Owned by the runner's goroutine.
 	phase       phase
 	number      uint64 // ID in messages to the guardian
-	ready       spawn  // once it is sent, only its file and directory
+	ready       spawn  // spawn request; only Path and Dir remain once sent
 	output      *output
-	slow        *time.Timer // runs out when init takes too long
-	late        *time.Timer // runs out when stopping takes too long
+	slow        *time.Timer // fires at init_timeout
+	late        *time.Timer // fires at the next step of a stop
 	program     Program
 	cgroup      *cgroup            // nil = it has no limits
-	status      syscall.WaitStatus // once it is clearing
-	fenced      bool               // likewise
+	status      syscall.WaitStatus // set in phase clearing
+	fenced      bool               // set in phase clearing
 	began       time.Time          // when it was started
 	killed      uint64             // the host's OOM kill count before the start
 	ran         time.Duration      // total run time
 	left        bool               // descendants outlived the main process
 	probeSpawn  spawn              // its liveness probe, if that is a command
-	readiness   *readiness         // nil = it has started as soon as it runs
+	readiness   *readiness         // nil if there is no readiness check
 	childSocket *childSocket       // nil = it has none
 	schedule    *probeSchedule     // nil unless probes are active
 	probeTimer  *time.Timer        // fires when the schedule needs attention
@@ -64,7 +64,7 @@ type task struct {
 	notify      notifyState
 	suspended   bool   // it was sent a signal that may have stopped it
 	signalled   bool   // the stop signal was sent
-	forced      string // SIGKILL is sent: the detail of its exit
+	forced      string // exit detail, set once SIGKILL is sent
 }
 
 func (c *task) id() id { return id{c.spawn.Key, c.spawn.Inc} }
@@ -72,11 +72,11 @@ func (c *task) id() id { return id{c.spawn.Key, c.spawn.Inc} }
 type phase uint8
 
 const (
-	preparation phase = iota // its file and log are looked up
+	preparation phase = iota // the command is being resolved
 	waiting                  // for a guardian
 	sent                     // to the guardian, which has not answered
 	runs
-	clearing // its processes are gone, its cgroup is being looked at
+	clearing // processes are dead; cgroup and output are being collected
 	over
 )
 
@@ -99,7 +99,7 @@ func (c *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	switch {
 	case c.hung != "" && killed, c.notify.aborted:
 		return c.ended(sup.ExitError, c.hung)
-	case c.hung != "": // it ended by itself, and its probe failed for that
+	case c.hung != "": // the probe failed because the command had exited
 		forced = ""
 	case forced == "" && fenced && killed:
 		forced = leaseOver
@@ -228,7 +228,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	r.stopProbes(c)
 	c.readiness.close()
 	_ = c.childSocket.Close()
-	if g := c.cgroup; g != nil && c.phase != clearing { // nothing runs in it, or all of it is dead
+	if g := c.cgroup; g != nil && c.phase != clearing { // the cgroup has no live processes
 		r.work.Go(func() { g.end(r.quit) })
 	}
 	if c.output != nil {

@@ -40,7 +40,7 @@ func lastStatusValue(pid int, key string) (int, bool) {
 // tick is the unit of a process's start in /proc/PID/stat: USER_HZ is 100 wherever Go runs.
 const tick = 10 * time.Millisecond
 
-// A stat is what /proc/PID/stat says of a process.
+// stat holds fields of /proc/PID/stat.
 type stat struct {
 	state   byte
 	parent  int
@@ -52,10 +52,10 @@ type stat struct {
 	resident      int64 // bytes
 }
 
-// dead reports whether nothing runs any more: a zombie may have threads that do.
+// dead reports whether all threads have exited. A zombie may still have running threads.
 func (s stat) dead() bool { return s.state == 'X' || s.state == 'Z' && s.threads <= 1 }
 
-// ending reports whether a process has begun to end: its threads and its memory may take a while.
+// ending reports whether a process has started to exit.
 func (s stat) ending() bool {
 	const exiting = 0x4 // PF_EXITING
 	return s.state == 'X' || s.state == 'Z' || s.flags&exiting != 0
@@ -104,8 +104,8 @@ func numericEntries(path string) ([]int, error) {
 	return list, err
 }
 
-// childrenOf lists the children of a process, zombies too. The list is exact only for a caller that asks for its own
-// children and reaps none meanwhile: others may be missed.
+// childrenOf lists the children of a process, including zombies. It may miss some if the process
+// reaps a child concurrently.
 func childrenOf(pid int) []int {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {

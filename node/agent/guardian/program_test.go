@@ -39,7 +39,7 @@ func TestAllowGlobs(t *testing.T) {
 		}
 	}
 	if (Allow{}).Permits("/bin/sh") {
-		t.Error("no glob permits something")
+		t.Error("an empty allowlist permits a command")
 	}
 	for _, bad := range []string{"usr/bin/*", "/opt/a**", "/opt/[a"} {
 		if err := (Allow{bad}).Check(); err == nil || !strings.Contains(err.Error(), bad) {
@@ -70,7 +70,7 @@ func TestSymlinkDoesNotBypassAllowlist(t *testing.T) {
 	}
 }
 
-// Operators write the paths that they use: /bin/*, which is /usr/bin today, or what a deployment links as current.
+// Globs may contain symbolic links, such as /bin or a deployment's "current".
 func TestAllowlistFollowsSymlinks(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -89,7 +89,7 @@ func TestAllowlistFollowsSymlinks(t *testing.T) {
 	command := filepath.Join(current, "bin", "worker")
 	for glob, permits := range map[string]bool{
 		command: true, current + "/bin/*": true, current + "/**": true, dir + "/*/bin/worker": false,
-		open + "/current/bin/worker": false, // anybody may have it point elsewhere
+		open + "/current/bin/worker": false, // any user can replace the link
 		dir + "/gone/worker":         false,
 	} {
 		if got, err := (Program{Command: command}).resolve(Allow{glob}, nil); (err == nil) != permits || permits && got != file {

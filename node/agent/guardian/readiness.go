@@ -17,8 +17,8 @@ import (
 type readiness struct {
 	spec       sup.Ready
 	probeSpawn spawn          // its probe, if that is a command
-	timer      *time.Timer    // of after
-	over       bool           // it is ready
+	timer      *time.Timer    // for ready.after
+	over       bool           // the command is ready
 	prior      []listenSocket // see priorListeners
 	conflict   error          // describes a prior listener; guarded by task.portLock
 }
@@ -54,7 +54,7 @@ func (w *readiness) close() {
 // starting reports whether the command is running but not yet ready.
 func (c *task) starting() bool { return c.phase >= runs && c.readiness != nil && !c.readiness.over }
 
-// probeOrder is the order for the probe that is due, if that is a command.
+// probeOrder returns the spawn request of the next command probe.
 func (c *task) probeOrder() *spawn {
 	if c.starting() {
 		return &c.readiness.probeSpawn
@@ -62,7 +62,7 @@ func (c *task) probeOrder() *spawn {
 	return &c.probeSpawn
 }
 
-// awaitReady begins to wait for a command that runs.
+// awaitReady starts the readiness check of a running command.
 func (r *Runner) awaitReady(c *task) {
 	w, name := c.readiness, id{c.spawn.Key, c.spawn.Inc}
 	ready := func() { r.touch(name, func(c *task) { c.isReady = true }) }
@@ -77,7 +77,7 @@ func (r *Runner) awaitReady(c *task) {
 	}
 }
 
-// markReady ends the start of a command.
+// markReady completes the start of a command.
 func (r *Runner) markReady(c *task) {
 	if c.slow != nil {
 		c.slow.Stop()

@@ -22,7 +22,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// until is a readiness that is asked often.
+// until returns r with a short probe interval.
 func until(r sup.Ready) *sup.Ready {
 	if !r.Notify && r.After == 0 {
 		r.Interval, r.Timeout = 10e6, 5e9
@@ -59,7 +59,7 @@ func TestStartWaitsForReadiness(t *testing.T) {
 		s := r.start(c.p)
 		await.True(t, name+" runs", func() bool { return r.pid(s) != 0 })
 		if r.started(s) {
-			t.Errorf("%s: it has started before it was ready", name)
+			t.Errorf("%s: Started was reported before readiness", name)
 		}
 		c.become()
 		r.waitStarted(s)
@@ -69,13 +69,13 @@ func TestStartWaitsForReadiness(t *testing.T) {
 		}
 	}
 	began := time.Now()
-	s := r.start(Program{Command: "/bin/sleep", Args: []string{"1000"}, Ready: until(sup.Ready{After: 200e6}), Liveness: often("/bin/false")})
+	s := r.start(Program{Command: "/bin/sleep", Args: []string{"1000"}, Ready: until(sup.Ready{After: 200e6}), Liveness: fastProbe("/bin/false")})
 	r.waitStarted(s)
 	if took := time.Since(began); took < 200*time.Millisecond {
-		t.Errorf("it was ready after %s", took)
+		t.Errorf("ready after %s, want at least 200ms", took)
 	}
 	if e := r.waitEnd(s); !strings.HasPrefix(e.Detail, "liveness probe failed 2 times") || e.InitFailed {
-		t.Errorf("its liveness: %+v", e)
+		t.Errorf("got %+v, want a liveness failure", e)
 	}
 }
 
@@ -90,14 +90,14 @@ func TestExitBeforeReady(t *testing.T) {
 		act    func(agent.Spawn)
 		want   agent.Ended
 	}{
-		"fails":                       {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one; no config"}},
-		"ends well, and may not":      {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.HintExitedImmediately + sup.HintStdin}},
-		"ends well, and may":          {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal}},
-		"is too slow":                 {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): waiting"}},
-		"is too slow for a probe":     {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): exit status 1"}},
-		"never says so":               {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET"}},
-		"is stopped":                  {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated"}},
-		"is no program of this probe": {"exec sleep 1000", until(sup.Ready{Command: []string{"/dev/null"}}), 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Unfit: true, Detail: `ready: command "/dev/null" is not executable; chmod +x /dev/null`}},
+		"fails":                        {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one; no config"}},
+		"permanent child exits with 0": {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.HintExitedImmediately + sup.HintStdin}},
+		"transient child exits with 0": {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal}},
+		"is too slow":                  {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): waiting"}},
+		"is too slow for a probe":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): exit status 1"}},
+		"never sends READY=1":          {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET"}},
+		"is stopped":                   {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated"}},
+		"probe is not executable":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/dev/null"}}), 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Unfit: true, Detail: `ready: command "/dev/null" is not executable; chmod +x /dev/null`}},
 	} {
 		r.index++
 		s := spawnOf(r.session, "c", r.index, Program{Command: "/bin/sh", Args: []string{"-c", c.script}, Ready: c.ready})
@@ -121,7 +121,7 @@ func TestExitBeforeReady(t *testing.T) {
 	}
 }
 
-// pid is that of a command once it runs.
+// pid returns the PID of a running command, or 0.
 func (r *rig) pid(s agent.Spawn) int {
 	r.Runner.mu.Lock()
 	defer r.Runner.mu.Unlock()
@@ -131,13 +131,13 @@ func (r *rig) pid(s agent.Spawn) int {
 	return 0
 }
 
-// A port that somebody else held before the command began does not make it ready; its own does.
+// A listener that predates the command does not make it ready.
 func TestReadinessIgnoresPriorListeners(t *testing.T) {
-	stranger := httptest.NewServer(http.NotFoundHandler())
-	defer stranger.Close()
-	taken := stranger.Listener.Addr().String()
+	foreign := httptest.NewServer(http.NotFoundHandler())
+	defer foreign.Close()
+	taken := foreign.Listener.Addr().String()
 	r := newRig(t)
-	for _, ready := range []sup.Ready{{TCP: taken}, {HTTP: stranger.URL}} {
+	for _, ready := range []sup.Ready{{TCP: taken}, {HTTP: foreign.URL}} {
 		r.index++
 		s := spawnOf(r.session, "c", r.index, Program{Command: "/bin/sleep", Args: []string{"1000"}, Ready: until(ready)})
 		s.InitTimeout = int64(machine.Stretch(time.Second))
@@ -151,8 +151,7 @@ func TestReadinessIgnoresPriorListeners(t *testing.T) {
 	r.waitStarted(r.start(Program{Command: testBinary(), Env: map[string]string{"ROLE": "listen:" + own}, Ready: until(sup.Ready{TCP: own})}))
 }
 
-// What takes the place of another command, which comes back when it does not start, has to live for a moment when it does not say when it is
-// ready.
+// A replacement without a readiness check must stay up for trialTime to count as started.
 func TestReplacementWithoutReadiness(t *testing.T) {
 	r := newRig(t)
 	trial := func(p Program, within time.Duration) agent.Spawn {
@@ -164,21 +163,21 @@ func TestReplacementWithoutReadiness(t *testing.T) {
 	}
 	s := trial(Program{Command: "/bin/sh", Args: []string{"-c", "echo no config; exit 3"}}, time.Minute)
 	if e := r.waitEnd(s); !e.InitFailed || e.Detail != "ended before it was ready: exit status 3: no config" || r.started(s) {
-		t.Errorf("one that ends: %+v", e)
+		t.Errorf("got %+v, want a failed start", e)
 	}
 	for _, within := range []time.Duration{time.Minute, machine.Stretch(trialTime)} {
 		began, want := time.Now(), min(trialTime, within/2)
 		r.waitStarted(trial(Program{Command: "/bin/sleep", Args: []string{"1000"}}, within))
 		if took := time.Since(began); took < want {
-			t.Errorf("one that lives has started after %s, not %s, of %s", took, want, within)
+			t.Errorf("started after %s, want at least %s with init_timeout %s", took, want, within)
 		}
 	}
 	if said := (Program{Ready: &sup.Ready{Notify: true}}).ready(agent.Spawn{Spawn: lease.Spawn{Trial: true}}); !said.Notify {
-		t.Errorf("one that says when it is ready is asked for %+v", said)
+		t.Errorf("readiness is %+v, want the configured check", said)
 	}
 }
 
-// Whether a command could start is seen without starting it.
+// Startable finds errors without starting the commands.
 func TestStartable(t *testing.T) {
 	r := newRig(t)
 	args := func(text string) []json.RawMessage { return []json.RawMessage{json.RawMessage(text)} }
@@ -205,6 +204,6 @@ func TestStartable(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, known := r.Startable(over, commands); known {
-		t.Error("it is known to who does not wait")
+		t.Error("Startable returned a result after cancellation")
 	}
 }

@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The descriptors that a guardian is started with, beside /dev/null as stdin and stdout, and supnode's stderr.
+// Descriptors that the guardian inherits. Its stdin and stdout are /dev/null; stderr is supnode's.
 const (
 	fdControl  = 3 + iota // the control socket
 	fdTimer               // the timer shared with supnode
-	fdMain                // a pidfd of supnode, or /dev/null before Linux 5.3: then the control socket's end tells its death
-	fdLock                // the locked file, closed second to last (P0)
-	fdListener            // the node's listening socket or /dev/null, closed first of the two (P0)
+	fdMain                // a pidfd of supnode; /dev/null before Linux 5.3, where EOF on fdControl is used
+	fdLock                // the lock file, closed after the listener (P0)
+	fdListener            // the node's listening socket or /dev/null (P0)
 	fdCrash               // supnode's crash output, or /dev/null (S46)
 	fdMemory              // the file with the OOM kill count of supnode's cgroup or host
 	fdEnd
@@ -30,7 +30,7 @@ const (
 	maxReceives = 64
 	// roundEvery is the polling interval for killed processes. It backs off to slowRound.
 	roundEvery, slowRound = 2 * time.Millisecond, 20 * time.Millisecond
-	// repeatEvery is the pause between two reports of an exit that is not acknowledged.
+	// repeatEvery is the interval at which unacknowledged exits are resent.
 	repeatEvery = 500 * time.Millisecond
 )
 
@@ -66,8 +66,8 @@ type reaper struct {
 	notifyPoll int              // an epoll descriptor for all notify sockets
 	notifiers  map[int]*command // by descriptor
 
-	out      []report // not sent yet: at most two per command and a few
-	full     bool     // the control socket takes no more for now
+	out      []report // unsent reports; about two per command at most
+	full     bool     // the control socket's buffer is full
 	repeatAt agent.Instant
 	buffer   []byte
 }
@@ -179,7 +179,7 @@ func (w *reaper) watch() {
 	}
 }
 
-// wait waits for the descriptors, at most that many milliseconds, -1 for ever.
+// wait returns the ready descriptors. A timeout of -1 waits indefinitely.
 func (w *reaper) wait(milliseconds int) (ready map[int]bool) {
 	var events [8]unix.EpollEvent
 	n, err := unix.EpollWait(w.epoll, events[:], milliseconds)
@@ -220,7 +220,7 @@ func (w *reaper) pollTimeout() int {
 	return -1
 }
 
-// receive takes orders; false when supnode has closed its end.
+// receive handles pending orders. It returns false once supnode has closed the socket.
 func (w *reaper) receive() bool {
 	for range maxReceives {
 		n, fds, err := receiveMessage(fdControl, w.buffer)
@@ -231,7 +231,7 @@ func (w *reaper) receive() bool {
 			return false
 		}
 		o, fds, err := decodeOrder(w.buffer[:n], fds)
-		if err != nil { // both ends are the same binary: this one or its memory is broken
+		if err != nil { // both ends run the same binary, so this is a bug or corruption
 			os.Stderr.WriteString(guardianName + ": " + err.Error() + "\n")
 			return false
 		}
@@ -324,7 +324,7 @@ func (w *reaper) flush() {
 	for len(w.out) > 0 && !w.full {
 		message, err := encoder.Marshal(w.out[0])
 		if err != nil {
-			panic(err) // a report of plain fields
+			panic(err) // reports always encode
 		}
 		err = unix.Sendmsg(fdControl, message, nil, nil, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
 		switch {
@@ -336,12 +336,12 @@ func (w *reaper) flush() {
 			if n := w.out[0].Notified; n != nil {
 				w.commands[n.ID].notify.pending = nil
 			}
-			w.out = w.out[1:] // sent; or supnode is gone, which the next turn sees
+			w.out = w.out[1:] // sent, or supnode has exited, which the next iteration detects
 		}
 	}
 }
 
-// await says what to wait for on the control socket.
+// await sets the epoll events of the control socket.
 func (w *reaper) await(events uint32) {
 	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_MOD, fdControl, &unix.EpollEvent{Events: events, Fd: fdControl})
 }

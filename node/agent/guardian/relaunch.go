@@ -68,7 +68,7 @@ func (r *Runner) known() []*task {
 	return slices.SortedFunc(maps.Values(r.loop.numbers), func(a, b *task) int { return cmp.Compare(a.number, b.number) })
 }
 
-// relaunchIn is the pause before the next try to start a guardian.
+// relaunchIn returns the delay before the next attempt to start a guardian.
 func (r *Runner) relaunchIn() time.Duration {
 	tries := r.loop.tries
 	r.loop.tries++
@@ -128,7 +128,7 @@ func (r *Runner) leave() {
 	go func() {
 		r.work.Wait()
 		r.cgroups.close()
-		r.logs.work.Wait() // what fills them has ended
+		r.logs.work.Wait() // all producers have stopped
 		close(worked)
 	}()
 	select {

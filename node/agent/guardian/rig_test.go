@@ -89,7 +89,7 @@ func (r *rig) lease(d time.Duration) agent.Instant {
 	return deadline
 }
 
-// start spawns a program and returns the name of its incarnation.
+// start spawns a program and returns the request.
 func (r *rig) start(p Program) agent.Spawn {
 	r.index++
 	s := spawnOf(r.session, fmt.Sprintf("c%d", r.index), r.index, p)
@@ -154,10 +154,10 @@ func (r *rig) count(like agent.Event) (n int) {
 	return n
 }
 
-// guardianPID waits for a guardian other than the one named.
+// guardianPID waits for a guardian whose PID differs from not.
 func (r *rig) guardianPID(not int) (pid int) {
 	r.t.Helper()
-	await.True(r.t, "a guardian stands", func() bool {
+	await.True(r.t, "a guardian is running", func() bool {
 		r.Runner.mu.Lock()
 		defer r.Runner.mu.Unlock()
 		if r.guardian != nil {
@@ -168,7 +168,7 @@ func (r *rig) guardianPID(not int) (pid int) {
 	return pid
 }
 
-// ticker is a program that ticks into a file in the given way and is named by what it does.
+// ticker returns a program that runs tickInto through the given role, and its output file.
 func ticker(dir, role string, env ...string) (Program, string) {
 	file := filepath.Join(dir, "ticks-"+role+"-"+strings.Join(env, "")+uuid.NewString()[:4])
 	p := Program{Command: testBinary(), Env: map[string]string{"ROLE": role + ":" + file}}
@@ -196,8 +196,8 @@ func waitTicks(t *testing.T, file string) (pid int) {
 	return pid
 }
 
-// A play is a supnode in a process of its own.
-type play struct {
+// nodeProcess is a minimal supnode in a separate process, so that tests can kill it.
+type nodeProcess struct {
 	t        *testing.T
 	process  *exec.Cmd
 	address  string
@@ -209,7 +209,7 @@ type play struct {
 	lines []string
 }
 
-func newPlay(t *testing.T, p playing) *play {
+func startNodeProcess(t *testing.T, p nodeConfig) *nodeProcess {
 	t.Helper()
 	if p.Dir == "" {
 		p.Dir = t.TempDir()
@@ -221,7 +221,7 @@ func newPlay(t *testing.T, p playing) *play {
 	if p.Fence == 0 {
 		p.Fence = 500 * time.Millisecond
 	}
-	c := exec.Command("/proc/self/exe") // which any user may execute, wherever it is
+	c := exec.Command("/proc/self/exe") // executable by any user, regardless of its directory
 	c.Env = append(os.Environ(), "ROLE=supnode")
 	if p.Old {
 		c.Env = append(os.Environ(), "ROLE=old:supnode")
@@ -243,12 +243,12 @@ func newPlay(t *testing.T, p playing) *play {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	l := &play{t: t, process: c, dir: p.Dir, nodeID: p.NodeID}
+	l := &nodeProcess{t: t, process: c, dir: p.Dir, nodeID: p.NodeID}
 	lines := bufio.NewScanner(out)
 	t.Cleanup(func() {
 		l.kill()
 		if l.guardian != 0 {
-			await.True(t, "the guardian ends", func() bool { return !alive(l.guardian) })
+			await.True(t, "the guardian exits", func() bool { return !alive(l.guardian) })
 		}
 		_, _ = KillLeftovers(context.Background(), p.NodeID)
 		for lines.Scan() {
@@ -256,7 +256,7 @@ func newPlay(t *testing.T, p playing) *play {
 		_ = c.Wait()
 	})
 	if !lines.Scan() {
-		t.Fatal("no word from supnode")
+		t.Fatal("the node process exited before printing its address")
 	}
 	if _, err := fmt.Sscan(lines.Text(), &l.address, &l.guardian); err != nil {
 		t.Fatal(err)
@@ -277,11 +277,11 @@ func newPlay(t *testing.T, p playing) *play {
 	return l
 }
 
-func (l *play) signal(s syscall.Signal) { _ = l.process.Process.Signal(s) }
+func (l *nodeProcess) signal(s syscall.Signal) { _ = l.process.Process.Signal(s) }
 
-func (l *play) kill() { l.signal(syscall.SIGKILL) }
+func (l *nodeProcess) kill() { l.signal(syscall.SIGKILL) }
 
-func (l *play) said(what string) (n int) {
+func (l *nodeProcess) countEvents(what string) (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, line := range l.lines {
@@ -292,7 +292,7 @@ func (l *play) said(what string) (n int) {
 	return n
 }
 
-// leftovers lists what belongs to a node, but for its guardian.
+// leftovers lists the live processes of a node, except its guardian.
 func leftovers(nodeID string) (list []int) {
 	for _, pid := range pids() {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
@@ -303,7 +303,7 @@ func leftovers(nodeID string) (list []int) {
 	return list
 }
 
-// lockGone waits until no guardian holds the lock, and doesn't take it.
+// lockGone waits until the lock is free.
 func lockGone(path string, wait time.Duration) error {
 	l, err := Acquire(context.Background(), path, wait)
 	if err != nil {

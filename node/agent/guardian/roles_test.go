@@ -25,16 +25,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The test binary plays every part: the guardian, a supnode that can be killed, and commands that are hard to get rid of.
+// The test binary also runs as the guardian and, depending on ROLE, as a node or a command.
 func TestMain(m *testing.M) {
-	os.Setenv("GORACE", "atexit_sleep_ms=0") // a guardian's exit is not to take a second
+	os.Setenv("GORACE", "atexit_sleep_ms=0") // the race detector would delay each exit by a second
 	RunIfGuardian()
 	role, argument, _ := strings.Cut(os.Getenv("ROLE"), ":")
 	switch role {
 	case "":
 		machine.ExitIfShort()
 		os.Exit(machine.Run(m))
-	case "muffled": // this test binary as started by a program that has blocked all signals
+	case "masked": // re-execute with all signals blocked
 		var all unix.Sigset_t
 		for i := range all.Val {
 			all.Val[i] = ^all.Val[i]
@@ -43,11 +43,11 @@ func TestMain(m *testing.M) {
 		runtime.LockOSThread()
 		panic(errors.Join(unix.PthreadSigmask(unix.SIG_SETMASK, &all, nil), syscall.Exec("/proc/self/exe", os.Args, os.Environ())))
 	case "supnode":
-		playSupnode()
+		runNodeProcess()
 	case "old":
-		becomeOld(argument)
+		execOnOldKernel(argument)
 	case "successor":
-		succeed(argument)
+		runSuccessor(argument)
 	case "delegated":
 		fmt.Print(delegated(argument))
 	case "tick":
@@ -62,7 +62,7 @@ func TestMain(m *testing.M) {
 		<-make(chan struct{})
 	case "notify":
 		notifyOnce(argument)
-	case "daemon": // starts a process that leaves: its own session, two forks
+	case "daemon": // double fork into a new session
 		become("fork:"+argument, true)
 		<-make(chan struct{})
 	case "daemon-and-leave":
@@ -77,7 +77,7 @@ func become(role string, setsid bool) {
 	c := exec.Command("/proc/self/exe")
 	c.Env = append(os.Environ(), "ROLE="+role)
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: setsid}
-	if os.Getenv("BARE") != "" { // forget where we come from
+	if os.Getenv("BARE") != "" { // clear the environment
 		c.Env = []string{"ROLE=" + role, "BARE=1"}
 	}
 	if err := c.Start(); err != nil {
@@ -85,7 +85,7 @@ func become(role string, setsid bool) {
 	}
 }
 
-// tickInto writes the time of CLOCK_BOOTTIME into a file every millisecond, whatever it is told.
+// tickInto appends CLOCK_BOOTTIME to a file every millisecond and ignores stop signals.
 func tickInto(path string) {
 	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	f, err := os.Create(path)
@@ -98,7 +98,7 @@ func tickInto(path string) {
 	}
 }
 
-// notifyOnce says that it is ready once a file is there, and stays.
+// notifyOnce sends READY=1 once the file exists, and then blocks.
 func notifyOnce(file string) {
 	for range time.Tick(time.Millisecond) {
 		if _, err := os.Stat(file); err == nil {
@@ -117,7 +117,7 @@ func notifyOnce(file string) {
 	<-make(chan struct{})
 }
 
-// ticks reads what a ticker wrote: its pid and its last tick, 0 when there is none yet.
+// ticks returns a ticker's PID, last tick and tick count, or zeros if it has not started.
 func ticks(path string) (pid int, last int64, count int) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -139,26 +139,26 @@ func ticks(path string) (pid int, last int64, count int) {
 	return pid, last, count
 }
 
-// What a played supnode is told, on one line of its stdin, and tells, on its stdout.
-type playing struct {
+// nodeConfig configures a nodeProcess. It is passed as JSON on stdin.
+type nodeConfig struct {
 	Dir       string
 	NodeID    string
 	TTL       time.Duration
 	Fence     time.Duration
 	Renew     time.Duration
 	Isolation Isolation
-	Cgroup    string // in which each program gets a cgroup of its own, as with limits
-	Old       bool   // the kernel is an old one
-	Shared    bool   // it has mounts of its own, shared as systemd has them
+	Cgroup    string // if set, each program gets its own cgroup below this one
+	Old       bool   // simulate a kernel before 5.1
+	Shared    bool   // use a mount namespace with shared propagation, as under systemd
 	Programs  []Program
 
 	user *syscall.Credential // nil = the test's
 }
 
-// playSupnode runs programs under a guardian and renews their lease until it is killed. It says "PORT GUARDIAN-PID", then a
-// line for each event, and keeps the last deadline in Dir/deadline.
-func playSupnode() {
-	var p playing
+// runNodeProcess runs programs and renews their lease until it is killed. It prints its address and the
+// guardian's PID, then one line per event, and appends each deadline to Dir/deadline.
+func runNodeProcess() {
+	var p nodeConfig
 	if err := json.NewDecoder(os.Stdin).Decode(&p); err != nil {
 		panic(err)
 	}

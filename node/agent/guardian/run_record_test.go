@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Whatever a note says, it names no directory but that of its own node's doors, which goes with it.
-func FuzzReadNote(f *testing.F) {
+// A corrupt record must not make remove delete anything but the node's socket directory.
+func FuzzReadRunRecord(f *testing.F) {
 	const id = "31467720-088b-41b0-a1df-ef2763935826"
 	f.Add([]byte(`{"data_dir": "/data", "node_id": "` + id + `", "pid": 7, "start": 8}`))
 	f.Add([]byte(`{"node_id": ".."}`))
@@ -24,12 +24,12 @@ func FuzzReadNote(f *testing.F) {
 			t.Fatal(err)
 		}
 		if n := readRunRecord(path); n != nil && n.socketDir() != filepath.Join(dir, id) {
-			t.Errorf("the doors are in %s", n.socketDir())
+			t.Errorf("unexpected socket directory %s", n.socketDir())
 		}
 	})
 }
 
-// Whatever a guardian is told, it is an order or an error.
+// Any message decodes to an order or an error.
 func FuzzDecodeOrder(f *testing.F) {
 	for _, o := range []order{{Spawn: &spawn{ID: 1, Path: "/bin/true", Args: []string{"true"}}, Acks: []uint64{1}}, {MemfdSize: 9}, {MemfdSize: -1, Ping: true}} {
 		b, err := encoder.Marshal(o)

@@ -41,7 +41,7 @@ func (c *Config) complete() error {
 	return errors.Join(c.Allow.Check(), c.DenyEnv.Check(), c.Isolation.check())
 }
 
-// ID names an incarnation.
+// id identifies an incarnation.
 type id struct {
 	key sup.Key
 	inc sup.Incarnation
@@ -63,32 +63,32 @@ type Runner struct {
 	oomCounter oomCounter
 
 	wake     chan struct{}
-	done     chan struct{} // the goroutine has ended
+	done     chan struct{} // closed when the event loop exits
 	quit     chan struct{} // closed before done: preparations may be dropped
 	work     sync.WaitGroup
-	probes   atomic.Int64  // under way
+	probes   atomic.Int64  // number of running probes
 	scanLock chan struct{} // see identifySockets
 
 	mu         sync.Mutex
 	session    sup.Session   // guarded by mu, as all below
 	deadline   agent.Instant // of the session's lease
-	fence      int64         // F
-	fenced     agent.Instant // since when the session is over; 0 = it isn't
+	fence      int64         // the fence budget in ns
+	fenced     agent.Instant // when the session ended, or 0
 	lapsed     sup.Session   // expired session to report to the sink, if any
-	alarmAt    agent.Instant // when the second fence is looked at; 0 = not at all
+	alarmAt    agent.Instant // next check of the second fence, or 0
 	overdue    bool          // the first step of the second fence is done
 	closing    bool
-	preflights int                // of Startable, under way
+	preflights int                // Startable calls in progress
 	leased     context.Context    // ends with the session
-	unlease    context.CancelFunc // ends it
+	unlease    context.CancelFunc // cancels leased
 	tasks      map[id]*task       // bounded by maxCommands
 	byPID      map[int]*task      // running tasks
 	byMark     map[commandMark]*task
-	fresh      []*task   // spawned and not seen by the goroutine
-	touched    []*task   // asked to stop, likewise
-	guardian   *guardian // nil while there is none; written by the goroutine only
+	fresh      []*task   // new tasks for the event loop
+	touched    []*task   // tasks with requests for the event loop
+	guardian   *guardian // nil during a restart; written only by the event loop
 
-	loop loop // of the goroutine
+	loop loop // owned by the event loop
 }
 
 // Start starts a guardian and returns its runner. sink is called from a single goroutine, must not
@@ -180,7 +180,7 @@ func (r *Runner) Stop(s agent.Stop) {
 	})
 }
 
-// never is the instant at which nothing happens.
+// never is a deadline that does not expire.
 const never agent.Instant = 1<<63 - 1
 
 // Kill kills an incarnation at once.

@@ -21,8 +21,8 @@ import (
 
 func TestS5ExitReasons(t *testing.T) {
 	r := newRig(t)
-	deaf := `trap '' TERM; echo on > $0; while :; do sleep 0.05; done`
-	polite := `trap 'exit 7' TERM; echo on > $0; while :; do sleep 0.01; done`
+	ignoresStop := `trap '' TERM; echo on > $0; while :; do sleep 0.05; done`
+	handlesStop := `trap 'exit 7' TERM; echo on > $0; while :; do sleep 0.01; done`
 	for _, c := range []struct {
 		name, script string
 		act          func(agent.Spawn)
@@ -34,17 +34,17 @@ func TestS5ExitReasons(t *testing.T) {
 		{"a signal", "kill -KILL $$", nil, sup.ExitError, "signal: killed"},
 		{"another signal", "kill -SEGV $$", nil, sup.ExitError, "signal: segmentation fault"},
 		{"asked to stop", "sleep 1000", stopIn(r, time.Minute), sup.ExitShutdown, "signal: terminated"},
-		{"asked for ever", "sleep 1000", func(s agent.Spawn) { r.Stop(agent.Stop{Key: s.Key, Inc: s.Inc, Timeout: -1}) }, sup.ExitShutdown, "signal: terminated"},
-		{"asked and says 7", polite, stopIn(r, time.Minute), sup.ExitShutdown, "exit status 7"},
-		{"does not stop in time", deaf, stopIn(r, 50*time.Millisecond), sup.ExitKilled, "did not stop within 50ms"},
-		{"no time to stop", polite, stopIn(r, 0), sup.ExitKilled, "killed at once"},
-		{"killed", polite, func(s agent.Spawn) { r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc}) }, sup.ExitKilled, "killed"},
+		{"stop without timeout", "sleep 1000", func(s agent.Spawn) { r.Stop(agent.Stop{Key: s.Key, Inc: s.Inc, Timeout: -1}) }, sup.ExitShutdown, "signal: terminated"},
+		{"status 7 during stop", handlesStop, stopIn(r, time.Minute), sup.ExitShutdown, "exit status 7"},
+		{"does not stop in time", ignoresStop, stopIn(r, 50*time.Millisecond), sup.ExitKilled, "did not stop within 50ms"},
+		{"zero stop timeout", handlesStop, stopIn(r, 0), sup.ExitKilled, "killed at once"},
+		{"killed", handlesStop, func(s agent.Spawn) { r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc}) }, sup.ExitKilled, "killed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			up := filepath.Join(t.TempDir(), "up")
 			s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", c.script, up}})
 			r.waitStarted(s)
-			if c.script == deaf || c.script == polite { // its trap is set
+			if c.script == ignoresStop || c.script == handlesStop { // its trap is set
 				await.True(t, "the script is up", func() bool { _, err := os.Stat(up); return err == nil })
 			}
 			if c.act != nil {
@@ -62,7 +62,7 @@ func stopIn(r *rig, d time.Duration) func(agent.Spawn) {
 	return func(s agent.Spawn) { r.Stop(agent.Stop{Key: s.Key, Inc: s.Inc, Timeout: int64(d)}) }
 }
 
-// The signal goes to the whole group; what is left at the shutdown_timeout is killed as ever.
+// The stop signal goes to the process group, and shutdown_timeout still applies.
 func TestCustomStopSignal(t *testing.T) {
 	r := newRig(t)
 	for _, name := range append(sup.StopSignals, "") {
@@ -81,14 +81,14 @@ func TestCustomStopSignal(t *testing.T) {
 				t.Errorf("ended %+v", e)
 			}
 			if text, _ := os.ReadFile(up); string(text) != short+"\n" {
-				t.Errorf("it was asked by %q", text)
+				t.Errorf("received signal %q", text)
 			}
 		})
 	}
-	deaf := r.start(Program{Command: "/bin/sleep", Args: []string{"1000"}, StopSignal: "SIGWINCH"}) // which it ignores
-	r.waitStarted(deaf)
-	stopIn(r, 50*time.Millisecond)(deaf)
-	if e := r.waitEnd(deaf); e.Reason != sup.ExitKilled || e.Detail != "did not stop within 50ms" {
+	ignoresStop := r.start(Program{Command: "/bin/sleep", Args: []string{"1000"}, StopSignal: "SIGWINCH"}) // which it ignores
+	r.waitStarted(ignoresStop)
+	stopIn(r, 50*time.Millisecond)(ignoresStop)
+	if e := r.waitEnd(ignoresStop); e.Reason != sup.ExitKilled || e.Detail != "did not stop within 50ms" {
 		t.Errorf("ended %+v", e)
 	}
 }
@@ -119,9 +119,9 @@ func TestStartErrorsSuggestRemedy(t *testing.T) {
 		{"directory", Program{Command: dir + "/../" + filepath.Base(dir)}, "is not allowed"},
 		{"not executable", Program{Command: noExec}, "chmod +x"},
 		{"interpreter", Program{Command: noInterpreter}, "is a script for /nowhere/sh, which does not exist on this node"},
-		{"line ends of Windows", Program{Command: write("windows", "#!/usr/bin/env sh\r\nexit\r\n", 0o755)}, `has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' ` + dir + "/windows"},
+		{"Windows line endings", Program{Command: write("windows", "#!/usr/bin/env sh\r\nexit\r\n", 0o755)}, `has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' ` + dir + "/windows"},
 		{"a byte-order mark", Program{Command: write("mark", "\ufeff#!/bin/sh\n", 0o755)}, "begins with a byte-order mark"},
-		{"no program", Program{Command: noProgram}, "neither an executable for this machine"},
+		{"invalid executable", Program{Command: noProgram}, "neither an executable for this machine"},
 		{"bad dir", Program{Command: noInterpreter, Dir: "/no/dir"}, `dir "/no/dir" does not exist`},
 		{"dir is a file", Program{Command: noInterpreter, Dir: noExec}, "is not a directory"},
 		{"reserved", Program{Command: noInterpreter, Env: map[string]string{"SUPNODE_NODE_ID": "x"}}, "SUPNODE_NODE_ID is reserved"},
@@ -146,7 +146,7 @@ func TestStartErrorsSuggestRemedy(t *testing.T) {
 func TestIdentityEnvironmentVariables(t *testing.T) {
 	t.Setenv("SUPNODE_SECRET", "no")
 	t.Setenv("INHERITED", "yes")
-	t.Setenv("LATIN", "caf\xe9") // an environment is bytes
+	t.Setenv("LATIN", "caf\xe9") // not valid UTF-8
 	t.Setenv("HOME", "")
 	me, err := user.Current()
 	if err != nil {
@@ -173,7 +173,7 @@ func TestIdentityEnvironmentVariables(t *testing.T) {
 	}
 	for _, not := range []string{"SUPNODE_SECRET", envGuardian, "socket", "timerfd", "pidfd"} {
 		if strings.Contains(string(text), not) {
-			t.Errorf("a command is not to see %s in\n%s", not, text)
+			t.Errorf("the command inherited %s:\n%s", not, text)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func TestLongCommandLineArrives(t *testing.T) {
 		args = append(args, strings.Repeat("x", 100_000))
 	}
 	if e := r.waitEnd(r.start(Program{Command: "/bin/sh", Args: args})); e.Reason != sup.ExitNormal {
-		// The kernel may allow less than 2 MB, and then says so.
+		// The kernel's limit may be below 2 MB.
 		if !strings.Contains(e.Detail, "too long") {
 			t.Errorf("ended %+v", e)
 		}
@@ -213,7 +213,7 @@ func TestDescendantsAreKilledBeforeExitIsReported(t *testing.T) {
 			r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
 			r.waitEnd(s)
 			if alive(pid) {
-				t.Error("a daemon outlives the report of its command's end")
+				t.Error("a daemon is alive after its command's exit was reported")
 			}
 			if pid, _, _ := ticks(still); !alive(pid) {
 				t.Error("the daemon of another command was killed")
@@ -222,12 +222,12 @@ func TestDescendantsAreKilledBeforeExitIsReported(t *testing.T) {
 			r.waitEnd(other)
 		})
 	}
-	t.Run("a daemon whose command left at once", func(t *testing.T) {
+	t.Run("main process exits immediately", func(t *testing.T) {
 		p, file := ticker(r.dir, "daemon-and-leave")
 		s := r.start(p)
 		r.waitEnd(s)
 		if pid, _, _ := ticks(file); pid != 0 && alive(pid) {
-			t.Error("a daemon outlives the report of its command's end")
+			t.Error("a daemon is alive after its command's exit was reported")
 		}
 	})
 	t.Run("a group", func(t *testing.T) {
@@ -259,7 +259,7 @@ func TestSpawnIsIdempotent(t *testing.T) {
 	r.Spawn(s)
 	r.waitStarted(s)
 	r.Spawn(s)
-	r.Stop(agent.Stop{Key: s.Key, Inc: sup.Incarnation{Gen: 1, Index: 99}}) // not here: ignored
+	r.Stop(agent.Stop{Key: s.Key, Inc: sup.Incarnation{Gen: 1, Index: 99}}) // unknown incarnation
 	r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
 	r.waitEnd(s)
 	if r.count(agent.Started{}) != 1 || r.count(agent.Ended{}) != 1 {
@@ -274,7 +274,7 @@ func TestShortCommands(t *testing.T) {
 	for range n {
 		r.start(Program{Command: "/bin/true"})
 	}
-	await.True(t, "all end", func() bool { return r.count(agent.Ended{}) == n })
+	await.True(t, "all commands exit", func() bool { return r.count(agent.Ended{}) == n })
 	t.Logf("%d short commands: %.0f a second", n, n/time.Since(began).Seconds())
 	for _, e := range r.seen() {
 		if e, is := e.(agent.Ended); is && e.Reason != sup.ExitNormal {

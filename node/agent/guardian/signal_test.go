@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A signal goes to a command's first process alone, and what ends on it has ended by itself.
+// A manual signal reaches only the main process, and a resulting exit counts as unrequested.
 func TestManualSignals(t *testing.T) {
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "out")
@@ -30,7 +30,7 @@ func TestManualSignals(t *testing.T) {
 	said("up\n")
 	for range 2 {
 		if !r.Signal(s.Key, s.Inc, unix.SIGHUP) {
-			t.Fatal("it runs, and was not sent the signal")
+			t.Fatal("Signal returned false for a running command")
 		}
 		said("up\nmain\n")
 		if err := os.WriteFile(out, []byte("up\n"), 0o644); err != nil {
@@ -41,17 +41,17 @@ func TestManualSignals(t *testing.T) {
 		t.Error("another incarnation was sent a signal")
 	}
 	if !r.Signal(s.Key, s.Inc, unix.SIGKILL) {
-		t.Error("it was not killed")
+		t.Error("Signal returned false for SIGKILL")
 	}
 	if e := r.waitEnd(s); e.Reason != sup.ExitError || e.Detail != "signal: killed" {
 		t.Errorf("ended %+v", e)
 	}
 	if r.Signal(s.Key, s.Inc, unix.SIGHUP) {
-		t.Error("what has ended was sent a signal")
+		t.Error("Signal returned true for an exited command")
 	}
 }
 
-// The pid that is told is one that the host's tools take.
+// The reported PID is valid in the host's namespace.
 func TestReportedPIDIsHostPID(t *testing.T) {
 	for _, isolation := range []Isolation{Group, PIDNamespace} {
 		t.Run(string(isolation), func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestReportedPIDIsHostPID(t *testing.T) {
 						pid = e.PID
 					}
 				}
-				await.Nil(t, "the pid of "+s.Key.String(), func() error { // while it becomes its program it has no environment
+				await.Nil(t, "the pid of "+s.Key.String(), func() error { // environ is empty during exec
 					if env, _ := os.ReadFile(procPath(pid, "environ")); !strings.Contains(string(env), envChild+"="+string(s.Key.Child)+"\x00") {
 						return fmt.Errorf("%d belongs to another command", pid)
 					}
@@ -79,7 +79,7 @@ func TestReportedPIDIsHostPID(t *testing.T) {
 	}
 }
 
-// How a command ended comes with its last words, unless somebody asked for its end.
+// Only unrequested exits include the last output.
 func TestLastOutput(t *testing.T) {
 	r := newRig(t)
 	long := strings.Repeat("x", 1000)
@@ -93,7 +93,7 @@ func TestLastOutput(t *testing.T) {
 		{`printf 'caf\351'; exit 1`, "caf\uFFFD"},
 	} {
 		if e := r.waitEnd(r.shell(c.script)); e.Output != c.want {
-			t.Errorf("%.40s: it said %q, want %q", c.script, e.Output, c.want)
+			t.Errorf("%.40s: output is %q, want %q", c.script, e.Output, c.want)
 		}
 	}
 	s := r.shell("echo up; exec sleep 1000")
@@ -104,7 +104,7 @@ func TestLastOutput(t *testing.T) {
 	}
 }
 
-// A command without a limit that the kernel has killed for want of memory is told so, as far as that can be known.
+// A SIGKILL that coincides with an OOM kill on the host is reported as a possible OOM kill.
 func TestHostOutOfMemory(t *testing.T) {
 	r := newRig(t)
 	vmstat := filepath.Join(t.TempDir(), "vmstat")
@@ -130,7 +130,7 @@ func TestHostOutOfMemory(t *testing.T) {
 	}
 }
 
-// Whoever has one killed at once that may take its time is not told of a time-out that it does not have.
+// The exit detail mentions shutdown_timeout only if that caused the immediate kill.
 func TestKilledAtOnce(t *testing.T) {
 	r := newRig(t)
 	for timeout, want := range map[time.Duration]string{time.Minute: "killed at once", 0: "killed at once, as its shutdown_timeout is 0s"} {

@@ -30,7 +30,7 @@ func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (w
 		}()
 		wrong := make([]string, 0, len(commands))
 		for _, args := range commands {
-			if ctx.Err() != nil { // nobody waits any more
+			if ctx.Err() != nil { // the caller has given up
 				return
 			}
 			why := ""

@@ -95,7 +95,7 @@ func variablesOf(u *user.User) []string {
 	return []string{"HOME=" + u.HomeDir, "USER=" + u.Username, "LOGNAME=" + u.Username}
 }
 
-// inherited is supnode's environment as a command of that user gets it.
+// inherited returns supnode's environment with the variables of the command's user applied.
 func inherited(own, users []string) []string {
 	if users == nil {
 		return own

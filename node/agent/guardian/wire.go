@@ -22,7 +22,7 @@ const (
 
 // order is a message from the runner to the guardian. Several fields may be set.
 type order struct {
-	Session *sup.Session `cbor:"1,keyasint,omitempty"` // spawns are for this one from now on
+	Session *sup.Session `cbor:"1,keyasint,omitempty"` // the session of subsequent spawns
 	Spawn   *spawn       `cbor:"2,keyasint,omitempty"` // its output pipe comes with the message
 	Signal  *signalling  `cbor:"3,keyasint,omitempty"`
 	Acks    []uint64     `cbor:"4,keyasint,omitempty"` // exits that need not be repeated
@@ -31,7 +31,7 @@ type order struct {
 	Ping      bool  `cbor:"6,keyasint,omitempty"` // requests a Pong
 }
 
-// A spawn asks for a command. ID is the runner's number for it, used once in a guardian's life.
+// spawn is a request to start a command. ID is unique within a guardian's lifetime.
 type spawn struct {
 	ID      uint64      `cbor:"1,keyasint"`
 	Session sup.Session `cbor:"2,keyasint"`
@@ -42,7 +42,7 @@ type spawn struct {
 	// Of is the ID of the command that this one probes, or 0. A probe is killed when its command
 	// exits and is reported first.
 	Of uint64 `cbor:"7,keyasint,omitempty"`
-	// InCgroup says that a second descriptor comes with the message: the directory of the cgroup to start it in.
+	// InCgroup means that the message carries a second descriptor, the command's cgroup.
 	InCgroup  bool            `cbor:"8,keyasint,omitempty"`
 	Umask     string          `cbor:"9,keyasint,omitempty"` // octal
 	OpenFiles int             `cbor:"10,keyasint,omitempty"`
@@ -56,17 +56,17 @@ type spawn struct {
 	Keep bool `cbor:"120,keyasint,omitempty"`
 }
 
-// signalling asks for a signal to a command's process group, or to its first process alone.
+// signalling is a request to signal a command's process group or main process.
 type signalling struct {
 	ID     uint64 `cbor:"1,keyasint"`
 	Signal int    `cbor:"2,keyasint"`
 	Main   bool   `cbor:"3,keyasint,omitempty"`
 }
 
-// A report is what the guardian tells supnode.
+// report is a message from the guardian to the runner.
 type report struct {
-	Ready    bool          `cbor:"1,keyasint,omitempty"` // it is set up
-	Failed   string        `cbor:"2,keyasint,omitempty"` // it can't be set up; it exits
+	Ready    bool          `cbor:"1,keyasint,omitempty"` // setup succeeded
+	Failed   string        `cbor:"2,keyasint,omitempty"` // setup failed and the guardian exits
 	Started  *started      `cbor:"3,keyasint,omitempty"`
 	Exit     *exit         `cbor:"4,keyasint,omitempty"` // repeated until acknowledged
 	Lapsed   *sup.Session  `cbor:"5,keyasint,omitempty"` // the timer fired in this session
@@ -83,10 +83,10 @@ type started struct {
 	Mark    commandMark `cbor:"5,keyasint,omitempty"`
 }
 
-// exit says that a command and all its descendants are gone.
+// exit reports that a command and all its descendants are dead.
 type exit struct {
 	ID     uint64 `cbor:"1,keyasint"`
-	Status uint32 `cbor:"2,keyasint"`           // as wait4 gives it
+	Status uint32 `cbor:"2,keyasint"`           // wait status
 	With   bool   `cbor:"3,keyasint,omitempty"` // the probe was killed because its command exited
 	Left   bool   `cbor:"4,keyasint,omitempty"` // descendants outlived the main process
 }
@@ -113,8 +113,8 @@ var (
 	}()
 )
 
-// encodeOrder encodes o. An order that is too large for a message is put in a memory file, whose descriptor the caller
-// sends last and closes; without one it is -1.
+// encodeOrder encodes o. An oversized order goes into a memory file, which the caller must send as
+// the last descriptor and then close. Otherwise memory is -1.
 func encodeOrder(o order) (message []byte, memory int, err error) {
 	message, err = encoder.Marshal(o)
 	if err != nil || len(message) <= maxMessage {
@@ -139,7 +139,8 @@ func encodeOrder(o order) (message []byte, memory int, err error) {
 	return message, memory, err
 }
 
-// decodeOrder decodes a message and its descriptors. It closes the memory file, if there is one, and gives back the rest.
+// decodeOrder decodes a message. It closes the memory file, if any, and returns the other
+// descriptors.
 func decodeOrder(message []byte, fds []int) (order, []int, error) {
 	var o order
 	if err := decoder.Unmarshal(message, &o); err != nil {
