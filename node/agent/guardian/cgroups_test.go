@@ -247,6 +247,9 @@ func TestLimitFileValues(t *testing.T) {
 
 // Each subtest needs its controller to be available.
 func TestLimitsAreEnforced(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	dir := tempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	used := filepath.Join(r.dir, "used")

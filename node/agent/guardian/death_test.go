@@ -19,6 +19,9 @@ import (
 )
 
 func TestP0PortIsRefusedOnlyAfterLastCommandIsGone(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	for _, n := range []int{1, 30} {
 		t.Run(fmt.Sprint(n, " commands"), func(t *testing.T) {
 			dir := t.TempDir()
@@ -89,6 +92,9 @@ func TestGuardianIgnoresSignals(t *testing.T) {
 }
 
 func TestA6GuardianLoss(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	daemon, file := ticker(r.dir, "daemon")
 	bare, bareFile := ticker(r.dir, "daemon", "BARE")
@@ -159,6 +165,9 @@ func TestP1LeftoversDie(t *testing.T) {
 
 // A start gets a result even if the guardian hangs (S14a).
 func TestGuardianThatHangsInStartIsReplaced(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	before := r.shell("exec sleep 1000")
 	r.waitStarted(before)
@@ -181,6 +190,9 @@ func TestGuardianThatHangsInStartIsReplaced(t *testing.T) {
 
 // A stopped guardian can neither report exits nor stop commands.
 func TestStoppedGuardianIsReplaced(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t, func(c *Config) { c.ping = 250 * time.Millisecond })
 	good := r.guardianPID(0)
 	r.waitEnd(r.shell("sleep 1")) // spans several pings
@@ -198,6 +210,9 @@ func TestStoppedGuardianIsReplaced(t *testing.T) {
 }
 
 func TestCloseWithStoppedGuardian(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	p, file := ticker(r.dir, "daemon")
 	r.start(p)

@@ -10,6 +10,9 @@ import (
 
 // An unrequested exit with status 0 gets a hint about the likely cause.
 func TestExitStatusZeroHints(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	for name, c := range map[string]struct {
 		script        string

@@ -20,6 +20,9 @@ import (
 const late = 250 * time.Millisecond
 
 func TestA3EverythingDiesAtDeadline(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	var spawns []agent.Spawn
 	for range 100 {
@@ -103,6 +106,9 @@ func TestA6RenewalAfterTimerExpiryLapses(t *testing.T) {
 }
 
 func TestRenewalsKeepCommandsAlive(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	p, file := ticker(r.dir, "tick")
 	s := r.start(p)
@@ -140,6 +146,9 @@ func TestFenceKillsEverythingAtOnce(t *testing.T) {
 }
 
 func TestA3SecondFenceBacksUpGuardian(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	p, file := ticker(r.dir, "daemon")
 	s := r.start(p)
@@ -175,6 +184,9 @@ func lastDeadline(t *testing.T, dir string) (last int64) {
 }
 
 func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon")

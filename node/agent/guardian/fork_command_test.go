@@ -15,6 +15,9 @@ import (
 
 // A command starts with the attributes in its spec, and they do not leak to the next command.
 func TestInitialProcessAttributes(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	show := func(name string, p Program) string {
 		out := filepath.Join(r.dir, name)

@@ -43,6 +43,9 @@ func needRoot(t *testing.T) {
 }
 
 func TestPIDNamespaceKillsAllWithGuardian(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	needRoot(t)
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
@@ -83,6 +86,9 @@ func TestPIDNamespaceKillsAllWithGuardian(t *testing.T) {
 }
 
 func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	before, _ := os.ReadFile("/proc/self/mounts")
 	needRoot(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

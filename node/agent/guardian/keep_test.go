@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func (r *rig) startKeep(p Program) agent.Spawn {
@@ -25,12 +26,16 @@ func (r *rig) startKeep(p Program) agent.Spawn {
 
 // Both commands have a daemonized descendant with an empty environment.
 func TestFenceSparesOnlyKeepCommands(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	keepProgram, keepFile := ticker(r.dir, "daemon", "BARE")
 	stopProgram, stopFile := ticker(r.dir, "daemon", "BARE")
 	stop, keep := r.start(stopProgram), r.startKeep(keepProgram)
 	keepPID, stopPID := waitTicks(t, keepFile), waitTicks(t, stopFile)
 
+	r.fence = min(r.fence, machine.Stretch(2*time.Second))
 	deadline := r.lease(time.Millisecond)
 	if r.waitEnd(stop); alive(stopPID) {
 		t.Error("the daemon of a stop command survived the fence")
@@ -55,6 +60,9 @@ func TestFenceSparesOnlyKeepCommands(t *testing.T) {
 }
 
 func TestKeepProbesWithoutLease(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	began, ready, probes := filepath.Join(r.dir, "began"), filepath.Join(r.dir, "ready"), filepath.Join(r.dir, "probes")
 	s := r.startKeep(Program{

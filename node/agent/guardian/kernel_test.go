@@ -36,6 +36,9 @@ func execOnOldKernel(role string) {
 }
 
 func TestKernelWithoutPidfdsAndCloseRange(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon", "BARE")

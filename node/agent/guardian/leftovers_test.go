@@ -88,6 +88,9 @@ func (l *nodeProcess) killBoth() {
 
 // An unprivileged node finds all processes that survived its predecessor and guardian (P1, I1).
 func TestRestartKillsAllLeftovers(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	for _, emptied := range []bool{false, true} {
 		t.Run(fmt.Sprint("data directory emptied ", emptied), func(t *testing.T) {
 			user := nobody()

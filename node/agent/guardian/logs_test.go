@@ -36,6 +36,9 @@ func TestOutputGoesToLog(t *testing.T) {
 }
 
 func TestContinuousOutputDoesNotBlockCommand(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t, func(c *Config) {})
 	done := filepath.Join(r.dir, "done")
 	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `head -c 35000000 /dev/zero; echo > $0; exec sleep 1000`, done}})
@@ -185,6 +188,9 @@ func TestBlockedLogIsReported(t *testing.T) {
 
 // A FIFO that is never read stands in for a hung disk.
 func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
 	c := l.of(sup.Key{Supervisor: "pool", Child: "w1"})

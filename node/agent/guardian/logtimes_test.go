@@ -114,6 +114,9 @@ func TestTimestampFileIsBounded(t *testing.T) {
 
 // With lines and writes of random length, each line gets a timestamp and the text is unchanged.
 func TestTimestampsPreserveText(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		l := NewLogs(t.TempDir(), LogConfig{MaxSize: 300_000, MaxFiles: 20}, hclog.NewNullLogger())

@@ -13,6 +13,9 @@ import (
 )
 
 func TestNotifyProtocol(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	cases := []struct {
 		name, script         string

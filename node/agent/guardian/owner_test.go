@@ -35,6 +35,9 @@ func (r *rig) perl(p Program, script string, change ...func(*agent.Spawn)) agent
 
 // A daemon can use its command's child socket, survives other commands and dies with its own.
 func TestDaemonBelongsToItsCommand(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	daemons := map[string]string{
 		"sets its title":    `$0 = "daemon"`,
 		"drops privileges":  `$0 = "daemon"; setuid(65534)`,

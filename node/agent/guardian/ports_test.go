@@ -72,6 +72,9 @@ func TestDialReachesOnlyTheCommand(t *testing.T) {
 }
 
 func TestDialReachesEveryKindOfListener(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r, port := newRig(t), machine.Base(1)+1
 	kinds := [][2]string{
 		{"127.0.0.2", ""},
@@ -130,6 +133,9 @@ func TestDialBurstDoesNotScanProc(t *testing.T) {
 }
 
 func TestStopDrainsConnections(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r, port := newRig(t), machine.Base(1)+1
 	s := r.serve("127.0.0.1", port, "")
 	conn, err := r.Dial(t.Context(), s.Key, s.Inc, port)

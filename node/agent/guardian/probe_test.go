@@ -39,6 +39,9 @@ func sleeper(l *sup.Liveness) Program {
 }
 
 func TestHungCommandIsCrash(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -129,6 +132,9 @@ func TestHungCommandIsCrash(t *testing.T) {
 
 // A stopping command is not probed, and its probes are dead before its exit is reported.
 func TestNoProbeOutlivesItsCommand(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	for name, end := range map[string]func(agent.Spawn){
 		"stopped": stopIn(r, time.Minute),
@@ -223,6 +229,9 @@ func TestExited(t *testing.T) {
 
 // Probes die with the guardian, and probing works again under the next guardian.
 func TestProbesOfLostGuardian(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	l := fastProbe("/bin/sleep", "1000")
 	l.Timeout = 60e9
@@ -246,6 +255,9 @@ func TestProbesOfLostGuardian(t *testing.T) {
 
 // A probe's daemonized descendants are killed, but those of other commands are not.
 func TestProbeDescendantsAreKilled(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	bystander, still := ticker(r.dir, "daemon", "BARE")
 	other := r.start(bystander)

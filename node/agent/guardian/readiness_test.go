@@ -31,6 +31,9 @@ func until(r sup.Ready) *sup.Ready {
 }
 
 func TestStartWaitsForReadiness(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	file := filepath.Join(r.dir, "ready")
 	addr := machine.Addr()
@@ -80,9 +83,12 @@ func TestStartWaitsForReadiness(t *testing.T) {
 }
 
 func TestExitBeforeReady(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	later, short := until(sup.Ready{After: 3600e9}), machine.Stretch(time.Second)
-	for name, c := range map[string]struct {
+	cases := map[string]struct {
 		script string
 		ready  *sup.Ready
 		within time.Duration // init_timeout
@@ -98,9 +104,11 @@ func TestExitBeforeReady(t *testing.T) {
 		"never sends READY=1":          {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET"}},
 		"is stopped":                   {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated"}},
 		"probe is not executable":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/dev/null"}}), 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Unfit: true, Detail: `ready: command "/dev/null" is not executable; chmod +x /dev/null`}},
-	} {
+	}
+	spawns := map[string]agent.Spawn{}
+	for name, c := range cases {
 		r.index++
-		s := spawnOf(r.session, "c", r.index, Program{Command: "/bin/sh", Args: []string{"-c", c.script}, Ready: c.ready})
+		s := spawnOf(r.session, fmt.Sprint("c", r.index), r.index, Program{Command: "/bin/sh", Args: []string{"-c", c.script}, Ready: c.ready})
 		s.MayEnd = c.mayEnd
 		if c.within > 0 {
 			s.InitTimeout = int64(c.within)
@@ -110,6 +118,10 @@ func TestExitBeforeReady(t *testing.T) {
 			await.True(t, name+" runs", func() bool { return r.pid(s) != 0 })
 			c.act(s)
 		}
+		spawns[name] = s
+	}
+	for name, c := range cases {
+		s := spawns[name]
 		e := r.waitEnd(s)
 		c.want.Key, c.want.Inc = e.Key, e.Inc
 		if e != c.want {
@@ -133,6 +145,9 @@ func (r *rig) pid(s agent.Spawn) int {
 
 // A listener that predates the command does not make it ready.
 func TestReadinessIgnoresPriorListeners(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	foreign := httptest.NewServer(http.NotFoundHandler())
 	defer foreign.Close()
 	taken := foreign.Listener.Addr().String()
@@ -153,6 +168,9 @@ func TestReadinessIgnoresPriorListeners(t *testing.T) {
 
 // A replacement without a readiness check must stay up for trialTime to count as started.
 func TestReplacementWithoutReadiness(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	trial := func(p Program, within time.Duration) agent.Spawn {
 		r.index++

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,7 +33,6 @@ func TestMain(m *testing.M) {
 	role, argument, _ := strings.Cut(os.Getenv("ROLE"), ":")
 	switch role {
 	case "":
-		machine.ExitIfShort()
 		os.Exit(machine.Run(m))
 	case "masked": // re-execute with all signals blocked
 		var all unix.Sigset_t
@@ -126,8 +126,8 @@ func ticks(path string) (pid int, last int64, count int) {
 	defer f.Close()
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
-		var n int64
-		if _, err := fmt.Sscan(lines.Text(), &n); err != nil {
+		n, err := strconv.ParseInt(lines.Text(), 10, 64)
+		if err != nil {
 			continue
 		}
 		if pid == 0 {

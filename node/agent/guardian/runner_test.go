@@ -64,6 +64,9 @@ func stopIn(r *rig, d time.Duration) func(agent.Spawn) {
 
 // The stop signal goes to the process group, and shutdown_timeout still applies.
 func TestCustomStopSignal(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	for _, name := range append(sup.StopSignals, "") {
 		t.Run(string(name), func(t *testing.T) {
@@ -94,6 +97,9 @@ func TestCustomStopSignal(t *testing.T) {
 }
 
 func TestStartErrorsSuggestRemedy(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	dir := t.TempDir()
 	write := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)
@@ -179,6 +185,9 @@ func TestIdentityEnvironmentVariables(t *testing.T) {
 }
 
 func TestLongCommandLineArrives(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	args := []string{"-c", `exit $(( $# == 20 && ${#1} == 100000 ? 0 : 1 ))`, "sh"}
 	for range 20 {
@@ -200,6 +209,9 @@ func TestLongCommandLineArrives(t *testing.T) {
 }
 
 func TestDescendantsAreKilledBeforeExitIsReported(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	for _, bare := range [][]string{nil, {"BARE"}} {
 		t.Run(fmt.Sprint("bare", bare), func(t *testing.T) {
@@ -268,6 +280,9 @@ func TestSpawnIsIdempotent(t *testing.T) {
 }
 
 func TestShortCommands(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	const n = 300
 	began := time.Now()
@@ -284,6 +299,9 @@ func TestShortCommands(t *testing.T) {
 }
 
 func TestEarliestStopDeadlineApplies(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	r := newRig(t)
 	for _, timeouts := range [][]time.Duration{{time.Hour, 50 * time.Millisecond}, {50 * time.Millisecond, time.Hour}, {50 * time.Millisecond, -1}} {
 		up := filepath.Join(t.TempDir(), "up")

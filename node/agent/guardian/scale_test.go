@@ -19,6 +19,9 @@ import (
 
 // The size of a command's descriptor table shows how many descriptors its fork had to copy.
 func TestForkDoesNotCopyDescriptorsOfOtherCommands(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	if err := unix.CloseRange(math.MaxInt32, math.MaxInt32, 0); err != nil {
 		t.Skip("close_range is unavailable: ", err)
 	}

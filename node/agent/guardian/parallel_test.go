@@ -1,0 +1,54 @@
+//go:build linux
+
+package guardian
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// envSubprocess is set in the test processes that ranInSubprocess starts.
+const envSubprocess = "SUPNODE_TEST_SUBPROCESS"
+
+// ranInSubprocess runs a slow top-level test in its own process, in parallel with other slow tests,
+// and returns true. In that process it returns false. With -short it skips the test.
+//
+// t.Parallel alone is unsafe here: a fork briefly holds the locks, listeners and executables of all
+// tests in the process, and the goroutine leak check cannot tell tests apart.
+func ranInSubprocess(t *testing.T) bool {
+	t.Helper()
+	if os.Getenv(envSubprocess) != "" {
+		return false
+	}
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	c := exec.Command(testBinary(), "-test.v", "-test.run=^"+t.Name()+"$/"+subtests,
+		"-test.gocoverdir="+flag.Lookup("test.gocoverdir").Value.String())
+	if deadline, ok := t.Deadline(); ok { // time out first, so that the stack traces are logged
+		c.Args = append(c.Args, "-test.timeout="+(time.Until(deadline)*9/10).String())
+	}
+	c.Env = append(os.Environ(), envSubprocess+"=1")
+	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	runtime.LockOSThread() // Pdeathsig fires when this thread exits
+	defer runtime.UnlockOSThread()
+	out, err := c.CombinedOutput()
+	t.Logf("\n%s", out)
+	switch {
+	case err != nil:
+		t.Fatal(err)
+	case strings.Contains(string(out), "--- SKIP: "+t.Name()+" "):
+		t.SkipNow()
+	case !strings.Contains(string(out), "--- PASS: "+t.Name()+" "):
+		t.Fatal("the subprocess did not run the test")
+	}
+	return true
+}
