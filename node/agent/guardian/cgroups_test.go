@@ -144,7 +144,7 @@ func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 		ask := exec.Command("/proc/self/exe")
 		ask.Env = []string{"ROLE=delegated:" + c.dir, "PATH=" + dir + ":/bin:/usr/bin"}
 		ask.SysProcAttr = &syscall.SysProcAttr{Credential: user}
-		if out, err := ask.CombinedOutput(); string(out) != fmt.Sprint(c.delegated) {
+		if out, err := ask.Output(); string(out) != fmt.Sprint(c.delegated) {
 			t.Errorf("%s, systemd says %s: %s %v", c.dir, c.says, out, err)
 		}
 	}

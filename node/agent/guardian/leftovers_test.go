@@ -136,7 +136,7 @@ func TestRestartKillsAllLeftovers(t *testing.T) {
 			c := exec.Command("/proc/self/exe")
 			c.Env = append(os.Environ(), "ROLE=successor:"+data+" "+id)
 			c.SysProcAttr = &syscall.SysProcAttr{Credential: user}
-			if out, err := c.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), " <nil>") {
+			if out, err := c.Output(); err != nil || !strings.HasSuffix(string(out), " <nil>") {
 				t.Errorf("the successor: %s %v", out, err)
 			}
 			for i, pid := range pids {
