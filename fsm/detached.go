@@ -101,21 +101,27 @@ func (s *State) markFinal(sv *supervisor) {
 	if t == nil {
 		return
 	}
-	_, parent := s.parent(sv.record.Name)
-	var declared keySet
+	nested := sv.record.Name != t.Name
+	declared := s.declaredBy(t, sv)
 	for c := range sv.children.all() {
-		final := c.Why == WhyTerminate
-		if !final && (parent != nil || c.Spec.Restart == sup.Temporary) {
-			if declared == nil && parent != nil {
-				declared = keySet{}.add(sv.record.Name, parent.Spec.Supervisor)
-			} else if declared == nil {
-				declared = keySet{}.add(t.Name, t.manifest()).add(t.Name, t.Pending)
-			}
-			final = !declared[c.Key]
-		}
-		if final {
+		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary) && !declared(c.Key) {
 			s.editChild(sv, c).Final = true
 		}
+	}
+}
+
+// declaredBy returns a function that reports whether a manifest declares a child of sv. The parent's
+// spec of sv is not enough: an unfinished or failed apply may have removed the child from it.
+func (s *State) declaredBy(t *tree, sv *supervisor) func(sup.Key) bool {
+	var inParent, inManifests keySet
+	if _, parent := s.parent(sv.record.Name); parent != nil {
+		inParent = keySet{}.add(sv.record.Name, parent.Spec.Supervisor)
+	}
+	return func(k sup.Key) bool {
+		if inManifests == nil && !inParent[k] && !sv.record.simple() { // expanding the whole tree is costly
+			inManifests = keySet{}.add(t.Name, t.manifest()).add(t.Name, t.Pending)
+		}
+		return inParent[k] || inManifests[k]
 	}
 }
 

@@ -100,7 +100,7 @@ func (s *State) activate(key string, req *Activate) Result {
 	case len(c.Waiters) >= MaxQueue:
 		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
 	}
-	s.await(sv, c, key, false)
+	s.retryPlacement(s.await(sv, c, key, false)) // the leader reports a lack of nodes only once
 	return Result{Status: Pending}
 }
 
