@@ -140,7 +140,7 @@ func TestFullQueueIsBusy(t *testing.T) {
 	if r := a.Results[0]; r.Status != Refused || r.Problem.Code != sup.CodeBusy || r.Problem.Bound != MaxQueue {
 		t.Fatalf("result is %+v", r)
 	}
-	w.settle()
+	w.startAll()
 	a = w.apply(c)
 	if a.Results[0].Status != Pending {
 		t.Fatalf("result is %+v", a.Results[0])
@@ -268,7 +268,7 @@ func TestCheckpointsAreBounded(t *testing.T) {
 		children = append(children, child(id(i), sup.Permanent))
 	}
 	w.ask(Command{StartSupervisor: &StartSupervisor{Spec: spec("pool", children...)}})
-	w.settle()
+	w.startAll()
 	state := make([]byte, MaxCheckpoint) // shared, to avoid allocating 64 MiB
 	keep := func(i int, want sup.Code) {
 		t.Helper()

@@ -20,7 +20,7 @@ func TestNamesAreBounded(t *testing.T) {
 		full.Children = append(full.Children, c)
 	}
 	w.apply(Command{StartSupervisor: &StartSupervisor{Spec: full}})
-	w.settle()
+	w.startAll()
 	seen, after := 0, ""
 	for more := true; more; {
 		var page []Named

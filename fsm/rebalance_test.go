@@ -125,7 +125,7 @@ func TestRebalanceVisitsChildOncePerNode(t *testing.T) {
 		sp.Children = append(sp.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprintf("w%04d", i)), Behavior: "job"})
 	}
 	s.apply(Command{StartSupervisor: &StartSupervisor{Spec: sp.WithDefaults(), Home: "n1"}})
-	s.settle()
+	s.startAll()
 	s.register("n2", "other") // always the least loaded
 	s.register("n3", "job")
 	looks := testing.AllocsPerRun(1, func() { // each failed check allocates a reason

@@ -178,6 +178,24 @@ func (w *world) settle() {
 	}
 }
 
+// startAll completes all inits with one entry per round. Unlike settle, which checks the state after
+// every report, it is cheap for thousands of children.
+func (w *world) startAll() {
+	w.t.Helper()
+	for {
+		var reports []Command
+		for _, m := range w.s.members {
+			for _, c := range m.matching(func(c *Child) bool { return c.Phase == Placed }) {
+				reports = append(reports, Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportRunning}})
+			}
+		}
+		if len(reports) == 0 && !w.overlooked() {
+			return
+		}
+		w.apply(reports...)
+	}
+}
+
 // reboot replaces the state by what its snapshot holds.
 func (w *world) reboot() {
 	w.t.Helper()
