@@ -39,19 +39,24 @@ var _ = addFeature(feature{
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)
 	t := g.s.trees.get(appName)
-	if t.manifest() == nil {
+	manifest := t.manifest()
+	if manifest == nil {
 		return nil
 	}
 	protected := storedCheckpoints(g.s)
 	for k := range protected {
-		if !g.isPermanentPath(t.manifest(), k, e) {
+		if !g.isPermanentPath(manifest, k, e) {
 			delete(protected, k)
 		}
 	}
 	rec, since := g.s.Supervisor(appName), g.s.history.newest
 	live := rec.Status == sup.StatusRunning
 	resets := !live && !t.inherits() && !rec.Exceeded // a start from a manifest begins without checkpoints
-	last := t.Revisions[len(t.Revisions)-1].Number
+	if !t.inherits() && (rec.starting() || rec.stopping() && rec.Op.Problem != nil) {
+		// A start that fails discards the checkpoints that it saved, and restores the shelved ones.
+		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.get(k) == nil })
+	}
+	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
 	return func(Applied) {
 		now, after := g.s.trees.get(appName), storedCheckpoints(g.s)
 		for k := range after {
@@ -72,13 +77,31 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			case emitted(sup.EventCheckpointsEvicted):
 			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):
 			case (resets || live) && emitted(sup.EventSupervisorStarted):
-			case resets && rec.stopping() && rec.Op.Problem != nil, resets && rec.starting(): // saved by a start that failed
 			case now != nil && (slices.ContainsFunc(now.Revisions, omits) || now.Revisions[0].Number > last+1):
+			case now != nil && g.exitedAsTemporary(k, e, pending, now.Pending):
 			default:
 				g.Fatalf("%s lost its checkpoint", k)
 			}
 		}
 	}
+}
+
+// exitedAsTemporary reports whether a child on k's path is gone after one of the given manifests,
+// or one in e, made it temporary. A single entry can do both.
+func (g *scenario) exitedAsTemporary(k sup.Key, e Entry, manifests ...*sup.Spec) bool {
+	for _, c := range e.Commands {
+		if c.ApplyManifest != nil {
+			manifests = append(manifests, &c.ApplyManifest.Spec)
+		}
+	}
+	for _, m := range manifests {
+		for at, nested := k, m != nil; nested; at, nested = at.Supervisor.Parent() {
+			if spec := findSpec(m, at); spec != nil && spec.Restart == sup.Temporary && g.s.Child(at) == nil {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func storedCheckpoints(s *State) keySet {

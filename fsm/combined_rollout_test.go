@@ -47,14 +47,25 @@ var _ = addFeature(feature{
 			return &Command{Move: &Move{Key: c.Key, Inc: c.Inc, Force: g.oneIn(8), Unfit: g.oneIn(8)}}
 		}),
 	},
-	progress: func(g *scenario) *Command {
-		for _, c := range g.slots(func(c *Child) bool { return c.Spec.IsJob() && g.s.available(c, 0) }) {
-			return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitNormal}}
-		}
-		return nil
-	},
+	progress:  finishJob,
 	invariant: turnsWithinLimit,
 })
+
+// finishJob lets a running job exit. A significant job shuts its supervisor down, which a parent may
+// restart forever (S38); an operator eventually terminates such a subtree.
+func finishJob(g *scenario) *Command {
+	const maxShutdowns = 30
+	for _, c := range g.slots(func(c *Child) bool { return g.s.available(c, 0) && c.Spec.IsJob() }) {
+		rec := g.s.Supervisor(c.Key.Supervisor)
+		if subtree, nested := rec.Name.Parent(); nested && c.Spec.Significant && rec.Spec.AutoShutdown.Stops(false) {
+			if g.jobShutdowns++; g.jobShutdowns%maxShutdowns == 0 {
+				return g.request(Command{TerminateChild: &TerminateChild{Key: subtree}})
+			}
+		}
+		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitNormal}}
+	}
+	return nil
+}
 
 // turnsWithinLimit checks that an entry which gives a running replica a turn leaves the set with
 // no more turns than any manifest allows (S51).

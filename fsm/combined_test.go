@@ -58,15 +58,9 @@ func addFeature(f feature) bool {
 // checks the invariants; it also compares a replica that restarts from snapshots, and verifies that
 // every operation finishes once faults stop. A failure prints a minimized log.
 func TestCombinedFeatures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("its coverage check needs a full random search")
-	}
-	seeds := uint64(400)
-	if machine.Long() {
-		seeds = 4000
-	}
+	seeds := searchSize[uint64](0, 400, 4000)
 	var covered coverage
-	if *combinedSeed == 1 { // other ranges may miss a rare command by chance
+	if *combinedSeed == 1 && !testing.Short() { // other ranges may miss a rare command by chance
 		covered = coverage{}
 	}
 	for _, seed := range regressionSeeds {
@@ -86,8 +80,19 @@ func TestCombinedFeatures(t *testing.T) {
 	t.Logf("%d scenarios", n)
 }
 
+// searchSize returns the size of a random search under -short, by default, or in a long run.
+func searchSize[T any](short, normal, long T) T {
+	switch {
+	case testing.Short():
+		return short
+	case machine.Long():
+		return long
+	}
+	return normal
+}
+
 // regressionSeeds have failed in long runs.
-var regressionSeeds = []uint64{12239}
+var regressionSeeds = []uint64{12239, 403355, 1000508, 1001598, 1013527, 1016699}
 
 func checkScenario(t *testing.T, seed uint64, covered coverage) {
 	if _, failure := runScenario(seed, nil, covered); failure != "" {
@@ -105,7 +110,8 @@ type scenario struct {
 	replica *State
 	covered coverage
 
-	terminating keySet // see trackTerminations
+	terminating  keySet // see trackTerminations
+	jobShutdowns int    // see finishJob
 }
 
 // scenarioFailure is the panic value of a failed assertion.
@@ -218,12 +224,19 @@ func (g *scenario) submit(delay time.Duration, commands ...*Command) {
 	}
 }
 
-// compareReplica replays the log on the replica, compares it, and restarts it from a snapshot.
-func (g *scenario) compareReplica() {
-	for _, b := range g.log[g.replica.index:] {
+// replayOn applies the entries that a replica has not seen.
+func (g *scenario) replayOn(replica *State) {
+	for _, b := range g.log[replica.index:] {
 		e, _ := Decode(b) // commit has decoded it before
-		g.replica.Apply(g.replica.index+1, e)
+		replica.Apply(replica.index+1, e)
 	}
+}
+
+// compareReplica replays the log on the replica, compares it, and restarts it from a snapshot.
+// About half of the replays run without the rollout index.
+func (g *scenario) compareReplica() {
+	g.replica.fullScans = g.s.index%2 == 0
+	g.replayOn(g.replica)
 	want := snapshot(g, g.s)
 	if !bytes.Equal(want, snapshot(g, g.replica)) {
 		g.Fatal("a replica restored from an earlier snapshot has diverged")

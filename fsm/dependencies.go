@@ -115,8 +115,8 @@ func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 // whose dependencies have gone down since, as happens when the whole cluster restarts.
 func (s *State) gateStarts(sv *supervisor) {
 	deps := s.dependenciesOf(sv)
-	for _, c := range slices.Collect(sv.children.all()) {
-		if !c.Due && !c.Wants {
+	for _, c := range slices.Clone(sv.unsettledFrom(0)) {
+		if c == nil || !c.Due && !c.Wants {
 			continue
 		}
 		if c = sv.children.get(c.Key.Child); c == nil { // an earlier failure may have changed it

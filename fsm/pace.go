@@ -12,8 +12,12 @@ import (
 
 // needsPacing reports whether a supervisor has work that paceSupervisor may advance.
 func (sv *supervisor) needsPacing() bool {
-	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() ||
-		!sv.record.Spec.Strategy.InOrder() && (sv.dues > 0 || sv.wants > 0 && sv.replicas.dependents > 0)
+	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts()
+}
+
+// hasGatedStarts reports whether an unplaced child may have to wait for its dependencies.
+func (sv *supervisor) hasGatedStarts() bool {
+	return !sv.record.Spec.Strategy.InOrder() && (sv.dues > 0 || sv.wants > 0 && sv.replicas.dependents > 0)
 }
 
 // trackPacing registers a supervisor for pace if necessary.
@@ -48,7 +52,7 @@ func (s *State) paceSupervisor(sv *supervisor) {
 	if sv.record.hasSteps() {
 		s.advanceRollout(sv)
 	}
-	if !sv.record.Spec.Strategy.InOrder() && sv.dues+sv.wants > 0 {
+	if sv.hasGatedStarts() {
 		s.gateStarts(sv)
 	}
 }

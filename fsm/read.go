@@ -109,7 +109,7 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	if sv.record.stopsTogether() || sv.inRollingUpdate() {
 		from = 0
 	}
-	for _, c := range sv.from(max(from, 1) - 1) {
+	for _, c := range sv.unsettledFrom(max(from, 1) - 1) {
 		switch {
 		case c == nil:
 		case c.inStep(StepNested) && hangs == nil:

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -76,6 +75,9 @@ func (x *replicaIndex) update(c *Child, by int) {
 // storeSpec replaces the spec of a child without other effects.
 func (s *State) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = s.editChild(sv, c)
+	if c.inStep(StepQueued) {
+		sv.steps = nil
+	}
 	sv.replicas.remove(c)
 	c.Spec = spec
 	sv.replicas.add(c)
@@ -107,10 +109,12 @@ func (s *State) releaseTurns(sv *supervisor) {
 	var holders []*Child
 	for _, ids := range sv.replicas.turns { // any order: sorted below
 		for id := range ids { // any order: sorted below
-			holders = append(holders, sv.children.get(id))
+			if c := sv.children.get(id); c.Turn.Suspended || !s.awaitsReport(c) {
+				holders = append(holders, c)
+			}
 		}
 	}
-	slices.SortFunc(holders, func(a, b *Child) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortFunc(holders, byStartOrder)
 	for _, c := range holders {
 		c = s.revertDisconnected(sv, c)
 		switch t := *c.Turn; {
@@ -122,6 +126,11 @@ func (s *State) releaseTurns(sv *supervisor) {
 			s.setTurn(sv, c, &t)
 		}
 	}
+}
+
+// awaitsReport reports whether a child is starting or stopping on a live node.
+func (s *State) awaitsReport(c *Child) bool {
+	return c.Node != "" && c.Phase != Running && !c.Disconnected() && !s.unreachable(c)
 }
 
 // isDown reports whether a child has exited or was stopped, and is not going to start by itself.
@@ -236,6 +245,6 @@ func (s *State) Replicas(set sup.Key) (members []*Child) {
 			members = append(members, sv.children.get(id))
 		}
 	}
-	slices.SortFunc(members, func(a, b *Child) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortFunc(members, byStartOrder)
 	return members
 }

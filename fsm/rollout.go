@@ -275,8 +275,9 @@ func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 	if !sv.record.rolling() {
 		return i
 	}
-	for c := range sv.children.all() {
+	for _, c := range sv.unsettledFrom(0) {
 		switch {
+		case c == nil:
 		case c.inStep(StepNested) && s.subtree(c).record.rolling():
 			for _, id := range s.rolloutInfo(s.subtree(c)).Current {
 				i.Current = append(i.Current, nestedID(c.Key.Child, id))

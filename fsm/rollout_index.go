@@ -2,83 +2,142 @@ package fsm
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // stepIndex lets a rollout advance without visiting every child at every entry. It is derived on
-// demand and only narrows the search, so a restored replica makes the same decisions.
+// demand and only narrows the search, so a restored replica makes the same decisions. It is
+// discarded when the manifest or the spec of a queued child changes.
 type stepIndex struct {
-	// watched has at least the children that hold a turn or are queued and not running. editChild
-	// adds to it.
-	watched   map[sup.ChildID]struct{}
-	queueFrom uint64 // no child with a lower Order is queued
-	parallel  int    // at least the largest explicit max_parallel of a queued child
-	gated     bool   // the manifest being applied has dependencies
+	// watched has at least the unsettled children. editChild adds to it.
+	watched map[sup.ChildID]struct{}
+	// queue has at least the queued children, in start order, split into runs with the same limits.
+	queue [][]sup.ChildID
+	// after has the dependencies of the specs being rolled out, and afterDone is set once the
+	// rollout has no work left on any of them.
+	after     map[sup.ChildID]bool
+	afterDone bool
 }
 
+// indexSteps returns the index of the running rollout, building it if necessary.
 func (sv *supervisor) indexSteps() *stepIndex {
-	if sv.steps == nil {
-		sv.steps = &stepIndex{watched: map[sup.ChildID]struct{}{}}
-		sv.steps.gated = sv.inRollingUpdate() &&
-			slices.ContainsFunc(sv.record.Op.Next.Children, func(c sup.ChildSpec) bool { return len(c.After) > 0 })
-		for c := range sv.children.all() {
-			sv.steps.watched[c.Key.Child] = struct{}{}
-		}
+	if sv.steps != nil {
+		return sv.steps
 	}
-	return sv.steps
+	x := &stepIndex{watched: map[sup.ChildID]struct{}{}, after: map[sup.ChildID]bool{}}
+	for _, spec := range sv.targetSpecs() {
+		x.addDependencies(spec.After)
+	}
+	var last *Child
+	for c := range sv.children.all() {
+		if c.unsettled() {
+			x.watched[c.Key.Child] = struct{}{}
+		}
+		if !c.inStep(StepQueued) {
+			continue
+		}
+		if sv.record.restarting() {
+			x.addDependencies(c.Spec.After)
+		}
+		if last == nil || !sameLimits(last, c) {
+			x.queue = append(x.queue, nil)
+		}
+		run := &x.queue[len(x.queue)-1]
+		*run, last = append(*run, c.Key.Child), c
+	}
+	sv.steps = x
+	return x
 }
 
-// advanceUngated is advanceRollout for children that do not depend on each other.
-func (s *State) advanceUngated(sv *supervisor) {
-	r, x := &rolloutScan{dependencies: s.dependenciesOf(sv)}, sv.steps
-	failing := r.scanWatched(x)
-	queue := sv.from(max(x.queueFrom, 1) - 1)
-	for len(queue) > 0 && (queue[0] == nil || !queue[0].inStep(StepQueued)) {
-		if queue[0] != nil {
-			x.queueFrom = queue[0].Order
-		}
-		queue = queue[1:]
+func (x *stepIndex) addDependencies(ids []sup.ChildID) {
+	for _, id := range ids {
+		x.after[id] = true
 	}
-	if len(queue)+r.active+r.suspended == 0 {
+}
+
+// sameLimits reports whether two queued children share their set and max_parallel. Comparing at two
+// counts distinguishes the default from every explicit value.
+func sameLimits(a, b *Child) bool {
+	p, q := a.Step.Update, b.Step.Update
+	return a.Spec.ReplicaOf == b.Spec.ReplicaOf &&
+		p.Parallel(0) == q.Parallel(0) && p.Parallel(sup.MaxCount) == q.Parallel(sup.MaxCount)
+}
+
+// unsettled reports whether c is being replaced, starting or stopping, or is down and subject to a
+// turn or to its dependencies.
+func (c *Child) unsettled() bool {
+	if c.Turn != nil || c.Part != 0 {
+		return true
+	}
+	if c.Phase == Unplaced {
+		return c.inStep(StepQueued) || c.Due || c.Wants && len(c.Spec.After) > 0
+	}
+	return c.Phase != Running
+}
+
+// unsettledFrom is like from, but may omit settled children. It is safe for readers.
+func (sv *supervisor) unsettledFrom(order uint64) (children []*Child) {
+	if sv.steps == nil {
+		return sv.from(order)
+	}
+	for id := range sv.steps.watched { // any order: sorted below
+		if c := sv.children.get(id); c != nil && c.Order > order {
+			children = append(children, c)
+		}
+	}
+	slices.SortFunc(children, byStartOrder)
+	return children
+}
+
+func byStartOrder(a, b *Child) int { return cmp.Compare(a.Order, b.Order) }
+
+// advanceIndexed is the fast path of advanceRollout. It returns false, having changed no record, if
+// a dependency may hold back a turn.
+func (s *State) advanceIndexed(sv *supervisor) bool {
+	r, x := &rolloutScan{dependencies: s.dependenciesOf(sv)}, sv.indexSteps()
+	failing, moving := r.scanWatched(x)
+	if !r.gatesOpen(x) {
+		return false
+	}
+	if x.trimQueue(sv); len(x.queue)+r.active+r.suspended == 0 {
 		s.finishSteps(sv)
-		return
+		return true
 	}
 	r.offerTurns(failing...)
 	var disconnected []*Child
-	for _, c := range queue {
-		if r.active >= max(sv.maxConcurrent(), x.parallel, 1) {
-			return
-		}
-		if c != nil && c.inStep(StepQueued) {
-			c = sv.children.get(c.Key.Child) // a turn may have reallocated the rows
-		}
-		switch {
-		case c == nil || !c.inStep(StepQueued):
-		case s.unreachable(c):
-			disconnected = append(disconnected, c)
-		case c.Phase == Running:
-			r.offerTurns(c)
+nextRun:
+	for _, run := range x.queue {
+		for _, id := range run {
+			switch c := sv.children.get(id); {
+			case c == nil || !c.inStep(StepQueued):
+			case r.atOverallLimit(c), r.active > 0 && !moving && c.Spec.ReplicaOf != "" && sv.freeTurns(c) <= 0:
+				continue nextRun // mayBegin would refuse its running and disconnected children
+			case s.unreachable(c):
+				disconnected = append(disconnected, c)
+			case c.Phase == Running:
+				r.offerTurns(c)
+			}
 		}
 	}
 	r.offerTurns(disconnected...)
+	return true
 }
 
-// scanWatched counts the turns and returns the queued children that are reachable but not running.
-func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child) {
-	edited := x.watched
-	x.watched = map[sup.ChildID]struct{}{}
-	for id := range edited { // any order: the result is counted or sorted
+// scanWatched counts the turns and stops watching settled children. It returns the queued children
+// that are reachable but not running, and whether a queued child could reuse the turn of a move.
+func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) {
+	before := len(x.watched)
+	for id := range x.watched { // any order: the result is counted or sorted
 		switch c := r.sv.children.get(id); {
-		case c == nil || c.Step == nil || c.inStep(StepDone):
-			continue
+		case c == nil || !c.unsettled():
+			delete(x.watched, id)
+		case c.Step == nil || c.inStep(StepDone):
 		case c.inStep(StepQueued):
-			x.queueFrom, x.parallel = min(x.queueFrom, c.Order), max(x.parallel, c.Step.Update.Parallel(0))
-			if c.Phase == Running {
-				continue
-			}
-			if !r.s.unreachable(c) {
+			moving = moving || c.Turn != nil && !c.Turn.Suspended
+			if c.Phase != Running && !r.s.unreachable(c) {
 				failing = append(failing, c)
 			}
 		case c.Turn.Suspended:
@@ -86,8 +145,56 @@ func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child) {
 		default:
 			r.active++
 		}
-		x.watched[id] = struct{}{}
 	}
-	slices.SortFunc(failing, func(a, b *Child) int { return cmp.Compare(a.Order, b.Order) })
-	return failing
+	if len(x.watched) < before/2 { // maps never shrink, and iteration takes time for their capacity
+		x.watched = maps.Collect(maps.All(x.watched))
+	}
+	slices.SortFunc(failing, byStartOrder)
+	return failing, moving
+}
+
+// trimQueue makes every run begin with a queued child.
+func (x *stepIndex) trimQueue(sv *supervisor) {
+	queued := func(id sup.ChildID) bool {
+		c := sv.children.get(id)
+		return c != nil && c.inStep(StepQueued)
+	}
+	runs := x.queue[:0]
+	for _, run := range x.queue {
+		if i := slices.IndexFunc(run, queued); i >= 0 {
+			runs = append(runs, run[i:])
+		}
+	}
+	x.queue = runs
+}
+
+// gatesOpen reports whether every dependency is finished and ready.
+func (r *rolloutScan) gatesOpen(x *stepIndex) bool {
+	if !x.afterDone && len(x.after) > 0 && r.hasWorkOn(x.after) {
+		return false
+	}
+	x.afterDone = true
+	for id := range x.after { // any order: all must be ready
+		if r.get(id).state != depReady {
+			return false
+		}
+	}
+	return true
+}
+
+// hasWorkOn reports whether the rollout has yet to replace, remove or add a child with one of the
+// given manifest IDs.
+func (r *rolloutScan) hasWorkOn(ids map[sup.ChildID]bool) bool {
+	unfinished := func(c *Child) bool { return c.Step != nil && !c.inStep(StepDone) || c.Part == PartGone }
+	for c := range r.sv.children.all() {
+		if unfinished(c) && ids[c.Spec.ManifestID()] {
+			return true
+		}
+	}
+	for _, spec := range r.sv.targetSpecs() {
+		if c := r.sv.children.get(spec.ID); ids[spec.ManifestID()] && (c == nil || unfinished(c)) {
+			return true
+		}
+	}
+	return false
 }

@@ -114,38 +114,3 @@ func TestRolloutRules(t *testing.T) {
 		})
 	}
 }
-
-// BenchmarkRolloutEntry measures what pacing adds to every entry while a large set is rolled.
-func BenchmarkRolloutEntry(b *testing.B) {
-	w := largeRollout(b)
-	for b.Loop() {
-		w.s.Apply(w.s.Index()+1, Entry{Commands: []Command{{Tick: &Tick{}}}})
-	}
-}
-
-func largeRollout(b testing.TB) *world {
-	const children = `{"id": "web", "command": "/$V", "count": 10000}`
-	w := newWorld(b)
-	w.register("n1", "exec")
-	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(b, children, "v1")}})
-	var started []Command
-	for c := range w.s.On("n1") {
-		started = append(started, Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportRunning}})
-	}
-	w.s.Apply(w.s.Index()+1, Entry{Commands: started})
-	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(b, children, "v2")}})
-	if !w.s.Supervisor("app").rolling() {
-		b.Fatal("no rollout is running")
-	}
-	return w
-}
-
-func TestRolloutEntryDoesNotVisitEveryChild(t *testing.T) {
-	w := largeRollout(t)
-	// Visiting this record panics: it claims a turn that it does not have.
-	w.s.Child(key("app", "web.9000")).Step = &Step{State: StepActive}
-	w.s.Apply(w.s.Index()+1, Entry{Commands: []Command{{Tick: &Tick{}}}})
-	if n := len(w.s.supervisors.get("app").steps.watched); n != sup.MaxAtOnce {
-		t.Errorf("%d children are watched, want the %d that hold a turn", n, sup.MaxAtOnce)
-	}
-}

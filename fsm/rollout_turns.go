@@ -19,8 +19,7 @@ type rolloutScan struct {
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
 func (s *State) advanceRollout(sv *supervisor) {
-	if !sv.record.Spec.Strategy.InOrder() && sv.replicas.dependents == 0 && !sv.indexSteps().gated {
-		s.advanceUngated(sv)
+	if !sv.record.Spec.Strategy.InOrder() && !s.fullScans && s.advanceIndexed(sv) {
 		return
 	}
 	r := s.scanRollout(sv)
@@ -52,13 +51,18 @@ func (r *rolloutScan) offerTurns(queued ...*Child) {
 	}
 }
 
+// targetSpecs returns the children of the manifest that is being applied in turns, if any.
+func (sv *supervisor) targetSpecs() []sup.ChildSpec {
+	if !sv.inRollingUpdate() {
+		return nil
+	}
+	return sv.record.Op.Next.Children
+}
+
 func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 	r := &rolloutScan{dependencies: s.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
 	needed, heirs := map[sup.ChildID]bool{}, map[sup.ChildID]bool{}
-	var next []sup.ChildSpec
-	if sv.inRollingUpdate() {
-		next = sv.record.Op.Next.Children
-	}
+	next := sv.targetSpecs()
 	for i := range next {
 		for _, id := range next[i].After {
 			needed[id] = true
@@ -165,12 +169,17 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 		return r.active+r.suspended == 0 && !s.isLost(c)
 	case c.isDown(), c.Phase != Running && (c.Step.Urgent || c.Turn != nil):
 		return true
-	case r.active >= max(sv.maxConcurrent(), c.Step.Update.Parallel(0)):
+	case r.atOverallLimit(c):
 		return false
 	case c.Spec.ReplicaOf == "":
 		return true
 	}
 	return sv.freeTurns(c) > 0 && (s.scalesDown(sv, c) || s.awaitedSibling(sv, c) == nil)
+}
+
+// atOverallLimit reports whether the supervisor's limit on turns (S49) holds back the queued child c.
+func (r *rolloutScan) atOverallLimit(c *Child) bool {
+	return r.active >= max(r.sv.maxConcurrent(), c.Step.Update.Parallel(0))
 }
 
 // scalesDown reports whether an apply removes a replica rather than updating or renaming its set.

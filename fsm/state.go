@@ -47,6 +47,8 @@ type State struct {
 	paced   []*supervisor // supervisors that may need pacing
 	staged  orderedMap[string, staged]
 
+	fullScans bool // disables stepIndex, so that tests can compare the results
+
 	trees     orderedMap[sup.Name, tree] // by top-level supervisor
 	evictable int64                      // bytes that count towards retained_bytes
 
