@@ -3,6 +3,7 @@ package supnodetest_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var Where = actor.DefineCall[struct{}, string]("where")
@@ -34,8 +36,12 @@ func pool(children ...string) supervisor.Options {
 	return o
 }
 
+func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
+
 // All children recover after each kind of node failure.
 func TestInProcessCluster(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
 	began := time.Now()
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
 	t.Logf("started in %s", time.Since(began))
@@ -91,6 +97,7 @@ func sum() actor.Behavior {
 // A checkpoint survives the loss of its node, the loss of the leader and a manual restart. An
 // operator can overwrite it.
 func TestRule_S60_CheckpointFollowsTheActor(t *testing.T) {
+	t.Parallel()
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(sum()))
 	through := c.Follower()
 	var lost supervisor.NodeName
@@ -132,6 +139,7 @@ func TestRule_S60_CheckpointFollowsTheActor(t *testing.T) {
 
 // A behavior starts others through the cluster that it runs in.
 func TestBehaviorUsesCluster(t *testing.T) {
+	t.Parallel()
 	var start = actor.DefineCall[string, string]("start")
 	b := actor.New("parent", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
 	actor.OnCall(b, start, func(c *actor.Context, _ struct{}, name string) (string, error) {
@@ -157,6 +165,7 @@ func TestBehaviorUsesCluster(t *testing.T) {
 // Without a majority, a node starts but is not ready. A node that left rejoins with its changed
 // configuration.
 func TestNodesLeaveAndJoinAgain(t *testing.T) {
+	t.Parallel()
 	c := supnodetest.Start(t, 3, supnodetest.Agents(1))
 	if err := c.Node("n3").Leave(t.Context()); err != nil {
 		t.Fatal(err)
@@ -198,6 +207,7 @@ func (w *recordingTB) Cleanup(f func()) {
 
 // Cleanups run in reverse order, and a node must stop before its directory is removed.
 func TestNodesStopBeforeTheirDataIsRemoved(t *testing.T) {
+	t.Parallel()
 	w := &recordingTB{TB: t}
 	supnodetest.New(w, 1)
 	if want := []string{"TempDir", "Cleanup"}; !slices.Equal(w.asked, want) {
@@ -216,6 +226,7 @@ func (f *failing) Failed() bool                 { return f.failed }
 func (f *failing) Logf(format string, a ...any) { fmt.Fprintf(&f.said, format, a...) }
 
 func TestFailurePrintsNodeLogs(t *testing.T) {
+	t.Parallel()
 	var f failing
 	t.Run("cluster", func(t *testing.T) {
 		f.TB = t

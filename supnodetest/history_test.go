@@ -10,6 +10,7 @@ import (
 
 // Each step uses another node, so that requests and manifests also cross the node port.
 func TestHistoryThroughEveryNode(t *testing.T) {
+	t.Parallel()
 	c, ctx := supnodetest.Start(t, 3), t.Context()
 	noError := func(err error) {
 		t.Helper()

@@ -12,6 +12,7 @@ import (
 // A name resolves from every node, even after its child moves. An apply reassigns it without a
 // restart.
 func TestRule_S43_NameResolvesToChild(t *testing.T) {
+	t.Parallel()
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
 	o := pool("w1", "w2")
 	o.Children[0].Names = []string{"scheduler"}

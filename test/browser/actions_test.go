@@ -113,6 +113,7 @@ func singleAt(t *testing.T, at, supervisor string, tokens ...admin.Token) (url s
 }
 
 func TestLoginRolesAndLogout(t *testing.T) {
+	t.Parallel()
 	viewer, operator := admin.NewToken("wall", admin.Viewer, "v-secret"), admin.NewToken("ops", admin.Operator, "o-secret")
 	url, tokens := single(t, viewer, operator)
 	b := open(t, url+"#/supervisor/pool")
@@ -158,6 +159,7 @@ func (b *tab) has(text string) bool {
 }
 
 func TestCrossOriginRequestsAreRejected(t *testing.T) {
+	t.Parallel()
 	url, _ := single(t)
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<title>other</title>") }))
 	defer other.Close()
@@ -184,6 +186,7 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 }
 
 func TestFailoverSummary(t *testing.T) {
+	t.Parallel()
 	url, _ := single(t)
 	b := open(t, url)
 	b.sees("h1", "Cluster is healthy")
@@ -208,6 +211,7 @@ func TestFailoverSummary(t *testing.T) {
 }
 
 func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
+	t.Parallel()
 	url, _ := single(t)
 	b := open(t, url)
 	b.sees("h1", "Cluster is healthy")

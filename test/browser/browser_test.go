@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 	}
 	os.Setenv(asSupnode, "1") // for the processes of clusters
 	machine.ExitIfShort()
+	machine.Parallel = 3 // tests that need the keyboard focus or measure frames run alone
 	os.Exit(machine.Run(m))
 }
 
@@ -101,6 +102,7 @@ const (
 )
 
 func TestOverviewShowsCrashLoop(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1m", "exceeded": "wait"},
 		"children": [`+command("web-1", works)+`, `+command("web-2", works)+`]}`)
@@ -131,6 +133,7 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 }
 
 func TestFailedSupervisorShowsCause(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	b := open(t, c.page("n1"))
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "restart_intensity": {"max_restarts": 1, "within": "1m"}, "children": [`+command("web", works)+`, `+command("mail", "sleep 0.5; "+fails)+`]}`)

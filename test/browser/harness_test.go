@@ -13,6 +13,7 @@ import (
 // The jepsen-lite report opens from a file, fits any screen, and shows each violation with its time
 // and fault.
 func TestChaosReportPage(t *testing.T) {
+	t.Parallel()
 	h, err := history.Load(filepath.Join("..", "jepsen-lite", "page", "testdata", "twice"))
 	if err != nil {
 		t.Fatal(err)

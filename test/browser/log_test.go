@@ -9,6 +9,7 @@ import (
 )
 
 func TestOutputIsEscaped(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 2, "within": "10m", "exceeded": "wait"}, "children": [`+
 		command("odd", `echo "on $SUPNODE_NODE"; printf 'loaded 10%%\rloaded 99%%\r\n\033[1;31mERROR\033[0m \007cannot bind \342\200\256desrever <b>x</b>\n' >&2; exit 1`)+`]}`)

@@ -34,6 +34,7 @@ func proxied(t *testing.T, target string, intercept func(http.ResponseWriter, *h
 }
 
 func TestEditRollBackAndResumeBehindProxy(t *testing.T) {
+	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [{"id": "db", "names": ["primary"], "command": "/bin/sleep", "args": ["777"]},
 		{"id": "jobs", "supervisor": {"children": [`+command("w", works)+`]}}]}`)
@@ -84,6 +85,7 @@ func TestEditRollBackAndResumeBehindProxy(t *testing.T) {
 }
 
 func TestScaleAndCancelRollout(t *testing.T) {
+	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [{"id": "web", "count": 2, "command": "/bin/sleep", "args": ["1000"]}]}`)
 	b := open(t, c.page("n1")+"#/supervisor/app")
@@ -108,6 +110,7 @@ func TestScaleAndCancelRollout(t *testing.T) {
 }
 
 func TestFailedWriteIsRetriedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
 	target, _ := single(t)
 	keys := make(chan string, 100)
 	b := open(t, proxied(t, target, func(w http.ResponseWriter, r *http.Request) bool {

@@ -19,6 +19,7 @@ import (
 )
 
 func TestHandles(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, from := range f.origins[1:] {
 		t.Run("methods/"+from.name, func(t *testing.T) { f.checkMethods(t, from) })
@@ -107,6 +108,7 @@ func (f *fixture) checkMethods(t *testing.T, from origin) {
 }
 
 func TestNodeAndActorsLogToSlog(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -47,6 +47,7 @@ func (f *fixture) newPair(t *testing.T, from origin, shape string) *pair {
 }
 
 func TestLocationDoesNotChangeMeaning(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var pairs []*pair
 	for _, from := range f.origins {

@@ -25,7 +25,10 @@ func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
 	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "deployments.md"} {
-		t.Run(page, func(t *testing.T) { runPage(t, filepath.Join("..", "..", "docs", page), bin) })
+		t.Run(page, func(t *testing.T) {
+			t.Parallel()
+			runPage(t, filepath.Join("..", "..", "docs", page), bin)
+		})
 	}
 }
 
@@ -37,11 +40,7 @@ func build(t *testing.T) string {
 			t.Skipf("%s is not installed (util-linux, iproute2 and procps have what the pages use)", tool)
 		}
 	}
-	bin := t.TempDir()
-	if out, err := machine.Build("../../cmd/supnode", filepath.Join(bin, "supnode")).CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return bin
+	return filepath.Dir(machine.Program(t, "cmd/supnode"))
 }
 
 // shell runs a script in dir in private network and PID namespaces, so that its ports are free and

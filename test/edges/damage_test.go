@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -37,6 +39,22 @@ func serverWithHistory(t *testing.T) singleServer {
 // It must never crash or return wrong data.
 func TestDamagedDataDir(t *testing.T) {
 	t.Parallel()
+	const shards = 3 // each successful start waits for an election
+	var refusals atomic.Int64
+	var servers sync.WaitGroup
+	for shard := range shards {
+		servers.Go(func() {
+			t.Run(fmt.Sprint(shard), func(t *testing.T) { refusals.Add(damageDataDir(t, shard, shards)) })
+		})
+	}
+	servers.Wait()
+	if refusals.Load() < 20 {
+		t.Errorf("only %d corruptions were detected", refusals.Load())
+	}
+}
+
+// damageDataDir tries one shard of the corruptions on a new server, and counts those it detects.
+func damageDataDir(t *testing.T, shard, shards int) (refusals int64) {
 	l := serverWithHistory(t)
 	whole := filepath.Join(l.dir, "whole")
 	copyDir(t, l.data, whole)
@@ -66,9 +84,9 @@ func TestDamagedDataDir(t *testing.T) {
 			return b
 		}})
 	}
-	refusals := 0
 	for _, file := range []string{"raft/raft.db", "state.db"} {
-		for _, d := range damages {
+		for i := shard; i < len(damages); i += shards {
+			d := damages[i]
 			if file == "state.db" && strings.HasPrefix(d.what, "page") && len(d.what) > len("page 9 flipped") {
 				continue // it has a few pages
 			}
@@ -93,13 +111,10 @@ func TestDamagedDataDir(t *testing.T) {
 		}
 		restore(t, filepath.Join(whole, file), filepath.Join(l.data, file))
 	}
-	t.Logf("%d of %d corruptions were detected", refusals, 2*len(damages))
-	if refusals < 20 {
-		t.Errorf("only %d corruptions were detected", refusals)
-	}
 	if output, ended := l.tried(t); ended { // it starts once the file is restored, as the error suggests
 		t.Error(output)
 	}
+	return refusals
 }
 
 func restore(t *testing.T, from, to string) {

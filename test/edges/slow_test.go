@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,8 +38,11 @@ func TestSlowClients(t *testing.T) {
 		}
 		return string(output)
 	}
-	t.Run("header", func(t *testing.T) {
-		t.Parallel()
+	// Unlike t.Parallel, this makes all clients overlap regardless of -parallel.
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	run := func(name string, f func(*testing.T)) { clients.Go(func() { t.Run(name, f) }) }
+	run("header", func(t *testing.T) {
 		for range 300 {
 			c := dial(t)
 			fmt.Fprintf(c, "GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\nX-A: ")
@@ -48,8 +52,7 @@ func TestSlowClients(t *testing.T) {
 		fmt.Fprintf(c, "GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n")
 		dropped(t, c, 5*time.Second)
 	})
-	t.Run("body", func(t *testing.T) {
-		t.Parallel()
+	run("body", func(t *testing.T) {
 		for range 100 {
 			c := dial(t)
 			fmt.Fprintf(c, "POST /v1/supervisors HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: 1000\r\n\r\n{")
@@ -69,8 +72,7 @@ func TestSlowClients(t *testing.T) {
 		"body for an unknown route": {"127.0.0.1", "nothing", "100", "404 Not Found"},
 		"trickled body":             {"127.0.0.1", "supervisors", "100", "400 Bad Request"},
 	} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
+		run(what, func(t *testing.T) {
 			conn := dial(t)
 			fmt.Fprintf(conn, "POST /v1/%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %s\r\n\r\n", c.path, c.host, c.length)
 			if what == "trickled body" {
@@ -93,8 +95,7 @@ func TestSlowClients(t *testing.T) {
 			}
 		})
 	}
-	t.Run("stream", func(t *testing.T) {
-		t.Parallel()
+	run("stream", func(t *testing.T) {
 		c := dial(t)
 		if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
 			t.Fatal(err)
@@ -130,8 +131,7 @@ func TestSlowClients(t *testing.T) {
 		}
 		ask(t, "DELETE", w.url("n2", "/v1/supervisors/"+name), "")
 	})
-	t.Run("others", func(t *testing.T) {
-		t.Parallel()
+	run("others", func(t *testing.T) {
 		for range 50 {
 			began := time.Now()
 			if a := ask(t, "GET", w.url("n1", "/v1/nodes"), ""); a.status != 200 {

@@ -368,6 +368,7 @@ func (s *stage) start(node string) {
 // After a drain or SIGTERM, children move a few at a time, so that each is down for little longer
 // than its own stop and start.
 func TestMovesAreBatched(t *testing.T) {
+	t.Parallel()
 	s := open(t)
 	s.fill()
 	s.checkEvacuation("drain of a follower", s.follower, s.drain, s.undrain)
@@ -378,6 +379,7 @@ func TestMovesAreBatched(t *testing.T) {
 
 // A rolling restart: every node gets a TERM in turn and is started again. Nothing is lost, nothing is counted.
 func TestRollingRestartLosesAndCountsNothing(t *testing.T) {
+	t.Parallel()
 	s := open(t)
 	s.fill()
 	for _, n := range s.Names() {

@@ -26,3 +26,11 @@ func ExitIfShort() {
 		os.Exit(0)
 	}
 }
+
+// SkipIfShort skips a test that starts a cluster or waits for a real timeout.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipped with -short")
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,7 +33,7 @@ func Share() {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		if Load() >= busy {
+		if overloaded() {
 			Parallel = 2
 		}
 		_ = flag.Set("test.parallel", strconv.Itoa(Parallel))
@@ -40,15 +41,16 @@ func Share() {
 	hold(unix.LOCK_SH)
 }
 
-// Run is a TestMain that shares the machine.
+// Run is a TestMain that shares the machine and cleans up after BuildOnce.
 func Run(m *testing.M) (code int) {
 	Share()
+	defer removePrograms()
 	return m.Run()
 }
 
 // StepBack lowers this process's CPU priority, unless the machine is so busy that it would starve.
 func StepBack() {
-	if Load() >= busy {
+	if overloaded() {
 		return
 	}
 	threads, err := os.ReadDir("/proc/self/task")
@@ -70,6 +72,14 @@ func Load() int {
 		return 1
 	}
 	return max(1, load(string(b))/runtime.NumCPU())
+}
+
+// overloaded reports whether the machine has been busy for a while. It ignores the current value,
+// which spikes whenever another test package starts its clusters.
+func overloaded() bool {
+	b, _ := os.ReadFile("/proc/loadavg")
+	minute, _, _ := strings.Cut(string(b), " ")
+	return load(minute)/runtime.NumCPU() >= busy
 }
 
 // Stretch scales d by up to ten when the Load exceeds four. Use it for leases that must not expire.

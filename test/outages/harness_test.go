@@ -39,8 +39,8 @@ func start(t *testing.T) *harness {
 	t.Cleanup(cancel)
 	h := &harness{t: t, ctx: ctx, via: "n1", journal: filepath.Join(t.TempDir(), "journal")}
 	h.ttl = min(machine.Stretch(2*time.Second), 6*time.Second).Round(time.Second)
-	binary, err := cluster.Build(t.TempDir(), false)
-	h.check(err)
+	binary := machine.Program(t, "cmd/supnode")
+	var err error
 	h.Cluster, err = cluster.New(cluster.Config{
 		Binary: binary, Dir: t.TempDir(), Nodes: 4, Servers: 3, FastFailover: "loopback", Allow: []string{"/**"},
 		Timing: history.Timing{H: h.ttl / 6, TTL: h.ttl}, ShutdownTimeout: time.Minute,

@@ -28,10 +28,7 @@ type bombers struct {
 func startBombers(t *testing.T, prefix ...string) *bombers {
 	t.Helper()
 	dir, base := t.TempDir(), machine.Base(3)
-	b := &bombers{t: t, path: filepath.Join(dir, "bomber"), nodes: map[sup.NodeName]*process.Process{}}
-	if out, err := machine.Build("./bomber", b.path).CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	b := &bombers{t: t, path: machine.Program(t, "test/program/bomber"), nodes: map[sup.NodeName]*process.Process{}}
 	var servers, addrs []string
 	for i := 1; i <= 3; i++ {
 		servers = append(servers, fmt.Sprintf("{name: n%d, addr: \"127.0.0.1:%d\"}", i, base+i))

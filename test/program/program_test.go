@@ -22,16 +22,7 @@ func TestMain(m *testing.M) {
 }
 
 // greeter is the built program.
-func greeter(t *testing.T) string { return build(t, "./greeter") }
-
-func build(t *testing.T, from string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), filepath.Base(from))
-	if out, err := machine.Build(from, path).CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return path
-}
+func greeter(t *testing.T) string { return machine.Program(t, "test/program/greeter") }
 
 // run starts the program; at the end of the test it is interrupted, so that it stops what it started.
 func run(t *testing.T, path string, env []string, args ...string) *process.Process {
@@ -196,7 +187,8 @@ func TestExamplesAreFullSupnodes(t *testing.T) {
 		"task-scheduler": {[]string{"names", "call", "scheduler", "scheduler.schedule", `{"Name": "backup", "Every": 5000000000}`}, "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path, base := build(t, "../../examples/"+name), machine.Base(1)
+			t.Parallel()
+			path, base := machine.Program(t, "examples/"+name), machine.Base(1)
 			p := run(t, path, nil, "dev", "--nodes", "1", "--base-port", fmt.Sprint(base))
 			await.Nil(t, "a reply", func() error {
 				out, err := exec.Command(path, append(says.call, "--addr", fmt.Sprintf("http://127.0.0.1:%d", base+1001))...).CombinedOutput()

@@ -40,13 +40,11 @@ var short = min(machine.Stretch(2*time.Second), 12*time.Second)
 
 func open(t *testing.T) *stage {
 	t.Helper()
-	binary, err := cluster.Build(t.TempDir(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := machine.Program(t, "cmd/supnode")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
 	t.Cleanup(cancel)
 	s := &stage{t: t, ctx: ctx}
+	var err error
 	s.Cluster, err = cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 6, Servers: 3, FastFailover: "loopback", Allow: []string{"/**"},
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * short}})
 	s.check(err)

@@ -41,10 +41,7 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
-// timing is the short lease of the tests.
-var timing = history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)}
-
-// slow returns a child that stops slowly enough for a test to observe the stop and act during it.
+// slow makes a child stop slowly enough for a test to observe the stop and act during it.
 var slow = map[string]any{"shutdown_timeout": machine.Stretch(3 * time.Second).String()}
 
 // stage is a cluster that scenarios share.
@@ -54,8 +51,14 @@ type stage struct {
 	ctx    context.Context
 }
 
-// startCluster starts a cluster of three.
+// startCluster starts three nodes with the default lease. Failovers do not wait for it, and a
+// shorter one could expire while several clusters start at once.
 func startCluster(t *testing.T) *stage {
+	t.Helper()
+	return startClusterWith(t, history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)})
+}
+
+func startClusterWith(t *testing.T, timing history.Timing) *stage {
 	t.Helper()
 	c, err := cluster.New(cluster.Config{
 		Binary: programs.supnode, Dir: t.TempDir(), Nodes: 3, Timing: timing, FastFailover: "loopback",

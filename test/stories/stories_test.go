@@ -13,6 +13,7 @@ import (
 
 // Scenarios without node failures share one cluster, each with its own supervisor.
 func TestStories(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t)
 	for _, story := range []struct {
 		name string
@@ -290,6 +291,7 @@ func allSignificant(d *scenario) {
 
 // S23: the loss of a node is one group action, not one per child, and counts nothing in the window.
 func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t)
 	d := s.newScenario(t)
 	leader, err := s.Leader(s.ctx)
@@ -317,6 +319,7 @@ func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
 // A group restart is replicated: the leader dies in the middle of it, while a child takes its time to stop, and the next
 // one finishes it, in order, starting nothing twice and skipping nothing.
 func TestGroupRestartSurvivesItsLeader(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t)
 	d := s.newScenario(t)
 	leader, err := s.Leader(s.ctx)
@@ -344,7 +347,9 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
 func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
-	s := startCluster(t)
+	t.Parallel()
+	timing := history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)} // for a tight upper bound
+	s := startClusterWith(t, timing)
 	d := s.newScenario(t)
 	leader, err := s.Leader(s.ctx)
 	must(t, err)

@@ -130,13 +130,20 @@ func treeGivesUp(d *scenario) {
 	d.of("db").of("deep").stopped("max_restarts_exceeded")
 }
 
-// Scenarios with node failures run sequentially on one cluster.
+// Scenarios with node failures need a cluster each.
 func TestTreesThatLoseNodes(t *testing.T) {
-	s := startCluster(t)
-	t.Run("S23 one decision at each level of a tree", func(t *testing.T) { lossAtTwoLevels(s.newScenario(t)) })
-	t.Run("a subtree that restarts survives its leader", func(t *testing.T) { subtreeSurvivesItsLeader(s.newScenario(t)) })
-	t.Run("a change frees a group that waits for a node", func(t *testing.T) { changeFreesAGroup(s.newScenario(t)) })
-	t.Run("a change survives its leader", func(t *testing.T) { changeSurvivesItsLeader(s.newScenario(t)) })
+	t.Parallel()
+	for name, run := range map[string]func(*scenario){
+		"S23 one decision at each level of a tree":     lossAtTwoLevels,
+		"a subtree that restarts survives its leader":  subtreeSurvivesItsLeader,
+		"a change frees a group that waits for a node": changeFreesAGroup,
+		"a change survives its leader":                 changeSurvivesItsLeader,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(startCluster(t).newScenario(t))
+		})
+	}
 }
 
 func lossAtTwoLevels(d *scenario) {

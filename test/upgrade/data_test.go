@@ -22,6 +22,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var update = flag.Bool("update", false, "regenerate testdata/data_dir.vN.tar.gz with the released binaries")
@@ -59,8 +60,7 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	if *update {
 		writeFixture(ctx, t, r)
 	}
-	binary, err := cluster.Build(t.TempDir(), false)
-	check(t, err)
+	binary := machine.Program(t, "cmd/supnode")
 	c := one(t, binary)
 	n := c.Node("n1")
 	unpack(t, fixture(r), n.Data)

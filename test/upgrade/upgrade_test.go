@@ -36,7 +36,7 @@ func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 
 func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
-	path, err := r.Build(t.TempDir())
+	path, err := machine.BuildOnce(r.Commit, r.Build)
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
@@ -50,9 +50,8 @@ func buildReleased(t *testing.T, r cluster.Release) string {
 func startReleased(ctx context.Context, t *testing.T, r cluster.Release) (c *cluster.Cluster, now string) {
 	t.Helper()
 	old := buildReleased(t, r)
-	now, err := cluster.Build(t.TempDir(), false)
-	check(t, err)
-	c, err = cluster.New(cluster.Config{Binary: old, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
+	now = machine.Program(t, "cmd/supnode")
+	c, err := cluster.New(cluster.Config{Binary: old, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
 	check(t, err)
 	t.Cleanup(func() {

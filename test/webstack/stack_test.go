@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -36,8 +35,7 @@ func start(t *testing.T) *stack {
 	}
 	t.Parallel()
 	s := &stack{T: t, host: fmt.Sprintf("127.%d.%d.1", 1+rand.N(250), rand.N(250))}
-	binary, err := cluster.Build(t.TempDir(), false)
-	s.check(err)
+	binary := machine.Program(t, "cmd/supnode")
 	run := exec.Command("../../examples/web-stack/run")
 	run.Env = append(os.Environ(), "SUPNODE="+binary, "WEB_STACK_HOST="+s.host)
 	var stderr strings.Builder

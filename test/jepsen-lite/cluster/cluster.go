@@ -142,39 +142,42 @@ func (c *Cluster) Close() error {
 // Left lists processes, ports and temporary files that outlived the nodes, after a short grace
 // period.
 func (c *Cluster) Left() (left []string, err error) {
+	_ = await("leftovers to disappear", func() bool { // on timeout, left lists them
+		left, err = c.leftovers()
+		return err != nil || len(left) == 0
+	})
+	return left, err
+}
+
+func (c *Cluster) leftovers() (left []string, err error) {
 	var ports []int
 	for _, n := range c.nodes {
 		ports = append(ports, portOf(n.RPC), portOf(n.Admin))
 	}
-	look := func() bool {
-		left = nil
-		var procs []proc.Process
-		if procs, err = proc.Of(c.Dir); err != nil {
-			return true
-		}
-		for _, p := range procs {
-			left = append(left, "process "+p.String())
-		}
-		var open []int
-		if open, err = proc.Listening(ports...); err != nil {
-			return true
-		}
-		for _, p := range open {
-			left = append(left, fmt.Sprintf("a process still listens on port %d", p))
-		}
-		for _, n := range c.nodes {
-			var entries []os.DirEntry
-			if entries, err = os.ReadDir(n.Temp); err != nil {
-				return true
-			}
-			for _, e := range entries {
-				left = append(left, "temp file "+filepath.Join(n.Temp, e.Name()))
-			}
-		}
-		return len(left) == 0
+	var procs []proc.Process
+	if procs, err = proc.Of(c.Dir); err != nil {
+		return nil, err
 	}
-	_ = await("leftovers to disappear", look) // left lists the leftovers
-	return left, err
+	for _, p := range procs {
+		left = append(left, "process "+p.String())
+	}
+	var open []int
+	if open, err = proc.Listening(ports...); err != nil {
+		return nil, err
+	}
+	for _, p := range open {
+		left = append(left, fmt.Sprintf("a process still listens on port %d", p))
+	}
+	for _, n := range c.nodes {
+		var entries []os.DirEntry
+		if entries, err = os.ReadDir(n.Temp); err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			left = append(left, "temp file "+filepath.Join(n.Temp, e.Name()))
+		}
+	}
+	return left, nil
 }
 
 // Names lists the nodes that belong to the cluster.

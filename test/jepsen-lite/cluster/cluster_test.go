@@ -66,7 +66,11 @@ func TestLeftoversAreDetected(t *testing.T) {
 		_, err := c.Node(other).Wait(ctx)
 		check(t, err)
 	}
-	left, err := c.Left() // n2 still runs
+	find := c.leftovers
+	if machine.Long() {
+		find = c.Left // also waits out the grace period
+	}
+	left, err := find() // n2 still runs
 	check(t, err)
 	text := strings.Join(left, "\n")
 	pid, _ := n.PID()
