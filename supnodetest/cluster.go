@@ -298,10 +298,10 @@ func (c *Cluster) Wait(what string, holds func() bool) {
 }
 
 func (c *Cluster) close() {
-	told := !c.t.Failed()
+	printed := !c.t.Failed()
 	for name, n := range c.nodes {
-		if a, err := n.Read(context.Background(), node.Query{Kind: node.QueryEvents, Stale: true}); !told && err == nil {
-			told = true
+		if a, err := n.Read(context.Background(), node.Query{Kind: node.QueryEvents, Stale: true}); !printed && err == nil {
+			printed = true
 			events, _ := json.MarshalIndent(a.Events, "", " ")
 			c.t.Logf("events on %s: %s", name, events)
 		}

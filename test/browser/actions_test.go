@@ -230,16 +230,16 @@ func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 func TestAnotherClusterAtSameAddress(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	at := machine.Addr()
-	url, _, end := singleAt(t, at, "former")
+	url, _, end := singleAt(t, at, "previous")
 	b := open(t, url)
-	b.sees(".sups", "former")
+	b.sees(".sups", "previous")
 	b.sees("h1", "Cluster is healthy") // the page has received all events
 	end()
 	b.sees("h1", "n1 is unreachable")
 	singleAt(t, at, "present")
 	b.sees(".sups", "present")
 	b.sees(".recent", "Supervisor present started")
-	if b.has("former") {
+	if b.has("previous") {
 		t.Error("the page still shows the previous cluster")
 	}
 }

@@ -99,7 +99,7 @@ func TestProgressInFile(t *testing.T) {
 	must(t, err)
 	s := newScreen(out)
 	s.now(rounds.Progress{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 4})
-	s.told = s.told.Add(-progressInterval)
+	s.printedAt = s.printedAt.Add(-progressInterval)
 	s.now(rounds.Progress{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 5})
 	s.done(history.Round{Fault: "kill-leader", Victims: []string{"n2"}, Taken: 1, TakeoverTime: time.Second, Converged: 2, RecoveryTime: time.Minute})
 	s.close()

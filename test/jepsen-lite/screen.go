@@ -21,14 +21,14 @@ type screen struct {
 	out   *os.File
 	width int // 0 if the output is not a terminal
 
-	mu    sync.Mutex // guards all below
-	began time.Time
-	last  rounds.Progress
-	told  time.Time // when progress was last printed
+	mu        sync.Mutex // guards all below
+	began     time.Time
+	last      rounds.Progress
+	printedAt time.Time // when progress was last printed
 }
 
 func newScreen(out *os.File) *screen {
-	s := &screen{out: out, began: time.Now(), told: time.Now()}
+	s := &screen{out: out, began: time.Now(), printedAt: time.Now()}
 	if size, err := unix.IoctlGetWinsize(int(out.Fd()), unix.TIOCGWINSZ); err == nil && os.Getenv("TERM") != "dumb" {
 		s.width = max(int(size.Col), 40)
 	}
@@ -62,7 +62,7 @@ func (s *screen) now(g rounds.Progress) {
 	s.last = g
 	if s.width > 0 {
 		s.drawStatus()
-	} else if time.Since(s.told) >= progressInterval {
+	} else if time.Since(s.printedAt) >= progressInterval {
 		s.line("%s", s.says())
 	}
 }
@@ -98,7 +98,7 @@ func (s *screen) drawStatus() {
 }
 
 func (s *screen) wipe() {
-	s.told = time.Now()
+	s.printedAt = time.Now()
 	if s.width > 0 {
 		fmt.Fprint(s.out, "\r\x1b[K")
 	}

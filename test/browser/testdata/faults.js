@@ -1,4 +1,4 @@
-// What keeps people from reading the page or finding their way in it, as a list of words. Names are checked by Chromium's own tree.
+// Lists the page's accessibility faults. Names are checked through Chromium's accessibility tree.
 (() => {
   const faults = [];
   const say = (what, e) => faults.push(`${what}: <${e.tagName.toLowerCase()} class="${e.getAttribute("class") ?? ""}"> ${e.textContent.trim().slice(0, 60)}`);
@@ -15,7 +15,7 @@
   const light = (c) => c.slice(0, 3).map((v) => v / 255).map((v) => (v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4)).reduce((sum, v, i) => sum + v * [0.2126, 0.7152, 0.0722][i], 0);
   const contrast = (a, b) => (Math.max(light(a), light(b)) + 0.05) / (Math.min(light(a), light(b)) + 0.05);
 
-  // The colours that may lie behind an element: those of its nearest ground, and of pictures on the way there.
+  // An element's possible background colors: the nearest background, and any images in between.
   const grounds = (e) => {
     const layers = [];
     for (; e; e = e.parentElement) {

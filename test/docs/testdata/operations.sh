@@ -1,5 +1,5 @@
-# The nights of docs/operations.md, in their order: every command of the page is run here, on hosts n1 … n5 and a1. Each host has an address, a
-# disk at /var/lib/supnode, and a systemctl that starts and stops its supnode.
+# Runs every command of docs/operations.md in order, on hosts n1 to n5 and a1. Each host has an
+# address, a disk at /var/lib/supnode, and a stub systemctl that starts and stops its supnode.
 set -eu -o pipefail
 mount -t tmpfs tmpfs /var/lib
 mkdir /var/lib/supnode bin
@@ -19,7 +19,7 @@ on() { # HOST COMMAND…
   case "${*:2}" in "supnode servers add "* | "supnode servers replace "*) set -- "$@" --timeout 3m ;; esac # on a busy machine
   HOST=$1 unshare --mount bash -c 'mount --bind "$HOSTS/$HOST" /var/lib/supnode; exec "$@"' - "${@:2}"
 }
-host() { # NAME NUMBER NET: its file
+host() { # NAME NUMBER NET: write its config file
   [ -d "$1" ] || { mkdir -m 700 "$1"; }
   ip addr add "10.0.$3.$2/32" dev lo
   cat > "$1.yaml" <<END
@@ -51,7 +51,7 @@ servers_up 3
 on a1 systemctl start supnode
 until_says 'a1 *up' supnode nodes list
 
-# Is everything well?
+# Health checks.
 on n1 supnode status
 on n1 supnode servers list
 on n1 supnode raft peers
@@ -97,7 +97,7 @@ on n1 supnode snapshot inspect backup
 on n1 supnode snapshot save - | gzip > backup.gz
 gunzip < backup.gz | on n1 supnode snapshot inspect -
 
-# Servers: one loses its disk, another its host; three are five, and three again.
+# Servers: replace a disk and a host, grow to five and shrink to three.
 die n2
 empty n2
 on n2 systemctl start supnode
@@ -130,7 +130,7 @@ for h in n1 n2 n3; do on $h systemctl start supnode; done
 servers_up 3
 supnode sup show pool
 
-# A majority is gone for good.
+# Permanent quorum loss.
 die n2
 die n3
 empty n2
@@ -147,7 +147,7 @@ done
 servers_up 3
 supnode sup show pool
 
-# Back to the backup, and all disks are gone.
+# Restore the backup after losing all disks.
 for h in n1 n2 n3; do on $h systemctl stop supnode; done
 echo yes | on n1 supnode raft recover /var/lib/supnode --lost n2,n3 --salvage
 gunzip < backup.gz | on n1 supnode raft recover /var/lib/supnode --from - --yes --above-token 5497558138880

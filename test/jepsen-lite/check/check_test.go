@@ -94,7 +94,7 @@ func move(k history.Key, from, to string, inc uint64, at history.Instant) histor
 
 // intensity adds a supervisor whose child crashes at the given seconds, with the given final
 // events.
-func intensity(h *history.History, max int, crashes []float64, told bool) {
+func intensity(h *history.History, max int, crashes []float64, reported bool) {
 	h.Limits = map[string]history.Limit{"loop": {Max: max, Within: 2 * time.Minute}}
 	k := history.Key{Supervisor: "loop", Child: "x"}
 	for s := range h.Streams {
@@ -111,7 +111,7 @@ func intensity(h *history.History, max int, crashes []float64, told bool) {
 			add(run(k, "n2", uint64(1000+i), kind, history.Instant(at*1000-500)))
 			add(stop(k, "n2", "error", history.Instant(at*1000)))
 		}
-		if told {
+		if reported {
 			add(history.Event{Type: history.IntensityExceeded, Supervisor: "loop"})
 			add(history.Event{Type: history.SupervisorStopped, Supervisor: "loop", Reason: "max_restarts_exceeded"})
 		}

@@ -26,17 +26,17 @@ func Faults(h *history.History) *Verdict {
 			continue
 		}
 		for _, n := range r.Failed {
-			told := 0
+			reported := 0
 			for _, e := range h.Streams[0].Events {
 				if e.ID > r.FirstEvent && e.ID <= r.LastEvent && e.Type == history.NodeFailureDetected && e.Node == n {
-					told++
+					reported++
 				}
 			}
 			switch {
-			case told == 0:
+			case reported == 0:
 				v.violated("%s: the loss of %s was not reported", name, n)
-			case told > 1:
-				v.ambiguous("%s: the loss of %s was reported %d times", name, n, told)
+			case reported > 1:
+				v.ambiguous("%s: the loss of %s was reported %d times", name, n, reported)
 			}
 		}
 	}

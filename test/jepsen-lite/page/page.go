@@ -96,7 +96,7 @@ func (r *Run) Add(title string, h *history.History, report check.Report, err err
 		}
 	}
 	for i, v := range h.Rounds {
-		c.Rounds = append(c.Rounds, told(i+1, v))
+		c.Rounds = append(c.Rounds, describeRound(i+1, v))
 	}
 	c.Lives = len(h.Lives)
 	if r.drawn++; !ok || r.drawn > MaxPictures && len(c.Wrong) == 0 {
@@ -177,7 +177,7 @@ func closeUp(h *history.History, zero history.Instant, w violation) *picture {
 	return p
 }
 
-func told(number int, r history.Round) round {
+func describeRound(number int, r history.Round) round {
 	t := round{Number: number, Name: r.Fault, Victims: strings.Join(r.Victims, ", "), Broke: r.Trouble != ""}
 	if r.Taken != 0 {
 		t.Taken = seconds(r.TakeoverTime)
