@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/cli/yamlfile"
 	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func checkManifest(t *testing.T, manifest string) {
@@ -28,9 +29,7 @@ func TestFloatingAddress(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "deployments.md"))
 	checkManifest(t, first(page, "yaml"))
-	if testing.Short() {
-		t.Skip("waits for an address to expire")
-	}
+	machine.SkipUnlessLong(t) // waits for an address to expire
 	_, recipe, _ := strings.Cut(page, "## A floating IP address")
 	dir := t.TempDir()
 	for name, text := range map[string]string{

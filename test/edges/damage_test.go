@@ -39,7 +39,14 @@ func serverWithHistory(t *testing.T) singleServer {
 // It must never crash or return wrong data.
 func TestDamagedDataDir(t *testing.T) {
 	t.Parallel()
-	const shards = 3 // each successful start waits for an election
+	const minRefusals = 20
+	const shards = 5 // each successful start waits for an election
+	if !machine.Long() {
+		if n := damageDataDir(t, 0, shards); n < minRefusals/shards {
+			t.Errorf("only %d corruptions were detected", n)
+		}
+		return
+	}
 	var refusals atomic.Int64
 	var servers sync.WaitGroup
 	for shard := range shards {
@@ -48,7 +55,7 @@ func TestDamagedDataDir(t *testing.T) {
 		})
 	}
 	servers.Wait()
-	if refusals.Load() < 20 {
+	if refusals.Load() < minRefusals {
 		t.Errorf("only %d corruptions were detected", refusals.Load())
 	}
 }

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
 	machine.ExitIfShort()
-	machine.Parallel = 14 // many tests only wait for a timeout
+	machine.Parallel = 10 // many tests only wait for a timeout
 	machine.Share()
 	dir, err := os.MkdirTemp("", "supnode-edges-")
 	if err != nil {

@@ -379,6 +379,7 @@ func TestMovesAreBatched(t *testing.T) {
 
 // A rolling restart: every node gets a TERM in turn and is started again. Nothing is lost, nothing is counted.
 func TestRollingRestartLosesAndCountsNothing(t *testing.T) {
+	machine.SkipUnlessLong(t) // TestMovesAreBatched also restarts a follower and the leader
 	t.Parallel()
 	s := open(t)
 	s.fill()

@@ -22,7 +22,7 @@ var Parallel = 8
 
 // busy is the Load that indicates other work on the machine. The tests alone cause about half of
 // it.
-const busy = 6
+const busy = 10
 
 // Alone acquires exclusive use of the machine until the returned function is called or the process
 // exits.

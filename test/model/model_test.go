@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 	"pgregory.net/rapid"
 )
 
@@ -19,6 +20,7 @@ const autoShutdown = true
 // which they differ. Save it as testdata/NAME.story to add a regression test. -rapid.checks=N runs
 // more histories and -rapid.steps=N longer ones.
 func TestModel(t *testing.T) {
+	machine.SkipUnlessLong(t) // TestModelMixed covers every strategy with fewer histories
 	for _, strategy := range implemented {
 		t.Run(string(strategy), func(t *testing.T) {
 			t.Parallel()

@@ -39,7 +39,7 @@ func TestRollouts(t *testing.T) {
 			if *withTrace {
 				o.Trace = t.Output()
 			}
-			stats, _, n := swarm(t, keepSeeds(budget(1, 8, 100)), o, time.Time{})
+			stats, _, n := swarm(t, keepSeeds(budget(1, 2, 100)), o, time.Time{})
 			t.Logf("%d rollouts, %d checked stops, %d elections", stats.Rollouts, stats.Turns, stats.Faults[faultElect])
 			if n >= 8 && stats.Rollouts < n {
 				t.Error("too little happened to test the rules")

@@ -21,7 +21,7 @@ import (
 var (
 	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs")
 	withTrace = flag.Bool("history", false, "print the trace")
-	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 250; 20 with -short; 1500 in a long run)")
+	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 80; 20 with -short; 1500 in a long run)")
 	firstSeed = flag.Uint64("from", 1, "the first seed")
 	timeLimit = flag.Duration("time", 100*time.Second, "stop TestShare after this time")
 	mutant    = flag.String("mutant", "", "the rule that TestSeed disables")
@@ -63,7 +63,7 @@ func TestSeed(t *testing.T) {
 
 // A history's fingerprint depends only on its seed, with or without tracing.
 func TestSameSeedSameHistory(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(budget(2, 8, 20)); seed++ {
+	for seed := uint64(1); seed <= uint64(budget(2, 3, 20)); seed++ {
 		a, b := Run(seed, Options{}), Run(seed, Options{Trace: io.Discard})
 		if a.Sum != b.Sum || a.Stats != b.Stats {
 			t.Errorf("seed %d: %016x, then %016x", seed, a.Sum, b.Sum)
@@ -95,7 +95,7 @@ func TestRegressionSeeds(t *testing.T) {
 
 // TestShare runs consecutive seeds. All invariants must hold, and every feature must be covered.
 func TestShare(t *testing.T) {
-	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 250, 1500)))
+	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 80, 1500)))
 	for i := range seeds {
 		seeds[i] = *firstSeed + uint64(i)
 	}

@@ -78,10 +78,8 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 }
 
 func TestQuorumLossFailsNoRequest(t *testing.T) {
-	outage := 8 * time.Second // twice the time after which a node is declared down
-	if machine.Long() {
-		outage = time.Minute
-	}
+	machine.SkipUnlessLong(t) // package outages tests shorter outages
+	const outage = time.Minute
 	s := start(t)
 	before := s.incarnations()
 	load := s.startLoad(nginxPort, nginxPort)
