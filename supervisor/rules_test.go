@@ -55,7 +55,7 @@ func TestReach(t *testing.T) { // S7–S9, S34
 // refused when it would have made one.
 func TestWindowNeverHoldsMoreThanMaxRestarts(t *testing.T) {
 	refusals := 0
-	rapid.Check(t, func(rt *rapid.T) {
+	property := func(rt *rapid.T) {
 		in := Intensity{
 			MaxRestarts: rapid.IntRange(0, 5).Draw(rt, "max"),
 			Within:      Duration(rapid.IntRange(1, 50).Draw(rt, "within")),
@@ -88,7 +88,10 @@ func TestWindowNeverHoldsMoreThanMaxRestarts(t *testing.T) {
 				rt.Fatalf("%d stamps are kept, max %d", len(stamps), in.MaxRestarts)
 			}
 		}
-	})
+	}
+	for range 5 { // with -short, one Check runs too few cases for the coverage check
+		rapid.Check(t, property)
+	}
 	if refusals < 100 && !t.Failed() {
 		t.Errorf("only %d restarts were refused", refusals)
 	}
