@@ -1,6 +1,7 @@
 package supnode_test
 
 import (
+	"flag"
 	"testing"
 
 	"github.com/supnode/supnode"
@@ -11,5 +12,8 @@ import (
 func TestMain(m *testing.M) {
 	supnode.Guard()
 	machine.Share()
+	if flag.Parse(); testing.Short() && flag.Lookup("test.skip").Value.String() == "" {
+		_ = flag.Set("test.skip", "^Example") // each starts a node, and examples cannot skip themselves
+	}
 	goleak.VerifyTestMain(m)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // changeWithFailovers runs a membership change, and kills and restarts the leader each time the set of servers
@@ -87,6 +88,7 @@ func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 // B3, B4, B6: a server joins, is reinstalled and leaves while clients write, and the leader is killed
 // at every step. Acknowledged writes survive, and a command on an uninvolved node is unaffected.
 func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, node.MaxLeaseTTL) }) // two leaders in a row may fail before a lease is renewed
 	c.start("n1", "n2", "n3", "a1", "a2")

@@ -10,10 +10,12 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // C3: agents join the cluster recovered from their own, whether they kept running or were down.
 func TestAgentFollowsRecoveredCluster(t *testing.T) {
+	machine.SkipIfShort(t)
 	t.Parallel()
 	dirs := map[supervisor.NodeName]string{}
 	c := supnodetest.Start(t, 3, supnodetest.Agents(2), supnodetest.Config(func(cfg *node.Config) { dirs[cfg.Name] = cfg.DataDir }))

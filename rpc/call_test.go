@@ -70,6 +70,7 @@ func TestTimesKeepTheirNanoseconds(t *testing.T) {
 }
 
 func TestDeadlinePropagates(t *testing.T) {
+	t.Parallel()
 	p := open(t, rpc.Config{Node: "n1"})
 	q := open(t, rpc.Config{Node: "n2"})
 	over := make(chan error, 1)
@@ -261,6 +262,7 @@ func TestDeadPooledConnectionIsReplaced(t *testing.T) {
 }
 
 func TestSilentConnectionIsNotUsedAgain(t *testing.T) {
+	t.Parallel()
 	p := open(t, rpc.Config{Node: "n1"})
 	echo(p)
 	q := open(t, rpc.Config{Node: "n2"})

@@ -40,6 +40,7 @@ func servedSerial(t *testing.T, p *rpc.Port) string {
 }
 
 func TestCertificatesReloadAtomically(t *testing.T) {
+	t.Parallel()
 	var log lines
 	ca := newCA(t)
 	files, renewed := issue(t, ca, "n1"), issue(t, ca, "n1")

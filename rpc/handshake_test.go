@@ -54,6 +54,7 @@ func hello(version byte, greeting map[int]any) []byte {
 }
 
 func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
+	t.Parallel()
 	var log lines
 	p := open(t, rpc.Config{Node: "n1", Logger: log.logger(), HandshakeTimeout: machine.Stretch(300 * time.Millisecond)})
 	echo(p)

@@ -13,11 +13,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/relay"
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	machine.Share()
+	goleak.VerifyTestMain(m)
+}
 
 // open opens a port on loopback and closes it with the test.
 func open(t *testing.T, cfg rpc.Config) *rpc.Port {

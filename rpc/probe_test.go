@@ -28,6 +28,7 @@ func TestP2_RefusedIsProof(t *testing.T) {
 
 // TestP2_NothingElseIsProof: a backlog that accepts, a live node, a reset and an address that does not answer.
 func TestP2_NothingElseIsProof(t *testing.T) {
+	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // the backlog accepts, but nothing answers: a stopped process
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +66,7 @@ func TestP2_NothingElseIsProof(t *testing.T) {
 
 // TestP2_ProbeDoesNotWarn: probes cause no warnings on the probed node.
 func TestP2_ProbeDoesNotWarn(t *testing.T) {
+	t.Parallel()
 	var log lines
 	for _, files := range []*rpc.TLSFiles{nil, issue(t, newCA(t), "n1")} {
 		p := open(t, rpc.Config{Node: "n1", HandshakeTimeout: 50 * time.Millisecond, Logger: log.logger(), TLS: files})

@@ -100,6 +100,7 @@ func raftCluster(t *testing.T, log hclog.Logger) map[sup.NodeName]*member {
 }
 
 func TestRaftRunsOverNodePort(t *testing.T) {
+	t.Parallel()
 	var log lines
 	members := raftCluster(t, hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Error}))
 	leader := func() *member {

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // TestMain is also the second process: with holdDir set it opens that directory, says so, and waits for its input to end.
@@ -135,6 +136,7 @@ func TestUpdatesFromManyGoroutinesKeepHighestGeneration(t *testing.T) {
 }
 
 func TestP1_SecondProcessIsRefusedByName(t *testing.T) {
+	machine.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "n1")
 	first := hold(t, dir)
 	if first.says != "held\n" {
@@ -161,6 +163,7 @@ func TestP1_SecondProcessIsRefusedByName(t *testing.T) {
 }
 
 func TestStartWaitsForPreviousProcess(t *testing.T) {
+	machine.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "n1")
 	former := hold(t, dir)
 	time.AfterFunc(200*time.Millisecond, func() { former.stdin.Close() })

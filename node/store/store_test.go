@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 	"go.uber.org/goleak"
 )
 
@@ -303,6 +304,7 @@ func TestCanceledSnapshotIsNotFatal(t *testing.T) {
 }
 
 func TestLogIsLockedAgainstSecondProcess(t *testing.T) {
+	machine.SkipIfShort(t)
 	dir := t.TempDir()
 	var d fatalRecorder
 	s := open(t, dir, &d)
