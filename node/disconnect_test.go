@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/node/internal/membership"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func (c *cluster) startKeepCommand(on sup.NodeName) {
@@ -82,6 +83,7 @@ func TestReplacingServerRequiresRelease(t *testing.T) {
 }
 
 func TestRebuildWaitsForKeepCommands(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := newCluster(t, 1, 1, nil)
 	c.start("n1", "a1")

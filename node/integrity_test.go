@@ -20,10 +20,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Each removal alone leaves a quorum; all three together would not.
 func TestConcurrentServerRemovalsKeepQuorum(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	if testing.Short() {
 		t.Skip("runs five servers")
 	}

@@ -133,6 +133,7 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 }
 
 func TestFailedSupervisorShowsCause(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := start(t)
 	b := open(t, c.page("n1"))

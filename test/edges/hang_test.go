@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // The ioctls that freeze and thaw a file system. Writes block while it is frozen.
@@ -111,6 +112,7 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 
 // Leadership is never transferred to a hung server, even after repeated requests.
 func TestLeadershipIsNotOfferedToServerThatHangs(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := startCluster(t, nil)
 	leader, err := w.Leader(within(t))

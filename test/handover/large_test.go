@@ -27,6 +27,7 @@ const (
 // core, and kills the node that has all its children. No lease expires, the leader stays, no other
 // child restarts and no log entry is large.
 func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	check := func(err error) {

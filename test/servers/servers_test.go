@@ -191,6 +191,7 @@ func (s *stage) killLeader() {
 // The cluster grows to five servers and shrinks to a different three (B3, B6). The leader is killed
 // after each request, and one of the removed servers is the leader.
 func TestGrowToFiveAndShrinkToThree(t *testing.T) {
+	machine.SkipUnlessLong(t) // package node also adds and removes servers
 	t.Parallel()
 	s := open(t)
 	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n4"})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // counts is the result of count_children.
@@ -135,7 +136,6 @@ func TestTreesThatLoseNodes(t *testing.T) {
 	t.Parallel()
 	for name, run := range map[string]func(*scenario){
 		"S23 one decision at each level of a tree":     lossAtTwoLevels,
-		"a subtree that restarts survives its leader":  subtreeSurvivesItsLeader,
 		"a change frees a group that waits for a node": changeFreesAGroup,
 		"a change survives its leader":                 changeSurvivesItsLeader,
 	} {
@@ -178,7 +178,10 @@ func lossAtTwoLevels(d *scenario) {
 	d.end()
 }
 
-func subtreeSurvivesItsLeader(d *scenario) {
+func TestSubtreeRestartSurvivesItsLeader(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	d := startCluster(t).newScenario(t)
 	leader, err := d.Leader(d.ctx)
 	must(d.t, err)
 	others := d.Others(leader)

@@ -73,6 +73,9 @@ func startReleased(ctx context.Context, t *testing.T, r cluster.Release) (c *clu
 func TestRollingUpgradeAndDowngrade(t *testing.T) { eachRelease(t, testRollingUpgrade) }
 
 func testRollingUpgrade(t *testing.T, r cluster.Release) {
+	if r != cluster.Releases[len(cluster.Releases)-1] {
+		machine.SkipUnlessLong(t)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
 	defer cancel()
 	c, now := startReleased(ctx, t, r)

@@ -40,26 +40,31 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	s.supnode("apply shop.yaml")
 	load.await("v2", 4, 3)
 
-	s.editManifest("VERSION: v2", "VERSION: broken", "count: 4", "count: 4\n    init_timeout: 2s")
-	if out, err := s.command("apply shop.yaml").CombinedOutput(); err == nil {
-		t.Fatalf("a version that never becomes ready was deployed:\n%s", out)
-	}
-	load.await("v2", 4, anyNodes)
+	version := "v2"
+	if machine.Long() { // packages stories and docs also revert and roll back
+		s.editManifest("VERSION: v2", "VERSION: broken", "count: 4", "count: 4\n    init_timeout: 2s")
+		if out, err := s.command("apply shop.yaml").CombinedOutput(); err == nil {
+			t.Fatalf("a version that never becomes ready was deployed:\n%s", out)
+		}
+		load.await("v2", 4, anyNodes)
 
-	s.supnode("sup rollback shop 1")
-	load.await("v1", 4, 3)
+		s.supnode("sup rollback shop 1")
+		version = "v1"
+		load.await(version, 4, 3)
+	}
+
 	s.supnode("scale shop/web 6")
-	load.await("v1", 6, 3)
+	load.await(version, 6, 3)
 
 	s.supnode("nodes drain n3 --wait")
-	load.await("v1", 6, 2)
+	load.await(version, 6, 2)
 	s.check(s.signal("n3", syscall.SIGTERM))
 	await.True(t, "n3 to exit", func() bool { return s.signal("n3", 0) != nil })
 	s.spawn(s.command("start --config n3.yaml"))
 	s.supnode("nodes undrain n3")
 	await.True(t, "n3 to rejoin", func() bool { return strings.Count(s.supnode("nodes list"), " up ") == 3 })
 	s.supnode("nodes rebalance")
-	load.await("v1", 6, 3)
+	load.await(version, 6, 3)
 
 	s.supnode("schedules run shop/backup")
 	await.True(t, "a dump of the visits table", func() bool {
@@ -67,7 +72,7 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	})
 
 	s.supnode("scale shop/web 3")
-	load.await("v1", 3, anyNodes)
+	load.await(version, 3, anyNodes)
 
 	after := s.incarnations()
 	for _, id := range []string{"db", "cache", "balancer", "nginx"} {
