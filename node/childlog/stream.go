@@ -210,6 +210,11 @@ func (s *stream) take(ctx context.Context, p guardian.LogPage) {
 	if p.Next != nil {
 		s.place.Cursor = p.Next
 	}
+	if len(p.Data) == 0 && s.place.Inc.IsZero() {
+		// An idle child's record has no incarnation. Without this one, every earlier run on another
+		// node would count as missed.
+		s.place.Inc = p.Incarnation
+	}
 	if len(p.Data) > 0 {
 		if !p.Incarnation.Less(s.place.Inc) {
 			s.wanted -= bytes.Count(p.Data, []byte("\n"))

@@ -287,3 +287,23 @@ func TestFollowShowsRunsThatEndBetweenPolls(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowFromEndSkipsEarlierRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &playedLogs{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
+		l.write("n2", 3, "old run\n")
+		l.write("n1", 5, "old run\n")
+		l.rec = Record{Status: sup.StatusIdle, Last: "n1"}
+		s, err := New(l, sup.Key{Supervisor: "jobs", Child: "backup"}, Query{Follow: true}, l.rec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out := &told{t: t, stream: s}
+		got := out.rest()
+		l.write("n2", 7, "new run\n")
+		l.rec.Last = "n2"
+		if got += out.rest(); strings.Contains(got, "old run") || !strings.Contains(got, "new run") {
+			t.Errorf("got %q, want only the new run", got)
+		}
+	})
+}
