@@ -36,7 +36,8 @@ func (c *actorCluster) remoteMessages(ctx context.Context) error {
 }
 
 // messages sends from a follower to actors on node to. Short rounds alternate with the reference,
-// so that background load affects both alike.
+// so that background load affects both alike. The release alternates too, because the reference
+// leaves garbage and cold caches behind.
 func (c *actorCluster) messages(ctx context.Context, to int, tcpAddr string, loads []messageLoad) error {
 	pool := c.newPool(64, to)
 	if err := c.start(ctx, pool); err != nil {
@@ -46,24 +47,21 @@ func (c *actorCluster) messages(ctx context.Context, to int, tcpAddr string, loa
 		bare := actors.Traffic{Senders: load.senders, Casts: load.casts, For: 100 * time.Millisecond, Bare: tcpAddr}
 		traffic := bare
 		traffic.Pool = pool
-		for range 5 {
+		for range 3 {
 			each, err := c.timePerMessage(ctx, traffic)
 			if err != nil {
 				return err
 			}
 			c.time(load.metric, each)
-			switch {
-			case c.version != c.bench.current:
-				continue
-			case load.protoactor != "":
+			if load.protoactor != "" {
 				each, err = c.bench.protoactor.each(load.protoactor)
-			default:
+			} else {
 				each, err = c.timePerMessage(ctx, bare)
 			}
 			if err != nil {
 				return err
 			}
-			if each > 0 {
+			if each > 0 && c.version == c.bench.current {
 				c.time(load.reference, each)
 			}
 		}
