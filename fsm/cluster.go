@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/supnode/supnode/plain"
@@ -20,7 +19,7 @@ func (s *State) bootstrap(c *Bootstrap) Result {
 // upgrade raises the state version once all participants support it. Agents that are down are
 // ignored, and rejected on their return if they are too old.
 func (s *State) upgrade(c *Upgrade) Result {
-	if p := s.Upgradable(c); p != nil {
+	if p := s.checkUpgrade(c, nil); p != nil {
 		return refused(p)
 	}
 	from := s.version
@@ -33,7 +32,11 @@ func (s *State) upgrade(c *Upgrade) Result {
 // Upgradable returns the problem that prevents an upgrade, or nil. A server that has not joined
 // yet prevents it, because its version is unknown.
 func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
-	older := s.Older(to.Version)
+	return s.forDisplay().checkUpgrade(to, servers)
+}
+
+func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {
+	older := s.older(to.Version)
 	for _, name := range servers {
 		if s.Node(name) == nil {
 			older = append(older, sup.NodeReason{Node: name, Reason: "it has not joined yet"})
@@ -46,21 +49,23 @@ func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
 	if len(older) == 0 {
 		return nil
 	}
-	return &sup.Problem{Code: sup.CodeOlderNodes, Node: older[0].Node, Reasons: older, Detail: fmt.Sprintf(
-		"state version %d is not read by %s: install this version of supnode there first, one node after the other, then upgrade", to.Version, Names(older))}
+	return &sup.Problem{Code: sup.CodeOlderNodes, Node: older[0].Node, Reasons: older,
+		Detail: s.text("state version %d is not supported by %s: install this version of supnode on one node at a time, then retry", to.Version, Names(older))}
 }
 
 // Older lists, by name, the servers and live agents that do not support a state version.
-func (s *State) Older(version int) (older []sup.NodeReason) {
+func (s *State) Older(version int) []sup.NodeReason { return s.forDisplay().older(version) }
+
+func (s *State) older(version int) (older []sup.NodeReason) {
 	for _, m := range s.members {
 		n, down := m.node, ""
 		if n.Level >= uint64(version) || !n.Voter && !n.Live() {
 			continue
 		}
 		if !n.Live() {
-			down = ", and is down; if its disk is gone for good, start this supnode there with an empty data_dir"
+			down = s.text(" and is down; if its disk is lost, start this version there with an empty data_dir")
 		}
-		older = append(older, sup.NodeReason{Node: n.Name, Reason: fmt.Sprintf("it reads state version %d%s", n.Level, down)})
+		older = append(older, sup.NodeReason{Node: n.Name, Reason: s.text("it supports state version %d%s", n.Level, down)})
 	}
 	return older
 }

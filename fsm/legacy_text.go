@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,6 +20,10 @@ func (s *State) text(format string, args ...any) string {
 	}
 	return fmt.Sprintf(format, args...)
 }
+
+// forDisplay returns a read-only view of the members that uses the current wording, for messages
+// that are not stored.
+func (s *State) forDisplay() *State { return &State{version: format.Version, members: s.members} }
 
 // crashText describes a crash in the wording of the state's version.
 func (s *State) crashText(x *sup.Crash) string {
@@ -47,6 +52,15 @@ func (s *State) bareExit(detail string) string {
 // legacyTexts pairs reworded messages with their wording in state versions 1 and 2, which must
 // never change.
 var legacyTexts = []struct{ current, legacy string }{
+	{
+		"state version %d is not supported by %s: install this version of supnode on one node at a time, then retry",
+		"state version %d is not read by %s: install this version of supnode there first, one node after the other, then upgrade",
+	},
+	{
+		" and is down; if its disk is lost, start this version there with an empty data_dir",
+		", and is down; if its disk is gone for good, start this supnode there with an empty data_dir",
+	},
+	{"it supports state version %d%s", "it reads state version %d%s"},
 	{
 		"it restarted or its lease expired",
 		"registered anew",
