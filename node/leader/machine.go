@@ -44,6 +44,8 @@ type Config struct {
 	Renewals *Renewals
 	// Most limits the children affected by one entry (F1); 0 means MaxPlacements.
 	Most int
+	// MinStagger, in ns, makes a small cluster behave like a large one in the simulation.
+	MinStagger int64
 	// OrderedShutdown makes the leader sequence the in-place stops of leaving nodes (P4). Without it,
 	// and before state version 3, each node stops its remaining children concurrently.
 	OrderedShutdown bool

@@ -81,3 +81,15 @@ func TestF1LargeManifestIsStaged(t *testing.T) {
 		}
 	})
 }
+
+func TestPartsWaitForReportBacklog(t *testing.T) {
+	m := New(Config{}, 0, fsm.New())
+	part := newItem(fsm.Command{Stage: &fsm.Stage{}}, 0)
+	m.st, m.parts.waiting, m.queues.agents = fsm.New(), []*item{part}, make([]*item, MaxReports/2)
+	if m.nextPart() != nil {
+		t.Fatal("a part was proposed ahead of a large backlog of reports")
+	}
+	if m.queues.agents = m.queues.agents[:MaxCommands]; m.nextPart() != part {
+		t.Error("a backlog of one entry delayed a part")
+	}
+}

@@ -16,5 +16,5 @@ func (m *Machine) stagger(n *fsm.Node) int64 {
 	if n == nil || n.Voter {
 		return 0
 	}
-	return min(int64(len(m.members)/100)*staggerPer100Nodes, m.st.Lease().TTL/6)
+	return min(max(int64(len(m.members)/100)*staggerPer100Nodes, m.cfg.MinStagger), m.st.Lease().TTL/6)
 }

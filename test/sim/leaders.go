@@ -81,7 +81,7 @@ func (l *leadership) establish() {
 	l.shell = leader.New(leader.Config{
 		Renewals: l.renewals, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
 		Name: l.p.h.name, Term: l.term, Draw: w.rng.Uint64, MaxTTL: w.plan.longestTTL(), Mutant: leader.Mutant(w.mutant.leader()),
-		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most,
+		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most, MinStagger: w.plan.Stagger,
 	}, l.p.h.local(), l.p.rep.state)
 	w.tracef("%s leads in term %d", l.p.h.name, l.term)
 	l.event(leader.Tick{})

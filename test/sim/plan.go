@@ -42,12 +42,13 @@ type Plan struct {
 	Keep      keepPlan
 	Lineage   lineagePlan
 	Rollouts  rolloutPlan
-	Relay     bool // servers relay streams
-	CutLinks  bool // single links of the leader fail
-	Shutdown  bool // the cluster is shut down once, and restarted when the faults end
-	Deadly    bool // one Go child crashes the nodes that run it
-	Mixed     bool // the cluster starts at the previous version and is upgraded
-	Most      int  // maximum children per entry; 0 = no limit
+	Relay     bool  // servers relay streams
+	CutLinks  bool  // single links of the leader fail
+	Shutdown  bool  // the cluster is shut down once, and restarted when the faults end
+	Deadly    bool  // one Go child crashes the nodes that run it
+	Mixed     bool  // the cluster starts at the previous version and is upgraded
+	Most      int   // maximum children per entry; 0 = no limit
+	Stagger   int64 // as in a large cluster, whose agents send digests and retry slowly
 }
 
 // commands reports whether the hosts run commands, and so have guardians.
