@@ -133,7 +133,12 @@ func (b *bench) runExperiment(ctx context.Context, e experiment) error {
 	if e.compare && b.release != nil {
 		versions = append(versions, b.release)
 	}
-	for _, v := range slices.Repeat(versions, e.rounds) {
+	var order []*version
+	for range e.rounds {
+		order = append(order, versions...)
+		slices.Reverse(versions) // so that neither version always runs first
+	}
+	for _, v := range order {
 		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		err := e.run(ctx, v)
 		cancel()
