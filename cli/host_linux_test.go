@@ -120,6 +120,7 @@ func TestFailedStartIsNeverReady(t *testing.T) {
 }
 
 func TestClusterStartupAndTop(t *testing.T) {
+	t.Parallel()
 	h := newTestHost(t)
 	_, until := h.start(h.config(1, 3, ""))
 	until("READY=1") // although the other servers are missing
@@ -175,6 +176,7 @@ func TestConfigCheckSeesTheNodesUser(t *testing.T) {
 
 // The configuration comes from docs/install.md.
 func TestReverseProxy(t *testing.T) {
+	t.Parallel()
 	h := newTestHost(t)
 	if _, err := exec.LookPath("nginx"); err != nil {
 		t.Skip("nginx is not installed")
