@@ -195,6 +195,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ShutdownTimeout)
 	defer cancel()
 	if s := n.server(); s != nil {
+		if lead := s.election.Leadership(); lead != nil {
+			lead.Driver.AnnounceResignation()
+		}
 		s.election.Resign(ctx)
 	}
 	_, err := n.agent.Leave(ctx)

@@ -302,6 +302,9 @@ func (d *Driver) execute(a Action) error {
 	return nil
 }
 
+// AnnounceResignation tells the state machine that its node is about to leave.
+func (d *Driver) AnnounceResignation() { d.put(input{ev: Resigning{}}) }
+
 // SetTime gives the scheduler the time on which the voters agree.
 func (d *Driver) SetTime(t TimeAgreed) { d.put(input{ev: t}) }
 

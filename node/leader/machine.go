@@ -178,7 +178,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 func (m *Machine) handle(ev Event) {
 	switch ev := ev.(type) {
 	case StreamUp:
-		m.streams[ev.Stream] = &stream{id: ev.Stream}
+		m.streams[ev.Stream] = &stream{id: ev.Stream, opened: m.now}
 	case StreamDown:
 		m.streamDown(ev.Stream)
 	case Received:
@@ -205,6 +205,8 @@ func (m *Machine) handle(ev Event) {
 		m.parts.caught = max(m.parts.caught, ev.Index)
 	case TimeAgreed:
 		m.scheduler.time = ev
+	case Resigning:
+		m.shutdown.resigning = true
 	case Tick:
 	}
 }

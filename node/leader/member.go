@@ -12,6 +12,7 @@ import (
 
 // stream is one agent's connection.
 type stream struct {
+	opened      Instant
 	id          uint64
 	node        sup.NodeName // from its Hello; empty before
 	hello       *lease.Hello // not yet answered: a Bump must be applied first

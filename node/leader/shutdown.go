@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -16,9 +17,15 @@ import (
 type shutdown struct {
 	holdUntil Instant // moves of ordered children wait until then for more nodes to leave
 	repeatAt  Instant
+	resigning bool // see Resigning
 	// awaited has the children that are currently stopping, by top-level supervisor.
 	awaited map[sup.Name]map[sup.Key]bool
 }
+
+// Resigning announces that the leader's own node will leave once it has transferred leadership.
+type Resigning struct{}
+
+func (Resigning) leaderEvent() {}
 
 // ordersShutdown reports whether all agents support in-place stops.
 func (m *Machine) ordersShutdown() bool { return m.cfg.OrderedShutdown && m.st.Version() >= 3 }
@@ -29,6 +36,21 @@ func (m *Machine) holdMoves() {
 	if m.now >= m.shutdown.holdUntil {
 		m.shutdown.holdUntil = m.now + m.st.Lease().H/5
 	}
+}
+
+// targetSettledAt returns when some node that can take children will have had time to announce that
+// it leaves too, or 0 if there is no such node.
+func (m *Machine) targetSettledAt() (at Instant) {
+	for n := range m.st.Nodes() {
+		if v := m.know(n); n.Status == fsm.MemberUp && m.candidate(v) {
+			since := v.stream.opened
+			if m.shutdown.resigning && n.Name == m.cfg.Name {
+				since = m.now
+			}
+			at = min(cmp.Or(at, never), since+m.st.Lease().H/5)
+		}
+	}
+	return at
 }
 
 // skipsMoves reports whether a leaving node's children must not be moved now.
@@ -43,10 +65,10 @@ func (m *Machine) skipsMoves(v *member) bool {
 	if !v.saidGoodbye { // it leaves by ShutdownCluster and must be told, or has yet to reach this leader
 		m.shutdown.repeatAt = min(m.shutdown.repeatAt, m.now+m.st.Lease().H)
 	}
-	if m.now < m.shutdown.holdUntil {
+	if until := max(m.shutdown.holdUntil, m.targetSettledAt()); m.now < until {
 		for c := range m.st.On(v.name) {
 			if m.st.HasStopOrder(c) {
-				m.moves.scheduleScan(m.shutdown.holdUntil)
+				m.moves.scheduleScan(until)
 				return true
 			}
 		}

@@ -66,3 +66,31 @@ func TestLongJobLeavesTimeForOrderedStop(t *testing.T) {
 		}
 	}
 }
+
+// When all nodes are signalled, the leader announces its leave last: after the leadership transfer,
+// and then on a new connection.
+func TestOrderedChildrenDoNotMoveToResigningLeader(t *testing.T) {
+	for name, delay := range map[string]func(*world){
+		"slow transfer":     func(w *world) { w.step(Resigning{}); w.run(second / 2) },
+		"late reconnection": func(w *world) { w.run(90 * ms); w.ready("n1"); w.run(50 * ms) },
+	} {
+		w := commanders(t)
+		w.m.cfg.OrderedShutdown = true
+		s := start("app", &sup.Selector{Kind: sup.SelectNode, Node: "n2", Fallback: sup.SelectRoundRobin}, "db", "web")
+		s.StartSupervisor.Spec.Strategy = sup.RestForOne
+		w.ask(s)
+		w.settle()
+		for _, id := range []string{"db", "web"} {
+			w.report(key("app", id), fsm.ReportRunning, "")
+			w.run(second / 4)
+		}
+		leave := func(n sup.NodeName) { w.from(n, lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session[n]}}) }
+		leave("n2")
+		leave("n3")
+		delay(w)
+		leave("n1")
+		w.run(second / 4)
+		stops := slices.Compact(w.stops(w.seen(), "n2"))
+		w.want(len(stops) == 1 && stops[0].InPlace && stops[0].Key.Child == "web", "%s: got stops %+v, want web in place", name, stops)
+	}
+}
