@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"io"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,10 +34,30 @@ type retryingTransport struct {
 
 // AppendEntries implements raft.Transport.
 func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0
+	if req.PrevLogEntry == 0 && len(req.Entries) == 0 { // Raft must see heartbeats fail
+		return t.transport.AppendEntries(id, addr, req, resp)
+	}
+	return t.appendWithRetry(id, addr, req, resp)
+}
+
+// InstallSnapshot implements raft.Transport. data cannot be read twice, so a failure is instead
+// reported only once the server is reachable. Raft still backs off if the server rejects snapshots.
+func (t *retryingTransport) InstallSnapshot(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	err := t.transport.InstallSnapshot(id, addr, req, resp, data)
+	if err != nil && t.replicatesTo(id, req.Term) {
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}
+		_ = t.appendWithRetry(id, addr, heartbeat, new(raft.AppendEntriesResponse))
+	}
+	return err
+}
+
+// appendWithRetry sends req until it gets a response or replication to the server ends.
+func (t *retryingTransport) appendWithRetry(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
 		err := t.transport.AppendEntries(id, addr, req, resp)
-		if err == nil || heartbeat || !t.replicatesTo(id, req.Term) {
+		if err == nil || !t.replicatesTo(id, req.Term) {
 			return err
 		}
 		t.log.Error("cannot replicate the log; retrying", "peer", id, "error", err)
