@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -38,5 +40,19 @@ func TestRevisionStoresReplicaSetOnce(t *testing.T) {
 		if !reflect.DeepEqual(r.manifest(), &spec) {
 			t.Errorf("%s: the manifest changed in the history", name)
 		}
+	}
+}
+
+// Apply expands the manifest whenever a dynamic child fails to start or stops with its subtree.
+func TestExpandingRevisionAllocatesOneSlice(t *testing.T) {
+	const n = 2000
+	var r revision
+	r.setManifest(new(deployment(t, fmt.Sprintf(`{"id": "web", "command": "/$V", "count": %d}`, n), "v1")))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	r.manifest()
+	runtime.ReadMemStats(&after)
+	if got, limit := after.TotalAlloc-before.TotalAlloc, n*5/2*uint64(reflect.TypeFor[sup.ChildSpec]().Size()); got > limit {
+		t.Errorf("allocated %d bytes, want at most %d", got, limit)
 	}
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 
 	"github.com/supnode/supnode/internal/fastcbor"
@@ -45,7 +46,7 @@ func unpackReplicas(packed *sup.Spec, lengths []int) *sup.Spec {
 			if lengths = lengths[1:]; first.Supervisor != nil {
 				first.Supervisor = unpack(*first.Supervisor)
 			}
-			s.Children = append(s.Children, first)
+			s.Children = append(slices.Grow(s.Children, n), first)
 			for i := 1; i < n; i++ {
 				s.Children = append(s.Children, laterReplica(first, i))
 			}
