@@ -26,3 +26,20 @@ func TestActivateOfPendingChildIsAnswered(t *testing.T) {
 	p.run("leader")
 	p.wantOutcome(sup.CodeNoAvailableNode)
 }
+
+func TestSalvageWhileKeepSlotsOfLeftNodeAreFreed(t *testing.T) {
+	const children = `{"id": "db", "command": "/$V", "count": 3, "on_disconnect": "keep"}`
+	w := newWorld(t)
+	w.register("n1")
+	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, children, "v1")}})
+	w.settle()
+	session := w.s.Node("n1").Session
+	w.most = 1
+	w.apply(Command{Leave: &Leave{Node: "n1", Session: session, Paced: true}}, Command{Left: &Left{Node: "n1", Session: session}})
+	if !w.s.Unfinished() {
+		t.Fatal("all slots were freed in one entry")
+	}
+	if _, _, err := w.s.salvage(); err != nil {
+		t.Fatal(err)
+	}
+}

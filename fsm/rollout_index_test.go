@@ -43,7 +43,7 @@ func checkStepIndexes(t tb, s *State) {
 // TestStepIndexMatchesFullScan disturbs rollouts of wider supervisors than TestCombinedFeatures
 // generates, and replays each log on a replica that uses no index.
 func TestStepIndexMatchesFullScan(t *testing.T) {
-	for seed := range searchSize[uint64](5, 30, 1500) {
+	for seed := range searchSize[uint64](5, 80, 1500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			g := &scenario{generator: &generator{world: newWorldOf(t, format.Version), rng: rand.New(rand.NewPCG(seed, 0))}}
 			replica := copyOf(t, g.s)

@@ -52,7 +52,8 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 		for c := range sv.children.all() {
 			children[top] = append(children[top], c)
 			// A command that outlives its lease must be stopped before another copy starts.
-			if c.Spec.SurvivesDisconnect() && next.Node(c.Node) != nil {
+			// A node that has left runs nothing, even if its slots have yet to be freed.
+			if n := next.Node(c.Node); c.Spec.SurvivesDisconnect() && n != nil && n.Status != MemberLeft {
 				next.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})
 			}
 		}
