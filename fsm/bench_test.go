@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"runtime"
@@ -122,5 +123,32 @@ func BenchmarkMemory(b *testing.B) {
 		runtime.ReadMemStats(&after)
 		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/100_000, "B/child")
 		runtime.KeepAlive(s)
+	}
+}
+
+// BenchmarkRestoreReplicas restores 300 replica sets of 1,000 children.
+func BenchmarkRestoreReplicas(b *testing.B) {
+	w := newWorld(b)
+	w.register("n1")
+	for i := range 300 {
+		spec, _ := sup.Spec{Name: sup.Name(fmt.Sprint("pool", i)), Children: []sup.ChildSpec{{ID: "w", Behavior: "exec", Args: []json.RawMessage{[]byte(`{"command":"/w"}`)}, Count: new(1000)}}}.Prepared()
+		start, reports := Entry{Commands: []Command{{StartSupervisor: &StartSupervisor{Spec: spec}}}}, Entry{}
+		for _, c := range spec.Children {
+			k := sup.Key{Supervisor: spec.Name, Child: c.ID}
+			start.Placements = append(start.Placements, Placement{Key: k, Node: "n1", Session: w.s.Node("n1").Session})
+			reports.Commands = append(reports.Commands, Command{Report: &Report{Key: k, Inc: sup.Incarnation{Gen: 1, Index: w.s.index + 1}, Kind: ReportRunning}})
+		}
+		w.s.Apply(w.s.index+1, start)
+		w.s.Apply(w.s.index+1, reports)
+	}
+	if n := w.s.Counts("pool0").Active; n != 1000 {
+		b.Fatalf("%d children are running", n)
+	}
+	image := snapshot(b, w.s)
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := Restore(bytes.NewReader(image)); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

@@ -62,6 +62,10 @@ func (x *replicaIndex) update(c *Child, by int) {
 	if set := c.Spec.ReplicaOf; set != "" {
 		x.members.update(set, c.Key.Child, by > 0)
 	}
+	x.updatePacing(c, by)
+}
+
+func (x *replicaIndex) updatePacing(c *Child, by int) {
 	if t := c.Turn; t != nil {
 		if x.turns.update(t.Node, c.Key.Child, by > 0); !t.Suspended {
 			x.charged.update(t.Set, c.Key.Child, by > 0)

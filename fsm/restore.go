@@ -85,7 +85,7 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 type builder struct {
 	s     *State
 	sv    *supervisor
-	seats []seat
+	seats int // children that have a Seat
 }
 
 func (b *builder) add(kind frameKind, body []byte) error {
@@ -156,7 +156,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			b.sv.dues++
 		}
 		if c.Seat != 0 {
-			b.seats = append(b.seats, seat{c.Seat, c})
+			b.seats++
 		}
 	case frameRequest:
 		r := new(request)
@@ -199,10 +199,18 @@ func (b *builder) add(kind frameKind, body []byte) error {
 // supervisors.
 func (b *builder) index() error {
 	s := b.s
-	slices.SortFunc(b.seats, func(x, y seat) int { return cmp.Compare(x.no, y.no) })
-	for i, seat := range b.seats {
+	seats := make([]seat, 0, b.seats)
+	for sv := range s.supervisors.all() {
+		for c := range sv.children.all() {
+			if c.Seat != 0 {
+				seats = append(seats, seat{c.Seat, c})
+			}
+		}
+	}
+	slices.SortFunc(seats, func(x, y seat) int { return cmp.Compare(x.no, y.no) })
+	for i, seat := range seats {
 		c := seat.child
-		if i > 0 && b.seats[i-1].no == c.Seat {
+		if i > 0 && seats[i-1].no == c.Seat {
 			return fmt.Errorf("snapshot: two slots have seat %d: %w", c.Seat, ErrCorrupt)
 		}
 		m, sv := s.member(c.Node), s.supervisors.get(c.Key.Supervisor)
@@ -273,8 +281,8 @@ func (f *frameReader) frame() (frameKind, []byte, error) {
 	if n > maxFrame {
 		return 0, nil, fmt.Errorf("snapshot has a frame of %d bytes: %w", n, ErrCorrupt)
 	}
-	f.sum.Write(binary.AppendUvarint([]byte{kind}, n))
 	f.body.Reset()
+	f.sum.Write(binary.AppendUvarint(append(f.body.AvailableBuffer(), kind), n))
 	if _, err := io.CopyN(&f.body, f.r, int64(n)); err != nil {
 		return 0, nil, torn(err)
 	}
