@@ -118,11 +118,27 @@ func (s *State) declaredBy(t *tree, sv *supervisor) func(sup.Key) bool {
 		inParent = keySet{}.add(sv.record.Name, parent.Spec.Supervisor)
 	}
 	return func(k sup.Key) bool {
-		if inManifests == nil && !inParent[k] && !sv.record.simple() { // expanding the whole tree is costly
-			inManifests = keySet{}.add(t.Name, t.manifest()).add(t.Name, t.Pending)
+		if inManifests == nil && !inParent[k] && !sv.record.simple() { // expanding the manifest is costly
+			n := sv.record.Name
+			inManifests = keySet{}.add(n, nestedSpec(t.manifest(), n)).add(n, nestedSpec(t.Pending, n))
 		}
 		return inParent[k] || inManifests[k]
 	}
+}
+
+// nestedSpec returns the spec of supervisor n in the manifest of its tree, or nil.
+func nestedSpec(manifest *sup.Spec, n sup.Name) *sup.Spec {
+	k, nested := n.Parent()
+	if !nested {
+		return manifest
+	}
+	parent := nestedSpec(manifest, k.Supervisor)
+	for i := 0; parent != nil && i < len(parent.Children); i++ {
+		if c := &parent.Children[i]; c.ID == k.Child {
+			return c.Supervisor
+		}
+	}
+	return nil
 }
 
 // takeUnexpected removes and returns the detached checkpoints that no subtree restart would attach.
@@ -160,7 +176,7 @@ func (s *State) orphanUnexpected(t *tree) {
 func (s *State) startChildFailed(sv *supervisor, c *Child) {
 	switch t := s.editTree(topLevel(c.Key.Supervisor)); {
 	case t == nil || t.detached.len() == 0 || sv.record.applying():
-	case t.manifest() == nil || !declares(t.Name, t.manifest().Children, c.Key):
+	case len(t.Revisions) == 0 || !declares(t.Name, t.manifest().Children, c.Key):
 		s.deleteCheckpoints(c)
 	case s.Supervisor(t.Name).Op == nil:
 		s.orphanUnexpected(t)
