@@ -135,6 +135,11 @@ func (a Answer) Into(v any) error {
 // Do sends r to each address in turn, skipping nodes that are unreachable or have no leader. API
 // errors are returned as *Problem.
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
+	if r.IfMatch != "" {
+		if err := c.checkIfMatchSupport(ctx); err != nil {
+			return Answer{}, err
+		}
+	}
 	if r.Method != http.MethodGet && r.Key == "" && (!r.Light || len(c.addrs) > 1) {
 		r.Key = rand.Text()
 	}
