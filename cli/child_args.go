@@ -29,6 +29,14 @@ func acceptChildPath(cmds ...*cobra.Command) {
 	}
 }
 
+// checkPath rejects a path with an empty element, such as shop/$SET with SET unset.
+func checkPath(path string) error {
+	if path != "" && slices.Contains(strings.Split(path, "/"), "") {
+		return usagef("invalid path %q: expected SUP or SUP/ID, with no empty element", path)
+	}
+	return nil
+}
+
 // inferOnlyChild lets read-only commands omit CHILD when the supervisor has only one.
 func (c *command) inferOnlyChild(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {

@@ -29,8 +29,7 @@ func (c *command) children() *cobra.Command {
 	terminate := &cobra.Command{
 		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return display(atOnce(cmd.Context(), now), c, action((*api.Client).TerminateChild, childKey(args[0], args[1])),
-				c.printsLine("%s/%s is terminated", args[0], args[1]))
+			return c.terminateChild(atOnce(cmd.Context(), now), args[0], args[1])
 		},
 	}
 	restart := &cobra.Command{
@@ -95,6 +94,17 @@ func atOnce(ctx context.Context, now bool) context.Context {
 	return ctx
 }
 
+func (c *command) terminateChild(ctx context.Context, sup, id string) error {
+	k := childKey(sup, id)
+	err := display(ctx, c, action((*api.Client).TerminateChild, k), c.printsLine("%s is terminated", k))
+	if isChildNotFound(err) {
+		if replicas, _ := c.replicas(ctx, sup, id); len(replicas) > 0 {
+			return fmt.Errorf("%w\n%s is a replica set; remove it from the manifest, or run supnode scale %[2]s 0", err, k)
+		}
+	}
+	return err
+}
+
 // showChild prints a child, every replica of a set, or the record of a removed child.
 func (c *command) showChild(ctx context.Context, sup, id string) error {
 	err := display(ctx, c, with((*api.Client).Child, childKey(sup, id)), c.printChild)
@@ -102,7 +112,7 @@ func (c *command) showChild(ctx context.Context, sup, id string) error {
 		return err
 	}
 	_, replicas, _ := c.members(ctx, childKey(sup, id))
-	if len(replicas) == 0 {
+	if len(replicas) == 0 && !c.isEmptySet(ctx, childKey(sup, id)) {
 		if was, known := c.endedChild(ctx, sup, id); known {
 			return errors.Join(c.printAnswer(was, c.printChild), err)
 		}
@@ -110,6 +120,9 @@ func (c *command) showChild(ctx context.Context, sup, id string) error {
 	}
 	if c.output == "json" {
 		return c.printJSONList("children", replicas)
+	}
+	if len(replicas) == 0 {
+		fmt.Fprintf(c.Out, "%s/%s is scaled to 0\n", sup, id)
 	}
 	for i, raw := range replicas {
 		fmt.Fprint(c.Out, when(i > 0, "\n"))

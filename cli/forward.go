@@ -153,7 +153,11 @@ func (f *forwarder) checkTarget(ctx context.Context) error {
 		get(append(f.path[:last:last], f.path[last]+".1")...) == nil && child.ReplicaOf != "" {
 		err = nil
 	}
-	switch {
+	path, _, _ := strings.Cut(f.target, ":")
+	switch k, _ := supervisor.Name(path).Parent(); {
+	case isChildNotFound(err) && f.c.isEmptySet(ctx, k): // it may be scaled up later
+	case err == nil && child.Type == supervisor.TypeSupervisor:
+		return usagef("%s is a supervisor: specify one of its children; see supnode ps %[1]s", path)
 	case err == nil && child.ID != "" && child.Port == 0 && f.port == "":
 		return usagef("%s has no port in its spec: use %[1]s:PORT", f.target)
 	case problemCode(err) != "" && !client.Passing(err):

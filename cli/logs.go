@@ -29,7 +29,11 @@ func (c *command) logs() *cobra.Command {
 			"On a terminal, control characters are escaped unless --raw is given. Pipes and files receive\n" +
 			"the original bytes. With -o json, each record is one line.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := within("lines", q.Lines, 0, maxLines); err != nil {
+			flag := "lines"
+			if cmd.Flags().Changed("tail") {
+				flag = "tail"
+			}
+			if err := within(flag, q.Lines, 0, maxLines); err != nil {
 				return err
 			}
 			if since != "" {
@@ -37,7 +41,7 @@ func (c *command) logs() *cobra.Command {
 				if c.logsSince, err = parseSince(since, time.Now()); err != nil {
 					return err
 				}
-				if !cmd.Flags().Changed("lines") && !cmd.Flags().Changed("tail") {
+				if !cmd.Flags().Changed(flag) {
 					q.Lines = maxLines
 				}
 			}

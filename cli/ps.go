@@ -72,6 +72,9 @@ func (c *command) selectChildren(
 
 // printAllChildren lists the children in the tree of root, or in the whole cluster if root is empty.
 func (c *command) printAllChildren(ctx context.Context, root string, filter api.ChildFilter) error {
+	if err := checkPath(root); err != nil {
+		return err
+	}
 	inTree := func(n supervisor.Name) bool { return root == "" || strings.HasPrefix(string(n)+"/", root+"/") }
 	sups, err := fetch(ctx, c, (*api.Client).Supervisors)
 	if err != nil {
@@ -83,8 +86,12 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 			continue
 		}
 		matches++
-		if s.Reason == supervisor.ReasonMaxRestartsExceeded && c.output == "table" { // it has no children to list
+		switch { // a stopped supervisor has no children to list
+		case c.output != "table":
+		case s.Reason == supervisor.ReasonMaxRestartsExceeded:
 			fmt.Fprintf(c.Err, "warning: %s stopped after too many restarts; see supnode sup show %[1]s\n", s.Name)
+		case s.Status == supervisor.StatusStopped && string(s.Name) == root:
+			fmt.Fprintf(c.Err, "warning: %s is stopped\n", s.Name)
 		}
 	}
 	selected := func(ch supervisor.ChildInfo) bool { return inTree(ch.Supervisor) }
@@ -99,11 +106,12 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		return selected(ch) && (ch.Type != supervisor.TypeSupervisor || ch.Status != supervisor.StatusRunning)
 	})
 	mustExist := root != "" && matches == 0 && filter.Node == "" && filter.Status == ""
+	if err == nil && mustExist && len(children) == 0 {
+		err = explainNoChildren(sups, root)
+	}
 	switch {
 	case err != nil:
 		return err
-	case mustExist && len(children) == 0:
-		return fmt.Errorf("there is no supervisor, replica set or child %q", root)
 	case c.output == "json":
 		return c.printJSONList("children", raw)
 	case len(children) == 0:
@@ -114,6 +122,21 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		rows = append(rows, psRow(ch))
 	}
 	return table(c.Out, rows)
+}
+
+// explainNoChildren returns the error for a path that matches no child, or nil for an empty set.
+func explainNoChildren(sups []supervisor.Info, path string) error {
+	k, _ := supervisor.Name(path).Parent()
+	for _, s := range sups {
+		switch {
+		case s.Name != k.Supervisor:
+		case hasEmptySet(s, k.Child):
+			return nil
+		case s.Status == supervisor.StatusStopped:
+			return fmt.Errorf("cannot list %s: %s is stopped", path, s.Name)
+		}
+	}
+	return fmt.Errorf("there is no supervisor, replica set or child %q", path)
 }
 
 func psRow(ch supervisor.ChildInfo) []string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -29,6 +30,16 @@ func (c *command) replicas(ctx context.Context, sup, set string) ([]supervisor.C
 	return slices.DeleteFunc(children, func(ch supervisor.ChildInfo) bool { return string(ch.ReplicaOf) != set }), err
 }
 
+// isEmptySet reports whether k is a replica set that is scaled to zero, which no child list shows.
+func (c *command) isEmptySet(ctx context.Context, k supervisor.Key) bool {
+	s, err := fetch(ctx, c, with((*api.Client).Supervisor, k.Supervisor))
+	return err == nil && hasEmptySet(s, k.Child)
+}
+
+func hasEmptySet(s supervisor.Info, id supervisor.ChildID) bool {
+	return s.Status != supervisor.StatusStopped && slices.Contains(s.EmptySets, id)
+}
+
 // acceptsSet makes "children stop" or "children restart" act on a replica set if no child has
 // the given ID.
 func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
@@ -40,8 +51,12 @@ func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
 		}
 		ctx, sup, set := cmd.Context(), args[0], args[1]
 		replicas, _ := c.replicas(ctx, sup, set)
-		if len(replicas) == 0 {
+		switch {
+		case len(replicas) > 0:
+		case !c.isEmptySet(ctx, childKey(sup, set)):
 			return err
+		case verb == "restart":
+			return fmt.Errorf("cannot restart %s/%s: it is scaled to 0; see supnode scale --help", sup, set)
 		}
 		active := slices.ContainsFunc(replicas, func(ch supervisor.ChildInfo) bool { return !isDown(ch) })
 		if verb == "restart" && active && !*now {

@@ -109,6 +109,9 @@ func (c *command) scale() *cobra.Command {
 			if err != nil || count < 0 || count > supervisor.MaxCount {
 				return usagef("invalid count %q: expected a number from 0 to %d", last, supervisor.MaxCount)
 			}
+			if err := checkPath(args[0]); err != nil {
+				return err
+			}
 			sup, set := args[0], args[1]
 			if k, ok := supervisor.Name(sup).Parent(); len(args) == 2 && ok {
 				sup, set = string(k.Supervisor), string(k.Child)

@@ -41,7 +41,7 @@ func hasField(t reflect.Type, path string) bool {
 	if name, _, _ = strings.Cut(name, "["); name == "args" && rest != "" {
 		return hasField(reflect.TypeFor[supervisor.ExecArgs](), rest)
 	}
-	for f := range t.Fields() {
+	for _, f := range reflect.VisibleFields(t) {
 		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag == name {
 			return rest == "" || hasField(f.Type, rest)
 		}

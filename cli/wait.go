@@ -63,6 +63,9 @@ func (c *command) waitReady() *cobra.Command {
 			if timeout < 0 {
 				return usagef("--timeout %s: must not be negative", timeout)
 			}
+			if err := checkPath(args[0]); err != nil {
+				return err
+			}
 			name := supervisor.Name(args[0])
 			r, err := pollUntil(cmd.Context(), c, timeout, with((*api.Client).Supervisor, name), notReady)
 			if k, nested := name.Parent(); nested && failedWith(err, supervisor.CodeSupervisorNotFound) {
@@ -97,7 +100,7 @@ func (c *command) waitForSet(ctx context.Context, k supervisor.Key, timeout time
 			return err.Error(), nil // the next poll handles the outage
 		case err != nil:
 			return "", err
-		case len(members) == 0:
+		case len(members) == 0 && !hasEmptySet(s, k.Child):
 			return "", fmt.Errorf("there is no supervisor, replica set or child %q", k)
 		}
 		return membersNotReady(k, members)
