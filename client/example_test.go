@@ -42,3 +42,24 @@ func Example() {
 		fmt.Println("new balance:", balance)
 	}
 }
+
+func Example_commands() {
+	c, err := client.New(client.Config{Addrs: []string{"n1:8101"}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	ctx := context.Background()
+	h, err := supervisor.Ensure(ctx, c, supervisor.Options{
+		Name: "shop",
+		Children: []supervisor.ChildSpec{
+			{ID: "visits", Behavior: "counter"},
+			{ID: "web", Count: new(3), Port: 8000, Behavior: supervisor.ExecBehavior,
+				Args: supervisor.Args(supervisor.ExecArgs{Command: "/opt/app/web", Args: []string{"--port", "${PORT}"}})},
+		},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(h.Scale(ctx, "web", 6))
+}
