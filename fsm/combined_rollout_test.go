@@ -75,6 +75,10 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 		return nil
 	}
 	idle := g.slots(func(c *Child) bool { return c.Spec.ReplicaOf != "" && c.Turn == nil && g.s.available(c, 0) })
+	urgent := keySet{}
+	for _, c := range g.slots(func(c *Child) bool { return c.inStep(StepQueued) && c.Turn == nil && c.Phase != Running }) {
+		urgent[c.Key] = c.Step.Urgent || c.isDown()
+	}
 	return func(Applied) {
 		for _, was := range idle {
 			c := g.s.Child(was.Key)
@@ -85,6 +89,9 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			if c.Step != nil && c.Step.Urgent && g.s.Supervisor(c.Key.Supervisor).Rollout.ID == g.s.index {
 				continue // a request that was queued before the rollout stopped it
 			}
+			if slices.ContainsFunc(e.Commands, func(x Command) bool { return stopsWithoutTurn(x, c) }) {
+				continue
+			}
 			limit := c.Spec.Update.Parallel(0)
 			if c.Step != nil {
 				limit = max(limit, c.Step.Update.Parallel(0))
@@ -92,9 +99,19 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			holders := g.slots(func(x *Child) bool {
 				return x.Key.Supervisor == c.Key.Supervisor && x.Turn != nil && x.Turn.Set == c.Turn.Set && !x.Turn.Suspended
 			})
+			moves := func(x Command) bool { return x.Move != nil && x.Move.Key == c.Key }
+			if slices.ContainsFunc(e.Commands, moves) { // failing replicas may exceed the limit afterwards (S53)
+				holders = slices.DeleteFunc(holders, func(x *Child) bool { return urgent[x.Key] })
+			}
 			if c.Turn.Set != "" && len(holders) > limit {
 				g.Fatalf("%s was stopped although its set has %d turns and a limit of %d", c.Key, len(holders), limit)
 			}
 		}
 	}
+}
+
+// stopsWithoutTurn reports whether x stops c regardless of max_parallel. The rollout may then give
+// c a turn, which disrupts nothing further.
+func stopsWithoutTurn(x Command, c *Child) bool {
+	return x.RestartChild != nil && x.RestartChild.Key == c.Key || x.Leave != nil && !x.Leave.Paced && x.Leave.Node == c.Node
 }
