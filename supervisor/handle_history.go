@@ -78,6 +78,9 @@ func (h *Handle) Rollback(ctx context.Context, revision uint64) ([]Change, error
 // ApplyIfMatch is like Apply, but fails with an *ETagMismatchError if the supervisor has been edited
 // since Export returned etag.
 func (h *Handle) ApplyIfMatch(ctx context.Context, o Options, etag string) ([]Change, error) {
+	if etag == "" { // the cluster would apply unconditionally
+		return nil, InvalidSpec([]FieldError{{Location: "etag", Message: "is empty; Export returns an etag once the cluster has state version 3"}})
+	}
 	at, err := extension[HistoryCluster](h)
 	if err == nil {
 		err = h.setName(&o)

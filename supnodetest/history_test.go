@@ -28,6 +28,9 @@ func TestHistoryThroughEveryNode(t *testing.T) {
 		export, err := h.Export(ctx, 0)
 		noError(err)
 		*export.Manifest.Children[0].Count++
+		if _, err = h.ApplyIfMatch(ctx, export.Manifest, ""); !errors.As(err, new(*supervisor.InvalidSpecError)) {
+			t.Errorf("%s: apply with an empty etag: %v", name, err)
+		}
 		_, err = h.ApplyIfMatch(ctx, export.Manifest, export.ETag)
 		noError(err)
 		if _, err = h.ApplyIfMatch(ctx, export.Manifest, export.ETag); !errors.As(err, new(*supervisor.ETagMismatchError)) {
