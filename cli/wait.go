@@ -100,6 +100,8 @@ func (c *command) waitForSet(ctx context.Context, k supervisor.Key, timeout time
 			return err.Error(), nil // the next poll handles the outage
 		case err != nil:
 			return "", err
+		case len(members) == 0 && s.Status == supervisor.StatusStarting: // large manifests are added in parts
+			return fmt.Sprintf("%s is starting", s.Name), nil
 		case len(members) == 0 && !hasEmptySet(s, k.Child):
 			return "", fmt.Errorf("there is no supervisor, replica set or child %q", k)
 		}
