@@ -77,8 +77,9 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			case emitted(sup.EventCheckpointsEvicted):
 			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):
 			case (resets || live) && emitted(sup.EventSupervisorStarted):
-			case now != nil && (slices.ContainsFunc(now.Revisions, omits) || now.Revisions[0].Number > last+1):
-			case now != nil && g.exitedAsTemporary(k, e, pending, now.Pending):
+			// t has the entry's revisions even if the entry went on to evict the tree.
+			case slices.ContainsFunc(t.Revisions, omits), t.Revisions[0].Number > last+1:
+			case g.exitedAsTemporary(k, e, pending, t.Pending):
 			default:
 				g.Fatalf("%s lost its checkpoint", k)
 			}
