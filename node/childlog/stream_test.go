@@ -290,7 +290,7 @@ func TestFollowShowsRunsThatEndBetweenPolls(t *testing.T) {
 
 func TestFollowFromEndSkipsEarlierRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &playedLogs{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
+		l := &fakeSource{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 		l.write("n2", 3, "old run\n")
 		l.write("n1", 5, "old run\n")
 		l.rec = Record{Status: sup.StatusIdle, Last: "n1"}
@@ -298,7 +298,7 @@ func TestFollowFromEndSkipsEarlierRuns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out := &told{t: t, stream: s}
+		out := &transcript{t: t, stream: s}
 		got := out.rest()
 		l.write("n2", 7, "new run\n")
 		l.rec.Last = "n2"
