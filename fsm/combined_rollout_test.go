@@ -55,16 +55,18 @@ var _ = addFeature(feature{
 // restart forever (S38); an operator eventually terminates such a subtree.
 func finishJob(g *scenario) *Command {
 	const maxShutdowns = 30
-	for _, c := range g.slots(func(c *Child) bool { return g.s.available(c, 0) && c.Spec.IsJob() }) {
-		rec := g.s.Supervisor(c.Key.Supervisor)
-		if subtree, nested := rec.Name.Parent(); nested && c.Spec.Significant && rec.Spec.AutoShutdown.Stops(false) {
-			if g.jobShutdowns++; g.jobShutdowns%maxShutdowns == 0 {
-				return g.request(Command{TerminateChild: &TerminateChild{Key: subtree}})
-			}
-		}
-		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitNormal}}
+	jobs := g.slots(func(c *Child) bool { return g.s.available(c, 0) && c.Spec.IsJob() })
+	if len(jobs) == 0 {
+		return nil
 	}
-	return nil
+	c := jobs[0]
+	rec := g.s.Supervisor(c.Key.Supervisor)
+	if subtree, nested := rec.Name.Parent(); nested && c.Spec.Significant && rec.Spec.AutoShutdown.Stops(false) {
+		if g.jobShutdowns++; g.jobShutdowns%maxShutdowns == 0 {
+			return g.request(Command{TerminateChild: &TerminateChild{Key: subtree}})
+		}
+	}
+	return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitNormal}}
 }
 
 // turnsWithinLimit checks that an entry which gives a running replica a turn leaves the set with
