@@ -249,10 +249,10 @@ type ReportKind uint8
 // The kinds of reports. An Ended slot that was Stopping completes its stop; any other has exited.
 const (
 	ReportRunning    ReportKind = 1 // init has returned
-	ReportEnded      ReportKind = 2 // nothing of it is left
-	ReportInitFailed ReportKind = 3 // its init failed, nothing of it is left (S12, S18, S31)
-	ReportHanging    ReportKind = 4 // it should have ended, and its code still runs (S14)
-	ReportMoved      ReportKind = 5 // nothing of it is left, the leader had it stopped for a Move, which may not be applied yet
+	ReportEnded      ReportKind = 2 // the incarnation has exited
+	ReportInitFailed ReportKind = 3 // init failed and the incarnation has exited (S12, S18, S31)
+	ReportHanging    ReportKind = 4 // the incarnation still runs after its stop deadline (S14)
+	ReportMoved      ReportKind = 5 // the incarnation exited for a Move, which may not be applied yet
 )
 
 // Final reports whether the incarnation has exited.
