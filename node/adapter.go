@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/locator"
@@ -67,6 +68,8 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 	r, err := a.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child, Name: name, Stale: stale})
 	return r.Child, r.LastNode, err
 }
+
+func (a adapter) RoundTrip() time.Duration { return a.port.RoundTrip() }
 
 func (a adapter) HasLeader() bool { return a.router.LeaderName() != "" }
 

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -50,11 +51,11 @@ func behavior() actor.Behavior {
 }
 
 // BenchmarkOnDemand runs three servers in one process, with real disks. It reports the heap that a
-// passive key costs each server, and the latency of a call that activates one. The bare commit is
-// one small log entry in the same cluster.
+// passive key costs each server, and the latency of a call that activates one from the leader
+// and from a follower. The bare commit is one small log entry in the same cluster.
 func BenchmarkOnDemand(b *testing.B) {
-	if *keys < *active+samples || *active < 1 {
-		b.Fatalf("-active must be positive, and -keys at least %d more", samples)
+	if *keys < *active+2*samples || *active < 1 {
+		b.Fatalf("-active must be positive, and -keys at least %d more", 2*samples)
 	}
 	c := supnodetest.Start(b, servers, supnodetest.Behaviors(behavior()), supnodetest.Config(func(c *node.Config) {
 		c.LeaseTTL, c.EventHistory = 20*time.Second, 1<<20 // the history is bounded, so it is no cost per key
@@ -103,22 +104,28 @@ func BenchmarkOnDemand(b *testing.B) {
 	b.ReportMetric((create(*active, *keys, true)-before)/passive/servers, "B/passive-key")
 	b.ReportMetric(passive/time.Since(began).Seconds(), "keys/s")
 
-	var commits, activations []float64 // seconds
-	for i := range samples {           // interleaved, so that noise affects both
+	seconds := map[string][]float64{}
+	activate := func(metric string, from *node.Node, key sup.ChildID) {
+		began := time.Now()
+		if balance, err := visit.Call(ctx, from.Ref("accounts", key), false); balance != 2 || err != nil {
+			b.Fatalf("balance %d, error %v", balance, err)
+		}
+		seconds[metric] = append(seconds[metric], time.Since(began).Seconds())
+		if _, err := h.GetOrStart(ctx, key); err != nil { // a local call can overtake the last commit
+			b.Fatal(err)
+		}
+	}
+	follower := c.Node(c.Names()[(slices.Index(c.Names(), c.Leader())+1)%servers])
+	for i := range samples { // interleaved, so that noise affects all alike
 		began := time.Now()
 		if err := n.PutCheckpoint(ctx, n.Ref("accounts", id(0)), []byte("{}")); err != nil {
 			b.Fatal(err)
 		}
-		commits, began = append(commits, time.Since(began).Seconds()), time.Now()
-		if balance, err := visit.Call(ctx, n.Ref("accounts", id(*active+i)), false); balance != 2 || err != nil {
-			b.Fatalf("balance %d, error %v", balance, err)
-		}
-		activations = append(activations, time.Since(began).Seconds())
-		if _, err := h.GetOrStart(ctx, id(*active+i)); err != nil { // a local call can overtake the last commit
-			b.Fatal(err)
-		}
+		seconds["commit"] = append(seconds["commit"], time.Since(began).Seconds())
+		activate("leader", n, id(*active+2*i))
+		activate("follower", follower, id(*active+2*i+1))
 	}
-	for name, all := range map[string][]float64{"commit": commits, "activation": activations} {
+	for name, all := range seconds {
 		b.ReportMetric(1000*report.Summarize(all).Median, name+"-p50-ms")
 		b.ReportMetric(1000*report.Summarize(all).P99, name+"-p99-ms")
 	}

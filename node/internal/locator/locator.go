@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// maxCached and cacheTTL bound an agent's cache.
+	// maxCached and cacheTTL bound the cache of query results.
 	maxCached = 16 << 10
 	cacheTTL  = time.Second
 	// deadlineMargin ends the leader search early, so that the caller sees no_leader, not a timeout.
@@ -28,6 +28,8 @@ const (
 	minPoll        = 10 * time.Millisecond
 	// maxPoll is the longest pause between an agent's queries about a child.
 	maxPoll = 250 * time.Millisecond
+	// commitLag is how long Raft can take to tell a follower about the last commit.
+	commitLag = 100 * time.Millisecond
 )
 
 // Node is the local node.
@@ -40,9 +42,12 @@ type Node interface {
 	ReadPlace(ctx context.Context, k sup.Key, stale bool) (Place, uint64, error)
 	// Activate starts a passive child and waits until it runs.
 	Activate(ctx context.Context, k sup.Key) (index uint64, err error)
+	// RoundTrip returns the measured round-trip time to other nodes.
+	RoundTrip() time.Duration
 }
 
-// Locator implements courier.Directory. Servers read their replica; agents query and cache.
+// Locator implements courier.Directory. Agents query and cache. Servers read their replica, and use
+// the cache only while it is newer, so that a message does not wait for commitLag.
 type Locator struct {
 	node   Node
 	book   *peers.Book
@@ -54,9 +59,12 @@ type Locator struct {
 }
 
 type cached struct {
-	courier.Place
-	at time.Time
+	Place
+	index uint64 // log index of the query
+	at    time.Time
 }
+
+func (c cached) fresh() bool { return time.Since(c.at) < cacheTTL }
 
 // New returns a Locator.
 func New(n Node, book *peers.Book, events *notify.Events, life *lifetime.Lifetime) *Locator {
@@ -67,20 +75,29 @@ func New(n Node, book *peers.Book, events *notify.Events, life *lifetime.Lifetim
 func (l *Locator) Version() uint64 { return l.node.StateRevision() }
 
 // Known implements courier.Directory.
-func (l *Locator) Known(k actor.Key) (at courier.Place, ok bool) {
-	s := l.node.Replica()
-	if s == nil {
-		l.mu.Lock()
-		h, known := l.cache[k]
-		l.mu.Unlock()
-		return h.Place, known && time.Since(h.at) < cacheTTL
+func (l *Locator) Known(k actor.Key) (courier.Place, bool) {
+	if p, err := l.lookup(k); err == nil && p.runs() {
+		return l.route(p), true
 	}
-	s.FSM.View(func(s *fsm.State) {
-		if p, err := Lookup(s, sup.KeyOf(k)); err == nil && p.runs() {
-			at, ok = l.route(p), true
-		}
-	})
-	return at, ok
+	return courier.Place{}, false
+}
+
+// lookup returns the location from the cache or the replica, whichever is newer.
+func (l *Locator) lookup(k actor.Key) (p Place, err error) {
+	l.mu.Lock()
+	c, hit := l.cache[k]
+	l.mu.Unlock()
+	if hit = hit && c.fresh(); hit {
+		p = c.Place
+	}
+	if server := l.node.Replica(); server != nil {
+		server.FSM.View(func(s *fsm.State) {
+			if !hit || s.Index() > c.index {
+				p, err = Lookup(s, sup.KeyOf(k))
+			}
+		})
+	}
+	return p, err
 }
 
 // route converts p, preferring the locally known address of a server.
@@ -97,9 +114,12 @@ func (l *Locator) route(p Place) courier.Place {
 
 // Missed implements courier.Directory.
 func (l *Locator) Missed(k actor.Key, inc actor.Incarnation) {
+	if l.node.Replica() != nil {
+		return // the replica's location may be even older
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h, ok := l.cache[k]; ok && h.Incarnation <= inc {
+	if h, ok := l.cache[k]; ok && actor.Incarnation(h.Incarnation) <= inc {
 		delete(l.cache, k)
 	}
 }
@@ -132,12 +152,8 @@ func (l *Locator) read(ctx context.Context, k actor.Key, stale bool) (Place, err
 	case err != nil:
 		return Place{}, actorError(err)
 	}
-	if s := l.node.Replica(); s != nil && !stale {
-		err = s.FSM.WaitIndex(ctx, index) // later lookups can use the replica
-	} else if p.runs() {
-		l.remember(k, l.route(p))
-	}
-	return p, err
+	l.remember(k, cached{p, index, time.Now()})
+	return p, nil
 }
 
 // actorError maps a problem to the corresponding error of package actor.
@@ -155,45 +171,42 @@ func actorError(err error) error {
 }
 
 // remember caches a location, evicting an arbitrary entry if the cache is full.
-func (l *Locator) remember(k actor.Key, at courier.Place) {
+func (l *Locator) remember(k actor.Key, c cached) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if old := l.cache[k]; old.index > c.index && old.fresh() {
+		return
+	}
 	for old := range l.cache {
 		if len(l.cache) < maxCached {
 			break
 		}
 		delete(l.cache, old)
 	}
-	l.cache[k] = cached{at, time.Now()}
+	l.cache[k] = c
 }
 
 // Find implements courier.Directory.
 func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (courier.Place, bool, error) {
-	sure := false // whether the replica has caught up with the leader
-	for {
+	for first := true; ; first = false {
 		server := l.node.Replica()
 		if server == nil {
 			return l.poll(ctx, k, not, woken)
 		}
 		since := l.events.Last()
 		moved := l.events.After(since)
-		var p Place
-		var err error
-		server.FSM.View(func(s *fsm.State) { p, err = Lookup(s, sup.KeyOf(k)) })
+		p, err := l.lookup(k)
 		switch {
-		case err != nil && sure:
-			return courier.Place{}, false, actorError(err)
-		case err != nil:
+		case err != nil: // the child may be newer than the replica
 			if _, err = l.read(ctx, k, false); err != nil && ctx.Err() == nil {
 				return courier.Place{}, false, err
 			}
-			sure = true
 			if ctx.Err() == nil {
 				continue
 			}
 		case p.Status == sup.StatusPassive:
 			index, err := l.activate(ctx, k)
-			if err == nil {
+			if err == nil && server.FSM.Index() < index && !l.refresh(ctx, k) {
 				err = server.FSM.WaitIndex(ctx, index)
 			}
 			if err != nil {
@@ -202,6 +215,9 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 			continue
 		case p.runs() && actor.Incarnation(p.Incarnation) > not:
 			return l.route(p), true, nil
+		case first && (p.OnDemand || p.Status == sup.StatusStarting):
+			l.refresh(ctx, k)
+			continue
 		}
 		if moved == nil {
 			continue
@@ -211,12 +227,24 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 		case <-woken:
 			return courier.Place{}, false, nil
 		case <-ctx.Done():
-			server.FSM.View(func(s *fsm.State) { p, _ = Lookup(s, sup.KeyOf(k)) }) // not every change is an event
+			p, _ = l.lookup(k) // not every change is an event
 			return courier.Place{}, false, waitError(ctx, p)
 		case <-l.life.Closing():
 			return courier.Place{}, false, actor.ErrClosed
 		}
 	}
+}
+
+// refresh caches the leader's location of a child, unless waiting for the replica is faster. It
+// reports whether it succeeded.
+func (l *Locator) refresh(ctx context.Context, k actor.Key) bool {
+	if 2*l.node.RoundTrip() > commitLag/2 { // the query takes two round trips
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitLag)
+	defer cancel()
+	_, err := l.read(ctx, k, false)
+	return err == nil
 }
 
 // activate starts a passive child and returns the log index from which it is no longer passive.
