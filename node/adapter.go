@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/locator"
@@ -68,8 +67,6 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 	r, err := a.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child, Name: name, Stale: stale})
 	return r.Child, r.LastNode, err
 }
-
-func (a adapter) RoundTrip() time.Duration { return a.port.RoundTrip() }
 
 func (a adapter) HasLeader() bool { return a.router.LeaderName() != "" }
 

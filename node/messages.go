@@ -136,8 +136,9 @@ func invalidMessage(k sup.Key, e *actor.MessageError) *sup.Problem {
 
 // newCourier creates the message transport. useBehaviors connects it to the actors and the port.
 func (n *Node) newCourier() {
+	n.locator = locator.New(adapter{n}, n.peers.Book, &n.events, n.life)
 	n.courier = courier.New(courier.Config{
-		Node: n.cfg.Name, Port: n.port, Directory: locator.New(adapter{n}, n.peers.Book, &n.events, n.life),
+		Node: n.cfg.Name, Port: n.port, Directory: n.locator,
 		Logger: n.log.Named("messages"),
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/supnode/supnode/node/internal/delivery"
 	"github.com/supnode/supnode/node/internal/execsvc"
 	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/preflight"
@@ -45,6 +46,7 @@ type Node struct {
 	agent   *agent.Driver
 	actors  *actor.System
 	courier *courier.Courier
+	locator *locator.Locator
 	crash   *os.File         // crash output of the Go runtime; may be nil
 	exec    *guardian.Runner // nil if exec is disabled
 	logs    *guardian.Logs
@@ -234,6 +236,7 @@ func (n *Node) shutdown() {
 	}
 	if n.courier != nil {
 		n.courier.Close()
+		n.locator.Close()
 	}
 	if server != nil {
 		server.shutdown()

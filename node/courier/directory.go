@@ -31,6 +31,6 @@ type Directory interface {
 	// Ask queries the leader. It returns ErrGone if the child is not running, along with a Place
 	// that may be Transitional or OnDemand.
 	Ask(ctx context.Context, k actor.Key) (Place, error)
-	// Missed invalidates the cached location of an incarnation.
+	// Missed reports that an incarnation was not at its location, so a cache can drop it.
 	Missed(k actor.Key, inc actor.Incarnation)
 }

@@ -31,7 +31,6 @@ type follower struct {
 	leader    *fsm.State
 	unapplied []*raft.Log
 	placement fsm.Placement
-	rtt       time.Duration
 	slow      bool // queries to the leader get no answer
 }
 
@@ -41,7 +40,9 @@ func newFollower(t *testing.T) (*follower, *Locator) {
 	f.commit(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}})
 	host := fsm.Register{Node: "n2", ID: "2", Addr: "n2:1", Behaviors: []string{"worker"}, Level: format.Version}
 	f.placement = fsm.Placement{Key: sup.KeyOf(worker), Node: "n2", Session: f.commit(fsm.Command{Register: &host}).Session}
-	return f, New(f, peers.NewBook(nil, nil, nil), &f.events, lifetime.New("n1", nil))
+	l := New(f, peers.NewBook(nil, nil, nil), &f.events, lifetime.New("n1", nil))
+	t.Cleanup(l.Close)
+	return f, l
 }
 
 func (f *follower) commit(c fsm.Command, placements ...fsm.Placement) fsm.Result {
@@ -80,7 +81,8 @@ func (f *follower) exit() {
 }
 
 func (f *follower) Replica() *replica.Replica { return f.replica }
-func (f *follower) RoundTrip() time.Duration  { return f.rtt }
+func (f *follower) IsLeader() bool            { return false }
+func (f *follower) StateRevision() uint64     { return f.replica.FSM.Index() + 1 }
 
 func (f *follower) ReadPlace(ctx context.Context, k sup.Key, _ bool) (Place, uint64, error) {
 	if f.slow {
@@ -121,7 +123,15 @@ func TestFollowerDoesNotWaitForItsReplica(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f, l := newFollower(t)
 				lag(f)
+				version := l.Version()
 				f.mustFind(l)
+				if l.Version() == version {
+					t.Error("the location changed, but the version did not")
+				}
+				time.Sleep(2 * cacheTTL)
+				if _, ok := l.Known(worker); !ok {
+					t.Error("the older replica overrides the cache")
+				}
 
 				f.passivate()
 				f.catchUp()
@@ -134,29 +144,39 @@ func TestFollowerDoesNotWaitForItsReplica(t *testing.T) {
 }
 
 func TestFollowerUsesReplicaIfLeaderIsSlow(t *testing.T) {
-	for _, tc := range []struct {
-		lag          string
-		rtt, maxWait time.Duration
-	}{
-		{lag: "starting", maxWait: commitLag},
-		{lag: "passive", maxWait: commitLag},
-		{lag: "starting", rtt: commitLag}, // no query is sent over a slow link
-		{lag: "passive", rtt: commitLag},
-	} {
+	for _, name := range []string{"starting", "passive"} {
 		synctest.Test(t, func(t *testing.T) {
 			f, l := newFollower(t)
-			replicaLags[tc.lag](f)
-			f.slow, f.rtt = true, tc.rtt
+			replicaLags[name](f)
+			f.slow = true
 			found := make(chan struct{})
 			go func() { f.mustFind(l); close(found) }()
 			synctest.Wait()
 			began := time.Now()
 			f.catchUp()
-			if <-found; time.Since(began) > tc.maxWait {
-				t.Errorf("%s, round trip %s: found after %s", tc.lag, tc.rtt, time.Since(began))
+			if <-found; time.Since(began) > 0 {
+				t.Errorf("%s: found after %s", name, time.Since(began))
 			}
 		})
 	}
+}
+
+func TestLocalStartDoesNotWaitForLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, l := newFollower(t)
+		replicaLags["starting"](f)
+		f.slow = true
+		woken, began := make(chan struct{}), time.Now()
+		close(woken)
+		for range 2 * maxRefreshes {
+			if _, found, err := l.Find(t.Context(), worker, 0, woken); found || err != nil || time.Since(began) > 0 {
+				t.Fatalf("Find = %t, %v after %s", found, err, time.Since(began))
+			}
+		}
+		if n := l.refreshing.Load(); n != maxRefreshes {
+			t.Errorf("%d queries are pending, want %d", n, maxRefreshes)
+		}
+	})
 }
 
 func TestFollowerReportsMissingChild(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -23,13 +24,15 @@ const (
 	// maxCached and cacheTTL bound the cache of query results.
 	maxCached = 16 << 10
 	cacheTTL  = time.Second
+	// serverCacheTTL is longer, because a lagging replica's location would be older still.
+	serverCacheTTL = time.Minute
 	// deadlineMargin ends the leader search early, so that the caller sees no_leader, not a timeout.
 	deadlineMargin = 5 * time.Millisecond
 	minPoll        = 10 * time.Millisecond
 	// maxPoll is the longest pause between an agent's queries about a child.
 	maxPoll = 250 * time.Millisecond
-	// commitLag is how long Raft can take to tell a follower about the last commit.
-	commitLag = 100 * time.Millisecond
+	// maxRefreshes limits the background queries of a follower.
+	maxRefreshes = 64
 )
 
 // Node is the local node.
@@ -42,19 +45,24 @@ type Node interface {
 	ReadPlace(ctx context.Context, k sup.Key, stale bool) (Place, uint64, error)
 	// Activate starts a passive child and waits until it runs.
 	Activate(ctx context.Context, k sup.Key) (index uint64, err error)
-	// RoundTrip returns the measured round-trip time to other nodes.
-	RoundTrip() time.Duration
+	IsLeader() bool
 }
 
 // Locator implements courier.Directory. Agents query and cache. Servers read their replica, and use
-// the cache only while it is newer, so that a message does not wait for commitLag.
+// the cache only while it is newer: Raft tells a follower about the last commit up to 100 ms late.
 type Locator struct {
 	node   Node
 	book   *peers.Book
 	events *notify.Events
 	life   *lifetime.Lifetime
 
-	mu    sync.Mutex // guards cache
+	ctx        context.Context // canceled by Close
+	cancel     context.CancelFunc
+	refreshes  sync.WaitGroup
+	refreshing atomic.Int32
+	updates    atomic.Uint64 // counts writes to cache
+
+	mu    sync.Mutex // guards cache, and orders refresh and Close
 	cache map[actor.Key]cached
 }
 
@@ -64,40 +72,59 @@ type cached struct {
 	at    time.Time
 }
 
-func (c cached) fresh() bool { return time.Since(c.at) < cacheTTL }
-
-// New returns a Locator.
+// New returns a Locator. The caller must call Close.
 func New(n Node, book *peers.Book, events *notify.Events, life *lifetime.Lifetime) *Locator {
-	return &Locator{node: n, book: book, events: events, life: life, cache: map[actor.Key]cached{}}
+	l := &Locator{node: n, book: book, events: events, life: life, cache: map[actor.Key]cached{}}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
+}
+
+// Close cancels the background queries and waits for them.
+func (l *Locator) Close() {
+	l.mu.Lock()
+	l.cancel()
+	l.mu.Unlock()
+	l.refreshes.Wait()
 }
 
 // Version implements courier.Directory.
-func (l *Locator) Version() uint64 { return l.node.StateRevision() }
+func (l *Locator) Version() uint64 {
+	if revision := l.node.StateRevision(); revision != 0 {
+		return revision + l.updates.Load()
+	}
+	return 0
+}
 
 // Known implements courier.Directory.
 func (l *Locator) Known(k actor.Key) (courier.Place, bool) {
-	if p, err := l.lookup(k); err == nil && p.runs() {
+	if p, _, err := l.lookup(k); err == nil && p.runs() {
 		return l.route(p), true
 	}
 	return courier.Place{}, false
 }
 
-// lookup returns the location from the cache or the replica, whichever is newer.
-func (l *Locator) lookup(k actor.Key) (p Place, err error) {
+// lookup returns the location from the cache or the replica, whichever has the higher log index.
+func (l *Locator) lookup(k actor.Key) (p Place, index uint64, err error) {
 	l.mu.Lock()
 	c, hit := l.cache[k]
 	l.mu.Unlock()
-	if hit = hit && c.fresh(); hit {
-		p = c.Place
+	if hit = hit && l.fresh(c); hit {
+		p, index = c.Place, c.index
 	}
 	if server := l.node.Replica(); server != nil {
 		server.FSM.View(func(s *fsm.State) {
-			if !hit || s.Index() > c.index {
+			if !hit || s.Index() > index {
 				p, err = Lookup(s, sup.KeyOf(k))
+				index = s.Index()
 			}
 		})
 	}
-	return p, err
+	return p, index, err
+}
+
+func (l *Locator) fresh(c cached) bool {
+	age := time.Since(c.at)
+	return age < cacheTTL || age < serverCacheTTL && l.node.Replica() != nil
 }
 
 // route converts p, preferring the locally known address of a server.
@@ -174,7 +201,7 @@ func actorError(err error) error {
 func (l *Locator) remember(k actor.Key, c cached) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if old := l.cache[k]; old.index > c.index && old.fresh() {
+	if old := l.cache[k]; old.index > c.index && l.fresh(old) {
 		return
 	}
 	for old := range l.cache {
@@ -184,10 +211,13 @@ func (l *Locator) remember(k actor.Key, c cached) {
 		delete(l.cache, old)
 	}
 	l.cache[k] = c
+	l.updates.Add(1)
 }
 
 // Find implements courier.Directory.
 func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (courier.Place, bool, error) {
+	var activated uint64 // log index of this call's activation
+	var refreshed <-chan struct{}
 	for first := true; ; first = false {
 		server := l.node.Replica()
 		if server == nil {
@@ -195,7 +225,7 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 		}
 		since := l.events.Last()
 		moved := l.events.After(since)
-		p, err := l.lookup(k)
+		p, index, err := l.lookup(k)
 		switch {
 		case err != nil: // the child may be newer than the replica
 			if _, err = l.read(ctx, k, false); err != nil && ctx.Err() == nil {
@@ -204,30 +234,28 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 			if ctx.Err() == nil {
 				continue
 			}
-		case p.Status == sup.StatusPassive:
-			index, err := l.activate(ctx, k)
-			if err == nil && server.FSM.Index() < index && !l.refresh(ctx, k) {
-				err = server.FSM.WaitIndex(ctx, index)
-			}
-			if err != nil {
+		case p.Status == sup.StatusPassive && index >= activated:
+			if activated, err = l.activate(ctx, k); err != nil {
 				return courier.Place{}, false, err
 			}
+			refreshed = l.refresh(k)
 			continue
 		case p.runs() && actor.Incarnation(p.Incarnation) > not:
 			return l.route(p), true, nil
 		case first && (p.OnDemand || p.Status == sup.StatusStarting):
-			l.refresh(ctx, k)
-			continue
+			refreshed = l.refresh(k)
 		}
 		if moved == nil {
 			continue
 		}
 		select {
 		case <-moved:
+		case <-refreshed:
+			refreshed = nil
 		case <-woken:
 			return courier.Place{}, false, nil
 		case <-ctx.Done():
-			p, _ = l.lookup(k) // not every change is an event
+			p, _, _ = l.lookup(k) // not every change is an event
 			return courier.Place{}, false, waitError(ctx, p)
 		case <-l.life.Closing():
 			return courier.Place{}, false, actor.ErrClosed
@@ -235,16 +263,28 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 	}
 }
 
-// refresh caches the leader's location of a child, unless waiting for the replica is faster. It
-// reports whether it succeeded.
-func (l *Locator) refresh(ctx context.Context, k actor.Key) bool {
-	if 2*l.node.RoundTrip() > commitLag/2 { // the query takes two round trips
-		return false
+// refresh queries the leader in the background, in case it is faster than the replica. It returns a
+// channel that is closed when the query ends, or nil if it sent none. The query outlives the caller,
+// because canceling an RPC can retire its connection.
+func (l *Locator) refresh(k actor.Key) <-chan struct{} {
+	if l.node.IsLeader() {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, commitLag)
-	defer cancel()
-	_, err := l.read(ctx, k, false)
-	return err == nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil || l.refreshing.Load() >= maxRefreshes {
+		return nil
+	}
+	l.refreshing.Add(1)
+	done := make(chan struct{})
+	l.refreshes.Go(func() {
+		defer close(done)
+		defer l.refreshing.Add(-1)
+		ctx, cancel := context.WithTimeout(l.ctx, request.DefaultLeaderTimeout)
+		defer cancel()
+		_, _ = l.read(ctx, k, false) // on failure, the caller keeps waiting for the replica
+	})
+	return done
 }
 
 // activate starts a passive child and returns the log index from which it is no longer passive.
