@@ -128,7 +128,7 @@ func (rep *replica) apply(e logEntry) {
 	if e.data == nil {
 		return
 	}
-	rep.reads(int(e.data[1]))
+	rep.reads(int(e.data[1] & 0x7f)) // the top bit of the version byte marks compression
 	entry, err := fsm.Decode(e.data)
 	if err != nil {
 		w.fail("codec", "%v", err)
