@@ -96,7 +96,7 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 // whoIs serves peers.MethodWho. It also works before Raft has started.
 func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r := peers.WhoReply{Reads: format.Version, Cluster: n.id.Cluster(), Program: n.cfg.Version, Raft: n.peers.ID()}
-	r.Wall = time.Now().UnixNano()
+	r.Wall, r.Ancestors = time.Now().UnixNano(), n.recovery.Ancestors()
 	s := n.server()
 	if s == nil {
 		r.New = n.bootstrap.StartedEmpty()
@@ -107,7 +107,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 		r.Servers = append(r.Servers, peers.Server{Name: peer.Name, Addr: n.peers.Book.Advertised(peer.Name)})
 	}
 	r.Log, r.Applied, r.Timeout = s.replica.Raft.LastIndex(), s.replica.FSM.Index(), s.replica.Timeout
-	r.Digests, r.Ancestors = s.replica.Digests(), n.recovery.Ancestors()
+	r.Digests = s.replica.Digests()
 	if !r.New {
 		r.LeaseTTL = time.Duration(n.peers.Lease().TTL)
 	}

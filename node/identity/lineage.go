@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/node/store"
 )
 
-// formerBucket holds the IDs of the clusters that the node left because of a recovery.
+// formerBucket holds the IDs of the clusters that the node left or replaced through a recovery.
 var formerBucket = []byte("former")
 
 // ancestorsBucket holds the ancestors that servers have reported for the node's cluster.
@@ -18,7 +18,7 @@ var ancestorsBucket = []byte("ancestors")
 // MoveTo moves the node to the recovered successor of its cluster.
 func (i *Identity) MoveTo(cluster string) error {
 	if was := i.Cluster(); was != "" && was != cluster {
-		if err := i.addTo(formerBucket, was); err != nil {
+		if err := i.AddFormer(was); err != nil {
 			return err
 		}
 	}
@@ -30,7 +30,25 @@ func (i *Identity) SwitchTo(cluster string) error {
 	return i.update(func(r *record) error { r.Cluster = cluster; return nil })
 }
 
-// WasIn reports whether the node left cluster because of a recovery.
+// AddFormer records that a recovery has replaced cluster.
+func (i *Identity) AddFormer(cluster string) error { return i.addTo(formerBucket, cluster) }
+
+// Former returns the clusters for which WasIn reports true.
+func (i *Identity) Former() (clusters []string) {
+	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
+		b := tx.Bucket(formerBucket)
+		if b == nil {
+			return nil
+		}
+		return b.ForEach(func(cluster, _ []byte) error {
+			clusters = append(clusters, string(cluster))
+			return nil
+		})
+	})
+	return clusters
+}
+
+// WasIn reports whether the node left or replaced cluster through a recovery.
 func (i *Identity) WasIn(cluster string) bool { return i.contains(formerBucket, cluster) }
 
 // AddAncestor records that the node's cluster descends from cluster by recovery.

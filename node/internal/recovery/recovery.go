@@ -67,6 +67,11 @@ func (t *Tracker) CheckStart(ctx context.Context, disk raft.StableStore) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if r.Former != "" { // a directory that was restored from a backup has never been in it
+		if err := t.id.AddFormer(r.Former); err != nil {
+			return err
+		}
+	}
 	if err := t.id.MoveTo(r.Cluster); err != nil {
 		return err
 	}

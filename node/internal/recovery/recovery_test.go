@@ -1,13 +1,16 @@
 package recovery
 
 import (
+	"errors"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/identity"
@@ -69,6 +72,28 @@ func TestAgentFollowsOnlyLaterSiblings(t *testing.T) {
 		}
 		if id.Cluster() != c.want || tracker.CameFrom(own) {
 			t.Errorf("%s: in cluster %s, want %s; would retire the old servers: %t", name, id.Cluster(), c.want, tracker.CameFrom(own))
+		}
+	}
+}
+
+func TestRestoredServerKnowsItsOriginBeforeRaftStarts(t *testing.T) {
+	id, err := identity.Open(t.Context(), identity.Options{Dir: t.TempDir(), Name: "n1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer id.Close()
+	log, disk := hclog.NewNullLogger(), raft.NewInmemStore()
+	err = errors.Join(replica.Save(disk, supersededKey, ""), replica.Save(disk, RecordKey, Record{Cluster: "restored", Former: "origin"}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, start := range []string{"first start", "restart"} {
+		tracker := New(&fakeAgent{}, id, &peers.Client{Port: &rpc.Port{}}, lifetime.New("n1", log), log)
+		if err := tracker.CheckStart(t.Context(), disk); err != nil {
+			t.Fatal(err)
+		}
+		if got := tracker.Ancestors(); !slices.Equal(got, []string{"origin"}) || !tracker.CameFrom("origin") {
+			t.Errorf("%s: Ancestors = %q, CameFrom = %t", start, got, tracker.CameFrom("origin"))
 		}
 	}
 }

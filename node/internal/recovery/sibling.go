@@ -27,11 +27,14 @@ func recoveredAt(cluster string) time.Time {
 	return time.Time{}
 }
 
-// Ancestors implements rpc.Lineage.
+// Ancestors implements rpc.Lineage. A server must report them while it is still loading its replica,
+// or its agents would take the cluster for an unrelated one and exit.
 func (t *Tracker) Ancestors() (ancestors []string) {
-	if r := t.node.Replica(); r != nil {
-		r.FSM.View(func(s *fsm.State) { ancestors = s.Ancestors() })
+	r := t.node.Replica()
+	if r == nil {
+		return t.id.Former()
 	}
+	r.FSM.View(func(s *fsm.State) { ancestors = s.Ancestors() })
 	return ancestors
 }
 
