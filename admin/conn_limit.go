@@ -55,7 +55,8 @@ func (c *connLimiter) evict(last net.Conn) {
 	_ = socketOf(longest).Close()
 }
 
-// closeIdle closes the connections that have no request: browsers open some in advance, and Shutdown would wait for them.
+// closeIdle closes connections without a request. Browsers open some in advance, and Shutdown would
+// wait for them.
 func (c *connLimiter) closeIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

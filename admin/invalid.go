@@ -103,7 +103,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 // chosen matches huma's list of allowed values.
 var chosen = regexp.MustCompile(`^expected value to be one of "(.*)"$`)
 
-// restarts are what other tools call the three restart types.
+// restarts maps the restart policies of other tools to supnode's restart types.
 var restarts = map[string]sup.Restart{
 	"always": sup.Permanent, "unless-stopped": sup.Permanent, "on-failure": sup.Transient, "unexpected": sup.Transient, "no": sup.Temporary, "never": sup.Temporary,
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// access is what a client may do.
+// access describes a client's permissions.
 type access struct {
 	Role  Role   `json:"role" enum:"viewer,operator,admin" doc:"Each role includes the previous ones. x-supnode-role in /openapi.json gives the role that an operation requires."`
 	Token string `json:"token,omitempty" doc:"The token's name, if tokens are configured."`

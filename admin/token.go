@@ -10,7 +10,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Role is what a token allows; each role includes those before it.
+// Role determines a token's permissions. Each role includes those before it.
 type Role = sup.Role
 
 // The roles.

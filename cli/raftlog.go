@@ -51,7 +51,7 @@ func (l *logLine) addEntry(entry fsm.Entry) {
 	}
 }
 
-// describeCommand is the name of the command that is set in a union, and what it concerns.
+// describeCommand returns the name and subject of the command that is set in c.
 func describeCommand(c fsm.Command) string {
 	v := reflect.ValueOf(c)
 	for i := range v.NumField() {

@@ -104,7 +104,7 @@ func addLine(file, line string) (err error) {
 	return errors.Join(err, f.Sync())
 }
 
-// validateTokens reports what is wrong with the text of a tokens file.
+// validateTokens reports the errors in the text of a tokens file.
 func validateTokens(text string) error {
 	f, err := os.CreateTemp("", "supnode-tokens-*")
 	if err != nil {

@@ -34,7 +34,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Node is one running member of a cluster: a server (Raft voter) or an agent. Every node runs children and answers requests.
+// Node is a running member of a cluster: a server (Raft voter) or an agent. Every node runs children
+// and serves requests.
 type Node struct {
 	cfg     Config
 	log     hclog.Logger

@@ -290,7 +290,7 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName) su
 	case m.Voter:
 		info.Role = "follower"
 	}
-	if lead := s.election.Leadership(); lead != nil && m.Live() { // a session that is over has no lease
+	if lead := s.election.Leadership(); lead != nil && m.Live() { // an ended session has no lease
 		if left, ok := lead.Driver.LeaseLeft(m.Name); ok {
 			d := sup.Duration(max(0, left))
 			info.LeaseExpiresIn = &d

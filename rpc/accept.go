@@ -54,7 +54,7 @@ func (p *Port) admit(c *conn) string {
 	case len(p.greeting) >= p.maxGreeting:
 		first := p.greeting[0]
 		p.greeting = p.greeting[1:]
-		first.raw.Close() // its handshake fails, and does the rest
+		first.raw.Close() // its handshake then fails and cleans up
 	}
 	p.accepted++
 	p.greeting = append(p.greeting, c)

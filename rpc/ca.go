@@ -204,7 +204,7 @@ func caTemplate(valid time.Duration) (*x509.Certificate, error) {
 	return t, nil
 }
 
-// nodeTemplate is for serving and for dialling. It does not outlive the CA.
+// nodeTemplate describes a certificate for servers and clients. It does not outlive the CA.
 func (ca *CA) nodeTemplate(node sup.NodeName, valid time.Duration) (*x509.Certificate, error) {
 	t, err := template(string(node), valid)
 	if err != nil {

@@ -34,7 +34,7 @@ type response struct {
 	NotLeader *redirect       `cbor:"3,keyasint,omitempty"`
 	Unknown   bool            `cbor:"4,keyasint,omitempty"` // the error wraps ErrOutcomeUnknown
 	Failed    bool            `cbor:"5,keyasint,omitempty"`
-	Text      string          `cbor:"6,keyasint,omitempty"` // of Failed and Unknown
+	Text      string          `cbor:"6,keyasint,omitempty"` // the error text for Failed and Unknown
 }
 
 type redirect struct {
@@ -48,7 +48,7 @@ type target struct {
 	to   sup.NodeName
 }
 
-// errCancelled says that the caller gave up before anything was sent.
+// errCancelled means that the caller canceled before anything was sent.
 var errCancelled = errors.New("cancelled")
 
 // errStale means that a pooled connection was found closed before anything was sent.
@@ -142,21 +142,21 @@ func requestFor(req any, to sup.NodeName, reads int) ([]byte, error) {
 type caller struct {
 	port   *Port
 	target target
-	ready  chan struct{} // closed when the dial is over
-	err    error         // of the dial
-	f      *framed       // nil when err
+	ready  chan struct{} // closed when the dial has finished
+	err    error         // the result of the dial
+	f      *framed       // nil if err is set
 
 	mu      sync.Mutex // guards what follows
 	last    uint64
 	pending map[uint64]chan *response
 	retired bool // takes no new calls
 	broken  error
-	heard   time.Time // when the last frame came
+	heard   time.Time // when the last frame arrived
 	idle    *time.Timer
 }
 
-// caller finds or dials the connection for t. The dial belongs to the port: a caller that gives up does not end it for
-// the others that wait.
+// caller returns the pooled connection for t, dialing it if necessary. The port owns the dial, so
+// canceling one call does not fail the others that wait for it.
 func (p *Port) caller(ctx context.Context, t target) (*caller, error) {
 	p.mu.Lock()
 	cl := p.callers[t]
@@ -277,7 +277,7 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 	}
 }
 
-// abandon forgets a call and tells the other node, if that can be done without waiting.
+// abandon removes a call and sends a cancellation, if that is possible without blocking.
 func (cl *caller) abandon(id uint64) {
 	defer cl.drop(id)
 	frame, err := encodeFrame(callFrame{ID: id, Cancel: true}, maxGreeting)
@@ -285,11 +285,11 @@ func (cl *caller) abandon(id uint64) {
 		return
 	}
 	select {
-	case cl.f.writing <- struct{}{}: // so there is one such goroutine a connection at most
+	case cl.f.writing <- struct{}{}: // limits these goroutines to one per connection
 	default:
 		return
 	}
-	if !cl.port.start(func() { _, _ = cl.f.writeHeld(frame) }) { // a connection that breaks cancels as well
+	if !cl.port.start(func() { _, _ = cl.f.writeHeld(frame) }) { // a broken connection also cancels the call
 		<-cl.f.writing
 	}
 }
@@ -302,7 +302,7 @@ func (cl *caller) drop(id uint64) {
 	cl.settle()
 }
 
-// settle decides what becomes of a connection whose last call ended. cl.mu is held.
+// settle starts the idle timer once the last call has finished. cl.mu must be held.
 func (cl *caller) settle() {
 	if len(cl.pending) > 0 || cl.broken != nil {
 		return
@@ -314,8 +314,8 @@ func (cl *caller) settle() {
 	cl.idle.Reset(wait)
 }
 
-// closeIfIdle ends a connection that has no calls; the reader does the rest. A call that finds it at this moment fails
-// before anything is sent, so it is taken out of the pool first.
+// closeIfIdle closes a connection that has no calls, and the reader then cleans up. The connection
+// leaves the pool first, because a call that picked it now would fail.
 func (cl *caller) closeIfIdle() {
 	cl.retire()
 	cl.mu.Lock()
@@ -326,7 +326,7 @@ func (cl *caller) closeIfIdle() {
 	}
 }
 
-// retire takes the connection out of the pool: it serves the calls that it has.
+// retire removes the connection from the pool. Its pending calls continue.
 func (cl *caller) retire() {
 	cl.port.mu.Lock()
 	if cl.port.callers[cl.target] == cl {

@@ -6,8 +6,9 @@ import (
 	"github.com/supnode/supnode/internal/fastcbor"
 )
 
-// The wire is strict CBOR in its deterministic form: unknown fields and duplicate keys are errors; times keep their
-// nanoseconds. A type without cbor tags is encoded under its json names; a field tagged json:"-" needs a cbor tag to travel.
+// The wire format is strict, deterministic CBOR: unknown fields and duplicate keys are errors, and
+// times keep their nanoseconds. A type without cbor tags uses its JSON names. A field tagged json:"-"
+// is encoded only if it has a cbor tag.
 var (
 	decodingOptions = cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
@@ -26,7 +27,7 @@ var (
 // maxElements bounds the arrays and maps of a frame; the frame's size bounds them further.
 const maxElements = 1 << 24
 
-// maxNested is the levels of a frame; manifests of supervision trees are the deepest.
+// maxNested limits the nesting depth of a frame. Manifests of supervision trees are the deepest.
 const maxNested = 128
 
 func decMode(o cbor.DecOptions) cbor.DecMode {

@@ -10,20 +10,20 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// conn is a connection of this port: TLS or plain, with the socket beneath and the name of the other end.
+// conn is a handshaken or pending connection to a peer, with or without TLS.
 type conn struct {
-	net.Conn              // what is read and written: TLS, or the socket itself
+	net.Conn              // the TLS connection, or the socket without TLS
 	raw      net.Conn     // the socket, or the connection to the relay
 	via      sup.NodeName // the relay; empty for a direct connection
 	redials  bool         // an outbound RPC or Raft connection
 	port     *Port
 	peer     sup.NodeName
-	reads    int  // the format.Version of the other end's program; known once the handshake is over
-	parcels  int  // the newest form of messages that it reads; 0 = CBOR
+	reads    int  // the peer's format.Version; set by the handshake
+	parcels  int  // the peer's newest message encoding; 0 = CBOR
 	guarded  bool // the dialed peer requires client tokens
 	accepted bool
 	tunnel   bool        // accepted, for a tunnel or as a relay
-	counted  bool        // among its peer's; guarded by port.mu
+	counted  bool        // counts toward its peer's quota; guarded by port.mu
 	routed   atomic.Bool // a sync stream that may be in port.routes
 	once     sync.Once
 }
@@ -36,8 +36,8 @@ type quotaKey struct {
 
 func (c *conn) quotaKey() quotaKey { return quotaKey{c.peer, c.tunnel} }
 
-// Close breaks the connection at once; data that the kernel has is still sent. It never waits for the peer, as TLS would for its
-// closing alert: frames carry their own length.
+// Close closes the socket immediately; the kernel still sends buffered data. It skips the TLS close
+// alert, which could block and is unnecessary because frames carry their length.
 func (c *conn) Close() error {
 	err := net.ErrClosed
 	c.once.Do(func() {
@@ -58,7 +58,7 @@ func socketOf(c net.Conn) net.Conn {
 	return c
 }
 
-// tlsServer and tlsClient put TLS on the socket.
+// tlsServer and tlsClient wrap the socket in TLS.
 func (c *conn) tlsServer(ctx context.Context, cfg *tls.Config) error {
 	t := tls.Server(c.raw, cfg)
 	c.Conn = t

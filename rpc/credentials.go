@@ -31,13 +31,13 @@ func openCredentials(f TLSFiles, node sup.NodeName, log hclog.Logger) (*credenti
 	return c, c.files.Open()
 }
 
-// server is the configuration to answer a node.
+// server returns the TLS configuration for inbound connections.
 func (c *credentials) server() *tls.Config { return c.inUse.Load().server }
 
-// client is the configuration to dial a node by name.
+// client returns the TLS configuration for dialing a node by name.
 func (c *credentials) client(to sup.NodeName) *tls.Config { return c.inUse.Load().client(to) }
 
-// certificates are the node's own and the CA's that signed it: the chain that lasts longest.
+// certificates returns the node's certificate and its CA, from the chain that expires last.
 func (c *credentials) certificates() []live.Certificate {
 	var own, ca *x509.Certificate
 	for _, chain := range c.inUse.Load().chains {
@@ -56,7 +56,7 @@ func (c *credentials) certificates() []live.Certificate {
 	}
 }
 
-// sooner is the certificate that ends first.
+// sooner returns the certificate that expires first.
 func sooner(a, b *x509.Certificate) *x509.Certificate {
 	if b.NotAfter.Before(a.NotAfter) {
 		return b

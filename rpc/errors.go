@@ -35,7 +35,7 @@ func (e *NotLeader) Error() string {
 
 // RefusedError means that the peer rejected the handshake. Why is the peer's explanation.
 type RefusedError struct {
-	Node sup.NodeName // the node that was meant
+	Node sup.NodeName // the node that was dialed
 	Addr string
 	Why  string
 	// Cluster is the peer's cluster UUID, if a cluster mismatch was the reason.

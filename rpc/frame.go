@@ -20,15 +20,16 @@ const (
 	MaxFrame = 64 << 20
 	// maxGreeting bounds the frames of the handshake.
 	maxGreeting = 4 << 10
-	// frameHeader is the length of a frame's length.
+	// frameHeader is the size of a frame's length prefix.
 	frameHeader = 4
-	// writeChunk is how much must be written within one WriteTimeout; a slow link makes a large frame slow, not broken.
+	// writeChunk is the amount that must be written within one WriteTimeout, so that a large frame
+	// does not time out on a slow link.
 	writeChunk = 256 << 10
 	// keepBuffer is the largest read buffer that a connection keeps between frames.
 	keepBuffer = 1 << 20
 )
 
-// encodeFrame is v as a frame: four bytes of length, big-endian, then CBOR.
+// encodeFrame encodes v as a frame: a four-byte big-endian length followed by CBOR.
 func encodeFrame(v any, limit int) ([]byte, error) {
 	var b []byte
 	err := fastcbor.WithEncoded(v, func(body []byte) { b = slices.Concat(make([]byte, frameHeader), body) })
@@ -43,7 +44,8 @@ func encodeFrame(v any, limit int) ([]byte, error) {
 	return b, nil
 }
 
-// readFrame reads a frame's payload into buf. Memory grows as bytes arrive, not as the length promises.
+// readFrame reads a frame's payload into buf. It allocates as bytes arrive instead of trusting the
+// declared length.
 func readFrame(r io.Reader, buf *bytes.Buffer, limit int) ([]byte, error) {
 	var h [frameHeader]byte
 	if _, err := io.ReadFull(r, h[:]); err != nil {
@@ -70,12 +72,12 @@ func readFrame(r io.Reader, buf *bytes.Buffer, limit int) ([]byte, error) {
 type framed struct {
 	conn    *conn
 	r       *bufio.Reader
-	buf     bytes.Buffer  // of the reader
-	writing chan struct{} // holds a token while a frame is being written: a lock that may be held across a write
+	buf     bytes.Buffer  // owned by the reader
+	writing chan struct{} // write lock; holds a token while a frame is being written
 	timeout time.Duration // for each writeChunk
 	slack   time.Duration // by which a deadline may be late, so that not every write needs a new one
-	late    time.Time     // the deadline; whoever writes has it
-	limit   int           // of a frame
+	late    time.Time     // the current write deadline; guarded by writing
+	limit   int           // maximum frame size
 
 	closeOnce sync.Once
 	closed    chan struct{}
@@ -103,7 +105,7 @@ func (f *framed) read(v any) error {
 	return nil
 }
 
-// write sends an encoded frame. After an error the connection is closed: half a frame may be out.
+// write sends an encoded frame. An error closes the connection, because the write may be partial.
 func (f *framed) write(frame []byte, cancelled <-chan struct{}) (begun bool, err error) {
 	select {
 	case f.writing <- struct{}{}:
@@ -115,7 +117,7 @@ func (f *framed) write(frame []byte, cancelled <-chan struct{}) (begun bool, err
 	return f.writeHeld(frame)
 }
 
-// writeHeld writes with the token held, and gives it back.
+// writeHeld is like write, but the caller holds the write lock. It releases the lock.
 func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 	defer func() { <-f.writing }()
 	select {

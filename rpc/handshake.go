@@ -16,8 +16,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// magic and protocolVersion open both directions of every connection. What follows them in a reply is the same in every
-// version, so that an older or newer node can read why it was refused.
+// magic and protocolVersion begin both directions of every connection. The reply that follows has the
+// same format in every version, so that any node can read why it was refused.
 const (
 	magic           = "SUPN"
 	protocolVersion = 1
@@ -60,7 +60,7 @@ type greeting struct {
 	Version string       `cbor:"2,keyasint,omitempty"` // of the program
 	Cluster string       `cbor:"3,keyasint,omitempty"` // UUID; empty until known
 	From    sup.NodeName `cbor:"4,keyasint"`
-	To      sup.NodeName `cbor:"5,keyasint"`           // the node meant
+	To      sup.NodeName `cbor:"5,keyasint"`           // the node being dialed
 	Reads   int          `cbor:"6,keyasint,omitempty"` // the format.Version of the program; 0 = 1
 	// For Raft: the addresses of the target and the calling server. They default to the node names.
 	Server string `cbor:"7,keyasint,omitempty"`
@@ -89,7 +89,7 @@ type reply struct {
 	NotLeader bool         `cbor:"5,keyasint,omitempty"`
 	Leader    sup.NodeName `cbor:"6,keyasint,omitempty"`   // with NotLeader
 	Addr      string       `cbor:"7,keyasint,omitempty"`   // with NotLeader
-	Cluster   string       `cbor:"8,keyasint,omitempty"`   // with Refused, when it is for this cluster's sake
+	Cluster   string       `cbor:"8,keyasint,omitempty"`   // with Refused, if the clusters differ
 	Reads     int          `cbor:"9,keyasint,omitempty"`   // as in the greeting
 	Guarded   bool         `cbor:"10,keyasint,omitempty"`  // the node requires client tokens
 	Recovered bool         `cbor:"11,keyasint,omitempty"`  // Cluster was recovered from the cluster in the greeting
@@ -106,7 +106,7 @@ func (r reply) electing() bool { return r.NotLeader && (r.Leader == "" || r.Lead
 
 func preamble() []byte { return append([]byte(magic), protocolVersion) }
 
-// opening is the preamble and a frame.
+// opening encodes the preamble followed by a frame.
 func opening(v any) ([]byte, error) {
 	f, err := encodeFrame(v, maxGreeting)
 	if err != nil {
@@ -115,7 +115,7 @@ func opening(v any) ([]byte, error) {
 	return append(preamble(), f...), nil
 }
 
-// acceptHandshake is the server's side of the handshake; false means that the connection is over and that it has been logged.
+// acceptHandshake performs the server side of the handshake. It logs a failure and returns false.
 func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	p.tune(c.raw)
 	deadline := time.Now().Add(p.HandshakeTimeout())
@@ -403,7 +403,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 func (p *Port) notifyRecovered(was, as string) {
 	p.mu.Lock()
 	tell := p.recovered
-	if was == "" || p.cluster != was { // it has moved on
+	if was == "" || p.cluster != was { // the node has already changed clusters
 		tell = nil
 	}
 	p.mu.Unlock()
@@ -412,7 +412,7 @@ func (p *Port) notifyRecovered(was, as string) {
 	}
 }
 
-// errNotOurs is an answer in another protocol.
+// errNotOurs means that the peer replied in another protocol.
 var errNotOurs = errors.New("the peer is not a supnode node port")
 
 func readReply(r io.Reader) (reply, error) {

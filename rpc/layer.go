@@ -32,7 +32,7 @@ type Layer[A ~string] struct {
 
 	mu       sync.Mutex // guards conns
 	conns    map[*raftConn]struct{}
-	handlers sync.WaitGroup // of accepted connections, each until it closes its own
+	handlers sync.WaitGroup // one per accepted connection, until it is closed
 }
 
 // Peers describes a server's Raft peers.
@@ -45,7 +45,7 @@ type Peers[A ~string] struct {
 	Known func(A) bool
 }
 
-// NodeOf is the name of a server's node.
+// NodeOf returns the node name in a server's Raft address.
 func NodeOf[A ~string](server A) sup.NodeName {
 	name, _, _ := strings.Cut(string(server), "/")
 	return sup.NodeName(name)
@@ -236,7 +236,8 @@ func (l *Layer[A]) refuses(g greeting) string {
 	return ""
 }
 
-// deliver hands an accepted connection to Accept; false when there is no room or nobody accepts any more.
+// deliver queues an inbound connection for Accept. It returns false if the queue is full or the layer
+// is closed.
 func (l *Layer[A]) deliver(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -253,7 +254,7 @@ func (l *Layer[A]) deliver(c *conn) bool {
 	}
 }
 
-// keep registers a connection with Close; nil when the layer is closed.
+// keep registers a connection for Close. It returns nil if the layer is closed.
 func (l *Layer[A]) keep(c *conn, accepted bool) *raftConn {
 	rc := &raftConn{conn: c, accepted: accepted}
 	rc.forget = sync.OnceFunc(func() {
@@ -280,7 +281,7 @@ func (l *Layer[A]) keep(c *conn, accepted bool) *raftConn {
 	return rc
 }
 
-// raftConn is a connection in Raft's hands.
+// raftConn is a connection that Raft uses.
 type raftConn struct {
 	*conn
 	standbyFor string // the server, while the connection is idle; guarded by Layer.mu

@@ -12,7 +12,7 @@ type Messages struct {
 type Message struct {
 	ID    uint64  `cbor:"1,keyasint,omitempty"` // of a call, unique on the stream; 0 = cast
 	Key   sup.Key `cbor:"2,keyasint"`
-	Inc   uint64  `cbor:"3,keyasint,omitempty"` // the only incarnation that is meant; 0 = whichever runs
+	Inc   uint64  `cbor:"3,keyasint,omitempty"` // the pinned incarnation; 0 = any
 	Type  string  `cbor:"4,keyasint"`
 	Value []byte  `cbor:"5,keyasint,omitempty"` // JSON
 	Left  int64   `cbor:"6,keyasint,omitempty"` // of a call: ns until its caller gives up; clocks are not compared
@@ -38,17 +38,17 @@ type Verdict uint8
 // The verdicts. From VerdictUndelivered up to VerdictStale no handler has seen the call.
 const (
 	VerdictReply       Verdict = 0
-	VerdictUndelivered Verdict = 1 // the child does not run there: look elsewhere
+	VerdictUndelivered Verdict = 1 // the child does not run on this node; locate it again
 	VerdictBusy        Verdict = 2
 	VerdictDeadlock    Verdict = 3
-	VerdictMessage     Verdict = 4 // its type or value does not fit: Text says why; Unhandled says that there is no handler
-	VerdictClosed      Verdict = 5 // the node runs no actors now
+	VerdictMessage     Verdict = 4 // invalid type or value; Text is the reason, and Unhandled is set if there is no handler
+	VerdictClosed      Verdict = 5 // the node is not running actors
 	VerdictStale       Verdict = 6
 	VerdictTimeout     Verdict = 7
 	VerdictUnknown     Verdict = 8
-	VerdictFailed      Verdict = 9  // Text is what the handler returned
+	VerdictFailed      Verdict = 9  // Text is the handler's error
 	VerdictPanic       Verdict = 10 // Text is the panic's value
-	VerdictAnswer      Verdict = 11 // the handler's answer could not be encoded: Text says why
+	VerdictAnswer      Verdict = 11 // the reply could not be encoded; Text is the reason
 )
 
 // Worked reports whether a handler may have processed the call.

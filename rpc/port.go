@@ -52,7 +52,7 @@ type Config struct {
 
 	Listen    string       // host:port
 	Listener  net.Listener // in place of Listen; the port closes it
-	Advertise string       // what other nodes dial; default: the address that is listened on
+	Advertise string       // address that other nodes dial; default: the listen address
 
 	TLS      *TLSFiles // nil = plain text: loopback addresses only, unless Insecure
 	Insecure bool      // plain text to and from any address
@@ -60,11 +60,11 @@ type Config struct {
 	// OldMessages selects the first release's message encoding, for compatibility tests.
 	OldMessages bool
 
-	// Dial replaces TCP, for tests in memory.
+	// Dial replaces TCP, for in-memory tests.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	HandshakeTimeout time.Duration   // connect, TLS and greeting together; default 2 s
-	WriteTimeout     time.Duration   // for 256 KiB to be taken by the peer; default 5 s
+	WriteTimeout     time.Duration   // time allowed to write 256 KiB; default 5 s
 	BindWait         time.Duration   // how long to retry a port that is in use; default 2 s, <0 = once
 	Stop             <-chan struct{} // optional; closing it aborts the wait for the listen address
 	Logger           hclog.Logger
@@ -85,7 +85,7 @@ type Port struct {
 	cancel                   context.CancelFunc
 	tasks                    sync.WaitGroup
 	maxFrame                 int // MaxFrame, less in tests
-	parcels                  int // the newest form of messages that this node reads
+	parcels                  int // the newest message encoding that this node supports
 	maxAccepted, maxGreeting int
 	handlers                 chan struct{} // a token per call being handled
 	calls                    chan struct{} // a token per call under way
@@ -201,7 +201,7 @@ func orDefault(d, def time.Duration) time.Duration {
 	return d
 }
 
-// allowPlain refuses plain text on an address that others may reach.
+// allowPlain rejects plain text on an address that other hosts can reach.
 func (p *Port) allowPlain(field, addr string) error {
 	if p.tls != nil || p.cfg.Insecure || plain.IsLoopback(addr) {
 		return nil
@@ -329,8 +329,8 @@ func (p *Port) Handle(method string, h Handler) {
 	p.methods[method] = h
 }
 
-// Close stops listening, breaks every connection and waits for every goroutine of the port. It must not be called from
-// a handler.
+// Close stops listening, closes all connections and waits for the port's goroutines. It must not be
+// called from a handler.
 func (p *Port) Close() error {
 	p.cancel() // first, so that closed connections cause no warnings
 	p.mu.Lock()
@@ -352,7 +352,7 @@ func (p *Port) Close() error {
 	return err
 }
 
-// start runs f on a goroutine that Close waits for; false when the port is closed.
+// start runs f in a goroutine that Close waits for. It returns false if the port is closed.
 func (p *Port) start(f func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -363,7 +363,7 @@ func (p *Port) start(f func()) bool {
 	return true
 }
 
-// track registers a dialled connection with Close; false when the port is closed.
+// track registers an outbound connection for Close. It returns false if the port is closed.
 func (p *Port) track(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -97,7 +97,8 @@ func probe(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc)
 	return false, nil
 }
 
-// probeOnce dials every address that addr stands for; true when all of them refused, or sent a crash report.
+// probeOnce dials every address that addr resolves to, and reports whether all of them refused the
+// connection or sent a crash report.
 func probeOnce(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc) (refused bool, x *sup.Crash) {
 	targets, err := resolve(ctx, addr)
 	if err != nil || len(targets) == 0 {
@@ -119,8 +120,9 @@ func probeOnce(ctx context.Context, addr string, dial dialFunc, resolve resolveF
 	return true, x
 }
 
-// hold keeps a connection until the other end closes it or ctx ends. While a guardian cleans up, the backlog takes
-// connections that nobody answers; the kernel resets them when the last listener closes (P0). It returns what was said.
+// hold keeps a connection open until the peer closes it or ctx is done, and returns the data
+// received. While a guardian cleans up, connections wait unanswered in the backlog. The kernel resets
+// them when the last listener closes (P0).
 func hold(ctx context.Context, c net.Conn) (said []byte) {
 	defer c.Close()
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) })
@@ -137,7 +139,7 @@ func hold(ctx context.Context, c net.Conn) (said []byte) {
 	}
 }
 
-// connectRefused says whether connect(2) itself was refused: the one proof there is.
+// connectRefused reports whether connect(2) itself was refused. No other error proves a node dead.
 func connectRefused(err error) bool {
 	var op *net.OpError
 	var sys *os.SyscallError

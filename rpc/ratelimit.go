@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// warnEvery is how often one kind of warning is logged at most.
+// warnEvery is the minimum interval between warnings of one kind.
 const warnEvery = time.Second
 
 // warnings rate-limits log lines that unauthenticated peers can trigger.

@@ -16,7 +16,7 @@ func (p *Port) SetRevoked(until map[sup.NodeName]time.Time) {
 	p.revoked = until
 	var over []*conn
 	for c := range p.conns {
-		if c.counted && p.revocation(c) != "" { // others are in their handshake, and end it by greeted
+		if c.counted && p.revocation(c) != "" { // greeted checks connections that are still in their handshake
 			over = append(over, c)
 		}
 	}
@@ -26,7 +26,8 @@ func (p *Port) SetRevoked(until map[sup.NodeName]time.Time) {
 	}
 }
 
-// revocation says why the certificate at the other end is refused; empty = it is not. p.mu is held, and the TLS handshake over.
+// revocation returns the reason to reject the peer's certificate, or "". p.mu must be held and the
+// TLS handshake must be complete.
 func (p *Port) revocation(c *conn) string {
 	t, ok := c.Conn.(*tls.Conn)
 	if !ok || len(p.revoked) == 0 {

@@ -54,7 +54,8 @@ type callServer struct {
 	running map[uint64]context.CancelFunc
 }
 
-// begin starts the handler of a request. It fails only when the peer breaks the protocol or the connection is broken.
+// begin starts the handler of a request. It fails only on a protocol violation or a broken
+// connection.
 func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	p := s.port
 	p.mu.Lock()
@@ -106,7 +107,7 @@ func (s *callServer) handle(ctx context.Context, h Handler, body []byte) *respon
 	return &response{Body: b}
 }
 
-// failure is an error as it crosses the wire.
+// failure converts an error to its wire form.
 func failure(err error) *response {
 	var problem *sup.Problem
 	var notLeader *NotLeader

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// keepAlive finds a silent peer that is gone in about twenty seconds.
+// keepAlive detects a dead peer on an idle connection in about twenty seconds.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 // userTimeout closes a connection whose data stays unacknowledged. By default the kernel retries
@@ -34,7 +34,7 @@ func (p *Port) tune(c net.Conn) {
 	if err != nil {
 		return
 	}
-	// Best effort: without it the connection only takes longer to be given up.
+	// Best effort: without it, a dead connection only takes longer to detect.
 	_ = rc.Control(func(fd uintptr) {
 		_ = setUserTimeout(int(fd), p.Timeout(userTimeout))
 		retransmitEarly(int(fd))
@@ -71,11 +71,11 @@ func newSocketPoller(c net.Conn) func() (free, over bool) {
 	if err != nil {
 		return nothing
 	}
-	var mu sync.Mutex // guards ask, which is kept as looks are frequent
+	var mu sync.Mutex // guards ask, which is reused because polls are frequent
 	ask := []unix.PollFd{{Events: unix.POLLOUT | hungUp}}
 	poll := func(fd uintptr) {
 		ask[0].Fd, ask[0].Revents = int32(fd), 0
-		_, _ = unix.Poll(ask, 0) // interrupted: it knows nothing
+		_, _ = unix.Poll(ask, 0) // an interrupted poll reports no events
 	}
 	return func() (free, over bool) {
 		mu.Lock()
@@ -107,7 +107,7 @@ func MaxFiles() int {
 	return int(r.Cur)
 }
 
-// dialTCP is how a port dials unless Config.Dial says otherwise.
+// dialTCP is the default for Config.Dial.
 func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive}
 	return d.DialContext(ctx, network, addr)

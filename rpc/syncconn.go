@@ -58,7 +58,7 @@ func (s *SyncConn) Peer() sup.NodeName { return s.peer }
 // Via returns the server that relays the stream, or "" for a direct stream.
 func (s *SyncConn) Via() sup.NodeName { return s.f.conn.via }
 
-// Guarded reports whether the node that was dialled has tokens.
+// Guarded reports whether the dialed node requires client tokens.
 func (s *SyncConn) Guarded() bool { return s.f.conn.guarded }
 
 // SendFromAgent sends a frame to the leader, blocking for at most the write timeout. It replaces
@@ -144,7 +144,7 @@ func (s *SyncConn) finish() {
 	s.f.conn.Close()
 }
 
-// validDetails repairs details that are no UTF-8; the reports given are left as they are.
+// validDetails replaces invalid UTF-8 in report details without modifying its argument.
 func validDetails(in []fsm.Report) []fsm.Report {
 	out := in
 	for i := range in {
@@ -159,5 +159,5 @@ func validDetails(in []fsm.Report) []fsm.Report {
 	return out
 }
 
-// validText is text with what is not UTF-8 replaced; the wire refuses other text. It never grows.
+// validText replaces invalid UTF-8, which the wire format rejects. The result is never longer.
 func validText(s string) string { return strings.ToValidUTF8(s, "?") }

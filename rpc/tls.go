@@ -33,7 +33,7 @@ const (
 	renewCA   = "renew it with `supnode tls renew " + CAName + "` or the tool that issued it, then copy it to every node"
 )
 
-// loadIdentity reads the TLS files and checks all that can be checked before a peer would find out.
+// loadIdentity reads and validates the TLS files, so that errors surface before the first handshake.
 func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, error) {
 	caPEM, err := readTLS("rpc.tls.ca", f.CA)
 	if err != nil {
@@ -110,7 +110,7 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 	return id, nil
 }
 
-// client is the configuration to dial a node by name.
+// client returns the TLS configuration for dialing a node by name.
 func (id *identity) client(to sup.NodeName) *tls.Config {
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
@@ -120,7 +120,8 @@ func (id *identity) client(to sup.NodeName) *tls.Config {
 	}
 }
 
-// names says whether the peer's verified certificate names exactly this node; wildcards name nobody.
+// names reports whether the peer's verified certificate names exactly this node. Wildcards never
+// match.
 func names(s tls.ConnectionState, node sup.NodeName) bool {
 	return len(s.VerifiedChains) > 0 && slices.Contains(s.PeerCertificates[0].DNSNames, string(node))
 }

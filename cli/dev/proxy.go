@@ -12,8 +12,8 @@ import (
 // anyone represents any caller of a node's advertised address.
 const anyone = ""
 
-// proxies are the network between the nodes when there is to be chaos: one for each pair and direction, so that a node can be cut
-// off. Nodes are told the addresses of their proxies in place of each other's.
+// proxies carry the traffic between nodes in chaos mode. There is one per pair and direction, so that
+// a node can be partitioned. Nodes are configured with the proxies' addresses.
 type proxies map[[2]string]*proxy
 
 // newProxies lays a proxy from each member to each other one, and one from anyone to each.

@@ -52,7 +52,7 @@ type Source interface {
 	Others(ctx context.Context, k sup.Key, than sup.NodeName) []string
 }
 
-// Record is what a stream needs to know of a child.
+// Record holds the child details that a stream needs.
 type Record struct {
 	Behavior string
 	Status   sup.Status

@@ -97,7 +97,7 @@ func copyConsistent(from, to string) error {
 		return err
 	}
 	defer in.Close()
-	if unix.Flock(int(in.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil { // nobody writes
+	if unix.Flock(int(in.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil { // no writer holds the lock
 		return copyFile(in, to)
 	}
 	for range copyTries {

@@ -14,7 +14,7 @@ import (
 // hold leases and run children that the new cluster is about to start. Such agents redial constantly,
 // so the new servers hear from them during the first election.
 
-// foreignLease is what the nodes of a previous cluster may still be running.
+// foreignLease records the leases and keep commands that nodes of a previous cluster may still have.
 type foreignLease struct {
 	mu     sync.Mutex
 	holder sup.NodeName
