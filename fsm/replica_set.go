@@ -55,6 +55,22 @@ type replicaIndex struct {
 	dependents int                      // children with after
 }
 
+// reserve sizes an empty index for the given children, all of which must then be added.
+func (x *replicaIndex) reserve(children []*Child) {
+	sizes := map[sup.ChildID]int{}
+	for _, c := range children {
+		if set := c.Spec.ReplicaOf; set != "" {
+			sizes[set]++
+		}
+	}
+	for set, n := range sizes { // any order: it becomes a map again
+		if x.members == nil {
+			x.members = childIndex[sup.ChildID]{}
+		}
+		x.members[set] = make(map[sup.ChildID]struct{}, n)
+	}
+}
+
 func (x *replicaIndex) add(c *Child)    { x.update(c, 1) }
 func (x *replicaIndex) remove(c *Child) { x.update(c, -1) }
 

@@ -56,6 +56,11 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 		if err != nil {
 			return nil, err
 		}
+		if kind != frameChild {
+			if err := b.addChildren(); err != nil {
+				return nil, err
+			}
+		}
 		if kind == frameEnd {
 			var want uint32
 			if err := decMode.Unmarshal(body, &want); err != nil || want != sum {
@@ -83,9 +88,10 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 
 // builder makes a state from the frames of a snapshot.
 type builder struct {
-	s     *State
-	sv    *supervisor
-	seats int // children that have a Seat
+	s        *State
+	sv       *supervisor
+	children []*Child // of sv, not yet added
+	seats    int      // children that have a Seat
 }
 
 func (b *builder) add(kind frameKind, body []byte) error {
@@ -127,37 +133,14 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, c); err != nil {
 			return err
 		}
-		if c.Spec == nil && b.sv != nil && b.sv.children.len() > 0 { // see frameWriter.children
-			c.Spec = new(*b.sv.children.last().Spec)
+		if n := len(b.children); c.Spec == nil && n > 0 { // see frameWriter.children
+			c.Spec = new(*b.children[n-1].Spec)
 			c.Spec.ID = c.Key.Child
 		}
-		if b.sv == nil || c.Spec == nil || c.Key.Supervisor != b.sv.record.Name || b.sv.children.get(c.Key.Child) != nil {
-			return fmt.Errorf("child %s has no spec, is duplicated or belongs to another supervisor", c.Key)
+		if b.sv == nil || c.Spec == nil || c.Key.Supervisor != b.sv.record.Name {
+			return fmt.Errorf("child %s has no spec or belongs to another supervisor", c.Key)
 		}
-		b.sv.children.add(c)
-		b.sv.replicas.add(c)
-		b.sv.kept += c.Kept.size()
-		if c.Schedule != nil {
-			b.sv.scheduled++
-		}
-		if c.Toward != "" {
-			s.aimed++
-		}
-		if c.IsSupervisor() {
-			b.sv.subs++
-			if c.Phase != Unplaced {
-				b.sv.hold("", 1)
-			}
-			if c.Phase == Running {
-				b.sv.active++
-			}
-		}
-		if c.Due {
-			b.sv.dues++
-		}
-		if c.Seat != 0 {
-			b.seats++
-		}
+		b.children = append(b.children, c)
 	case frameRequest:
 		r := new(request)
 		if err := decMode.Unmarshal(body, r); err != nil {
@@ -192,6 +175,47 @@ func (b *builder) add(kind frameKind, body []byte) error {
 	default:
 		return fmt.Errorf("frame of unknown kind %d", kind)
 	}
+	return nil
+}
+
+// addChildren adds a supervisor's children once all are read, so that its indexes never grow.
+func (b *builder) addChildren() error {
+	if len(b.children) == 0 {
+		return nil
+	}
+	sv := b.sv
+	sv.children.reserve(len(b.children))
+	sv.replicas.reserve(b.children)
+	for _, c := range b.children {
+		if sv.children.get(c.Key.Child) != nil {
+			return fmt.Errorf("snapshot: child %s is duplicated: %w", c.Key, ErrCorrupt)
+		}
+		sv.children.add(c)
+		sv.replicas.add(c)
+		sv.kept += c.Kept.size()
+		if c.Schedule != nil {
+			sv.scheduled++
+		}
+		if c.Toward != "" {
+			b.s.aimed++
+		}
+		if c.IsSupervisor() {
+			sv.subs++
+			if c.Phase != Unplaced {
+				sv.hold("", 1)
+			}
+			if c.Phase == Running {
+				sv.active++
+			}
+		}
+		if c.Due {
+			sv.dues++
+		}
+		if c.Seat != 0 {
+			b.seats++
+		}
+	}
+	b.sv, b.children = nil, b.children[:0]
 	return nil
 }
 
@@ -283,8 +307,14 @@ func (f *frameReader) frame() (frameKind, []byte, error) {
 	}
 	f.body.Reset()
 	f.sum.Write(binary.AppendUvarint(append(f.body.AvailableBuffer(), kind), n))
-	if _, err := io.CopyN(&f.body, f.r, int64(n)); err != nil {
-		return 0, nil, torn(err)
+	for rest := int(n); rest > 0; { // memory grows only with the data that is present
+		part, err := f.r.Peek(min(rest, f.r.Size()))
+		if err != nil {
+			return 0, nil, torn(err)
+		}
+		f.body.Write(part)
+		_, _ = f.r.Discard(len(part)) // the bytes are buffered
+		rest -= len(part)
 	}
 	f.sum.Write(f.body.Bytes())
 	return frameKind(kind), f.body.Bytes(), nil
