@@ -15,12 +15,14 @@ import (
 )
 
 const (
-	// A snapshot is taken after snapshotEntries entries, at most once per snapshotInterval, or as soon
-	// as the new entries exceed both snapshotBytes and the size of the last snapshot. The latter keeps
-	// the cost of snapshots proportional to the data written.
-	snapshotEntries  = 16384
-	snapshotBytes    = 32 << 20
+	// A snapshot is taken as soon as the new entries exceed both snapshotBytes and about the size of
+	// the last snapshot, which keeps the cost of snapshots proportional to the data written.
+	snapshotBytes = 32 << 20
+	// At most once per snapshotInterval, snapshotEntries entries or 1/periodicDivisor of that byte
+	// limit are enough, so that a restart of a quiet server has little to replay.
 	snapshotInterval = 30 * time.Second
+	snapshotEntries  = 16384
+	periodicDivisor  = 8
 	// trailingEntries are kept behind a snapshot for lagging followers, up to half the byte limit.
 	trailingEntries = 4096
 )
@@ -73,7 +75,7 @@ func (u *logUsage) signal() {
 }
 
 // plan reports whether a snapshot is due, what it would cover and how many entries to keep behind it.
-func (u *logUsage) plan() (span logSpan, trailing uint64, due bool) {
+func (u *logUsage) plan(periodic bool) (span logSpan, trailing uint64, due bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.pending.damaged > 0 {
@@ -86,7 +88,10 @@ func (u *logUsage) plan() (span logSpan, trailing uint64, due bool) {
 		}
 		trailing++
 	}
-	return u.pending, trailing, u.pending.entries >= snapshotEntries || u.pending.bytes >= u.limit
+	if periodic {
+		return u.pending, trailing, u.pending.entries >= snapshotEntries || u.pending.bytes >= u.limit/periodicDivisor
+	}
+	return u.pending, trailing, u.pending.bytes >= u.limit
 }
 
 // compacted records that a snapshot of the given size has replaced span.
@@ -101,23 +106,25 @@ func (u *logUsage) compacted(span logSpan, size int64) {
 
 // compact takes snapshots and truncates the log until ctx is done.
 func (r *Replica) compact(ctx context.Context) {
-	// The jitter keeps the servers from taking their periodic snapshots at the same time.
+	// All servers see the same log. Jitter keeps them from taking their snapshots at the same time.
 	tick := time.NewTicker(snapshotInterval + rand.N(snapshotInterval))
 	defer tick.Stop()
 	for wake := r.usage.wake; ; {
+		periodic := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			periodic = true
 		case <-wake:
 		}
 		wake = r.usage.wake
-		span, trailing, due := r.usage.plan()
+		span, trailing, due := r.usage.plan(periodic)
 		if !due {
 			continue
 		}
 		if size, err := r.snapshot(ctx, trailing); err == nil {
-			r.usage.compacted(span, size)
+			r.usage.compacted(span, size-rand.N(size/3+1))
 		} else if ctx.Err() == nil {
 			r.log.Error("snapshot failed; the Raft log is kept and will grow", "error", err)
 			wake = nil // back off until the next tick

@@ -98,7 +98,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 func TestSnapshotSchedule(t *testing.T) {
 	u := newLogUsage()
 	u.add(slices.Repeat([]*raft.Log{{Data: []byte("x")}}, snapshotEntries))
-	span, trailing, due := u.plan()
+	span, trailing, due := u.plan(true)
 	if !due || trailing != trailingEntries {
 		t.Errorf("small entries: due %t, trailing %d", due, trailing)
 	}
@@ -106,8 +106,9 @@ func TestSnapshotSchedule(t *testing.T) {
 	large := []*raft.Log{{Data: make([]byte, 1<<20)}}
 	for mib := 1; mib <= 100; mib++ {
 		u.add(large)
-		if _, _, due := u.plan(); due != (mib == 100) {
-			t.Fatalf("%d MiB after a snapshot of 100 MiB: due %t", mib, due)
+		_, _, urgent := u.plan(false)
+		if _, _, periodic := u.plan(true); urgent != (mib == 100) || periodic != (mib > 12) {
+			t.Fatalf("%d MiB after a snapshot of 100 MiB: due now %t, due at the next interval %t", mib, urgent, periodic)
 		}
 	}
 }
