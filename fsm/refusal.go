@@ -86,7 +86,7 @@ func (s *State) strategyChanged(rec *Supervisor, want sup.Strategy) *sup.Problem
 	}
 }
 
-// removedByApply is for those who wait for a child that the supervisor's new manifest does not name.
+// removedByApply fails the requests that wait for a child that the new manifest omits.
 func (s *State) removedByApply(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
@@ -147,8 +147,22 @@ func restartHint(n sup.Name) string {
 }
 
 // resumeHint is restartHint, but offers resume first where that is possible, because a start discards
-// dynamic children and may discard checkpoints.
+// dynamic children and may discard checkpoints. A sub-supervisor can be restarted only while it is
+// a child of a running parent.
 func (s *State) resumeHint(rec *Supervisor) string {
+	if k, nested := rec.Name.Parent(); nested && s.version >= 3 {
+		top, c := s.Supervisor(topLevel(rec.Name)), s.Child(k)
+		switch parent := s.Supervisor(k.Supervisor); {
+		case top == nil:
+			return fmt.Sprintf("start supervisor %q again", topLevel(rec.Name))
+		case top.stopping() || top.Status == sup.StatusStopped:
+			return fmt.Sprintf("resume or start supervisor %q again", top.Name)
+		case parent != nil && (parent.stopping() || parent.Status == sup.StatusStopped):
+			return s.resumeHint(parent)
+		case c == nil || c.Why == WhyTerminate:
+			return fmt.Sprintf("add it again by applying the manifest of %q", top.Name)
+		}
+	}
 	if s.trees.get(rec.Name) == nil || rec.starting() || rec.stopping() && rec.Op.Remove {
 		return restartHint(rec.Name)
 	}

@@ -27,13 +27,37 @@ func (s *State) treeStarting(spec sup.Spec) {
 	}
 	t.Pending = &spec
 	s.markEdited(t.Name)
-	inherited := keySet{}
-	if t.inherits() && t.detached.len() > 0 {
-		inherited.add(t.Name, &spec)
-	}
+	inherited := t.inherited(&spec)
 	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {
 		t.shelved.put(d)
 	}
+}
+
+// CheckpointWarnings reports the retained checkpoints that treeStarting would discard for spec.
+func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
+	t, lost := s.trees.get(spec.Name), 0
+	if t == nil || s.Supervisor(spec.Name).Status != sup.StatusStopped {
+		return nil
+	}
+	inherited := t.inherited(spec)
+	for d := range t.detached.all() {
+		if !inherited[d.Key] {
+			lost++
+		}
+	}
+	if lost == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("starting the stopped supervisor %s from a manifest deletes %d of its checkpoints; "+
+		"`supnode sup resume %[1]s` keeps them", spec.Name, lost)}
+}
+
+// inherited returns the children of spec that would continue with their retained checkpoints.
+func (t *tree) inherited(spec *sup.Spec) keySet {
+	if !t.inherits() || t.detached.len() == 0 {
+		return nil
+	}
+	return keySet{}.add(t.Name, spec)
 }
 
 // inherits reports whether the start in progress continues with the retained checkpoints.

@@ -217,3 +217,42 @@ func TestShortJobsDoNotDisplaceACrashedSupervisor(t *testing.T) {
 	p.wantCheckpoints("app/a=1")
 	p.want("the oldest job", p.s.Supervisor("job0"), "<nil>")
 }
+
+func TestDryRunWarnsAboutDiscardedCheckpoints(t *testing.T) {
+	for script, want := range map[string]string{
+		"finish":            "",
+		"stop app":          "deletes 2 of its checkpoints",
+		"ended app/a error": "deletes 1 of its checkpoints", // the new manifest omits b
+	} {
+		p := newPlayer(t, format.Version)
+		p.run("nodes n1 | start app a b max=0/5s | finish | keep app/a 1 | keep app/b 2 | " + script + " | finish")
+		got := strings.Join(p.s.CheckpointWarnings(&sup.Spec{Name: "app", Children: []sup.ChildSpec{{ID: "a"}}}), "\n")
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestStoppedSubtreeNamesAWorkingRemedy(t *testing.T) {
+	for script, want := range map[string]string{
+		"halt app/sub/in": `restart child "in" of supervisor "app/sub"`,
+		"halt app/sub":    `restart child "sub" of supervisor "app"`,
+		"stop app/sub/in": `add it again by applying the manifest of "app"`,
+		"stop app/sub":    `add it again by applying the manifest of "app"`,
+		"stop app":        `resume or start supervisor "app" again`,
+	} {
+		p := newPlayer(t, format.Version)
+		p.run("nodes n1 | start app sub{;in{;x}} | finish | " + script + " | finish")
+		if got := p.s.NoChild(key("app/sub/in", "x")).Detail; !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %q, want the remedy %q", script, got, want)
+		}
+	}
+}
+
+func TestFailedSubtreeChangeNamesWhatWasReverted(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | start app sub{;x} | finish | apply app sub{one_for_all;z} | ended app/sub/x shutdown | leader | initfailed app/sub/z no | finish")
+	if o, _, _ := p.s.Outcome("k2"); !strings.Contains(o.Problem.Detail, `sub-supervisor "app/sub" was reverted`) {
+		t.Error(o.Problem.Detail)
+	}
+}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -242,8 +243,11 @@ func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	s.finishPart(sv, c, nil)
 	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
 	rests, what := old.Idle && len(c.Waiters) == 0, s.text("the child was reverted to its previous spec") // waiters mean that a restart was requested
-	if rests {
+	switch {
+	case rests:
 		what = s.text("the child was reverted and remains stopped")
+	case c.IsSupervisor() && s.version >= 3: // p names the descendant that failed
+		what = fmt.Sprintf("sub-supervisor %q was reverted to its previous spec", c.Key.Supervisor.Sub(c.Key.Child))
 	}
 	s.endApplyEarly(sv, explained(p, "; "+what))
 	s.restoreChild(sv, c, old, p)

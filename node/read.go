@@ -219,8 +219,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		if p != nil {
 			return a, p
 		}
-		a.Changes, a.Apart = changes, state.Apart(q.Manifest.Name, changes)
-		a.Apart = append(a.Apart, state.PlacementWarnings(q.Manifest)...)
+		a.Changes = changes
+		a.Apart = slices.Concat(state.Apart(q.Manifest.Name, changes), state.PlacementWarnings(q.Manifest), state.CheckpointWarnings(q.Manifest))
 		state.AddValues(q.Manifest, changes)
 		a.ETag = state.ETag(q.Manifest.Name)
 	case QueryRebalance:
