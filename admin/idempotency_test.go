@@ -68,6 +68,13 @@ func TestRepeatedWriteReturnsFirstOutcome(t *testing.T) {
 			t.Errorf("a repeated %s changed the checkpoint to %q", method, got)
 		}
 	}
+	for range 2 {
+		s := f.must(http.StatusOK, http.MethodDelete, "/v1/supervisors/x", "", keyHeader+": stop")
+		if s["status"] != "stopped" || s["reason"] != "shutdown" || s["strategy"] != "one_for_one" {
+			t.Errorf("stop returned %v", s)
+		}
+		f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/x/resume", "", keyHeader+": resume")
+	}
 	transfer := func() any {
 		return f.must(http.StatusOK, http.MethodPost, "/v1/raft/transfer-leadership", "", keyHeader+": transfer")["leader"]
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -142,10 +143,22 @@ func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*stopResp
 		return nil, err
 	}
 	info := sup.Info{Name: in.Supervisor, Status: sup.StatusStopped, Reason: in.Reason}
-	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor}); ok && now.Supervisor.Status == sup.StatusStopped && !reused(*now.Supervisor, done) {
-		info = *now.Supervisor
+	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor}); ok {
+		info = asStopped(*now.Supervisor, in.Reason, done)
 	}
 	return &stopResponse[sup.Info]{orphanNodes(done), supervisorView(info)}, nil
+}
+
+// asStopped describes a supervisor as a stop left it. If it has started again, as it may have before
+// a retry, only its settings are reported.
+func asStopped(now sup.Info, reason string, done fsm.Outcome) sup.Info {
+	if now.Status == sup.StatusStopped && !reused(now, done) {
+		return now
+	}
+	return sup.Info{
+		Name: now.Name, Status: sup.StatusStopped, Reason: cmp.Or(reason, sup.ReasonShutdown),
+		Strategy: now.Strategy, Selector: now.Selector, AutoShutdown: now.AutoShutdown, Intensity: now.Intensity,
+	}
 }
 
 // asStarted picks the view that answers a start request: now, if that supervisor is still running,
