@@ -44,7 +44,8 @@ func main() {
 	fmt.Println("All balances are exact:", balances)
 }
 
-// demo runs random transfers while more returns true, then compares the balances with its own books.
+// demo runs random transfers while more returns true, drains a node, and then compares the balances
+// with its own books.
 func demo(ctx context.Context, c *client.Client, more func() bool) (map[supervisor.ChildID]int, error) {
 	if err := c.WaitReady(ctx, 1); err != nil {
 		return nil, err
@@ -69,6 +70,17 @@ func demo(ctx context.Context, c *client.Client, more func() bool) (map[supervis
 		} else if !errors.Is(err, ErrInsufficientFunds) || books[from] >= amount {
 			return nil, err
 		}
+	}
+	// Balances also survive a planned move.
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.Drain(ctx, nodes[0].Name); err != nil {
+		return nil, err
+	}
+	if err := c.Undrain(ctx, nodes[0].Name); err != nil {
+		return nil, err
 	}
 	for id, want := range books {
 		got, err := Balance.Call(ctx, c.Ref(accounts.Name(), id), struct{}{})

@@ -34,7 +34,7 @@ func TestBalancesSurviveNodeKillsAndDrains(t *testing.T) {
 		progress()
 		c.Join(name)
 	}
-	if info, err := cl.Drain(ctx, "n1"); err != nil || info.ChildCount != 0 {
+	if info, err := cl.Drain(ctx, "n2"); err != nil || info.ChildCount != 0 {
 		t.Errorf("drain: %+v, %v", info, err)
 	}
 	progress()
