@@ -23,6 +23,8 @@ const (
 
 	// Bodies outside these bounds are not compressed.
 	minCompressed, maxCompressed = 4 << 10, 64 << 20
+	// maxReused bounds the buffer that a decoder keeps for the next entry.
+	maxReused = 1 << 20
 )
 
 var (
@@ -132,6 +134,9 @@ func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 			return Entry{}, fmt.Errorf("decompress a log entry: %w (%w)", ErrCorrupt, err)
 		}
 		body = d.body
+	}
+	if cap(d.body) > maxReused {
+		d.body = nil
 	}
 	clear(d.entry.Commands)
 	clear(d.entry.Placements)
