@@ -15,7 +15,7 @@ import (
 //	C3 the lists of wanting slots and of each member's slots are exactly those of the child records, by rising seats
 //	C4 start order: children of a supervisor have rising Orders, below NextOrder
 //	C5 operations: status, operation, cursor and what is outstanding fit together
-//	C6 whoever waits has a pending request, and every pending request waits in exactly one place; a message that is delivered
+//	C6 every waiter has a pending request, and every pending request waits in exactly one place; a message that is delivered
 //	   has a claim, and the replies that are kept are those of the outcomes
 //	C7 windows ascend, are not ahead of the clock, and hold at most max_restarts stamps
 //	C8 event ids have no gap

@@ -118,7 +118,7 @@ type Exit struct {
 	Reason sup.ExitReason `cbor:"1,keyasint"`
 	Detail string         `cbor:"2,keyasint,omitempty"`
 	At     int64          `cbor:"3,keyasint"`                     // wall time, Unix ns
-	Output string         `cbor:"4,keyasint,omitempty" since:"2"` // a command's last words
+	Output string         `cbor:"4,keyasint,omitempty" since:"2"` // a command's last output
 	// BeforeChange is set if the child's spec has changed since this exit.
 	BeforeChange bool `cbor:"5,keyasint,omitempty" since:"2"`
 }

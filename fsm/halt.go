@@ -109,7 +109,7 @@ func (s *State) killChildren(sv *supervisor) {
 	}
 }
 
-// stoppedManually is for those who wait for a child to run that somebody stops.
+// stoppedManually fails the requests that wait for a manually stopped child to run.
 func (s *State) stoppedManually(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,

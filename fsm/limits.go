@@ -4,7 +4,7 @@ package fsm
 // and has no effect.
 const (
 	MaxDetail       = 4096      // bytes of an exit's detail
-	MaxWords        = 512       // bytes of a command's last words
+	MaxWords        = 512       // bytes of a command's last output
 	MaxEnded        = 100       // removed children per supervisor whose last exit is kept
 	MaxReason       = 1024      // bytes of the reason of a stop
 	MaxNodes        = 10_000    // members ever seen

@@ -176,7 +176,7 @@ func (s *State) inStartOrder(slots []*Child) {
 // lost frees slots whose node or guardian died, in one decision (S23) that does not count towards
 // the restart intensity (S16, S24). failed is false for a graceful leave (S22).
 func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
-	var first *Child // that was to go on and runs again
+	var first *Child // the first child that restarts because of the loss
 	restarts := uint64(0)
 	for _, slot := range slots {
 		c := sv.children.get(slot.Key.Child) // handling an earlier loss may have changed the record

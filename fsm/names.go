@@ -174,7 +174,7 @@ func (s *State) rename(sv *supervisor, next *sup.Spec) {
 	}
 	for name, k := range sup.Named(next.Name, next.Children) {
 		if below := s.supervisors.get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && s.Child(k) == nil {
-			continue // it had ended for good, in a tree that runs on
+			continue // it exited permanently in a tree that still runs
 		}
 		if s.version >= 3 && !s.canHoldName(k) {
 			continue

@@ -39,7 +39,7 @@ func (p Phase) String() string {
 // Why is the reason for a stop. It determines what happens once the slot is free.
 type Why uint8
 
-// The reasons for which a slot is stopped. Zero: nobody asked it to stop.
+// The reasons for which a slot is stopped. Zero means that no stop was requested.
 const (
 	WhyTerminate Why = 1 // it is removed (S32)
 	WhyRestart   Why = 2 // manual restart (S33)

@@ -123,7 +123,7 @@ func (s *State) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, 
 	f := sv.exitActionOf(c, reason, false)
 	c = s.free(sv, c, reason, detail)
 	c.LastExit.Output = said
-	if stopped { // whoever waits for the stop hears of it
+	if stopped { // notify the requests that wait for the stop
 		s.stoppedSlot(sv, c)
 		return
 	}

@@ -16,7 +16,7 @@ type CancelRollout struct {
 	Request string `cbor:"2,keyasint,omitempty"`
 }
 
-// failRolloutOnExit handles an exit that nobody asked for: it ends the child's turn, and fails the
+// failRolloutOnExit handles an unexpected exit: it ends the child's turn, and fails the
 // rollout if the child was on the target version (S54). p is set if the child failed to start. It
 // reports whether the child was reverted, which replaces its exit action.
 func (s *State) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p *sup.Problem) bool {

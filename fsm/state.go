@@ -17,8 +17,8 @@ type State struct {
 	wall     int64  // wall clock of the last entry's proposer, Unix ns; for display
 	cluster  string
 	gen      uint64
-	session  uint64 // the last σ given out; rises for ever
-	ticket   uint64 // the last seat or place given out; rises for ever
+	session  uint64 // the last session number issued; only increases
+	ticket   uint64 // the last seat or position issued; only increases
 	term     uint64
 	leader   sup.NodeName
 	settings Settings

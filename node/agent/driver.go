@@ -50,7 +50,7 @@ type Driver struct {
 	inbox     *inbox
 	turns     chan turn
 	grants    chan turn     // go before turns
-	memory    chan Remember // what is to be remembered
+	memory    chan Remember // state to persist
 	failed    chan error
 	search    time.Duration // how long one search for the leader may take
 	behaviors map[string]Runner

@@ -155,7 +155,7 @@ func (m *Machine) handle(ev Event) {
 			m.lapse("the guardian's timer fired")
 		}
 	case GuardianLost:
-		// Its children are placed anew, as one uncounted event (A6): a new session frees all slots at once.
+		// Its children are placed again, as one uncounted event (A6): a new session frees all slots at once.
 		m.endSession("the guardian was lost")
 	case ClusterChanged:
 		m.foreignGen, m.leaderTerm = m.last.Gen, leaderTerm{}

@@ -150,7 +150,7 @@ func (m *Machine) strayEnded(s *stream, r *fsm.Report) {
 	}
 }
 
-// sendOrders sends what is new.
+// sendOrders sends the unsent orders.
 func (m *Machine) sendOrders() {
 	for _, v := range m.orders.unsent {
 		v.unsent = false

@@ -47,8 +47,8 @@ type member struct {
 
 	fresh, sent []*order // orders never sent, and those sent, longest ago first
 	unsent      bool     // it is among orders.unsent
-	strays      []*order // incarnations it holds that nobody assigned to it
-	quiet       Instant  // nothing is repeated before: a frame's worth was
+	strays      []*order // incarnations that it holds without an assignment
+	quiet       Instant  // no order is resent earlier, because a full frame just was
 }
 
 // know updates a node's cached state from its record.

@@ -203,7 +203,8 @@ func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	}
 }
 
-// isMoving reports whether a child is being moved off its node. A move that brought it there is over: it goes on from here.
+// isMoving reports whether a child is being moved off its node. A completed move onto that node
+// does not count.
 func (m *Machine) isMoving(c *fsm.Child) bool {
 	o := m.moves.open[c.Key]
 	if o != nil && o.inc != c.Inc {
@@ -350,7 +351,7 @@ func (m *Machine) departuresWait() {
 	}
 }
 
-// rescanMoves looks again at every departure: what is to be moved has changed.
+// rescanMoves re-evaluates every departure after the set of movable children has changed.
 func (m *Machine) rescanMoves() {
 	for _, d := range m.moves.of { // any order: each is looked at by itself
 		d.next = m.now

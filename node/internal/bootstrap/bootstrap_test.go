@@ -42,7 +42,7 @@ func TestBootstrapDecision(t *testing.T) {
 		{"a peer bootstrapped with it", "n3", down, begun(Founders{"n1": "a", "n2": "b", "n3": "me"}), &Decision{Founders: Founders{"n1": "a", "n2": "b", "n3": "me"}}, ""},
 		{"a peer bootstrapped with its previous disk", "n3", empty("a"), begun(Founders{"n1": "a", "n2": "b", "n3": "c"}), nil, "put the directory back"},
 		{"two of three are emptied", "n3", empty("d"), answer{Reply: Reply{IDs: []raft.ServerID{"n1/a", "n2/b", "n3/c"}}}, nil, "`supnode raft recover`"},
-		{"two emptied ones, and one that lags", "n1", empty("b"), old(peers.WhoReply{}), nil, "n3 at h3:1: it has served this cluster"},
+		{"two emptied ones, and one that lags", "n1", empty("b"), old(peers.WhoReply{}), nil, "n3 at h3:1: it belongs to an existing cluster"},
 		{"the leader of an older cluster knows another disk", "n1", down, old(peers.WhoReply{Known: true, ID: "a", Sure: true}), nil, "put the directory back"},
 		{"the leader of an older cluster has never heard of it", "n1", down, old(peers.WhoReply{Sure: true}), &Decision{Founders: Founders{}}, ""},
 		{"the others are empty and run an earlier version", "n3", old(peers.WhoReply{New: true}), old(peers.WhoReply{New: true}), &Decision{Founders: Founders{"n1": "", "n2": "", "n3": "me"}}, ""},
