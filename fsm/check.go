@@ -150,11 +150,16 @@ func (m *member) checkLosses() error {
 }
 
 func (s *State) checkMembers() error {
-	aimed := 0
+	aimed, running := 0, map[sup.NodeName]runningSlots{}
 	for sv := range s.supervisors.all() {
 		for c := range sv.children.all() {
 			if c.Toward != "" {
 				aimed++
+			}
+			if c.Phase == Running {
+				r := running[c.Node]
+				r.update(c, 1)
+				running[c.Node] = r
 			}
 		}
 	}
@@ -163,6 +168,9 @@ func (s *State) checkMembers() error {
 	}
 	for _, m := range s.members {
 		n := m.node
+		if running[n.Name] != m.running {
+			return fmt.Errorf("C9: the running slots of %s are %+v; counted %+v", n.Name, running[n.Name], m.running)
+		}
 		if n.Drained && n.Status == MemberUp || n.Goodbye && (!n.Drained || !n.Live()) {
 			return fmt.Errorf("C10: node %q is %s, drained=%t, goodbye=%t", n.Name, n.Status, n.Drained, n.Goodbye)
 		}

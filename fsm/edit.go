@@ -182,7 +182,7 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 	}
 	sv.hold(c.Node, -1)
 	if c.Phase == Running {
-		sv.active--
+		s.countRunning(sv, c, -1)
 	}
 	e := sup.Event{
 		Type: sup.EventChildStopped, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: string(reason),
@@ -213,7 +213,7 @@ func (s *State) stopSlot(sv *supervisor, c *Child, why Why) {
 	case Unplaced:
 		panic("fsm: slot guard: a free slot is stopped")
 	case Running:
-		sv.active--
+		s.countRunning(sv, c, -1)
 	}
 	if c.Phase != Stopping {
 		s.note(c)

@@ -70,6 +70,8 @@ type member struct {
 	node  *Node
 	slots slotIndex
 	lost  slotIndex
+
+	running runningSlots // among both
 }
 
 // holding is the slotIndex that has a slot of the node.

@@ -83,7 +83,7 @@ func (s *State) markRunning(sv *supervisor, c *Child, pid int) {
 	if c.Spec.Backoff != nil || s.version >= 2 {
 		c.Since = s.clock
 	}
-	sv.active++
+	s.countRunning(sv, c, 1)
 	s.answerStartWaiters(sv, c, nil)
 	if c.Part == PartStarts && c.Turn == nil {
 		s.countProgress(sv)

@@ -250,6 +250,7 @@ func (b *builder) index() error {
 		sv.hold(c.Node, 1)
 		if c.Phase == Running {
 			sv.active++
+			m.running.update(c, 1)
 		}
 	}
 	for _, m := range s.members {

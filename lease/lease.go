@@ -38,7 +38,7 @@ type Hello struct {
 	Settings fsm.Settings `cbor:"6,keyasint"`
 	// Digest replaces Holding in a large cluster. Unless Welcome.Matched confirms it, a second Hello
 	// with Holding follows.
-	Digest Digest `cbor:"190,keyasint,omitempty" since:"3,optional"`
+	Digest fsm.SlotDigest `cbor:"190,keyasint,omitempty" since:"3,optional"`
 }
 
 // Held is one incarnation that an agent has: starting, running or stopping.

@@ -10,7 +10,7 @@ import (
 
 func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 	session, k, inc := sup.Session{Gen: 1, Seq: 1}, sup.Key{Supervisor: "s", Child: "c"}, sup.Incarnation{Gen: 1, Index: 9}
-	var want lease.Digest
+	var want fsm.SlotDigest
 	want.Add(k, inc)
 	for _, matched := range []bool{true, false} {
 		m := New(Config{Gen: 1, Lease: fsm.Lease{TTL: 3e9, H: 5e8}})

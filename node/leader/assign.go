@@ -93,18 +93,6 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	}
 }
 
-// matchesDigest reports whether a node's slots are all running and have the given digest.
-func (m *Machine) matchesDigest(v *member, want lease.Digest) bool {
-	var got lease.Digest
-	for c := range m.st.On(v.name) {
-		if c.Phase != fsm.Running || c.Session != v.session {
-			return false
-		}
-		got.Add(c.Key, c.Inc)
-	}
-	return got == want
-}
-
 // adopt sends a newly registered agent the orders for its slots.
 func (m *Machine) adopt(v *member) { m.compare(v, nil) }
 

@@ -211,7 +211,8 @@ func (m *Machine) welcome(s *stream) {
 		m.closeStream(old)
 	}
 	v.stream, s.session = s, h.Session
-	w.Matched = h.Digest != 0 && m.matchesDigest(v, h.Digest)
+	digest, running := m.st.RunningDigest(v.name)
+	w.Matched = h.Digest != 0 && running && digest == h.Digest
 	m.send(s, lease.ToAgent{Welcome: w})
 	if v.live && s.session == v.session {
 		m.hear(v)

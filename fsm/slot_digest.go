@@ -1,0 +1,57 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// SlotDigest is an order-independent hash of a set of incarnations. Its definition is part of the
+// protocol: the sum of an FNV-1a hash of each, passed through the splitmix64 finalizer.
+type SlotDigest uint64
+
+// Add adds an incarnation to the set.
+func (d *SlotDigest) Add(k sup.Key, inc sup.Incarnation) {
+	const offset, prime = 14695981039346656037, 1099511628211
+	h := uint64(offset)
+	for _, s := range [...]string{string(k.Supervisor), "/", string(k.Child)} {
+		for i := range len(s) {
+			h = (h ^ uint64(s[i])) * prime
+		}
+	}
+	for _, n := range [...]uint64{inc.Gen, inc.Index} {
+		h ^= n
+		h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
+		h = (h ^ h>>27) * 0x94d049bb133111eb
+		h ^= h >> 31
+	}
+	*d += SlotDigest(h)
+}
+
+// runningSlots summarizes the Running slots of a member. A new leader compares it with every agent
+// while their leases are running out, which leaves no time to visit the children.
+type runningSlots struct {
+	count  int
+	digest SlotDigest
+}
+
+// update adds a slot if by is 1, and removes it if by is -1.
+func (r *runningSlots) update(c *Child, by int) {
+	var d SlotDigest
+	d.Add(c.Key, c.Inc)
+	r.count += by
+	r.digest += SlotDigest(by) * d
+}
+
+// countRunning records that c enters (1) or leaves (-1) the Running phase.
+func (s *State) countRunning(sv *supervisor, c *Child, by int) {
+	if sv.active += by; c.Node != "" {
+		s.member(c.Node).running.update(c, by)
+	}
+}
+
+// RunningDigest returns the digest of a node's slots, and whether all of them are running in its
+// latest session.
+func (s *State) RunningDigest(n sup.NodeName) (_ SlotDigest, ok bool) {
+	m := s.member(n)
+	if m == nil {
+		return 0, false
+	}
+	return m.running.digest, m.lost.len() == 0 && m.running.count == m.slots.len()
+}
