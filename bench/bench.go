@@ -22,7 +22,7 @@ const (
 	// isolation is the longest random pause before an isolated commit or crash.
 	isolation = 40 * time.Millisecond
 	// roundTimeout bounds one round of an experiment.
-	roundTimeout = 5 * time.Minute
+	roundTimeout = 10 * time.Minute
 )
 
 // bench is one run of the benchmark.

@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/bench/actors"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,7 +18,6 @@ const agentProcesses = 9
 type largeCluster struct {
 	*actorCluster
 	agents []int // the live agent processes
-	names  []sup.NodeName
 }
 
 // largeCluster measures G8 and G11.
@@ -34,12 +32,9 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 			return err
 		}
 		l.agents = append(l.agents, process)
-		for j := range n {
-			l.names = append(l.names, actors.AgentName(process, j))
-		}
 	}
 	c.count(largeAgents, c.bench.agents)
-	c.count(largeActors, c.bench.actors/c.bench.agents*c.bench.agents)
+	c.count(largeActors, c.bench.actors)
 	survivors, lapses := l.agents[1+agentProcesses/3:], map[int]int{}
 	for _, phase := range []struct {
 		name   string
@@ -47,16 +42,20 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 		run    func(context.Context) error
 	}{
 		{"start", largeOtherLapses, l.startActors},
-		{"idle", largeOtherLapses, l.idle},
 		{"kill-leader", largeLeaderLapses, l.killLeader},
-		{"restart-server", largeOtherLapses, l.restartServer},
+		{"restart-server", largeOtherLapses, func(ctx context.Context) error { return l.restartServer(ctx, serverRestart, l.leader) }},
+		{"idle", largeOtherLapses, l.idle},
+		{"restart-quiet", largeOtherLapses, l.restartFollower},
 		{"kill-agent", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseOne, 1) }},
 		{"kill-third", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
 	} {
 		log.Print("large cluster: ", phase.name)
 		profiled := serversExcept(noNode)
-		if phase.name == "kill-leader" || phase.name == "restart-server" {
+		switch phase.name { // a killed process cannot finish its profile
+		case "kill-leader", "restart-server":
 			profiled = serversExcept(c.leader)
+		case "restart-quiet":
+			profiled = nil
 		}
 		err := c.Profile(ctx, "G11-"+phase.name, append(profiled, survivors[0]), func() error { return phase.run(ctx) })
 		if err != nil {
@@ -81,9 +80,9 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 
 func (l *largeCluster) startActors(ctx context.Context) (err error) {
 	began := time.Now()
-	for _, name := range l.names {
-		pool := l.newPool(l.bench.actors/len(l.names), noNode)
-		pool.OnAgents, pool.Pin = true, name
+	for rest := l.bench.actors; rest > 0; rest -= sup.MaxCount {
+		pool := l.newPool(min(rest, sup.MaxCount), noNode)
+		pool.OnAgents = true
 		if err := l.start(ctx, pool); err != nil {
 			return err
 		}
@@ -93,9 +92,15 @@ func (l *largeCluster) startActors(ctx context.Context) (err error) {
 	return err
 }
 
-func (l *largeCluster) idle(ctx context.Context) error {
-	// The pause lets snapshots and garbage collection finish.
-	return errors.Join(sleep(ctx, 5*time.Second), l.cpuShare(ctx, largeIdle, l.leader), l.resident(largeMemory, l.leader))
+// idle first waits for the periodic snapshot that follows the bulk start.
+func (l *largeCluster) idle(ctx context.Context) (err error) {
+	if err := sleep(ctx, 70*time.Second); err != nil {
+		return err
+	}
+	if l.leader, err = l.Leader(ctx); err != nil {
+		return err
+	}
+	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.resident(largeMemory, l.leader))
 }
 
 // killLeader waits long enough for the old leader's leases and the new leader's first ones to expire.
@@ -103,12 +108,17 @@ func (l *largeCluster) killLeader(ctx context.Context) error {
 	return errors.Join(l.Signal(l.leader, syscall.SIGKILL), sleep(ctx, 3*l.bench.lease.TTL))
 }
 
-func (l *largeCluster) restartServer(ctx context.Context) error {
-	took, err := l.Restart(ctx, l.leader)
+func (l *largeCluster) restartServer(ctx context.Context, m *metric, node int) error {
+	took, err := l.Restart(ctx, node)
 	if err == nil {
-		l.time(serverRestart, took)
+		l.time(m, took)
 	}
 	return err
+}
+
+func (l *largeCluster) restartFollower(ctx context.Context) error {
+	node := l.server(follower)
+	return errors.Join(l.Signal(node, syscall.SIGKILL), l.restartServer(ctx, quietRestart, node))
 }
 
 // killAgents kills the first n agent processes and waits until the others have started their actors.

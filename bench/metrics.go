@@ -54,7 +54,8 @@ var (
 
 	leaderMemory   = define("G7", "Leader memory, 130,000 actors", "MiB", ofRelease(0.5))
 	followerMemory = define("G7", "Follower memory, 130,000 actors", "MiB", ofRelease(0.5))
-	serverRestart  = define("G8", "Large cluster: server restart", "s", atMost(3))
+	serverRestart  = define("G8", "Server restart after a bulk start", "s", atMost(3))
+	quietRestart   = define("G8", "Server restart when idle", "s", atMost(3))
 
 	localCast    = define("G9", "Local cast", "s", ratio(1, "protoactor", sum(protoCast)))
 	localCast8   = define("G9", "Local cast, 8 senders", "s", ratio(1, "protoactor", sum(protoCast8)))

@@ -8,7 +8,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
-	sup "github.com/supnode/supnode/supervisor"
 )
 
 // agentBehavior is registered only on agents, so its children never run on a server.
@@ -40,14 +39,11 @@ func (c *Cluster) AgentStarts(ctx context.Context, processes ...int) (n int, err
 	return n, nil
 }
 
-// AgentName returns the name of agent i of a process.
-func AgentName(process, i int) sup.NodeName { return sup.NodeName(fmt.Sprintf("a%d-%d", process, i)) }
-
 func runAgents(o options) error {
 	runtime.GOMAXPROCS(1) // idle threads would spin on the cores that the servers need
 	p := &process{}
 	for i := range o.Agents {
-		cfg, err := o.nodeConfig(string(AgentName(o.Index, i)))
+		cfg, err := o.nodeConfig(fmt.Sprintf("a%d-%d", o.Index, i))
 		if err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ type Pool struct {
 	Pin      sup.NodeName // the children's node; empty: round_robin
 	Local    bool         // local_first
 	Together bool         // stop_order: together
-	OnAgents bool         // one replica set that prefers the agent Pin, without timestamps
+	OnAgents bool         // one replica set on the agents, without timestamps
 }
 
 // load describes concurrent StartChild callers.
@@ -282,7 +282,6 @@ func (p *Pool) spec(n int) sup.Spec {
 		s.StopOrder = sup.StopTogether
 	}
 	if p.OnAgents {
-		s.Selector = &sup.Selector{Kind: sup.SelectNode, Node: p.Pin, Fallback: sup.SelectRoundRobin}
 		s.Children = []sup.ChildSpec{{ID: "w", Behavior: agentBehavior, Count: &n}}
 		return s
 	}
