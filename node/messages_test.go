@@ -376,7 +376,7 @@ func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 
 // Under any node failure, a call takes effect at most once, and exactly once if it was answered.
 func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its callers never pause and would starve the other clusters in this process.
 	o := newOffice()
 	c := o.cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
