@@ -117,7 +117,7 @@ func (c *actorCluster) startChildren(ctx context.Context) error {
 	for _, load := range []struct {
 		metric     *metric
 		callers, n int
-	}{{startRate, 1, 200}, {startRate1k, 1000, 10_000}} {
+	}{{startRate, 1, 1000}, {startRate1k, 1000, 10_000}} {
 		pool := c.newPool(0, noNode)
 		if err := c.start(ctx, pool); err != nil {
 			return err
