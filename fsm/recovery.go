@@ -55,7 +55,7 @@ func (s *State) Recover(r Recovery) error {
 			was.Lost = append(was.Lost, n.Name)
 			continue
 		}
-		members = append(members, &member{node: &n, slots: m.slots})
+		members = append(members, &member{node: &n, slots: m.slots, running: m.running})
 	}
 	former := slices.Clone(s.former)
 	if r.Other != "" && r.Other != s.cluster {
