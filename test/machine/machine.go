@@ -1,6 +1,6 @@
 // Package machine coordinates test packages that run concurrently. Cluster tests mostly wait and
-// get extra parallelism, CPU-bound tests run at low priority, and benchmarks get exclusive use of
-// the machine. It also allocates listen addresses.
+// get extra parallelism, CPU-bound tests run at low priority, and benchmarks and tests that starve
+// others get exclusive use of the machine. It also allocates listen addresses.
 package machine
 
 import (
@@ -30,6 +30,11 @@ func Alone() (release func()) { return hold(unix.LOCK_EX) }
 
 // Share acquires shared use of the machine until the process exits. Call it from TestMain.
 func Share() {
+	setParallel()
+	hold(unix.LOCK_SH)
+}
+
+func setParallel() {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
@@ -38,12 +43,24 @@ func Share() {
 		}
 		_ = flag.Set("test.parallel", strconv.Itoa(Parallel))
 	}
-	hold(unix.LOCK_SH)
 }
 
 // Run is a TestMain that shares the machine and cleans up after BuildOnce.
 func Run(m *testing.M) (code int) {
 	Share()
+	defer removePrograms()
+	return m.Run()
+}
+
+// RunAlone is like Run, but waits until no package shares the machine. It does not wait with -short,
+// or if a test has executed its own binary again.
+func RunAlone(m *testing.M) (code int) {
+	const held = "SUPNODE_TEST_ALONE"
+	setParallel()
+	if flag.Parse(); !testing.Short() && os.Getenv(held) == "" {
+		defer Alone()()
+		os.Setenv(held, "1")
+	}
 	defer removePrograms()
 	return m.Run()
 }

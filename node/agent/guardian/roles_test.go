@@ -33,7 +33,9 @@ func TestMain(m *testing.M) {
 	role, argument, _ := strings.Cut(os.Getenv("ROLE"), ":")
 	switch role {
 	case "":
-		os.Exit(machine.Run(m))
+		// Each guardian has its own session, to which the kernel's autogroups give as much CPU time
+		// as to all other tests together. Clusters in other packages would lose their leases.
+		os.Exit(machine.RunAlone(m))
 	case "masked": // re-execute with all signals blocked
 		var all unix.Sigset_t
 		for i := range all.Val {
