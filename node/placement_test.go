@@ -109,15 +109,18 @@ func TestPlacementFollowsTagsAndSelectors(t *testing.T) {
 		return err == nil && count.Active == 5 && limited.Active == 3 && stats.ChildrenByNode["n3"] == 0
 	})
 	var waiting sup.Child
-	children, err := single.Children(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, ch := range children {
-		if ch.Status == sup.StatusPending {
-			waiting = ch
+	await.True(t, "the fourth is pending", func() bool { // the leader first waits for all nodes to reconnect
+		children, err := single.Children(ctx)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		for _, ch := range children {
+			if ch.Status == sup.StatusPending {
+				waiting = ch
+			}
+		}
+		return waiting.ID != ""
+	})
 	if !strings.Contains(waiting.PendingReason, string(lost)+": ") || !strings.Contains(waiting.PendingReason, "max_per_node is 1") {
 		t.Errorf("%+v", waiting)
 	}
