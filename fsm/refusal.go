@@ -151,22 +151,27 @@ func restartHint(n sup.Name) string {
 // a child of a running parent.
 func (s *State) resumeHint(rec *Supervisor) string {
 	if k, nested := rec.Name.Parent(); nested && s.version >= 3 {
-		top, c := s.Supervisor(topLevel(rec.Name)), s.Child(k)
-		switch parent := s.Supervisor(k.Supervisor); {
-		case top == nil:
-			return fmt.Sprintf("start supervisor %q again", topLevel(rec.Name))
-		case top.stopping() || top.Status == sup.StatusStopped:
+		stopped := func(r *Supervisor) bool { return r != nil && (r.stopping() || r.Status == sup.StatusStopped) }
+		switch top, c := s.Supervisor(topLevel(rec.Name)), s.Child(k); {
+		case stopped(top) && s.resumable(top):
 			return fmt.Sprintf("resume or start supervisor %q again", top.Name)
-		case parent != nil && (parent.stopping() || parent.Status == sup.StatusStopped):
-			return s.resumeHint(parent)
+		case stopped(top), top == nil:
+			return fmt.Sprintf("start supervisor %q again", topLevel(rec.Name))
+		case stopped(s.Supervisor(k.Supervisor)):
+			return s.resumeHint(s.Supervisor(k.Supervisor))
 		case c == nil || c.Why == WhyTerminate:
-			return fmt.Sprintf("add it again by applying the manifest of %q", top.Name)
+			return fmt.Sprintf("add child %q to supervisor %q again, or apply a manifest that declares it", k.Child, k.Supervisor)
 		}
 	}
-	if s.trees.get(rec.Name) == nil || rec.starting() || rec.stopping() && rec.Op.Remove {
+	if !s.resumable(rec) {
 		return restartHint(rec.Name)
 	}
 	return "resume or start it again"
+}
+
+// resumable reports whether a supervisor can be resumed once it has stopped.
+func (s *State) resumable(rec *Supervisor) bool {
+	return s.trees.get(rec.Name) != nil && !rec.starting() && !(rec.stopping() && rec.Op.Remove)
 }
 
 // cancelled fails a start that was interrupted by a stop.

@@ -237,8 +237,8 @@ func TestStoppedSubtreeNamesAWorkingRemedy(t *testing.T) {
 	for script, want := range map[string]string{
 		"halt app/sub/in": `restart child "in" of supervisor "app/sub"`,
 		"halt app/sub":    `restart child "sub" of supervisor "app"`,
-		"stop app/sub/in": `add it again by applying the manifest of "app"`,
-		"stop app/sub":    `add it again by applying the manifest of "app"`,
+		"stop app/sub/in": `add child "in" to supervisor "app/sub" again, or apply a manifest that declares it`,
+		"stop app/sub":    `add child "sub" to supervisor "app" again, or apply a manifest that declares it`,
 		"stop app":        `resume or start supervisor "app" again`,
 	} {
 		p := newPlayer(t, format.Version)
