@@ -4,7 +4,8 @@
 //	go run ./examples/ledger dev    start three nodes; then, in another terminal:
 //	go run ./examples/ledger demo   run transfers through the typed client and verify the balances
 //
-// Kill the nodes' processes while the demo runs. Set SUPNODE_ADDR to use another cluster.
+// Kill the nodes' processes while the demo runs. At the end it briefly drains one node. Set
+// SUPNODE_ADDR to use another cluster.
 package main
 
 import (
@@ -16,6 +17,7 @@ import (
 	"log"
 	random "math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode"
@@ -71,15 +73,7 @@ func demo(ctx context.Context, c *client.Client, more func() bool) (map[supervis
 			return nil, err
 		}
 	}
-	// Balances also survive a planned move.
-	nodes, err := c.Nodes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := c.Drain(ctx, nodes[0].Name); err != nil {
-		return nil, err
-	}
-	if err := c.Undrain(ctx, nodes[0].Name); err != nil {
+	if err := cycleNode(ctx, c); err != nil {
 		return nil, err
 	}
 	for id, want := range books {
@@ -92,4 +86,17 @@ func demo(ctx context.Context, c *client.Client, more func() bool) (map[supervis
 		}
 	}
 	return books, nil
+}
+
+// cycleNode moves the children off a node that is up, and then returns it to service.
+func cycleNode(ctx context.Context, c *client.Client) error {
+	nodes, err := c.Nodes(ctx)
+	i := slices.IndexFunc(nodes, func(n supervisor.NodeInfo) bool { return n.Status == "up" })
+	if i < 0 {
+		return err
+	}
+	_, err = c.Drain(ctx, nodes[i].Name)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	return errors.Join(err, c.Undrain(ctx, nodes[i].Name))
 }
