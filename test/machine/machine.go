@@ -56,8 +56,10 @@ func Run(m *testing.M) (code int) {
 // or if a test has executed its own binary again.
 func RunAlone(m *testing.M) (code int) {
 	const held = "SUPNODE_TEST_ALONE"
-	setParallel()
-	if flag.Parse(); !testing.Short() && os.Getenv(held) == "" {
+	if flag.Parse(); testing.Short() {
+		return Run(m)
+	}
+	if setParallel(); os.Getenv(held) == "" {
 		defer Alone()()
 		os.Setenv(held, "1")
 	}
