@@ -164,6 +164,10 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 	}
 	names := maps.Clone(g.s.names.of)
 	maps.DeleteFunc(names, func(_ string, k sup.Key) bool {
+		// Version 2 can give a name to a terminated child of a starting subtree. The upgrade releases it.
+		if rec := g.s.Supervisor(k.Supervisor); g.s.version < 3 && g.s.Child(k) == nil && rec != nil && !rec.stopping() && rec.Status != sup.StatusStopped {
+			return true
+		}
 		for nested := true; nested; k, nested = k.Supervisor.Parent() {
 			rec, c := g.s.Supervisor(k.Supervisor), g.s.Child(k)
 			if rec != nil && (rec.applying() || rec.simple() || len(rec.Queue) > 0) || !g.declared(k) {

@@ -92,7 +92,7 @@ func searchSize[T any](short, normal, long T) T {
 }
 
 // regressionSeeds have failed in long runs.
-var regressionSeeds = []uint64{12239, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
+var regressionSeeds = []uint64{12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
 
 func checkScenario(t *testing.T, seed uint64, covered coverage) {
 	if _, failure := runScenario(seed, nil, covered); failure != "" {
