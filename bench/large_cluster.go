@@ -21,7 +21,13 @@ type largeCluster struct {
 }
 
 // largeCluster measures G8 and G11.
-func (c *actorCluster) largeCluster(ctx context.Context) error {
+func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil { // a process that exits after losing its leases cannot report them
+			delete(c.samples, largeLeaderLapses)
+			delete(c.samples, largeOtherLapses)
+		}
+	}()
 	l, sizes := &largeCluster{actorCluster: c}, []int{1}
 	for i := range agentProcesses {
 		sizes = append(sizes, (c.bench.agents-1+i)/agentProcesses)
@@ -64,7 +70,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) error {
 		for _, i := range l.agents {
 			lease, err := c.Lease(ctx, i)
 			if err != nil {
-				return err
+				return fmt.Errorf("%s: an agent process has exited; -keep preserves its log: %w", phase.name, err)
 			}
 			if lease.Lapses > lapses[i] {
 				log.Printf("%d leases were lost", lease.Lapses-lapses[i])
