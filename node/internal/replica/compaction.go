@@ -18,11 +18,12 @@ const (
 	// A snapshot is taken as soon as the new entries exceed both snapshotBytes and about the size of
 	// the last snapshot, which keeps the cost of snapshots proportional to the data written.
 	snapshotBytes = 32 << 20
-	// At most once per snapshotInterval, snapshotEntries entries or 1/periodicDivisor of that byte
-	// limit are enough, so that a restart of a quiet server has little to replay.
+	// At most once per snapshotInterval, snapshotEntries entries are enough.
 	snapshotInterval = 30 * time.Second
 	snapshotEntries  = 16384
-	periodicDivisor  = 8
+	// So is 1/quietDivisor of the byte limit once a bulk change is over, so that a restart has little
+	// to replay. It is over when the last quietEntries entries are smaller than quietBytes.
+	quietDivisor, quietEntries, quietBytes = 8, 8, 1 << 10
 	// trailingEntries are kept behind a snapshot for lagging followers, up to half the byte limit.
 	trailingEntries = 4096
 )
@@ -88,10 +89,11 @@ func (u *logUsage) plan(periodic bool) (span logSpan, trailing uint64, due bool)
 		}
 		trailing++
 	}
-	if periodic {
-		return u.pending, trailing, u.pending.entries >= snapshotEntries || u.pending.bytes >= u.limit/periodicDivisor
+	limit, newest := u.limit, u.sizes[max(0, len(u.sizes)-quietEntries):]
+	if periodic && !slices.ContainsFunc(newest, func(size int) bool { return size >= quietBytes }) {
+		limit /= quietDivisor
 	}
-	return u.pending, trailing, u.pending.bytes >= u.limit
+	return u.pending, trailing, periodic && u.pending.entries >= snapshotEntries || u.pending.bytes >= limit
 }
 
 // compacted records that a snapshot of the given size has replaced span.

@@ -106,9 +106,11 @@ func TestSnapshotSchedule(t *testing.T) {
 	large := []*raft.Log{{Data: make([]byte, 1<<20)}}
 	for mib := 1; mib <= 100; mib++ {
 		u.add(large)
+		_, _, busy := u.plan(true)
+		u.add(slices.Repeat([]*raft.Log{{Data: []byte("x")}}, quietEntries))
 		_, _, urgent := u.plan(false)
-		if _, _, periodic := u.plan(true); urgent != (mib == 100) || periodic != (mib > 12) {
-			t.Fatalf("%d MiB after a snapshot of 100 MiB: due now %t, due at the next interval %t", mib, urgent, periodic)
+		if _, _, quiet := u.plan(true); urgent != (mib == 100) || busy != urgent || quiet != (mib > 12) {
+			t.Fatalf("%d MiB after a snapshot of 100 MiB: due now %t, at the next interval %t, or if quiet %t", mib, urgent, busy, quiet)
 		}
 	}
 }
