@@ -56,12 +56,14 @@ func Run(m *testing.M) (code int) {
 // or if a test has executed its own binary again.
 func RunAlone(m *testing.M) (code int) {
 	const held = "SUPNODE_TEST_ALONE"
-	if flag.Parse(); testing.Short() {
-		return Run(m)
-	}
+	flag.Parse()
 	if setParallel(); os.Getenv(held) == "" {
-		defer Alone()()
 		os.Setenv(held, "1")
+		if testing.Short() {
+			hold(unix.LOCK_SH)
+		} else {
+			defer Alone()()
+		}
 	}
 	defer removePrograms()
 	return m.Run()
