@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// maxInputs bounds the state machine's input queue. Senders block when it is full.
-	maxInputs = 1024
+	// maxInputs bounds the state machine's input queue. Senders block when it is full. It exceeds the
+	// limit on nodes, because every agent may answer the orders of one entry at the same time.
+	maxInputs = 16384
 	// maxTurn bounds the events of one turn, so that Apply is not kept waiting.
 	maxTurn = 256
 	// MaxReads bounds the reads that wait; more are refused as busy.
@@ -71,6 +72,8 @@ type Driver struct {
 	o   Options
 	log hclog.Logger
 	in  chan input
+	// wake makes the loop read in. Routine renewals do not signal it.
+	wake chan struct{}
 
 	life   context.Context // ends with Run
 	cancel context.CancelFunc
@@ -125,7 +128,7 @@ func NewDriver(o Options) *Driver {
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{
 		selecting: make(chan struct{}, maxSelectors),
-		o:         o, log: o.Logger, in: make(chan input, maxInputs), life: life, cancel: cancel,
+		o:         o, log: o.Logger, in: make(chan input, maxInputs), wake: make(chan struct{}, 1), life: life, cancel: cancel,
 		entries: make(chan Propose, MaxInFlight), futures: make(chan pending, MaxInFlight), committed: make(chan pending, MaxInFlight),
 		renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
 		streams: map[uint64]*outbox{}, asks: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
@@ -209,17 +212,22 @@ func (d *Driver) loop(ctx context.Context) error {
 		case <-d.rang:
 			d.rang = nil
 			turn = append(turn, Tick{})
-		case in := <-d.in:
-			turn = d.accept(turn, in)
+		case <-d.wake:
 		}
-		for more := true; more && len(turn) < maxTurn; {
-			select {
-			case in := <-d.in:
-				turn = d.accept(turn, in)
-			default:
-				more = false
-			}
+		for range min(len(d.in), maxTurn) {
+			turn = d.accept(turn, <-d.in)
 		}
+		if len(d.in) > 0 {
+			signal(d.wake)
+		}
+	}
+}
+
+// signal wakes the receiver of c, which must be buffered, without blocking.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -317,6 +325,7 @@ func (d *Driver) put(in input) bool {
 	}
 	select {
 	case d.in <- in:
+		signal(d.wake)
 		return true
 	case <-d.life.Done():
 		return false

@@ -61,6 +61,7 @@ func (d *Driver) ReadIndex(ctx context.Context) (uint64, error) {
 func ask[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answer T, err error) {
 	select {
 	case d.in <- in:
+		signal(d.wake)
 	case <-d.life.Done():
 		return answer, ErrOver
 	case <-ctx.Done():

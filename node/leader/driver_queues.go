@@ -2,7 +2,7 @@ package leader
 
 // Queues holds the driver's queue lengths, for monitoring.
 type Queues struct {
-	Inputs   int // events that wait for the machine; at most 1,024
+	Inputs   int // events that wait for the machine; at most 16,384
 	Entries  int // proposed, not yet handed to the log; at most MaxInFlight
 	InFlight int // handed to the log, not yet applied; at most MaxInFlight
 }

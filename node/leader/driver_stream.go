@@ -29,15 +29,15 @@ type Conn interface {
 
 // outbox queues frames from the state machine for a stream's writer.
 type outbox struct {
-	frames chan lease.ToAgent
-	grants chan lease.ToAgent // go before frames
+	frames chan *lease.ToAgent
+	grants chan *lease.ToAgent // go before frames
 	conn   Conn
 }
 
 // put queues a frame, or ends a stream that is too slow.
 func (o *outbox) put(f lease.ToAgent) {
 	select {
-	case o.frames <- f:
+	case o.frames <- &f:
 	default:
 		o.conn.Close()
 	}
@@ -74,11 +74,12 @@ func (d *Driver) publish(stream uint64) {
 func (d *Driver) grant(grants []Granted) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, g := range grants {
+	for i := range grants {
+		g := &grants[i]
 		d.leases[g.Node] = g.Until
 		if out := d.lanes[g.Stream]; out != nil {
 			select {
-			case out.grants <- g.Frame:
+			case out.grants <- &g.Frame:
 			default:
 			}
 		}
@@ -94,7 +95,7 @@ func (d *Driver) ServeSync(c Conn) {
 	defer d.tasks.Done()
 	defer context.AfterFunc(d.life, func() { c.Close() })()
 
-	out := &outbox{frames: make(chan lease.ToAgent, maxOutbox), grants: make(chan lease.ToAgent, maxGrants), conn: c}
+	out := &outbox{frames: make(chan *lease.ToAgent, maxOutbox), grants: make(chan *lease.ToAgent, maxGrants), conn: c}
 	id := d.serial.Add(1)
 	d.setOutbox(id, out)
 	defer d.setOutbox(id, nil)
@@ -129,24 +130,28 @@ func (d *Driver) read(id uint64, c Conn) {
 			d.log.Warn("rejected agent whose node name does not match its certificate", "peer", string(peer))
 			return
 		}
-		if f.Renew != nil && d.renewals.Ask(id, f.Renew, d.o.Clock.Now()) {
-			select {
-			case d.asked <- struct{}{}:
-			default:
-			}
+		var sooner, routine bool
+		if f.Renew != nil {
+			sooner, routine = d.renewals.ask(id, f.Renew, d.o.Clock.Now())
 		}
-		put := d.put
-		if f.Hello == nil && f.Register == nil && f.Goodbye == nil {
-			put = d.offer
+		if sooner {
+			signal(d.asked)
+		}
+		put := d.offer
+		if f.Hello != nil || f.Register != nil || f.Goodbye != nil {
+			put = d.put
 		}
 		if !put(input{ev: Received{Stream: id, Peer: c.Peer(), Frame: f}}) {
 			return
 		}
+		if !routine || len(f.Reports)+len(f.Stopped) > 0 {
+			signal(d.wake)
+		}
 	}
 }
 
-// offer queues an input that the agent will resend, and drops it if the loop stays busy. It returns
-// false once leadership has ended.
+// offer queues an input that the agent will resend, without waking the loop, and drops it if the
+// queue stays full. It returns false once leadership has ended.
 func (d *Driver) offer(in input) bool {
 	select {
 	case d.in <- in:
@@ -167,7 +172,7 @@ func (d *Driver) offer(in input) bool {
 // write sends what there is for the agent, grants first.
 func (d *Driver) write(o *outbox) {
 	for ok := true; ok; {
-		var f lease.ToAgent
+		var f *lease.ToAgent
 		select {
 		case f = <-o.grants:
 		default:
@@ -178,7 +183,7 @@ func (d *Driver) write(o *outbox) {
 			case f, ok = <-o.frames:
 			}
 		}
-		if !ok || o.conn.Send(f) != nil {
+		if !ok || o.conn.Send(*f) != nil {
 			break
 		}
 	}

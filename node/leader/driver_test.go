@@ -276,3 +276,66 @@ func TestF2DriverGrantsNothingInAnotherTerm(t *testing.T) {
 		}
 	})
 }
+
+// An agent of a large cluster resends a dropped report only after several seconds, and its
+// supervisor's start waits for that.
+func TestDriverQueuesReportFromEveryNodeWhileBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := begin(t, time.Millisecond)
+		a := r.agent("n2")
+		time.Sleep(time.Second)
+		r.tasks.Go(func() { r.log.apply(100 * time.Millisecond) })
+		synctest.Wait()
+		for i := range fsm.MaxNodes {
+			a.conn.say(lease.FromAgent{Reports: []fsm.Report{{Key: key("a", fmt.Sprint(i)), Kind: fsm.ReportRunning}}})
+		}
+		time.Sleep(time.Second)
+		if got := a.acks.Load(); got != fsm.MaxNodes {
+			t.Errorf("%d of %d reports were acknowledged", got, fsm.MaxNodes)
+		}
+		if err := r.over(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := begin(t, time.Millisecond)
+		agents := make([]*fakeAgent, 200)
+		for i := range agents {
+			agents[i] = r.agent(sup.NodeName(fmt.Sprint("a", i)))
+			time.Sleep(2500 * time.Microsecond) // spreads the renewals over H
+		}
+		time.Sleep(2 * time.Second)
+		r.log.views.Store(0)
+		for _, a := range agents {
+			a.grants.Store(0)
+		}
+		time.Sleep(5 * time.Second)
+		for _, a := range agents {
+			if got := a.grants.Load(); got < 9 {
+				t.Errorf("%s got %d grants for 10 renewals", a.name, got)
+			}
+		}
+		if turns := r.log.views.Load(); turns > 200 {
+			t.Errorf("2,000 renewals woke the machine %d times", turns)
+		}
+
+		// A frame that carries more than a routine renewal must not wait for the batch.
+		a := agents[0]
+		for i := range int64(10) {
+			a.conn.say(lease.FromAgent{
+				Renew:   &lease.Renew{Session: a.session, Seq: uint64(1000 + i), Left: 2 * second},
+				Reports: []fsm.Report{{Key: key("a", fmt.Sprint(i)), Kind: fsm.ReportRunning}},
+			})
+			time.Sleep(15 * time.Millisecond)
+			if got := a.acks.Load(); got != i+1 {
+				t.Errorf("%d of %d reports were acknowledged", got, i+1)
+			}
+		}
+		if err := r.over(); err != nil {
+			t.Error(err)
+		}
+	})
+}

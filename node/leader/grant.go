@@ -57,9 +57,10 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 		return
 	}
 	m.grants.waiting = queueRenewal(m.grants.waiting, w)
-	at := m.now + m.st.Lease().H
+	n := m.st.Node(s.node)
+	at := m.now + batchDelay(m.st.Lease().H, m.stagger(n))
 	if urgent {
-		at = m.urgentAt(m.st.Node(s.node))
+		at = m.urgentAt(n)
 	}
 	m.grants.tickAt = min(m.grants.tickAt, at)
 }

@@ -30,6 +30,7 @@ type fakeLog struct {
 	term  uint64        // term of new entries
 	known int           // number of committed entries in queue
 	busy  chan struct{} // closed when the current apply finishes; nil if idle
+	views atomic.Int64  // calls of View, one per turn of the driver's loop
 }
 
 type fakeFuture struct {
@@ -50,6 +51,7 @@ func newFakeLog(delay time.Duration) *fakeLog {
 }
 
 func (l *fakeLog) View(f func(*fsm.State)) {
+	l.views.Add(1)
 	l.idle()
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -188,6 +190,7 @@ type fakeAgent struct {
 	conn    *fakeConn
 	session sup.Session
 	grants  atomic.Int64
+	acks    atomic.Int64
 }
 
 func (a *fakeAgent) run() {
@@ -221,6 +224,7 @@ func (a *fakeAgent) run() {
 			if f.Grant != nil {
 				a.grants.Add(1)
 			}
+			a.acks.Add(int64(len(f.Acks)))
 			for _, s := range f.Spawns {
 				a.conn.say(lease.FromAgent{Reports: []fsm.Report{{Key: s.Key, Inc: s.Inc, Kind: fsm.ReportRunning}}})
 			}

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/supnode/supnode/lease"
@@ -35,20 +36,28 @@ type fastPathSession struct {
 // NewRenewals returns the Renewals for one term.
 func NewRenewals() *Renewals { return &Renewals{vouched: map[uint64]*fastPathSession{}} }
 
-// Ask queues a renewal, which the Machine also receives. It reports whether the queue was empty.
-func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (first bool) {
+// Ask queues a renewal, which the Machine also receives. It reports whether Due has changed.
+func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (sooner bool) {
+	sooner, _ = r.ask(stream, q, now)
+	return sooner
+}
+
+// ask also reports whether the renewal is routine: it is not urgent, and joins a batch for which the
+// Machine already has a timer. Waking the Machine for each would dominate a large cluster's idle load.
+func (r *Renewals) ask(stream uint64, q *lease.Renew, now Instant) (sooner, routine bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.vouched[stream]
 	if v == nil || v.session != q.Session {
-		return false
+		return false, false
 	}
 	v.heard = now
-	if first = len(r.waiting) == 0; first {
-		r.due = now + v.terms.H + v.terms.H/8
+	due := now + batchDelay(v.terms.H, v.terms.Stagger) + v.terms.H/8
+	if sooner = len(r.waiting) == 0 || due < r.due; sooner {
+		r.due = due
 	}
 	r.waiting = queueRenewal(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, at: now})
-	return first
+	return sooner, !sooner && v.terms.Stagger > 0 && q.Left >= v.terms.TTL/2
 }
 
 // Due returns when an entry must be proposed for the queued renewals if the Machine has proposed
@@ -81,6 +90,7 @@ type Granted struct {
 func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	grants = slices.Grow(grants, len(riding))
 	for _, q := range riding {
 		v := r.vouched[q.stream]
 		if v == nil || v.session != q.session {
