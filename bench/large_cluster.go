@@ -67,6 +67,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", phase.name, err)
 		}
+		margin := c.bench.lease.TTL
 		for _, i := range l.agents {
 			lease, err := c.Lease(ctx, i)
 			if err != nil {
@@ -76,8 +77,9 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 				log.Printf("%d leases were lost", lease.Lapses-lapses[i])
 			}
 			c.count(phase.lapses, lease.Lapses-lapses[i])
-			lapses[i] = lease.Lapses
+			lapses[i], margin = lease.Lapses, min(margin, lease.Margin)
 		}
+		log.Print("large cluster: shortest lease left so far: ", margin.Round(time.Millisecond))
 	}
 	total, err := c.leases(ctx, survivors)
 	c.time(largeMargin, total.Margin)

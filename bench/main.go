@@ -38,7 +38,7 @@ func runBenchmark() (err error) {
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
 	flag.IntVar(&b.agents, "agents", 1000, "number of agents for G8 and G11, at least 10")
 	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents")
-	flag.StringVar(&b.profiles, "profiles", "", "existing directory for CPU and heap profiles of G3, G4, G7, G11 and G13")
+	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of G3, G4, G7, G11 and G13")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6

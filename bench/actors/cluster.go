@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,8 +42,10 @@ type Cluster struct {
 
 // Start starts the servers and waits until they are ready.
 func Start(ctx context.Context, cfg Config) (c *Cluster, err error) {
-	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
-		return nil, err
+	for _, dir := range []string{cfg.Dir, cmp.Or(cfg.Profiles, cfg.Dir)} {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return nil, err
+		}
 	}
 	// A random loopback network keeps the ports free while a node restarts.
 	network := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
@@ -127,16 +130,20 @@ func (c *Cluster) answer(ctx context.Context, i int) (answer, error) {
 	a, err := c.running[i].Answer(ctx)
 	switch {
 	case err != nil:
-		return a, fmt.Errorf("%s: %w; see %s", nodeName(i), err, filepath.Join(c.options.Dir, string(nodeName(i))+".log"))
+		return a, c.failed(i, err)
 	case a.Error != "":
 		return a, fmt.Errorf("%s: %s", nodeName(i), a.Error)
 	}
 	return a, nil
 }
 
+func (c *Cluster) failed(i int, err error) error {
+	return fmt.Errorf("%s: %w; see %s", nodeName(i), err, filepath.Join(c.options.Dir, string(nodeName(i))+".log"))
+}
+
 func (c *Cluster) ask(ctx context.Context, i int, r request) (answer, error) {
 	if err := c.running[i].Send(r); err != nil {
-		return answer{}, err
+		return answer{}, c.failed(i, err)
 	}
 	return c.answer(ctx, i)
 }

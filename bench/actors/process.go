@@ -282,6 +282,9 @@ func (p *Pool) spec(n int) sup.Spec {
 		s.StopOrder = sup.StopTogether
 	}
 	if p.OnAgents {
+		// With round_robin, all agents would grow their hash tables at the same moment. That takes a
+		// host less than a millisecond, but stalls a thousand agents that share a machine for seconds.
+		s.Selector = sup.Random
 		s.Children = []sup.ChildSpec{{ID: "w", Behavior: agentBehavior, Count: &n}}
 		return s
 	}
