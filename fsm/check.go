@@ -31,6 +31,26 @@ import (
 //	C20 steps and turns match their rollout, and the replica index matches the children
 //	C17 a scheduled child has an active run exactly when it is not idle
 func (s *State) Check() error {
+	if err := s.checkRestored(); err != nil {
+		return err
+	}
+	lists := []*slotIndex{&s.wanting}
+	for _, m := range s.members {
+		lists = append(lists, &m.lost, &m.slots)
+	}
+	for _, list := range lists {
+		for c := range list.all() {
+			if s.Child(c.Key) != c {
+				return fmt.Errorf("C3: an outdated record of slot %s is listed", c.Key)
+			}
+		}
+	}
+	return nil
+}
+
+// checkRestored is Check for a state whose slot lists were just built from its records. Looking up
+// every listed record would take a sixth of the time to load a large snapshot.
+func (s *State) checkRestored() error {
 	waits := map[string]int{}
 	seats := 0
 	running, stopped := 0, 0
@@ -88,7 +108,7 @@ func (s *State) checkSlotIndexes(seats int) error {
 	listed, lost := 0, 0
 	var last uint64
 	for c := range s.wanting.all() {
-		if !c.Wants || s.Child(c.Key) != c || c.Seat <= last {
+		if !c.Wants || c.Seat <= last {
 			return fmt.Errorf("C3: slot %s is wrongly queued for placement", c.Key)
 		}
 		last = c.Seat
@@ -108,7 +128,7 @@ func (s *State) checkSlotIndexes(seats int) error {
 		for _, r := range []*slotIndex{&m.lost, &m.slots} {
 			held := 0
 			for c := range r.all() {
-				if c.Phase == Unplaced || c.Node != m.node.Name || s.Child(c.Key) != c || c.Seat <= last || m.holding(c) != r {
+				if c.Phase == Unplaced || c.Node != m.node.Name || c.Seat <= last || m.holding(c) != r {
 					return fmt.Errorf("C3: slot %s is wrongly listed on %s", c.Key, m.node.Name)
 				}
 				last = c.Seat
@@ -166,8 +186,14 @@ func (s *State) checkMembers() error {
 	if aimed != s.aimed {
 		return fmt.Errorf("C9: %d children have a pending move; counted %d", aimed, s.aimed)
 	}
+	if len(s.byName) != len(s.members) {
+		return fmt.Errorf("C9: %d members are indexed by name; counted %d", len(s.byName), len(s.members))
+	}
 	for _, m := range s.members {
 		n := m.node
+		if s.byName[n.Name] != m {
+			return fmt.Errorf("C9: member %q is not indexed by its name", n.Name)
+		}
 		if running[n.Name] != m.running {
 			return fmt.Errorf("C9: the running slots of %s are %+v; counted %+v", n.Name, running[n.Name], m.running)
 		}

@@ -41,6 +41,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a slot listed twice", "C3", func(s *State) { s.wanting.add(s.Child(w1)) }},
 		{"an old record in a list", "C3", func(s *State) { c := *s.Child(w1); s.member("n1").slots.set(&c) }},
 		{"a wrong digest of running slots", "C9", func(s *State) { s.member("n1").running.digest++ }},
+		{"a removed member that is still indexed", "C9", func(s *State) { s.byName["n9"] = s.members[0] }},
 		{"members out of order", "C3", func(s *State) { s.members = append(s.members, s.members[0]) }},
 		{"an order behind the next", "C4", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.NextOrder = 1 }) }},
 		{"children out of order", "C4", func(s *State) { edited(s, w2, func(c *Child) { c.Order = 1 }) }},

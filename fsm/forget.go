@@ -86,6 +86,7 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 	at, _ := s.forgotAt(c.Node)
 	s.forgot = slices.Insert(slices.Clone(s.forgot), at, forgotten{c.Node, m.node.Session})
 	s.members = slices.Delete(slices.Clone(s.members), i, i+1)
+	delete(s.byName, c.Node)
 	s.noteNode(c.Node)
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 }

@@ -23,7 +23,9 @@ func (s *State) text(format string, args ...any) string {
 
 // forDisplay returns a read-only view of the members that uses the current wording, for messages
 // that are not stored.
-func (s *State) forDisplay() *State { return &State{version: format.Version, members: s.members} }
+func (s *State) forDisplay() *State {
+	return &State{version: format.Version, members: s.members, byName: s.byName}
+}
 
 // crashText describes a crash in the wording of the state's version.
 func (s *State) crashText(x *sup.Crash) string {

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -45,7 +44,7 @@ func (s *State) register(c *Register) Result {
 		if len(s.members) >= MaxNodes {
 			return Result{Status: Refused, Nonce: c.Nonce, Problem: s.quota("", "", "nodes", MaxNodes)}
 		}
-		s.members = slices.Insert(s.members, i, &member{node: &Node{Name: c.Node, Status: MemberLeft}})
+		s.insertMember(i, &member{node: &Node{Name: c.Node, Status: MemberLeft}})
 	}
 	s.clearForgotten(c.Node)
 	voter := c.Voter

@@ -45,8 +45,9 @@ func (s *State) Recover(r Recovery) error {
 	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
 	s.setShutdown(false)
 	was := Former{Cluster: s.cluster}
-	var members []*member
-	for _, m := range s.members {
+	members := s.members
+	s.members, s.byName = nil, map[sup.NodeName]*member{}
+	for _, m := range members {
 		n := *m.node
 		switch {
 		case n.Name == r.Node:
@@ -55,7 +56,7 @@ func (s *State) Recover(r Recovery) error {
 			was.Lost = append(was.Lost, n.Name)
 			continue
 		}
-		members = append(members, &member{node: &n, slots: m.slots, running: m.running})
+		s.insertMember(len(s.members), &member{node: &n, slots: m.slots, running: m.running})
 	}
 	former := slices.Clone(s.former)
 	if r.Other != "" && r.Other != s.cluster {
@@ -63,7 +64,7 @@ func (s *State) Recover(r Recovery) error {
 	}
 	former = append(former, was)
 	s.former = former[max(0, len(former)-maxFormer):]
-	s.members, s.cluster = members, r.Cluster
+	s.cluster = r.Cluster
 	if s.version > 1 {
 		s.servers = []Server{{Node: r.Node, ID: r.Raft}}
 	}

@@ -80,7 +80,7 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err := s.Check(); err != nil {
+	if err := s.checkRestored(); err != nil {
 		return nil, fmt.Errorf("snapshot: %w (%w); `supnode raft recover --salvage` can rebuild it", ErrCorrupt, err)
 	}
 	return s, nil
@@ -117,7 +117,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, n); err != nil {
 			return err
 		}
-		s.members = append(s.members, &member{node: n})
+		s.insertMember(len(s.members), &member{node: n})
 	case frameSupervisor:
 		rec := new(Supervisor)
 		if err := decMode.Unmarshal(body, rec); err != nil {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"sort"
 	"time"
 
@@ -26,7 +27,8 @@ type State struct {
 	held     bool
 	heldAt   int64 // cluster time of the Bump that holds; 0 = unknown
 
-	members     []*member // by name
+	members     []*member // sorted by name
+	byName      map[sup.NodeName]*member
 	supervisors orderedMap[sup.Name, supervisor]
 	stopped     []sup.Name // stopped supervisors, in the order of their stops
 	running     int        // supervisors that are not stopped
@@ -60,6 +62,7 @@ func New() *State {
 	return &State{
 		version:     1,
 		gen:         1,
+		byName:      map[sup.NodeName]*member{},
 		names:       newNames(),
 		orphans:     orphans{},
 		supervisors: newOrderedMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
@@ -121,11 +124,11 @@ func (s *State) Node(n sup.NodeName) *Node {
 	return nil
 }
 
-func (s *State) member(n sup.NodeName) *member {
-	if i, ok := s.memberAt(n); ok {
-		return s.members[i]
-	}
-	return nil
+func (s *State) member(n sup.NodeName) *member { return s.byName[n] }
+
+// insertMember inserts m at position i of the members.
+func (s *State) insertMember(i int, m *member) {
+	s.members, s.byName[m.node.Name] = slices.Insert(s.members, i, m), m
 }
 
 func (s *State) memberAt(n sup.NodeName) (int, bool) {
