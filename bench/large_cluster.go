@@ -25,6 +25,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil { // a process that exits after losing its leases cannot report them
 			delete(c.samples, largeLeaderLapses)
+			delete(c.samples, largeFreezeLapses)
 			delete(c.samples, largeOtherLapses)
 		}
 	}()
@@ -52,6 +53,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 		{"restart-server", largeOtherLapses, func(ctx context.Context) error { return l.restartServer(ctx, serverRestart, l.leader) }},
 		{"idle", largeOtherLapses, l.idle},
 		{"restart-quiet", largeOtherLapses, l.restartFollower},
+		{"freeze-leader", largeFreezeLapses, l.freezeLeader},
 		{"kill-agent", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseOne, 1) }},
 		{"kill-third", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
 	} {
@@ -114,6 +116,12 @@ func (l *largeCluster) idle(ctx context.Context) (err error) {
 // killLeader waits long enough for the old leader's leases and the new leader's first ones to expire.
 func (l *largeCluster) killLeader(ctx context.Context) error {
 	return errors.Join(l.Signal(l.leader, syscall.SIGKILL), sleep(ctx, 3*l.bench.lease.TTL))
+}
+
+// freezeLeader simulates the loss of the leader's host, which closes no connections.
+func (l *largeCluster) freezeLeader(ctx context.Context) error {
+	return errors.Join(l.Signal(l.leader, syscall.SIGSTOP), sleep(ctx, 3*l.bench.lease.TTL),
+		l.Signal(l.leader, syscall.SIGCONT), sleep(ctx, l.bench.lease.TTL))
 }
 
 func (l *largeCluster) restartServer(ctx context.Context, m *metric, node int) error {

@@ -72,6 +72,7 @@ var (
 	largeLoseOne      = define("G11", "One agent killed", "s", nil)
 	largeLoseThird    = define("G11", "A third of the agents killed", "s", nil)
 	largeLeaderLapses = define("G11", "Leases lost when the leader is killed", "", atMost(0))
+	largeFreezeLapses = define("G11", "Leases lost when the leader is frozen", "", atMost(0))
 	largeOtherLapses  = define("G11", "Leases lost in all other phases", "", atMost(0))
 	largeMargin       = define("G11", "Shortest lease left at a renewal", "s", nil)
 
