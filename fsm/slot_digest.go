@@ -7,7 +7,12 @@ import sup "github.com/supnode/supnode/supervisor"
 type SlotDigest uint64
 
 // Add adds an incarnation to the set.
-func (d *SlotDigest) Add(k sup.Key, inc sup.Incarnation) {
+func (d *SlotDigest) Add(k sup.Key, inc sup.Incarnation) { *d += hashSlot(k, inc) }
+
+// Remove removes an incarnation that was added before.
+func (d *SlotDigest) Remove(k sup.Key, inc sup.Incarnation) { *d -= hashSlot(k, inc) }
+
+func hashSlot(k sup.Key, inc sup.Incarnation) SlotDigest {
 	const offset, prime = 14695981039346656037, 1099511628211
 	h := uint64(offset)
 	for _, s := range [...]string{string(k.Supervisor), "/", string(k.Child)} {
@@ -21,7 +26,7 @@ func (d *SlotDigest) Add(k sup.Key, inc sup.Incarnation) {
 		h = (h ^ h>>27) * 0x94d049bb133111eb
 		h ^= h >> 31
 	}
-	*d += SlotDigest(h)
+	return SlotDigest(h)
 }
 
 // runningSlots summarizes the Running slots of a member. A new leader compares it with every agent
@@ -33,10 +38,8 @@ type runningSlots struct {
 
 // update adds a slot if by is 1, and removes it if by is -1.
 func (r *runningSlots) update(c *Child, by int) {
-	var d SlotDigest
-	d.Add(c.Key, c.Inc)
 	r.count += by
-	r.digest += SlotDigest(by) * d
+	r.digest += SlotDigest(by) * hashSlot(c.Key, c.Inc)
 }
 
 // countRunning records that c enters (1) or leaves (-1) the Running phase.

@@ -98,6 +98,7 @@ func (m *Machine) spawn(sp lease.Spawn) {
 func (m *Machine) start(sp lease.Spawn) {
 	m.marks.raise(sp.Key, sp.Inc)
 	m.children[sp.Key] = &child{inc: sp.Inc, session: m.session, shutdown: sp.ShutdownTimeout, keep: sp.Keep}
+	m.digest.Add(sp.Key, sp.Inc)
 	if sp.Keep {
 		m.keeps++
 	}
@@ -208,6 +209,7 @@ func (m *Machine) hangs(ev Hanging) {
 // drop forgets a child of which nothing is left.
 func (m *Machine) drop(k sup.Key, c *child) {
 	delete(m.children, k)
+	m.digest.Remove(k, c.inc)
 	m.phases[c.phase]--
 	if c.keep {
 		m.keeps--

@@ -15,7 +15,10 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 	for _, matched := range []bool{true, false} {
 		m := New(Config{Gen: 1, Lease: fsm.Lease{TTL: 3e9, H: 5e8}})
 		m.session, m.deadline, m.stagger = session, 3e9, 5e7
-		m.children[k] = &child{inc: inc, session: session}
+		ended := sup.Key{Supervisor: "s", Child: "ended"}
+		m.start(lease.Spawn{Key: k, Inc: inc})
+		m.start(lease.Spawn{Key: ended, Inc: inc})
+		m.ended(Ended{Key: ended, Inc: inc})
 		helloAfter := func(ev Event) *lease.Hello {
 			for _, a := range m.Step(ev, 1) {
 				if s, ok := a.(Send); ok && s.Frame.Hello != nil {

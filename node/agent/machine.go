@@ -65,6 +65,7 @@ type Machine struct {
 	nonces     uint64
 
 	children map[sup.Key]*child
+	digest   fsm.SlotDigest  // of children
 	phases   [phaseCount]int // how many children are in each
 	fenced   int             // how many of them are of a session that is over
 	keeps    int             // how many of them survive a lapse

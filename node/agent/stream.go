@@ -51,9 +51,7 @@ func (m *Machine) sendHello(digest bool) {
 	h := lease.Hello{Node: m.cfg.Node, ID: m.cfg.ID, Gen: m.gen, Session: m.session, Settings: m.cfg.Settings}
 	if !m.session.IsZero() {
 		if digest {
-			for k, c := range m.children { // any order: it is a sum
-				h.Digest.Add(k, c.inc)
-			}
+			h.Digest = m.digest
 		}
 		if h.Digest == 0 {
 			h.Holding = m.Holding()

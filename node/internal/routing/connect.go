@@ -33,7 +33,7 @@ func (r *Router) Run(ctx context.Context) {
 			case <-ctx.Done():
 			case <-time.After(r.jitter()):
 			}
-			if conn = r.search(ctx, func() { r.stream.Store(nil) }); conn == nil {
+			if conn = r.search(ctx, r.LeaderName(), func() { r.stream.Store(nil) }); conn == nil {
 				return
 			}
 		}
@@ -78,16 +78,18 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			timer.Reset(wait)
 			continue
 		}
+		hint := r.LeaderName()
 		if pause := time.Duration(r.peers.Stagger.Load()) / 2; pause > 0 && s.Via() == "" && -s.untilOverdue() < ttl/4 {
 			// In a large cluster, a late grant usually means a busy leader, and a search by every agent
 			// would overload it. A call on an open connection to a follower is much cheaper.
-			if timer.Reset(pause); !r.leaderReplaced(s, ttl/4) {
+			timer.Reset(pause)
+			if hint = r.successor(s, ttl/4); hint == "" {
 				continue
 			}
 		}
 		// Closing s does not cancel the search: its pending handshakes are then needed most.
 		ctx, cancel := context.WithTimeout(s.parent, ttl)
-		conn := r.search(ctx, func() {
+		conn := r.search(ctx, hint, func() {
 			if s.ctx.Err() != nil {
 				r.stream.Store(nil)
 			} else if s.Via() == "" && s.untilOverdue() > 0 {
@@ -107,16 +109,20 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 	}
 }
 
-// leaderReplaced reports whether a random follower names a leader other than the peer of s.
-func (r *Router) leaderReplaced(s *stream, timeout time.Duration) bool {
+// successor asks a random follower for the leader. It returns "" unless that differs from the peer
+// of s.
+func (r *Router) successor(s *stream, timeout time.Duration) sup.NodeName {
 	followers := slices.DeleteFunc(slices.Clone(r.peers.Book.Names()), func(n sup.NodeName) bool { return n == s.Peer() })
 	if len(followers) == 0 {
-		return false
+		return ""
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	who, err := r.peers.Who(ctx, r.peers.Server(followers[rand.IntN(len(followers))]))
-	return err == nil && who.Leader != "" && who.Leader != s.Peer()
+	if err != nil || who.Leader == s.Peer() {
+		return ""
+	}
+	return who.Leader
 }
 
 // Relay returns the server through which this node reaches the leader, or "".
@@ -166,9 +172,12 @@ func (s *stream) Send(f lease.FromAgent) error {
 			f.Renew = new(*f.Renew)
 			f.Renew.Left = min(f.Renew.Left, terms.TTL/2-1)
 		}
+		// Renewals are already spread over H, so agents notice a silent leader in the order in which
+		// their leases expire. Only the rest of the stagger needs jitter.
+		jitter := rand.N(1 + max(s.router.peers.Stagger.Load()-terms.H, 0))
 		s.mu.Lock()
 		if len(s.pending) < maxPending {
-			s.pending = append(s.pending, renewal{f.Renew.Seq, time.Now().Add(terms.GrantTimeout(rtt) + s.router.jitter())})
+			s.pending = append(s.pending, renewal{f.Renew.Seq, time.Now().Add(terms.GrantTimeout(rtt) + time.Duration(jitter))})
 		}
 		s.mu.Unlock()
 	}

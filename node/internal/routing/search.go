@@ -42,10 +42,10 @@ func (r *Router) redialInterval() time.Duration {
 	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + time.Duration(r.peers.Stagger.Load())
 }
 
-// search dials all servers until one accepts a sync stream, which only a leader does. If a server
-// names a leader that does not answer directly, it also dials through that server. It calls
-// stalled whenever attempts fail or stall, and returns nil if ctx is done.
-func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
+// search dials all servers, beginning with hint, until one accepts a sync stream, which only a leader
+// does. If a server names a leader that does not answer directly, it also dials through that server.
+// It calls stalled whenever attempts fail or stall, and returns nil if ctx is done.
+func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) *rpc.SyncConn {
 	ctx, cancel := context.WithCancel(ctx)
 	var dials sync.WaitGroup
 	defer dials.Wait()
@@ -54,7 +54,7 @@ func (r *Router) search(ctx context.Context, stalled func()) *rpc.SyncConn {
 	tick := time.NewTicker(searchTick + stagger/10)
 	defer tick.Stop()
 	results := make(chan attempt)
-	hint, began := r.LeaderName(), time.Now()
+	began := time.Now()
 	plan := dialPlan{began: began, next: map[route]time.Time{}, offered: map[route]bool{}}
 	for {
 		now, interval := time.Now(), r.redialInterval()
