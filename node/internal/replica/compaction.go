@@ -151,6 +151,11 @@ func (r *Replica) snapshot(ctx context.Context, trailing uint64) (int64, error) 
 			return 0, err
 		}
 	}
+	return r.snapshotSize()
+}
+
+// snapshotSize returns the size of the newest snapshot, or 0 if there is none.
+func (r *Replica) snapshotSize() (int64, error) {
 	metas, err := r.Store.Snapshots().List()
 	if len(metas) == 0 {
 		return 0, err

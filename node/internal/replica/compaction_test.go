@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -112,6 +113,32 @@ func TestSnapshotSchedule(t *testing.T) {
 		if _, _, quiet := u.plan(true); urgent != (mib == 100) || busy != urgent || quiet != (mib > 12) {
 			t.Fatalf("%d MiB after a snapshot of 100 MiB: due now %t, at the next interval %t, or if quiet %t", mib, urgent, busy, quiet)
 		}
+	}
+}
+
+// Otherwise a restarted server takes a snapshot of a large state while it is still replaying the log.
+func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	dir, fatal := t.TempDir(), func(err error) { t.Error(err) }
+	st, err := store.Open(store.Options{Dir: dir, Logger: hclog.NewNullLogger(), Fatal: fatal})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, err := st.Snapshots().Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = sink.Write(make([]byte, snapshotBytes+1))
+	if err := errors.Join(err, sink.Close(), st.Close()); err != nil {
+		t.Fatal(err)
+	}
+	r, err := Open(dir, hclog.NewNullLogger(), fatal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Store.Close()
+	if r.usage.limit != snapshotBytes+1 {
+		t.Errorf("the next snapshot is due after %d bytes, want the last one's size, %d", r.usage.limit, snapshotBytes+1)
 	}
 }
 

@@ -67,6 +67,8 @@ func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	size, _ := r.snapshotSize() // Start reports an error
+	r.usage.compacted(logSpan{}, size)
 	return r, nil
 }
 
