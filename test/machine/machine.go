@@ -52,8 +52,8 @@ func Run(m *testing.M) (code int) {
 	return m.Run()
 }
 
-// RunAlone is like Run, but waits until no package shares the machine. It does not wait with -short,
-// or if a test has executed its own binary again.
+// RunAlone is like Run, but waits until no package shares the machine. With -short it shares the
+// machine like Run. A test binary that a test has executed again takes no lock.
 func RunAlone(m *testing.M) (code int) {
 	const held = "SUPNODE_TEST_ALONE"
 	flag.Parse()
