@@ -177,6 +177,7 @@ func (m *Machine) act() {
 	m.register()
 	m.renew()
 	m.flush()
+	m.sendList()
 	m.checkStream()
 }
 

@@ -14,6 +14,7 @@ type stream struct {
 	gen      uint64      // the leader's generation
 	current  sup.Session // the leader's view of the session, which Register must name
 	digested bool        // the last Hello carried a digest
+	listAt   Instant     // when to send the list, because the digest did not match; 0 = never
 	behind   bool        // a deposed leader: its term or our session there is outdated
 	askedAt  Instant     // when the oldest unanswered request was sent; 0 = none
 }
@@ -59,6 +60,23 @@ func (m *Machine) sendHello(digest bool) {
 	}
 	m.stream.digested = h.Digest != 0
 	m.ask(lease.FromAgent{Hello: &h})
+}
+
+// After a digest mismatch, the list waits for minListDelay and a random part of listPeriod, both in
+// units of the stagger. During a bulk operation every agent has a mismatch, and their lists would
+// delay the new leader's first grants. Orders and reports do not wait for the list.
+const minListDelay, listPeriod = 4, 16
+
+// sendList sends the second Hello when it is due.
+func (m *Machine) sendList() {
+	switch s := &m.stream; {
+	case s.listAt == 0 || m.session.IsZero() || !m.usable():
+	case m.now < s.listAt:
+		m.due(s.listAt)
+	default:
+		s.listAt = 0
+		m.sendHello(false)
+	}
 }
 
 func (m *Machine) streamDown(id uint64) {
@@ -141,6 +159,7 @@ func (m *Machine) welcome(w lease.Welcome) {
 	m.learn(w.Gen)
 	m.differs = w.Differs
 	s := &m.stream
+	first := s.welcomed == 0
 	s.welcomed, s.leader, s.gen, s.current = max(m.now, 1), w.Leader, w.Gen, w.Current
 	// An operator may remove a node while it is away, which also ends a session that was never granted: that has no deadline.
 	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
@@ -155,9 +174,14 @@ func (m *Machine) welcome(w lease.Welcome) {
 		m.lapse("the cluster has another session for this node")
 	}
 	if s.digested && !w.Matched && !m.session.IsZero() && m.usable() {
-		m.sendHello(false)
+		s.listAt = m.now + minListDelay*m.stagger + int64(m.nonce()%uint64(listPeriod*m.stagger+1))
 	}
 	m.renewAt = m.now
+	if first && m.stagger > 0 && m.live() {
+		// The stream began with a renewal. Agents that reconnect together must not keep renewing
+		// together, or they would all notice the next silent leader at once.
+		m.renewAt += int64(m.nonce() % uint64(m.period()))
+	}
 }
 
 // refusal ends the lease if the refusal names this session or a newer generation (A4).

@@ -93,6 +93,16 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 	}
 }
 
+// orderPending queues the orders for a member's Placed and Stopping slots. Unlike those for Running
+// slots, they do not depend on what its agent holds.
+func (m *Machine) orderPending(v *member) {
+	for c := range m.st.On(v.name) {
+		if c.Session == v.session && c.Phase != fsm.Running {
+			m.queueOrder(v, c, c.Phase == fsm.Stopping)
+		}
+	}
+}
+
 // adopt sends a newly registered agent the orders for its slots.
 func (m *Machine) adopt(v *member) { m.compare(v, nil) }
 

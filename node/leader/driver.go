@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxInputs bounds the state machine's input queue. Senders block when it is full. It exceeds the
-	// limit on nodes, because every agent may answer the orders of one entry at the same time.
+	// maxInputs bounds the state machine's input queue. It exceeds the limit on nodes, because every
+	// agent may answer the orders of one entry at the same time.
 	maxInputs = 16384
 	// maxTurn bounds the events of one turn, so that Apply is not kept waiting.
 	maxTurn = 256
@@ -82,7 +82,7 @@ type Driver struct {
 	futures   chan pending // handed to the log
 	committed chan pending // the Machine's committed entries, until they are applied
 	renewals  *Renewals
-	asked     chan struct{} // has a value when renewals began to wait
+	asked     chan struct{} // signaled when renewals.Due changes
 
 	serial atomic.Uint64 // numbers streams, requests and reads
 

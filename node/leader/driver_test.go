@@ -322,8 +322,16 @@ func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
 			t.Errorf("2,000 renewals woke the machine %d times", turns)
 		}
 
-		// A frame that carries more than a routine renewal must not wait for the batch.
+		// An urgent renewal, or a frame that also carries a report, must not wait for the batch.
 		a := agents[0]
+		for i := range uint64(10) {
+			before := a.grants.Load()
+			a.conn.say(lease.FromAgent{Renew: &lease.Renew{Session: a.session, Seq: 500 + i, Left: second}})
+			time.Sleep(15 * time.Millisecond)
+			if a.grants.Load() == before {
+				t.Errorf("urgent renewal %d was not granted", i)
+			}
+		}
 		for i := range int64(10) {
 			a.conn.say(lease.FromAgent{
 				Renew:   &lease.Renew{Session: a.session, Seq: uint64(1000 + i), Left: 2 * second},

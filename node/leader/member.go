@@ -219,8 +219,8 @@ func (m *Machine) welcome(s *stream) {
 		m.stopProbe(v)
 		if h.Digest == 0 {
 			m.compare(v, h.Holding)
-		} else { // nothing needs an order, or the full list follows
-			m.forgetOrders(v)
+		} else if m.forgetOrders(v); !running { // the full list follows much later
+			m.orderPending(v)
 		}
 		m.placer.rescan = true // slots that only it can take waited for its stream
 	}

@@ -64,19 +64,22 @@ func TestDigestMatchesOnlyRunningSlots(t *testing.T) {
 	w.ask(start("s", sup.RoundRobin, "a", "b"))
 	w.settle()
 	inc := w.st.Child(key("s", "a")).Inc
+	starting := 2
 	matches := func(inc sup.Incarnation, children ...string) bool {
 		h := &lease.Hello{Node: "n2", ID: "id-n2", Gen: 1, Session: w.session["n2"], Settings: w.st.Settings()}
 		for _, c := range children {
 			h.Digest.Add(key("s", c), inc)
 		}
 		acts := w.from("n2", lease.FromAgent{Hello: h})
-		w.want(len(w.spawns(acts, "n2")) == 0, "a digest was taken for an empty list")
+		spawns := len(w.spawns(acts, "n2"))
+		w.want(spawns == starting, "%d spawns follow a digest, want one per starting slot, %d", spawns, starting)
 		return w.frames(acts, "n2")[0].Welcome.Matched
 	}
 	w.want(!matches(inc, "a", "b"), "matched slots that are still starting")
 	w.want(len(w.spawns(w.up("n2"), "n2")) == 2, "the full list did not restore the orders")
 	w.running()
 	w.settle()
+	starting = 0
 	w.want(matches(inc, "b", "a"), "equal sets did not match")
 	w.want(!matches(inc, "a") && !matches(inc, "a", "b", "c"), "matched a different set")
 	inc.Index++

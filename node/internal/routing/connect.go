@@ -65,7 +65,7 @@ func (r *Router) jitter() time.Duration {
 // watch returns a replacement for s, or nil once s is closed. It searches while a grant is overdue,
 // and periodically while s is relayed. s stays open meanwhile, because the leader may only be slow.
 func (r *Router) watch(s *stream) *rpc.SyncConn {
-	timer := time.NewTimer(r.redialInterval())
+	timer := time.NewTimer(min(r.redialInterval(), s.untilOverdue()))
 	defer timer.Stop()
 	for searched := time.Now(); ; {
 		select {

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,9 +23,10 @@ type agentRole struct{ fixedRole }
 func (agentRole) IsLeader() bool       { return false }
 func (agentRole) Suspect(sup.NodeName) {}
 
-func openPort(t *testing.T, name sup.NodeName) *rpc.Port {
+func openPort(t *testing.T, cfg rpc.Config) *rpc.Port {
 	t.Helper()
-	p, err := rpc.Open(rpc.Config{Node: name, Listen: "127.0.0.1:0"})
+	cfg.Listen = "127.0.0.1:0"
+	p, err := rpc.Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +40,6 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
 	defer cancel()
 	var replaced atomic.Bool
-	var oldStreams atomic.Int64
 	leader := func(server sup.NodeName) sup.NodeName {
 		if replaced.Load() && server != "n1" { // n1 does not notice
 			return "n3"
@@ -47,22 +48,24 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	}
 	var servers []peers.Server
 	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
-		p := openPort(t, name)
+		p := openPort(t, rpc.Config{Node: name})
 		p.SetLeader(func() (sup.NodeName, string, bool) { return leader(name), "", leader(name) == name })
-		p.OnSync(func(*rpc.SyncConn) {
-			if name == "n1" {
-				oldStreams.Add(1)
-			}
-			<-ctx.Done()
-		})
+		p.OnSync(func(*rpc.SyncConn) { <-ctx.Done() })
 		peers.Handle(p, peers.MethodWho, func(context.Context, sup.NodeName, peers.WhoRequest) (any, error) {
 			return peers.WhoReply{Leader: leader(name)}, nil
 		})
 		servers = append(servers, peers.Server{Name: name, Addr: p.Advertise()})
 	}
-	// With these terms a grant is overdue after a second, and every other timeout is at least 5 s.
+	port := openPort(t, rpc.Config{Node: "a1", Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == servers[0].Addr && replaced.Load() {
+			t.Error("the agent dialed the silent leader again")
+			cancel()
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}})
+	// A grant is overdue after a second. The successor then has 5 s to answer.
 	terms := fsm.Lease{TTL: int64(20 * time.Second), H: int64(20 * time.Second)}
-	client := peers.NewClient("a1", openPort(t, "a1"), peers.NewBook(servers, nil, nil), terms)
+	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), terms)
 	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -83,7 +86,7 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	if conn, err = r.Connect(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if conn.Leader() != "n3" || oldStreams.Load() != 1 {
-		t.Errorf("connected to %s after %d streams to n1, want n3 after 1", conn.Leader(), oldStreams.Load())
+	if conn.Leader() != "n3" {
+		t.Errorf("connected to %s, want n3", conn.Leader())
 	}
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
@@ -19,8 +20,9 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 		m.start(lease.Spawn{Key: k, Inc: inc})
 		m.start(lease.Spawn{Key: ended, Inc: inc})
 		m.ended(Ended{Key: ended, Inc: inc})
+		now := Instant(1)
 		helloAfter := func(ev Event) *lease.Hello {
-			for _, a := range m.Step(ev, 1) {
+			for _, a := range m.Step(ev, now) {
 				if s, ok := a.(Send); ok && s.Frame.Hello != nil {
 					return s.Frame.Hello
 				}
@@ -31,11 +33,36 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 			t.Errorf("first Hello is %+v, want only digest %d", h, want)
 		}
 		welcome := Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session, Live: true, Matched: matched}}}
-		if h := helloAfter(welcome); (h == nil) != matched || h != nil && (h.Digest != 0 || len(h.Holding) != 1) {
+		if h := helloAfter(welcome); h != nil {
+			t.Errorf("matched=%t: the list was sent while other agents wait for their first grant", matched)
+		}
+		now += (minListDelay + listPeriod) * m.stagger
+		if h := helloAfter(Tick{}); (h == nil) != matched || h != nil && (h.Digest != 0 || len(h.Holding) != 1) {
 			t.Errorf("matched=%t: second Hello is %+v", matched, h)
 		}
-		if h := helloAfter(welcome); h != nil {
+		helloAfter(welcome)
+		now += (minListDelay + listPeriod) * m.stagger
+		if h := helloAfter(Tick{}); h != nil {
 			t.Errorf("matched=%t: unexpected third Hello", matched)
 		}
+	}
+}
+
+func TestStaggeredAgentsSpreadRenewalsAfterReconnecting(t *testing.T) {
+	const h = 5e8
+	session := sup.Session{Gen: 1, Seq: 1}
+	var perFifth [5]int
+	for seed := range uint64(100) {
+		m := New(Config{Gen: 1, Seed: seed, Lease: fsm.Lease{TTL: 3e9, H: h}})
+		m.session, m.deadline, m.stagger = session, 3e9, 5e7
+		m.Step(StreamUp{Stream: 1}, 1)
+		m.Step(Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session, Live: true}}}, 1)
+		if len(m.pending) != 1 || m.renewAt > h {
+			t.Fatalf("seed %d: %d renewals were sent, and the next is due at %d", seed, len(m.pending), m.renewAt)
+		}
+		perFifth[(m.renewAt-1)*5/h]++
+	}
+	if slices.Min(perFifth[:]) < 10 {
+		t.Errorf("renewals per fifth of H: %v", perFifth)
 	}
 }
