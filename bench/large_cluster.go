@@ -58,6 +58,11 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 		{"kill-third", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
 	} {
 		log.Print("large cluster: ", phase.name)
+		if phase.name != "restart-server" { // which restarts the killed leader
+			if l.leader, err = l.Leader(ctx); err != nil {
+				return err
+			}
+		}
 		profiled := serversExcept(noNode)
 		switch phase.name { // a killed process cannot finish its profile
 		case "kill-leader", "restart-server":
@@ -88,17 +93,23 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 	return err
 }
 
-func (l *largeCluster) startActors(ctx context.Context) (err error) {
+// startActors starts all replica sets except the last.
+func (l *largeCluster) startActors(ctx context.Context) error {
 	began := time.Now()
-	for rest := l.bench.actors; rest > 0; rest -= sup.MaxCount {
-		pool := l.newPool(min(rest, sup.MaxCount), noNode)
-		pool.OnAgents = true
-		if err := l.start(ctx, pool); err != nil {
+	for rest := l.bench.actors - sup.MaxCount; rest > 0; rest -= sup.MaxCount {
+		if err := l.startSet(ctx, l.leader, rest); err != nil {
 			return err
 		}
 	}
 	l.time(largeStart, time.Since(began))
-	l.leader, err = l.Leader(ctx)
+	return nil
+}
+
+// startSet starts a replica set of at most n actors through a server.
+func (l *largeCluster) startSet(ctx context.Context, server, n int) error {
+	pool := l.newPool(min(n, sup.MaxCount), noNode)
+	pool.OnAgents = true
+	_, err := l.StartPool(ctx, server, pool)
 	return err
 }
 
@@ -113,9 +124,18 @@ func (l *largeCluster) idle(ctx context.Context) (err error) {
 	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.resident(largeMemory, l.leader))
 }
 
-// killLeader waits long enough for the old leader's leases and the new leader's first ones to expire.
+// killLeader kills the leader while the last replica set starts, so that agents must report their
+// children in full. It then waits until the old leader's leases and the new leader's first ones
+// would have expired.
 func (l *largeCluster) killLeader(ctx context.Context) error {
-	return errors.Join(l.Signal(l.leader, syscall.SIGKILL), sleep(ctx, 3*l.bench.lease.TTL))
+	before, err := l.AgentStarts(ctx, l.agents...)
+	if err != nil {
+		return err
+	}
+	set := make(chan error, 1)
+	go func() { set <- l.startSet(ctx, l.server(follower), l.bench.actors) }()
+	err = l.awaitStarts(ctx, before+1)
+	return errors.Join(err, l.Signal(l.leader, syscall.SIGKILL), <-set, sleep(ctx, 3*l.bench.lease.TTL))
 }
 
 // freezeLeader simulates the loss of the leader's host, which closes no connections.
@@ -150,14 +170,22 @@ func (l *largeCluster) killAgents(ctx context.Context, m *metric, n int) error {
 		}
 	}
 	l.agents = l.agents[n:]
+	if err := l.awaitStarts(ctx, want); err != nil {
+		return err
+	}
+	l.time(m, time.Since(began))
+	return nil
+}
+
+// awaitStarts waits until the live agents have started at least want actors in total.
+func (l *largeCluster) awaitStarts(ctx context.Context, want int) (err error) {
 	for started := 0; started < want; {
 		if err := sleep(ctx, 25*time.Millisecond); err != nil {
-			return fmt.Errorf("%d actors have not restarted: %w", want-started, err)
+			return fmt.Errorf("%d actors have not started: %w", want-started, err)
 		}
 		if started, err = l.AgentStarts(ctx, l.agents...); err != nil {
 			return err
 		}
 	}
-	l.time(m, time.Since(began))
 	return nil
 }

@@ -66,7 +66,7 @@ var (
 
 	largeAgents       = define("G11", "Large cluster: agents", "", nil)
 	largeActors       = define("G11", "Large cluster: actors", "", nil)
-	largeStart        = define("G11", "Start all actors", "s", nil)
+	largeStart        = define("G11", "Start all but the last replica set", "s", nil)
 	largeIdle         = define("G11", "Idle leader, share of one core", "%", atMost(20))
 	largeMemory       = define("G11", "Leader memory", "MiB", nil)
 	largeLoseOne      = define("G11", "One agent killed", "s", nil)

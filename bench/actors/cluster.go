@@ -31,8 +31,8 @@ type Config struct {
 	Profiles string // directory for Cluster.Profile; may be empty
 }
 
-// Cluster controls the node processes, of which the first three are the servers. It is not safe for
-// concurrent use.
+// Cluster controls the node processes, of which the first three are the servers. Concurrent
+// calls must address different processes.
 type Cluster struct {
 	options    options
 	timestamps *timestamps
