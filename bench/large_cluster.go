@@ -20,8 +20,18 @@ type largeCluster struct {
 	agents []int // the live agent processes
 }
 
-// largeCluster measures G8 and G11.
-func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
+// largeCluster measures G8 and G11. The last release may fail at this size, which is a result and
+// not an error.
+func (b *bench) largeCluster(ctx context.Context, v *version) error {
+	err := b.withActors(0, (*actorCluster).largePhases)(ctx, v)
+	if err != nil && v == b.release {
+		log.Printf("large cluster: %s did not finish: %v", v.name, err)
+		return nil
+	}
+	return err
+}
+
+func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil { // a process that exits after losing its leases cannot report them
 			delete(c.samples, largeLeaderLapses)
@@ -42,7 +52,7 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 	}
 	c.count(largeAgents, c.bench.agents)
 	c.count(largeActors, c.bench.actors)
-	survivors, lapses := l.agents[1+agentProcesses/3:], map[int]int{}
+	survivor, lapses, margin := l.agents[agentProcesses], map[int]int{}, c.bench.lease.TTL
 	for _, phase := range []struct {
 		name   string
 		lapses *metric
@@ -70,11 +80,10 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 		case "restart-quiet":
 			profiled = nil
 		}
-		err := c.Profile(ctx, "G11-"+phase.name, append(profiled, survivors[0]), func() error { return phase.run(ctx) })
+		err := c.Profile(ctx, "G11-"+phase.name, append(profiled, survivor), func() error { return phase.run(ctx) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", phase.name, err)
 		}
-		margin := c.bench.lease.TTL
 		for _, i := range l.agents {
 			lease, err := c.Lease(ctx, i)
 			if err != nil {
@@ -88,9 +97,8 @@ func (c *actorCluster) largeCluster(ctx context.Context) (err error) {
 		}
 		log.Print("large cluster: shortest lease left so far: ", margin.Round(time.Millisecond))
 	}
-	total, err := c.leases(ctx, survivors)
-	c.time(largeMargin, total.Margin)
-	return err
+	c.time(largeMargin, margin)
+	return nil
 }
 
 // startActors starts all replica sets except the last.
