@@ -26,7 +26,7 @@ type FromAgent struct {
 // MaxBatch bounds the reports, acknowledgements and orders of one frame.
 const MaxBatch = 512
 
-// Hello is the first frame on a stream.
+// Hello identifies the agent on a new stream. Only a Renew may precede it.
 type Hello struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
 	ID      string       `cbor:"2,keyasint"` // UUID of its state.db

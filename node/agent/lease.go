@@ -113,7 +113,7 @@ func (m *Machine) lapse(why string) {
 		}
 		m.exitAt = max(m.deadline+m.budget, m.now+m.budget/2)
 	}
-	m.session, m.deadline = sup.Session{}, 0
+	m.session, m.deadline, m.stream.listAt = sup.Session{}, 0, 0
 	m.pending, m.early, m.attempt = nil, nil, attempt{}
 	if !m.resumes() { // Register will free every slot of the session
 		m.marks, m.reports = newMarks(), newReports()

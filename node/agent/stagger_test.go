@@ -20,49 +20,77 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 		m.start(lease.Spawn{Key: k, Inc: inc})
 		m.start(lease.Spawn{Key: ended, Inc: inc})
 		m.ended(Ended{Key: ended, Inc: inc})
-		now := Instant(1)
-		helloAfter := func(ev Event) *lease.Hello {
+		now, hellos := Instant(1), map[Instant]*lease.Hello{}
+		var wake Instant
+		step := func(ev Event) {
 			for _, a := range m.Step(ev, now) {
-				if s, ok := a.(Send); ok && s.Frame.Hello != nil {
-					return s.Frame.Hello
+				switch a := a.(type) {
+				case Wake:
+					wake = a.At
+				case Send:
+					if a.Frame.Hello != nil {
+						hellos[now] = a.Frame.Hello
+					}
 				}
 			}
-			return nil
 		}
-		if h := helloAfter(StreamUp{Stream: 1}); h.Digest != want || h.Holding != nil {
+		step(StreamUp{Stream: 1})
+		if h := hellos[now]; h.Digest != want || h.Holding != nil {
 			t.Errorf("first Hello is %+v, want only digest %d", h, want)
 		}
+		clear(hellos)
 		welcome := Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session, Live: true, Matched: matched}}}
-		if h := helloAfter(welcome); h != nil {
-			t.Errorf("matched=%t: the list was sent while other agents wait for their first grant", matched)
+		step(welcome)
+		due := m.stream.listAt
+		for now = wake; now < 25e8; now = wake {
+			if step(Tick{}); hellos[now] != nil {
+				step(welcome)
+			}
+			step(Received{Stream: 1}) // keeps the stream open
 		}
-		now += (minListDelay + listPeriod) * m.stagger
-		if h := helloAfter(Tick{}); (h == nil) != matched || h != nil && (h.Digest != 0 || len(h.Holding) != 1) {
-			t.Errorf("matched=%t: second Hello is %+v", matched, h)
+		if matched {
+			if len(hellos) > 0 {
+				t.Errorf("%d Hellos follow a digest that matched", len(hellos))
+			}
+			continue
 		}
-		helloAfter(welcome)
-		now += (minListDelay + listPeriod) * m.stagger
-		if h := helloAfter(Tick{}); h != nil {
-			t.Errorf("matched=%t: unexpected third Hello", matched)
+		if h := hellos[due]; len(hellos) != 1 || h == nil || h.Digest != 0 || len(h.Holding) != 1 {
+			t.Errorf("Hellos are %v, want one list at %d", hellos, due)
 		}
 	}
 }
 
-func TestStaggeredAgentsSpreadRenewalsAfterReconnecting(t *testing.T) {
-	const h = 5e8
-	session := sup.Session{Gen: 1, Seq: 1}
-	var perFifth [5]int
+// staggered returns the machine of a large cluster's agent after a Welcome that did not match.
+func staggered(seed uint64) *Machine {
+	m := New(Config{Gen: 1, Seed: seed, Lease: fsm.Lease{TTL: 3e9, H: 5e8}})
+	m.session, m.deadline, m.stagger = sup.Session{Gen: 1, Seq: 1}, 3e9, 5e7
+	m.start(lease.Spawn{Key: sup.Key{Supervisor: "s", Child: "c"}})
+	m.Step(StreamUp{Stream: 1}, 1)
+	m.Step(Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: m.session, Live: true}}}, 1)
+	return m
+}
+
+func TestStaggeredAgentsSpreadRenewalsAndLists(t *testing.T) {
+	var renewals, lists [4]int // per quarter of their periods
 	for seed := range uint64(100) {
-		m := New(Config{Gen: 1, Seed: seed, Lease: fsm.Lease{TTL: 3e9, H: h}})
-		m.session, m.deadline, m.stagger = session, 3e9, 5e7
-		m.Step(StreamUp{Stream: 1}, 1)
-		m.Step(Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: session, Live: true}}}, 1)
-		if len(m.pending) != 1 || m.renewAt > h {
-			t.Fatalf("seed %d: %d renewals were sent, and the next is due at %d", seed, len(m.pending), m.renewAt)
+		m := staggered(seed)
+		renewal, list := m.renewAt-1, m.stream.listAt-1-4*m.stagger
+		if len(m.pending) != 1 || renewal >= m.h || list < 0 || list >= 16*m.stagger {
+			t.Fatalf("seed %d: %d renewals were sent; the next is due at %d, and the list at %d", seed, len(m.pending), m.renewAt, m.stream.listAt)
 		}
-		perFifth[(m.renewAt-1)*5/h]++
+		renewals[4*renewal/m.h]++
+		lists[list/(4*m.stagger)]++
 	}
-	if slices.Min(perFifth[:]) < 10 {
-		t.Errorf("renewals per fifth of H: %v", perFifth)
+	if min(slices.Min(renewals[:]), slices.Min(lists[:])) < 12 {
+		t.Errorf("per quarter: renewals %v, lists %v", renewals, lists)
+	}
+}
+
+func TestDelayedListEndsWithItsSessionOrStream(t *testing.T) {
+	for _, ev := range []Event{GuardianLapsed{}, StreamDown{Stream: 1}, StreamUp{Stream: 2}} {
+		m := staggered(1)
+		if m.Step(ev, 2); m.stream.listAt != 0 {
+			t.Errorf("the list is still due after %T", ev)
+		}
 	}
 }

@@ -39,9 +39,14 @@ func (m *Machine) streamUp(id uint64) {
 	if id <= m.stream.id {
 		return
 	}
-	m.stream = stream{id: id}
+	m.stream, m.renewAt = stream{id: id}, m.now
 	if m.live() { // the Hello of a node with 100,000 children takes its time, and a new leader's first grant must not wait for that (F2)
 		m.send(m.renewal())
+		if m.stagger > 0 {
+			// Agents that reconnect together must not keep renewing together, or they would all
+			// notice the next silent leader at once.
+			m.renewAt += int64(m.nonce() % uint64(m.period()))
+		}
 	}
 	m.sendHello(m.stagger > 0)
 }
@@ -70,7 +75,7 @@ const minListDelay, listPeriod = 4, 16
 // sendList sends the second Hello when it is due.
 func (m *Machine) sendList() {
 	switch s := &m.stream; {
-	case s.listAt == 0 || m.session.IsZero() || !m.usable():
+	case s.listAt == 0 || !m.usable():
 	case m.now < s.listAt:
 		m.due(s.listAt)
 	default:
@@ -159,7 +164,6 @@ func (m *Machine) welcome(w lease.Welcome) {
 	m.learn(w.Gen)
 	m.differs = w.Differs
 	s := &m.stream
-	first := s.welcomed == 0
 	s.welcomed, s.leader, s.gen, s.current = max(m.now, 1), w.Leader, w.Gen, w.Current
 	// An operator may remove a node while it is away, which also ends a session that was never granted: that has no deadline.
 	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
@@ -175,12 +179,6 @@ func (m *Machine) welcome(w lease.Welcome) {
 	}
 	if s.digested && !w.Matched && !m.session.IsZero() && m.usable() {
 		s.listAt = m.now + minListDelay*m.stagger + int64(m.nonce()%uint64(listPeriod*m.stagger+1))
-	}
-	m.renewAt = m.now
-	if first && m.stagger > 0 && m.live() {
-		// The stream began with a renewal. Agents that reconnect together must not keep renewing
-		// together, or they would all notice the next silent leader at once.
-		m.renewAt += int64(m.nonce() % uint64(m.period()))
 	}
 }
 

@@ -219,8 +219,11 @@ func (m *Machine) welcome(s *stream) {
 		m.stopProbe(v)
 		if h.Digest == 0 {
 			m.compare(v, h.Holding)
-		} else if m.forgetOrders(v); !running { // the full list follows much later
-			m.orderPending(v)
+		} else {
+			m.forgetOrders(v)
+			if !running { // the list follows only after 4·S to 20·S (L7)
+				m.orderPending(v)
+			}
 		}
 		m.placer.rescan = true // slots that only it can take waited for its stream
 	}

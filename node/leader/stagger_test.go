@@ -84,4 +84,10 @@ func TestDigestMatchesOnlyRunningSlots(t *testing.T) {
 	w.want(!matches(inc, "a") && !matches(inc, "a", "b", "c"), "matched a different set")
 	inc.Index++
 	w.want(!matches(inc, "a", "b"), "matched different incarnations")
+	inc.Index--
+	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("s", "a")}})
+	w.settle()
+	w.seen()
+	w.want(!matches(inc, "a", "b"), "matched a slot that is stopping")
+	w.want(len(w.stops(w.seen(), "n2")) == 1, "the stop order waits for the list")
 }
