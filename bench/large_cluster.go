@@ -20,11 +20,11 @@ type largeCluster struct {
 	agents []int // the live agent processes
 }
 
-// largeCluster measures G8 and G11. The last release may fail at this size, which is a result and
-// not an error.
+// largeCluster measures G8 and G11. If the last release fails after its actors have started, that
+// is a result and not an error.
 func (b *bench) largeCluster(ctx context.Context, v *version) error {
 	err := b.withActors(0, (*actorCluster).largePhases)(ctx, v)
-	if err != nil && v == b.release {
+	if err != nil && v == b.release && v.samples[largeStart] != nil && !errors.Is(err, context.Canceled) {
 		log.Printf("large cluster: %s did not finish: %v", v.name, err)
 		return nil
 	}
@@ -140,9 +140,18 @@ func (l *largeCluster) killLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	starting, done := context.WithCancel(ctx)
 	set := make(chan error, 1)
-	go func() { set <- l.startSet(ctx, l.server(follower), l.bench.actors) }()
-	err = l.awaitStarts(ctx, before+1)
+	go func() {
+		defer done()
+		set <- l.startSet(ctx, l.server(follower), l.bench.actors)
+	}()
+	for started := before; started == before && err == nil && sleep(starting, 25*time.Millisecond) == nil; {
+		started, err = l.AgentStarts(ctx, l.agents...)
+	}
+	if starting.Err() != nil {
+		log.Print("large cluster: the last start ended before the leader was killed")
+	}
 	return errors.Join(err, l.Signal(l.leader, syscall.SIGKILL), <-set, sleep(ctx, 3*l.bench.lease.TTL))
 }
 
@@ -178,22 +187,14 @@ func (l *largeCluster) killAgents(ctx context.Context, m *metric, n int) error {
 		}
 	}
 	l.agents = l.agents[n:]
-	if err := l.awaitStarts(ctx, want); err != nil {
-		return err
-	}
-	l.time(m, time.Since(began))
-	return nil
-}
-
-// awaitStarts waits until the live agents have started at least want actors in total.
-func (l *largeCluster) awaitStarts(ctx context.Context, want int) (err error) {
 	for started := 0; started < want; {
 		if err := sleep(ctx, 25*time.Millisecond); err != nil {
-			return fmt.Errorf("%d actors have not started: %w", want-started, err)
+			return fmt.Errorf("%d actors have not restarted: %w", want-started, err)
 		}
 		if started, err = l.AgentStarts(ctx, l.agents...); err != nil {
 			return err
 		}
 	}
+	l.time(m, time.Since(began))
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/bench/actors"
 	"github.com/supnode/supnode/bench/bareraft"
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -37,13 +38,13 @@ func runBenchmark() (err error) {
 	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
 	flag.IntVar(&b.agents, "agents", 1000, "number of agents for G8 and G11, at least 10")
-	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents")
+	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, more than 10,000")
 	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of G3, G4, G7, G11 and G13")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6
 	b.goals, err = regexp.Compile("^(" + *goals + ")$")
-	if err != nil || flag.NArg() > 0 || b.agents <= agentProcesses || *format != "table" && *format != "json" {
+	if err != nil || flag.NArg() > 0 || b.agents <= agentProcesses || b.actors <= sup.MaxCount || *format != "table" && *format != "json" {
 		flag.Usage()
 		os.Exit(2)
 	}
