@@ -72,15 +72,16 @@ type Driver struct {
 	o   Options
 	log hclog.Logger
 	in  chan input
-	// wake makes the loop read in. Routine renewals do not signal it.
+	// wake makes the loop read in and applied. Routine renewals do not signal it.
 	wake chan struct{}
 
 	life   context.Context // ends with Run
 	cancel context.CancelFunc
 
-	entries   chan Propose // proposed, not yet handed to the log; MaxInFlight have room
-	futures   chan pending // handed to the log
-	committed chan pending // the Machine's committed entries, until they are applied
+	entries   chan Propose   // proposed, not yet handed to the log; MaxInFlight have room
+	futures   chan pending   // handed to the log
+	committed chan pending   // the Machine's committed entries, until they are applied
+	applied   chan Committed // overtake in, because first grants wait for them
 	renewals  *Renewals
 	asked     chan struct{} // signaled when renewals.Due changes
 
@@ -130,7 +131,7 @@ func NewDriver(o Options) *Driver {
 		selecting: make(chan struct{}, maxSelectors),
 		o:         o, log: o.Logger, in: make(chan input, maxInputs), wake: make(chan struct{}, 1), life: life, cancel: cancel,
 		entries: make(chan Propose, MaxInFlight), futures: make(chan pending, MaxInFlight), committed: make(chan pending, MaxInFlight),
-		renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
+		applied: make(chan Committed, MaxInFlight), renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
 		streams: map[uint64]*outbox{}, asks: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
 		probes: map[sup.NodeName]context.CancelFunc{}, unwake: func() {}, leases: map[sup.NodeName]Instant{},
 	}
@@ -214,7 +215,11 @@ func (d *Driver) loop(ctx context.Context) error {
 			turn = append(turn, Tick{})
 		case <-d.wake:
 		}
-		for range min(len(d.in), maxTurn) {
+		inputs := min(len(d.in), maxTurn) // counted first, so that Failed follows earlier results
+		for range len(d.applied) {
+			turn = append(turn, <-d.applied)
+		}
+		for range inputs {
 			turn = d.accept(turn, <-d.in)
 		}
 		if len(d.in) > 0 {
@@ -403,7 +408,8 @@ func (d *Driver) awaitApplied() {
 				d.put(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
 				return
 			}
-			d.put(input{ev: Committed{Proposal: p.proposal, Applied: applied}})
+			d.applied <- Committed{Proposal: p.proposal, Applied: applied} // has room for all in flight
+			signal(d.wake)
 		}
 	}
 }

@@ -347,3 +347,29 @@ func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
 		}
 	})
 }
+
+// A new leader's first grants wait for a commit, which must not queue behind the other agents' frames.
+func TestDriverHandlesCommitBeforeQueuedFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := begin(t, time.Millisecond)
+		busy := r.agent("n2")
+		time.Sleep(time.Second)
+		r.log.turn.Store(int64(10 * time.Millisecond))
+		done := make(chan time.Time)
+		go func() {
+			_, _ = r.ReadIndex(context.Background())
+			done <- time.Now()
+		}()
+		synctest.Wait()
+		began := time.Now()
+		for range 20 * maxTurn {
+			busy.conn.say(lease.FromAgent{})
+		}
+		if took := (<-done).Sub(began); took > 50*time.Millisecond {
+			t.Errorf("the commit was handled after %s, with turns of 10ms", took)
+		}
+		if err := r.over(); err != nil {
+			t.Error(err)
+		}
+	})
+}

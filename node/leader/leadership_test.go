@@ -31,6 +31,7 @@ type fakeLog struct {
 	known int           // number of committed entries in queue
 	busy  chan struct{} // closed when the current apply finishes; nil if idle
 	views atomic.Int64  // calls of View, one per turn of the driver's loop
+	turn  atomic.Int64  // how long View takes, in ns
 }
 
 type fakeFuture struct {
@@ -52,6 +53,7 @@ func newFakeLog(delay time.Duration) *fakeLog {
 
 func (l *fakeLog) View(f func(*fsm.State)) {
 	l.views.Add(1)
+	time.Sleep(time.Duration(l.turn.Load()))
 	l.idle()
 	l.mu.RLock()
 	defer l.mu.RUnlock()
