@@ -27,11 +27,12 @@ func (r *Router) Connect(ctx context.Context) (agent.Conn, error) {
 func (r *Router) Run(ctx context.Context) {
 	var conn *rpc.SyncConn
 	var via sup.NodeName
+	var delay time.Duration
 	for {
 		if conn == nil {
 			select {
 			case <-ctx.Done():
-			case <-time.After(r.jitter()):
+			case <-time.After(delay):
 			}
 			if conn = r.search(ctx, r.LeaderName(), func() { r.stream.Store(nil) }); conn == nil {
 				return
@@ -54,6 +55,7 @@ func (r *Router) Run(ctx context.Context) {
 		}
 		conn = r.watch(s)
 		s.Close()
+		delay = s.reconnectDelay()
 	}
 }
 
@@ -74,16 +76,18 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 		case <-timer.C:
 		}
 		ttl := time.Duration(r.peers.Lease().TTL)
-		if wait := s.untilOverdue(); wait > 0 && (s.Via() == "" || time.Since(searched) < ttl) {
+		wait := s.untilOverdue()
+		if wait > 0 && (s.Via() == "" || time.Since(searched) < ttl) {
 			timer.Reset(wait)
 			continue
 		}
 		hint := r.LeaderName()
-		if pause := time.Duration(r.peers.Stagger.Load()) / 2; pause > 0 && s.Via() == "" && -s.untilOverdue() < ttl/4 {
+		if pause := time.Duration(r.peers.Stagger.Load()) / 2; pause > 0 && wait <= 0 && -wait < ttl/4 {
 			// In a large cluster, a late grant usually means a busy leader, and a search by every agent
-			// would overload it. A call on an open connection to a follower is much cheaper.
+			// would overload it. Replacing a relayed stream would also restart the wait for the first
+			// grant. A call on an open connection to a follower is much cheaper.
 			timer.Reset(pause)
-			if hint = r.successor(s, ttl/4); hint == "" {
+			if hint = r.successor(s, ttl/4+wait); hint == "" {
 				continue
 			}
 		}
@@ -206,4 +210,16 @@ func (s *stream) untilOverdue() time.Duration {
 		return time.Until(s.pending[0].due)
 	}
 	return s.router.peers.Lease().GrantTimeout(s.router.peers.Port.RoundTrip())
+}
+
+// reconnectDelay returns the jitter before the search that follows a closed stream. It ends when a
+// grant is overdue: a large process takes long to exit, and the shortest leases must then go first.
+func (s *stream) reconnectDelay() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delay := s.router.jitter()
+	if len(s.pending) > 0 {
+		delay = min(delay, time.Until(s.pending[0].due))
+	}
+	return delay
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -89,4 +90,27 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	if conn.Leader() != "n3" {
 		t.Errorf("connected to %s, want n3", conn.Leader())
 	}
+}
+
+func TestReconnectDelayEndsWhenGrantIsOverdue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		client := &peers.Client{}
+		client.Stagger.Store(int64(time.Second))
+		r := New(agentRole{}, client, nil, nil)
+		for limit, pending := range map[time.Duration][]renewal{
+			time.Second:            nil,
+			100 * time.Millisecond: {{due: time.Now().Add(100 * time.Millisecond)}},
+			0:                      {{due: time.Now()}, {due: time.Now().Add(time.Second)}},
+		} {
+			s := &stream{router: r, pending: pending}
+			var longest time.Duration
+			for range 200 {
+				longest = max(longest, s.reconnectDelay())
+			}
+			if longest < limit/2 || longest > limit {
+				t.Errorf("the longest delay is %s, want close to %s", longest, limit)
+			}
+		}
+	})
 }
