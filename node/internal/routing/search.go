@@ -55,7 +55,7 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 	defer tick.Stop()
 	results := make(chan attempt)
 	began := time.Now()
-	plan := dialPlan{began: began, next: map[route]time.Time{}, offered: map[route]bool{}}
+	plan := dialPlan{began: began, previous: r.LeaderName(), stagger: stagger, next: map[route]time.Time{}, offered: map[route]bool{}}
 	for {
 		now, interval := time.Now(), r.redialInterval()
 		for _, rt := range plan.routes(r.directRoutes()) {
@@ -99,6 +99,8 @@ func (r *Router) backoff(searching time.Duration) time.Duration {
 // dialPlan paces the attempts of one search.
 type dialPlan struct {
 	began    time.Time
+	previous sup.NodeName // the leader before the search
+	stagger  time.Duration
 	next     map[route]time.Time // earliest time of the next attempt
 	offered  map[route]bool      // relayed routes offered since their last attempt
 	accepted bool                // some server accepts this node's credentials
@@ -109,6 +111,15 @@ func (p *dialPlan) routes(direct []route) []route {
 		direct = append(direct, rt)
 	}
 	return direct
+}
+
+// relayDelay returns how long only a direct stream to leader is attempted. The new leader of a large
+// cluster is slow because everyone dials it, and relayed attempts would triple that work.
+func (p *dialPlan) relayDelay(leader sup.NodeName, interval time.Duration) time.Duration {
+	if leader == p.previous {
+		return interval / 4
+	}
+	return interval/4 + p.stagger
 }
 
 func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) {
@@ -122,7 +133,7 @@ func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) 
 		if redirect.Relays && a.to != self && redirect.Leader != self {
 			relayed := route{to: redirect.Leader, via: a.to}
 			if p.offered[relayed] = true; p.next[relayed].IsZero() {
-				p.next[relayed] = now.Add(interval / 4) // prefer a direct stream
+				p.next[relayed] = now.Add(p.relayDelay(redirect.Leader, interval))
 			}
 		}
 	case rpc.TurnedAway(a.err) && !p.accepted:

@@ -2,11 +2,14 @@ package routing
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/replica"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 type fixedRole struct {
@@ -41,4 +44,18 @@ func TestSearchBacksOffOnlyOnAgentsWithoutLease(t *testing.T) {
 			t.Errorf("%s: the longest backoff is %s, want close to %s", name, longest, tc.limit)
 		}
 	}
+}
+
+func TestStaggerDelaysRelayOnlyToNewLeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const interval, stagger = 400 * time.Millisecond, 500 * time.Millisecond
+		for leader, want := range map[sup.NodeName]time.Duration{"n1": interval / 4, "n3": interval/4 + stagger} {
+			plan := dialPlan{previous: "n1", stagger: stagger, next: map[route]time.Time{}, offered: map[route]bool{}}
+			plan.failed(attempt{route: route{to: "n2"}, err: &rpc.NotLeader{Leader: leader, Relays: true}}, "a1", interval)
+			if got := time.Until(plan.next[route{to: leader, via: "n2"}]); got != want {
+				t.Errorf("the relay to %s is dialed after %s, want %s", leader, got, want)
+			}
+		}
+	})
 }
