@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -22,6 +23,7 @@ type applier struct {
 	*fsm.FSM
 	usage    *logUsage
 	digester *digester
+	pause    atomic.Pointer[func()] // for the next snapshot; see pausingSink
 
 	work chan func()
 	quit chan struct{} // closed to discard the remaining work
@@ -94,7 +96,7 @@ func (a *applier) applyAndSample(logs []*raft.Log) []any {
 
 // Snapshot implements raft.FSM. The state is captured after all queued entries are applied.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
-	s := &pendingSnapshot{ready: make(chan struct{})}
+	s := &pendingSnapshot{pause: a.pause.Load(), ready: make(chan struct{})}
 	a.work <- func() {
 		s.FSMSnapshot, s.err = a.FSM.Snapshot()
 		close(s.ready)
@@ -115,6 +117,7 @@ func (a *applier) Restore(r io.ReadCloser) (err error) {
 
 // pendingSnapshot is a snapshot whose capture is still queued.
 type pendingSnapshot struct {
+	pause *func()       // may be nil
 	ready chan struct{} // closed when the rest is set
 	raft.FSMSnapshot
 	err error
@@ -125,6 +128,9 @@ func (s *pendingSnapshot) Persist(sink raft.SnapshotSink) error {
 	if <-s.ready; s.err != nil {
 		_ = sink.Cancel() // the error says more
 		return s.err
+	}
+	if s.pause != nil {
+		sink = pausingSink{sink, *s.pause}
 	}
 	return s.FSMSnapshot.Persist(sink)
 }

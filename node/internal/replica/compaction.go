@@ -141,6 +141,7 @@ func (r *Replica) snapshot(ctx context.Context, trailing uint64) (int64, error) 
 	if err := r.Raft.ReloadConfig(conf); err != nil {
 		return 0, err
 	}
+	r.applier.pause.Store(new(pauseOnLeaderChange(ctx, r.leaderID, pauseTimeouts*r.Timeout)))
 	done := make(chan error, 1)
 	go func() { done <- r.Raft.Snapshot().Error() }() // ends with Raft, which a hung disk can delay
 	select {
