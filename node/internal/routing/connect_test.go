@@ -35,28 +35,44 @@ func openPort(t *testing.T, cfg rpc.Config) *rpc.Port {
 	return p
 }
 
+// startServers starts n1, n2 and n3, which relay connections but never grant a lease. leader returns
+// the leader as one of them sees it, and asked is called whenever one is asked for it.
+func startServers(t *testing.T, leader func(server sup.NodeName) sup.NodeName, asked func()) ([]peers.Server, rpc.Relaying) {
+	t.Helper()
+	var servers []peers.Server
+	ports := map[sup.NodeName]*rpc.Port{}
+	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
+		ports[name] = openPort(t, rpc.Config{Node: name})
+		servers = append(servers, peers.Server{Name: name, Addr: ports[name].Advertise()})
+	}
+	relaying := rpc.Relaying{
+		Addr:   func(name sup.NodeName) string { return ports[name].Advertise() },
+		Allows: func(from, to sup.NodeName) bool { return true },
+	}
+	for name, p := range ports {
+		p.SetRelaying(relaying)
+		p.SetLeader(func() (sup.NodeName, string, bool) { return leader(name), "", leader(name) == name })
+		p.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
+		peers.Handle(p, peers.MethodWho, func(context.Context, sup.NodeName, peers.WhoRequest) (any, error) {
+			asked()
+			return peers.WhoReply{Leader: leader(name)}, nil
+		})
+	}
+	return servers, relaying
+}
+
 // The agents of a large cluster have little lease left when they notice that the leader is silent.
 func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
 	defer cancel()
 	var replaced atomic.Bool
-	leader := func(server sup.NodeName) sup.NodeName {
+	servers, _ := startServers(t, func(server sup.NodeName) sup.NodeName {
 		if replaced.Load() && server != "n1" { // n1 does not notice
 			return "n3"
 		}
 		return "n1"
-	}
-	var servers []peers.Server
-	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
-		p := openPort(t, rpc.Config{Node: name})
-		p.SetLeader(func() (sup.NodeName, string, bool) { return leader(name), "", leader(name) == name })
-		p.OnSync(func(*rpc.SyncConn) { <-ctx.Done() })
-		peers.Handle(p, peers.MethodWho, func(context.Context, sup.NodeName, peers.WhoRequest) (any, error) {
-			return peers.WhoReply{Leader: leader(name)}, nil
-		})
-		servers = append(servers, peers.Server{Name: name, Addr: p.Advertise()})
-	}
+	}, func() {})
 	port := openPort(t, rpc.Config{Node: "a1", Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr == servers[0].Addr && replaced.Load() {
 			t.Error("the agent dialed the silent leader again")
@@ -64,9 +80,11 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}})
-	// A grant is overdue after a second. The successor then has 5 s to answer.
-	terms := fsm.Lease{TTL: int64(20 * time.Second), H: int64(20 * time.Second)}
+	// A grant is overdue after a second. The successor then has 5 s to answer. The stagger outlasts
+	// the test, so it must not delay the first check of a new stream.
+	terms := fsm.Lease{TTL: int64(20 * time.Second), H: int64(2 * await.Patience)}
 	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), terms)
+	client.Stagger.Store(terms.H)
 	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -76,7 +94,6 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client.Stagger.Store(terms.H)
 	replaced.Store(true)
 	if err := conn.Send(lease.FromAgent{Renew: &lease.Renew{Seq: 1}}); err != nil {
 		t.Fatal(err)
@@ -89,6 +106,37 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	}
 	if conn.Leader() != "n3" {
 		t.Errorf("connected to %s, want n3", conn.Leader())
+	}
+}
+
+// A new stream would restart the wait for the first grant.
+func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	defer cancel()
+	var asked atomic.Int32
+	servers, relaying := startServers(t, func(sup.NodeName) sup.NodeName { return "n1" }, func() {
+		if asked.Add(1) == 3 {
+			cancel()
+		}
+	})
+	port := openPort(t, rpc.Config{Node: "a1"})
+	port.SetRelaying(relaying)
+	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), fsm.Lease{TTL: int64(time.Hour)})
+	client.Stagger.Store(int64(10 * time.Millisecond))
+	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
+	conn, err := port.DialSyncWith(ctx, "", "n1", rpc.SyncOptions{Via: "n2"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := r.newStream(ctx, conn)
+	defer s.Close()
+	s.pending = []renewal{{seq: 1, due: time.Now()}}
+	if r.watch(s) != nil {
+		t.Error("the agent replaced its relayed stream")
+	}
+	if n := asked.Load(); n < 3 {
+		t.Errorf("the agent asked for a successor %d times, want at least 3", n)
 	}
 }
 
