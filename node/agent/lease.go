@@ -19,7 +19,7 @@ func (m *Machine) renew() {
 		return
 	}
 	if m.now >= m.renewAt {
-		m.renewAt = m.now + m.period()
+		m.renewAt = m.now + m.period() - (m.now-m.renewAt)%m.period() // a late renewal keeps the phase
 		m.ask(m.renewal())
 	}
 	m.due(m.renewAt)

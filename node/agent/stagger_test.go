@@ -60,20 +60,21 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 	}
 }
 
-// staggered returns the machine of a large cluster's agent after a Welcome that did not match.
-func staggered(seed uint64) *Machine {
+// staggered returns the machine of a large cluster's agent whose stream opened at time 1 and that
+// received a Welcome without a match at the given time.
+func staggered(seed uint64, welcomed Instant) *Machine {
 	m := New(Config{Gen: 1, Seed: seed, Lease: fsm.Lease{TTL: 3e9, H: 5e8}})
 	m.session, m.deadline, m.stagger = sup.Session{Gen: 1, Seq: 1}, 3e9, 5e7
 	m.start(lease.Spawn{Key: sup.Key{Supervisor: "s", Child: "c"}})
 	m.Step(StreamUp{Stream: 1}, 1)
-	m.Step(Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: m.session, Live: true}}}, 1)
+	m.Step(Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: m.session, Live: true}}}, welcomed)
 	return m
 }
 
 func TestStaggeredAgentsSpreadRenewalsAndLists(t *testing.T) {
 	var renewals, lists [4]int // per quarter of their periods
 	for seed := range uint64(100) {
-		m := staggered(seed)
+		m := staggered(seed, 1)
 		renewal, list := m.renewAt-1, m.stream.listAt-1-4*m.stagger
 		if len(m.pending) != 1 || renewal >= m.h || list < 0 || list >= 16*m.stagger {
 			t.Fatalf("seed %d: %d renewals were sent; the next is due at %d, and the list at %d", seed, len(m.pending), m.renewAt, m.stream.listAt)
@@ -86,9 +87,23 @@ func TestStaggeredAgentsSpreadRenewalsAndLists(t *testing.T) {
 	}
 }
 
+// A busy leader welcomes many agents at the same time.
+func TestRenewalPhaseDoesNotDependOnWelcome(t *testing.T) {
+	for seed := range uint64(100) {
+		prompt := staggered(seed, 1)
+		for _, welcomed := range []Instant{prompt.h / 2, 2 * prompt.h} {
+			m := staggered(seed, welcomed)
+			if (m.renewAt-prompt.renewAt)%m.h != 0 || m.renewAt <= welcomed || m.renewAt > welcomed+m.h {
+				t.Fatalf("seed %d: after a Welcome at %d, the next renewal is at %d, want the phase of %d",
+					seed, welcomed, m.renewAt, prompt.renewAt)
+			}
+		}
+	}
+}
+
 func TestDelayedListEndsWithItsSessionOrStream(t *testing.T) {
 	for _, ev := range []Event{GuardianLapsed{}, StreamDown{Stream: 1}, StreamUp{Stream: 2}} {
-		m := staggered(1)
+		m := staggered(1, 1)
 		if m.Step(ev, 2); m.stream.listAt != 0 {
 			t.Errorf("the list is still due after %T", ev)
 		}
