@@ -213,7 +213,7 @@ func (s *stream) untilOverdue() time.Duration {
 }
 
 // reconnectDelay returns the jitter before the search that follows a closed stream. It ends when a
-// grant is overdue: a large process takes long to exit, and the shortest leases must then go first.
+// grant is overdue: a large process takes long to exit, and some agents then have no time to spare.
 func (s *stream) reconnectDelay() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"syscall"
 	"time"
@@ -55,7 +56,7 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 	defer tick.Stop()
 	results := make(chan attempt)
 	began := time.Now()
-	plan := dialPlan{began: began, previous: r.LeaderName(), stagger: stagger, next: map[route]time.Time{}, offered: map[route]bool{}}
+	plan := newDialPlan(r.LeaderName(), stagger)
 	for {
 		now, interval := time.Now(), r.redialInterval()
 		for _, rt := range plan.routes(r.directRoutes()) {
@@ -99,11 +100,18 @@ func (r *Router) backoff(searching time.Duration) time.Duration {
 // dialPlan paces the attempts of one search.
 type dialPlan struct {
 	began    time.Time
-	previous sup.NodeName // the leader before the search
 	stagger  time.Duration
-	next     map[route]time.Time // earliest time of the next attempt
-	offered  map[route]bool      // relayed routes offered since their last attempt
-	accepted bool                // some server accepts this node's credentials
+	next     map[route]time.Time   // earliest time of the next attempt
+	offered  map[route]bool        // relayed routes offered since their last attempt
+	failing  map[sup.NodeName]bool // the previous leader, and servers whose dial returned an error
+	accepted bool                  // some server accepts this node's credentials
+}
+
+func newDialPlan(previous sup.NodeName, stagger time.Duration) *dialPlan {
+	return &dialPlan{
+		began: time.Now(), stagger: stagger,
+		next: map[route]time.Time{}, offered: map[route]bool{}, failing: map[sup.NodeName]bool{previous: true},
+	}
 }
 
 func (p *dialPlan) routes(direct []route) []route {
@@ -116,7 +124,7 @@ func (p *dialPlan) routes(direct []route) []route {
 // relayDelay returns how long only a direct stream to leader is attempted. The new leader of a large
 // cluster is slow because everyone dials it, and relayed attempts would triple that work.
 func (p *dialPlan) relayDelay(leader sup.NodeName, interval time.Duration) time.Duration {
-	if leader == p.previous {
+	if p.failing[leader] {
 		return interval / 4
 	}
 	return interval/4 + p.stagger
@@ -125,9 +133,12 @@ func (p *dialPlan) relayDelay(leader sup.NodeName, interval time.Duration) time.
 func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) {
 	now := time.Now()
 	var redirect *rpc.NotLeader
+	var socket *net.OpError
 	switch {
 	case a.via != "":
 		return
+	case errors.As(a.err, &socket) && socket.Op == "dial":
+		p.failing[a.to] = true
 	case errors.As(a.err, &redirect):
 		p.accepted = true
 		if redirect.Relays && a.to != self && redirect.Leader != self {

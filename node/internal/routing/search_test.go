@@ -1,6 +1,8 @@
 package routing
 
 import (
+	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,12 +48,14 @@ func TestSearchBacksOffOnlyOnAgentsWithoutLease(t *testing.T) {
 	}
 }
 
-func TestStaggerDelaysRelayOnlyToNewLeader(t *testing.T) {
+func TestStaggerDelaysRelayOnlyToNewLeaderThatMayBeBusy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const interval, stagger = 400 * time.Millisecond, 500 * time.Millisecond
-		for leader, want := range map[sup.NodeName]time.Duration{"n1": interval / 4, "n3": interval/4 + stagger} {
-			plan := dialPlan{previous: "n1", stagger: stagger, next: map[route]time.Time{}, offered: map[route]bool{}}
+		for leader, want := range map[sup.NodeName]time.Duration{"n1": interval / 4, "n3": interval/4 + stagger, "n4": interval / 4} {
+			plan := newDialPlan("n1", stagger)
+			plan.failed(attempt{route: route{to: "n3"}, err: &net.OpError{Op: "read", Err: syscall.ECONNRESET}}, "a1", interval)
+			plan.failed(attempt{route: route{to: "n4"}, err: &net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}}, "a1", interval)
 			plan.failed(attempt{route: route{to: "n2"}, err: &rpc.NotLeader{Leader: leader, Relays: true}}, "a1", interval)
 			if got := time.Until(plan.next[route{to: leader, via: "n2"}]); got != want {
 				t.Errorf("the relay to %s is dialed after %s, want %s", leader, got, want)
