@@ -23,7 +23,7 @@ type applier struct {
 	*fsm.FSM
 	usage    *logUsage
 	digester *digester
-	pause    atomic.Pointer[func()] // for the next snapshot; see pausingSink
+	pause    atomic.Pointer[snapshotPause] // for the next snapshot
 
 	work chan func()
 	quit chan struct{} // closed to discard the remaining work
@@ -96,7 +96,7 @@ func (a *applier) applyAndSample(logs []*raft.Log) []any {
 
 // Snapshot implements raft.FSM. The state is captured after all queued entries are applied.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
-	s := &pendingSnapshot{pause: a.pause.Load(), ready: make(chan struct{})}
+	s := &pendingSnapshot{pause: a.pause.Swap(nil), ready: make(chan struct{})}
 	a.work <- func() {
 		s.FSMSnapshot, s.err = a.FSM.Snapshot()
 		close(s.ready)
@@ -117,8 +117,8 @@ func (a *applier) Restore(r io.ReadCloser) (err error) {
 
 // pendingSnapshot is a snapshot whose capture is still queued.
 type pendingSnapshot struct {
-	pause *func()       // may be nil
-	ready chan struct{} // closed when the rest is set
+	pause *snapshotPause // may be nil
+	ready chan struct{}  // closed when the rest is set
 	raft.FSMSnapshot
 	err error
 }
@@ -130,7 +130,7 @@ func (s *pendingSnapshot) Persist(sink raft.SnapshotSink) error {
 		return s.err
 	}
 	if s.pause != nil {
-		sink = pausingSink{sink, *s.pause}
+		sink = pausingSink{sink, s.pause}
 	}
 	return s.FSMSnapshot.Persist(sink)
 }

@@ -125,7 +125,7 @@ func (r *Replica) compact(ctx context.Context) {
 		if !due {
 			continue
 		}
-		if size, err := r.snapshot(ctx, trailing); err == nil {
+		if size, err := r.snapshot(ctx, trailing, span.damaged > 0); err == nil {
 			r.usage.compacted(span, size-rand.N(size/3+1))
 		} else if ctx.Err() == nil {
 			r.log.Error("snapshot failed; the Raft log is kept and will grow", "error", err)
@@ -135,13 +135,18 @@ func (r *Replica) compact(ctx context.Context) {
 }
 
 // snapshot takes a snapshot, truncates the log to the trailing entries and returns the snapshot's size.
-func (r *Replica) snapshot(ctx context.Context, trailing uint64) (int64, error) {
+// A repair does not pause, because a follower may be waiting for it.
+func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (int64, error) {
 	conf := r.Raft.ReloadableConfig()
 	conf.TrailingLogs = trailing
 	if err := r.Raft.ReloadConfig(conf); err != nil {
 		return 0, err
 	}
-	r.applier.pause.Store(new(pauseOnLeaderChange(ctx, r.leaderID, pauseTimeouts*r.Timeout)))
+	pause := &snapshotPause{ctx: ctx, changed: &r.leaderChanged}
+	if !repair {
+		r.FSM.View(func(s *fsm.State) { pause.length = time.Duration(s.Lease().TTL) })
+	}
+	r.applier.pause.Store(pause)
 	done := make(chan error, 1)
 	go func() { done <- r.Raft.Snapshot().Error() }() // ends with Raft, which a hung disk can delay
 	select {

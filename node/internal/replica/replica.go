@@ -51,6 +51,8 @@ type Replica struct {
 	digester    *digester
 	corruptions atomic.Uint64
 	lastDamaged atomic.Uint64 // index
+
+	leaderChanged atomic.Pointer[time.Time]
 }
 
 // Open opens the store in dir. It calls fatal when the store or the state machine fails later.
@@ -128,6 +130,7 @@ func (r *Replica) Start(o Options) error {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
 	}
+	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.recordLeaderChange))
 	retrying.raft.Store(r.Raft)
 	close(r.started)
 	r.proposer = newProposer(r.Raft)

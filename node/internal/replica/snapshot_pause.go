@@ -2,43 +2,52 @@ package replica
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// pauseTimeouts is how long a snapshot pauses, in election timeouts. That is one lease.
-const pauseTimeouts = 10
+// maxPauses lets a snapshot finish even if the leader keeps changing. An election is two changes.
+const maxPauses = 4
 
-// pauseOnLeaderChange returns a function that blocks for d the first time that it finds leader
-// changed. Writing and verifying a large snapshot occupies two cores, which the next leader and its
-// followers need to renew every lease.
-func pauseOnLeaderChange(ctx context.Context, leader func() raft.ServerID, d time.Duration) func() {
-	was, paused := leader(), false
-	return func() {
-		if paused || leader() == was {
-			return
-		}
-		paused = true
+// snapshotPause holds back one snapshot after a leader change. Writing and verifying a large snapshot
+// occupies two cores, which the new leader and its followers need to renew every lease.
+type snapshotPause struct {
+	ctx     context.Context            // the snapshot is abandoned when it is done
+	changed *atomic.Pointer[time.Time] // the last leader change, or nil
+	length  time.Duration              // counted from that change
+	pauses  int
+}
+
+func (p *snapshotPause) wait() error {
+	if at := p.changed.Load(); at != nil && time.Since(*at) < p.length && p.pauses < maxPauses {
+		p.pauses++
 		select {
-		case <-ctx.Done():
-		case <-time.After(d):
+		case <-p.ctx.Done():
+		case <-time.After(p.length - time.Since(*at)):
 		}
 	}
+	return p.ctx.Err()
 }
 
-func (r *Replica) leaderID() raft.ServerID {
-	_, id := r.Raft.LeaderWithID()
-	return id
+// recordLeaderChange is a raft.FilterFn that selects no observation.
+func (r *Replica) recordLeaderChange(o *raft.Observation) bool {
+	if _, ok := o.Data.(raft.LeaderObservation); ok {
+		r.leaderChanged.Store(new(time.Now()))
+	}
+	return false
 }
 
-// pausingSink calls pause before each write.
+// pausingSink waits before each write.
 type pausingSink struct {
 	raft.SnapshotSink
-	pause func()
+	pause *snapshotPause
 }
 
 func (s pausingSink) Write(b []byte) (int, error) {
-	s.pause()
+	if err := s.pause.wait(); err != nil {
+		return 0, err
+	}
 	return s.SnapshotSink.Write(b)
 }

@@ -2,43 +2,61 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-
 	"github.com/supnode/supnode/fsm"
 )
 
-func TestSnapshotPausesOnceWhenLeaderChanges(t *testing.T) {
+func TestSnapshotPauseEndsOneLeaseAfterLeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newApplier(fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }), newLogUsage(), newDigester())
-		defer a.close()
-		leader := raft.ServerID("n1")
-		watch := func(ctx context.Context) {
-			a.pause.Store(new(pauseOnLeaderChange(ctx, func() raft.ServerID { return leader }, time.Second)))
-		}
-		persist := func(when string, want time.Duration) {
+		var changed atomic.Pointer[time.Time]
+		p := &snapshotPause{ctx: t.Context(), changed: &changed, length: 3 * time.Second}
+		wait := func(when string, want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			s, _ := a.Snapshot()
-			if err := s.Persist(&raft.DiscardSnapshotSink{}); err != nil || time.Since(began) != want {
-				t.Errorf("%s: Persist took %s and returned %v, want %s", when, time.Since(began), err, want)
+			if err := p.wait(); err != nil || time.Since(began) != want {
+				t.Errorf("%s: wait took %s and returned %v, want %s", when, time.Since(began), err, want)
 			}
 		}
-		watch(t.Context())
-		persist("same leader", 0)
-		leader = ""
-		persist("election", time.Second)
-		leader = "n2"
-		persist("second change", 0)
-
-		ctx, cancel := context.WithCancel(t.Context())
-		watch(ctx)
-		leader = "n3"
-		cancel()
-		persist("shutdown", 0)
+		wait("no change", 0)
+		for range maxPauses {
+			changed.Store(new(time.Now().Add(-time.Second)))
+			wait("recent change", 2*time.Second)
+			wait("old change", 0)
+		}
+		changed.Store(new(time.Now()))
+		wait("too many changes", 0)
 	})
+}
+
+func TestOnlyRepairSnapshotFollowsElectionAtOnce(t *testing.T) {
+	t.Parallel()
+	r := startSingle(t)
+	settings := fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 60e9, FastFailover: "off", EventHistory: 1 << 20}
+	commit(t, r, fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: settings}})
+	r.leaderChanged.Store(new(time.Now()))
+
+	paused, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if _, err := r.snapshot(paused, 0, false); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatalf("snapshot returned %v, want a timeout", err)
+	}
+	commit(t, r, filler(nil))
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second)
+	defer cancel()
+	if _, err := r.snapshot(ctx, 0, true); err != nil {
+		t.Fatal(err)
+	}
+	if metas, err := r.Store.Snapshots().List(); len(metas) != 1 || r.Store.SnapshotError() != nil {
+		t.Errorf("%d snapshots exist (%v, %v), want only the repair", len(metas), err, r.Store.SnapshotError())
+	}
+
+	r.leaderChanged.Store(nil)
+	if err := r.Raft.Shutdown().Error(); err != nil || r.leaderChanged.Load() == nil {
+		t.Errorf("the loss of the leader was not recorded; Shutdown returned %v", err)
+	}
 }
