@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -150,7 +151,7 @@ func (l *largeCluster) killLeader(ctx context.Context) error {
 		started, err = l.AgentStarts(ctx, l.agents...)
 	}
 	if starting.Err() != nil {
-		log.Print("large cluster: the last start ended before the leader was killed")
+		return cmp.Or(<-set, errors.New("the last start ended before the leader could be killed"))
 	}
 	return errors.Join(err, l.Signal(l.leader, syscall.SIGKILL), <-set, sleep(ctx, 3*l.bench.lease.TTL))
 }

@@ -44,7 +44,8 @@ func runBenchmark() (err error) {
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6
 	b.goals, err = regexp.Compile("^(" + *goals + ")$")
-	if err != nil || flag.NArg() > 0 || b.agents <= agentProcesses || b.actors <= sup.MaxCount || *format != "table" && *format != "json" {
+	tooSmall := b.agents <= agentProcesses || b.actors <= sup.MaxCount
+	if err != nil || flag.NArg() > 0 || tooSmall || *format != "table" && *format != "json" {
 		flag.Usage()
 		os.Exit(2)
 	}

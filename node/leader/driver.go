@@ -17,7 +17,7 @@ const (
 	// maxInputs bounds the state machine's input queue. It exceeds the limit on nodes, because every
 	// agent may answer the orders of one entry at the same time.
 	maxInputs = 16384
-	// maxTurn bounds the events of one turn, so that Apply is not kept waiting.
+	// maxTurn bounds the queued inputs of one turn, so that Apply is not kept waiting.
 	maxTurn = 256
 	// MaxReads bounds the reads that wait; more are refused as busy.
 	MaxReads = 16384
@@ -128,10 +128,11 @@ func NewDriver(o Options) *Driver {
 	o.Machine.Renewals = NewRenewals()
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{
-		selecting: make(chan struct{}, maxSelectors),
-		o:         o, log: o.Logger, in: make(chan input, maxInputs), wake: make(chan struct{}, 1), life: life, cancel: cancel,
-		entries: make(chan Propose, MaxInFlight), futures: make(chan pending, MaxInFlight), committed: make(chan pending, MaxInFlight),
-		applied: make(chan Committed, MaxInFlight), renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
+		o: o, log: o.Logger, life: life, cancel: cancel, selecting: make(chan struct{}, maxSelectors),
+		in: make(chan input, maxInputs), wake: make(chan struct{}, 1),
+		entries: make(chan Propose, MaxInFlight), futures: make(chan pending, MaxInFlight),
+		committed: make(chan pending, MaxInFlight), applied: make(chan Committed, MaxInFlight),
+		renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
 		streams: map[uint64]*outbox{}, asks: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
 		probes: map[sup.NodeName]context.CancelFunc{}, unwake: func() {}, leases: map[sup.NodeName]Instant{},
 	}
