@@ -51,8 +51,11 @@ func (c *command) describeAbsentNodes(ctx context.Context, hasLeader bool) strin
 	defer cancel()
 	nodes, _ := fetch(ctx, c, (*api.Client).Nodes)
 	var absent []string
-	left := 0
+	up, left := 0, 0
 	for _, n := range nodes {
+		if n.Status == "up" || n.Status == "draining" {
+			up++
+		}
 		if n.Status != "up" {
 			absent = append(absent, fmt.Sprintf("%s %s", n.Name, n.Status))
 		}
@@ -63,7 +66,7 @@ func (c *command) describeAbsentNodes(ctx context.Context, hasLeader bool) strin
 	if len(absent) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d/%d up; ", len(nodes)-len(absent), len(nodes)) +
+	return fmt.Sprintf("%d/%d up; ", up, len(nodes)) +
 		strings.Join(absent[:min(len(absent), maxUnhealthy)], ", ") + when(len(absent) > maxUnhealthy, ", …") +
 		when(left == len(nodes), "\nthe cluster is shut down; restart supnode on each node to run children again")
 }

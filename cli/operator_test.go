@@ -64,6 +64,8 @@ children:
 	s.prints(0, "run pool --count 2 --ready-after 1ms -- /bin/sleep 1000")
 	s.prints(1, "forward 0 pool:80", "did you mean pool/main?")
 
+	s.prints(0, "nodes drain n1")
+	s.prints(0, "status", "1/1 up; n1 draining")
 	s.prints(0, "cluster shutdown --yes")
 	s.prints(0, "status", "0/1 up; n1 left", "the cluster is shut down")
 	s.prints(0, "nodes undrain n1", "its status is left")
