@@ -123,7 +123,10 @@ func (b *bench) run(ctx context.Context) (_ *report.Report, err error) {
 		}
 	}
 	machine.LoadAfter, machine.Seconds = report.Load(), int(time.Since(began).Seconds())
-	results := &report.Report{Machine: machine, Release: lastRelease.Commit, Rows: b.rows()}
+	results := &report.Report{Machine: machine, Rows: b.rows()}
+	if b.release != nil {
+		results.Release = lastRelease.Commit
+	}
 	return results, errors.Join(err, b.protoactor.close())
 }
 

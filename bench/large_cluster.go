@@ -63,10 +63,10 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 		{"kill-leader", largeLeaderLapses, l.killLeader},
 		{"restart-server", largeOtherLapses, func(ctx context.Context) error { return l.restartServer(ctx, serverRestart, l.leader) }},
 		{"idle", largeOtherLapses, l.idle},
-		{"restart-quiet", largeOtherLapses, l.restartFollower},
+		{"restart-follower", largeOtherLapses, l.restartFollower},
 		{"freeze-leader", largeFreezeLapses, l.freezeLeader},
 		{"kill-agent", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseOne, 1) }},
-		{"kill-third", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
+		{"kill-many-agents", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
 	} {
 		log.Print("large cluster: ", phase.name)
 		if phase.name != "restart-server" { // which restarts the killed leader
@@ -78,7 +78,7 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 		switch phase.name { // a killed process cannot finish its profile
 		case "kill-leader", "restart-server":
 			profiled = serversExcept(c.leader)
-		case "restart-quiet":
+		case "restart-follower":
 			profiled = nil
 		}
 		err := c.Profile(ctx, "G11-"+phase.name, append(profiled, survivor), func() error { return phase.run(ctx) })
@@ -124,13 +124,27 @@ func (l *largeCluster) startSet(ctx context.Context, server, n int) error {
 
 // idle first waits for the periodic snapshot that follows the bulk start.
 func (l *largeCluster) idle(ctx context.Context) (err error) {
-	if err := sleep(ctx, 70*time.Second); err != nil {
+	const settle = 70 * time.Second
+	log.Printf("large cluster: waiting %s for snapshots", settle)
+	if err := sleep(ctx, settle); err != nil {
 		return err
 	}
 	if l.leader, err = l.Leader(ctx); err != nil {
 		return err
 	}
-	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.resident(largeMemory, l.leader))
+	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.resident(largeMemory, l.leader), l.agentMemory(ctx))
+}
+
+// agentMemory includes the fixed costs of the agents and their process.
+func (l *largeCluster) agentMemory(ctx context.Context) error {
+	process := l.agents[agentProcesses]
+	actors, err := l.AgentStarts(ctx, process)
+	if err != nil {
+		return err
+	}
+	bytes, err := l.Resident(process)
+	l.add(largeAgentMemory, float64(bytes>>10)/float64(max(actors, 1)))
+	return err
 }
 
 // killLeader kills the leader while the last replica set starts, so that agents must report their
