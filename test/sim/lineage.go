@@ -29,10 +29,16 @@ func (w *World) planLineage() {
 	}
 	server, other := w.hosts[0], w.hosts[1]
 	mode := pick(w, []sup.OnDisconnect{sup.DisconnectStop, sup.DisconnectKeep})
-	startOn := func(h *host) {
+	var startOn func(*host)
+	startOn = func(h *host) {
 		c := sup.ChildSpec{ID: "c", Behavior: behaviorCommand, Selector: sup.OnNode(h.name), OnDisconnect: mode}
 		spec := sup.Spec{Name: "lineage", Children: []sup.ChildSpec{c}}
-		w.operate(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec.WithDefaults()}}, nil)
+		start := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec.WithDefaults()}}
+		newRequest(w.people[0], start, func(r fsm.Result, _ int64) {
+			if r.Problem != nil && r.Problem.Code == sup.CodeNoAvailableNode { // h has not registered yet
+				startOn(h)
+			}
+		}).send()
 	}
 	w.after(2*second, tagClient, func() { startOn(other) })
 	w.after(3*second, tagFault, func() {
