@@ -16,7 +16,8 @@ const selector = "mine"
 // zone is the tag that every host has: half of them are in a, the others in b.
 const zone = "zone"
 
-func (h *host) zone() string { return []string{"a", "b"}[h.i%2] }
+// zone follows from the name, so that replacing a server never leaves a zone without hosts.
+func (h *host) zone() string { return []string{"b", "a"}[h.name[len(h.name)-1]%2] }
 
 // tags returns the tags that the host announces.
 func (h *host) tags() []fsm.Tag {
