@@ -132,7 +132,7 @@ func (d *Driver) read(id uint64, c Conn) {
 		}
 		var sooner, routine bool
 		if f.Renew != nil {
-			sooner, routine = d.renewals.ask(id, f.Renew, d.o.Clock.Now())
+			sooner, routine = d.renewals.ask(id, c.Peer(), f.Renew, d.o.Clock.Now())
 		}
 		if sooner {
 			signal(d.asked)

@@ -129,10 +129,16 @@ func (m *Machine) answerRenewals(rs []renewal) {
 				m.resend(v)
 			}
 		}
-		g := lease.Grant{Session: r.session, Seq: r.seq, TTL: l.TTL, Fence: l.Fence(), H: l.H, Stagger: m.stagger(n)}
-		if v := m.members[s.node]; v != nil && v.connected() && v.stream == s && v.session == r.session && m.renewals.enableFastPath(s.id, v.name, m.wait(), g) {
+		g := m.grantFor(n, r.session, r.seq)
+		if v := m.members[r.node]; v != nil && v.live && !v.down && v.session == r.session && m.renewals.approve(v.name, m.wait(), g) {
 			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})
 	}
+}
+
+// grantFor returns the grant for a renewal under the current settings.
+func (m *Machine) grantFor(n *fsm.Node, session sup.Session, seq uint64) lease.Grant {
+	l := m.st.Lease()
+	return lease.Grant{Session: session, Seq: seq, TTL: l.TTL, Fence: l.Fence(), H: l.H, Stagger: m.stagger(n)}
 }

@@ -233,8 +233,10 @@ func TestF2RenewalFastPath(t *testing.T) {
 		r.Ask(w.stream["n2"], &lease.Renew{Session: w.session["n2"], Seq: seq, Left: 2 * second}, w.now)
 	}
 	w.up("n2")
+	w.down("n2")
+	w.up("n2")
 	ask(100)
-	w.want(len(r.Commit(r.Ride(), w.now)) == 0, "granted before the Machine has granted a lease")
+	w.want(len(r.Commit(r.Ride(), w.now)) == 0, "granted before the Machine has approved the session again")
 	w.ready("n2")
 	early := r.Ride()
 	ask(101)
@@ -255,6 +257,37 @@ func TestF2RenewalFastPath(t *testing.T) {
 	w.step(Tick{})
 	w.want(w.m.members["n2"].down, "nothing was granted for W")
 	w.want(len(r.Commit(riding, w.now)) == 0, "granted after NodeDown is proposed (L4)")
+}
+
+// A new leader's Machine may need seconds to read the Hellos of a large cluster.
+func TestF2FirstGrantDoesNotWaitForMachine(t *testing.T) {
+	for name, tc := range map[string]struct {
+		peer      sup.NodeName
+		meanwhile func(*world)
+		granted   bool
+	}{
+		"without TLS":                {"", func(*world) {}, true},
+		"its own certificate":        {"n2", func(*world) {}, true},
+		"another node's certificate": {"n3", func(*world) {}, false},
+		"declared down (L4)":         {"", func(w *world) { w.advance(w3 + ms) }, false},
+		"a newer generation exists": {"", func(w *world) {
+			w.session["n3"] = sup.Session{Gen: 7, Seq: 1}
+			w.up("n3")
+		}, false},
+	} {
+		w := three(t)
+		r := w.m.renewals
+		w.now += second
+		r.ask(77, tc.peer, &lease.Renew{Session: w.session["n2"], Seq: 5, Left: second}, w.now)
+		riding := r.Ride()
+		tc.meanwhile(w)
+		grants := r.Commit(riding, w.now)
+		w.want((len(grants) == 1) == tc.granted, "%s: grants %+v", name, grants)
+		if tc.granted {
+			w.advance(w3)
+			w.want(w.m.members["n3"].down && !w.m.members["n2"].down, "%s: the grant does not count for L2", name)
+		}
+	}
 }
 
 // A large Hello can take longer than the lease, so the session alone is enough to renew.

@@ -118,6 +118,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	for n := range st.Nodes() {
 		m.know(n)
 	}
+	m.approveLiveSessions()
 	m.shutdown.repeatAt = never
 	m.holdMoves()
 	m.startScheduler()

@@ -9,13 +9,13 @@ import (
 )
 
 // Renewals grants lease renewals concurrently with the Machine, so that a busy machine or a slow
-// Apply cannot delay a lease (F2). The Machine vouches for a session once it has granted it a
-// lease, and withdraws before it proposes to end the session (L4). In between, the commit of any
-// entry proposed after a renewal arrived grants that renewal (L1). Renewals is safe for concurrent
-// use and deterministic.
+// Apply cannot delay a lease (F2). The Machine approves a session when its term begins or when it
+// grants it a lease, and revokes that before it proposes to end the session (L4). In between, the
+// commit of any entry proposed after a renewal arrived grants that renewal (L1). Renewals is safe for
+// concurrent use and deterministic.
 type Renewals struct {
 	mu      sync.Mutex // guards what follows
-	vouched map[uint64]*fastPathSession
+	vouched map[sup.Session]*fastPathSession
 	waiting []renewal
 	due     Instant // when an entry has to go to the log for them, should the Machine have proposed none
 }
@@ -23,32 +23,32 @@ type Renewals struct {
 // fastPathSession is a session that the Machine has approved for fast-path renewals, with the grants made
 // since.
 type fastPathSession struct {
-	node    sup.NodeName
-	session sup.Session
-	wait    int64       // W
-	terms   lease.Grant // template of the session's grants
-	expiry  Instant     // it is not declared dead by time-out up to here (L1)
-	lease   Instant     // until when its agent may hold its lease
-	heard   Instant     // when it asked last
-	seq     uint64      // its newest renewal that was granted
+	node   sup.NodeName
+	wait   int64       // W
+	terms  lease.Grant // template of the session's grants
+	expiry Instant     // it is not declared dead by time-out up to here (L1)
+	lease  Instant     // until when its agent may hold its lease
+	heard  Instant     // when it asked last
+	seq    uint64      // its newest renewal that was granted
 }
 
 // NewRenewals returns the Renewals for one term.
-func NewRenewals() *Renewals { return &Renewals{vouched: map[uint64]*fastPathSession{}} }
+func NewRenewals() *Renewals { return &Renewals{vouched: map[sup.Session]*fastPathSession{}} }
 
 // Ask queues a renewal, which the Machine also receives. It reports whether Due has changed.
 func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (sooner bool) {
-	sooner, _ = r.ask(stream, q, now)
+	sooner, _ = r.ask(stream, "", q, now)
 	return sooner
 }
 
 // ask also reports whether the renewal is routine: it is not urgent, and joins a batch for which the
 // Machine already has a timer. Waking the Machine for each would dominate a large cluster's idle load.
-func (r *Renewals) ask(stream uint64, q *lease.Renew, now Instant) (sooner, routine bool) {
+// An authenticated peer can renew only its own session.
+func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Instant) (sooner, routine bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.vouched[stream]
-	if v == nil || v.session != q.Session {
+	v := r.vouched[q.Session]
+	if v == nil || peer != "" && peer != v.node {
 		return false, false
 	}
 	v.heard = now
@@ -92,8 +92,8 @@ func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	defer r.mu.Unlock()
 	grants = slices.Grow(grants, len(riding))
 	for _, q := range riding {
-		v := r.vouched[q.stream]
-		if v == nil || v.session != q.session {
+		v := r.vouched[q.session]
+		if v == nil {
 			continue // its session may be over (L4)
 		}
 		v.expiry, v.lease, v.seq = max(v.expiry, now+v.wait), max(v.lease, q.at+v.terms.TTL), q.seq
@@ -104,31 +104,41 @@ func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	return grants
 }
 
-// enableFastPath enables fast-path renewals for a session on a stream. It reports whether the renewal that
-// the Machine is about to grant was already granted.
-func (r *Renewals) enableFastPath(stream uint64, n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
+// approve enables fast-path renewals for a session. It reports whether the renewal that terms names
+// was already granted.
+func (r *Renewals) approve(n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.vouched[stream]
-	if v == nil || v.session != terms.Session {
-		v = &fastPathSession{node: n, session: terms.Session}
-		r.vouched[stream] = v
+	v := r.vouched[terms.Session]
+	if v == nil {
+		v = &fastPathSession{node: n}
+		r.vouched[terms.Session] = v
 	}
 	v.wait, v.terms = wait, terms
 	return v.seq >= terms.Seq
 }
 
-// collectGrants returns a stream's fast-path grants. If recall is set, it also disables the fast path.
-func (r *Renewals) collectGrants(stream uint64, recall bool) (v fastPathSession) {
+// collectGrants returns a session's fast-path grants. If recall is set, it also disables the fast path.
+func (r *Renewals) collectGrants(s sup.Session, recall bool) (v fastPathSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.vouched[stream]; now != nil {
+	if now := r.vouched[s]; now != nil {
 		v = *now
 	}
 	if recall {
-		delete(r.vouched, stream)
+		delete(r.vouched, s)
 	}
 	return v
+}
+
+// approveLiveSessions enables the fast path at the start of the term. Every lease is then about to
+// expire, and the Machine has a Hello from every node to read.
+func (m *Machine) approveLiveSessions() {
+	for n := range m.st.Nodes() {
+		if n.Live() {
+			m.renewals.approve(n.Name, m.wait(), m.grantFor(n, n.Session, 0))
+		}
+	}
 }
 
 // catchUp updates a member with its fast-path grants.
@@ -138,12 +148,8 @@ func (m *Machine) catchUp(v *member) { m.granted(v, false) }
 func (m *Machine) recall(v *member) { m.granted(v, true) }
 
 func (m *Machine) granted(v *member, recall bool) {
-	if v.stream == nil {
-		return
-	}
-	if was := m.renewals.collectGrants(v.stream.id, recall); was.session == v.session && !was.session.IsZero() {
-		v.expiry, v.lease, v.heard = max(v.expiry, was.expiry), max(v.lease, was.lease), max(v.heard, was.heard)
-	}
+	was := m.renewals.collectGrants(v.session, recall)
+	v.expiry, v.lease, v.heard = max(v.expiry, was.expiry), max(v.lease, was.lease), max(v.heard, was.heard)
 }
 
 // revokeAllFastPaths takes it back for all members.
