@@ -81,7 +81,7 @@ type Driver struct {
 	entries   chan Propose   // proposed, not yet handed to the log; MaxInFlight have room
 	futures   chan pending   // handed to the log
 	committed chan pending   // the Machine's committed entries, until they are applied
-	applied   chan Committed // read before the input queue, because first grants wait for them
+	applied   chan Committed // read before the input queue, because orders and replies wait for them
 	renewals  *Renewals
 	asked     chan struct{} // signaled when renewals.Due changes
 

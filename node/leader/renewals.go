@@ -14,10 +14,10 @@ import (
 // commit of any entry proposed after a renewal arrived grants that renewal (L1). Renewals is safe for
 // concurrent use and deterministic.
 type Renewals struct {
-	mu      sync.Mutex // guards what follows
-	vouched map[sup.Session]*fastPathSession
-	waiting []renewal
-	due     Instant // when an entry has to go to the log for them, should the Machine have proposed none
+	mu       sync.Mutex // guards what follows
+	approved map[sup.Session]*fastPathSession
+	waiting  []renewal
+	due      Instant // when an entry has to go to the log for them, should the Machine have proposed none
 }
 
 // fastPathSession is a session that the Machine has approved for fast-path renewals, with the grants made
@@ -33,7 +33,7 @@ type fastPathSession struct {
 }
 
 // NewRenewals returns the Renewals for one term.
-func NewRenewals() *Renewals { return &Renewals{vouched: map[sup.Session]*fastPathSession{}} }
+func NewRenewals() *Renewals { return &Renewals{approved: map[sup.Session]*fastPathSession{}} }
 
 // Ask queues a renewal, which the Machine also receives. It reports whether Due has changed.
 func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (sooner bool) {
@@ -47,7 +47,7 @@ func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (sooner bool)
 func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Instant) (sooner, routine bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.vouched[q.Session]
+	v := r.approved[q.Session]
 	if v == nil || peer != "" && peer != v.node {
 		return false, false
 	}
@@ -92,7 +92,7 @@ func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	defer r.mu.Unlock()
 	grants = slices.Grow(grants, len(riding))
 	for _, q := range riding {
-		v := r.vouched[q.session]
+		v := r.approved[q.session]
 		if v == nil {
 			continue // its session may be over (L4)
 		}
@@ -109,10 +109,10 @@ func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 func (r *Renewals) approve(n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.vouched[terms.Session]
+	v := r.approved[terms.Session]
 	if v == nil {
 		v = &fastPathSession{node: n}
-		r.vouched[terms.Session] = v
+		r.approved[terms.Session] = v
 	}
 	v.wait, v.terms = wait, terms
 	return v.seq >= terms.Seq
@@ -122,11 +122,11 @@ func (r *Renewals) approve(n sup.NodeName, wait int64, terms lease.Grant) (grant
 func (r *Renewals) collectGrants(s sup.Session, recall bool) (v fastPathSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.vouched[s]; now != nil {
+	if now := r.approved[s]; now != nil {
 		v = *now
 	}
 	if recall {
-		delete(r.vouched, s)
+		delete(r.approved, s)
 	}
 	return v
 }
@@ -152,7 +152,7 @@ func (m *Machine) granted(v *member, recall bool) {
 	v.expiry, v.lease, v.heard = max(v.expiry, was.expiry), max(v.lease, was.lease), max(v.heard, was.heard)
 }
 
-// revokeAllFastPaths takes it back for all members.
+// revokeAllFastPaths disables the fast path of every member.
 func (m *Machine) revokeAllFastPaths() {
 	for _, v := range m.members { // any order: each by itself
 		m.recall(v)
