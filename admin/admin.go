@@ -105,7 +105,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 		w.Header().Set("Content-Type", "application/openapi+json")
 		w.Write(text)
 	})
-	dashboard(mux)
+	serveDashboard(mux)
 	mux.HandleFunc("GET /healthz", healthz)
 	mux.HandleFunc("GET /readyz", a.readyz)
 	m := newMetrics(o.Server)

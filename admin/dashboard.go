@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/supnode/supnode/page"
+	"github.com/supnode/supnode/internal/dashboard"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -14,10 +14,10 @@ const (
 	dashboardFiles = "GET /ui/{file}"
 )
 
-func dashboard(mux *http.ServeMux) {
-	mux.HandleFunc(dashboardPage, func(w http.ResponseWriter, r *http.Request) { page.Serve(w, r, page.Index) })
+func serveDashboard(mux *http.ServeMux) {
+	mux.HandleFunc(dashboardPage, func(w http.ResponseWriter, r *http.Request) { dashboard.Serve(w, r, dashboard.Index) })
 	mux.HandleFunc(dashboardFiles, func(w http.ResponseWriter, r *http.Request) {
-		if !page.Serve(w, r, r.PathValue("file")) {
+		if !dashboard.Serve(w, r, r.PathValue("file")) {
 			writeProblem(w, &sup.Problem{Code: codeNotFound, Detail: fmt.Sprintf("the dashboard has no file %q", r.PathValue("file"))})
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -63,7 +63,7 @@ func fieldHint(location string) string {
 	case slices.Contains(fieldsIn["supervisor"], name):
 		return "; it is a field of a supervisor"
 	default:
-		if meant = plain.Closest(name, known); meant == "" {
+		if meant = textutil.Closest(name, known); meant == "" {
 			return ""
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -200,7 +200,7 @@ func (g *gate) checkOrigin(r *http.Request) *sup.Problem {
 		return &sup.Problem{Code: sup.CodeForbidden, Detail: err.Error()}
 	}
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	if !ok || !plain.IsLoopback(local.String()) && !fromBrowser(r) || ownName(r.Host) {
+	if !ok || !textutil.IsLoopback(local.String()) && !fromBrowser(r) || ownName(r.Host) {
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodeForbidden,

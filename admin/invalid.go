@@ -11,7 +11,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/validation"
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -113,7 +113,7 @@ func suggestValue(text string, known []string) string {
 	if here := string(restarts[strings.ToLower(text)]); slices.Contains(known, here) {
 		return fmt.Sprintf("; the equivalent of %s is %s", text, here)
 	}
-	if like := plain.Closest(text, known); like != "" {
+	if like := textutil.Closest(text, known); like != "" {
 		return fmt.Sprintf("; did you mean %s?", like)
 	}
 	return ""

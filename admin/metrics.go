@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 )
 
 // metrics holds the HTTP request metrics.
@@ -31,8 +31,8 @@ func newMetrics(server *Server) *metrics {
 	}
 	m.registry.MustRegister(m.requests, m.seconds, m.inFlight)
 	for _, c := range server.Certificates() {
-		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: live.Metric, Help: live.MetricHelp,
-			ConstLabels: prometheus.Labels{live.MetricLabel: c.Field}}, func() float64 { return float64(server.Certificates()[0].Until.Unix()) }))
+		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: reload.Metric, Help: reload.MetricHelp,
+			ConstLabels: prometheus.Labels{reload.MetricLabel: c.Field}}, func() float64 { return float64(server.Certificates()[0].Until.Unix()) }))
 	}
 	return m
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -36,7 +36,7 @@ func (a *api) readyz(w http.ResponseWriter, _ *http.Request) {
 	if r.Checks == nil {
 		r.Checks = []node.Check{}
 	}
-	if ending := live.Endings(a.server.Certificates(), time.Now()); len(ending) > 0 {
+	if ending := reload.Endings(a.server.Certificates(), time.Now()); len(ending) > 0 {
 		r.Checks = append(r.Checks, node.Check{Name: "admin_certificate", OK: true, Detail: ending[0]})
 	}
 	status := http.StatusOK

@@ -9,18 +9,18 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 )
 
 // keyPair is the server's reloadable certificate and key; nil means plain HTTP.
 type keyPair struct {
-	files live.Files
+	files reload.Files
 	inUse atomic.Pointer[tls.Certificate]
 }
 
 func openKeyPair(cert, key string, log hclog.Logger) (*keyPair, error) {
 	p := &keyPair{}
-	p.files = live.Files{Name: "admin.tls", Paths: []string{cert, key}, Certificates: p.certificates, Log: log, Read: func() error {
+	p.files = reload.Files{Name: "admin.tls", Paths: []string{cert, key}, Certificates: p.certificates, Log: log, Read: func() error {
 		c, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
 			return fmt.Errorf("load the admin certificate: %w", err)
@@ -51,14 +51,14 @@ func (p *keyPair) watch() (end func()) {
 	}
 }
 
-func (p *keyPair) certificates() []live.Certificate {
+func (p *keyPair) certificates() []reload.Certificate {
 	leaf := p.inUse.Load().Leaf
-	return []live.Certificate{{Field: "admin.tls.cert", Path: p.files.Paths[0], From: leaf.NotBefore, Until: leaf.NotAfter,
+	return []reload.Certificate{{Field: "admin.tls.cert", Path: p.files.Paths[0], From: leaf.NotBefore, Until: leaf.NotAfter,
 		Renew: "replace the file; it is reloaded without a restart"}}
 }
 
 // ReadCertificates loads a certificate and key as Listen does and describes the certificate.
-func ReadCertificates(cert, key string) ([]live.Certificate, error) {
+func ReadCertificates(cert, key string) ([]reload.Certificate, error) {
 	p, err := openKeyPair(cert, key, hclog.NewNullLogger())
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func ReadCertificates(cert, key string) ([]live.Certificate, error) {
 }
 
 // Certificates returns the certificates in use, or nil without TLS.
-func (s *Server) Certificates() []live.Certificate {
+func (s *Server) Certificates() []reload.Certificate {
 	if s == nil || s.pair == nil {
 		return nil
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -228,12 +228,12 @@ func (c *command) readAll(names []string, config string) ([]applied, error) {
 }
 
 // ask sends the apply request, or its dry run.
-func (f *applied) ask(ctx context.Context, cl *client.Client, dryRun bool) error {
+func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) error {
 	query := url.Values{}
 	if dryRun {
 		query.Set("dry_run", "true")
 	}
-	ans, err := cl.Do(ctx, client.Request{
+	ans, err := cl.Do(ctx, httpclient.Request{
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),
 		IfMatch: f.ifMatch,
 	})

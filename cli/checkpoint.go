@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -78,8 +78,8 @@ func (c *command) checkpoints() *cobra.Command {
 }
 
 // printsLine returns a printer that writes one line in table mode and nothing under -o json.
-func (c *command) printsLine(format string, args ...any) func(client.Answer) error {
-	return func(client.Answer) error {
+func (c *command) printsLine(format string, args ...any) func(httpclient.Answer) error {
+	return func(httpclient.Answer) error {
 		if c.output == "table" {
 			fmt.Fprintf(c.Out, format+"\n", args...)
 		}

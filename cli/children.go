@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -52,7 +52,7 @@ func (c *command) children() *cobra.Command {
 		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			op := action((*api.Client).StopChild, childKey(args[0], args[1]))
-			return display(atOnce(cmd.Context(), now), c, op, func(ans client.Answer) error {
+			return display(atOnce(cmd.Context(), now), c, op, func(ans httpclient.Answer) error {
 				undo := "children restart"
 				if ch := new(supervisor.ChildInfo); ans.Into(ch) == nil && ch.Schedule != nil {
 					undo = "schedules resume"
@@ -126,7 +126,7 @@ func (c *command) showChild(ctx context.Context, sup, id string) error {
 	}
 	for i, raw := range replicas {
 		fmt.Fprint(c.Out, when(i > 0, "\n"))
-		if err := c.printChild(client.Answer{Body: raw}); err != nil {
+		if err := c.printChild(httpclient.Answer{Body: raw}); err != nil {
 			return err
 		}
 	}
@@ -159,11 +159,11 @@ func (c *command) ended(ctx context.Context, sup string) []supervisor.ChildInfo 
 }
 
 // endedChild returns the record of a removed child, or of the last replica of a removed set.
-func (c *command) endedChild(ctx context.Context, sup, child string) (ans client.Answer, known bool) {
+func (c *command) endedChild(ctx context.Context, sup, child string) (ans httpclient.Answer, known bool) {
 	for _, ch := range c.ended(ctx, sup) {
 		if string(ch.ID) == child || string(ch.ReplicaOf) == child {
 			body, err := json.Marshal(ch)
-			return client.Answer{Body: body}, err == nil
+			return httpclient.Answer{Body: body}, err == nil
 		}
 	}
 	return ans, false
@@ -207,7 +207,7 @@ func (c *command) printChildren(ctx context.Context, filter api.ChildFilter) err
 	})
 }
 
-func (c *command) printChild(ans client.Answer) error {
+func (c *command) printChild(ans httpclient.Answer) error {
 	var ch supervisor.ChildInfo
 	if err := ans.Into(&ch); err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -18,7 +18,7 @@ func (c *command) clusterGroup() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show", Short: "Show the cluster's ID, version and settings", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}}, func(ans httpclient.Answer) error {
 				var i supervisor.ClusterInfo
 				if err := ans.Into(&i); err != nil {
 					return err
@@ -43,7 +43,7 @@ func (c *command) clusterGroup() *cobra.Command {
 			"longer join. This cannot be undone.",
 		Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}, func(ans httpclient.Answer) error {
 				var i supervisor.ClusterInfo
 				if err := ans.Into(&i); err != nil {
 					return err
@@ -84,7 +84,7 @@ func (c *command) clusterSet() *cobra.Command {
 			if dry {
 				query.Set("dry_run", "true")
 			}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPatch, Path: []string{"v1", "cluster"}, Query: query, Body: body}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodPatch, Path: []string{"v1", "cluster"}, Query: query, Body: body}, func(ans httpclient.Answer) error {
 				var l struct {
 					Changes []struct{ Name, From, To string }
 				}

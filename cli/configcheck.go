@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -26,7 +26,7 @@ func (c *command) configGroup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, w := range slices.Concat(cfg.Warnings, live.Endings(inUse, time.Now()), nodeUserWarnings(args[0], cfg)) {
+			for _, w := range slices.Concat(cfg.Warnings, reload.Endings(inUse, time.Now()), nodeUserWarnings(args[0], cfg)) {
 				fmt.Fprintf(c.Err, "%s: warning: %s\n", args[0], w)
 			}
 			_, err = fmt.Fprintf(c.Out, "%s is valid: %s\n", args[0], describe(cfg))
@@ -37,7 +37,7 @@ func (c *command) configGroup() *cobra.Command {
 }
 
 // certificates loads the node's certificates, failing as its start would.
-func certificates(cfg *config.Config) (all []live.Certificate, err error) {
+func certificates(cfg *config.Config) (all []reload.Certificate, err error) {
 	if f := cfg.Node.RPC.TLS; f != nil {
 		if all, err = rpc.ReadCertificates(rpc.TLSFiles(*f), cfg.Node.Name); err != nil {
 			return nil, err

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -52,7 +52,7 @@ func (c *command) events() *cobra.Command {
 }
 
 // printEvents prints all events after since. Under -o json, each event is one line.
-func (c *command) printEvents(ctx context.Context, cl *client.Client, since uint64) error {
+func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since uint64) error {
 	lines := eventline.New(c.Out)
 	for {
 		var page eventPage
@@ -107,7 +107,7 @@ func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64
 // passGap handles an event ID beyond the cluster's newest, as after a restore: it prints a notice
 // and moves since to the oldest retained event.
 func (c *command) passGap(err error, since *uint64) bool {
-	gap := (*client.Problem)(nil)
+	gap := (*httpclient.Problem)(nil)
 	if !errors.As(err, &gap) || gap.Code != string(supervisor.CodeEventsCompacted) || gap.Bound == 0 || *since < gap.Bound {
 		return false
 	}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -47,7 +47,7 @@ func exitStatus(err error) int {
 
 // printError prints err. For an API error it adds each invalid field and each node's reason.
 func printError(w io.Writer, err error) {
-	var p *client.Problem
+	var p *httpclient.Problem
 	if !errors.As(err, &p) {
 		text := err.Error()
 		if own := (*supervisor.Problem)(nil); errors.As(err, &own) && own.Detail != "" { // local validation: omit the error code

@@ -17,12 +17,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/tunnel"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/tunnel"
 )
 
 // forwardRetry is the pause before a failed connection attempt is repeated.
@@ -84,7 +84,7 @@ func listenAt(text string) (string, error) {
 // forwarder forwards connections to one target through one node at a time.
 type forwarder struct {
 	c       *command
-	cluster *client.Client
+	cluster *httpclient.Client
 	carrier *mux.Client[struct{}]
 	target  string
 	path    []string // of the child or global name
@@ -160,7 +160,7 @@ func (f *forwarder) checkTarget(ctx context.Context) error {
 		return usagef("%s is a supervisor: specify one of its children; see supnode ps %[1]s", path)
 	case err == nil && child.ID != "" && child.Port == 0 && f.port == "":
 		return usagef("%s has no port in its spec: use %[1]s:PORT", f.target)
-	case problemCode(err) != "" && !client.Passing(err):
+	case problemCode(err) != "" && !httpclient.Passing(err):
 		return err
 	}
 	return nil
@@ -223,7 +223,7 @@ func (f *forwarder) connect(ctx context.Context, deadline time.Time) (mux.Upstre
 
 func (f *forwarder) dial(ctx context.Context) (mux.Upstream, error) {
 	stream, err := f.carrier.Open(ctx, struct{}{})
-	if p, ok := errors.AsType[*client.Problem](err); !ok || p.Code != "invalid_spec" && p.Code != "older_nodes" {
+	if p, ok := errors.AsType[*httpclient.Problem](err); !ok || p.Code != "invalid_spec" && p.Code != "older_nodes" {
 		return func(ctx context.Context, conn net.Conn) { mux.Pipe(ctx, conn, stream) }, err
 	}
 	// An older node needs one tunnel per connection.
@@ -240,7 +240,7 @@ func (f *forwarder) upgrade(ctx context.Context, protocol string) (io.ReadWriteC
 		query.Set("port", f.port)
 	}
 	path := slices.Concat(f.path, []string{"connect"})
-	return f.cluster.Connect(ctx, client.Request{Method: http.MethodPost, Path: path, Query: query, Light: true}, protocol)
+	return f.cluster.Connect(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Query: query, Light: true}, protocol)
 }
 
 // switchNode sends new connections through the next address, if there is one.
@@ -268,7 +268,7 @@ func (f *forwarder) oncePerSecond(last *time.Time) bool {
 
 // problemCode returns the code with which a node refused a request or a connection, if it did.
 func problemCode(err error) supervisor.Code {
-	if p, ok := errors.AsType[*client.Problem](err); ok {
+	if p, ok := errors.AsType[*httpclient.Problem](err); ok {
 		return supervisor.Code(p.Code)
 	}
 	if r, ok := errors.AsType[*mux.Refusal](err); ok {

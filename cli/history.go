@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
-	"github.com/supnode/supnode/cli/yamlfile"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -43,11 +43,11 @@ func (c *command) historyCommands() []*cobra.Command {
 	return all
 }
 
-func supRequest(method, name, operation string) client.Request {
-	return client.Request{Method: method, Path: []string{"v1", "supervisors", name, operation}}
+func supRequest(method, name, operation string) httpclient.Request {
+	return httpclient.Request{Method: method, Path: []string{"v1", "supervisors", name, operation}}
 }
 
-func (c *command) printRevisions(ans client.Answer) error {
+func (c *command) printRevisions(ans httpclient.Answer) error {
 	var list struct{ Revisions []supervisor.Revision }
 	if err := ans.Into(&list); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (c *command) supExport() *cobra.Command {
 			if cmd.Flags().Changed("revision") {
 				r.Query.Set("revision", fmt.Sprint(revision))
 			}
-			return c.show(cmd.Context(), r, func(ans client.Answer) error {
+			return c.show(cmd.Context(), r, func(ans httpclient.Answer) error {
 				text, err := yamlfile.FromJSON(ans.Body)
 				if err == nil {
 					_, err = fmt.Fprintf(c.Out, "# etag: %s\n%s", strings.Trim(ans.Header.Get("ETag"), `"`), text)
@@ -122,7 +122,7 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			c.warn(&result[0], nil)
-			err = c.printAnswer(ans, func(client.Answer) error { return c.printChanges(result, dryRun) })
+			err = c.printAnswer(ans, func(httpclient.Answer) error { return c.printChanges(result, dryRun) })
 			if !dryRun && c.output == "table" {
 				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
 			}

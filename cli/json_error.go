@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"github.com/spf13/pflag"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -26,7 +26,7 @@ func wantsJSON(args []string) bool {
 // get the code "usage", "invalid_file" or "failed".
 func printJSONError(w io.Writer, err error) {
 	out := map[string]any{"code": "failed", "detail": err.Error()}
-	var remote *client.Problem
+	var remote *httpclient.Problem
 	var local *supervisor.Problem
 	var file yamlfile.Errors
 	var refused refusedFile

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/internal/httpclient"
 )
 
 // The default and maximum of --lines.
@@ -19,7 +19,7 @@ const (
 )
 
 func (c *command) logs() *cobra.Command {
-	q, raw, since := client.LogQuery{}, false, ""
+	q, raw, since := httpclient.LogQuery{}, false, ""
 	cmd := &cobra.Command{
 		Use: "logs SUP CHILD", Short: "Print a command's stdout and stderr", Args: takes("SUP", "CHILD"),
 		Long: "Print the last lines of a command's stdout and stderr, from whichever node holds them. With\n" +
@@ -69,12 +69,12 @@ func (c *command) logs() *cobra.Command {
 }
 
 // printLog prints a log. When following, it reconnects if the stream breaks.
-func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQuery, emit func(client.LogRecord) error) error {
+func (c *command) printLog(ctx context.Context, cl *httpclient.Client, q httpclient.LogQuery, emit func(httpclient.LogRecord) error) error {
 	troubled, begun := false, false
 	filter := sinceFilter{from: c.logsSince, keepStamps: q.Timestamps}
 	q.Timestamps = q.Timestamps || !c.logsSince.IsZero()
 	for {
-		err := cl.Logs(ctx, &q, func(rec client.LogRecord) error {
+		err := cl.Logs(ctx, &q, func(rec httpclient.LogRecord) error {
 			troubled, begun = false, true
 			if !c.logsSince.IsZero() && len(rec.Data) > 0 {
 				if rec.Data = filter.apply(rec.Data); len(rec.Data) == 0 {
@@ -88,7 +88,7 @@ func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQ
 			return nil
 		case ctx.Err() != nil && q.Follow:
 			return nil // an interrupt is the normal way to stop
-		case !q.Follow || !begun && q.After == "" || !client.Passing(err):
+		case !q.Follow || !begun && q.After == "" || !httpclient.Passing(err):
 			return err
 		case !troubled:
 			fmt.Fprintf(c.Err, "supnode: %s; retrying\n", err)
@@ -98,7 +98,7 @@ func (c *command) printLog(ctx context.Context, cl *client.Client, q client.LogQ
 	}
 }
 
-func (c *command) printRecord(rec client.LogRecord) error {
+func (c *command) printRecord(rec httpclient.LogRecord) error {
 	if c.output == "json" {
 		line, err := json.Marshal(rec)
 		if err != nil {

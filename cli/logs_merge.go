@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -24,7 +24,7 @@ const (
 
 // printLogs prints the log of a command, or the logs of a replica set or tree. An empty q.Child
 // selects the whole supervisor.
-func (c *command) printLogs(ctx context.Context, cl *client.Client, q client.LogQuery) error {
+func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpclient.LogQuery) error {
 	if q.Child != "" {
 		var ch supervisor.ChildInfo
 		err := cl.Get(ctx, &ch, url.Values{"consistency": {"stale"}}, childPath(q.Supervisor, q.Child)...)
@@ -63,8 +63,8 @@ func (c *command) printLogs(ctx context.Context, cl *client.Client, q client.Log
 // the supervisor.
 type logMerger struct {
 	*command
-	client *client.Client
-	query  client.LogQuery
+	client *httpclient.Client
+	query  httpclient.LogQuery
 	mu     sync.Mutex // serializes output
 }
 
@@ -117,7 +117,7 @@ func (m *logMerger) follow(ctx context.Context, commands []supervisor.Key) error
 			}
 		}
 		wait(streams, rescanEvery)
-		if now, err := m.commands(streams, m.query.Supervisor, false); err == nil || !client.Passing(err) {
+		if now, err := m.commands(streams, m.query.Supervisor, false); err == nil || !httpclient.Passing(err) {
 			commands = now
 		}
 	}
@@ -130,13 +130,13 @@ func (m *logMerger) follow(ctx context.Context, commands []supervisor.Key) error
 func (m *logMerger) print(ctx context.Context, k supervisor.Key) error {
 	id := strings.TrimPrefix(k.String(), m.query.Supervisor+"/")
 	var partial []byte
-	emit := func(rec client.LogRecord) error {
+	emit := func(rec httpclient.LogRecord) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if m.output == "json" {
 			return json.NewEncoder(m.Out).Encode(struct {
 				Child string `json:"child"`
-				client.LogRecord
+				httpclient.LogRecord
 			}{id, rec})
 		}
 		text := append(partial, rec.Data...)
@@ -155,7 +155,7 @@ func (m *logMerger) print(ctx context.Context, k supervisor.Key) error {
 	q.Supervisor, q.Child = string(k.Supervisor), string(k.Child)
 	err := m.printLog(ctx, m.client, q, emit)
 	if len(partial) > 0 {
-		err = errors.Join(err, emit(client.LogRecord{Data: []byte("\n")}))
+		err = errors.Join(err, emit(httpclient.LogRecord{Data: []byte("\n")}))
 	}
 	return err
 }

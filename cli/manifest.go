@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/cli/client"
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // manifest is a supervisor spec with its source file, so that errors can cite line and column.
@@ -108,7 +108,7 @@ func (m manifest) in(location string) string {
 
 // place adds file positions to a validation error.
 func (m manifest) place(err error) error {
-	var p *client.Problem
+	var p *httpclient.Problem
 	if !errors.As(err, &p) || p.Code != "invalid_spec" || len(p.Errors) == 0 {
 		return err
 	}
@@ -132,7 +132,7 @@ func (m manifest) place(err error) error {
 
 // refusedFile is a validation error from the cluster, with file positions.
 type refusedFile struct {
-	problem *client.Problem
+	problem *httpclient.Problem
 	wrong   yamlfile.Errors
 }
 

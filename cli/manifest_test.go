@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/supnode/supnode/cli/client"
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // Errors from the cluster are printed in line order.
@@ -16,7 +16,7 @@ func TestManifestErrorsAreInFileOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refusal := &client.Problem{Code: "invalid_spec", Errors: []client.Wrong{
+	refusal := &httpclient.Problem{Code: "invalid_spec", Errors: []httpclient.Wrong{
 		{Location: "autoshutdown", Message: `unknown field "autoshutdown"`}, {Location: "children[0].id"}, {Location: "children[1].idd", Message: `unknown field "idd"`}, {Location: "strategy"},
 	}}
 	var refused refusedFile

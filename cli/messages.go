@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 )
 
 // maxMessage is the size in bytes of the largest message value that a node accepts.
@@ -46,7 +46,7 @@ func (c *command) call(to addressee) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.show(cmd.Context(), request, func(ans client.Answer) error {
+			return c.show(cmd.Context(), request, func(ans httpclient.Answer) error {
 				var is struct {
 					Reply json.RawMessage `json:"reply"`
 				}
@@ -71,7 +71,7 @@ func (c *command) cast(to addressee) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.show(cmd.Context(), request, func(client.Answer) error {
+			return c.show(cmd.Context(), request, func(httpclient.Answer) error {
 				if c.output == "table" {
 					n := len(to.words)
 					fmt.Fprintf(c.Out, "%s is queued for %s\n", args[n], strings.Join(args[:n], "/"))
@@ -92,8 +92,8 @@ func (to addressee) takesMessage(cmd *cobra.Command, args []string) error {
 }
 
 // message builds the request that sends a message.
-func (c *command) message(to addressee, kind string, args []string, body map[string]any) (client.Request, error) {
-	request := client.Request{Method: http.MethodPost, Path: append(to.path(args), kind), Light: true}
+func (c *command) message(to addressee, kind string, args []string, body map[string]any) (httpclient.Request, error) {
+	request := httpclient.Request{Method: http.MethodPost, Path: append(to.path(args), kind), Light: true}
 	args = args[len(to.words):]
 	body["type"] = args[0]
 	if len(args) > 1 {

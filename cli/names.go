@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -55,7 +55,7 @@ func (c *command) printNames(names []supervisor.NameInfo) error {
 	return table(c.Out, rows)
 }
 
-func (c *command) printName(ans client.Answer) error {
+func (c *command) printName(ans httpclient.Answer) error {
 	var n supervisor.NameInfo
 	if err := ans.Into(&n); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -21,7 +21,7 @@ func (c *command) nodes() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List nodes", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return display(cmd.Context(), c, (*api.Client).Nodes, func(ans client.Answer) error {
+			return display(cmd.Context(), c, (*api.Client).Nodes, func(ans httpclient.Answer) error {
 				var l struct{ Nodes []supervisor.NodeInfo }
 				if err := ans.Into(&l); err != nil {
 					return err
@@ -37,7 +37,7 @@ func (c *command) nodes() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show NODE", Short: "Show a node's status", Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return display(cmd.Context(), c, with((*api.Client).Node, supervisor.NodeName(args[0])), func(ans client.Answer) error {
+			return display(cmd.Context(), c, with((*api.Client).Node, supervisor.NodeName(args[0])), func(ans httpclient.Answer) error {
 				var n supervisor.NodeInfo
 				if err := ans.Into(&n); err != nil {
 					return err
@@ -57,7 +57,7 @@ func (c *command) nodes() *cobra.Command {
 			})
 		},
 	}
-	drain := c.changeNode((*api.Client).StartDrain, "drain", "Move children off a node and stop placing new ones on it", func(ans client.Answer) error {
+	drain := c.changeNode((*api.Client).StartDrain, "drain", "Move children off a node and stop placing new ones on it", func(ans httpclient.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (c *command) nodes() *cobra.Command {
 		return nil
 	})
 	c.waitsForDrain(drain)
-	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again", func(ans client.Answer) error {
+	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again", func(ans httpclient.Answer) error {
 		var n supervisor.NodeInfo
 		if err := ans.Into(&n); err != nil {
 			return err
@@ -86,7 +86,7 @@ func (c *command) nodes() *cobra.Command {
 			if revoke {
 				query.Set("revoke", "true")
 			}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query}, func(client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query}, func(httpclient.Answer) error {
 				switch {
 				case c.output == "table" && revoke:
 					fmt.Fprintf(c.Out, "%s removed and its certificate revoked\n", args[0])
@@ -105,7 +105,7 @@ func (c *command) nodes() *cobra.Command {
 
 // changeNode returns a command that calls method for one node.
 func (c *command) changeNode(
-	method func(*api.Client, context.Context, supervisor.NodeName) error, verb, short string, print func(client.Answer) error,
+	method func(*api.Client, context.Context, supervisor.NodeName) error, verb, short string, print func(httpclient.Answer) error,
 ) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " NODE", Short: short, Args: takes("NODE"),
@@ -131,7 +131,7 @@ func (c *command) rebalance() *cobra.Command {
 			if cmd.Flags().Changed("max") {
 				query.Set("max", fmt.Sprint(limit))
 			}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}, Query: query}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}, Query: query}, func(ans httpclient.Answer) error {
 				var l struct{ Moves []supervisor.Move }
 				if err := ans.Into(&l); err != nil {
 					return err

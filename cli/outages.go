@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -22,7 +22,7 @@ func (c *command) releaseNode() *cobra.Command {
 			"those commands run twice until the node reconnects.",
 		Args: takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			release := client.Request{Method: http.MethodPost, Path: []string{"v1", "nodes", args[0], "release"}}
+			release := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "nodes", args[0], "release"}}
 			return c.show(cmd.Context(), release, c.printsLine("%s released", args[0]))
 		},
 	}
@@ -43,7 +43,7 @@ func (c *command) clusterShutdown() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = cl.Do(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "shutdown"}})
+			_, err = cl.Do(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "shutdown"}})
 			if err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (c *command) awaitShutdown(ctx context.Context) error {
 			return fmt.Errorf("all reachable children have stopped, but commands with on_disconnect: keep may still be "+
 				"running on %s; stop supnode there", nodeList(unreachable))
 		case len(leaving) == 0:
-			return c.printAnswer(r.pages[0], func(client.Answer) error {
+			return c.printAnswer(r.pages[0], func(httpclient.Answer) error {
 				_, err := fmt.Fprintln(c.Out, "all children have stopped; you can now stop the hosts in any order")
 				return err
 			})
@@ -94,7 +94,7 @@ func (c *command) awaitShutdown(ctx context.Context) error {
 }
 
 // warnOfOrphans tells the user if a copy of a stopped child may still be running.
-func (c *command) warnOfOrphans(ans client.Answer) {
+func (c *command) warnOfOrphans(ans httpclient.Answer) {
 	if nodes := ans.Header.Get("Supnode-Orphans"); nodes != "" {
 		fmt.Fprintf(c.Err, "supnode: warning: a copy may still be running on %s; it stops when the node reconnects\n", nodes)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/store"
@@ -21,7 +21,7 @@ func (c *command) raft() *cobra.Command {
 	peers := &cobra.Command{
 		Use: "peers", Short: "List the servers as seen by the queried node", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans httpclient.Answer) error {
 				return c.printPeers(cmd, ans)
 			})
 		},
@@ -34,7 +34,7 @@ func (c *command) raft() *cobra.Command {
 			if len(args) == 1 {
 				query.Set("to", args[0])
 			}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"}, Query: query}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"}, Query: query}, func(ans httpclient.Answer) error {
 				var now struct{ Leader string }
 				if err := ans.Into(&now); err != nil {
 					return err
@@ -49,7 +49,7 @@ func (c *command) raft() *cobra.Command {
 }
 
 // printPeers prints one node's view. Node statuses are optional, as there may be no quorum.
-func (c *command) printPeers(cmd *cobra.Command, ans client.Answer) error {
+func (c *command) printPeers(cmd *cobra.Command, ans httpclient.Answer) error {
 	var s node.Status
 	if err := ans.Into(&s); err != nil {
 		return err

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/plain"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -119,5 +119,5 @@ func nodeList(all []supervisor.NodeName) string {
 	for _, n := range all {
 		s = append(s, string(n))
 	}
-	return plain.List(s)
+	return textutil.List(s)
 }

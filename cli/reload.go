@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 )
 
 // hangupGrace is how long the terminal may outlast a SIGHUP: an exiting shell signals its jobs
@@ -41,7 +41,7 @@ func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan
 	var tasks sync.WaitGroup
 	tasks.Go(func() { r.run(ctx, attached) })
 	if path := cfg.Admin.TokensFile; path != "" {
-		f := &live.Files{Name: "admin.tokens_file", Paths: []string{path}, Log: log, Read: func() error {
+		f := &reload.Files{Name: "admin.tokens_file", Paths: []string{path}, Log: log, Read: func() error {
 			list, warnings, err := config.LoadTokens(path)
 			if err != nil {
 				return err

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -103,7 +103,7 @@ func isDown(ch supervisor.ChildInfo) bool {
 // forEachChild calls a method for several children and returns the responses as one list.
 func (c *command) forEachChild(
 	ctx context.Context, children []supervisor.ChildInfo, method func(*api.Client, context.Context, supervisor.Key) error,
-) (client.Answer, error) {
+) (httpclient.Answer, error) {
 	bodies, errs := make([]json.RawMessage, len(children)), make([]error, len(children))
 	slots := make(chan struct{}, maxConcurrent)
 	var wg sync.WaitGroup
@@ -119,5 +119,5 @@ func (c *command) forEachChild(
 	}
 	wg.Wait()
 	body, err := json.Marshal(map[string]any{"children": bodies})
-	return client.Answer{Body: body}, errors.Join(append(errs, err)...)
+	return httpclient.Answer{Body: body}, errors.Join(append(errs, err)...)
 }

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -40,13 +40,13 @@ func fetch[T any](ctx context.Context, c *command, op operation[T]) (value T, er
 // result is the outcome of an operation whose requests succeeded.
 type result[T any] struct {
 	value     T
-	decodeErr error           // why value is invalid; -o json does not need it
-	pages     []client.Answer // at least one
+	decodeErr error               // why value is invalid; -o json does not need it
+	pages     []httpclient.Answer // at least one
 }
 
 // send performs op and records its responses.
 func send[T any](ctx context.Context, c *command, op operation[T]) (r result[T], err error) {
-	ctx = api.WithResponseHook(ctx, func(ans client.Answer, failed error) {
+	ctx = api.WithResponseHook(ctx, func(ans httpclient.Answer, failed error) {
 		if err = failed; err == nil {
 			r.pages = append(r.pages, ans)
 		}
@@ -67,7 +67,7 @@ func (r result[T]) items(field string) ([]json.RawMessage, error) {
 		if err := ans.Into(&page); err != nil {
 			return nil, err
 		}
-		if err := (client.Answer{Body: page[field]}).Into(&items); err != nil {
+		if err := (httpclient.Answer{Body: page[field]}).Into(&items); err != nil {
 			return nil, err
 		}
 		all = append(all, items...)
@@ -76,7 +76,7 @@ func (r result[T]) items(field string) ([]json.RawMessage, error) {
 }
 
 // display performs op and prints the response: verbatim under -o json, otherwise with print.
-func display[T any](ctx context.Context, c *command, op operation[T], print func(client.Answer) error) error {
+func display[T any](ctx context.Context, c *command, op operation[T], print func(httpclient.Answer) error) error {
 	r, err := send(ctx, c, op)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (c *command) printJSONList(field string, items []json.RawMessage) error {
 
 // show is like display for a request that has no typed method. That includes manifests, which are
 // sent as written so that the node validates them and errors map back to lines.
-func (c *command) show(ctx context.Context, r client.Request, print func(client.Answer) error) error {
+func (c *command) show(ctx context.Context, r httpclient.Request, print func(httpclient.Answer) error) error {
 	cl, err := c.cluster()
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (c *command) show(ctx context.Context, r client.Request, print func(client.
 	return c.printAnswer(ans, print)
 }
 
-func (c *command) printAnswer(ans client.Answer, print func(client.Answer) error) error {
+func (c *command) printAnswer(ans httpclient.Answer, print func(httpclient.Answer) error) error {
 	if c.output == "json" && len(ans.Body) > 0 {
 		return writeIndented(c.Out, ans.Body)
 	}
@@ -140,6 +140,6 @@ func (c *command) printAnswer(ans client.Answer, print func(client.Answer) error
 
 // failedWith reports whether err is an API error with one of the codes.
 func failedWith(err error, codes ...supervisor.Code) bool {
-	p, ok := errors.AsType[*client.Problem](err)
+	p, ok := errors.AsType[*httpclient.Problem](err)
 	return ok && slices.Contains(codes, supervisor.Code(p.Code))
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -45,5 +45,5 @@ func (c *command) restartFromClient(ctx context.Context, sup string, watch time.
 			return fmt.Errorf("%w%s", err, when(left > 0, fmt.Sprintf("\n%d remaining children of %s were not restarted", left, sup)))
 		}
 	}
-	return c.printsLine("%s: %d restarted", sup, len(children))(client.Answer{})
+	return c.printsLine("%s: %d restarted", sup, len(children))(httpclient.Answer{})
 }

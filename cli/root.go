@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 )
 
 // DefaultAddr is the address used when neither --addr nor SUPNODE_ADDR is set.
-const DefaultAddr = client.DefaultAddr
+const DefaultAddr = httpclient.DefaultAddr
 
 // IO holds a command's standard streams.
 type IO struct {
@@ -114,7 +114,7 @@ func (c *command) addOutputFlag(cmd *cobra.Command) {
 }
 
 // cluster returns the transport of connect, for requests that have no typed method.
-func (c *command) cluster() (*client.Client, error) {
+func (c *command) cluster() (*httpclient.Client, error) {
 	cl, err := c.connect()
 	if err != nil {
 		return nil, err

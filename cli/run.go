@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -106,7 +106,7 @@ func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []by
 	if err != nil {
 		return err
 	}
-	ans, err := cl.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
+	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []by
 	if err != nil {
 		return fmt.Errorf("%s was started, but its status could not be read: %w", name, err)
 	}
-	return c.printAnswer(ans, func(ans client.Answer) error {
+	return c.printAnswer(ans, func(ans httpclient.Answer) error {
 		var ch supervisor.ChildInfo
 		if err := ans.Into(&ch); err != nil {
 			return err

@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"syscall"
 
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -27,7 +27,7 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if err != nil {
 		return err
 	}
-	ans, err := cl.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
+	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
 	if err == nil {
 		err = c.printWarnings(ans)
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -79,7 +79,7 @@ func (c *command) printSchedules(all []supervisor.ScheduleInfo) error {
 	return table(c.Out, rows)
 }
 
-func (c *command) printRuns(ans client.Answer) error {
+func (c *command) printRuns(ans httpclient.Answer) error {
 	var s supervisor.ScheduleInfo
 	if err := ans.Into(&s); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (c *command) runScheduled(ctx context.Context, f *childFlags, name string, 
 	if err != nil {
 		return err
 	}
-	return c.show(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: body}, func(ans client.Answer) error {
+	return c.show(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: body}, func(ans httpclient.Answer) error {
 		if err := c.printWarnings(ans); err != nil {
 			return err
 		}

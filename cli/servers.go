@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -14,7 +14,7 @@ func (c *command) servers() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List servers and their health", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}}, func(ans httpclient.Answer) error {
 				var l struct{ Servers []supervisor.ServerInfo }
 				if err := ans.Into(&l); err != nil {
 					return err
@@ -32,7 +32,7 @@ func (c *command) servers() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.joins(cmd, client.Request{Method: http.MethodPost, Path: []string{"v1", "servers"}, Body: body}, "%s is a server\n")
+			return c.joins(cmd, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "servers"}, Body: body}, "%s is a server\n")
 		},
 	}
 	replace := &cobra.Command{
@@ -40,7 +40,7 @@ func (c *command) servers() *cobra.Command {
 		Long: "Replace a server that was reinstalled or lost its data_dir. Start it with an empty data_dir\n" +
 			"first. It joins with a new Raft identity, and the previous identity is removed.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.joins(cmd, client.Request{Method: http.MethodPost, Path: []string{"v1", "servers", args[0], "replace"}}, "server %s replaced\n")
+			return c.joins(cmd, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "servers", args[0], "replace"}}, "server %s replaced\n")
 		},
 	}
 	remove := &cobra.Command{
@@ -48,7 +48,7 @@ func (c *command) servers() *cobra.Command {
 		Long: "Demote a server to an agent. Its children keep running. The request is rejected if the\n" +
 			"remaining servers would not have quorum.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodDelete, Path: []string{"v1", "servers", args[0]}}, func(client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "servers", args[0]}}, func(httpclient.Answer) error {
 				if c.output == "table" {
 					fmt.Fprintf(c.Out, "%s is no longer a server; stop it or keep it as an agent\n", args[0])
 				}
@@ -62,9 +62,9 @@ func (c *command) servers() *cobra.Command {
 
 // joins requests a promotion. One that is still in progress exits with status 1, so that scripts
 // do not mistake it for complete.
-func (c *command) joins(cmd *cobra.Command, r client.Request, done string) error {
+func (c *command) joins(cmd *cobra.Command, r httpclient.Request, done string) error {
 	var is supervisor.ServerInfo
-	err := c.show(cmd.Context(), r, func(ans client.Answer) error {
+	err := c.show(cmd.Context(), r, func(ans httpclient.Answer) error {
 		if err := ans.Into(&is); err != nil || is.Role == "joining" {
 			return err
 		}

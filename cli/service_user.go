@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/trust"
+	"github.com/supnode/supnode/internal/fileperm"
 )
 
 // Directories of the packaged install.
@@ -24,7 +24,7 @@ const (
 // shareWithService lets the packaged service read files that root created in its config directory,
 // and enter the directories that lead to them. Files elsewhere are left alone.
 func shareWithService(paths ...string) error {
-	gid, found := trust.ServiceGroup()
+	gid, found := fileperm.ServiceGroup()
 	if !found || os.Geteuid() != 0 {
 		return nil
 	}
@@ -57,7 +57,7 @@ func nodeUser(dataDir string) (*user.User, error) {
 	case err == nil:
 		return user.LookupId(fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid))
 	case dataDir == serviceDataDir: // systemd creates it at the first start
-		return user.Lookup(trust.ServiceAccount)
+		return user.Lookup(fileperm.ServiceAccount)
 	}
 	return nil, err
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -32,7 +32,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 }
 
 // eventCursor converts a --since value, an event ID or a time, to the ID after which to start.
-func eventCursor(ctx context.Context, cl *client.Client, since string) (uint64, error) {
+func eventCursor(ctx context.Context, cl *httpclient.Client, since string) (uint64, error) {
 	if id, err := strconv.ParseUint(since, 10, 64); err == nil {
 		return id, nil
 	}
@@ -48,7 +48,7 @@ func eventCursor(ctx context.Context, cl *client.Client, since string) (uint64, 
 			LastID uint64 `json:"last_id"`
 		}
 		err := cl.Get(ctx, &page, url.Values{"since": {strconv.FormatUint(probe, 10)}, "limit": {"1"}}, "v1", "events")
-		var p *client.Problem
+		var p *httpclient.Problem
 		switch {
 		case errors.As(err, &p) && p.Code == string(supervisor.CodeEventsCompacted) && p.Bound > probe+1:
 			low = p.Bound - 1

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 )
 
 func TestSinceFilter(t *testing.T) {
@@ -37,7 +37,7 @@ func TestEventCursorSearchesByTime(t *testing.T) {
 		fmt.Fprintf(w, `{"events": [{"id": %d, "time": %q}], "last_id": %d}`, id, at(id), last)
 	}))
 	defer s.Close()
-	cl, err := client.New([]string{s.URL}, "")
+	cl, err := httpclient.New([]string{s.URL}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

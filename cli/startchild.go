@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -50,7 +50,7 @@ func (c *command) startChild() *cobra.Command {
 			if wait != "" {
 				query.Set("wait", wait)
 			}
-			request := client.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", args[0], "children"}, Query: query}
+			request := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", args[0], "children"}, Query: query}
 			if cmd.Flags().Changed("args") {
 				body, err := argsAlone(cmd, args, list)
 				if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node"
 )
 
@@ -15,7 +15,7 @@ func (c *command) status() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the health of the cluster and its workloads", Args: takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans client.Answer) error {
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans httpclient.Answer) error {
 				return c.printStatus(cmd.Context(), ans)
 			})
 		},
@@ -24,7 +24,7 @@ func (c *command) status() *cobra.Command {
 	return cmd
 }
 
-func (c *command) printStatus(ctx context.Context, ans client.Answer) error {
+func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error {
 	var s node.Status
 	if err := ans.Into(&s); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -25,7 +25,7 @@ func (c *command) sup() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show SUP", Short: "Show a supervisor's status and settings", Args: takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return display(cmd.Context(), c, with((*api.Client).Supervisor, supervisor.Name(args[0])), func(ans client.Answer) error {
+			return display(cmd.Context(), c, with((*api.Client).Supervisor, supervisor.Name(args[0])), func(ans httpclient.Answer) error {
 				return c.describeSupervisor(ans, c.whyStopped(cmd.Context(), ans))
 			})
 		},
@@ -42,7 +42,7 @@ func (c *command) sup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = m.place(c.show(cmd.Context(), client.Request{
+			err = m.place(c.show(cmd.Context(), httpclient.Request{
 				Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: m.body(),
 			}, c.printStarted))
 			if err != nil {
@@ -86,14 +86,14 @@ func (c *command) printSupervisors(all []supervisor.Info) error {
 }
 
 // printStarted prints a new supervisor, with manifest warnings on stderr.
-func (c *command) printStarted(ans client.Answer) error {
+func (c *command) printStarted(ans httpclient.Answer) error {
 	if err := c.printWarnings(ans); err != nil {
 		return err
 	}
 	return c.printSupervisor(ans)
 }
 
-func (c *command) printWarnings(started client.Answer) error {
+func (c *command) printWarnings(started httpclient.Answer) error {
 	var s supervisor.Info
 	if err := started.Into(&s); err != nil {
 		return err
@@ -104,13 +104,13 @@ func (c *command) printWarnings(started client.Answer) error {
 	return nil
 }
 
-func (c *command) printSupervisor(ans client.Answer) error { return c.describeSupervisor(ans, "") }
+func (c *command) printSupervisor(ans httpclient.Answer) error { return c.describeSupervisor(ans, "") }
 
 // maxFailed bounds the failures that whyStopped lists.
 const maxFailed = 5
 
 // whyStopped lists the failures, newest first, that exceeded a supervisor's restart intensity.
-func (c *command) whyStopped(ctx context.Context, ans client.Answer) string {
+func (c *command) whyStopped(ctx context.Context, ans httpclient.Answer) string {
 	var s supervisor.Info
 	if ans.Into(&s) != nil || s.Status != supervisor.StatusStopped || s.Reason != supervisor.ReasonMaxRestartsExceeded {
 		return ""
@@ -124,7 +124,7 @@ func (c *command) whyStopped(ctx context.Context, ans client.Answer) string {
 	return strings.Join(failed, "\n")
 }
 
-func (c *command) describeSupervisor(ans client.Answer, failed string) error {
+func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error {
 	var s supervisor.Info
 	if err := ans.Into(&s); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -25,7 +25,7 @@ func (c *command) top() *cobra.Command {
 				return usagef("--limit must be between 1 and %d", supervisor.MaxUsageCommands)
 			}
 			query := url.Values{"supervisor": {strings.Join(args, "")}, "node": {node}, "sort": {order}, "limit": {fmt.Sprint(limit)}}
-			return c.show(cmd.Context(), client.Request{Method: http.MethodGet, Path: []string{"v1", "usage"}, Query: query}, c.printTop)
+			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "usage"}, Query: query}, c.printTop)
 		},
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only commands on this node")
@@ -35,7 +35,7 @@ func (c *command) top() *cobra.Command {
 	return cmd
 }
 
-func (c *command) printTop(ans client.Answer) error {
+func (c *command) printTop(ans httpclient.Answer) error {
 	var usage supervisor.Usage
 	if err := ans.Into(&usage); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -14,7 +14,7 @@ const upgradeHint = "the node may run an older version of supnode; upgrade all n
 
 // needsUpgrade reports whether a node rejected a route, parameter or field that this version has.
 func needsUpgrade(err error) bool {
-	p, _ := errors.AsType[*client.Problem](err)
+	p, _ := errors.AsType[*httpclient.Problem](err)
 	if file, ok := errors.AsType[refusedFile](err); ok {
 		p = file.problem
 	}
@@ -22,7 +22,7 @@ func needsUpgrade(err error) bool {
 		return false
 	}
 	// Released nodes mark unknown names only in the message.
-	return failedWith(p, "not_found", "method_not_allowed") || slices.ContainsFunc(p.Errors, func(e client.Wrong) bool {
+	return failedWith(p, "not_found", "method_not_allowed") || slices.ContainsFunc(p.Errors, func(e httpclient.Wrong) bool {
 		return strings.HasPrefix(e.Message, "unknown parameter ") || strings.HasPrefix(e.Message, "unknown field ") &&
 			(hasField(reflect.TypeFor[supervisor.Spec](), e.Location) || hasField(reflect.TypeFor[supervisor.ChildSpec](), e.Location))
 	})

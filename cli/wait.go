@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -34,7 +34,7 @@ func pollUntil[T any](
 		switch {
 		case ctx.Err() != nil:
 			return r, fmt.Errorf("%w: %s", context.Cause(ctx), shown)
-		case err != nil && client.Passing(err) && time.Since(reached) < maxOutage:
+		case err != nil && httpclient.Passing(err) && time.Since(reached) < maxOutage:
 			continue
 		case err != nil || r.decodeErr != nil:
 			return r, cmp.Or(err, r.decodeErr)
@@ -96,7 +96,7 @@ func (c *command) waitForSet(ctx context.Context, k supervisor.Key, timeout time
 			return waiting, err
 		}
 		switch members, raw, err = c.members(ctx, k); {
-		case err != nil && client.Passing(err):
+		case err != nil && httpclient.Passing(err):
 			return err.Error(), nil // the next poll handles the outage
 		case err != nil:
 			return "", err
@@ -187,7 +187,7 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 		for ; len(moving) > 0; moving = moving[1:] {
 			k := supervisor.Key{Supervisor: moving[0].Supervisor, Child: moving[0].ID}
 			switch ch, err := cl.Child(ctx, k); {
-			case err != nil && client.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
+			case err != nil && httpclient.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
 				return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
 			case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:
 				return "", fmt.Errorf("%s is empty, but %s is not running elsewhere (status: %s)", node, k, ch.Status)

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	transport "github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -37,7 +37,7 @@ func (c *Client) StartChildArgs(ctx context.Context, n supervisor.Name, args []j
 func (c *Client) GetOrStartChild(ctx context.Context, k supervisor.Key, args []json.RawMessage) error {
 	if reqctx.IdempotencyKey(ctx) == "" { // a read is cheaper than recording a key
 		child, err := c.Child(ctx, k)
-		if child.Status == supervisor.StatusRunning || err != nil && transport.Passing(err) {
+		if child.Status == supervisor.StatusRunning || err != nil && httpclient.Passing(err) {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	transport "github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
@@ -63,7 +63,7 @@ type Config struct {
 
 // Client is a connection to a cluster. It is safe for concurrent use.
 type Client struct {
-	http     *transport.Client
+	http     *httpclient.Client
 	retryFor time.Duration
 	refs     *actor.System // runs no actors; sends the messages of this client's refs
 
@@ -75,7 +75,7 @@ var _ actor.Cluster = (*Client)(nil)
 
 // New returns a Client. It does not contact the cluster; see [Client.WaitReady].
 func New(cfg Config) (*Client, error) {
-	t, err := transport.NewTLS(cfg.Addrs, cfg.Token, cfg.TLS)
+	t, err := httpclient.NewTLS(cfg.Addrs, cfg.Token, cfg.TLS)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (c *Client) Close() {
 }
 
 // HTTP returns the underlying transport, for routes that have no typed method.
-func (c *Client) HTTP() *transport.Client { return c.http }
+func (c *Client) HTTP() *httpclient.Client { return c.http }
 
 // WithIdempotencyKey sets the key of the write or message sent with ctx. A program that repeats the
 // request with the same key within 24 hours, even after a restart, gets the original result. Use
@@ -110,12 +110,12 @@ type responseHookKey struct{}
 // WithResponseHook calls hook with the HTTP result of each request sent with ctx, including every
 // retry and every page of a list. It gives access to headers and to fields that the typed results
 // omit. The hook runs on the caller's goroutine. It is not called for event streams.
-func WithResponseHook(ctx context.Context, hook func(transport.Answer, error)) context.Context {
+func WithResponseHook(ctx context.Context, hook func(httpclient.Answer, error)) context.Context {
 	return context.WithValue(ctx, responseHookKey{}, hook)
 }
 
 // transient reports whether err may go away without a change to the configuration.
-func transient(err error) bool { return transport.Passing(err) && !transport.Untrusted(err) }
+func transient(err error) bool { return httpclient.Passing(err) && !httpclient.Untrusted(err) }
 
 // request is an API request with a path relative to /v1.
 type request struct {
@@ -156,11 +156,11 @@ func (r request) stopping(ctx context.Context) request {
 	return r
 }
 
-func (r request) encode(key string) (req transport.Request, err error) {
+func (r request) encode(key string) (req httpclient.Request, err error) {
 	if slices.Contains(r.path, "") { // it would address a different resource
 		return req, supervisor.InvalidSpec([]supervisor.FieldError{{Location: "name", Message: "names and IDs must not be empty"}})
 	}
-	req = transport.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch}
+	req = httpclient.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch}
 	switch body := r.body.(type) {
 	case nil:
 	case []byte:
@@ -195,29 +195,29 @@ func contextError(ctx context.Context) error {
 }
 
 // send performs r, with failover and retries under one idempotency key.
-func (c *Client) send(ctx context.Context, r request) (answer transport.Answer, err error) {
+func (c *Client) send(ctx context.Context, r request) (answer httpclient.Answer, err error) {
 	req, err := r.encode(cmp.Or(reqctx.IdempotencyKey(ctx), rand.Text()))
 	if err != nil {
 		return answer, err
 	}
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
-	hook, _ := ctx.Value(responseHookKey{}).(func(transport.Answer, error))
+	hook, _ := ctx.Value(responseHookKey{}).(func(httpclient.Answer, error))
 	var firstFailure time.Time
 	uncertain := false
 	// A busy node may reject a retry without looking up its key, which settles nothing.
 	unsettled := func() bool {
-		return transport.Passing(err) || uncertain && errors.As(err, new(*supervisor.BusyError))
+		return httpclient.Passing(err) || uncertain && errors.As(err, new(*supervisor.BusyError))
 	}
 	_ = poll.Until(ctx, func() (bool, error) {
 		if answer, err = c.http.Do(ctx, req); hook != nil {
 			hook(answer, err)
 		}
-		if err == nil || transport.Untrusted(err) {
+		if err == nil || httpclient.Untrusted(err) {
 			return true, nil
 		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
-		uncertain = uncertain || r.method != http.MethodGet && transport.MayCommit(err)
+		uncertain = uncertain || r.method != http.MethodGet && httpclient.MayCommit(err)
 		retry := unsettled() || !r.message && errors.As(err, new(*supervisor.OutcomeUnknownError))
 		return !retry || time.Since(firstFailure) >= c.retryFor, nil
 	})

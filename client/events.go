@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	transport "github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -46,7 +46,7 @@ func (c *Client) FollowJSON(
 	defer cancel()
 	var stopped error // by the consumer, as opposed to the connection
 	err := poll.Until(ctx, func() (_ bool, err error) {
-		since, err = c.http.Stream(ctx, since, func(e transport.Event) error {
+		since, err = c.http.Stream(ctx, since, func(e httpclient.Event) error {
 			if stopped = contextError(ctx); stopped == nil {
 				stopped = f(e.ID, e.Data)
 			}

@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -76,7 +76,7 @@ func Names(of []sup.NodeReason) string {
 	for i, r := range of {
 		names[i] = string(r.Node)
 	}
-	return plain.List(names)
+	return textutil.List(names)
 }
 
 // establish begins a leader's term.

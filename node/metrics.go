@@ -12,7 +12,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"
@@ -189,7 +189,7 @@ var (
 	descServerSince  = describe("server_since_timestamp_seconds", "Time of the server's last change between up and down.", "server")
 	descServerBehind = describe("server_log_behind", "Log entries the server was missing at its last successful probe.", "server")
 	descServerInfo   = describe("server_info", "Raft role and version of the server; always 1.", "server", "role", "version")
-	descExpiry       = prometheus.NewDesc(live.Metric, live.MetricHelp, []string{live.MetricLabel}, nil)
+	descExpiry       = prometheus.NewDesc(reload.Metric, reload.MetricHelp, []string{reload.MetricLabel}, nil)
 	descQueue        = describe("queue_length", "Length of internal queues: leader inputs (inputs), entries to propose (entries), "+
 		"uncommitted entries (in_flight), children to place (wanting), entries to apply "+
 		"(raft_apply), pending requests (requests), event long polls (watchers).", "queue")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
@@ -246,7 +246,7 @@ func TestClusterUnderTLS(t *testing.T) {
 		}
 	}
 	for _, field := range []string{"rpc.tls.cert", "rpc.tls.ca"} {
-		if at := labelled(t, c.nodes["n1"], live.Metric, field); at < float64(time.Now().Unix()) {
+		if at := labelled(t, c.nodes["n1"], reload.Metric, field); at < float64(time.Now().Unix()) {
 			t.Errorf("%s expires at %v", field, at)
 		}
 	}

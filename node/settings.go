@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent"
-	"github.com/supnode/supnode/plain"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -49,7 +49,7 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 	var why string
 	switch least := next.Lease().Least(int64(longest)); {
 	case lower && len(silent) > 0: // its timeout is unknown
-		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers remove %s`, then retry", plain.List(silent), silent[0])
+		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers remove %s`, then retry", textutil.List(silent), silent[0])
 	case len(slow) == 0:
 		return nil
 	case least < time.Duration(is.LeaseTTL):
@@ -58,9 +58,9 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 			step += fmt.Sprintf(" heartbeat_interval=%s", sup.Of(time.Duration(c.HeartbeatInterval)))
 		}
 		why = fmt.Sprintf("an election could outlast it until the servers have restarted: run `supnode "+
-			"cluster set %s`, restart %s one at a time, then retry", step, plain.List(slow))
+			"cluster set %s`, restart %s one at a time, then retry", step, textutil.List(slow))
 	default:
-		why = fmt.Sprintf("an election could outlast it until the servers have restarted: restart %s one at a time, then retry", plain.List(slow))
+		why = fmt.Sprintf("an election could outlast it until the servers have restarted: restart %s one at a time, then retry", textutil.List(slow))
 	}
 	return sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
 }

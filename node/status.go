@@ -14,9 +14,9 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/store"
-	"github.com/supnode/supnode/plain"
 )
 
 // minFree is the free space that a ready server needs. A full disk is fatal.
@@ -93,10 +93,10 @@ func (n *Node) Ready() Ready {
 	if a.Leaving && a.Over {
 		check("lease", false, "the node has left the cluster; restart supnode to rejoin")
 	} else if a.Live && left > 0 {
-		check("lease", true, "session %s, %s left, %s", a.Session, left.Round(time.Millisecond), plain.Count(a.Children, "child", "children"))
+		check("lease", true, "session %s, %s left, %s", a.Session, left.Round(time.Millisecond), textutil.Count(a.Children, "child", "children"))
 	} else if a.Keeps > 0 {
 		check("lease", false, "no lease: %s with on_disconnect: keep still running; nothing starts until the leader grants one",
-			plain.Count(a.Keeps, "command", "commands"))
+			textutil.Count(a.Keeps, "command", "commands"))
 	} else {
 		check("lease", false, "no lease: children are stopped until the leader grants one")
 	}
@@ -109,7 +109,7 @@ func (n *Node) Ready() Ready {
 	if n.exec != nil {
 		check("exec_logs", true, "%s", n.logs.Health()) // informational: requests still work
 	}
-	if ending := live.Endings(n.port.Certificates(), time.Now()); len(ending) > 0 {
+	if ending := reload.Endings(n.port.Certificates(), time.Now()); len(ending) > 0 {
 		check("certificates", true, "%s", strings.Join(ending, "; ")) // informational: open connections still work
 	}
 	if hangs := n.actors.Hanging(actor.HangAfter); len(hangs) > 0 {

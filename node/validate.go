@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/plain"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -66,11 +66,11 @@ func (v *validation) reach() {
 	if v.RPC.Listen == "" && v.RPC.Listener == nil {
 		v.wrong("rpc.listen", "is missing: set the host:port of the node port")
 	}
-	if plain.IsLoopback(v.RPC.Advertise) {
+	if textutil.IsLoopback(v.RPC.Advertise) {
 		// Other nodes would dial their own host and take the refusal as proof of this node's death
 		// (P2).
 		for i, s := range v.Servers {
-			if !plain.IsLoopback(s.Addr) {
+			if !textutil.IsLoopback(s.Addr) {
 				v.wrong("rpc.advertise", "%s is a loopback address, but cluster.servers[%d] is at %s: set an address that other hosts can reach",
 					v.RPC.Advertise, i, s.Addr)
 				break
@@ -87,7 +87,7 @@ func (v *validation) reach() {
 	}
 	if v.RPC.TLS == nil && !v.RPC.Insecure {
 		for _, a := range []struct{ field, addr string }{{"rpc.listen", v.RPC.Listen}, {"rpc.advertise", v.RPC.Advertise}} {
-			if a.addr != "" && !plain.IsLoopback(a.addr) {
+			if a.addr != "" && !textutil.IsLoopback(a.addr) {
 				v.wrong(a.field, "%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", a.addr)
 				break
 			}

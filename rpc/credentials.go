@@ -7,20 +7,20 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/live"
+	"github.com/supnode/supnode/internal/reload"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // credentials holds the current TLS identity. A reload affects only new connections.
 type credentials struct {
 	paths TLSFiles
-	files live.Files
+	files reload.Files
 	inUse atomic.Pointer[identity]
 }
 
 func openCredentials(f TLSFiles, node sup.NodeName, log hclog.Logger) (*credentials, error) {
 	c := &credentials{paths: f}
-	c.files = live.Files{Name: "rpc.tls", Paths: []string{f.CA, f.Cert, f.Key}, Certificates: c.certificates, Log: log,
+	c.files = reload.Files{Name: "rpc.tls", Paths: []string{f.CA, f.Cert, f.Key}, Certificates: c.certificates, Log: log,
 		Read: func() error {
 			id, err := loadIdentity(f, node, time.Now())
 			if err == nil {
@@ -38,7 +38,7 @@ func (c *credentials) server() *tls.Config { return c.inUse.Load().server }
 func (c *credentials) client(to sup.NodeName) *tls.Config { return c.inUse.Load().client(to) }
 
 // certificates returns the node's certificate and its CA, from the chain that expires last.
-func (c *credentials) certificates() []live.Certificate {
+func (c *credentials) certificates() []reload.Certificate {
 	var own, ca *x509.Certificate
 	for _, chain := range c.inUse.Load().chains {
 		last := len(chain) - 1
@@ -50,7 +50,7 @@ func (c *credentials) certificates() []live.Certificate {
 			own, ca = first, chain[last]
 		}
 	}
-	return []live.Certificate{
+	return []reload.Certificate{
 		{Field: "rpc.tls.cert", Path: c.paths.Cert, From: own.NotBefore, Until: own.NotAfter, Renew: renewNode},
 		{Field: "rpc.tls.ca", Path: c.paths.CA, From: ca.NotBefore, Until: ca.NotAfter, Renew: renewCA},
 	}
@@ -65,7 +65,7 @@ func sooner(a, b *x509.Certificate) *x509.Certificate {
 }
 
 // ReadCertificates validates a node's TLS files and returns the certificates it would use.
-func ReadCertificates(f TLSFiles, node sup.NodeName) ([]live.Certificate, error) {
+func ReadCertificates(f TLSFiles, node sup.NodeName) ([]reload.Certificate, error) {
 	c, err := openCredentials(f, node, hclog.NewNullLogger())
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func ReadCertificates(f TLSFiles, node sup.NodeName) ([]live.Certificate, error)
 }
 
 // Certificates returns the certificates in use, or nil without TLS.
-func (p *Port) Certificates() []live.Certificate {
+func (p *Port) Certificates() []reload.Certificate {
 	if p.tls == nil {
 		return nil
 	}

@@ -1,8 +1,8 @@
 package rpc
 
 import (
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/lease"
-	"github.com/supnode/supnode/plain"
 )
 
 // Messages of the lease protocol.
@@ -32,5 +32,5 @@ const MaxBatch = lease.MaxBatch
 
 // IsLoopback reports whether addr is a loopback address.
 //
-// Deprecated: Use [plain.IsLoopback].
-func IsLoopback(addr string) bool { return plain.IsLoopback(addr) }
+// Deprecated: Use [textutil.IsLoopback].
+func IsLoopback(addr string) bool { return textutil.IsLoopback(addr) }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -183,7 +183,7 @@ func Open(cfg Config) (*Port, error) {
 		p.listener.Close()
 		return nil, err
 	}
-	if p.tls == nil && cfg.Insecure && !plain.IsLoopback(p.listener.Addr().String()) {
+	if p.tls == nil && cfg.Insecure && !textutil.IsLoopback(p.listener.Addr().String()) {
 		p.log.Warn("the node port uses plain text on a non-loopback address, so anyone who reaches it can change the cluster; set rpc.tls",
 			"listen", p.listener.Addr().String())
 	}
@@ -203,7 +203,7 @@ func orDefault(d, def time.Duration) time.Duration {
 
 // allowPlain rejects plain text on an address that other hosts can reach.
 func (p *Port) allowPlain(field, addr string) error {
-	if p.tls != nil || p.cfg.Insecure || plain.IsLoopback(addr) {
+	if p.tls != nil || p.cfg.Insecure || textutil.IsLoopback(addr) {
 		return nil
 	}
 	return fmt.Errorf("%s %s is not a loopback address, and without TLS anyone who reaches it can change the cluster: "+

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/fileperm"
+	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/plain"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/trust"
 )
 
 func (l *loader) node() {
@@ -103,7 +103,7 @@ func (l *loader) rpc() {
 		l.warn("rpc.insecure: anyone who can reach %s can control this cluster and run any allowed command", out.Listen)
 	default:
 		for i, s := range l.out.Node.Servers {
-			if !plain.IsLoopback(s.Addr) {
+			if !textutil.IsLoopback(s.Addr) {
 				l.errorf(fmt.Sprintf("cluster.servers[%d].addr", i), "%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", s.Addr)
 			}
 		}
@@ -188,7 +188,7 @@ func (l *loader) admin() {
 		l.tokens(l.abs("admin.tokens_file", in.TokensFile))
 		l.plainNodePort(true)
 	}
-	switch loopback := plain.IsLoopback(listen); {
+	switch loopback := textutil.IsLoopback(listen); {
 	case loopback && !guarded:
 		l.warn("admin.listen %s has no tokens: any local user can control this cluster and run allowed commands "+
 			"as supnode's user; set admin.tokens_file, or use admin.socket with admin.listen: off", listen)
@@ -226,7 +226,7 @@ func (l *loader) plainNodePort(tokens bool) {
 	}
 	at := l.out.Node.RPC.Listen
 	switch {
-	case plain.IsLoopback(at):
+	case textutil.IsLoopback(at):
 		l.warn("the node port %s has no TLS: any local user can act as a node without a token; set rpc.tls", at)
 	case tokens:
 		l.errorf("rpc.insecure", "the node port %s has no TLS, so anyone who can reach it bypasses admin.tokens_file; set rpc.tls", at)
@@ -264,7 +264,7 @@ func (l *loader) checkPermissions() {
 		if path == "" {
 			return
 		}
-		if why := trust.Changeable(path); why != "" {
+		if why := fileperm.Changeable(path); why != "" {
 			l.warn("%s: %s", field, why)
 		}
 	}
@@ -272,7 +272,7 @@ func (l *loader) checkPermissions() {
 		if path == "" {
 			return
 		}
-		if why := trust.Readable(path); why != "" {
+		if why := fileperm.Readable(path); why != "" {
 			l.warn("%s: %s", field, why)
 		}
 		changeable(field, path)

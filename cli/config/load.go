@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // Load reads a config file. Paths in it are relative to the file's directory.

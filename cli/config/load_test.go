@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"

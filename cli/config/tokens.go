@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // shortToken is the length in bytes below which a token is considered guessable.

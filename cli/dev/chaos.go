@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -56,13 +56,13 @@ func newChaos(c *cluster) (*chaos, error) {
 }
 
 // begin schedules the first fault.
-func (x *chaos) begin(ctx context.Context, all *client.Client) {
+func (x *chaos) begin(ctx context.Context, all *httpclient.Client) {
 	x.rebalance = func() {
 		ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 		defer cancel()
 		// Without a rebalance, restarted nodes stay empty and the next fault moves nothing. It is
 		// retried after that fault.
-		_, _ = all.Do(ctx, client.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}})
+		_, _ = all.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}})
 	}
 	x.next.Reset(x.cluster.calm)
 }

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -214,7 +214,7 @@ func (c *cluster) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	for _, m := range c.members {
-		cl, err := client.New([]string{m.url()}, "")
+		cl, err := httpclient.New([]string{m.url()}, "")
 		if err != nil {
 			return err
 		}
@@ -252,10 +252,10 @@ func tail(file string) string {
 // run starts the demo, prints events and restarts nodes that exit.
 func (c *cluster) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var nodes []*client.Client
+	var nodes []*httpclient.Client
 	var urls []string
 	for _, m := range c.members {
-		cl, err := client.New([]string{m.url()}, "")
+		cl, err := httpclient.New([]string{m.url()}, "")
 		if err != nil {
 			cancel()
 			return err
@@ -296,7 +296,7 @@ func (c *cluster) run(ctx context.Context) error {
 }
 
 // supervise prints events and brings dead nodes back until ctx ends.
-func (c *cluster) supervise(ctx context.Context, all *client.Client) error {
+func (c *cluster) supervise(ctx context.Context, all *httpclient.Client) error {
 	again := make(chan member, len(c.members))
 	orphan := time.NewTicker(time.Second)
 	defer orphan.Stop()

@@ -16,9 +16,9 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
-	"github.com/supnode/supnode/cli/client"
 	"github.com/supnode/supnode/cli/config"
 	"github.com/supnode/supnode/cli/dev"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -144,7 +144,7 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 	dir := s.await(`logs are in (\S+) \(removed at exit\)`)[1]
 	s.await(`supervisor_started +demo`)
 	victim := s.pid("n2")
-	cl, err := client.New([]string{s.await(`Dashboard: (\S+)`)[1]}, "")
+	cl, err := httpclient.New([]string{s.await(`Dashboard: (\S+)`)[1]}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/supnode/supnode/cli/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -26,7 +26,7 @@ type page struct {
 
 // follow sends every event after since until ctx ends, using stale reads and failing over between
 // nodes.
-func follow(ctx context.Context, nodes []*client.Client, since uint64, to chan<- sup.Event) {
+func follow(ctx context.Context, nodes []*httpclient.Client, since uint64, to chan<- sup.Event) {
 	for asked := 0; ctx.Err() == nil; {
 		p, err := look(ctx, nodes[asked%len(nodes)], since)
 		if err != nil {
@@ -48,12 +48,12 @@ func follow(ctx context.Context, nodes []*client.Client, since uint64, to chan<-
 }
 
 // before returns the ID of the last event before a time, or 0.
-func before(ctx context.Context, node *client.Client, t time.Time) (uint64, error) {
+func before(ctx context.Context, node *httpclient.Client, t time.Time) (uint64, error) {
 	since := uint64(0)
 	for {
 		var p page
 		err := node.Get(ctx, &p, url.Values{"since": {strconv.FormatUint(since, 10)}}, "v1", "events")
-		if refused := (*client.Problem)(nil); errors.As(err, &refused) && refused.Code == string(sup.CodeEventsCompacted) && refused.Bound > since {
+		if refused := (*httpclient.Problem)(nil); errors.As(err, &refused) && refused.Code == string(sup.CodeEventsCompacted) && refused.Bound > since {
 			since = refused.Bound - 1
 			continue
 		}
@@ -72,7 +72,7 @@ func before(ctx context.Context, node *client.Client, t time.Time) (uint64, erro
 	}
 }
 
-func look(ctx context.Context, node *client.Client, since uint64) (page, error) {
+func look(ctx context.Context, node *httpclient.Client, since uint64) (page, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	var p page

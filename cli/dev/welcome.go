@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"text/tabwriter"
 
-	"github.com/supnode/supnode/cli/client"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -80,7 +80,7 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client) error {
 
 // addrFlag returns the flag that suggested commands need to reach the cluster.
 func (c *cluster) addrFlag() string {
-	if url := c.members[0].url(); url != client.DefaultAddr {
+	if url := c.members[0].url(); url != httpclient.DefaultAddr {
 		return " --addr " + url
 	}
 	return ""

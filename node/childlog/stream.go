@@ -8,8 +8,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/plain"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -232,7 +232,7 @@ func (s *stream) noteOtherNodes(ctx context.Context) {
 	}
 	s.wanted = 0
 	if others := s.from.Others(ctx, s.key, s.place.Node); len(others) > 0 {
-		s.note("%s also ran on %s; for earlier output run: supnode children logs %s %s --node %s", s.key, plain.List(others), s.key.Supervisor, s.key.Child, others[0])
+		s.note("%s also ran on %s; for earlier output run: supnode children logs %s %s --node %s", s.key, textutil.List(others), s.key.Supervisor, s.key.Child, others[0])
 	}
 }
 

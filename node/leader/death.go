@@ -2,7 +2,7 @@ package leader
 
 import (
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -51,7 +51,7 @@ func (m *Machine) provesDeath(addr string) bool {
 	case "refused":
 		return true
 	case "loopback":
-		return plain.IsLoopback(addr)
+		return textutil.IsLoopback(addr)
 	}
 	return false
 }

@@ -21,9 +21,9 @@ var layers = [][]string{
 	{"test", "examples", "supnodetest"},
 	{"cmd"},
 	{""}, // package supnode
+	{"page", "live", "plain", "trust", "tunnel", "cli/client", "cli/yamlfile"}, // deprecated forwarders
 	{"cli"},
 	{"admin"},
-	{"cli/yamlfile"},
 	{"node"},
 	{"node/internal/membership"},
 	{"node/internal/bootstrap", "node/internal/election", "node/internal/locator", "node/internal/recovery", "node/internal/routing"},
@@ -38,10 +38,10 @@ var layers = [][]string{
 	{"lease"},
 	{"fsm"},
 	{"client"},
-	{"cli/client"},
+	{"internal/httpclient", "internal/yamlfile"},
 	{"actor"},
 	{"supervisor"},
-	{"actor/ref", "format", "internal", "live", "page", "plain", "trust", "tunnel"},
+	{"actor/ref", "format", "internal"},
 }
 
 // level returns the layer of a package. The longest matching prefix wins.
@@ -64,7 +64,7 @@ var only = map[string][]string{
 	"go.etcd.io/bbolt":                  {"node/store", "node/identity", "bench"},
 	"github.com/danielgtaylor/huma/":    {"admin"},
 	"github.com/spf13/cobra":            {"cli", "test", "bench", "packaging"},
-	"go.yaml.in/yaml/v4":                {"cli"},
+	"go.yaml.in/yaml/v4":                {"internal/yamlfile"},
 	"github.com/netresearch/go-cron":    {"internal/calendar"},
 	"github.com/chromedp/":              {"test/browser"},
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )

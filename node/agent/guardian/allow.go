@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/trust"
+	"github.com/supnode/supnode/internal/fileperm"
 )
 
 // Allow lists globs that a command's resolved absolute path must match. An empty list allows
@@ -79,7 +79,7 @@ func follow(path string) (string, bool) {
 		if link == "" {
 			break
 		}
-		if trust.Changeable(filepath.Dir(link)) != "" {
+		if fileperm.Changeable(filepath.Dir(link)) != "" {
 			return "", false
 		}
 		target, err := os.Readlink(link)

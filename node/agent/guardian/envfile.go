@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/plain"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -66,8 +66,8 @@ func readRegular(path string, most int64) ([]byte, error) {
 // parseEnv parses the format described in docs/exec.md. It calls warn for entries that systemd,
 // Docker or a shell would read differently.
 func parseEnv(text []byte, warn func(line int, problem string)) (env []string, err error) {
-	clean, err := plain.Text(text)
-	if at := (*plain.NotUTF8)(nil); errors.As(err, &at) { // a secret may be binary
+	clean, err := textutil.Text(text)
+	if at := (*textutil.NotUTF8)(nil); errors.As(err, &at) { // a secret may be binary
 		clean, err = bytes.TrimPrefix(text, []byte("\ufeff")), nil
 	}
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/supnode/supnode/internal/fileperm"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/crash"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/trust"
 	"golang.org/x/sys/unix"
 )
 
@@ -201,7 +201,7 @@ func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn spawn, w *read
 	if runs, probeSpawn, err = p.prepare(c, a); err != nil {
 		return runs, probeSpawn, nil, err
 	}
-	if why := trust.Changeable(runs.Path); why != "" {
+	if why := fileperm.Changeable(runs.Path); why != "" {
 		c.Logger.Warn("command can be modified by other users", "child", a.Key.String(), "command", runs.Path, "reason", why)
 	}
 	if ready := p.ready(a); ready != nil {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/tunnel"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/tunnel"
 )
 
 // methodForward is like methodConnect, but its tunnel is a carrier of package mux, and the command

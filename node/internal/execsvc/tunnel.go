@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/tunnel"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/tunnel"
 )
 
 // methodConnect makes a node dial a port of a local command: connectRequest → connectReply. The

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/plain"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -56,7 +56,7 @@ func updateHealth(info sup.ServerInfo, s probeResult, had, has uint64, at time.T
 	info.Version, info.Behind = s.Program, 0
 	if !up {
 		info.Behind = has - s.Log
-		info.Why = fmt.Sprintf("its log is %s behind", plain.Count(info.Behind, "entry", "entries"))
+		info.Why = fmt.Sprintf("its log is %s behind", textutil.Count(info.Behind, "entry", "entries"))
 	}
 	return info
 }

@@ -1,0 +1,379 @@
+package httpclient
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+	"unicode"
+)
+
+// Request limits.
+const (
+	dialTimeout    = 3 * time.Second
+	healthInterval = 3 * time.Second // interval and timeout of health checks during a slow request
+	maxIdleConns   = 64
+	maxAnswer      = 256 << 20 // bytes
+)
+
+// DefaultAddr is the default admin address of a local node.
+const DefaultAddr = "http://127.0.0.1:8101"
+
+// Client sends HTTP requests to a cluster, failing over between addresses.
+type Client struct {
+	addrs []string
+	token string
+	http  *http.Client
+
+	preferred atomic.Int32 // index of the address that last answered
+
+	silence        time.Duration // idle timeout of a stream
+	healthInterval time.Duration
+	// Timeout is how long a node waits for a leader. 0 selects the node's default.
+	Timeout time.Duration
+}
+
+// New returns a Client. An address is a URL such as http://127.0.0.1:8101, a host:port pair or
+// unix:/path. Each element of addrs may list several, separated by commas or spaces. token may be
+// empty.
+func New(addrs []string, token string) (*Client, error) { return NewTLS(addrs, token, nil) }
+
+// NewTLS is like New, but if config is not nil, https connections use it and host:port means https.
+func NewTLS(addrs []string, token string, config *tls.Config) (*Client, error) {
+	if strings.ContainsFunc(token, unicode.IsControl) {
+		return nil, errors.New("invalid token: it contains a newline or another control character")
+	}
+	scheme := "http://"
+	if config != nil {
+		scheme = "https://"
+	}
+	c := &Client{token: token, silence: silence, healthInterval: healthInterval, http: &http.Client{
+		Transport: &http.Transport{
+			DialContext: dial, TLSHandshakeTimeout: dialTimeout, Proxy: proxy, MaxIdleConnsPerHost: maxIdleConns,
+			TLSClientConfig: config.Clone(),
+		},
+		// Nodes never redirect, and following a redirect could apply a write to the wrong target.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	for _, list := range addrs {
+		for _, a := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' }) {
+			if path, ok := strings.CutPrefix(a, unixPrefix); ok {
+				if !strings.HasPrefix(path, "/") {
+					return nil, fmt.Errorf("invalid socket address %q: use an absolute path, such as unix:/run/supnode/admin.sock", a)
+				}
+				c.addrs = append(c.addrs, a)
+				continue
+			}
+			if !strings.Contains(a, "://") {
+				a = scheme + a
+			}
+			if !isAddr(a) {
+				return nil, fmt.Errorf("invalid node address %q: use a URL such as %s", a, DefaultAddr)
+			}
+			c.addrs = append(c.addrs, strings.TrimSuffix(a, "/"))
+		}
+	}
+	if len(c.addrs) == 0 {
+		return nil, fmt.Errorf("no node address given: use a URL such as %s", DefaultAddr)
+	}
+	return c, nil
+}
+
+// isAddr reports whether a is a valid node URL.
+func isAddr(a string) bool {
+	u, err := url.Parse(a)
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.ContainsAny(a, "?#") {
+		return false
+	}
+	port, err := strconv.Atoi(u.Port())
+	return u.Port() == "" || (err == nil && port > 0 && port < 1<<16)
+}
+
+// Close drops idle connections.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Request is an API request.
+type Request struct {
+	Method  string
+	Path    []string // elements, not escaped
+	Query   url.Values
+	Body    []byte // JSON; nil = none
+	Key     string // idempotency key of a write; generated if empty
+	Light   bool   // generate a key only if there is another address to fail over to
+	IfMatch string // etag on which an apply is conditional
+}
+
+// Answer is a successful response.
+type Answer struct {
+	Status int
+	Header http.Header
+	Body   []byte
+}
+
+// Into decodes the JSON body into v.
+func (a Answer) Into(v any) error {
+	if err := json.Unmarshal(a.Body, v); err != nil {
+		return fmt.Errorf("decode response: %w", err)
+	}
+	return nil
+}
+
+// Do sends r to each address in turn, skipping nodes that are unreachable or have no leader. API
+// errors are returned as *Problem.
+func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
+	if r.IfMatch != "" {
+		if err := c.checkIfMatchSupport(ctx); err != nil {
+			return Answer{}, err
+		}
+	}
+	if r.Method != http.MethodGet && r.Key == "" && (!r.Light || len(c.addrs) > 1) {
+		r.Key = rand.Text()
+	}
+	var ans Answer
+	next := func(err error) bool { return Passing(err) || r.Key != "" && unknown(err) }
+	uncertain := false
+	err := c.failover(ctx, next, func(addr string) (err error) {
+		ans, err = c.ask(ctx, addr, r)
+		uncertain = uncertain || MayCommit(err)
+		return err
+	})
+	if p := (*Problem)(nil); errors.As(err, &p) && (p.Code == "no_leader" || p.Code == "busy") && r.Method != http.MethodGet {
+		p.MayCommit = uncertain // each node knows only about its own attempt
+	}
+	return ans, err
+}
+
+// MayCommit reports whether a write that failed with err may have reached a leader.
+func MayCommit(err error) bool {
+	if attempts, ok := err.(interface{ Unwrap() []error }); ok {
+		return slices.ContainsFunc(attempts.Unwrap(), MayCommit)
+	}
+	if p := (*Problem)(nil); errors.As(err, &p) {
+		return p.MayCommit || p.Code == "" || unknown(err)
+	}
+	if Untrusted(err) {
+		return false
+	}
+	var op *net.OpError
+	return !errors.As(err, &op) || op.Op != "dial"
+}
+
+// Untrusted reports whether every address failed certificate verification. Retrying cannot help.
+func Untrusted(err error) bool {
+	if attempts, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(attempts.Unwrap(), func(err error) bool { return !Untrusted(err) })
+	}
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errUnknownAuthority)
+}
+
+// PreferNext makes later requests begin with the next address, and reports whether there is another.
+func (c *Client) PreferNext() bool {
+	c.preferred.Store((c.preferred.Load() + 1) % int32(len(c.addrs)))
+	return len(c.addrs) > 1
+}
+
+// failover tries each address, the preferred one first, until one succeeds or next rejects its error.
+func (c *Client) failover(ctx context.Context, next func(error) bool, ask func(addr string) error) error {
+	var failed []error
+	first := int(c.preferred.Load())
+	for i := range c.addrs {
+		i = (first + i) % len(c.addrs)
+		err := ask(c.addrs[i])
+		if err == nil || ctx.Err() != nil || !next(err) {
+			c.preferred.Store(int32(i))
+			return err
+		}
+		failed = append(failed, err)
+	}
+	return bestError(failed)
+}
+
+// bestError picks the most informative of the errors from all addresses.
+func bestError(failed []error) error {
+	for _, err := range failed {
+		if p := (*Problem)(nil); errors.As(err, &p) {
+			return err // an API error says more than a refused connection
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// Get fetches a path and decodes the response into v.
+func (c *Client) Get(ctx context.Context, v any, query url.Values, path ...string) error {
+	ans, err := c.Do(ctx, Request{Method: http.MethodGet, Path: path, Query: query})
+	if err != nil {
+		return err
+	}
+	return ans.Into(v)
+}
+
+// unknown reports whether a write's outcome is unknown. It can be retried with the same key.
+func unknown(err error) bool {
+	var p *Problem
+	return errors.As(err, &p) && p.Code == "outcome_unknown"
+}
+
+// Passing reports whether err is transient: the node was unreachable, had no leader or sent an
+// invalid response.
+func Passing(err error) bool {
+	var p *Problem
+	if !errors.As(err, &p) {
+		return !errors.As(err, &callbackError{})
+	}
+	return p.Code == "no_leader" || p.Code == ""
+}
+
+// whileAlive returns a context that is canceled if the node stops responding. release must be
+// called.
+func (c *Client) whileAlive(ctx context.Context, addr string) (alive context.Context, release func()) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		giveUp(c.untilDead(ctx, addr))
+	}()
+	return ctx, func() {
+		giveUp(nil)
+		<-watched
+	}
+}
+
+func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error) {
+	ctx, release := c.whileAlive(ctx, addr)
+	defer release()
+	req, err := c.request(ctx, addr, r)
+	if err != nil {
+		return Answer{}, err
+	}
+	res, err := c.http.Do(req)
+	if err != nil {
+		return Answer{}, unreachable(addr, causeOf(ctx, err))
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	if err != nil {
+		return Answer{}, unreachable(addr, causeOf(ctx, err))
+	}
+	if res.StatusCode >= http.StatusMultipleChoices {
+		p := problemOf(addr, res, body)
+		p.path = r.Path
+		return Answer{}, p
+	}
+	return Answer{Status: res.StatusCode, Header: res.Header, Body: body}, nil
+}
+
+// untilDead returns an error when the node fails a health check, or nil when ctx is done. Requests
+// have no fixed timeout because they may wait for slow children, so this detects a paused node.
+func (c *Client) untilDead(ctx context.Context, addr string) error {
+	next := time.NewTicker(c.healthInterval)
+	defer next.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-next.C:
+		}
+		if !c.healthy(ctx, addr) && ctx.Err() == nil {
+			return errors.New("the node accepts connections but does not respond, even to /healthz")
+		}
+	}
+}
+
+func (c *Client) healthy(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.healthInterval)
+	defer cancel()
+	req, err := c.request(ctx, addr, Request{Method: http.MethodGet, Path: []string{"healthz"}})
+	if err != nil {
+		return false
+	}
+	res, err := c.http.Do(req)
+	if err != nil {
+		return false
+	}
+	res.Body.Close()
+	return true // any status will do
+}
+
+func (c *Client) request(ctx context.Context, addr string, r Request) (*http.Request, error) {
+	u := urlOf(addr)
+	for _, p := range r.Path {
+		u += "/" + element(p)
+	}
+	query := url.Values{}
+	for k, v := range r.Query {
+		query[k] = v
+	}
+	if c.Timeout > 0 {
+		query.Set("timeout", c.Timeout.String())
+	}
+	if len(query) > 0 {
+		u += "?" + query.Encode()
+	}
+	req, err := http.NewRequestWithContext(ctx, r.Method, u, bytes.NewReader(r.Body))
+	if err != nil {
+		return nil, fmt.Errorf("request to %s: %w", addr, err)
+	}
+	if r.Body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	if r.Key != "" && r.Method != http.MethodGet {
+		req.Header.Set("Idempotency-Key", r.Key)
+	}
+	if r.IfMatch != "" {
+		req.Header.Set("If-Match", `"`+strings.Trim(r.IfMatch, `"`)+`"`)
+	}
+	if c.token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	return req, nil
+}
+
+// element escapes a path element, including "." and "..".
+func element(name string) string {
+	if name == "." || name == ".." {
+		return strings.ReplaceAll(name, ".", "%2E")
+	}
+	return url.PathEscape(name)
+}
+
+var errUnknownAuthority = errors.New("signed by an unknown authority")
+
+// unreachable describes a connection error and suggests a remedy.
+func unreachable(addr string, err error) error {
+	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
+		return fmt.Errorf("the certificate of %s is %w; pass the CA certificate with --ca-cert or SSL_CERT_FILE", addr, errUnknownAuthority)
+	}
+	var u *url.Error
+	if errors.As(err, &u) {
+		err = u.Err
+	}
+	return fmt.Errorf("%s can't be reached: %w%s", addr, err, portHint(addr, err))
+}
+
+// portHint returns a hint if the address probably has the wrong port.
+func portHint(addr string, err error) string {
+	u, wrong := url.Parse(addr)
+	switch {
+	case wrong != nil:
+		return ""
+	case u.Port() == "":
+		return "; the address has no port (the default admin port is 8101)"
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP"):
+		return "; this may be the node port instead of the admin port (8101 by default)"
+	}
+	return ""
+}

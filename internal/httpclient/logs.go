@@ -1,0 +1,74 @@
+package httpclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// LogQuery selects a child's log and the starting position.
+type LogQuery struct {
+	Supervisor, Child string
+	Node              string // default: the child's current or last node
+	Lines             int
+	After             string // resume after the record with this cursor; overrides Lines
+	Follow            bool
+	Timestamps        bool // prefix each line with its time
+}
+
+// LogRecord is a chunk of output, a note for the reader or a keepalive.
+type LogRecord struct {
+	Data        []byte `json:"data,omitempty"`
+	Note        string `json:"note,omitempty"`
+	Alive       bool   `json:"alive,omitempty"`
+	Node        string `json:"node,omitempty"`
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	After       string `json:"after,omitempty"`
+}
+
+// Logs calls take for each log record, failing over between addresses. It returns nil at the end of
+// the log, and an error when all addresses have failed, take fails or ctx is done. It advances
+// q.After so that the caller can resume.
+func (c *Client) Logs(ctx context.Context, q *LogQuery, take func(LogRecord) error) error {
+	return c.failover(ctx, retryStream, func(addr string) error {
+		return c.listen(ctx, addr, "application/x-ndjson", q.request(), func(in io.Reader) error { return q.read(in, take) })
+	})
+}
+
+func (q *LogQuery) request() Request {
+	query := url.Values{"lines": {strconv.Itoa(q.Lines)}, "follow": {strconv.FormatBool(q.Follow)}}
+	if q.Timestamps {
+		query.Set("timestamps", "true")
+	}
+	for name, value := range map[string]string{"node": q.Node, "after": q.After} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	return Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", q.Supervisor, "children", q.Child, "logs"}, Query: query}
+}
+
+// read decodes records and advances q.After.
+func (q *LogQuery) read(from io.Reader, take func(LogRecord) error) error {
+	for in := json.NewDecoder(from); ; {
+		var rec LogRecord
+		switch err := in.Decode(&rec); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		}
+		if !rec.Alive {
+			if err := take(rec); err != nil {
+				return callbackError{err}
+			}
+		}
+		if rec.After != "" {
+			q.After = rec.After
+		}
+	}
+}

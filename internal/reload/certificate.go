@@ -1,0 +1,102 @@
+package reload
+
+import (
+	"fmt"
+	"time"
+)
+
+// Expiry warnings are logged once at Soon and again at Urgent before a certificate expires. A
+// short-lived certificate becomes urgent when a quarter of its lifetime remains.
+const (
+	Soon   = 30 * 24 * time.Hour
+	Urgent = 7 * 24 * time.Hour
+)
+
+// The certificate expiry metric.
+const (
+	Metric      = "supnode_certificate_expiry_timestamp_seconds"
+	MetricLabel = "certificate" // its field in the config file
+	MetricHelp  = "Expiry time of a certificate in use, in Unix seconds, labeled by config field."
+)
+
+// Certificate describes a certificate in use.
+type Certificate struct {
+	Field       string // of the config file
+	Path        string
+	From, Until time.Time
+	Renew       string // renewal instructions
+}
+
+// stage is how close a certificate is to expiry.
+type stage int
+
+const (
+	fine stage = iota
+	soon
+	urgent
+	over
+)
+
+func (c Certificate) stage(now time.Time) stage {
+	switch left := c.Until.Sub(now); {
+	case left <= 0:
+		return over
+	case left <= min(Urgent, c.Until.Sub(c.From)/4):
+		return urgent
+	case left <= Soon:
+		return soon
+	}
+	return fine
+}
+
+// Ending returns a warning if the certificate has expired or expires soon, and "" otherwise.
+func (c Certificate) Ending(now time.Time) string {
+	what, at := fmt.Sprintf("the certificate %s (%s)", c.Path, c.Field), c.Until.UTC().Format(time.RFC3339)
+	switch c.stage(now) {
+	case fine:
+		return ""
+	case over:
+		return fmt.Sprintf("%s expired on %s, and new connections fail: %s", what, at, c.Renew)
+	}
+	return fmt.Sprintf("%s expires in %s, on %s: %s", what, span(c.Until.Sub(now)), at, c.Renew)
+}
+
+// Endings returns the expiry warnings for all certificates.
+func Endings(all []Certificate, now time.Time) (texts []string) {
+	for _, c := range all {
+		if text := c.Ending(now); text != "" {
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
+
+// span formats a duration in days or hours where possible.
+func span(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return fmt.Sprintf("%d days", d/day)
+	case d >= 2*time.Hour:
+		return fmt.Sprintf("%d hours", d/time.Hour)
+	}
+	return d.Round(time.Second).String()
+}
+
+// notices records the last stage logged for each config field.
+type notices map[string]stage
+
+// next returns a warning for each certificate that has reached a new stage.
+func (n *notices) next(all []Certificate, now time.Time) (texts []string) {
+	if *n == nil {
+		*n = notices{}
+	}
+	for _, c := range all {
+		at := c.stage(now)
+		if at > (*n)[c.Field] {
+			texts = append(texts, c.Ending(now))
+		}
+		(*n)[c.Field] = at
+	}
+	return texts
+}
