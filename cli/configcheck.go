@@ -4,14 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/internal/reload"
-	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/internal/daemon"
 )
 
 func (c *command) configGroup() *cobra.Command {
@@ -22,11 +18,11 @@ func (c *command) configGroup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			inUse, err := certificates(cfg)
+			warnings, err := daemon.Check(args[0], cfg)
 			if err != nil {
 				return err
 			}
-			for _, w := range slices.Concat(cfg.Warnings, reload.Endings(inUse, time.Now()), nodeUserWarnings(args[0], cfg)) {
+			for _, w := range warnings {
 				fmt.Fprintf(c.Err, "%s: warning: %s\n", args[0], w)
 			}
 			_, err = fmt.Fprintf(c.Out, "%s is valid: %s\n", args[0], describe(cfg))
@@ -34,23 +30,6 @@ func (c *command) configGroup() *cobra.Command {
 		},
 	}
 	return group("config", "Validate config files", check)
-}
-
-// certificates loads the node's certificates, failing as its start would.
-func certificates(cfg *config.Config) (all []reload.Certificate, err error) {
-	if f := cfg.Node.RPC.TLS; f != nil {
-		if all, err = rpc.ReadCertificates(rpc.TLSFiles(*f), cfg.Node.Name); err != nil {
-			return nil, err
-		}
-	}
-	if f := cfg.Admin.TLS; f != nil {
-		served, err := admin.ReadCertificates(f.Cert, f.Key)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, served...)
-	}
-	return all, nil
 }
 
 // loadConfig reads a config file. An unreadable file is a usage error.

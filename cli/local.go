@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/internal/daemon"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -49,7 +50,7 @@ func (c *command) tls() *cobra.Command {
 				name, hosts, _ := strings.Cut(arg, "=")
 				files, err := ca.IssueNode(dir, sup.NodeName(name), strings.FieldsFunc(hosts, func(r rune) bool { return r == ',' }), 0)
 				if err == nil {
-					err = shareWithService(files.CA, files.Cert, files.Key)
+					err = daemon.ShareWithService(files.CA, files.Cert, files.Key)
 				}
 				if err != nil {
 					return err
@@ -86,7 +87,7 @@ func (c *command) renew() *cobra.Command {
 				}
 				path, until, err := ca.Renew(sup.NodeName(name))
 				if err == nil {
-					err = shareWithService(path)
+					err = daemon.ShareWithService(path)
 				}
 				if err != nil {
 					return err

@@ -6,9 +6,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/cli/dev"
@@ -61,43 +59,6 @@ func (p Program) name() string {
 		return "supnode"
 	}
 	return filepath.Base(p.Name)
-}
-
-// backgroundTask is a running Program.Beside.
-type backgroundTask struct {
-	cancel context.CancelFunc
-	failed chan error    // the error that it returned
-	done   chan struct{} // closed when it has returned
-}
-
-// begin starts Program.Beside.
-func (p Program) begin(ctx context.Context, n *node.Node) *backgroundTask {
-	ctx, cancel := context.WithCancel(ctx)
-	o := &backgroundTask{cancel: cancel, failed: make(chan error, 1), done: make(chan struct{})}
-	if p.Beside == nil {
-		close(o.done)
-		return o
-	}
-	go func() {
-		defer close(o.done)
-		if err := p.Beside(ctx, n); err != nil && ctx.Err() == nil {
-			o.failed <- fmt.Errorf("background task: %w", err)
-		}
-	}()
-	return o
-}
-
-// end cancels the task and waits until it returns, timeout expires or now is closed.
-func (o *backgroundTask) end(timeout time.Duration, now <-chan struct{}, log hclog.Logger) {
-	o.cancel()
-	late := time.NewTimer(timeout)
-	defer late.Stop()
-	select {
-	case <-o.done:
-	case <-now:
-	case <-late.C:
-		log.Warn("background task did not stop in time", "waited", timeout)
-	}
 }
 
 // calledAs returns the shell command that runs this program.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/internal/daemon"
 )
 
 // tokenPrefix makes leaked tokens recognizable.
@@ -99,7 +100,7 @@ func addLine(file, line string) (err error) {
 		return errors.Join(fmt.Errorf("write the tokens file: %w", err), f.Truncate(int64(len(before)))) // a full disk may cause a partial write
 	}
 	if len(before) == 0 {
-		err = shareWithService(file)
+		err = daemon.ShareWithService(file)
 	}
 	return errors.Join(err, f.Sync())
 }

@@ -23,6 +23,8 @@ var layers = [][]string{
 	{""}, // package supnode
 	{"page", "live", "plain", "trust", "tunnel", "cli/client", "cli/yamlfile"}, // deprecated forwarders
 	{"cli"},
+	{"internal/daemon"},
+	{"cli/config"},
 	{"admin"},
 	{"node"},
 	{"node/internal/membership"},
@@ -156,10 +158,11 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-// sameTree lets packages under one top-level directory import each other, except under node.
+// sameTree lets packages under one top-level directory import each other, except under node
+// and internal.
 func sameTree(a, b string) bool {
 	top := func(p string) string { return strings.SplitN(p, "/", 2)[0] }
-	return top(a) == top(b) && top(a) != "node"
+	return top(a) == top(b) && top(a) != "node" && top(a) != "internal"
 }
 
 // shell lists the files in core packages that may use goroutines, clocks and connections: the

@@ -1,4 +1,4 @@
-package cli
+package daemon
 
 import (
 	"errors"
@@ -21,9 +21,9 @@ const (
 	serviceDataDir   = "/var/lib/supnode"
 )
 
-// shareWithService lets the packaged service read files that root created in its config directory,
+// ShareWithService lets the packaged service read files that root created in its config directory,
 // and enter the directories that lead to them. Files elsewhere are left alone.
-func shareWithService(paths ...string) error {
+func ShareWithService(paths ...string) error {
 	gid, found := fileperm.ServiceGroup()
 	if !found || os.Geteuid() != 0 {
 		return nil

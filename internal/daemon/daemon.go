@@ -1,0 +1,204 @@
+// Package daemon is the process behind "supnode start". It runs a node and its admin server, and
+// connects them to the host: signals, configuration reloads, systemd and the duties of PID 1.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// adminGrace is how long active requests may take to finish after the node has stopped.
+const adminGrace = time.Second
+
+// Options configures Run.
+type Options struct {
+	ConfigFile string         // read again on SIGHUP
+	Config     *config.Config // loaded from ConfigFile
+	LogOutput  io.Writer
+	Version    string
+
+	// The application's code, as described by cli.Program. Each may be nil.
+	Behaviors *actor.Registry
+	Selectors *supervisor.Selectors
+	Beside    func(context.Context, *node.Node) error
+}
+
+// Run runs a node until it fails, the process is signaled or ctx is done.
+func Run(ctx context.Context, o Options) error {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	defer signal.Stop(signals)
+	log := newLogger(o.Config.Log, o.LogOutput)
+	defer reapOrphans()()
+	manager := &service{log: log}
+	manager.extendTimeout(startTimeout)
+	reload, end := startReloader(o.ConfigFile, o.Config, log, signals, manager)
+	defer end()
+	err := o.runNode(ctx, log, signals, reload)
+	if err != nil {
+		manager.status("failed: " + err.Error())
+	}
+	return err
+}
+
+func newLogger(l config.Log, out io.Writer) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{
+		Name: "supnode", Level: hclog.LevelFromString(l.Level), JSONFormat: l.JSON, Output: out,
+		TimeFn: func() time.Time { return time.Now().UTC() }, TimeFormat: "2006-01-02T15:04:05.000Z",
+	})
+}
+
+// runNode runs a node and its admin server until the node stops. The first signal starts a graceful
+// leave, and the second stops the node immediately.
+func (o Options) runNode(ctx context.Context, log hclog.Logger, signals <-chan os.Signal, reload *reloader) error {
+	cfg := o.Config
+	log.Info("starting node", "node", cfg.Node.Name, "admin", cfg.Admin.URL(), "node_port", cfg.Node.RPC.Listen,
+		"data_dir", cfg.Node.DataDir, "version", o.Version)
+	for _, w := range cfg.Warnings {
+		log.Warn(w)
+	}
+	cert, key := "", ""
+	if cfg.Admin.TLS != nil {
+		cert, key = cfg.Admin.TLS.Cert, cfg.Admin.TLS.Key
+	}
+	server, err := listenAdmin(cfg.Admin.Listen, cert, key, log, signals)
+	if server == nil {
+		return err
+	}
+	reload.onReload(server.Reread)
+	if cfg.Admin.Socket != "" {
+		if err := server.ListenUnix(cfg.Admin.Socket, cfg.Admin.Mode); err != nil {
+			return errors.Join(err, server.Abandon())
+		}
+	}
+	gate := &startupGate{started: make(chan struct{})}
+	server.Handle(gate.waiting())
+	served := make(chan error, 1)
+	go func() { served <- server.Serve() }()
+	manager := reload.manager
+	defer manager.startWatchdog(ctx)()
+	cfg.Node.Logger, cfg.Node.Version, cfg.Node.Behaviors, cfg.Node.Selectors = log, o.Version, o.Behaviors, o.Selectors
+	cfg.Node.Waits = func(why string) {
+		server.Handle(gate.waiting(why))
+		manager.status("waiting: " + why)
+		manager.ready() // the other servers may be installed much later
+	}
+	n, err := startUnlessSignalled(ctx, cfg.Node, signals)
+	if n == nil {
+		return errors.Join(err, server.Close(0))
+	}
+	reload.onReload(n.Reread)
+	handler, err := admin.New(n, admin.Options{Logger: log.Named("admin"), Live: reload.tokens, Server: server})
+	if err != nil {
+		return errors.Join(err, n.Close(), server.Close(0))
+	}
+	server.Handle(handler)
+	log.Info("node started", "node", cfg.Node.Name)
+	defer manager.readyWhenJoined(ctx, n, func() { gate.open(handler) })()
+	manager.watch(func() { n.Status() })
+	err = o.untilEnd(ctx, n, log, signals, served, manager)
+	return errors.Join(err, server.Close(adminGrace))
+}
+
+// listenAdmin opens the admin address, waiting for the host to acquire it if necessary. It returns
+// a nil server if a signal interrupts the wait.
+func listenAdmin(addr, cert, key string, log hclog.Logger, signals <-chan os.Signal) (*admin.Server, error) {
+	for began, told := time.Now(), false; ; told = true {
+		server, err := admin.Listen(addr, cert, key, log.Named("admin"))
+		if err == nil || !rpc.NotThereYet(err) || time.Since(began) > rpc.AddressWait {
+			return server, err
+		}
+		if !told {
+			log.Warn("listen address is not available yet; waiting", "admin.listen", addr, "timeout", rpc.AddressWait, "error", err)
+		}
+		select {
+		case sig := <-signals:
+			log.Info("interrupted while waiting for the listen address", "signal", sig.String(), "error", err)
+			return nil, nil
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// startUnlessSignalled starts a node. It returns a nil node if a signal interrupts the start.
+func startUnlessSignalled(ctx context.Context, cfg node.Config, signals <-chan os.Signal) (*node.Node, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type started struct {
+		node *node.Node
+		err  error
+	}
+	done := make(chan started, 1)
+	go func() {
+		n, err := node.Start(ctx, cfg)
+		done <- started{n, err}
+	}()
+	select {
+	case s := <-done:
+		return s.node, s.err
+	case sig := <-signals:
+		cfg.Logger.Info("interrupted while starting", "signal", sig.String())
+		cancel()
+		switch s := <-done; {
+		case s.err == nil:
+			return nil, s.node.Close()
+		case errors.Is(s.err, context.Canceled):
+			return nil, nil
+		default:
+			return nil, s.err
+		}
+	}
+}
+
+// untilEnd runs Options.Beside and returns when the node has stopped.
+func (o Options) untilEnd(ctx context.Context, n *node.Node, log hclog.Logger, signals <-chan os.Signal, served <-chan error, manager *service) error {
+	task := o.begin(ctx, n)
+	var failure error
+	select {
+	case <-n.Done():
+		task.end(adminGrace, nil, log)
+		return n.Err()
+	case failure = <-task.failed:
+		log.Error("leaving", "error", failure)
+	case failure = <-served:
+		log.Error("admin server failed", "error", failure)
+	case sig := <-signals:
+		log.Info("leaving the cluster; send a second signal to stop immediately", "signal", sig.String())
+	case <-ctx.Done():
+	}
+	manager.stopping(2*n.ShutdownTimeout() + stopMargin) // once for Beside, once for the children
+	left := make(chan error, 1)
+	now := make(chan struct{})
+	go func() {
+		task.end(n.ShutdownTimeout(), now, log)
+		select {
+		case <-now:
+			left <- nil
+		default:
+			left <- n.Leave(context.WithoutCancel(ctx))
+		}
+	}()
+	select {
+	case err := <-left:
+		return errors.Join(failure, err)
+	case sig := <-signals:
+		log.Info("stopping now", "signal", sig.String())
+	}
+	close(now)
+	err := n.Close()
+	<-left
+	return errors.Join(failure, err)
+}
