@@ -1,8 +1,8 @@
 package supervisor
 
 import (
+	"cmp"
 	"encoding/json"
-	"slices"
 	"time"
 )
 
@@ -126,25 +126,27 @@ type ChildInfo struct {
 // Shown returns the fields of ChildInfo that come from the spec, with defaults filled in. The
 // result shares no memory with c.
 func (c ChildSpec) Shown() ChildInfo {
-	i := ChildInfo{ID: c.ID, Restart: c.Restart, Significant: c.Significant, Args: []json.RawMessage{}}
-	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, slices.Clone(c.After), c.Update.clone(), c.Port
-	if i.Restart == "" {
-		i.Restart = Permanent
-	}
+	i := ChildInfo{Args: []json.RawMessage{}}
 	if c.Supervisor != nil {
+		c = ChildSpec{
+			ID: c.ID, Restart: c.Restart, Significant: c.Significant, ReplicaOf: c.ReplicaOf, After: c.After, Update: c.Update,
+		}.Clone()
 		i.Type, i.ShutdownTimeout = TypeSupervisor, Infinity
-		return i
+	} else {
+		c = c.Clone().WithDefaults()
+		i.ShutdownTimeout, i.InitTimeout = *c.ShutdownTimeout, *c.InitTimeout
 	}
-	c = c.Clone().WithDefaults()
+	i.ID, i.Restart, i.Significant = c.ID, cmp.Or(c.Restart, Permanent), c.Significant
+	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, c.After, c.Update, c.Port
+	i.Behavior, i.Selector, i.Schedule = c.Behavior, c.Selector, c.Schedule
+	i.Backoff, i.Require, i.MaxPerNode, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Names
+	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
 	if c.Args != nil {
 		i.Args = c.Args
 	}
-	i.Behavior, i.Selector, i.ShutdownTimeout, i.InitTimeout = c.Behavior, c.Selector, *c.ShutdownTimeout, *c.InitTimeout
-	i.Backoff, i.Require, i.MaxPerNode, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Names
-	if i.Schedule = c.Schedule; i.Schedule != nil {
+	if c.Schedule != nil {
 		i.Restart = Transient // the closest type: a normal exit is not followed by a restart
 	}
-	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
 	return i
 }
 

@@ -1,0 +1,99 @@
+package supervisor
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/supnode/supnode/test/fill"
+)
+
+// These tests fail for a new spec field until every place that lists the fields knows of it.
+
+// assertDisjoint fails if two values of one type share memory.
+func assertDisjoint(t *testing.T, path string, a, b reflect.Value) {
+	t.Helper()
+	switch a.Kind() {
+	case reflect.Struct:
+		for i := range a.NumField() {
+			f := a.Type().Field(i)
+			if !f.IsExported() {
+				t.Errorf("%s.%s is unexported, so Clone cannot copy it", path, f.Name)
+			}
+			assertDisjoint(t, path+"."+f.Name, a.Field(i), b.Field(i))
+		}
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		switch {
+		case a.IsNil() || b.IsNil():
+		case a.Pointer() == b.Pointer():
+			t.Errorf("%s is shared", path)
+		case a.Kind() == reflect.Pointer:
+			assertDisjoint(t, path, a.Elem(), b.Elem())
+		default:
+			for key, value := range a.Seq2() {
+				if a.Kind() == reflect.Map {
+					assertDisjoint(t, path, value, b.MapIndex(key))
+				} else {
+					assertDisjoint(t, path, value, b.Index(int(key.Int())))
+				}
+			}
+		}
+	}
+}
+
+func TestCloneCopiesEveryField(t *testing.T) {
+	var s Spec
+	fill.All(&s, "1")
+	empty := Spec{Children: []ChildSpec{{Names: []string{}, Require: map[string]string{}}}}
+	for _, s := range []Spec{s, empty, {}} {
+		if !reflect.DeepEqual(s, s.Clone()) {
+			t.Errorf("the clone of %+v is %+v", s, s.Clone())
+		}
+	}
+	assertDisjoint(t, "Spec", reflect.ValueOf(s), reflect.ValueOf(s.Clone()))
+	assertDisjoint(t, "ChildSpec", reflect.ValueOf(s.Children[0]), reflect.ValueOf(s.Children[0].Clone()))
+}
+
+func TestShownHasEveryField(t *testing.T) {
+	check := func(spec, info any, except ...string) {
+		for f, want := range reflect.ValueOf(spec).Fields() {
+			got := reflect.ValueOf(info).FieldByName(f.Name)
+			switch {
+			case slices.Contains(except, f.Name):
+			case !got.IsValid():
+				t.Errorf("%T lacks the field %s", info, f.Name)
+			case got.IsZero() || !reflect.DeepEqual(reflect.Indirect(got).Interface(), reflect.Indirect(want).Interface()):
+				t.Errorf("%T.Shown does not copy %s", spec, f.Name)
+			case got.Type() == want.Type():
+				assertDisjoint(t, "Shown: "+f.Name, want, got)
+			}
+		}
+	}
+	var c ChildSpec
+	fill.All(&c, "1")
+	c.Supervisor, c.FlatCommand, c.Restart = nil, nil, Transient
+	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand")
+
+	var s Spec
+	fill.All(&s, "1")
+	s.ChildTemplate = &c
+	check(s, s.Shown(), "Children", "EmptySets")
+}
+
+// A field that a sub-supervisor accepts by accident would be ignored silently.
+func TestSubSupervisorRefusesWorkerFields(t *testing.T) {
+	allowed := []string{"ID", "Restart", "Significant", "After", "Update", "Count", "Supervisor", "ReplicaOf", "FlatCommand"}
+	for f := range reflect.TypeFor[ChildSpec]().Fields() {
+		if slices.Contains(allowed, f.Name) {
+			continue
+		}
+		c := ChildSpec{ID: "sub", Supervisor: &Spec{}}
+		if errs := c.Validate(); len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		fill.All(reflect.ValueOf(&c).Elem().FieldByIndex(f.Index).Addr().Interface(), "1")
+		if len(c.Validate()) == 0 {
+			t.Errorf("a sub-supervisor accepts %s; refuse it in validator.sub", jsonName(f))
+		}
+	}
+}
