@@ -256,7 +256,7 @@ func (m *Machine) sendTo(v *member) {
 				Attempt: attemptOf(c),
 				Trial:   c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})
-			size += specSize(c.Spec) + len(state)
+			size += sizeOf(&f.Spawns[len(f.Spawns)-1])
 		}
 		o.at = m.now
 		v.sent = append(v.sent, o)

@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"reflect"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
@@ -16,7 +18,13 @@ type item struct {
 }
 
 func newItem(c fsm.Command, stream uint64) *item {
-	return &item{cmd: c, size: sizeOf(&c), stream: stream}
+	it := &item{cmd: c, stream: stream}
+	if c.Report != nil { // reports come in bulk, so skip the command's many empty fields
+		it.size = sizeOf(c.Report)
+	} else {
+		it.size = sizeOf(&it.cmd)
+	}
+	return it
 }
 
 // queues holds the commands waiting to be proposed, in arrival order.
@@ -81,31 +89,9 @@ func (m *Machine) queueRequest(ev Asked) {
 	*waiting = append(*waiting, it)
 	if m.mutant(AnswerBeforeCommit) {
 		it.asked = false
-		m.do(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: prematureResult(ev.Command)}})
+		k := ev.Command.Concerns()
+		m.do(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: &fsm.Outcome{Supervisor: k.Supervisor, Child: k.Child}}})
 	}
-}
-
-// prematureResult returns the premature result that the answer_before_commit mutant sends.
-func prematureResult(c fsm.Command) *fsm.Outcome {
-	o := &fsm.Outcome{}
-	switch {
-	case c.StartSupervisor != nil:
-		o.Supervisor = c.StartSupervisor.Spec.Name
-	case c.ApplyManifest != nil:
-		o.Supervisor = c.ApplyManifest.Spec.Name
-	case c.StartChild != nil:
-		o.Supervisor = c.StartChild.Supervisor
-		if c.StartChild.Spec != nil {
-			o.Child = c.StartChild.Spec.ID
-		}
-	case c.StopSupervisor != nil:
-		o.Supervisor = c.StopSupervisor.Name
-	case c.TerminateChild != nil:
-		o.Supervisor, o.Child = c.TerminateChild.Key.Supervisor, c.TerminateChild.Key.Child
-	case c.RestartChild != nil:
-		o.Supervisor, o.Child = c.RestartChild.Key.Supervisor, c.RestartChild.Key.Child
-	}
-	return o
 }
 
 // reports queues an agent's reports, skipping duplicates.
@@ -163,88 +149,36 @@ func (m *Machine) sendAcks(a *acks) {
 	}
 }
 
-// sizeOf returns an upper estimate of a command's encoded size.
-func sizeOf(c *fsm.Command) int {
-	n := 96
-	switch {
-	case c.Report != nil:
-		n += len(c.Report.Key.Supervisor) + len(c.Report.Key.Child) + len(c.Report.Detail)
-	case c.Move != nil:
-		n += len(c.Move.Key.Supervisor) + len(c.Move.Key.Child)
-	case c.Rebalance != nil:
-		for _, v := range c.Rebalance.Moves {
-			n += 48 + len(v.Supervisor) + len(v.Child) + len(v.From) + len(v.To)
-		}
-	case c.StartSupervisor != nil:
-		n += manifestSize(&c.StartSupervisor.Spec)
-	case c.ApplyManifest != nil:
-		n += manifestSize(&c.ApplyManifest.Spec)
-	case c.Stage != nil:
-		for i := range c.Stage.Children {
-			n += specSize(&c.Stage.Children[i])
-		}
-	case c.StartChild != nil:
-		if c.StartChild.Spec != nil {
-			n += specSize(c.StartChild.Spec)
-		}
-		for _, a := range c.StartChild.Args {
-			n += len(a) + 8
-		}
-	case c.Activate != nil:
-		n += 256
-		for _, a := range c.Activate.Args {
-			n += len(a) + 8
-		}
-	case c.Delivered != nil:
-		if o := c.Delivered.Outcome; o != nil {
-			n += 256 + len(o.Reply)
-			if o.Problem != nil {
-				n += 4 * fsm.MaxDetail
+// valueOverhead covers the key and the head of an encoded value, and empty values next to it.
+const valueOverhead = 16
+
+// sizeOf returns an upper estimate of the encoded size of *v. It is much cheaper than encoding.
+func sizeOf[T any](v *T) int { return valueOverhead + sizeOfValue(reflect.ValueOf(v)) }
+
+func sizeOfValue(v reflect.Value) int {
+	n := valueOverhead
+	switch v.Kind() {
+	case reflect.Pointer:
+		return sizeOfValue(v.Elem())
+	case reflect.String:
+		n += v.Len()
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if field := v.Field(i); !field.IsZero() {
+				n += sizeOfValue(field)
 			}
 		}
-	case c.Checkpoint != nil:
-		n += 64 + len(c.Checkpoint.Key.Supervisor) + len(c.Checkpoint.Key.Child) + len(c.Checkpoint.State)
-	case c.Register != nil:
-		n += 512
-		for _, b := range c.Register.Behaviors {
-			n += len(b) + 2
+	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Uint8 {
+			return n + v.Len()
 		}
-		for _, t := range c.Register.Tags {
-			n += len(t.Key) + len(t.Value) + 8
+		for i := range v.Len() {
+			n += sizeOfValue(v.Index(i))
 		}
-	default:
-		n += 256
-	}
-	if c.Request != nil {
-		n += len(c.Request.Key) + len(c.Request.Hash)
-	}
-	return n
-}
-
-func manifestSize(s *sup.Spec) int {
-	n := 256
-	for i := range s.Children {
-		n += specSize(&s.Children[i])
-	}
-	if s.ChildTemplate != nil {
-		n += specSize(s.ChildTemplate)
-	}
-	return n
-}
-
-func specSize(c *sup.ChildSpec) int {
-	n := 128 + len(c.ID) + len(c.ReplicaOf) + len(c.Behavior)
-	for k, v := range c.Require { // any order: a sum
-		n += len(k) + len(v) + 4
-	}
-	if c.Supervisor != nil {
-		n += manifestSize(c.Supervisor)
-	}
-	for _, a := range c.Args {
-		n += len(a) + 8
-	}
-	for _, id := range c.After {
-		n += len(id) + 2
+	case reflect.Map:
+		for it := v.MapRange(); it.Next(); {
+			n += sizeOfValue(it.Key()) + sizeOfValue(it.Value())
+		}
 	}
 	return n
 }

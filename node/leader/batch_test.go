@@ -1,37 +1,32 @@
 package leader
 
 import (
-	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/test/fill"
 )
 
 // The size estimate of an entry is an upper bound for any command.
 func TestCommandSizeEstimateIsUpperBound(t *testing.T) {
-	child := sup.ChildSpec{ID: "c", Behavior: "exec", Args: sup.Args(strings.Repeat("x", 1000)), Require: map[string]string{},
-		Selector: &sup.Selector{Kind: sup.SelectNode, Node: "n1", Fallback: sup.SelectLeastLoaded},
-		Backoff:  &sup.Backoff{Initial: 1e9, Max: 30e9, Factor: 2, Jitter: 0.2, ResetAfter: 60e9}, MaxPerNode: 3, Significant: true}
-	for i := range 20 {
-		child.Require[fmt.Sprintf("%032d", i)] = strings.Repeat("v", 64)
-	}
-	simple := sup.Spec{Strategy: sup.SimpleOneForOne, ChildTemplate: &child}
-	under := sup.ChildSpec{ID: "s", Supervisor: &sup.Spec{Children: []sup.ChildSpec{child, {ID: "t", Supervisor: &simple}}}}
-	for _, c := range []fsm.Command{
-		{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: &child}},
-		{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: &under}},
-		{StartSupervisor: &fsm.StartSupervisor{Spec: simple.WithDefaults(), Home: "n1"}},
-		{ApplyManifest: &fsm.ApplyManifest{Spec: sup.Spec{Name: "pool", Children: []sup.ChildSpec{child, under}}.WithDefaults(), Home: "n1"}},
-	} {
-		b, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{c}}, format.Version)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := sizeOf(&c); n < len(b) {
-			t.Errorf("%d bytes are estimated as %d: %+v", len(b), n, c)
+	for f := range reflect.TypeFor[fsm.Command]().Fields() {
+		for _, text := range []string{"", "x", strings.Repeat("x", 1000)} {
+			var c fsm.Command
+			payload := reflect.New(f.Type.Elem())
+			if text != "" {
+				fill.All(payload.Interface(), text)
+			}
+			reflect.ValueOf(&c).Elem().FieldByIndex(f.Index).Set(payload)
+			b, err := rpc.Encode(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n := sizeOf(&c); n < len(b) {
+				t.Errorf("%s with strings of %d bytes: %d bytes are estimated as %d", f.Name, len(text), len(b), n)
+			}
 		}
 	}
 }

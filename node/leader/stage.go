@@ -17,7 +17,7 @@ type Manifest struct {
 // children. It returns nil if the request can be proposed as it is.
 func Split(c fsm.Command, most int) *Manifest {
 	spec := manifestOf(&c)
-	if spec == nil || c.Request == nil || c.Request.Key == "" || count(spec) <= most && manifestSize(spec) <= MaxEntryBytes {
+	if spec == nil || c.Request == nil || c.Request.Key == "" || count(spec) <= most && sizeOf(spec) <= MaxEntryBytes {
 		return nil
 	}
 	m := &Manifest{request: c, most: most}
@@ -50,7 +50,7 @@ func (m *Manifest) Next(st *fsm.State) fsm.Command {
 	}
 	n, size := 0, 0
 	for rest := m.children[have:]; n < min(len(rest), m.most); n++ {
-		if size += specSize(&rest[n]); n > 0 && size > MaxEntryBytes {
+		if size += sizeOf(&rest[n]); n > 0 && size > MaxEntryBytes {
 			break
 		}
 	}
