@@ -33,6 +33,10 @@ var layers = [][]string{
 	{"node/internal/agreedtime", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request"},
 	{"node/childlog"},
 	{"node/agent/guardian", "node/agent/behaviors"},
+	{"node/agent/guardian/internal/daemon"},
+	{"node/agent/guardian/internal/wire"},
+	{"node/agent/guardian/internal/cgroup", "node/agent/guardian/internal/mark", "node/agent/guardian/internal/runrecord"},
+	{"node/agent/guardian/internal"}, // libraries that need no other
 	{"node/leader", "node/agent", "node/courier"},
 	{"node/identity", "node/voters"},
 	{"node/store", "node/clock", "node/crash"},

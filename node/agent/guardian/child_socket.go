@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -34,9 +35,9 @@ type childSocket struct {
 }
 
 // openChildSocket creates a child socket in dir and adds its path to the command's environment.
-func openChildSocket(dir string, runs *spawn, owns func(int) bool, log hclog.Logger) (*childSocket, error) {
+func openChildSocket(dir string, runs *wire.Spawn, owns func(int) bool, log hclog.Logger) (*childSocket, error) {
 	d := &childSocket{owns: owns, places: make(chan struct{}, maxSocketConns), shut: make(chan struct{}), log: log}
-	path := filepath.Join(dir, runs.socketName())
+	path := filepath.Join(dir, socketName(runs))
 	err := os.MkdirAll(dir, 0o755)
 	if err == nil {
 		d.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
@@ -120,12 +121,12 @@ func peer(conn *net.UnixConn) (pid int, err error) {
 }
 
 // openChildSocket returns nil if the command has to run without a child socket.
-func (r *Runner) openChildSocket(c *task, runs *spawn) *childSocket {
+func (r *Runner) openChildSocket(c *task, runs *wire.Spawn) *childSocket {
 	if r.config.Door == nil || r.record == nil {
 		return nil
 	}
 	log := r.config.Logger.With("child", c.spawn.Key.String())
-	d, err := openChildSocket(r.record.socketDir(), runs, func(pid int) bool { return r.owner(pid) == c }, log)
+	d, err := openChildSocket(r.record.SocketDir(), runs, func(pid int) bool { return r.owner(pid) == c }, log)
 	if err != nil {
 		log.Warn("starting command without "+envChildSocket, "error", err)
 		return nil
@@ -134,7 +135,7 @@ func (r *Runner) openChildSocket(c *task, runs *spawn) *childSocket {
 }
 
 // socketName returns a short unique name. Children placed together share an incarnation number.
-func (s *spawn) socketName() string {
+func socketName(s *wire.Spawn) string {
 	sum := sha256.Sum256([]byte(s.Key.String()))
 	return fmt.Sprintf("%d-%x", s.Inc.Token(), sum[:6])
 }

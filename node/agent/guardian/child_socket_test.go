@@ -9,14 +9,15 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 )
 
 // Only the command's user can open its child socket.
 func TestChildSocketPermissions(t *testing.T) {
 	uid := uint32(os.Geteuid())
-	runs := &spawn{Env: []string{envIncarnation + "=7"}}
+	runs := &wire.Spawn{Env: []string{envIncarnation + "=7"}}
 	if user := nobody(); user != nil {
-		uid, runs.User = user.Uid, &account{UID: user.Uid, GID: user.Gid}
+		uid, runs.User = user.Uid, &wire.User{UID: user.Uid, GID: user.Gid}
 	}
 	d, err := openChildSocket(t.TempDir(), runs, nil, hclog.NewNullLogger())
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -51,7 +52,7 @@ const (
 	Group Isolation = "group"
 	// PIDNamespace makes the guardian the first process of a PID namespace: the kernel kills all commands with it, however
 	// it dies. It needs root. Commands see their own pids and /proc.
-	PIDNamespace Isolation = "pid_namespace"
+	PIDNamespace Isolation = wire.PIDNamespace
 )
 
 // Special values of exec.cgroup.
@@ -70,9 +71,3 @@ type Health struct {
 	Fenced   bool // the session is over: nothing may run
 	Commands int  // commands that have not exited
 }
-
-// guardianName appears in process lists. It must not match `pkill supnode`.
-const guardianName = "exec-guardian"
-
-// maxCommands bounds the commands of a node.
-const maxCommands = 10_000

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -85,7 +87,7 @@ func TestGuardianIgnoresSignals(t *testing.T) {
 	}
 	for _, name := range []string{"comm", "cmdline"} {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", l.guardian, name))
-		if err != nil || strings.Contains(string(text), "supnode") || !strings.Contains(string(text), guardianName) {
+		if err != nil || strings.Contains(string(text), "supnode") || !strings.Contains(string(text), wire.ProcessName) {
 			t.Errorf("%s: %q, %v", name, text, err)
 		}
 	}
@@ -160,7 +162,7 @@ func TestP1LeftoversDie(t *testing.T) {
 	if err != nil || killed == 0 || alive(pid) {
 		t.Errorf("killed %d, %v; alive %v", killed, err, alive(pid))
 	}
-	t.Logf("%d leftovers of %d processes killed in %v", killed, len(pids()), time.Since(began))
+	t.Logf("%d leftovers of %d processes killed in %v", killed, len(proc.PIDs()), time.Since(began))
 }
 
 // A start gets a result even if the guardian hangs (S14a).

@@ -19,8 +19,8 @@
 //		runner, err := guardian.Start(guardian.Config{Lock: lock, ...}, sink)
 //	}
 //
-// The program's own child processes are never killed or reaped. owner.go describes how processes are
-// attributed to commands.
+// The program's own child processes are never killed or reaped. Package internal/mark describes how
+// processes are attributed to commands, and internal/daemon is the guardian process.
 //
 // The package needs Linux 4.2 with CONFIG_PROC_CHILDREN, and 5.7 for cgroup limits. Before 5.3, the
 // death of a supnode that is forking is noticed only when the fork completes.

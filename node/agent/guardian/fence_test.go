@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -36,7 +37,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 	pid := waitTicks(t, bareFile)
 	deadline := r.lease(100 * time.Millisecond)
 	await.True(t, "all processes are dead", func() bool { return len(leftovers(r.nodeID)) == 0 && !alive(pid) })
-	t.Logf("%d commands gone at most %v after the deadline", len(spawns), time.Duration(now()-deadline))
+	t.Logf("%d commands gone at most %v after the deadline", len(spawns), time.Duration(boottime.Now()-deadline))
 	for _, f := range []string{file, bareFile} {
 		_, last, _ := ticks(f)
 		t.Logf("a daemon's last tick: %v after the deadline", time.Duration(last-deadline))
@@ -96,7 +97,7 @@ func TestA6RenewalAfterTimerExpiryLapses(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.lease(time.Millisecond)
-	await.True(t, "the timer fires", func() bool { return !timerPending(r.timer) })
+	await.True(t, "the timer fires", func() bool { return !boottime.TimerPending(r.timer) })
 	r.lease(time.Hour)
 	await.True(t, "the lapse is reported", func() bool { return r.count(agent.GuardianLapsed{}) == 1 })
 	_ = syscall.Kill(g, syscall.SIGCONT)
@@ -114,10 +115,10 @@ func TestRenewalsKeepCommandsAlive(t *testing.T) {
 	s := r.start(p)
 	waitTicks(t, file)
 	term := machine.Stretch(400 * time.Millisecond)
-	end := now() + 5*int64(term)/2
+	end := boottime.Now() + 5*int64(term)/2
 	await.True(t, "many renewals", func() bool {
 		r.lease(term)
-		return now() > end
+		return boottime.Now() > end
 	})
 	if _, ended := r.endOf(s); ended || r.count(agent.GuardianLapsed{}) != 0 {
 		t.Errorf("events: %v", r.seen())
@@ -158,7 +159,7 @@ func TestA3SecondFenceBacksUpGuardian(t *testing.T) {
 	r.fence = 500 * time.Millisecond
 	deadline := r.lease(50 * time.Millisecond)
 	r.waitEnd(s)
-	took := time.Duration(now() - deadline)
+	took := time.Duration(boottime.Now() - deadline)
 	if alive(pid) || took < 250*time.Millisecond {
 		t.Errorf("alive %v, %v after the deadline; want at least F/2 = 250ms", alive(pid), took)
 	}

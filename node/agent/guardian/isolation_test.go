@@ -16,13 +16,15 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
 
 // ticking reports whether a ticker for one of the files is running in any PID namespace.
 func ticking(files ...string) bool {
-	for _, pid := range pids() {
+	for _, pid := range proc.PIDs() {
 		env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 		if err != nil || !bytes.Contains(env, []byte("ROLE=tick")) {
 			continue
@@ -127,7 +129,7 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 	}
 	await.True(t, "all processes are dead", func() bool { return len(leftovers(r.nodeID)) == 0 })
 	await.True(t, "all exits are reported", func() bool { return r.count(agent.Ended{}) == int(r.index) }) // A4
-	t.Logf("all gone at most %v after the deadline", time.Duration(now()-deadline))
+	t.Logf("all gone at most %v after the deadline", time.Duration(boottime.Now()-deadline))
 
 	r.session.Seq++
 	r.lease(time.Hour)

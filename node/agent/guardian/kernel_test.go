@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
@@ -72,6 +73,6 @@ func TestKernelWithoutPidfdsAndCloseRange(t *testing.T) {
 }
 
 func TestLimitsOfOldKernel(t *testing.T) {
-	l := startNodeProcess(t, nodeConfig{Cgroup: tempCgroup(t), Old: true, Programs: []Program{{Command: "/bin/sleep", Args: []string{"1000"}}}})
+	l := startNodeProcess(t, nodeConfig{Cgroup: machine.TempCgroup(t), Old: true, Programs: []Program{{Command: "/bin/sleep", Args: []string{"1000"}}}})
 	await.True(t, "the command is refused", func() bool { return l.countEvents("its limits need Linux 5.7 or later") == 1 })
 }

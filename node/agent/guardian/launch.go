@@ -10,9 +10,15 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/daemon"
+	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
+	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -31,16 +37,16 @@ const (
 // guardian is the runner's handle on a guardian process.
 type guardian struct {
 	process *os.Process
-	cgroup  *cgroup // contains the guardian and commands without limits; may be nil
+	cgroup  *cgroup.Group // contains the guardian and commands without limits; may be nil
 	conn    *net.UnixConn
-	reports chan report // closed after the process is reaped and its reports are read
+	reports chan wire.Report // closed after the process is reaped and its reports are read
 	since   time.Time
 
 	lockLimit uint64 // its hard RLIMIT_LOCKS, the base of command marks
 }
 
 // launch starts a guardian and waits until it is ready. On success only the guardian holds the lock.
-func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, error) {
+func launch(c Config, timer int, groups *cgroup.Tree, n *runrecord.Record) (*guardian, error) {
 	if c.Lock.file == nil {
 		if err := c.Lock.acquire(context.Background(), readyWithin); err != nil {
 			return nil, err
@@ -50,16 +56,16 @@ func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, erro
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the guardian: %w", err)
 	}
-	g.cgroup = groups.hold(g.process.Pid) // like the mark, this must precede the first spawn
-	if err := markOf(c.NodeID).put(g.process.Pid); err != nil {
+	g.cgroup = groups.ForGuardian(g.process.Pid) // like the mark, this must precede the first spawn
+	if err := mark.OfNode(c.NodeID).Set(g.process.Pid); err != nil {
 		c.Logger.Warn("cannot mark commands; they may survive if the guardian is killed", "error", err)
 	}
-	g.lockLimit = lockLimit(g.process.Pid).Max
+	g.lockLimit = mark.Limit(g.process.Pid).Max
 	if err := g.becomeReady(); err != nil {
 		g.kill()
 		g.wait()
 		g.conn.Close()
-		g.cgroup.end(nil)
+		g.cgroup.End(nil)
 		return nil, fmt.Errorf("cannot start the guardian: %w", err)
 	}
 	c.Lock.writePID(g.process.Pid)
@@ -67,9 +73,9 @@ func launch(c Config, timer int, groups *cgroups, n *runRecord) (*guardian, erro
 	return g, nil
 }
 
-func fork(c Config, timer int, n *runRecord) (*guardian, error) {
+func fork(c Config, timer int, n *runrecord.Record) (*guardian, error) {
 	var opened []int
-	defer func() { closeAll(opened) }()
+	defer func() { wire.CloseAll(opened) }()
 	keep := func(fd int, err error, what string) (int, error) {
 		if err != nil {
 			return -1, os.NewSyscallError(what, err)
@@ -96,8 +102,8 @@ func fork(c Config, timer int, n *runRecord) (*guardian, error) {
 			return nil, err
 		}
 	}
-	fd, err = unix.Open(memoryEvents(), unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	memory, err := keep(fd, err, "open "+memoryEvents())
+	fd, err = unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	memory, err := keep(fd, err, "open "+cgroup.OOMFile())
 	if err != nil {
 		return nil, err
 	}
@@ -119,12 +125,12 @@ func fork(c Config, timer int, n *runRecord) (*guardian, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := make([]uintptr, fdEnd)
-	for at, fd := range map[int]int{0: null, 1: null, 2: 2, fdControl: pair[1], fdTimer: timer, fdMain: self, fdLock: lock, fdListener: listener, fdCrash: crashes, fdMemory: memory} {
+	files := make([]uintptr, wire.FDEnd)
+	for at, fd := range map[int]int{0: null, 1: null, 2: 2, wire.FDControl: pair[1], wire.FDTimer: timer, wire.FDMain: self, wire.FDLock: lock, wire.FDListener: listener, wire.FDCrash: crashes, wire.FDMemory: memory} {
 		files[at] = uintptr(fd)
 	}
 	// Not through os/exec: it makes the descriptors blocking, and the listener's mode is shared with its owner.
-	pid, err := syscall.ForkExec(c.Executable, []string{guardianName}, &syscall.ProcAttr{
+	pid, err := syscall.ForkExec(c.Executable, []string{wire.ProcessName}, &syscall.ProcAttr{
 		Env:   guardianEnvironment(c.Isolation, n),
 		Files: files,
 		Sys:   &syscall.SysProcAttr{Setsid: true, Cloneflags: c.Isolation.cloneFlags()},
@@ -138,16 +144,16 @@ func fork(c Config, timer int, n *runRecord) (*guardian, error) {
 		conn.Close()
 		return nil, err
 	}
-	return &guardian{process: process, conn: conn, reports: make(chan report, 64), since: time.Now()}, nil
+	return &guardian{process: process, conn: conn, reports: make(chan wire.Report, 64), since: time.Now()}, nil
 }
 
-func guardianEnvironment(i Isolation, n *runRecord) []string {
-	env := append([]string{envGuardian + "=" + string(i)}, mutantEnv()...)
+func guardianEnvironment(i Isolation, n *runrecord.Record) []string {
+	env := append([]string{wire.EnvGuardian + "=" + string(i)}, daemon.MutantEnv()...)
 	if n != nil {
-		env = append(env, envRunRecord+"="+n.path)
+		env = append(env, wire.EnvRunRecord+"="+n.Path)
 	}
 	for _, entry := range os.Environ() {
-		if !strings.HasPrefix(entry, "SUPNODE_") && !strings.HasPrefix(entry, envGuardian) {
+		if !strings.HasPrefix(entry, "SUPNODE_") && !strings.HasPrefix(entry, wire.EnvGuardian) {
 			env = append(env, entry)
 		}
 	}
@@ -163,7 +169,7 @@ func dupOf(c syscall.Conn) (int, error) {
 	}
 	duplicate, failed := -1, error(nil)
 	err = raw.Control(func(fd uintptr) {
-		duplicate, failed = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, fdEnd)
+		duplicate, failed = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, wire.FDEnd)
 	})
 	return duplicate, errors.Join(err, failed)
 }
@@ -181,7 +187,7 @@ func unixConn(fd int) (*net.UnixConn, error) {
 
 func (g *guardian) becomeReady() error {
 	_ = g.conn.SetReadDeadline(time.Now().Add(readyWithin))
-	r, err := g.read(make([]byte, maxMessage))
+	r, err := g.read(make([]byte, wire.MaxMessage))
 	switch {
 	case errors.Is(err, io.EOF):
 		return errors.New("process exited during startup; main must call supnode.Guard or supnode.Main first")
@@ -195,12 +201,12 @@ func (g *guardian) becomeReady() error {
 	return g.conn.SetReadDeadline(time.Time{})
 }
 
-func (g *guardian) read(buffer []byte) (r report, err error) {
+func (g *guardian) read(buffer []byte) (r wire.Report, err error) {
 	n, err := g.conn.Read(buffer)
 	if err != nil {
 		return r, err
 	}
-	return r, decoder.Unmarshal(buffer[:n], &r)
+	return r, wire.Decoder.Unmarshal(buffer[:n], &r)
 }
 
 // follow forwards the guardian's reports until it exits.
@@ -209,7 +215,7 @@ func (g *guardian) follow() {
 	said := make(chan struct{})
 	go func() {
 		defer close(said)
-		buffer := make([]byte, maxMessage)
+		buffer := make([]byte, wire.MaxMessage)
 		for {
 			r, err := g.read(buffer)
 			if err != nil {
@@ -230,10 +236,16 @@ func (g *guardian) wait() { _, _ = g.process.Wait() }
 
 func (g *guardian) kill() { _ = g.process.Kill() }
 
+// spawn asks the guardian to start a command, in group unless that is nil.
+func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group) error {
+	s.InCgroup = group != nil
+	return g.send(wire.Order{Spawn: s}, o.write, group.FD())
+}
+
 // send sends an order with descriptors, skipping those that are -1. If the write fails it kills the
 // guardian, and the failure is handled as a lost guardian.
-func (g *guardian) send(o order, given ...int) error {
-	message, memory, err := encodeOrder(o)
+func (g *guardian) send(o wire.Order, given ...int) error {
+	message, memory, err := wire.EncodeOrder(o)
 	if err != nil {
 		return err
 	}
@@ -256,4 +268,36 @@ func (g *guardian) send(o order, given ...int) error {
 		g.kill()
 	}
 	return nil
+}
+
+// check returns an error if this process cannot use the isolation mode.
+func (i Isolation) check() error {
+	switch i {
+	case Group:
+		return nil
+	case PIDNamespace:
+		if os.Geteuid() != 0 {
+			return fmt.Errorf("exec.isolation: pid_namespace needs root; run supnode as root or set it to group")
+		}
+		return nil
+	}
+	return fmt.Errorf("exec.isolation: %q is not known; use group or pid_namespace", string(i))
+}
+
+// cloneFlags are the namespaces that the guardian is started in.
+func (i Isolation) cloneFlags() uintptr {
+	if i == PIDNamespace {
+		return syscall.CLONE_NEWPID | syscall.CLONE_NEWNS
+	}
+	return 0
+}
+
+// entered records that main called RunIfGuardian, so this binary can serve as a guardian.
+var entered atomic.Bool
+
+// RunIfGuardian runs the guardian and exits if the process was started as one. Otherwise it returns
+// immediately. A program that uses [Start] must call it first in main.
+func RunIfGuardian() {
+	entered.Store(true)
+	daemon.RunIfRequested()
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,7 +28,7 @@ func (r *Runner) Lease(l agent.Lease) {
 	}
 	r.deadline, r.fence = l.Deadline, l.Fence
 	// Set the timer before the session, or the previous session's expiry would end this one.
-	pending, err := setTimer(r.timer, l.Deadline)
+	pending, err := boottime.SetTimer(r.timer, l.Deadline)
 	if another {
 		r.session, r.fenced, r.overdue = l.Session, 0, false
 		r.unlease()
@@ -62,10 +65,10 @@ func (r *Runner) lapse() {
 // endSession ends the session by firing the guardian's timer immediately.
 func (r *Runner) endSession() {
 	if r.fenced == 0 {
-		r.fenced = now()
+		r.fenced = boottime.Now()
 	}
 	r.unlease()
-	if _, err := setTimer(r.timer, 0); err != nil {
+	if _, err := boottime.SetTimer(r.timer, 0); err != nil {
 		r.config.Logger.Error("cannot fire the guardian's timer", "error", err)
 	}
 	r.setAlarm()
@@ -79,7 +82,7 @@ func (r *Runner) endSession() {
 func (r *Runner) setAlarm() {
 	if at := r.secondFenceAt(); !r.overdue && (r.alarmAt == 0 || at < r.alarmAt) {
 		r.alarmAt = at
-		r.alarm.set(at)
+		r.alarm.Set(at)
 	}
 }
 
@@ -95,7 +98,7 @@ func (r *Runner) secondFenceAt() agent.Instant {
 
 // watchFence is the second fence. It has its own goroutine, which waits for nothing but its alarm.
 func (r *Runner) watchFence() {
-	for r.alarm.wait() {
+	for r.alarm.Wait() {
 		r.mu.Lock()
 		r.checkFence()
 		r.mu.Unlock()
@@ -103,9 +106,9 @@ func (r *Runner) watchFence() {
 }
 
 func (r *Runner) checkFence() {
-	if at := r.secondFenceAt(); !r.overdue && now() < at {
+	if at := r.secondFenceAt(); !r.overdue && boottime.Now() < at {
 		r.alarmAt = at
-		r.alarm.set(at)
+		r.alarm.Set(at)
 		return
 	}
 	left := 0
@@ -122,8 +125,8 @@ func (r *Runner) checkFence() {
 		// dead.
 		r.overdue = true
 		r.killGroups()
-		r.alarmAt = now() + max(r.fence/4, int64(minGrace))
-		r.alarm.set(r.alarmAt)
+		r.alarmAt = boottime.Now() + max(r.fence/4, int64(minGrace))
+		r.alarm.Set(r.alarmAt)
 	default:
 		r.config.Logger.Error("guardian missed the fence deadline; killing it", "commands", left)
 		r.alarmAt, r.overdue = 0, false
@@ -141,11 +144,28 @@ func (r *Runner) killGroups() {
 		if c.spawn.Keep {
 			continue
 		}
-		if s, alive := readStat(c.pid); c.pid != 0 && alive && s.parent == r.guardian.process.Pid {
+		if s, alive := proc.ReadStat(c.pid); c.pid != 0 && alive && s.Parent == r.guardian.process.Pid {
 			_ = unix.Kill(-c.pid, unix.SIGKILL)
 		}
-		if s, alive := readStat(c.probePID); c.probePID != 0 && alive && s.parent == r.guardian.process.Pid {
+		if s, alive := proc.ReadStat(c.probePID); c.probePID != 0 && alive && s.Parent == r.guardian.process.Pid {
 			_ = unix.Kill(-c.probePID, unix.SIGKILL)
 		}
 	}
+}
+
+// leases reports whether a running task is covered by a lease. A keep command passes from one
+// session to the next.
+func (r *Runner) leases(c *task) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fenced == 0 && (c.spawn.Keep || c.spawn.Session == r.session)
+}
+
+// notStarted is the exit of a task whose lease expired before it could start. That of a keep
+// command reaches the cluster, and must not look like a failed start.
+func (c *task) notStarted() agent.Ended {
+	if c.spawn.Keep {
+		return c.ended(sup.ExitNodeDown, leaseOver)
+	}
+	return c.ended(sup.ExitKilled, leaseOver)
 }

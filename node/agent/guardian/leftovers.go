@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
 	"golang.org/x/sys/unix"
 )
 
@@ -29,17 +32,17 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 	seen := map[int]uint64{} // start time by PID; a dying process loses its environment before its sockets
 	for clean := 0; clean < 2; {
 		living, refused := 0, error(nil)
-		for _, pid := range pids() {
-			s, there := readStat(pid)
-			if !there || pid == os.Getpid() || seen[pid] != s.start && !belongs(pid, nodes) {
+		for _, pid := range proc.PIDs() {
+			s, there := proc.ReadStat(pid)
+			if !there || pid == os.Getpid() || seen[pid] != s.Start && !belongs(pid, nodes) {
 				continue
 			}
-			if s.dead() {
+			if s.Dead() {
 				_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // as PID 1, supnode inherits orphans
 				continue
 			}
-			living, seen[pid] = pid, s.start
-			if err := killHard(pid, nodes); err != nil && !errors.Is(err, unix.ESRCH) {
+			living, seen[pid] = pid, s.Start
+			if err := cgroup.KillProcess(pid, nodes); err != nil && !errors.Is(err, unix.ESRCH) {
 				refused = err
 			}
 		}
@@ -62,16 +65,16 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 // ancestry cannot tell. The cgroup and the environment only add processes that lack the node mark,
 // such as those of the first release.
 func belongs(pid int, nodes []string) bool {
-	m, marked := nodeMarkIn(lockLimit(pid).Max)
+	m, marked := mark.NodeIn(mark.Limit(pid).Max)
 	for _, node := range nodes {
-		if marked && m == markOf(node) {
+		if marked && m == mark.OfNode(node) {
 			return true
 		}
 	}
-	if cgroupOf(pid, nodes) != "" {
+	if cgroup.OfProcess(pid, nodes) != "" {
 		return true
 	}
-	env, _ := os.ReadFile(procPath(pid, "environ"))
+	env, _ := os.ReadFile(proc.Path(pid, "environ"))
 	for _, node := range nodes {
 		if strings.Contains("\x00"+string(env), "\x00"+envNodeID+"="+node+"\x00") {
 			return true
@@ -80,27 +83,27 @@ func belongs(pid int, nodes []string) bool {
 	return false
 }
 
-// cgroupOf returns the cgroup v2 path of a process if one of the nodes created it, or "".
-func cgroupOf(pid int, nodes []string) string {
-	path := cgroupPath(pid)
-	for _, node := range nodes {
-		if strings.Contains(path, "/"+cgroupName(node)+"/") {
-			return path
-		}
+// leftoverTimeout bounds the wait for a previous node's processes to die.
+const leftoverTimeout = 5 * time.Second
+
+// FormerNodes returns the IDs of nodes that ran in dataDir and whose supnode process has exited or
+// is exiting.
+func FormerNodes(dataDir string) (ids []string) {
+	for _, n := range runrecord.Stale(dataDir) {
+		ids = append(ids, n.NodeID)
 	}
-	return ""
+	return ids
 }
 
-// killHard kills a process. It falls back to cgroup.kill if the process has changed its user.
-func killHard(pid int, nodes []string) error {
-	err := unix.Kill(pid, unix.SIGKILL)
-	if !errors.Is(err, unix.EPERM) {
-		return err
+// writeRunRecord writes this node's record. It removes stale records of the same data directory
+// after killing their processes.
+func writeRunRecord(dataDir, nodeID string) (*runrecord.Record, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), leftoverTimeout)
+	defer cancel()
+	for _, former := range runrecord.Stale(dataDir) {
+		if _, err := KillLeftovers(ctx, former.NodeID); err == nil {
+			former.Remove()
+		} // else the next start tries again
 	}
-	if path := cgroupOf(pid, nodes); path != "" {
-		if mount, failed := cgroupMount(); failed == nil && write(filepath.Join(mount, path), "cgroup.kill", "1") == nil {
-			return nil
-		}
-	}
-	return err
+	return runrecord.Write(dataDir, nodeID)
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
 	"github.com/supnode/supnode/test/await"
 	"golang.org/x/sys/unix"
 )
@@ -159,7 +161,7 @@ func TestRunRecordOutlivesLeftovers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer n.remove()
+	defer n.Remove()
 	if former := FormerNodes(l.dir); alive(pid) || len(former) > 0 {
 		t.Errorf("command alive = %v; previous nodes: %v", alive(pid), former)
 	}
@@ -169,7 +171,7 @@ func TestRunRecordOutlivesLeftovers(t *testing.T) {
 func TestKilledNodeLeavesNoFiles(t *testing.T) {
 	l := startNodeProcess(t, nodeConfig{})
 	found := func() (paths []string) {
-		for _, dir := range runRecordDirs() {
+		for _, dir := range runrecord.Dirs() {
 			all, _ := filepath.Glob(filepath.Join(dir, "*"+l.nodeID+"*"))
 			paths = append(paths, all...)
 		}
@@ -178,7 +180,7 @@ func TestKilledNodeLeavesNoFiles(t *testing.T) {
 	if len(found()) != 1 {
 		t.Fatalf("found %v, want only the run record", found())
 	}
-	socketDir := readRunRecord(found()[0]).socketDir()
+	socketDir := runrecord.Read(found()[0]).SocketDir()
 	if err := os.MkdirAll(socketDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -203,11 +205,11 @@ func TestExitingNodeCountsAsGone(t *testing.T) {
 	defer func() {
 		_ = c.Process.Kill()
 		_ = c.Wait()
-		for _, n := range staleRunRecords(dir) {
-			n.remove()
+		for _, n := range runrecord.Stale(dir) {
+			n.Remove()
 		}
 	}()
-	await.True(t, "the main thread exits", func() bool { s, _ := readStat(c.Process.Pid); return s.state == 'Z' && !s.dead() })
+	await.True(t, "the main thread exits", func() bool { s, _ := proc.ReadStat(c.Process.Pid); return s.State == 'Z' && !s.Dead() })
 	if former := FormerNodes(dir); len(former) != 1 || former[0] != id {
 		t.Errorf("former nodes: %v", former)
 	}
@@ -241,7 +243,7 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = syscall.Kill(left, syscall.SIGKILL) }()
-	if s, there := readStat(left); !there || s.parent == os.Getpid() {
+	if s, there := proc.ReadStat(left); !there || s.Parent == os.Getpid() {
 		t.Errorf("the orphan was killed or adopted by this process: %+v", s)
 	}
 	child := exec.Command("/bin/sleep", "1000")
@@ -260,37 +262,4 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 	if err := child.Wait(); err == nil || err.Error() != "signal: terminated" {
 		t.Errorf("Wait returned %v, want SIGTERM", err)
 	}
-}
-
-func TestMarks(t *testing.T) {
-	const unlimited, m = ^uint64(0), nodeMark(5)
-	for _, c := range []struct{ present, limit uint64 }{
-		{unlimited, 1<<62 - 1<<markBits + 5},
-		{1<<62 - 1<<markBits + 5, 1<<62 - 1<<markBits + 5}, // the same node again
-		{1<<62 - 1<<markBits + 4, 1<<62 - 2<<markBits + 5}, // nested under another node
-		{1<<markBits + 5, 1<<markBits + 5},
-		{1<<markBits + 4, 0},
-		{1000, 0},
-		{0, 0},
-	} {
-		if limit := m.limitUnder(c.present); limit != c.limit {
-			t.Errorf("under %x: %x, want %x", c.present, limit, c.limit)
-		}
-		text := fmt.Sprintf("Max x  1 2 y\nMax file locks            17                   %-20d locks     \nMax z  3 4 z\n", c.limit)
-		if got, marked := nodeMarkIn(parseLockLimit([]byte(text)).Max); marked != (c.limit != 0) || marked && got != m {
-			t.Errorf("%x read as %v %v", c.limit, got, marked)
-		}
-	}
-}
-
-func FuzzMarkIn(f *testing.F) {
-	own, _ := os.ReadFile("/proc/self/limits")
-	f.Add(own)
-	f.Add([]byte("\nMax file locks 1 281474976710661 locks"))
-	f.Add([]byte("\nMax file locks"))
-	f.Fuzz(func(t *testing.T, text []byte) {
-		if m, marked := nodeMarkIn(parseLockLimit(text).Max); marked && m >= 1<<markBits {
-			t.Errorf("%x", m)
-		}
-	})
 }

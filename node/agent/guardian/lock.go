@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -78,7 +79,7 @@ func holder(file *os.File) string {
 	text := make([]byte, 32)
 	n, _ := file.ReadAt(text, 0)
 	if pid, err := strconv.Atoi(strings.TrimSpace(string(text[:n]))); err == nil {
-		return fmt.Sprintf("process %d (%s)", pid, guardianName)
+		return fmt.Sprintf("process %d (%s)", pid, wire.ProcessName)
 	}
 	return "another process"
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -44,11 +47,11 @@ type loop struct {
 
 type preparedTask struct {
 	task        *task
-	ready       spawn
+	ready       wire.Spawn
 	program     Program
-	probeSpawn  spawn
+	probeSpawn  wire.Spawn
 	readiness   *readiness
-	cgroup      *cgroup
+	cgroup      *cgroup.Group
 	output      *output
 	childSocket *childSocket
 	killed      uint64 // the host's OOM kill count before the start
@@ -83,7 +86,7 @@ func (r *Runner) run() {
 	ping := time.NewTicker(r.config.ping)
 	defer ping.Stop()
 	for {
-		var reports chan report
+		var reports chan wire.Report
 		if r.guardian != nil {
 			reports = r.guardian.reports
 		}
@@ -169,8 +172,8 @@ func (r *Runner) prepare(c *task) {
 				p.cgroup, p.err = r.confine(p.program.Limits, c.spawn.Inc)
 			}
 			if p.err == nil {
-				log := r.logs.of(c.spawn.Key)
-				log.begin(c.spawn.Inc)
+				log := logstore.OpenWriter(r.logs, c.spawn.Key)
+				log.Begin(c.spawn.Inc)
 				p.output, p.err = newOutput(log)
 			}
 			if p.err == nil {
@@ -206,7 +209,7 @@ func (p preparedTask) discard() {
 	if p.output != nil {
 		p.output.discard()
 	}
-	p.cgroup.end(nil) // it is empty
+	p.cgroup.End(nil) // it is empty
 	_ = p.childSocket.Close()
 }
 
@@ -225,7 +228,7 @@ func (r *Runner) dispatch() {
 	}
 	if session != r.loop.told && !over {
 		r.loop.told = session
-		r.send(order{Session: &session}, -1)
+		r.send(wire.Order{Session: &session}, -1)
 	}
 	for range min(len(r.loop.queue), maxDispatch) {
 		c := r.loop.queue[0]
@@ -243,11 +246,11 @@ func (r *Runner) dispatch() {
 		r.mu.Lock()
 		c.handed = true
 		r.mu.Unlock()
-		if err := r.guardian.send(order{Spawn: &c.ready}, c.output.write, c.cgroup.descriptor(&c.ready)); err != nil {
+		if err := r.guardian.spawn(&c.ready, c.output, c.cgroup); err != nil {
 			r.finish(c, c.initFailed(err.Error()))
 			continue
 		}
-		c.phase, c.ready = sent, spawn{Path: c.ready.Path, Dir: c.ready.Dir}
+		c.phase, c.ready = sent, wire.Spawn{Path: c.ready.Path, Dir: c.ready.Dir}
 		c.output.closeWriteEnd()
 		r.work.Go(c.output.pump)
 	}
@@ -283,7 +286,7 @@ func (r *Runner) unsent() (list []*task) {
 	return list
 }
 
-func (r *Runner) send(o order, fd int) {
+func (r *Runner) send(o wire.Order, fd int) {
 	if err := r.guardian.send(o, fd); err != nil {
 		r.config.Logger.Error("cannot send order to guardian", "error", err)
 	}
@@ -292,11 +295,11 @@ func (r *Runner) send(o order, fd int) {
 // signal signals a command's process group, or only its main process.
 func (r *Runner) signal(c *task, s unix.Signal, main bool) {
 	if r.guardian != nil && !r.loop.leaving {
-		r.send(order{Signal: &signalling{ID: c.number, Signal: int(s), Main: main}}, -1)
+		r.send(wire.Order{Signal: &wire.Signal{ID: c.number, Signal: int(s), Main: main}}, -1)
 	}
 }
 
-func (r *Runner) onReport(msg report) {
+func (r *Runner) onReport(msg wire.Report) {
 	switch {
 	case msg.Started != nil:
 		r.onStarted(*msg.Started)
@@ -306,7 +309,7 @@ func (r *Runner) onReport(msg report) {
 		}
 	case msg.Exit != nil:
 		if !r.loop.leaving {
-			r.send(order{Acks: []uint64{msg.Exit.ID}}, -1)
+			r.send(wire.Order{Acks: []uint64{msg.Exit.ID}}, -1)
 		}
 		if p := r.loop.probes[msg.Exit.ID]; p != nil {
 			r.onProbeExit(p, *msg.Exit)
@@ -325,7 +328,7 @@ func (r *Runner) onReport(msg report) {
 	}
 }
 
-func (r *Runner) onStarted(s started) {
+func (r *Runner) onStarted(s wire.Started) {
 	c := r.loop.numbers[s.ID]
 	if p := r.loop.probes[s.ID]; p != nil {
 		r.onProbeStarted(p, s)
@@ -365,7 +368,7 @@ func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 	c.phase, c.status, c.fenced = clearing, status, fenced
 	killed := c.killed
 	r.work.Go(func() {
-		note, tail := c.cgroup.end(r.quit), &outputTail{}
+		note, tail := c.cgroup.End(r.quit), &outputTail{}
 		if note == "" && byItself && status.Signaled() && status.Signal() == syscall.SIGKILL && r.oomCounter.killed(0) > killed {
 			note = outOfMemory
 		}

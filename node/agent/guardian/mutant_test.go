@@ -6,14 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/supnode/supnode/test/await"
+	"golang.org/x/sys/unix"
 )
 
 // With mutant 15, the commands of a stopped supnode keep running past the deadline.
 func TestMutant15RunsPastDeadline(t *testing.T) {
-	t.Setenv(mutantVariable, "guardian_no_deadline")
+	t.Setenv("SUPNODE_MUTANT", "guardian_no_deadline")
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	l := startNodeProcess(t, nodeConfig{Dir: dir, TTL: time.Second, Renew: 50 * time.Millisecond, Programs: []Program{one}})

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -30,20 +32,20 @@ type notifyState struct {
 }
 
 // enableNotify requests a notify socket. Its name is abstract, so it works after chroot and setuid.
-func (s *spawn) enableNotify(watchdog time.Duration) {
+func enableNotify(s *wire.Spawn, watchdog time.Duration) {
 	s.NotifySocket = "@supnode/" + rand.Text()
-	s.setenv(envNotifySocket, s.NotifySocket)
+	setenv(s, envNotifySocket, s.NotifySocket)
 	if watchdog > 0 {
-		s.setenv("WATCHDOG_USEC", fmt.Sprint(watchdog.Microseconds()))
+		setenv(s, "WATCHDOG_USEC", fmt.Sprint(watchdog.Microseconds()))
 	}
 }
 
-func (s *spawn) setenv(name, value string) {
+func setenv(s *wire.Spawn, name, value string) {
 	s.Env = slices.DeleteFunc(s.Env, func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
 	s.Env = append(s.Env, name+"="+value)
 }
 
-func (r *Runner) onNotified(c *task, n *notification) {
+func (r *Runner) onNotified(c *task, n *wire.Notification) {
 	if n.PID != 0 {
 		r.track(c, n.PID, c.mark)
 	}
@@ -66,7 +68,7 @@ func (r *Runner) onNotified(c *task, n *notification) {
 	if (n.Keepalive || n.Stopping || n.Watchdog != nil) && !c.starting() {
 		r.resetWatchdog(c)
 	}
-	switch until := now() + int64(n.Extend); {
+	switch until := boottime.Now() + int64(n.Extend); {
 	case n.Extend == 0:
 	case c.asked:
 		s.stopBy = until
@@ -94,9 +96,9 @@ func (s *notifyState) statusSuffix() (text string) {
 
 func (c *task) shutdownTimeout() time.Duration {
 	if c.spawn.ShutdownTimeout < 0 {
-		return maxNotifyTimeout
+		return wire.MaxNotifyTimeout
 	}
-	return min(time.Duration(c.spawn.ShutdownTimeout), maxNotifyTimeout)
+	return min(time.Duration(c.spawn.ShutdownTimeout), wire.MaxNotifyTimeout)
 }
 
 func (r *Runner) resetWatchdog(c *task) {
@@ -105,7 +107,7 @@ func (r *Runner) resetWatchdog(c *task) {
 	case s.watchdog == 0:
 		s.deadline = 0
 	default:
-		s.deadline = now() + int64(s.watchdog)
+		s.deadline = boottime.Now() + int64(s.watchdog)
 		r.wakeAt(c, &s.timer, s.deadline)
 	}
 }
@@ -114,12 +116,12 @@ func (r *Runner) resetWatchdog(c *task) {
 func (r *Runner) checkWatchdog(c *task) {
 	switch s := &c.notify; {
 	case s.deadline == 0 || c.asked || c.forced != "":
-	case now() < s.deadline:
+	case boottime.Now() < s.deadline:
 		r.wakeAt(c, &s.timer, s.deadline)
 	case s.aborted:
 		c.forced = c.hung
 		r.signal(c, unix.SIGKILL, false)
-	case !r.leases(c) || now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
+	case !r.leases(c) || boottime.Now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
 		// Without a lease the command could not be restarted. If this check is late, supnode was
 		// paused and keepalives may be unread.
 		r.resetWatchdog(c)
@@ -131,7 +133,7 @@ func (r *Runner) checkWatchdog(c *task) {
 // abort sends SIGABRT, like systemd, so that the command can leave a core dump or a stack trace.
 func (r *Runner) abort(c *task, detail string) {
 	s := &c.notify
-	c.hung, s.aborted, s.deadline = detail, true, now()+int64(c.shutdownTimeout())
+	c.hung, s.aborted, s.deadline = detail, true, boottime.Now()+int64(c.shutdownTimeout())
 	r.stopProbes(c)
 	r.signal(c, unix.SIGABRT, true)
 	r.wakeAt(c, &s.timer, s.deadline)

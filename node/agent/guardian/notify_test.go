@@ -4,7 +4,6 @@ package guardian
 
 import (
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -73,15 +72,4 @@ func TestSystemdNotify(t *testing.T) {
 	if e := r.waitEnd(s); e.Detail != "exit status 3" {
 		t.Errorf("%+v", e)
 	}
-}
-
-func FuzzNotification(f *testing.F) {
-	f.Add("READY=1\nSTATUS=\x1b[0m\nWATCHDOG_USEC=18446744073709551615\nEXTEND_TIMEOUT_USEC=9223372036854775807")
-	f.Fuzz(func(t *testing.T, message string) {
-		var n notification
-		n.merge(message)
-		if n.Extend < 0 || n.Extend > maxNotifyTimeout || n.Status != nil && strings.ContainsAny(*n.Status, "\n\x1b") {
-			t.Errorf("%+v", n)
-		}
-	})
 }

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/fsm"
 	"golang.org/x/sys/unix"
 )
 
@@ -26,22 +28,22 @@ type output struct {
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
-// called after release.
+// called after Release.
 type outputLog interface {
 	io.Writer
-	release()
+	Release()
 }
 
 func newOutput(log outputLog) (*output, error) {
 	var ends [2]int
 	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
-		log.release()
+		log.Release()
 		return nil, os.NewSyscallError("pipe2", err)
 	}
 	if err := unix.SetNonblock(ends[0], true); err != nil {
 		unix.Close(ends[0])
 		unix.Close(ends[1])
-		log.release()
+		log.Release()
 		return nil, os.NewSyscallError("fcntl", err)
 	}
 	return &output{read: os.NewFile(uintptr(ends[0]), "output"), write: ends[1], log: log, ended: make(chan struct{})}, nil
@@ -59,7 +61,7 @@ func (o *output) closeWriteEnd() {
 func (o *output) discard() {
 	o.closeWriteEnd()
 	o.read.Close()
-	o.log.release()
+	o.log.Release()
 }
 
 // waitTail drains the pipe of an exited command and returns its last output.
@@ -77,7 +79,7 @@ var readBuffers = sync.Pool{New: func() any { b := make([]byte, 32<<10); return 
 // pump copies output to the log until EOF. It holds no buffer while idle.
 func (o *output) pump() {
 	defer close(o.ended)
-	defer o.log.release()
+	defer o.log.Release()
 	defer o.read.Close()
 	raw, err := o.read.SyscallConn()
 	if err != nil {
@@ -101,3 +103,32 @@ func (o *output) pump() {
 		}
 	})
 }
+
+// outputTail keeps the last fsm.MaxWords bytes of output.
+type outputTail struct{ text []byte }
+
+func (w *outputTail) add(p []byte) {
+	w.text = append(w.text, p[max(0, len(p)-fsm.MaxWords):]...)
+	if over := len(w.text) - fsm.MaxWords; over > 0 {
+		w.text = append(w.text[:0], w.text[over:]...)
+	}
+}
+
+// String returns the output on one line.
+func (w *outputTail) String() string {
+	return strings.ToValidUTF8(strings.Join(strings.FieldsFunc(string(w.text), func(r rune) bool { return r == '\n' || r == '\r' }), "; "), "\uFFFD")
+}
+
+// lines returns the output without a truncated first line, unless that is the only one.
+func (w *outputTail) lines() string {
+	text := strings.ReplaceAll(strings.ToValidUTF8(string(w.text), "\uFFFD"), "\r\n", "\n")
+	if _, rest, more := strings.Cut(text, "\n"); len(w.text) == fsm.MaxWords && more && rest != "" {
+		text = rest
+	}
+	return strings.TrimRight(text, "\r\n")
+}
+
+// noLog discards the output of a probe.
+type noLog struct{ io.Writer }
+
+func (noLog) Release() {}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"golang.org/x/sys/unix"
@@ -43,7 +44,7 @@ func TestDaemonBelongsToItsCommand(t *testing.T) {
 		"drops privileges":  `$0 = "daemon"; setuid(65534)`,
 		"changes its slack": `$0 = "daemon"; open T, ">/proc/self/timerslack_ns"; print T 1; close T`,
 	}
-	if _, err := os.ReadFile(procPath(os.Getppid(), "timerslack_ns")); err == nil {
+	if _, err := os.ReadFile(proc.Path(os.Getppid(), "timerslack_ns")); err == nil {
 		daemons["resets its limits, like su"] = `system "prlimit --pid $$ --locks=1000"; $0 = "daemon"`
 	}
 	r := newRig(t, func(c *Config) {

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -24,9 +26,9 @@ const foreignTTL = time.Second
 
 // identifySockets updates p.owned if all contains a socket whose owner is unknown. The node runs one
 // such scan of /proc at a time.
-func (r *Runner) identifySockets(ctx context.Context, c *task, all []listenSocket, p *portCache) error {
-	if !slices.ContainsFunc(all, func(l listenSocket) bool {
-		owned, seen := p.owned[l.inode]
+func (r *Runner) identifySockets(ctx context.Context, c *task, all []sockdiag.Listener, p *portCache) error {
+	if !slices.ContainsFunc(all, func(l sockdiag.Listener) bool {
+		owned, seen := p.owned[l.Inode]
 		return !seen || !owned && time.Since(p.scanned) > foreignTTL
 	}) {
 		return nil
@@ -40,30 +42,30 @@ func (r *Runner) identifySockets(ctx context.Context, c *task, all []listenSocke
 	holders, hidden := findHolders(r.processes(c), all)
 	// Without CAP_SYS_PTRACE, a process with file capabilities or another user ID hides its
 	// descriptors. It is credited with the sockets of its user that no visible process holds.
-	var visible map[inode]int
+	var visible map[sockdiag.Inode]int
 	if len(hidden) > 0 && len(holders) < len(all) {
-		visible, _ = findHolders(pids(), all)
+		visible, _ = findHolders(proc.PIDs(), all)
 	}
-	p.owned, p.scanned = map[inode]bool{}, time.Now()
+	p.owned, p.scanned = map[sockdiag.Inode]bool{}, time.Now()
 	for _, l := range all {
-		p.owned[l.inode] = holders[l.inode] != 0 || hidden[l.uid] && visible[l.inode] == 0
+		p.owned[l.Inode] = holders[l.Inode] != 0 || hidden[l.UID] && visible[l.Inode] == 0
 	}
 	return nil
 }
 
 // findHolders maps sockets to the first of the processes that has them open. hidden is the set of
 // user IDs of the processes that could not be inspected.
-func findHolders(processes []int, sockets []listenSocket) (holders map[inode]int, hidden map[uint32]bool) {
-	holders, hidden = map[inode]int{}, map[uint32]bool{}
-	wanted := map[string]inode{}
+func findHolders(processes []int, sockets []sockdiag.Listener) (holders map[sockdiag.Inode]int, hidden map[uint32]bool) {
+	holders, hidden = map[sockdiag.Inode]int{}, map[uint32]bool{}
+	wanted := map[string]sockdiag.Inode{}
 	for _, l := range sockets {
-		wanted[fmt.Sprintf("socket:[%d]", l.inode)] = l.inode
+		wanted[fmt.Sprintf("socket:[%d]", l.Inode)] = l.Inode
 	}
 	for _, pid := range processes {
-		fds, err := numericEntries(procPath(pid, "fd"))
+		fds, err := proc.NumericEntries(proc.Path(pid, "fd"))
 		for _, fd := range fds {
 			var link string
-			if link, err = os.Readlink(procPath(pid, "fd/"+strconv.Itoa(fd))); errors.Is(err, os.ErrPermission) {
+			if link, err = os.Readlink(proc.Path(pid, "fd/"+strconv.Itoa(fd))); errors.Is(err, os.ErrPermission) {
 				break
 			}
 			if socket, found := wanted[link]; found {
@@ -75,8 +77,8 @@ func findHolders(processes []int, sockets []listenSocket) (holders map[inode]int
 			}
 		}
 		if errors.Is(err, os.ErrPermission) {
-			if s, found := readStat(pid); found && !s.ending() { // a zombie's descriptors are denied too
-				if uid, found := lastStatusValue(pid, "Uid"); found {
+			if s, found := proc.ReadStat(pid); found && !s.Exiting() { // a zombie's descriptors are denied too
+				if uid, found := proc.StatusValue(pid, "Uid"); found {
 					hidden[uint32(uid)] = true
 				}
 			}
@@ -87,7 +89,7 @@ func findHolders(processes []int, sockets []listenSocket) (holders map[inode]int
 
 // priorListeners returns the sockets that already listen on the port of a readiness probe. They prove
 // nothing about the command. A later listener counts even if it is foreign, like a container's proxy.
-func priorListeners(spec sup.Ready) []listenSocket {
+func priorListeners(spec sup.Ready) []sockdiag.Listener {
 	port := ""
 	if spec.TCP != "" {
 		_, port, _ = net.SplitHostPort(spec.TCP)
@@ -98,7 +100,7 @@ func priorListeners(spec sup.Ready) []listenSocket {
 	if err != nil {
 		return nil
 	}
-	all, _ := listeners(n)
+	all, _ := sockdiag.Listeners(n)
 	return all
 }
 
@@ -123,14 +125,14 @@ func (r *Runner) checkPortConflict(ctx context.Context, c *task, at netip.AddrPo
 	if !addr.IsLoopback() && !slices.Contains(interfaceIPs(net.InterfaceAddrs), addr) {
 		return nil
 	}
-	all, _ := listeners(port)
-	serving := acceptors(addr, all)
-	prior := slices.DeleteFunc(slices.Clone(w.prior), func(l listenSocket) bool { return !slices.Contains(serving, l.inode) })
+	all, _ := sockdiag.Listeners(port)
+	serving := sockdiag.Acceptors(addr, all)
+	prior := slices.DeleteFunc(slices.Clone(w.prior), func(l sockdiag.Listener) bool { return !slices.Contains(serving, l.Inode) })
 	if len(serving) == 0 || len(prior) < len(serving) {
 		return nil
 	}
 	return c.withPort(ctx, port, func(p *portCache) error {
-		if err := r.identifySockets(ctx, c, all, p); err != nil || p.owned[prior[0].inode] {
+		if err := r.identifySockets(ctx, c, all, p); err != nil || p.owned[prior[0].Inode] {
 			return err
 		}
 		if w.conflict == nil {
@@ -150,13 +152,13 @@ func interfaceIPs(list func() ([]net.Addr, error)) (ips []netip.Addr) {
 	return ips
 }
 
-func (r *Runner) describeHolder(l listenSocket) string {
-	holders, _ := findHolders(pids(), []listenSocket{l})
-	pid := holders[l.inode]
+func (r *Runner) describeHolder(l sockdiag.Listener) string {
+	holders, _ := findHolders(proc.PIDs(), []sockdiag.Listener{l})
+	pid := holders[l.Inode]
 	if pid == 0 {
 		return "another process"
 	}
-	name, _ := os.ReadFile(procPath(pid, "comm"))
+	name, _ := os.ReadFile(proc.Path(pid, "comm"))
 	text := fmt.Sprintf("process %d (%s)", pid, strings.TrimSpace(string(name)))
 	if c := r.owner(pid); c != nil {
 		text += " of " + c.spawn.Key.String()

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -36,15 +37,15 @@ const (
 type route struct {
 	to      netip.AddrPort
 	device  uint32
-	sockets []inode // the command's listeners at this address
-	shared  bool    // other processes listen there too, with SO_REUSEPORT
+	sockets []sockdiag.Inode // the command's listeners at this address
+	shared  bool             // other processes listen there too, with SO_REUSEPORT
 }
 
 // portCache is what is known about one port of a command. It is guarded by task.portLock.
 type portCache struct {
 	routes   []route // the last one that worked comes first; never modified in place
 	resolved time.Time
-	owned    map[inode]bool // the listeners seen by the last scan
+	owned    map[sockdiag.Inode]bool // the listeners seen by the last scan
 	scanned  time.Time
 }
 
@@ -169,7 +170,7 @@ func preferRoute(routes []route, to netip.AddrPort) []route {
 
 func (r *Runner) resolveRoutes(ctx context.Context, c *task, port int, p *portCache) error {
 	began := time.Now()
-	all, err := listeners(port)
+	all, err := sockdiag.Listeners(port)
 	if err == nil {
 		err = r.identifySockets(ctx, c, all, p)
 	}
@@ -178,14 +179,14 @@ func (r *Runner) resolveRoutes(ctx context.Context, c *task, port int, p *portCa
 	}
 	var routes []route
 	for _, l := range all {
-		for _, addr := range l.localAddrs() {
+		for _, addr := range localAddrs(l) {
 			to := netip.AddrPortFrom(addr, uint16(port))
-			if !p.owned[l.inode] || slices.ContainsFunc(routes, func(r route) bool { return r.to == to }) {
+			if !p.owned[l.Inode] || slices.ContainsFunc(routes, func(r route) bool { return r.to == to }) {
 				continue
 			}
-			sockets := acceptors(addr, all)
-			if own := slices.DeleteFunc(sockets, func(i inode) bool { return !p.owned[i] }); len(own) > 0 {
-				routes = append(routes, route{to: to, device: l.device, sockets: own, shared: len(own) < len(sockets)})
+			sockets := sockdiag.Acceptors(addr, all)
+			if own := slices.DeleteFunc(sockets, func(i sockdiag.Inode) bool { return !p.owned[i] }); len(own) > 0 {
+				routes = append(routes, route{to: to, device: l.Device, sockets: own, shared: len(own) < len(sockets)})
 			}
 		}
 	}
@@ -197,18 +198,18 @@ func (r *Runner) resolveRoutes(ctx context.Context, c *task, port int, p *portCa
 }
 
 // localAddrs returns the addresses at which a local client reaches the socket.
-func (l listenSocket) localAddrs() (list []netip.Addr) {
+func localAddrs(l sockdiag.Listener) (list []netip.Addr) {
 	candidates := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
-	if !l.addr.IsUnspecified() {
-		candidates = []netip.Addr{l.addr}
-	} else if device, err := net.InterfaceByIndex(int(l.device)); err == nil {
+	if !l.Addr.IsUnspecified() {
+		candidates = []netip.Addr{l.Addr}
+	} else if device, err := net.InterfaceByIndex(int(l.Device)); err == nil {
 		candidates = interfaceIPs(device.Addrs)
 	}
 	for _, addr := range candidates {
 		if addr.Is6() && addr.IsLinkLocalUnicast() {
-			addr = addr.WithZone(strconv.Itoa(int(l.device)))
+			addr = addr.WithZone(strconv.Itoa(int(l.Device)))
 		}
-		if acceptors(addr, []listenSocket{l}) != nil {
+		if sockdiag.Acceptors(addr, []sockdiag.Listener{l}) != nil {
 			list = append(list, addr)
 		}
 	}
@@ -247,8 +248,8 @@ func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
 
 // accepts reports whether the kernel would give a connection from an address to the command.
 func (r route) accepts(from netip.AddrPort) bool {
-	found, _ := sockDiag(0, r.to, from, r.device)
-	return len(found) == 1 && slices.Contains(r.sockets, found[0].inode)
+	found, _ := sockdiag.Query(0, r.to, from, r.device)
+	return len(found) == 1 && slices.Contains(r.sockets, found[0].Inode)
 }
 
 // current reports whether the route still leads to the command.
@@ -256,8 +257,8 @@ func (r route) current() bool {
 	if !r.shared && r.accepts(netip.AddrPort{}) {
 		return true
 	}
-	all, _ := listeners(int(r.to.Port()))
-	sockets := acceptors(r.to.Addr(), all)
-	own := slices.DeleteFunc(sockets, func(i inode) bool { return !slices.Contains(r.sockets, i) })
+	all, _ := sockdiag.Listeners(int(r.to.Port()))
+	sockets := sockdiag.Acceptors(r.to.Addr(), all)
+	own := slices.DeleteFunc(sockets, func(i sockdiag.Inode) bool { return !slices.Contains(r.sockets, i) })
 	return len(own) > 0 && (r.shared || len(own) == len(sockets))
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -93,9 +94,9 @@ func TestDialReachesEveryKindOfListener(t *testing.T) {
 		if err := r.greet(s, port); err != nil {
 			t.Errorf("%q: %v", kind, err)
 		}
-		fast, _ := listeners(port)
-		slow, _ := procListeners(port)
-		if len(fast) != 1 || !slices.Equal(slow, []listenSocket{{addr: fast[0].addr, inode: fast[0].inode, uid: fast[0].uid}}) {
+		fast, _ := sockdiag.Listeners(port)
+		slow, _ := sockdiag.ProcListeners(port)
+		if len(fast) != 1 || !slices.Equal(slow, []sockdiag.Listener{{Addr: fast[0].Addr, Inode: fast[0].Inode, UID: fast[0].UID}}) {
 			t.Errorf("%q: sock_diag lists %v, /proc lists %v", kind, fast, slow)
 		}
 		r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
@@ -153,22 +154,6 @@ func TestStopDrainsConnections(t *testing.T) {
 	}
 }
 
-func TestAcceptors(t *testing.T) {
-	var all []listenSocket
-	for i, addr := range []string{"::", "127.0.0.2", "0.0.0.0"} {
-		all = append(all, listenSocket{addr: netip.MustParseAddr(addr), inode: inode(i)})
-	}
-	for _, c := range []struct {
-		to    string
-		among int
-		want  inode
-	}{{"127.0.0.1", 3, 2}, {"127.0.0.1", 2, 0}, {"127.0.0.2", 3, 1}, {"::1", 3, 0}} {
-		if got := acceptors(netip.MustParseAddr(c.to), all[:c.among]); !slices.Equal(got, []inode{c.want}) {
-			t.Errorf("%+v: got %v", c, got)
-		}
-	}
-}
-
 func BenchmarkListenerCheck(b *testing.B) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -176,8 +161,8 @@ func BenchmarkListenerCheck(b *testing.B) {
 	}
 	defer l.Close()
 	to := netip.MustParseAddrPort(l.Addr().String())
-	all, _ := listeners(int(to.Port()))
-	r := route{to: to, sockets: acceptors(to.Addr(), all)}
+	all, _ := sockdiag.Listeners(int(to.Port()))
+	r := route{to: to, sockets: sockdiag.Acceptors(to.Addr(), all)}
 	for b.Loop() {
 		if !r.accepts(netip.AddrPort{}) {
 			b.Fatal("listener not found")

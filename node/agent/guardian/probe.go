@@ -13,15 +13,13 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// maxProbes limits a node's concurrent probes. Further probes are postponed.
-	maxProbes = 256
-	// probeLater is the retry delay when maxProbes are running.
-	probeLater = 50 * time.Millisecond
-)
+// probeLater is the retry delay when wire.MaxProbes are running.
+const probeLater = 50 * time.Millisecond
 
 // A probe is a running liveness or readiness check.
 type probe struct {
@@ -45,7 +43,7 @@ func (r *Runner) startLiveness(c *task) {
 	if c.program.Liveness == nil {
 		return
 	}
-	c.schedule = newProbeSchedule(*c.program.Liveness, now())
+	c.schedule = newProbeSchedule(*c.program.Liveness, boottime.Now())
 	r.advanceProbes(c)
 }
 
@@ -69,7 +67,7 @@ func (r *Runner) advanceProbes(c *task) {
 		return
 	}
 	for {
-		act, again := v.turn(now())
+		act, again := v.turn(boottime.Now())
 		if !leased { // it could not be restarted, and the cause may be a fenced dependency (K5)
 			v.failed = 0
 		}
@@ -107,8 +105,8 @@ func (r *Runner) stopProbes(c *task) {
 }
 
 func (r *Runner) beginProbe(c *task) {
-	if r.probes.Load() >= maxProbes || r.guardian == nil {
-		c.schedule.postpone(now() + int64(probeLater))
+	if r.probes.Load() >= wire.MaxProbes || r.guardian == nil {
+		c.schedule.postpone(boottime.Now() + int64(probeLater))
 		return
 	}
 	p := &probe{n: c.schedule.n, task: c}
@@ -149,7 +147,7 @@ func (r *Runner) endProbe(p *probe) {
 	case p.cancel != nil:
 		p.cancel()
 	case r.loop.probes[p.number] == p && !p.exiting && r.guardian != nil && !r.loop.leaving:
-		r.send(order{Signal: &signalling{ID: p.number, Signal: int(unix.SIGKILL)}}, -1)
+		r.send(wire.Order{Signal: &wire.Signal{ID: p.number, Signal: int(unix.SIGKILL)}}, -1)
 	}
 }
 
@@ -164,7 +162,7 @@ func (r *Runner) runProbe(p *probe) {
 	p.number = r.loop.last
 	ask := *p.task.probeOrder()
 	ask.ID, ask.Of = p.number, p.task.number
-	if err := r.guardian.send(order{Spawn: &ask}, p.output.write, p.task.cgroup.descriptor(&ask)); err != nil {
+	if err := r.guardian.spawn(&ask, p.output, p.task.cgroup); err != nil {
 		p.output.discard()
 		r.ended(p, err.Error())
 		return
@@ -176,7 +174,7 @@ func (r *Runner) runProbe(p *probe) {
 }
 
 // onProbeStarted handles the guardian's reply to a probe's spawn request.
-func (r *Runner) onProbeStarted(p *probe, s started) {
+func (r *Runner) onProbeStarted(p *probe, s wire.Started) {
 	if s.PID != 0 {
 		r.mu.Lock()
 		p.pid, p.task.probePID = s.PID, s.PID
@@ -192,7 +190,7 @@ func (r *Runner) onProbeStarted(p *probe, s started) {
 }
 
 // onProbeExit handles a probe's exit. The result is ignored if its command has exited too.
-func (r *Runner) onProbeExit(p *probe, e exit) {
+func (r *Runner) onProbeExit(p *probe, e wire.Exit) {
 	why, status := "", syscall.WaitStatus(e.Status)
 	if !status.Exited() || status.ExitStatus() != 0 {
 		why = describe(status)

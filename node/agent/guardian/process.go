@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -32,7 +36,7 @@ type task struct {
 	cleared  *string       // set after cleanup: the resource limit it hit, if any
 	tail     *outputTail   // last output, set with cleared
 	signals  []unix.Signal // signals waiting to be sent
-	mark     commandMark
+	mark     mark.Command
 	conns    int           // open connections from Dial
 	drainBy  agent.Instant // until when they delay the stop signal
 	probed   []probed      // probes that have ended
@@ -40,20 +44,20 @@ type task struct {
 
 	// Owned by the runner's goroutine.
 	phase       phase
-	number      uint64 // ID in messages to the guardian
-	ready       spawn  // spawn request; only Path and Dir remain once sent
+	number      uint64     // ID in messages to the guardian
+	ready       wire.Spawn // spawn request; only Path and Dir remain once sent
 	output      *output
 	slow        *time.Timer // fires at init_timeout
 	late        *time.Timer // fires at the next step of a stop
 	program     Program
-	cgroup      *cgroup            // nil = it has no limits
+	cgroup      *cgroup.Group      // nil = it has no limits
 	status      syscall.WaitStatus // set in phase clearing
 	fenced      bool               // set in phase clearing
 	began       time.Time          // when it was started
 	killed      uint64             // the host's OOM kill count before the start
 	ran         time.Duration      // total run time
 	left        bool               // descendants outlived the main process
-	probeSpawn  spawn              // its liveness probe, if that is a command
+	probeSpawn  wire.Spawn         // its liveness probe, if that is a command
 	readiness   *readiness         // nil if there is no readiness check
 	childSocket *childSocket       // nil = it has none
 	schedule    *probeSchedule     // nil unless probes are active
@@ -191,7 +195,7 @@ func (r *Runner) advanceStop(c *task) {
 	r.mu.Unlock()
 	c.asked = true
 	switch {
-	case !c.signalled && conns > 0 && now() < drainBy:
+	case !c.signalled && conns > 0 && boottime.Now() < drainBy:
 		next = drainBy
 	case !c.signalled:
 		c.signalled = true
@@ -200,7 +204,7 @@ func (r *Runner) advanceStop(c *task) {
 		}
 		s := c.program.stopSignal()
 		r.signal(c, s, c.program.StopSignalTo == sup.StopMain || suspends(s))
-	case now() >= next:
+	case boottime.Now() >= next:
 		c.forced = stopTimeoutDetail(time.Duration(timeout))
 		r.signal(c, unix.SIGKILL, false)
 		return
@@ -214,7 +218,7 @@ func (r *Runner) wakeAt(c *task, timer **time.Timer, at agent.Instant) {
 		(*timer).Stop()
 	}
 	if at != never {
-		*timer = time.AfterFunc(time.Duration(at-now()), func() { r.touch(c.id(), func(*task) {}) })
+		*timer = time.AfterFunc(time.Duration(at-boottime.Now()), func() { r.touch(c.id(), func(*task) {}) })
 	}
 }
 
@@ -229,7 +233,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	c.readiness.close()
 	_ = c.childSocket.Close()
 	if g := c.cgroup; g != nil && c.phase != clearing { // the cgroup has no live processes
-		r.work.Go(func() { g.end(r.quit) })
+		r.work.Go(func() { g.End(r.quit) })
 	}
 	if c.output != nil {
 		switch c.phase {

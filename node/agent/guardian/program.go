@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,9 @@ import (
 	"github.com/supnode/supnode/internal/fileperm"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/account"
+	"github.com/supnode/supnode/node/agent/guardian/internal/envfile"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"github.com/supnode/supnode/node/crash"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -50,7 +54,7 @@ var notInherited = []string{
 	"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDNAMES",
 	"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID", "MANAGERPID", "MANAGERPIDFDID", "PIDFILE", "FDSTORE",
 	"RUNTIME_DIRECTORY", "STATE_DIRECTORY", "CACHE_DIRECTORY", "LOGS_DIRECTORY", "CONFIGURATION_DIRECTORY",
-	"CREDENTIALS_DIRECTORY", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE", envGuardian,
+	"CREDENTIALS_DIRECTORY", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE", wire.EnvGuardian,
 }
 
 // environment builds a command's environment. In order of precedence: its identity, env, env_file,
@@ -197,7 +201,7 @@ func lookUp(name string, env []string) (string, error) {
 }
 
 // order builds the spawn requests for a command and its liveness probe, and sets up readiness.
-func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn spawn, w *readiness, err error) {
+func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, w *readiness, err error) {
 	if runs, probeSpawn, err = p.prepare(c, a); err != nil {
 		return runs, probeSpawn, nil, err
 	}
@@ -208,16 +212,16 @@ func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn spawn, w *read
 		w, err = newReadiness(*ready, &runs, c)
 	}
 	if p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify {
-		runs.enableNotify(p.Watchdog.Std())
+		enableNotify(&runs, p.Watchdog.Std())
 	}
 	return runs, probeSpawn, w, err
 }
 
 // prepare is the part of order that has no side effects.
-func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err error) {
+func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, err error) {
 	var files []string
 	for _, path := range p.EnvFile {
-		more, err := readEnvFile(path, func(line int, problem string) {
+		more, err := envfile.Read(path, func(line int, problem string) {
 			if !a.Inc.IsZero() { // not a preflight check
 				c.Logger.Warn("suspicious line in env_file", "child", a.Key.String(), "file", path, "line", line, "reason", problem)
 			}
@@ -230,11 +234,11 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err e
 	if err := p.denied(c.DenyEnv, files); err != nil {
 		return runs, probeSpawn, err
 	}
-	who, theirs, err := c.Users.find(p.User, p.Group)
+	who, theirs, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
 	if err != nil {
 		return runs, probeSpawn, err
 	}
-	env := p.environment(a.Spawn, string(c.Node), c.NodeID, files, inherited(crash.Environ(), theirs))
+	env := p.environment(a.Spawn, string(c.Node), c.NodeID, files, account.Environ(crash.Environ(), theirs))
 	file, err := p.resolve(c.Allow, env)
 	if err != nil {
 		return runs, probeSpawn, err
@@ -243,9 +247,9 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err e
 	if dir == "" {
 		dir = "/"
 	}
-	runs = spawn{
+	runs = wire.Spawn{
 		Session: a.Session, Keep: a.Keep, Key: a.Key, Inc: a.Inc, Path: file, Args: append([]string{p.Command}, p.Args...),
-		Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: who,
+		Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: (*wire.User)(who),
 	}
 	if p.Limits != nil && p.Limits.OpenFiles > 0 {
 		runs.OpenFiles = p.Limits.OpenFiles
@@ -255,19 +259,19 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn spawn, err e
 		}
 	}
 	if l := p.Liveness; l != nil {
-		probeSpawn, err = runs.probe("liveness", l.Command, c.Allow)
+		probeSpawn, err = probeSpawnOf(runs, "liveness", l.Command, c.Allow)
 	}
 	return runs, probeSpawn, err
 }
 
-// probe derives the spawn request of a command probe. It is zero if command is nil.
-func (s spawn) probe(what string, command []string, allow Allow) (spawn, error) {
+// probeSpawnOf derives the spawn request of a command probe. It is zero if command is nil.
+func probeSpawnOf(s wire.Spawn, what string, command []string, allow Allow) (wire.Spawn, error) {
 	if command == nil {
-		return spawn{}, nil
+		return wire.Spawn{}, nil
 	}
 	file, err := Program{Command: command[0]}.resolve(allow, s.Env)
 	if err != nil {
-		return spawn{}, fmt.Errorf("%s: %w", what, err)
+		return wire.Spawn{}, fmt.Errorf("%s: %w", what, err)
 	}
 	s.Path, s.Args, s.Env, s.StdinOpen = file, command, append([]string{envProbe + "=" + what}, s.Env...), false
 	return s, nil
@@ -279,4 +283,34 @@ func (p Program) stopSignal() unix.Signal {
 		return s
 	}
 	return unix.SIGTERM
+}
+
+// maxFirstLine is what the kernel reads of a script.
+const maxFirstLine = 256
+
+// checkScript explains why a script's interpreter would not be found. Unreadable scripts are left
+// to the kernel.
+func checkScript(file string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	head := make([]byte, maxFirstLine)
+	n, _ := f.Read(head)
+	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
+	text, is := strings.CutPrefix(string(line), "#!")
+	words := strings.Fields(text)
+	switch {
+	case strings.HasPrefix(string(line), "\ufeff#!"):
+		return fmt.Errorf("%s begins with a byte-order mark, which hides its #! line: save it as UTF-8 without one", file)
+	case !is || len(words) == 0:
+		return nil
+	case strings.HasSuffix(text, "\r"):
+		return fmt.Errorf(`%s has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' %s`, file, file)
+	}
+	if _, err := os.Stat(words[0]); filepath.IsAbs(words[0]) && errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%s is a script for %s, which does not exist on this node; install it, or fix the #! line", file, words[0])
+	}
+	return nil
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -16,11 +19,11 @@ import (
 // readiness is the condition that completes a command's start.
 type readiness struct {
 	spec       sup.Ready
-	probeSpawn spawn          // its probe, if that is a command
-	timer      *time.Timer    // for ready.after
-	over       bool           // the command is ready
-	prior      []listenSocket // see priorListeners
-	conflict   error          // describes a prior listener; guarded by task.portLock
+	probeSpawn wire.Spawn          // its probe, if that is a command
+	timer      *time.Timer         // for ready.after
+	over       bool                // the command is ready
+	prior      []sockdiag.Listener // see priorListeners
+	conflict   error               // describes a prior listener; guarded by task.portLock
 }
 
 // trialTime is how long a replacement without a readiness check must stay up, capped at half of
@@ -39,9 +42,9 @@ func (p Program) ready(a agent.Spawn) *sup.Ready {
 	return &sup.Ready{After: sup.Of(after)}
 }
 
-func newReadiness(spec sup.Ready, runs *spawn, c Config) (w *readiness, err error) {
+func newReadiness(spec sup.Ready, runs *wire.Spawn, c Config) (w *readiness, err error) {
 	w = &readiness{spec: spec, prior: priorListeners(spec)}
-	w.probeSpawn, err = runs.probe("ready", spec.Command, c.Allow)
+	w.probeSpawn, err = probeSpawnOf(*runs, "ready", spec.Command, c.Allow)
 	return w, err
 }
 
@@ -55,7 +58,7 @@ func (w *readiness) close() {
 func (c *task) starting() bool { return c.phase >= runs && c.readiness != nil && !c.readiness.over }
 
 // probeOrder returns the spawn request of the next command probe.
-func (c *task) probeOrder() *spawn {
+func (c *task) probeOrder() *wire.Spawn {
 	if c.starting() {
 		return &c.readiness.probeSpawn
 	}
@@ -72,7 +75,7 @@ func (r *Runner) awaitReady(c *task) {
 		w.timer = time.AfterFunc(w.spec.After.Std(), ready)
 	default:
 		c.schedule = newProbeSchedule(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP,
-			Interval: w.spec.Interval, Timeout: w.spec.Timeout, Failures: math.MaxInt}, now())
+			Interval: w.spec.Interval, Timeout: w.spec.Timeout, Failures: math.MaxInt}, boottime.Now())
 		r.advanceProbes(c)
 	}
 }
@@ -93,7 +96,7 @@ func (r *Runner) markReady(c *task) {
 
 // killUnready kills a command that was not ready in time.
 func (r *Runner) killUnready(c *task) {
-	if now() < c.notify.initBy {
+	if boottime.Now() < c.notify.initBy {
 		r.wakeAt(c, &c.slow, c.notify.initBy)
 		if c.schedule != nil {
 			r.advanceProbes(c)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -40,11 +41,11 @@ func (r *Runner) onDeath() {
 		r.config.Logger.Warn("guardian exited unexpectedly; killing its commands", "pid", g.process.Pid)
 	}
 	r.work.Go(func() {
-		r.cgroups.killAll(r.quit)
+		r.cgroups.KillAll(r.quit)
 		if _, err := KillLeftovers(context.Background(), r.config.NodeID); err != nil {
 			r.config.Logger.Error("cannot kill leftover processes", "error", err)
 		}
-		g.cgroup.end(r.quit)
+		g.cgroup.End(r.quit)
 		r.loop.swept <- struct{}{}
 	})
 }
@@ -122,13 +123,13 @@ func (r *Runner) leave() {
 	}
 	r.loseProbes()
 	close(r.quit)
-	r.alarm.stop()
+	r.alarm.Stop()
 	r.loop.closeTimer.Stop()
 	worked := make(chan struct{})
 	go func() {
 		r.work.Wait()
-		r.cgroups.close()
-		r.logs.work.Wait() // all producers have stopped
+		r.cgroups.Close()
+		logstore.Wait(r.logs) // all producers have stopped
 		close(worked)
 	}()
 	select {
@@ -137,6 +138,6 @@ func (r *Runner) leave() {
 		r.config.Logger.Error("abandoning blocked file system operations at shutdown")
 	}
 	unix.Close(r.timer)
-	r.record.remove()
+	r.record.Remove()
 	r.config.Lock.Release()
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"go.uber.org/goleak"
@@ -84,7 +87,7 @@ func (l testLog) Write(p []byte) (int, error) {
 }
 
 func (r *rig) lease(d time.Duration) agent.Instant {
-	deadline := now() + int64(d)
+	deadline := boottime.Now() + int64(d)
 	r.Lease(agent.Lease{Session: r.session, Deadline: deadline, Fence: int64(r.fence)})
 	return deadline
 }
@@ -294,9 +297,9 @@ func (l *nodeProcess) countEvents(what string) (n int) {
 
 // leftovers lists the live processes of a node, except its guardian.
 func leftovers(nodeID string) (list []int) {
-	for _, pid := range pids() {
+	for _, pid := range proc.PIDs() {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if s, there := readStat(pid); there && !s.dead() && string(name) != guardianName+"\x00" && belongs(pid, []string{nodeID}) {
+		if s, there := proc.ReadStat(pid); there && !s.Dead() && string(name) != wire.ProcessName+"\x00" && belongs(pid, []string{nodeID}) {
 			list = append(list, pid)
 		}
 	}

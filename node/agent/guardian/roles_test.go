@@ -21,6 +21,9 @@ import (
 
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
@@ -50,8 +53,6 @@ func TestMain(m *testing.M) {
 		execOnOldKernel(argument)
 	case "successor":
 		runSuccessor(argument)
-	case "delegated":
-		fmt.Print(delegated(argument))
 	case "tick":
 		tickInto(argument)
 	case "listen":
@@ -96,7 +97,7 @@ func tickInto(path string) {
 	}
 	fmt.Fprintln(f, os.Getpid())
 	for range time.Tick(time.Millisecond) {
-		fmt.Fprintln(f, now())
+		fmt.Fprintln(f, boottime.Now())
 	}
 }
 
@@ -186,7 +187,9 @@ func runNodeProcess() {
 		panic(err)
 	}
 	if p.Cgroup != "" {
-		r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup, error) { return r.cgroups.make("any", sup.Limits{}) }
+		r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error) {
+			return r.cgroups.Create("any", sup.Limits{})
+		}
 	}
 	fmt.Println(listener.Addr(), r.guardian.process.Pid)
 	deadlines, err := os.Create(p.Dir + "/deadline")
@@ -195,7 +198,7 @@ func runNodeProcess() {
 	}
 	session := sup.Session{Gen: 1, Seq: 1}
 	renew := func() {
-		deadline := now() + int64(p.TTL)
+		deadline := boottime.Now() + int64(p.TTL)
 		fmt.Fprintln(deadlines, deadline)
 		r.Lease(agent.Lease{Session: session, Deadline: deadline, Fence: int64(p.Fence)})
 	}
@@ -226,6 +229,6 @@ func spawnOf(s sup.Session, child string, index uint64, p Program) agent.Spawn {
 }
 
 func alive(pid int) bool {
-	s, there := readStat(pid)
-	return there && s.state != 'Z' && s.state != 'X'
+	s, there := proc.ReadStat(pid)
+	return there && s.State != 'Z' && s.State != 'X'
 }

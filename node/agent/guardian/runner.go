@@ -12,6 +12,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
+	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
+	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -36,7 +42,7 @@ func (c *Config) complete() error {
 		c.Logger = hclog.NewNullLogger()
 	}
 	if c.Logs == nil {
-		c.Logs = NewLogs(filepath.Join(c.DataDir, "logs"), LogConfig{}, c.Logger)
+		c.Logs = logstore.NewLogs(filepath.Join(c.DataDir, "logs"), logstore.LogConfig{}, c.Logger)
 	}
 	return errors.Join(c.Allow.Check(), c.DenyEnv.Check(), c.Isolation.check())
 }
@@ -54,12 +60,12 @@ type id struct {
 type Runner struct {
 	config     Config
 	sink       func(agent.Event)
-	logs       *Logs
-	cgroups    *cgroups
-	confine    func(*sup.Limits, sup.Incarnation) (*cgroup, error)
+	logs       *logstore.Logs
+	cgroups    *cgroup.Tree
+	confine    func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error)
 	timer      int // shared with the guardian
-	alarm      *alarm
-	record     *runRecord // nil = it could not be written
+	alarm      *boottime.Alarm
+	record     *runrecord.Record // nil = it could not be written
 	oomCounter oomCounter
 
 	wake     chan struct{}
@@ -81,9 +87,9 @@ type Runner struct {
 	preflights int                // Startable calls in progress
 	leased     context.Context    // ends with the session
 	unlease    context.CancelFunc // cancels leased
-	tasks      map[id]*task       // bounded by maxCommands
+	tasks      map[id]*task       // bounded by wire.MaxCommands
 	byPID      map[int]*task      // running tasks
-	byMark     map[commandMark]*task
+	byMark     map[mark.Command]*task
 	fresh      []*task   // new tasks for the event loop
 	touched    []*task   // tasks with requests for the event loop
 	guardian   *guardian // nil during a restart; written only by the event loop
@@ -97,11 +103,11 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
 	}
-	timer, err := newTimer()
+	timer, err := boottime.NewTimer()
 	if err != nil {
 		return nil, err
 	}
-	a, err := newAlarm()
+	a, err := boottime.NewAlarm()
 	if err != nil {
 		unix.Close(timer)
 		return nil, err
@@ -110,13 +116,13 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 	if err != nil {
 		c.Logger.Warn("cannot write run record; child sockets and cleanup after a data directory wipe are disabled", "error", err)
 	}
-	groups := openCgroups(c.Cgroup, c.NodeID, c.Logger)
+	groups := cgroup.Open(c.Cgroup, c.NodeID, c.Logger)
 	g, err := launch(c, timer, groups, n)
 	if err != nil {
 		unix.Close(timer)
-		a.stop()
-		groups.close()
-		n.remove()
+		a.Stop()
+		groups.Close()
+		n.Remove()
 		return nil, err
 	}
 	r := &Runner{
@@ -124,7 +130,7 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 		sink:       sink,
 		logs:       c.Logs,
 		cgroups:    groups,
-		confine:    groups.of,
+		confine:    groups.ForCommand,
 		timer:      timer,
 		alarm:      a,
 		record:     n,
@@ -134,7 +140,7 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 		quit:       make(chan struct{}),
 		tasks:      map[id]*task{},
 		byPID:      map[int]*task{},
-		byMark:     map[commandMark]*task{},
+		byMark:     map[mark.Command]*task{},
 		scanLock:   make(chan struct{}, 1),
 	}
 	r.leased, r.unlease = context.WithCancel(context.Background())
@@ -154,8 +160,8 @@ func (r *Runner) Spawn(s agent.Spawn) {
 	if r.closing || r.tasks[name] != nil {
 		return
 	}
-	if len(r.tasks) >= maxCommands {
-		c.refusal = fmt.Sprintf("node has reached its limit of %d commands; add more nodes", maxCommands)
+	if len(r.tasks) >= wire.MaxCommands {
+		c.refusal = fmt.Sprintf("node has reached its limit of %d commands; add more nodes", wire.MaxCommands)
 	} else {
 		r.tasks[name] = c
 	}
@@ -166,9 +172,9 @@ func (r *Runner) Spawn(s agent.Spawn) {
 // Stop sends the stop signal and kills the command after the timeout (S14). If it is called twice,
 // the earlier deadline applies.
 func (r *Runner) Stop(s agent.Stop) {
-	end, drainBy := never, now()+int64(maxDrain)
+	end, drainBy := never, boottime.Now()+int64(maxDrain)
 	if s.Timeout >= 0 {
-		end, drainBy = now()+s.Timeout, min(drainBy, now()+s.Timeout/4)
+		end, drainBy = boottime.Now()+s.Timeout, min(drainBy, boottime.Now()+s.Timeout/4)
 	}
 	r.touch(id{s.Key, s.Inc}, func(c *task) {
 		if !c.stop || drainBy < c.drainBy {
@@ -240,3 +246,10 @@ func (r *Runner) Close() {
 }
 
 var _ agent.Runner = (*Runner)(nil)
+
+// Health returns the runner's current status.
+func (r *Runner) Health() Health {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return Health{Alive: r.guardian != nil, Fenced: r.fenced != 0, Commands: len(r.tasks)}
+}

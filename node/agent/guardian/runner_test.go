@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -177,7 +178,7 @@ func TestIdentityEnvironmentVariables(t *testing.T) {
 			t.Errorf("no line %q", want)
 		}
 	}
-	for _, not := range []string{"SUPNODE_SECRET", envGuardian, "socket", "timerfd", "pidfd"} {
+	for _, not := range []string{"SUPNODE_SECRET", wire.EnvGuardian, "socket", "timerfd", "pidfd"} {
 		if strings.Contains(string(text), not) {
 			t.Errorf("the command inherited %s:\n%s", not, text)
 		}

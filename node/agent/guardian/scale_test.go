@@ -13,6 +13,9 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/daemon"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -29,7 +32,7 @@ func TestForkDoesNotCopyDescriptorsOfOtherCommands(t *testing.T) {
 	tableSize := func() int {
 		s := r.start(sleeper(nil))
 		r.waitStarted(s)
-		size, _ := lastStatusValue(r.pid(s), "FDSize")
+		size, _ := proc.StatusValue(r.pid(s), "FDSize")
 		return size
 	}
 	first := tableSize()
@@ -46,14 +49,14 @@ func TestForkDoesNotCopyDescriptorsOfOtherCommands(t *testing.T) {
 func TestForkThreadsHavePollerButNotLock(t *testing.T) {
 	r := newRig(t)
 	pid := r.guardianPID(0)
-	threads, err := numericEntries(procPath(pid, "task"))
+	threads, err := proc.NumericEntries(proc.Path(pid, "task"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	private := 0
 	for _, tid := range threads {
 		var files []string
-		links, _ := filepath.Glob(procPath(pid, fmt.Sprintf("task/%d/fd/*", tid)))
+		links, _ := filepath.Glob(proc.Path(pid, fmt.Sprintf("task/%d/fd/*", tid)))
 		for _, link := range links {
 			target, _ := os.Readlink(link)
 			files = append(files, filepath.Base(target))
@@ -65,8 +68,8 @@ func TestForkThreadsHavePollerButNotLock(t *testing.T) {
 			private++
 		}
 	}
-	if unix.CloseRange(math.MaxInt32, math.MaxInt32, 0) == nil && private != forkThreads {
-		t.Errorf("%d threads do not hold the lock, want %d", private, forkThreads)
+	if unix.CloseRange(math.MaxInt32, math.MaxInt32, 0) == nil && private != daemon.ForkThreads {
+		t.Errorf("%d threads do not hold the lock, want %d", private, daemon.ForkThreads)
 	}
 }
 
@@ -82,7 +85,7 @@ func sleepers(b *testing.B, n int) (r *Runner, restart func() time.Duration) {
 		b.Fatal(err)
 	}
 	b.Cleanup(r.Close)
-	r.Lease(agent.Lease{Session: session, Deadline: now() + int64(time.Hour), Fence: int64(time.Minute)})
+	r.Lease(agent.Lease{Session: session, Deadline: boottime.Now() + int64(time.Hour), Fence: int64(time.Minute)})
 	var last agent.Spawn
 	start := func(i int) {
 		last = spawnOf(session, fmt.Sprint("c", i), last.Inc.Index+1, Program{Command: "/bin/sleep", Args: []string{"1000"}})

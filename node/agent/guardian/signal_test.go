@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"golang.org/x/sys/unix"
@@ -69,7 +70,7 @@ func TestReportedPIDIsHostPID(t *testing.T) {
 					}
 				}
 				await.Nil(t, "the pid of "+s.Key.String(), func() error { // environ is empty during exec
-					if env, _ := os.ReadFile(procPath(pid, "environ")); !strings.Contains(string(env), envChild+"="+string(s.Key.Child)+"\x00") {
+					if env, _ := os.ReadFile(proc.Path(pid, "environ")); !strings.Contains(string(env), envChild+"="+string(s.Key.Child)+"\x00") {
 						return fmt.Errorf("%d belongs to another command", pid)
 					}
 					return nil

@@ -57,7 +57,7 @@ func (r *Runner) startable(args []json.RawMessage) error {
 	}
 	runs, _, err := p.prepare(r.config, agent.Spawn{})
 	if err == nil && p.Ready != nil {
-		_, err = runs.probe("ready", p.Ready.Command, r.config.Allow)
+		_, err = probeSpawnOf(runs, "ready", p.Ready.Command, r.config.Allow)
 	}
 	return err
 }

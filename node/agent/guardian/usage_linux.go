@@ -1,10 +1,10 @@
 package guardian
 
 import (
-	"bytes"
-	"os"
-	"strconv"
 	"time"
+
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 )
 
 // Snapshot measures all running commands in one pass over /proc.
@@ -14,10 +14,10 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 		return nil
 	}
 	children := map[int][]ProcessSnapshot{}
-	for _, pid := range pids() {
-		if s, found := readStat(pid); found {
-			children[s.parent] = append(children[s.parent], ProcessSnapshot{
-				PID: pid, Start: s.start, CPU: s.cpu, ChildCPU: s.childCPU, Resident: s.resident,
+	for _, pid := range proc.PIDs() {
+		if s, found := proc.ReadStat(pid); found {
+			children[s.Parent] = append(children[s.Parent], ProcessSnapshot{
+				PID: pid, Start: s.Start, CPU: s.CPU, ChildCPU: s.ChildCPU, Resident: s.Resident,
 			})
 		}
 	}
@@ -27,14 +27,14 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 			roots[c] = append(roots[c], root)
 		}
 	}
-	commands, uptime := make([]CommandSnapshot, 0, len(roots)), time.Duration(now())
+	commands, uptime := make([]CommandSnapshot, 0, len(roots)), time.Duration(boottime.Now())
 	for c, list := range roots {
 		var age time.Duration
 		for i := 0; i < len(list); i++ {
 			list = append(list, children[list[i].PID]...)
-			age = max(age, uptime-time.Duration(list[i].Start)*tick)
+			age = max(age, uptime-time.Duration(list[i].Start)*proc.Tick)
 			if len(list) > 1 {
-				list[i].Resident, list[i].Shared = readMemory(list[i].PID)
+				list[i].Resident, list[i].Shared = proc.Memory(list[i].PID)
 			}
 		}
 		r.mu.Lock()
@@ -43,12 +43,4 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 		commands = append(commands, CommandSnapshot{Key: c.spawn.Key, Inc: c.spawn.Inc, Status: status, Age: age, Processes: list})
 	}
 	return commands
-}
-
-func readMemory(pid int) (resident, shared int64) {
-	if f := bytes.Fields(readProc(pid, "statm", make([]byte, 128))); len(f) > 2 {
-		resident, _ = strconv.ParseInt(string(f[1]), 10, 64)
-		shared, _ = strconv.ParseInt(string(f[2]), 10, 64)
-	}
-	return resident * int64(os.Getpagesize()), shared * int64(os.Getpagesize())
 }

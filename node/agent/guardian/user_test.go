@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/lease"
-
+	"github.com/supnode/supnode/node/agent/guardian/internal/account"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,7 +31,7 @@ func TestCommandRunsAsItsUser(t *testing.T) {
 			t.Errorf("user %q: %+v, want %q", name, e, want)
 		}
 	}
-	if _, _, err := (Users{}).find("daemon", ""); err == nil || !strings.Contains(err.Error(), "add it to exec.users") {
+	if _, _, err := (account.Allowed{}).Resolve("daemon", ""); err == nil || !strings.Contains(err.Error(), "add it to exec.users") {
 		t.Errorf("without exec.users: %v", err)
 	}
 }

@@ -2,7 +2,11 @@
 
 package guardian
 
-import "time"
+import (
+	"time"
+
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
+)
 
 const (
 	// pingInterval is how often the guardian is pinged.
@@ -31,7 +35,7 @@ func (r *Runner) ping() {
 		return
 	}
 	l.asked = time.Now()
-	r.send(order{Ping: true}, -1)
+	r.send(wire.Order{Ping: true}, -1)
 }
 
 // spawnPending reports whether the guardian was told to start a command and has not answered.

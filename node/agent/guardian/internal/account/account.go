@@ -1,0 +1,110 @@
+//go:build linux
+
+// Package account resolves the user and group that a command runs as.
+package account
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Credentials are the user and groups of a command.
+type Credentials struct {
+	UID, GID uint32
+	Groups   []uint32
+}
+
+// Allowed lists the users that commands may run as. The first is the default.
+type Allowed []string
+
+// Resolve resolves a command's user and group, either of which may be empty. It returns credentials, or
+// nil if the command keeps supnode's, and the user's environment variables.
+func (u Allowed) Resolve(name, group string) (a *Credentials, env []string, err error) {
+	if name == "" && group == "" && len(u) == 0 {
+		if me, err := user.Current(); err == nil && os.Getenv("HOME") == "" { // as in root's systemd services
+			env = variablesOf(me)
+		}
+		return nil, env, nil
+	}
+	own := strconv.Itoa(os.Geteuid())
+	if len(u) == 0 {
+		u = Allowed{own}
+	}
+	found, err := lookUpUser(cmp.Or(name, u[0]))
+	if err != nil {
+		return nil, nil, err
+	}
+	if !u.any(func(allowed *user.User) bool { return allowed.Uid == found.Uid }) {
+		return nil, nil, fmt.Errorf("user %q is not allowed on this node; add it to exec.users (now: %s)", name, strings.Join(u, ", "))
+	}
+	gid := found.Gid
+	if group != "" {
+		if gid, err = u.findGroup(group); err != nil {
+			return nil, nil, err
+		}
+	}
+	if found.Uid == own && (group == "" || gid == strconv.Itoa(os.Getegid())) {
+		return nil, variablesOf(found), nil
+	}
+	if own != "0" {
+		return nil, nil, fmt.Errorf("only root can change a command's user or group, and supnode runs as user %s; "+
+			"under systemd, set User=root with systemctl edit supnode", own)
+	}
+	a, err = newAccount(found, gid)
+	return a, variablesOf(found), err
+}
+
+func (u Allowed) any(match func(*user.User) bool) bool {
+	return slices.ContainsFunc(u, func(name string) bool {
+		found, err := lookUpUser(name)
+		return err == nil && match(found)
+	})
+}
+
+// findGroup returns the ID of a group, unless it would grant more access than the allowed users have.
+func (u Allowed) findGroup(name string) (string, error) {
+	gid, err := lookUpGroup(name)
+	if err == nil && !u.any(func(allowed *user.User) bool {
+		groups, _ := groupsOf(allowed)
+		return allowed.Uid == "0" || slices.Contains(groups, gid)
+	}) {
+		err = fmt.Errorf("group %q is not allowed on this node; a user in exec.users must be a member", name)
+	}
+	return gid, err
+}
+
+func newAccount(u *user.User, gid string) (*Credentials, error) {
+	groups, err := groupsOf(u)
+	if err != nil {
+		return nil, err
+	}
+	var ids []uint32
+	for _, text := range append([]string{u.Uid, gid}, groups...) {
+		n, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return nil, fmt.Errorf("user %q: %w", u.Username, err)
+		}
+		ids = append(ids, uint32(n))
+	}
+	return &Credentials{UID: ids[0], GID: ids[1], Groups: ids[2:]}, nil
+}
+
+func variablesOf(u *user.User) []string {
+	return []string{"HOME=" + u.HomeDir, "USER=" + u.Username, "LOGNAME=" + u.Username}
+}
+
+// Environ returns supnode's environment with the variables of the command's user applied.
+func Environ(own, users []string) []string {
+	if users == nil {
+		return own
+	}
+	return append(users, slices.DeleteFunc(slices.Clone(own), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return name == "HOME" || name == "USER" || name == "LOGNAME"
+	})...)
+}

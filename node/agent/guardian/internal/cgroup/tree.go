@@ -1,0 +1,216 @@
+//go:build linux
+
+// Package cgroup manages the cgroup v2 directories that contain and limit commands.
+package cgroup
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// ownLeaf is supnode's own cgroup. A cgroup that delegates controllers cannot contain
+	// processes.
+	ownLeaf = "supnode"
+	// cpuPeriod is the CPU quota period in µs.
+	cpuPeriod = 100_000
+	// clearWithin bounds the removal of cgroups that an earlier process left.
+	clearWithin = 5 * time.Second
+	// askWithin bounds a call to systemctl.
+	askWithin = 2 * time.Second
+)
+
+// Tree manages a node's cgroups: one per guardian, shared by commands without limits, and one
+// per incarnation with limits. Cgroups are never reused.
+type Tree struct {
+	dir         string // parent directory; empty if cgroups are unavailable
+	why         string // why they are unavailable
+	controllers []string
+	last        atomic.Uint64
+	log         hclog.Logger
+}
+
+// Open sets up the node's cgroup. A failure is reported later, to commands that have limits.
+func Open(where, nodeID string, log hclog.Logger) *Tree {
+	g := &Tree{log: log}
+	err := g.open(where, nodeID)
+	if err != nil {
+		g.dir, g.why = "", err.Error()
+		log.Debug("resource limits are unavailable", "reason", g.why)
+	}
+	return g
+}
+
+func (g *Tree) open(where, nodeID string) (err error) {
+	base := where
+	switch where {
+	case off:
+		return errors.New("exec.cgroup is off")
+	case "", auto:
+		if base, err = ownCgroup(); err != nil {
+			return err
+		}
+	}
+	if g.controllers, err = readWords(filepath.Join(base, "cgroup.controllers")); err != nil {
+		return fmt.Errorf("%s is not a cgroup v2 directory: %w", base, err)
+	}
+	g.controllers = slices.DeleteFunc(g.controllers, func(c string) bool { return c != "memory" && c != "cpu" && c != "pids" })
+	g.dir = filepath.Join(base, treeName(nodeID))
+	if err := os.Mkdir(g.dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("cannot create a cgroup in %s: %w", base, errors.Unwrap(err))
+	}
+	if where == "" || where == auto {
+		if err := moveSelfTo(filepath.Join(base, ownLeaf)); err != nil {
+			return err
+		}
+	}
+	g.clear()
+	for _, dir := range []string{base, g.dir} {
+		for _, c := range g.controllers {
+			if err := write(dir, "cgroup.subtree_control", "+"+c); err != nil {
+				return fmt.Errorf("cannot enable controller %s in %s: %w; the cgroup must contain no processes", c, dir, err)
+			}
+		}
+	}
+	return nil
+}
+
+// treeName returns the name of the directory that holds a node's cgroups.
+func treeName(nodeID string) string { return "supnode-" + nodeID }
+
+// moveSelfTo creates a cgroup and moves this process into it.
+func moveSelfTo(dir string) error {
+	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	return write(dir, "cgroup.procs", strconv.Itoa(os.Getpid()))
+}
+
+// clear kills and removes the cgroups left by a previous process.
+func (g *Tree) clear() {
+	quit := make(chan struct{})
+	t := time.AfterFunc(clearWithin, func() { close(quit) })
+	defer t.Stop()
+	for _, c := range g.all() {
+		c.End(quit)
+	}
+}
+
+// KillAll kills processes until all the cgroups are empty.
+func (g *Tree) KillAll(quit <-chan struct{}) {
+	for _, c := range g.all() {
+		c.empty(quit)
+	}
+}
+
+// all lists the node's cgroups.
+func (g *Tree) all() (list []*Group) {
+	if g.dir == "" {
+		return nil
+	}
+	entries, err := os.ReadDir(g.dir)
+	if err != nil {
+		return nil
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			list = append(list, &Group{dir: filepath.Join(g.dir, e.Name()), fd: -1, log: g.log})
+		}
+	}
+	return list
+}
+
+// Close removes the directory.
+func (g *Tree) Close() {
+	if g.dir != "" {
+		_ = unix.Rmdir(g.dir)
+	}
+}
+
+// ForCommand creates the cgroup of an incarnation. It returns nil if there are no limits.
+func (g *Tree) ForCommand(l *sup.Limits, inc sup.Incarnation) (*Group, error) {
+	if l == nil || *l == (sup.Limits{OpenFiles: l.OpenFiles}) {
+		return nil, nil
+	}
+	for _, c := range []struct {
+		name  string
+		asked bool
+	}{{"memory", l.Memory > 0}, {"cpu", l.CPUs > 0}, {"pids", l.PIDs > 0}} {
+		switch {
+		case g.dir == "":
+			return nil, fmt.Errorf("cannot enforce limits on this node: %s", g.why)
+		case c.asked && !slices.Contains(g.controllers, c.name):
+			return nil, fmt.Errorf("cannot enforce limits on this node: its cgroup v2 has no controller %s; delegate it, or disable cgroup v1 (systemd.unified_cgroup_hierarchy=1)", c.name)
+		}
+	}
+	return g.Create(strconv.FormatUint(inc.Token(), 10), *l)
+}
+
+// ForGuardian moves a new guardian into its own cgroup. It returns nil if that is not possible.
+func (g *Tree) ForGuardian(guardian int) *Group {
+	if g.dir == "" {
+		return nil
+	}
+	c, err := g.Create("guardian", sup.Limits{})
+	if err == nil {
+		if err = write(c.dir, "cgroup.procs", strconv.Itoa(guardian)); err == nil {
+			return c
+		}
+		c.End(nil)
+	}
+	g.log.Warn("cannot move guardian into its cgroup", "error", err)
+	return nil
+}
+
+// Create creates a cgroup with a fresh name: a cgroup that was killed also kills processes cloned
+// into it later.
+func (g *Tree) Create(name string, l sup.Limits) (*Group, error) {
+	c := &Group{dir: filepath.Join(g.dir, fmt.Sprintf("%s-%d", name, g.last.Add(1))), limits: l, fd: -1, log: g.log}
+	if err := unix.Mkdir(c.dir, 0o755); err != nil {
+		return nil, fmt.Errorf("cannot create a cgroup in %s: %w", g.dir, err)
+	}
+	if err := c.limit(); err != nil {
+		_ = unix.Rmdir(c.dir)
+		return nil, fmt.Errorf("limits: %w", err)
+	}
+	return c, nil
+}
+
+// Special locations for Open, as in exec.cgroup.
+const auto, off = "auto", "off"
+
+// OfProcess returns the cgroup v2 path of a process if one of the nodes created it, or "".
+func OfProcess(pid int, nodes []string) string {
+	path := pathOf(pid)
+	for _, node := range nodes {
+		if strings.Contains(path, "/"+treeName(node)+"/") {
+			return path
+		}
+	}
+	return ""
+}
+
+// KillProcess kills a process. It falls back to cgroup.kill if the process has changed its user.
+func KillProcess(pid int, nodes []string) error {
+	err := unix.Kill(pid, unix.SIGKILL)
+	if !errors.Is(err, unix.EPERM) {
+		return err
+	}
+	if path := OfProcess(pid, nodes); path != "" {
+		if mount, failed := mountPoint(); failed == nil && write(filepath.Join(mount, path), "cgroup.kill", "1") == nil {
+			return nil
+		}
+	}
+	return err
+}

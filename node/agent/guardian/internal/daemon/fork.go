@@ -1,0 +1,129 @@
+//go:build linux
+
+package daemon
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"strconv"
+	"syscall"
+
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
+	"golang.org/x/sys/unix"
+)
+
+// fork starts a command and must run on a forkThread. fds holds the output pipe and, if s.InCgroup,
+// the cgroup. Go cannot run code between fork and exec, so the guardian temporarily applies
+// inheritable settings to itself.
+func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
+	output := fds[0]
+	attributes := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	if s.InCgroup {
+		attributes.UseCgroupFD, attributes.CgroupFD = true, fds[1]
+	}
+	if mask, err := strconv.ParseUint(s.Umask, 8, 9); err == nil { // empty if unset
+		defer unix.Umask(unix.Umask(int(mask)))
+	}
+	stdin := 0 // the guardian's is /dev/null
+	if s.StdinOpen {
+		if stdin, err = openIdlePipe(); err != nil {
+			return 0, err
+		}
+		defer unix.Close(stdin)
+	}
+	if u := s.User; u != nil {
+		attributes.Credential = &syscall.Credential{Uid: u.UID, Gid: u.GID, Groups: u.Groups}
+		// The packaged unit lets commands bind low ports, and setuid would clear that.
+		if set, _ := unix.PrctlRetInt(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_IS_SET, unix.CAP_NET_BIND_SERVICE, 0, 0); set == 1 {
+			attributes.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE}
+		}
+		for _, pipe := range []int{stdin, output} { // so that it can open its /dev/stdout
+			if pipe != 0 {
+				_ = unix.Fchown(pipe, int(u.UID), int(u.GID))
+			}
+		}
+	}
+	attributes.Ptrace = s.OpenFiles > 0
+	defer w.score.neutral()()
+	pid, err = syscall.ForkExec(s.Path, s.Args, &syscall.ProcAttr{
+		Dir:   s.Dir,
+		Env:   s.Env,
+		Files: []uintptr{uintptr(stdin), uintptr(output), uintptr(output)},
+		Sys:   attributes,
+	})
+	if err == nil && attributes.Ptrace {
+		limitFiles(pid, uint64(s.OpenFiles))
+	}
+	return pid, err
+}
+
+// openIdlePipe returns a pipe opened for both reading and writing, so reads block forever.
+func openIdlePipe() (int, error) {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		return -1, err
+	}
+	defer unix.Close(ends[0])
+	defer unix.Close(ends[1])
+	return unix.Open("/proc/thread-self/fd/"+strconv.Itoa(ends[0]), unix.O_RDWR|unix.O_CLOEXEC, 0)
+}
+
+// limitFiles sets RLIMIT_NOFILE of a traced child, which is stopped at exec, and detaches. The
+// limit cannot be inherited because Go resets it in every child.
+func limitFiles(pid int, most uint64) {
+	var info unix.Siginfo
+	for errors.Is(unix.Waitid(unix.P_PID, pid, &info, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
+	}
+	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: most, Max: most}, nil) // lowering is always allowed
+	_ = unix.PtraceDetach(pid)                                                         // fails if the child was killed
+}
+
+// oomScore is the guardian's oom_score_adj. Commands must not inherit it: the kernel should kill a
+// leaking command before a protected node. The zero value needs no adjustment.
+type oomScore struct {
+	file *os.File
+	own  []byte
+}
+
+func readOOMScore() oomScore {
+	file, err := os.OpenFile("/proc/self/oom_score_adj", os.O_RDWR, 0)
+	if err != nil {
+		return oomScore{}
+	}
+	own := make([]byte, 16)
+	n, _ := file.ReadAt(own, 0)
+	if own = bytes.TrimSpace(own[:n]); n == 0 || string(own) == "0" {
+		file.Close()
+		return oomScore{}
+	}
+	return oomScore{file, own}
+}
+
+// neutral sets the score to 0 until resume is called. A container may forbid lowering it.
+func (o oomScore) neutral() (resume func()) {
+	if o.file == nil {
+		return func() {}
+	}
+	_, _ = o.file.WriteAt([]byte("0"), 0)
+	return func() { _, _ = o.file.WriteAt(o.own, 0) }
+}
+
+// closeOnExec sets FD_CLOEXEC on all descriptors from first upward.
+func closeOnExec(first int) error {
+	if unix.CloseRange(uint(first), ^uint(0), unix.CLOSE_RANGE_CLOEXEC) == nil {
+		return nil
+	}
+	dir, err := os.Open("/proc/self/fd")
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(-1)
+	for _, name := range names {
+		if fd, failed := strconv.Atoi(name); failed == nil && fd >= first {
+			unix.CloseOnExec(fd)
+		}
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+package logstore
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// pruneInterval is how often retention is applied.
+const pruneInterval = time.Hour
+
+// oldLog is a command's log with its rotated files and timestamps.
+type oldLog struct {
+	path  string // of CHILD.log
+	files []string
+	size  int64
+	last  time.Time // time of the last write
+}
+
+// Keep applies MaxAge and MaxTotal periodically until ctx ends. It never removes the log of a
+// running command.
+func (l *Logs) Keep(ctx context.Context) {
+	t := time.NewTicker(pruneInterval)
+	defer t.Stop()
+	for {
+		l.prune(ctx, time.Now())
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+		}
+	}
+}
+
+func (l *Logs) prune(ctx context.Context, now time.Time) {
+	logs, total, err := l.all(ctx)
+	if err != nil {
+		l.logger.Warn("cannot list command logs", "dir", l.dir, "error", err)
+	}
+	slices.SortFunc(logs, func(a, b *oldLog) int { return a.last.Compare(b.last) })
+	most := l.maxTotal()
+	for _, old := range logs {
+		aged := now.Sub(old.last) > l.config.MaxAge
+		if !aged && total <= most {
+			break // the rest are newer
+		}
+		if !l.remove(old) {
+			continue
+		}
+		total -= old.size
+		l.logger.Info("removed an old log", "log", old.path, "bytes", old.size, "last_written", old.last.UTC().Format(time.RFC3339), "too_old", aged)
+	}
+	if total > most {
+		l.logger.Warn("logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files", "bytes", total, "max_total", most)
+	}
+}
+
+// maxTotal returns the size limit for all logs together.
+func (l *Logs) maxTotal() int64 {
+	if l.config.MaxTotal > 0 {
+		return l.config.MaxTotal
+	}
+	var disk unix.Statfs_t
+	if err := unix.Statfs(l.dir, &disk); err != nil {
+		return 1 << 62
+	}
+	return int64(disk.Blocks) * int64(disk.Bsize) / 10
+}
+
+// remove deletes a log, and its directory if that becomes empty, unless the command is running.
+func (l *Logs) remove(old *oldLog) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open[old.path] != nil {
+		return false
+	}
+	for _, f := range old.files {
+		if err := os.Remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			l.logger.Warn("cannot remove old log", "error", err)
+			return false
+		}
+	}
+	delete(l.begins, old.path)
+	for dir := filepath.Dir(old.path); dir != l.dir && os.Remove(dir) == nil; dir = filepath.Dir(dir) {
+	}
+	return true
+}
+
+// partOfLog finds the log that a file is part of: CHILD.log, CHILD.log.3, .CHILD.log.times, .CHILD.log.times.1.
+var partOfLog = regexp.MustCompile(`^(?:(.+\.log)|\.(.+\.log)\.times)(?:\.[0-9]+)?$`)
+
+// all returns all logs and their total size.
+func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, err error) {
+	byPath := map[string]*oldLog{}
+	err = filepath.WalkDir(l.dir, func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case ctx.Err() != nil:
+			return fs.SkipAll
+		case errors.Is(err, fs.ErrNotExist): // rotated meanwhile, or nothing was ever written
+			return nil
+		case err != nil || d.IsDir():
+			return err
+		}
+		name := partOfLog.FindStringSubmatch(d.Name())
+		info, err := d.Info()
+		if name == nil || err != nil || !info.Mode().IsRegular() {
+			return nil // not a log file
+		}
+		of := filepath.Join(filepath.Dir(path), strings.Join(name[1:], ""))
+		old := byPath[of]
+		if old == nil {
+			old = &oldLog{path: of}
+			byPath[of] = old
+			logs = append(logs, old)
+		}
+		old.files, old.size, total = append(old.files, path), old.size+info.Size(), total+info.Size()
+		if info.ModTime().After(old.last) {
+			old.last = info.ModTime()
+		}
+		return nil
+	})
+	return logs, total, err
+}

@@ -1,0 +1,73 @@
+//go:build linux
+
+package logstore
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Logs are removed by age, then by total size. Logs of running commands and other files are kept.
+func TestOldLogsAreRemoved(t *testing.T) {
+	now := time.Now()
+	files := map[string]time.Duration{ // age of each, 1,000 bytes
+		"pool/old.log": 40 * time.Hour, "pool/old.log.1": 50 * time.Hour, "pool/.old.log.times": 40 * time.Hour, "pool/.old.log.times.1": 50 * time.Hour,
+		"pool/written.log": time.Hour, "pool/written.log.1": 50 * time.Hour, // written recently
+		"pool/runs.log":  60 * time.Hour,
+		"gone/db/d1.log": 45 * time.Hour,
+		"pool/a.log":     20 * time.Hour, "pool/b.log": 10 * time.Hour,
+		"pool/notes.txt": 99 * time.Hour,
+	}
+	for _, c := range []struct {
+		name string
+		max  int64
+		left []string
+	}{
+		{"by age", 1 << 30, []string{"pool/a.log", "pool/b.log", "pool/notes.txt", "pool/runs.log", "pool/written.log", "pool/written.log.1"}},
+		{"by size", 4000, []string{"pool/b.log", "pool/notes.txt", "pool/runs.log", "pool/written.log", "pool/written.log.1"}},
+		{"running commands are kept", 1, []string{"pool/notes.txt", "pool/runs.log"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			for name, age := range files {
+				path := filepath.Join(dir, name)
+				if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(path, make([]byte, 1000), 0o640); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.Chtimes(path, now.Add(-age), now.Add(-age)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			l := NewLogs(dir, LogConfig{MaxAge: 30 * time.Hour, MaxTotal: c.max}, hclog.NewNullLogger())
+			defer OpenWriter(l, sup.Key{Supervisor: "pool", Child: "runs"}).Release()
+			l.prune(t.Context(), now)
+			var left []string
+			if err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
+				if err == nil && !d.IsDir() {
+					left = append(left, strings.TrimPrefix(path, dir+"/"))
+				}
+				return err
+			}); err != nil {
+				t.Fatal(err)
+			}
+			slices.Sort(left)
+			if d := cmp.Diff(c.left, left); d != "" {
+				t.Error(d)
+			}
+			if _, err := os.Stat(filepath.Join(dir, "gone")); !os.IsNotExist(err) {
+				t.Errorf("empty directories were not removed: %v", err)
+			}
+		})
+	}
+}

@@ -1,0 +1,219 @@
+//go:build linux
+
+// Package proc reads processes and their ancestry from /proc.
+package proc
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func Path(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
+
+// ReadFile reads a small file of a process in three system calls. It returns nil on failure.
+func ReadFile(pid int, name string, buffer []byte) []byte {
+	fd, err := unix.Open(Path(pid, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil
+	}
+	defer unix.Close(fd)
+	n, err := unix.Read(fd, buffer)
+	if err != nil {
+		return nil
+	}
+	return buffer[:n]
+}
+
+// StatusValue returns the last number on a line of /proc/PID/status.
+func StatusValue(pid int, key string) (int, bool) {
+	status, _ := os.ReadFile(Path(pid, "status"))
+	_, line, _ := bytes.Cut(status, []byte("\n"+key+":"))
+	line, _, _ = bytes.Cut(line, []byte("\n"))
+	n, err := strconv.Atoi(string(line[bytes.LastIndexByte(line, '\t')+1:]))
+	return n, err == nil
+}
+
+// Tick is the unit of a process's start in /proc/PID/stat: USER_HZ is 100 wherever Go runs.
+const Tick = 10 * time.Millisecond
+
+// Stat holds fields of /proc/PID/stat.
+type Stat struct {
+	State   byte
+	Parent  int
+	threads int
+	flags   uint64 // PF_…
+	Start   uint64 // clock ticks since boot
+
+	CPU, ChildCPU time.Duration
+	Resident      int64 // bytes
+}
+
+// Dead reports whether all threads have exited. A zombie may still have running threads.
+func (s Stat) Dead() bool { return s.State == 'X' || s.State == 'Z' && s.threads <= 1 }
+
+// Exiting reports whether a process has started to exit.
+func (s Stat) Exiting() bool {
+	const exiting = 0x4 // PF_EXITING
+	return s.State == 'X' || s.State == 'Z' || s.flags&exiting != 0
+}
+
+// ReadStat reads a process's stat; false when the process is gone.
+func ReadStat(pid int) (Stat, bool) {
+	text := ReadFile(pid, "stat", make([]byte, 1024))
+	_, rest, found := bytes.Cut(text[max(0, bytes.LastIndexByte(text, ')')):], []byte(") "))
+	f := bytes.Fields(rest)
+	if !found || len(f) < 22 {
+		return Stat{}, false
+	}
+	number := func(i int) uint64 {
+		n, _ := strconv.ParseUint(string(f[i]), 10, 64)
+		return n
+	}
+	return Stat{
+		State: f[0][0], Parent: int(number(1)), flags: number(6), threads: int(number(17)), Start: number(19),
+		CPU:      time.Duration(number(11)+number(12)) * Tick,
+		ChildCPU: time.Duration(number(13)+number(14)) * Tick,
+		Resident: int64(number(21)) * int64(os.Getpagesize()),
+	}, true
+}
+
+// PIDs lists all visible processes.
+func PIDs() []int {
+	list, _ := NumericEntries("/proc")
+	return list
+}
+
+// NumericEntries lists the entries of a directory whose names are numbers.
+func NumericEntries(path string) ([]int, error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(-1)
+	list := make([]int, 0, len(names))
+	for _, name := range names {
+		if n, err := strconv.Atoi(name); err == nil {
+			list = append(list, n)
+		}
+	}
+	return list, err
+}
+
+// Children lists the children of a process, including zombies. It may miss some if the process
+// reaps a child concurrently.
+func Children(pid int) []int {
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	if err != nil {
+		return nil
+	}
+	var list []int
+	for _, thread := range threads {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/children", pid, thread.Name()))
+		if err != nil {
+			continue
+		}
+		list = appendPIDs(list, text)
+	}
+	return list
+}
+
+func appendPIDs(list []int, text []byte) []int {
+	for field := range bytes.FieldsSeq(text) {
+		if pid, err := strconv.Atoi(string(field)); err == nil {
+			list = append(list, pid)
+		}
+	}
+	return list
+}
+
+// maxDepth limits KillTree's recursion. Deeper processes are reparented when their ancestors die.
+const maxDepth = 64
+
+// KillTree kills the descendants of a process that is slow to exit. It may miss some, which are
+// killed once they are orphaned.
+func KillTree(pid, depth int) {
+	if depth == maxDepth {
+		return
+	}
+	for _, child := range Children(pid) {
+		KillTree(child, depth+1)
+		_ = unix.Kill(child, unix.SIGKILL)
+	}
+}
+
+// ThreadChildren lists the children of one of the guardian's threads. The file stays open so that
+// listing cannot fail for lack of descriptors.
+type ThreadChildren struct {
+	fd     int
+	buffer []byte
+}
+
+func OpenThreadChildren(thread int) (*ThreadChildren, error) {
+	path := fmt.Sprintf("/proc/self/task/%d/children", thread)
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%s (the kernel needs CONFIG_PROC_CHILDREN, and /proc must be mounted): %w", path, err)
+	}
+	return &ThreadChildren{fd: fd, buffer: make([]byte, 64<<10)}, nil
+}
+
+func (o *ThreadChildren) List() ([]int, error) {
+	length := 0
+	for {
+		n, err := unix.Pread(o.fd, o.buffer[length:], int64(length))
+		if err == unix.EINTR {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if n == 0 {
+			return appendPIDs(nil, o.buffer[:length]), nil
+		}
+		if length += n; length == len(o.buffer) {
+			o.buffer = append(o.buffer, make([]byte, len(o.buffer))...)
+		}
+	}
+}
+
+// maxAncestors bounds the steps of RootOf.
+const maxAncestors = 256
+
+// RootOf returns the child of guardian that pid is or descends from, or 0.
+func RootOf(pid, guardian int) int {
+	at := pid
+	for range maxAncestors {
+		s, found := ReadStat(at)
+		switch {
+		case !found && at != pid:
+			at = pid // an ancestor just exited, so pid was reparented
+		case !found || s.Parent == 0:
+			return 0
+		case s.Parent == guardian:
+			return at
+		default:
+			at = s.Parent
+		}
+	}
+	return 0
+}
+
+func Memory(pid int) (resident, shared int64) {
+	if f := bytes.Fields(ReadFile(pid, "statm", make([]byte, 128))); len(f) > 2 {
+		resident, _ = strconv.ParseInt(string(f[1]), 10, 64)
+		shared, _ = strconv.ParseInt(string(f[2]), 10, 64)
+	}
+	return resident * int64(os.Getpagesize()), shared * int64(os.Getpagesize())
+}
+
+// NamespacePID returns a process's PID in its innermost namespace, or 0 if it has exited.
+func NamespacePID(pid int) int {
+	within, _ := StatusValue(pid, "NSpid")
+	return within
+}

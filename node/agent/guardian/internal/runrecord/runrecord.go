@@ -1,0 +1,130 @@
+//go:build linux
+
+// Package runrecord remembers which node runs in a data directory.
+package runrecord
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+)
+
+// Record maps a data directory to the node running in it. It is stored outside the directory, so
+// that leftover processes can be found even after the directory is wiped.
+type Record struct {
+	DataDir string `json:"data_dir"`
+	NodeID  string `json:"node_id"`
+	PID     int    `json:"pid"`   // of supnode
+	Start   uint64 `json:"start"` // of supnode, in clock ticks since boot
+
+	Path string `json:"-"`
+}
+
+// maxSize limits the size of a record.
+const maxSize = 64 << 10
+
+// Dirs returns directories that a reboot clears. Records are written to the first writable
+// one and read from all.
+var Dirs = func() []string {
+	return []string{"/run/supnode/nodes", fmt.Sprintf("/dev/shm/supnode-%d", os.Geteuid())}
+}
+
+// fileName returns a record's file name, or a glob if nodeID is "*". dataDir must exist.
+func fileName(dataDir, nodeID string) (name, resolved string, err error) {
+	if resolved, err = filepath.Abs(dataDir); err == nil {
+		resolved, err = filepath.EvalSymlinks(resolved)
+	}
+	return fmt.Sprintf("%x-%s.json", sha256.Sum256([]byte(resolved)), nodeID), resolved, err
+}
+
+// Write writes the record of this process.
+func Write(dataDir, nodeID string) (*Record, error) {
+	name, dir, err := fileName(dataDir, nodeID)
+	if err != nil {
+		return nil, err
+	}
+	self, _ := proc.ReadStat(os.Getpid())
+	n := &Record{DataDir: dir, NodeID: nodeID, PID: os.Getpid(), Start: self.Start}
+	text, err := json.Marshal(n)
+	if err != nil {
+		return nil, err
+	}
+	var failed error
+	for _, dir := range Dirs() {
+		n.Path = filepath.Join(dir, name)
+		err := os.MkdirAll(dir, 0o755)
+		if err == nil && !ownedHere(dir) {
+			err = fmt.Errorf("%s is owned by another user", dir)
+		}
+		if err == nil {
+			err = os.WriteFile(n.Path, text, 0o644)
+		}
+		if err == nil {
+			return n, nil
+		}
+		failed = errors.Join(failed, err)
+	}
+	return nil, failed
+}
+
+// SocketDir returns the directory of the node's child sockets.
+func (n *Record) SocketDir() string { return filepath.Join(filepath.Dir(n.Path), n.NodeID) }
+
+// Remove deletes the record and the child sockets. It does nothing if n is nil.
+func (n *Record) Remove() {
+	if n != nil {
+		_ = errors.Join(os.Remove(n.Path), os.RemoveAll(n.SocketDir()))
+	}
+}
+
+// Stale returns the records of dataDir whose supnode process has exited or is exiting.
+func Stale(dataDir string) (list []*Record) {
+	pattern, resolved, err := fileName(dataDir, "*")
+	if err != nil {
+		return nil
+	}
+	for _, dir := range Dirs() {
+		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		for _, path := range paths {
+			n := Read(path)
+			if n == nil || n.DataDir != resolved {
+				continue
+			}
+			if s, there := proc.ReadStat(n.PID); !there || s.Start != n.Start || s.Exiting() {
+				list = append(list, n)
+			}
+		}
+	}
+	return list
+}
+
+// Read returns nil unless path is a valid record owned by this user or root.
+func Read(path string) *Record {
+	info, err := os.Lstat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxSize || !ownedHere(path) {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	n := &Record{Path: path}
+	if err != nil || json.Unmarshal(text, n) != nil || n.NodeID == "" || !strings.HasSuffix(filepath.Base(path), "-"+n.NodeID+".json") {
+		return nil // a corrupt ID could make remove delete another directory
+	}
+	return n
+}
+
+// ownedHere reports whether a file is this user's or root's, and no link.
+func ownedHere(path string) bool {
+	info, err := os.Lstat(path)
+	if err != nil || info.Mode()&os.ModeSymlink != 0 {
+		return false
+	}
+	s, is := info.Sys().(*syscall.Stat_t)
+	return is && (s.Uid == 0 || int(s.Uid) == os.Geteuid())
+}

@@ -1,0 +1,50 @@
+//go:build linux
+
+package guardian
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
+	"github.com/supnode/supnode/test/await"
+)
+
+func TestOutputGoesToLog(t *testing.T) {
+	r := newRig(t)
+	s := r.shell("echo out; echo err >&2")
+	r.waitEnd(s)
+	path := filepath.Join(r.dir, "logs", "pool", "c1.log")
+	holds := func(want string) func() bool {
+		return func() bool { text, _ := os.ReadFile(path); return string(text) == want }
+	}
+	await.True(t, "the log has stdout and stderr", holds("out\nerr\n"))
+	again := spawnOf(r.session, "c1", 100, Program{Command: "/bin/sh", Args: []string{"-c", "echo again"}})
+	r.Spawn(again)
+	r.waitEnd(again)
+	await.True(t, "the next incarnation's output is appended", holds("out\nerr\nagain\n"))
+}
+
+func TestContinuousOutputDoesNotBlockCommand(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
+	r := newRig(t, func(c *Config) {})
+	done := filepath.Join(r.dir, "done")
+	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `head -c 35000000 /dev/zero; echo > $0; exec sleep 1000`, done}})
+	r.waitStarted(s)
+	await.True(t, "35 MB are written", func() bool { _, err := os.Stat(done); return err == nil })
+	r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
+	r.waitEnd(s)
+	for _, name := range []string{"c1.log", "c1.log.1", "c1.log.2"} {
+		info, err := os.Stat(filepath.Join(r.dir, "logs", "pool", name))
+		if err != nil && r.logs.Health().Lost == 0 || err == nil && info.Size() > logstore.DefaultLogSize { // a slow disk may have dropped some
+			t.Errorf("%s: %v %v", name, info, err)
+		}
+	}
+	if _, err := os.Stat(filepath.Join(r.dir, "logs", "pool", "c1.log.3")); err == nil {
+		t.Error("a fourth file is kept")
+	}
+}
