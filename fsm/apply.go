@@ -15,155 +15,150 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		panic(fmt.Sprintf("fsm: apply: entry %d after entry %d", index, s.index))
 	}
 	s.index, s.wall, s.clock = index, e.Wall, max(s.clock, e.Clock)
-	s.turn = turn{
-		rev:     s.turn.rev + 1,
-		applied: Applied{Index: index, Results: make([]Result, len(e.Commands))},
-		open:    map[string]int{},
-		room:    entryBudget(e.Most),
-	}
+	tx := s.begin()
+	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
+	tx.open, tx.room = map[string]int{}, entryBudget(e.Most)
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
-		s.turn.applied.Changed = make([]sup.Key, 0, n)
+		tx.applied.Changed = make([]sup.Key, 0, n)
 	}
-	s.requests.expire(s.clock, MaxKeys)
-	s.expireDeliveries()
-	s.expireStaged()
+	tx.requests.expire(tx.clock, MaxKeys)
+	tx.expireDeliveries()
+	tx.expireStaged()
 	for i := range e.Commands {
-		s.turn.applied.Results[i] = s.command(i, &e.Commands[i])
-		s.advanceAll()
+		tx.applied.Results[i] = tx.command(i, &e.Commands[i])
+		tx.advanceAll()
 	}
-	s.pace()
+	tx.pace()
 	for _, p := range e.Placements {
-		s.place(p)
+		tx.place(p)
 	}
 	for _, u := range e.Unplaced {
-		s.unplaced(u)
-		s.advanceAll() // propagate the failure now, so that it is handled once
+		tx.unplaced(u)
+		tx.advanceAll() // propagate the failure now, so that it is handled once
 	}
-	if s.advanceAll(); len(e.Unplaced) > 0 {
-		s.pace()
+	if tx.advanceAll(); len(e.Unplaced) > 0 {
+		tx.pace()
 	}
-	s.enforceRetention()
-	s.nextIncomplete() // drops supervisors that have stopped
-	s.requests.expire(s.clock, MaxKeys)
-	a := s.turn.applied
-	a.LastEvent = s.history.newest
-	s.turn = turn{rev: s.turn.rev}
-	return a
+	tx.enforceRetention()
+	tx.nextIncomplete() // drops supervisors that have stopped
+	tx.requests.expire(tx.clock, MaxKeys)
+	tx.applied.LastEvent = tx.history.newest
+	return tx.applied
 }
 
 // command applies one command and returns its result. If the request finishes later in the same
 // entry, complete replaces that result.
-func (s *State) command(i int, c *Command) Result {
+func (tx *txn) command(i int, c *Command) Result {
 	switch {
 	case c.Bootstrap != nil:
-		return s.bootstrap(c.Bootstrap)
+		return tx.bootstrap(c.Bootstrap)
 	case c.Establish != nil:
-		return s.establish(c.Establish)
+		return tx.establish(c.Establish)
 	case c.Tick != nil:
 		return Result{Status: OK}
 	case c.Register != nil:
-		return s.register(c.Register)
+		return tx.register(c.Register)
 	case c.NodeDown != nil:
-		return s.nodeDown(c.NodeDown)
+		return tx.nodeDown(c.NodeDown)
 	case c.Leave != nil:
-		return s.leave(c.Leave)
+		return tx.leave(c.Leave)
 	case c.Left != nil:
-		return s.left(c.Left)
+		return tx.left(c.Left)
 	case c.Report != nil:
-		return s.report(c.Report)
+		return tx.report(c.Report)
 	case c.Move != nil:
-		return s.move(c.Move)
+		return tx.move(c.Move)
 	case c.Abandon != nil:
-		return s.abandon(c.Abandon)
+		return tx.abandon(c.Abandon)
 	case c.SetTTL != nil:
-		return s.setTTL(c.SetTTL)
+		return tx.setTTL(c.SetTTL)
 	case c.TTLRetired != nil:
-		return s.ttlRetired(c.TTLRetired)
+		return tx.ttlRetired(c.TTLRetired)
 	case c.Bump != nil:
-		return s.bump(c.Bump)
+		return tx.bump(c.Bump)
 	case c.Released != nil:
-		return s.released(c.Released)
+		return tx.released(c.Released)
 	case c.Delivered != nil:
-		return s.delivered(c.Delivered)
+		return tx.delivered(c.Delivered)
 	case c.Servers != nil:
-		return s.setServers(c.Servers)
+		return tx.setServers(c.Servers)
 	case c.Checkpoint != nil:
-		return s.checkpoint(c.Checkpoint)
+		return tx.checkpoint(c.Checkpoint)
 	case c.AdvanceSchedule != nil:
-		return s.advanceSchedule(c.AdvanceSchedule)
+		return tx.advanceSchedule(c.AdvanceSchedule)
 	case c.ExpireRun != nil:
-		return s.expireRun(c.ExpireRun)
+		return tx.expireRun(c.ExpireRun)
 	case c.CarryOn != nil:
-		return s.continueBatch()
+		return tx.continueBatch()
 	case c.Stage != nil:
-		return s.stage(c.Request, c.Stage)
+		return tx.stage(c.Request, c.Stage)
 	}
-	return s.executeOnce(i, c)
+	return tx.executeOnce(i, c)
 }
 
 // request executes a client request. A Pending request stays under its key until complete is
 // called.
-func (s *State) request(key string, c *Command) Result {
-	if c = s.withStaged(c); c == nil {
+func (tx *txn) request(key string, c *Command) Result {
+	if c = tx.withStaged(c); c == nil {
 		return refused(busy("the upload of this manifest expired before it was complete; try again", 0))
 	}
-	if key != "" && s.staged.get(key) != nil {
-		s.staged.drop(key)
+	if key != "" && tx.staged.get(key) != nil {
+		tx.staged.drop(key)
 	}
 	switch {
 	case c.StartSupervisor != nil:
-		return s.startSupervisor(key, c.StartSupervisor)
+		return tx.startSupervisor(key, c.StartSupervisor)
 	case c.StopSupervisor != nil:
-		return s.stopSupervisor(key, c.StopSupervisor)
+		return tx.stopSupervisor(key, c.StopSupervisor)
 	case c.StartChild != nil:
-		return s.submitChildRequest(key, c.StartChild.Supervisor, Queued{Key: key, StartChild: c.StartChild})
+		return tx.submitChildRequest(key, c.StartChild.Supervisor, Queued{Key: key, StartChild: c.StartChild})
 	case c.TerminateChild != nil:
-		return s.terminateChild(key, c.TerminateChild)
+		return tx.terminateChild(key, c.TerminateChild)
 	case c.ApplyManifest != nil:
-		return s.applyManifest(key, c.ApplyManifest)
+		return tx.applyManifest(key, c.ApplyManifest)
 	case c.RestartChild != nil:
 		if c.RestartChild.Now {
-			s.killChild(c.RestartChild.Key)
+			tx.killChild(c.RestartChild.Key)
 		}
-		return s.submitChildRequest(key, c.RestartChild.Key.Supervisor, Queued{Key: key, RestartChild: c.RestartChild})
+		return tx.submitChildRequest(key, c.RestartChild.Key.Supervisor, Queued{Key: key, RestartChild: c.RestartChild})
 	case c.StopChild != nil:
-		return s.stopChild(key, c.StopChild)
+		return tx.stopChild(key, c.StopChild)
 	case c.ResumeSupervisor != nil:
-		return s.resumeSupervisor(key, c.ResumeSupervisor)
+		return tx.resumeSupervisor(key, c.ResumeSupervisor)
 	case c.PurgeSupervisor != nil:
-		return s.purgeSupervisor(c.PurgeSupervisor)
+		return tx.purgeSupervisor(c.PurgeSupervisor)
 	case c.Rollback != nil:
-		return s.rollback(key, c.Rollback)
+		return tx.rollback(key, c.Rollback)
 	case c.Activate != nil:
-		return s.activate(key, c.Activate)
+		return tx.activate(key, c.Activate)
 	case c.Passivate != nil:
-		return s.passivate(c.Passivate)
+		return tx.passivate(c.Passivate)
 	case c.RollingRestart != nil:
-		return s.submitChildRequest(key, c.RollingRestart.Supervisor, Queued{Key: key, RollingRestart: c.RollingRestart})
+		return tx.submitChildRequest(key, c.RollingRestart.Supervisor, Queued{Key: key, RollingRestart: c.RollingRestart})
 	case c.CancelRollout != nil:
-		return s.cancelRollout(c.CancelRollout)
+		return tx.cancelRollout(c.CancelRollout)
 	case c.ControlSchedule != nil:
-		return s.controlSchedule(c.ControlSchedule)
+		return tx.controlSchedule(c.ControlSchedule)
 	case c.Drain != nil:
-		return s.drainNode(c.Drain)
+		return tx.drainNode(c.Drain)
 	case c.ForgetNode != nil:
-		return s.forgetNode(c.ForgetNode)
+		return tx.forgetNode(c.ForgetNode)
 	case c.ReleaseNode != nil:
-		return s.releaseNode(c.ReleaseNode)
+		return tx.releaseNode(c.ReleaseNode)
 	case c.ShutdownCluster != nil:
-		return s.shutdownCluster()
+		return tx.shutdownCluster()
 	case c.Rebalance != nil:
-		return s.rebalance(c.Rebalance)
+		return tx.rebalance(c.Rebalance)
 	case c.Deliver != nil:
-		return s.deliver(key, c.Deliver)
+		return tx.deliver(key, c.Deliver)
 	case c.Upgrade != nil:
-		return s.upgrade(c.Upgrade)
+		return tx.upgrade(c.Upgrade)
 	case c.Set != nil:
-		return s.set(c.Set)
+		return tx.set(c.Set)
 	case c.SetName != nil:
-		return s.setName(c.SetName)
+		return tx.setName(c.SetName)
 	}
-	panic(fmt.Sprintf("fsm: apply: entry %d has an empty command", s.index))
+	panic(fmt.Sprintf("fsm: apply: entry %d has an empty command", tx.index))
 }
 
 // stale is the result of a command whose precondition does not hold; it changed nothing.

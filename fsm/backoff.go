@@ -9,13 +9,13 @@ import (
 
 // applyBackoff delays the restart of the editable child c after a crash (S20). The jitter is a
 // hash of the child and the entry, so replicas agree on it without a proposal.
-func (s *State) applyBackoff(c *Child, b *sup.Backoff) {
+func (tx *txn) applyBackoff(c *Child, b *sup.Backoff) {
 	if b == nil || c.IsSupervisor() {
 		return
 	}
 	c.Crashes++
-	if wait := b.Wait(c.Crashes, s.jitterSeed(c)); wait > 0 {
-		c.NotBefore = s.clock + int64(wait)
+	if wait := b.Wait(c.Crashes, tx.jitterSeed(c)); wait > 0 {
+		c.NotBefore = tx.clock + int64(wait)
 	}
 }
 
@@ -27,11 +27,11 @@ func (s *State) jitterSeed(c *Child) uint64 {
 }
 
 // recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
-func (s *State) recordRunTime(c *Child) {
-	if c.Since != 0 && c.backoff().RanLong(sup.Duration(s.clock-c.Since)) {
+func (tx *txn) recordRunTime(c *Child) {
+	if c.Since != 0 && c.backoff().RanLong(sup.Duration(tx.clock-c.Since)) {
 		c.Crashes, c.Probation = 0, false
 	}
-	if c.Suspect != nil && c.Suspect.Inc != c.Inc && !s.onTrial(c) {
+	if c.Suspect != nil && c.Suspect.Inc != c.Inc && !tx.onTrial(c) {
 		c.Suspect = nil
 	}
 	c.Since = 0
@@ -47,8 +47,8 @@ func (c *Child) backoff() *sup.Backoff { return cmp.Or(c.Spec.Backoff, &defaultB
 const relocateAfter = 5
 
 // avoidFailingNode makes the editable child c try another node if it keeps crashing.
-func (s *State) avoidFailingNode(c *Child) {
-	if s.version >= 3 && c.Crashes >= relocateAfter && len(c.Avoid) == 0 && c.LastNode != "" {
+func (tx *txn) avoidFailingNode(c *Child) {
+	if tx.version >= 3 && c.Crashes >= relocateAfter && len(c.Avoid) == 0 && c.LastNode != "" {
 		c.Avoid = []sup.NodeName{c.LastNode}
 	}
 }

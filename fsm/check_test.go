@@ -13,12 +13,10 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 	g1, g2, g3 := key("group", "g1"), key("group", "g2"), key("group", "g3")
 	edited := func(s *State, k sup.Key, change func(c *Child)) {
 		tr := s.supervisors.get(k.Supervisor)
-		s.turn.rev++
-		change(s.editChild(tr, tr.children.get(k.Child)))
+		change(s.begin().editChild(tr, tr.children.get(k.Child)))
 	}
 	record := func(s *State, n sup.Name, change func(rec *Supervisor)) {
-		s.turn.rev++
-		change(s.edit(s.supervisors.get(n)))
+		change(s.begin().edit(s.supervisors.get(n)))
 	}
 	for _, c := range []struct {
 		name, invariant string
@@ -34,7 +32,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a stop owed without a hold", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Why = WhyTerminate }) }},
 		{"a child that never ran and never will", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.LastNode = "" }) }},
 		{"a slot held in a previous session", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Session.Seq-- }) }},
-		{"a slot held by a dead node", "C2", func(s *State) { s.setNode(s.member("n1"), MemberDown) }},
+		{"a slot held by a dead node", "C2", func(s *State) { s.begin().setNode(s.member("n1"), MemberDown) }},
 		{"a future incarnation", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Inc.Index = s.index + 1 }) }},
 		{"an incarnation of another generation", "C2", func(s *State) { edited(s, w1, func(c *Child) { c.Inc.Gen = 9 }) }},
 		{"a slot missing on its node", "C3", func(s *State) { s.member("n1").slots.drop(s.Child(w1).Seat) }},
@@ -69,16 +67,16 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a wrong due count", "C9", func(s *State) { s.supervisors.get("group").dues++ }},
 		{"a slot that runs and is due", "C1", func(s *State) { edited(s, g1, func(c *Child) { c.Due = true }) }},
 		{"a slot that is both due and waiting for a node", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Due, c.Wants = true, true }) }},
-		{"a due child that the scan skips", "C11", func(s *State) { sv := s.supervisors.get("group"); s.queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
-		{"a child that is due and not started", "C11", func(s *State) { s.queueStart(s.supervisors.get("group"), s.Child(g2)) }},
+		{"a due child that the scan skips", "C11", func(s *State) { sv := s.supervisors.get("group"); s.begin().queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
+		{"a child that is due and not started", "C11", func(s *State) { s.begin().queueStart(s.supervisors.get("group"), s.Child(g2)) }},
 		{"two children that start at once", "C11", func(s *State) {
 			sv := s.supervisors.get("group")
-			s.requestPlacement(sv, s.Child(g2))
-			s.requestPlacement(sv, s.free(sv, s.Child(g3), sup.ExitError, ""))
+			s.begin().requestPlacement(sv, s.Child(g2))
+			s.begin().requestPlacement(sv, s.begin().free(sv, s.Child(g3), sup.ExitError, ""))
 		}},
 		{"a group operation that does nothing", "C11", func(s *State) { record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup} }) }},
 		{"a cursor without a group", "C11", func(s *State) {
-			s.requestPlacement(s.supervisors.get("group"), s.Child(g2))
+			s.begin().requestPlacement(s.supervisors.get("group"), s.Child(g2))
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Cursor: 1} })
 		}},
 		{"a cursor before its group", "C11", func(s *State) {
@@ -88,7 +86,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 3} })
 		}},
 		{"a child behind the cursor that is not due", "C12", func(s *State) {
-			s.stopSlot(s.supervisors.get("group"), s.Child(g1), WhyGroup)
+			s.begin().stopSlot(s.supervisors.get("group"), s.Child(g1), WhyGroup)
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 1} })
 		}},
 		{"a running supervisor out of sync with its parent", "C14", func(s *State) {

@@ -34,13 +34,13 @@ func (k *Kept) size() int {
 }
 
 // checkpoint saves a child's state.
-func (s *State) checkpoint(k *Checkpoint) Result {
-	sv := s.supervisors.get(k.Key.Supervisor)
+func (tx *txn) checkpoint(k *Checkpoint) Result {
+	sv := tx.supervisors.get(k.Key.Supervisor)
 	if sv == nil || sv.children.get(k.Key.Child) == nil {
-		return s.forgetDetached(k)
+		return tx.forgetDetached(k)
 	}
 	c := sv.children.get(k.Key.Child)
-	if s.version < 2 || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
+	if tx.version < 2 || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
 		return stale()
 	}
 	kept := &Kept{Inc: k.Inc, Seq: k.Seq, State: k.State}
@@ -52,11 +52,11 @@ func (s *State) checkpoint(k *Checkpoint) Result {
 		return refused(&sup.Problem{Code: sup.CodeNotAnActor, Supervisor: k.Key.Supervisor, Child: k.Key.Child,
 			Detail: fmt.Sprintf("child %s is a supervisor; only workers have checkpoints", k.Key)})
 	case kept.size() > MaxCheckpoint:
-		return refused(s.quota(k.Key.Supervisor, k.Key.Child, "bytes of a checkpoint", MaxCheckpoint))
+		return refused(tx.quota(k.Key.Supervisor, k.Key.Child, "bytes of a checkpoint", MaxCheckpoint))
 	case kept.size() > c.Kept.size() && sv.kept+kept.size()-c.Kept.size() > MaxCheckpoints:
-		return refused(s.quota(k.Key.Supervisor, k.Key.Child, "bytes of all checkpoints of a supervisor", MaxCheckpoints))
+		return refused(tx.quota(k.Key.Supervisor, k.Key.Child, "bytes of all checkpoints of a supervisor", MaxCheckpoints))
 	}
 	sv.kept += kept.size() - c.Kept.size()
-	s.editChild(sv, c).Kept = kept
+	tx.editChild(sv, c).Kept = kept
 	return Result{Status: OK}
 }

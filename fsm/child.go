@@ -104,7 +104,7 @@ type Child struct {
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
 
 	noted bool   // this copy is listed in Applied.Changed
-	rev   uint64 // the Apply call that made this copy and may still modify it
+	rev   uint64 // the transaction that made this copy and may still modify it
 }
 
 // Window holds the cluster times of counted restarts in ascending order. The last may be in the

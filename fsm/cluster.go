@@ -8,23 +8,23 @@ import (
 )
 
 // bootstrap initializes a new cluster.
-func (s *State) bootstrap(c *Bootstrap) Result {
-	if s.cluster != "" || c.Cluster == "" {
+func (tx *txn) bootstrap(c *Bootstrap) Result {
+	if tx.cluster != "" || c.Cluster == "" {
 		return stale()
 	}
-	s.cluster, s.settings, s.version = c.Cluster, c.Settings, max(c.Version, 1)
+	tx.cluster, tx.settings, tx.version = c.Cluster, c.Settings, max(c.Version, 1)
 	return Result{Status: OK}
 }
 
 // upgrade raises the state version once all participants support it. Agents that are down are
 // ignored, and rejected on their return if they are too old.
-func (s *State) upgrade(c *Upgrade) Result {
-	if p := s.checkUpgrade(c, nil); p != nil {
+func (tx *txn) upgrade(c *Upgrade) Result {
+	if p := tx.checkUpgrade(c, nil); p != nil {
 		return refused(p)
 	}
-	from := s.version
-	if s.version = max(from, c.Version); from < 3 && s.version >= 3 {
-		s.migrateToV3()
+	from := tx.version
+	if tx.version = max(from, c.Version); from < 3 && tx.version >= 3 {
+		tx.migrateToV3()
 	}
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
@@ -80,74 +80,74 @@ func Names(of []sup.NodeReason) string {
 }
 
 // establish begins a leader's term.
-func (s *State) establish(c *Establish) Result {
-	if c.Term <= s.term {
+func (tx *txn) establish(c *Establish) Result {
+	if c.Term <= tx.term {
 		return stale()
 	}
-	s.leader, s.term = c.Leader, c.Term
-	s.emit(sup.Event{Type: sup.EventLeaderChanged, Leader: c.Leader, Term: c.Term})
+	tx.leader, tx.term = c.Leader, c.Term
+	tx.emit(sup.Event{Type: sup.EventLeaderChanged, Leader: c.Leader, Term: c.Term})
 	return Result{Status: OK}
 }
 
 // set changes cluster settings. The leader has already checked that the servers' Raft timeouts
 // allow a shorter lease (D1).
-func (s *State) set(c *Set) Result {
-	now := s.settings.With(c)
+func (tx *txn) set(c *Set) Result {
+	now := tx.settings.With(c)
 	if wrong := now.Wrong(); len(wrong) > 0 {
 		return refused(sup.InvalidSpec(wrong))
 	}
-	s.setTTL(&SetTTL{HeartbeatInterval: now.HeartbeatInterval, LeaseTTL: now.LeaseTTL})
-	s.settings, s.turn.limitChanged = now, true
+	tx.setTTL(&SetTTL{HeartbeatInterval: now.HeartbeatInterval, LeaseTTL: now.LeaseTTL})
+	tx.settings, tx.limitChanged = now, true
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 
 // setTTL changes the lease settings. The larger TTL is kept until a leader has waited it out (protocol.md, Names).
-func (s *State) setTTL(c *SetTTL) Result {
-	s.retiring = max(s.retiring, s.settings.LeaseTTL)
-	s.settings.HeartbeatInterval, s.settings.LeaseTTL = c.HeartbeatInterval, c.LeaseTTL
-	if s.retiring <= c.LeaseTTL {
-		s.retiring = 0
+func (tx *txn) setTTL(c *SetTTL) Result {
+	tx.retiring = max(tx.retiring, tx.settings.LeaseTTL)
+	tx.settings.HeartbeatInterval, tx.settings.LeaseTTL = c.HeartbeatInterval, c.LeaseTTL
+	if tx.retiring <= c.LeaseTTL {
+		tx.retiring = 0
 	}
 	return Result{Status: OK}
 }
 
 // ttlRetired drops the previous, longer TTL.
-func (s *State) ttlRetired(c *TTLRetired) Result {
-	if s.retiring == 0 || s.retiring != c.LeaseTTL {
+func (tx *txn) ttlRetired(c *TTLRetired) Result {
+	if tx.retiring == 0 || tx.retiring != c.LeaseTTL {
 		return stale()
 	}
-	s.retiring = 0
+	tx.retiring = 0
 	return Result{Status: OK}
 }
 
 // bump increments the generation, which ends all sessions (protocol.md, Restore and recovery). The
 // recorded slot holders may be out of date, so nothing is placed and no stop is acknowledged until
 // Released.
-func (s *State) bump(c *Bump) Result {
-	if c.Gen <= s.gen {
+func (tx *txn) bump(c *Bump) Result {
+	if c.Gen <= tx.gen {
 		return stale()
 	}
-	s.gen, s.held, s.forgot = c.Gen, true, nil
-	if s.version >= 2 {
-		s.heldAt = s.clock
+	tx.gen, tx.held, tx.forgot = c.Gen, true, nil
+	if tx.version >= 2 {
+		tx.heldAt = tx.clock
 	}
-	s.restartSchedules()
-	for _, m := range s.members {
+	tx.restartSchedules()
+	for _, m := range tx.members {
 		if m.node.Live() {
-			s.disconnect(m, whyNewGeneration, nil)
+			tx.disconnect(m, whyNewGeneration, nil)
 		}
 	}
 	return Result{Status: OK}
 }
 
 // released ends the hold after a bump: deferred stops complete and placement resumes.
-func (s *State) released(c *Released) Result {
-	if !s.held || c.Gen != s.gen || s.unfreed > 0 {
+func (tx *txn) released(c *Released) Result {
+	if !tx.held || c.Gen != tx.gen || tx.unfreed > 0 {
 		return stale()
 	}
-	s.held, s.heldAt = false, 0
-	all := make([]*supervisor, 0, s.supervisors.len())
-	for sv := range s.supervisors.all() {
+	tx.held, tx.heldAt = false, 0
+	all := make([]*supervisor, 0, tx.supervisors.len())
+	for sv := range tx.supervisors.all() {
 		all = append(all, sv)
 	}
 	for _, sv := range all {
@@ -158,11 +158,11 @@ func (s *State) released(c *Released) Result {
 			}
 		}
 		for _, id := range owed {
-			s.stoppedSlot(sv, sv.children.get(id))
+			tx.stoppedSlot(sv, sv.children.get(id))
 		}
-		s.noteSchedules(sv)
-		s.touch(sv)
-		s.advanceAll() // advance supervisors in creation order
+		tx.noteSchedules(sv)
+		tx.touch(sv)
+		tx.advanceAll() // advance supervisors in creation order
 	}
 	return Result{Status: OK}
 }

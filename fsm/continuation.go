@@ -28,14 +28,14 @@ func entryBudget(most int) int {
 func (s *State) Unfinished() bool { return s.unfreed > 0 || len(s.growing) > 0 }
 
 // nextIncomplete returns the next supervisor with initial children left to add, or nil.
-func (s *State) nextIncomplete() *supervisor {
-	for len(s.growing) > 0 && !s.hasChildrenToAdd(s.growing[0]) {
-		s.growing = s.growing[1:]
+func (tx *txn) nextIncomplete() *supervisor {
+	for len(tx.growing) > 0 && !tx.hasChildrenToAdd(tx.growing[0]) {
+		tx.growing = tx.growing[1:]
 	}
-	if len(s.growing) == 0 {
+	if len(tx.growing) == 0 {
 		return nil
 	}
-	return s.growing[0]
+	return tx.growing[0]
 }
 
 // hasChildrenToAdd reports whether a supervisor still exists and has initial children left to add.
@@ -43,20 +43,20 @@ func (s *State) hasChildrenToAdd(sv *supervisor) bool {
 	return sv.record.hasUnaddedChildren() && s.supervisors.get(sv.record.Name) == sv
 }
 
-func (s *State) continueBatch() Result {
-	if !s.Unfinished() {
+func (tx *txn) continueBatch() Result {
+	if !tx.Unfinished() {
 		return stale()
 	}
-	for _, m := range s.members {
-		s.freeSome(m)
+	for _, m := range tx.members {
+		tx.freeSome(m)
 	}
-	for s.turn.room > 0 {
-		sv := s.nextIncomplete() // in the order of their creation
+	for tx.room > 0 {
+		sv := tx.nextIncomplete() // in the order of their creation
 		if sv == nil {
 			break
 		}
-		s.addInitialChildren(sv)
-		s.advanceAll()
+		tx.addInitialChildren(sv)
+		tx.advanceAll()
 	}
 	return Result{Status: OK}
 }
@@ -66,17 +66,17 @@ func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(
 
 // addInitialChildren adds as many initial children to a starting supervisor as the entry's budget
 // allows.
-func (s *State) addInitialChildren(sv *supervisor) {
+func (tx *txn) addInitialChildren(sv *supervisor) {
 	op := *sv.record.Op
-	n := max(min(len(op.Rest), s.turn.room), 0)
+	n := max(min(len(op.Rest), tx.room), 0)
 	now := op.Rest[:n]
 	if op.Rest = op.Rest[n:]; len(op.Rest) == 0 {
 		op.Rest = nil
 	}
-	s.edit(sv).Op = &op
-	s.turn.room -= n
+	tx.edit(sv).Op = &op
+	tx.room -= n
 	for i := range now { // the records share their specs with the manifest history
-		s.addInitialChild(sv, &now[i], len(op.Rest)+n-i)
+		tx.addInitialChild(sv, &now[i], len(op.Rest)+n-i)
 	}
 }
 

@@ -8,57 +8,57 @@ import (
 
 // handleCrash restarts a failed child and its group if the restart intensity allows. The nodes in avoid
 // are used only as a last resort.
-func (s *State) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
-	if c.Key == s.turn.unleased {
-		s.queueRestart(sv, c, avoid...)
+func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
+	if c.Key == tx.unleased {
+		tx.queueRestart(sv, c, avoid...)
 		return
 	}
 	if sv.crashIsUncounted(c) {
-		c = s.queueRestart(sv, c, avoid...)
-		s.applyBackoff(c, c.backoff())
-		s.avoidFailingNode(c)
+		c = tx.queueRestart(sv, c, avoid...)
+		tx.applyBackoff(c, c.backoff())
+		tx.avoidFailingNode(c)
 		return
 	}
-	room, ok := s.countCrash(sv, c)
+	room, ok := tx.countCrash(sv, c)
 	if !ok {
-		s.exceeded(sv)
+		tx.exceeded(sv)
 		return
 	}
-	s.edit(sv).TotalRestarts++
-	c = s.queueRestart(sv, c, avoid...)
-	if s.applyBackoff(c, c.Spec.Backoff); s.version >= 3 && c.Spec.Backoff == nil && room > 0 {
+	tx.edit(sv).TotalRestarts++
+	c = tx.queueRestart(sv, c, avoid...)
+	if tx.applyBackoff(c, c.Spec.Backoff); tx.version >= 3 && c.Spec.Backoff == nil && room > 0 {
 		c.Crashes++ // waiting for the window is a backoff too
 	}
-	s.avoidFailingNode(c)
+	tx.avoidFailingNode(c)
 	if _, alone := sv.record.Spec.Strategy.Reach(c.Order); alone {
 		c.NotBefore = max(c.NotBefore, room)
 	}
-	s.restartGroup(sv, c)
+	tx.restartGroup(sv, c)
 	if op := sv.record.Op; op != nil && room > 0 && sv.record.Spec.Strategy.InOrder() {
 		waits := *op
 		waits.NotBefore = room
-		s.edit(sv).Op = &waits
+		tx.edit(sv).Op = &waits
 	}
 }
 
 // countCrash records a crash in its restart window (S15). If the window is full, either ok is false and
 // the supervisor must stop, or room is the cluster time of the delayed restart.
-func (s *State) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
-	rec := s.edit(sv)
+func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
+	rec := tx.edit(sv)
 	in := rec.intensity()
 	window, own, waits := sv.window(c)
-	stamps, ok := in.Count(window, s.clock)
+	stamps, ok := in.Count(window, tx.clock)
 	if !ok && waits {
-		stamps, room = in.Delay(window, s.clock)
+		stamps, room = in.Delay(window, tx.clock)
 		ok = true
-		s.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
-			Reason: s.text("the restart is delayed until the restart window allows it")})
+		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
+			Reason: tx.text("the restart is delayed until the restart window allows it")})
 	}
-	if s.version >= 3 && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
+	if tx.version >= 3 && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
 		stamps = slices.Sorted(slices.Values(stamps))
 	}
 	if own {
-		s.editChild(sv, c).Window = &Window{Stamps: stamps}
+		tx.editChild(sv, c).Window = &Window{Stamps: stamps}
 	} else {
 		rec.Stamps = stamps
 	}

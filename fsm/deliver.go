@@ -9,7 +9,7 @@ import (
 // its Delivered, the outcome stays unknown.
 
 // deliver grants a node's claim to deliver a message.
-func (s *State) deliver(key string, c *Deliver) Result {
+func (tx *txn) deliver(key string, c *Deliver) Result {
 	if key == "" || c.Claim == 0 {
 		return stale() // the outcome could not be reported
 	}
@@ -17,18 +17,18 @@ func (s *State) deliver(key string, c *Deliver) Result {
 }
 
 // delivered records the outcome of a delivery.
-func (s *State) delivered(c *Delivered) Result {
-	r := s.requests.delivering.get(c.Request)
+func (tx *txn) delivered(c *Delivered) Result {
+	r := tx.requests.delivering.get(c.Request)
 	switch {
 	case r == nil || r.Deliver.Claim != c.Claim:
 		return stale()
 	case c.Outcome == nil:
-		s.requests.end(c.Request)
-		s.turn.applied.Completed = append(s.turn.applied.Completed, Completion{Key: c.Request})
+		tx.requests.end(c.Request)
+		tx.applied.Completed = append(tx.applied.Completed, Completion{Key: c.Request})
 		return Result{Status: OK}
 	}
 	o := c.Outcome.Kept()
-	s.complete(c.Request, &o)
+	tx.complete(c.Request, &o)
 	return Result{Status: OK}
 }
 
@@ -52,22 +52,22 @@ func (o Outcome) Kept() Outcome {
 }
 
 // failDeliveries fails the deliveries claimed by a node whose session has ended.
-func (s *State) failDeliveries(n sup.NodeName) {
+func (tx *txn) failDeliveries(n sup.NodeName) {
 	var lost []*request
-	for r := range s.requests.delivering.all() {
+	for r := range tx.requests.delivering.all() {
 		if r.Deliver.Node == n {
 			lost = append(lost, r)
 		}
 	}
 	for _, r := range lost {
-		s.complete(r.Key, s.unknownDelivery(r.Deliver))
+		tx.complete(r.Key, tx.unknownDelivery(r.Deliver))
 	}
 }
 
 // expireDeliveries ends deliveries whose node has not reported a result in time.
-func (s *State) expireDeliveries() {
-	for r := s.requests.delivering.first(); r != nil && s.clock-r.Born > deliverLife; r = s.requests.delivering.first() {
-		s.complete(r.Key, s.unknownDelivery(r.Deliver))
+func (tx *txn) expireDeliveries() {
+	for r := tx.requests.delivering.first(); r != nil && tx.clock-r.Born > deliverLife; r = tx.requests.delivering.first() {
+		tx.complete(r.Key, tx.unknownDelivery(r.Deliver))
 	}
 }
 

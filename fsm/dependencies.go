@@ -113,8 +113,8 @@ func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 
 // gateStarts releases the children whose dependencies are ready, and holds back unplaced children
 // whose dependencies have gone down since, as happens when the whole cluster restarts.
-func (s *State) gateStarts(sv *supervisor) {
-	deps := s.dependenciesOf(sv)
+func (tx *txn) gateStarts(sv *supervisor) {
+	deps := tx.dependenciesOf(sv)
 	for _, c := range slices.Clone(sv.unsettledFrom(0)) {
 		if c == nil || !c.Due && !c.Wants {
 			continue
@@ -124,15 +124,15 @@ func (s *State) gateStarts(sv *supervisor) {
 		}
 		switch wait, p := deps.gate(c); {
 		case c.Due && p != nil:
-			s.abandonStart(sv, c, p)
+			tx.abandonStart(sv, c, p)
 			if sv.record.applying() {
-				s.failRollout(sv, p) // its own dependents must not start without it
+				tx.failRollout(sv, p) // its own dependents must not start without it
 			}
 		case c.Due && !wait:
-			s.requestPlacement(sv, c)
-		case c.Wants && wait && c.PendingReason == "" && c.NotBefore <= s.clock:
+			tx.requestPlacement(sv, c)
+		case c.Wants && wait && c.PendingReason == "" && c.NotBefore <= tx.clock:
 			avoid := c.Avoid
-			s.queueStart(sv, s.cancelStart(sv, c)).Avoid = avoid
+			tx.queueStart(sv, tx.cancelStart(sv, c)).Avoid = avoid
 		}
 	}
 }

@@ -61,11 +61,11 @@ func (m *checkpointSet) count(d *detachedCheckpoint, sign int64) {
 }
 
 // detachCheckpoint moves the checkpoint of the editable child c to its tree.
-func (s *State) detachCheckpoint(sv *supervisor, c *Child) {
+func (tx *txn) detachCheckpoint(sv *supervisor, c *Child) {
 	if c.Kept == nil {
 		return
 	}
-	if t := s.editTree(topLevel(c.Key.Supervisor)); t != nil {
+	if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil {
 		t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept})
 		sv.kept -= c.Kept.size()
 		c.Kept = nil
@@ -74,18 +74,18 @@ func (s *State) detachCheckpoint(sv *supervisor, c *Child) {
 
 // attachCheckpoint gives the editable child c the checkpoint stored at its path. A supervisor has
 // none: if it replaces a worker, the worker's checkpoint is detached in case the apply is reverted.
-func (s *State) attachCheckpoint(sv *supervisor, c *Child) {
+func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
 	if c.IsSupervisor() {
-		s.detachCheckpoint(sv, c)
-	} else if t := s.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
+		tx.detachCheckpoint(sv, c)
+	} else if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
 		c.Kept = t.detached.take(c.Key)
 		sv.kept += c.Kept.size()
 	}
 }
 
 // deleteCheckpoints deletes the checkpoints of a dropped child and of its subtree.
-func (s *State) deleteCheckpoints(c *Child) {
-	t := s.editTree(topLevel(c.Key.Supervisor))
+func (tx *txn) deleteCheckpoints(c *Child) {
+	t := tx.editTree(topLevel(c.Key.Supervisor))
 	if t == nil {
 		return
 	}
@@ -96,16 +96,16 @@ func (s *State) deleteCheckpoints(c *Child) {
 }
 
 // markFinal flags the children of a stopping supervisor that no restart or resume brings back.
-func (s *State) markFinal(sv *supervisor) {
-	t := s.trees.get(topLevel(sv.record.Name))
+func (tx *txn) markFinal(sv *supervisor) {
+	t := tx.trees.get(topLevel(sv.record.Name))
 	if t == nil {
 		return
 	}
 	nested := sv.record.Name != t.Name
-	declared := s.declaredBy(t, sv)
+	declared := tx.declaredBy(t, sv)
 	for c := range sv.children.all() {
 		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary) && !declared(c.Key) {
-			s.editChild(sv, c).Final = true
+			tx.editChild(sv, c).Final = true
 		}
 	}
 }
@@ -142,7 +142,7 @@ func nestedSpec(manifest *sup.Spec, n sup.Name) *sup.Spec {
 }
 
 // takeUnexpected removes and returns the detached checkpoints that no subtree restart would attach.
-func (s *State) takeUnexpected(t *tree) []*detachedCheckpoint {
+func (tx *txn) takeUnexpected(t *tree) []*detachedCheckpoint {
 	if t.detached.len() == 0 {
 		return nil
 	}
@@ -155,31 +155,31 @@ func (s *State) takeUnexpected(t *tree) []*detachedCheckpoint {
 			}
 			name := c.Key.Supervisor.Sub(c.Key.Child)
 			if expected.add(name, c.Spec.Supervisor); c.Phase != Unplaced {
-				visit(s.supervisors.get(name))
+				visit(tx.supervisors.get(name))
 			}
 		}
 	}
-	visit(s.supervisors.get(t.Name))
-	return t.detached.takeIf(func(d *detachedCheckpoint) bool { return !expected[d.Key] || s.Child(d.Key) != nil })
+	visit(tx.supervisors.get(t.Name))
+	return t.detached.takeIf(func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil })
 }
 
 // orphanUnexpected keeps the checkpoints of children that a failed operation left out, as evictable.
-func (s *State) orphanUnexpected(t *tree) {
-	for _, d := range s.takeUnexpected(t) {
+func (tx *txn) orphanUnexpected(t *tree) {
+	for _, d := range tx.takeUnexpected(t) {
 		t.detached.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept, Orphan: true})
-		t.Failed = s.index
+		t.Failed = tx.index
 	}
 }
 
 // startChildFailed handles the checkpoints of a dropped child whose first start failed. They are
 // deleted unless the child had inherited them from a failed apply.
-func (s *State) startChildFailed(sv *supervisor, c *Child) {
-	switch t := s.editTree(topLevel(c.Key.Supervisor)); {
+func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
+	switch t := tx.editTree(topLevel(c.Key.Supervisor)); {
 	case t == nil || t.detached.len() == 0 || sv.record.applying():
 	case len(t.Revisions) == 0 || !declares(t.Name, t.manifest().Children, c.Key):
-		s.deleteCheckpoints(c)
-	case s.Supervisor(t.Name).Op == nil:
-		s.orphanUnexpected(t)
+		tx.deleteCheckpoints(c)
+	case tx.Supervisor(t.Name).Op == nil:
+		tx.orphanUnexpected(t)
 	}
 }
 
@@ -231,14 +231,14 @@ func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
 
 // forgetDetached handles a Checkpoint command for a child that has no record. Only an operator's
 // delete is allowed.
-func (s *State) forgetDetached(k *Checkpoint) Result {
+func (tx *txn) forgetDetached(k *Checkpoint) Result {
 	if !k.Forget || !k.Inc.IsZero() {
-		return refused(s.NoChild(k.Key))
+		return refused(tx.NoChild(k.Key))
 	}
-	if _, p := s.Checkpoint(k.Key); p != nil {
+	if _, p := tx.Checkpoint(k.Key); p != nil {
 		return refused(p)
 	}
-	t := s.editTree(topLevel(k.Key.Supervisor))
+	t := tx.editTree(topLevel(k.Key.Supervisor))
 	t.detached.take(k.Key)
 	t.shelved.take(k.Key)
 	return Result{Status: OK}

@@ -14,7 +14,7 @@ func TestLookupOfDynamicChildSkipsOtherSubtrees(t *testing.T) {
 		spec := deployment(t, fmt.Sprintf(`{"id": "shard", "count": 1000, "supervisor":
 			{"children": [{"id": "w", "command": "/$V", "count": %d}]}}`, workers), "v1")
 		s, tr := New(), &tree{treeHeader: treeHeader{Name: "app"}}
-		s.addRevision(tr, &spec)
+		s.begin().addRevision(tr, &spec)
 		s.supervisors.add(newSupervisor(&Supervisor{Name: "app", Spec: &spec}))
 		sv := newSupervisor(&Supervisor{Name: "app/shard.1000", Spec: &sup.Spec{}})
 		var before, after runtime.MemStats

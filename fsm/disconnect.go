@@ -43,10 +43,10 @@ func (s *State) canResume(c *Register) bool {
 }
 
 // editSlots calls edit with an editable copy of each slot of m that matches.
-func (s *State) editSlots(m *member, match func(*Child) bool, edit func(*Child)) {
+func (tx *txn) editSlots(m *member, match func(*Child) bool, edit func(*Child)) {
 	for _, c := range m.matching(match) {
-		c = s.editChild(s.supervisors.get(c.Key.Supervisor), c)
-		s.note(c)
+		c = tx.editChild(tx.supervisors.get(c.Key.Supervisor), c)
+		tx.note(c)
 		edit(c)
 	}
 }
@@ -63,48 +63,48 @@ func (m *member) matching(match func(*Child) bool) (slots []*Child) {
 func survivesDisconnect(c *Child) bool { return c.Spec.SurvivesDisconnect() }
 
 // markDisconnected exempts a live member's keep slots from the end of its session, which must follow.
-func (s *State) markDisconnected(m *member) {
-	s.editSlots(m, survivesDisconnect, func(c *Child) { c.DisconnectedAt = max(s.clock, 1) })
+func (tx *txn) markDisconnected(m *member) {
+	tx.editSlots(m, survivesDisconnect, func(c *Child) { c.DisconnectedAt = max(tx.clock, 1) })
 }
 
 // disconnect ends a live session without evidence that the node's processes are dead.
-func (s *State) disconnect(m *member, why string, x *sup.Crash) {
-	s.markDisconnected(m)
-	s.setNode(m, MemberDown)
-	s.loseNode(m, why, true, x)
-	s.emitForDisconnected(m, sup.EventChildDisconnected)
+func (tx *txn) disconnect(m *member, why string, x *sup.Crash) {
+	tx.markDisconnected(m)
+	tx.setNode(m, MemberDown)
+	tx.loseNode(m, why, true, x)
+	tx.emitForDisconnected(m, sup.EventChildDisconnected)
 }
 
 // reconnect moves the disconnected slots into the member's new session.
-func (s *State) reconnect(m *member) {
-	s.editSlots(m, (*Child).Disconnected, func(c *Child) { c.DisconnectedAt, c.Session = 0, m.node.Session })
+func (tx *txn) reconnect(m *member) {
+	tx.editSlots(m, (*Child).Disconnected, func(c *Child) { c.DisconnectedAt, c.Session = 0, m.node.Session })
 }
 
-func (s *State) emitForDisconnected(m *member, t sup.EventType) {
+func (tx *txn) emitForDisconnected(m *member, t sup.EventType) {
 	for _, c := range m.matching((*Child).Disconnected) {
-		s.emit(sup.Event{Type: t, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token()})
+		tx.emit(sup.Event{Type: t, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token()})
 	}
 }
 
 // freeDisconnected frees the slots of a member that was down, now that its commands are known to be dead.
-func (s *State) freeDisconnected(m *member, why string) {
-	s.editSlots(m, (*Child).Disconnected, func(c *Child) { c.DisconnectedAt = 0 })
-	s.loseSlots(m, Loss{Why: why, Failed: true})
+func (tx *txn) freeDisconnected(m *member, why string) {
+	tx.editSlots(m, (*Child).Disconnected, func(c *Child) { c.DisconnectedAt = 0 })
+	tx.loseSlots(m, Loss{Why: why, Failed: true})
 }
 
-func (s *State) releaseNode(c *ReleaseNode) Result {
-	m := s.member(c.Node)
+func (tx *txn) releaseNode(c *ReleaseNode) Result {
+	m := tx.member(c.Node)
 	switch {
 	case m == nil:
-		return refused(s.nodeNotFound(c.Node))
+		return refused(tx.nodeNotFound(c.Node))
 	case m.node.Live():
 		return refused(&sup.Problem{Code: sup.CodeNodeInUse, Node: c.Node, Detail: fmt.Sprintf(
 			"cannot release node %s because it is %s; to move its children, run `supnode nodes drain %s`",
 			c.Node, m.node.Status, c.Node)})
-	case s.NeedsRelease(c.Node):
-		s.emit(sup.Event{Type: sup.EventNodeReleased, Node: c.Node})
-		s.forgetOrphans(c.Node)
-		s.freeDisconnected(m, whyReleased)
+	case tx.NeedsRelease(c.Node):
+		tx.emit(sup.Event{Type: sup.EventNodeReleased, Node: c.Node})
+		tx.forgetOrphans(c.Node)
+		tx.freeDisconnected(m, whyReleased)
 	}
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 }

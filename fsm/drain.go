@@ -11,34 +11,34 @@ import (
 const byOperator = "drained by an operator"
 
 // drainNode sets or clears a node's drain flag. The leader moves children away while it is set.
-func (s *State) drainNode(c *Drain) Result {
-	m := s.member(c.Node)
+func (tx *txn) drainNode(c *Drain) Result {
+	m := tx.member(c.Node)
 	if m == nil {
-		return refused(s.nodeNotFound(c.Node))
+		return refused(tx.nodeNotFound(c.Node))
 	}
 	outcome := Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	if m.node.Drained == !c.Undo {
 		return outcome
 	}
 	for _, child := range m.matching(func(c *Child) bool { return c.Unmovable }) {
-		s.editChild(s.supervisors.get(child.Key.Supervisor), child).Unmovable = false
+		tx.editChild(tx.supervisors.get(child.Key.Supervisor), child).Unmovable = false
 	}
 	n := *m.node
 	leaving := n.Leaving()
 	n.Drained = !c.Undo
 	n.Goodbye = n.Drained && leaving
 	m.node = &n
-	s.noteNode(c.Node)
+	tx.noteNode(c.Node)
 	switch {
 	case leaving || !n.Live():
 	case c.Undo:
 		n.Status = MemberUp
-		s.stampStatus(&n)
-		s.emit(sup.Event{Type: sup.EventNodeUndrained, Node: c.Node})
+		tx.stampStatus(&n)
+		tx.emit(sup.Event{Type: sup.EventNodeUndrained, Node: c.Node})
 	default:
 		n.Status = MemberDraining
-		s.stampStatus(&n)
-		s.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
+		tx.stampStatus(&n)
+		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
 	}
 	return outcome
 }
@@ -71,33 +71,33 @@ func (s *State) Moves(c *Child) Mobility {
 
 // move stops a child so that it can run elsewhere (S16). If its rebalance target is no longer
 // eligible, the child stays unless its node is draining.
-func (s *State) move(c *Move) Result {
-	sv := s.supervisors.get(c.Key.Supervisor)
+func (tx *txn) move(c *Move) Result {
+	sv := tx.supervisors.get(c.Key.Supervisor)
 	if sv == nil {
 		return stale()
 	}
 	child := sv.children.get(c.Key.Child)
-	if child == nil || c.Inc.IsZero() || child.Inc != c.Inc || !s.Moves(child).Now {
+	if child == nil || c.Inc.IsZero() || child.Inc != c.Inc || !tx.Moves(child).Now {
 		return stale()
 	}
-	if child.Toward != "" && (c.Unfit || !s.targetEligible(child)) {
-		child = s.editChild(sv, child)
-		s.note(child)
-		s.setMoveTarget(child, "")
-		if s.Node(child.Node).Status == MemberUp {
+	if child.Toward != "" && (c.Unfit || !tx.targetEligible(child)) {
+		child = tx.editChild(sv, child)
+		tx.note(child)
+		tx.setMoveTarget(child, "")
+		if tx.Node(child.Node).Status == MemberUp {
 			return stale()
 		}
 	}
-	switch free, paced := s.MoveTurns(child); {
+	switch free, paced := tx.MoveTurns(child); {
 	case c.Unfit:
-		s.editChild(sv, child).Unmovable = true
+		tx.editChild(sv, child).Unmovable = true
 		return Result{Status: OK}
 	case paced && free == 0 && !c.Force:
 		return stale()
 	case paced && child.Turn == nil:
-		child = s.setTurn(sv, child, &Turn{Set: child.Spec.ReplicaOf, Healthy: child.Spec.Update.Healthy()})
+		child = tx.setTurn(sv, child, &Turn{Set: child.Spec.ReplicaOf, Healthy: child.Spec.Update.Healthy()})
 	}
-	s.stopSlot(sv, child, WhyMove)
+	tx.stopSlot(sv, child, WhyMove)
 	return Result{Status: OK}
 }
 

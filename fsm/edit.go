@@ -7,10 +7,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// turn holds the scratch state of one Apply call. Records copied during the call carry its rev and
-// may be modified in place, because no reader has seen them.
-type turn struct {
-	rev     uint64 // number of the Apply; never 0, not replicated
+// txn is a change of the state in progress, usually one Apply call. Only its methods modify the
+// state. Records that it has copied carry its rev and may be modified in place, because no reader
+// has seen them.
+type txn struct {
+	*State
 	applied Applied
 	// open maps the keys of this entry's pending requests to their commands, so that results can be
 	// finalized.
@@ -27,104 +28,110 @@ type turn struct {
 	countedOp *Op
 	// pacing is set while pace runs.
 	pacing bool
-	// trees may have changed in size, and limitChanged is set if retained_bytes may have.
-	trees        []*tree
+	// editedTrees may have changed in size, and limitChanged is set if retained_bytes may have.
+	editedTrees  []*tree
 	limitChanged bool
 	// unleased is the child whose Unleased report is being applied.
 	unleased sup.Key
 }
 
+// begin starts a transaction. It takes effect as it goes; there is no commit or rollback.
+func (s *State) begin() *txn {
+	s.rev++
+	return &txn{State: s}
+}
+
 // edit returns a copy of a supervisor's record that the current entry may modify.
-func (s *State) edit(sv *supervisor) *Supervisor {
-	if sv.record.rev != s.turn.rev {
+func (tx *txn) edit(sv *supervisor) *Supervisor {
+	if sv.record.rev != tx.rev {
 		h := *sv.record
-		h.rev = s.turn.rev
+		h.rev = tx.rev
 		sv.record = &h
 	}
-	s.touch(sv)
+	tx.touch(sv)
 	return sv.record
 }
 
 // editChild returns a copy of a child's record that this entry may modify. Key, Seat, Phase,
 // Wants, Due and Node are indexed: change them only with requestPlacement, cancelStart, assignNode
 // and free.
-func (s *State) editChild(sv *supervisor, c *Child) *Child {
-	s.touch(sv)
+func (tx *txn) editChild(sv *supervisor, c *Child) *Child {
+	tx.touch(sv)
 	if sv.steps != nil {
 		sv.steps.watched[c.Key.Child] = struct{}{}
 	}
-	if c.rev == s.turn.rev {
+	if c.rev == tx.rev {
 		return c
 	}
 	e := *c
-	e.rev, e.noted = s.turn.rev, false
+	e.rev, e.noted = tx.rev, false
 	sv.children.set(&e)
 	switch {
 	case e.Wants:
-		s.wanting.set(&e)
+		tx.wanting.set(&e)
 	case e.Node != "":
-		s.member(e.Node).holding(&e).set(&e)
+		tx.member(e.Node).holding(&e).set(&e)
 	}
 	return &e
 }
 
 // note records that a slot changed. c must be the current entry's copy.
-func (s *State) note(c *Child) {
+func (tx *txn) note(c *Child) {
 	if c.noted {
 		return
 	}
 	c.noted = true
-	if !s.turn.gone[c.Key] {
-		s.turn.applied.Changed = append(s.turn.applied.Changed, c.Key)
+	if !tx.gone[c.Key] {
+		tx.applied.Changed = append(tx.applied.Changed, c.Key)
 	}
 }
 
-func (s *State) noteNode(n sup.NodeName) {
-	for _, m := range s.turn.applied.Nodes {
+func (tx *txn) noteNode(n sup.NodeName) {
+	for _, m := range tx.applied.Nodes {
 		if m == n {
 			return
 		}
 	}
-	s.turn.applied.Nodes = append(s.turn.applied.Nodes, n)
+	tx.applied.Nodes = append(tx.applied.Nodes, n)
 }
 
 // requestPlacement queues an unplaced child for placement. A nested supervisor needs no node and
 // starts immediately.
-func (s *State) requestPlacement(sv *supervisor, c *Child) *Child {
+func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 {
 		panic("fsm: slot guard: only a free slot can want a node")
 	}
-	c = s.editChild(sv, c)
-	s.note(c)
+	c = tx.editChild(sv, c)
+	tx.note(c)
 	if c.Due {
 		c.Due = false
 		sv.dues--
 	}
 	c.Spec, c.Halted = sv.currentSpec(c), false
 	if c.IsSupervisor() {
-		s.startSub(sv, c)
+		tx.startSub(sv, c)
 		return c
 	}
-	c.Wants, c.Seat = true, s.nextTicket()
+	c.Wants, c.Seat = true, tx.nextTicket()
 	sv.wants++
-	s.wanting.add(c)
+	tx.wanting.add(c)
 	return c
 }
 
 // queueStart queues an unplaced child to start: immediately, or in its turn if the strategy orders
 // starts (S10).
-func (s *State) queueStart(sv *supervisor, c *Child) *Child {
+func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 	if c.Schedule != nil {
-		return s.makeIdle(sv, c)
+		return tx.makeIdle(sv, c)
 	}
 	if !sv.record.Spec.Strategy.InOrder() && len(c.Spec.After) == 0 {
-		return s.requestPlacement(sv, c)
+		return tx.requestPlacement(sv, c)
 	}
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 || c.Due {
 		panic("fsm: slot guard: only a free slot can be due")
 	}
-	c = s.editChild(sv, c)
-	s.note(c)
+	c = tx.editChild(sv, c)
+	tx.note(c)
 	c.Due, c.Halted = true, false
 	if sv.dues++; sv.dues == 1 || c.Order < sv.dueFrom {
 		sv.dueFrom = c.Order
@@ -133,73 +140,73 @@ func (s *State) queueStart(sv *supervisor, c *Child) *Child {
 }
 
 // cancelStart withdraws a child's pending start, whether it waits for a node or for its turn.
-func (s *State) cancelStart(sv *supervisor, c *Child) *Child {
+func (tx *txn) cancelStart(sv *supervisor, c *Child) *Child {
 	if !c.Wants && !c.Due {
 		return c
 	}
-	c = s.editChild(sv, c)
-	s.note(c)
+	c = tx.editChild(sv, c)
+	tx.note(c)
 	if c.Due {
 		sv.dues--
 	} else {
 		sv.wants--
-		s.wanting.drop(c.Seat)
+		tx.wanting.drop(c.Seat)
 	}
 	c.Wants, c.Due, c.Seat, c.NotBefore, c.Avoid, c.PendingReason = false, false, 0, 0, nil, ""
 	return c
 }
 
 // assignNode places a waiting child on a member. The entry's index becomes its incarnation.
-func (s *State) assignNode(sv *supervisor, c *Child, m *member) {
-	c = s.editChild(sv, c)
-	s.note(c)
-	s.wanting.drop(c.Seat)
+func (tx *txn) assignNode(sv *supervisor, c *Child, m *member) {
+	c = tx.editChild(sv, c)
+	tx.note(c)
+	tx.wanting.drop(c.Seat)
 	sv.wants--
 	c.Phase, c.Wants, c.NotBefore, c.PendingReason = Placed, false, 0, ""
-	c.Node, c.Session, c.Inc = m.node.Name, m.node.Session, sup.Incarnation{Gen: s.gen, Index: s.index}
-	c.Seat = s.nextTicket()
-	s.setMoveTarget(c, "")
+	c.Node, c.Session, c.Inc = m.node.Name, m.node.Session, sup.Incarnation{Gen: tx.gen, Index: tx.index}
+	c.Seat = tx.nextTicket()
+	tx.setMoveTarget(c, "")
 	m.slots.add(c)
 	sv.hold(c.Node, 1)
 	if c.Schedule != nil {
-		s.countAttempt(c)
+		tx.countAttempt(c)
 	}
 }
 
 // free makes a slot Unplaced, records the exit of its incarnation and emits child_stopped (S44).
-func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail string) *Child {
+func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail string) *Child {
 	if c.Phase == Unplaced {
 		panic("fsm: slot guard: a free slot is freed")
 	}
-	c = s.editChild(sv, c)
-	s.note(c)
+	c = tx.editChild(sv, c)
+	tx.note(c)
 	if c.Node != "" {
-		m := s.member(c.Node)
+		m := tx.member(c.Node)
 		from := m.holding(c)
 		if from.drop(c.Seat); from == &m.lost {
-			s.unfreed--
+			tx.unfreed--
 		}
 	}
 	sv.hold(c.Node, -1)
 	if c.Phase == Running {
-		s.countRunning(sv, c, -1)
+		tx.countRunning(sv, c, -1)
 	}
 	e := sup.Event{
 		Type: sup.EventChildStopped, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: string(reason),
 		Incarnation: c.Inc.Token(),
 	}
-	if s.version >= 2 {
-		e.Exit = s.bareExit(detail)
+	if tx.version >= 2 {
+		e.Exit = tx.bareExit(detail)
 	}
-	if s.version >= 3 {
+	if tx.version >= 3 {
 		e.Cause = exitCause(c, reason, detail)
 	}
-	s.emit(e)
-	s.recordRunTime(c)
-	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: s.wall}
+	tx.emit(e)
+	tx.recordRunTime(c)
+	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
 	c.Unmovable = false
 	if c.Why != WhyMove {
-		s.setMoveTarget(c, "")
+		tx.setMoveTarget(c, "")
 	}
 	c.Phase, c.Seat, c.Avoid, c.Hanging, c.PID, c.Now = Unplaced, 0, nil, false, 0, false
 	c.Node, c.Session, c.Inc, c.DisconnectedAt = "", sup.Session{}, sup.Incarnation{}, 0
@@ -207,79 +214,79 @@ func (s *State) free(sv *supervisor, c *Child, reason sup.ExitReason, detail str
 }
 
 // stopSlot moves a Placed or Running slot to Stopping. why determines what happens after the stop.
-func (s *State) stopSlot(sv *supervisor, c *Child, why Why) {
-	c = s.editChild(sv, c)
+func (tx *txn) stopSlot(sv *supervisor, c *Child, why Why) {
+	c = tx.editChild(sv, c)
 	switch c.Phase {
 	case Unplaced:
 		panic("fsm: slot guard: a free slot is stopped")
 	case Running:
-		s.countRunning(sv, c, -1)
+		tx.countRunning(sv, c, -1)
 	}
 	if c.Phase != Stopping {
-		s.note(c)
+		tx.note(c)
 	}
 	c.Phase, c.Why = Stopping, why
 	if c.IsSupervisor() {
-		s.stopSub(c)
+		tx.stopSub(c)
 	}
 }
 
 // drop removes a child's record. Requests waiting for its removal succeed; those waiting for it to
 // run fail with p.
-func (s *State) drop(sv *supervisor, c *Child, p *sup.Problem) {
+func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Phase != Unplaced {
 		panic("fsm: slot guard: a held slot is removed")
 	}
-	c = s.editChild(sv, s.cancelStart(sv, c))
-	s.note(c)
-	s.setMoveTarget(c, "")
+	c = tx.editChild(sv, tx.cancelStart(sv, c))
+	tx.note(c)
+	tx.setMoveTarget(c, "")
 	if c.Schedule != nil {
-		s.cancelRun(c)
+		tx.cancelRun(c)
 		sv.scheduled--
 	}
 	sv.children.drop(c.Key.Child)
 	sv.replicas.remove(c)
-	s.releaseNames(sv, c)
-	s.recordRemoved(sv, c)
-	s.dropFromApply(sv, c)
+	tx.releaseNames(sv, c)
+	tx.recordRemoved(sv, c)
+	tx.dropFromApply(sv, c)
 	if c.IsSupervisor() {
 		sv.subs--
 	}
-	if s.detachCheckpoint(sv, c); c.Final {
-		s.deleteCheckpoints(c)
+	if tx.detachCheckpoint(sv, c); c.Final {
+		tx.deleteCheckpoints(c)
 	}
 	sv.kept -= c.Kept.size()
-	if s.turn.gone == nil {
-		s.turn.gone = map[sup.Key]bool{}
+	if tx.gone == nil {
+		tx.gone = map[sup.Key]bool{}
 	}
-	s.turn.gone[c.Key] = true
+	tx.gone[c.Key] = true
 	for _, w := range c.Waiters {
 		switch {
 		case w.Gone:
-			s.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child})
+			tx.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child})
 		case p == nil:
 			panic("fsm: stop: a request still waits for a removed child")
 		default:
-			s.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p})
+			tx.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p})
 		}
 	}
 }
 
 // answerStartWaiters completes the requests that wait for a child to run; p is nil on success.
-func (s *State) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Child {
-	c, waiters := s.takeWaiters(sv, c, false)
+func (tx *txn) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Child {
+	c, waiters := tx.takeWaiters(sv, c, false)
 	for _, w := range waiters {
 		o := &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p}
 		if p == nil {
 			o.Node, o.Incarnation = c.Node, c.Inc.Token()
 		}
-		s.complete(w.Key, o)
+		tx.complete(w.Key, o)
 	}
 	return c
 }
 
 // takeWaiters removes and returns the requests that wait for a child to be removed, or to run.
-func (s *State) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
+func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
 	var rest []Waiter
 	for _, w := range c.Waiters {
 		if w.Gone == gone {
@@ -289,35 +296,35 @@ func (s *State) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, take
 		}
 	}
 	if len(taken) > 0 {
-		c = s.editChild(sv, c)
+		c = tx.editChild(sv, c)
 		c.Waiters = rest
 	}
 	return c, taken
 }
 
 // await adds a request to those that wait for a child.
-func (s *State) await(sv *supervisor, c *Child, key string, gone bool) *Child {
+func (tx *txn) await(sv *supervisor, c *Child, key string, gone bool) *Child {
 	if key == "" {
 		return c
 	}
-	c = s.editChild(sv, c)
+	c = tx.editChild(sv, c)
 	c.Waiters = append(c.Waiters[:len(c.Waiters):len(c.Waiters)], Waiter{Key: key, Gone: gone})
 	return c
 }
 
 // setMoveTarget records the node to which a rebalance moves c, which must be editable.
-func (s *State) setMoveTarget(c *Child, n sup.NodeName) {
+func (tx *txn) setMoveTarget(c *Child, n sup.NodeName) {
 	if c.Toward != "" {
-		s.aimed--
+		tx.aimed--
 	}
 	if c.Toward = n; n != "" {
-		s.aimed++
+		tx.aimed++
 	}
 }
 
-func (s *State) nextTicket() uint64 {
-	s.ticket++
-	return s.ticket
+func (tx *txn) nextTicket() uint64 {
+	tx.ticket++
+	return tx.ticket
 }
 
 // KeptText makes text from a user's program safe for the log: valid UTF-8 of at most MaxDetail

@@ -8,9 +8,9 @@ import (
 
 // recordRemoved records the last exit of a removed child, without its args, which may be large.
 // Sub-supervisors have their own records.
-func (s *State) recordRemoved(sv *supervisor, c *Child) {
+func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 	rec := sv.record
-	if s.version < 2 || c.LastExit == nil || c.IsSupervisor() {
+	if tx.version < 2 || c.LastExit == nil || c.IsSupervisor() {
 		return
 	}
 	if len(rec.Ended) >= MaxEnded && rec.stopping() && c.LastExit.Reason == sup.ExitShutdown {
@@ -21,7 +21,7 @@ func (s *State) recordRemoved(sv *supervisor, c *Child) {
 	ended := &Child{Key: c.Key, Spec: &spec, RestartCount: c.RestartCount, LastNode: c.LastNode, StartedAt: c.StartedAt, LastExit: &exit}
 	all := slices.DeleteFunc(slices.Clone(rec.Ended), func(old *Child) bool { return old.Key == c.Key })
 	all = append(all, ended)
-	s.edit(sv).Ended = all[max(0, len(all)-MaxEnded):]
+	tx.edit(sv).Ended = all[max(0, len(all)-MaxEnded):]
 }
 
 // Ended lists the most recently removed children of a supervisor, newest first.

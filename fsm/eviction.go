@@ -65,60 +65,60 @@ func (s *State) evictableBytes(t *tree) int64 {
 	return n
 }
 
-func (s *State) recount(t *tree) {
-	if s.trees.get(t.Name) == t {
-		n := s.evictableBytes(t)
-		s.evictable, t.counted = s.evictable+n-t.counted, n
+func (tx *txn) recount(t *tree) {
+	if tx.trees.get(t.Name) == t {
+		n := tx.evictableBytes(t)
+		tx.evictable, t.counted = tx.evictable+n-t.counted, n
 	}
 }
 
 // enforceRetention runs at the end of each entry.
-func (s *State) enforceRetention() {
+func (tx *txn) enforceRetention() {
 	grew := false
-	for _, t := range s.turn.trees {
+	for _, t := range tx.editedTrees {
 		before := t.counted
-		s.recount(t)
+		tx.recount(t)
 		grew = grew || t.counted > before
 	}
 	// The newest intensity stop may exceed the limit alone. Do not search again on every entry.
-	if (grew || s.turn.limitChanged) && s.overLimit() {
-		s.evictRevisions()
-		s.evictStopped(false)
-		s.evictOrphans()
-		s.evictStopped(true)
+	if (grew || tx.limitChanged) && tx.overLimit() {
+		tx.evictRevisions()
+		tx.evictStopped(false)
+		tx.evictOrphans()
+		tx.evictStopped(true)
 	}
 }
 
 func (s *State) overLimit() bool { return s.evictable > s.settings.RetentionLimit() }
 
-func (s *State) evictRevisions() {
+func (tx *txn) evictRevisions() {
 	type candidate struct {
 		tree  *tree
 		index uint64
 	}
 	var old []candidate
-	for t := range s.trees.all() {
+	for t := range tx.trees.all() {
 		for _, r := range t.oldRevisions() {
 			old = append(old, candidate{t, r.Index})
 		}
 	}
 	slices.SortStableFunc(old, func(a, b candidate) int { return cmp.Compare(a.index, b.index) })
-	for i := 0; i < len(old) && s.overLimit(); i++ {
+	for i := 0; i < len(old) && tx.overLimit(); i++ {
 		t := old[i].tree
 		t.Revisions = slices.Clone(t.Revisions[1:])
-		s.recount(t)
+		tx.recount(t)
 	}
 }
 
 // evictStopped evicts, oldest first, the data of supervisors that were stopped deliberately or, if
 // exceeded is set, by their restart intensity. The newest of the latter always stays.
-func (s *State) evictStopped(exceeded bool) {
-	names := slices.DeleteFunc(slices.Clone(s.stopped), func(n sup.Name) bool { return s.stoppedByIntensity(n) != exceeded })
+func (tx *txn) evictStopped(exceeded bool) {
+	names := slices.DeleteFunc(slices.Clone(tx.stopped), func(n sup.Name) bool { return tx.stoppedByIntensity(n) != exceeded })
 	if exceeded && len(names) > 0 {
 		names = names[:len(names)-1]
 	}
-	for i := 0; i < len(names) && s.overLimit(); i++ {
-		s.evictTree(names[i], "retained_bytes")
+	for i := 0; i < len(names) && tx.overLimit(); i++ {
+		tx.evictTree(names[i], "retained_bytes")
 	}
 }
 
@@ -127,40 +127,40 @@ func (s *State) stoppedByIntensity(n sup.Name) bool {
 	return t != nil && t.Stopped.Exceeded
 }
 
-func (s *State) evictOrphans() {
+func (tx *txn) evictOrphans() {
 	var trees []*tree
-	for t := range s.trees.all() {
+	for t := range tx.trees.all() {
 		if t.detached.orphanBytes > 0 {
 			trees = append(trees, t)
 		}
 	}
 	slices.SortStableFunc(trees, func(a, b *tree) int { return cmp.Compare(a.Failed, b.Failed) })
-	for i := 0; i < len(trees) && s.overLimit(); i++ {
+	for i := 0; i < len(trees) && tx.overLimit(); i++ {
 		t := trees[i]
 		orphans := t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan })
-		s.emitEvicted(t.Name, len(orphans), "retained_bytes")
-		s.recount(t)
+		tx.emitEvicted(t.Name, len(orphans), "retained_bytes")
+		tx.recount(t)
 	}
 }
 
 // limitStopped forgets the oldest stopped supervisor beyond MaxStopped (S37). Those stopped by their
 // restart intensity go last, so that short jobs cannot displace a crashed service.
-func (s *State) limitStopped() {
-	if len(s.stopped) > MaxStopped {
-		n := s.stopped[max(0, slices.IndexFunc(s.stopped, func(n sup.Name) bool { return !s.stoppedByIntensity(n) }))]
-		s.evictTree(n, "the limit on stopped supervisors")
-		s.forget(s.supervisors.get(n))
+func (tx *txn) limitStopped() {
+	if len(tx.stopped) > MaxStopped {
+		n := tx.stopped[max(0, slices.IndexFunc(tx.stopped, func(n sup.Name) bool { return !tx.stoppedByIntensity(n) }))]
+		tx.evictTree(n, "the limit on stopped supervisors")
+		tx.forget(tx.supervisors.get(n))
 	}
 }
 
-func (s *State) evictTree(n sup.Name, limit string) {
-	if t := s.trees.get(n); t != nil && t.detached.len() > 0 {
-		s.emitEvicted(n, t.detached.len(), limit)
+func (tx *txn) evictTree(n sup.Name, limit string) {
+	if t := tx.trees.get(n); t != nil && t.detached.len() > 0 {
+		tx.emitEvicted(n, t.detached.len(), limit)
 	}
-	s.dropTree(n)
+	tx.dropTree(n)
 }
 
-func (s *State) emitEvicted(n sup.Name, checkpoints int, limit string) {
+func (tx *txn) emitEvicted(n sup.Name, checkpoints int, limit string) {
 	reason := fmt.Sprintf("%d deleted because %s was exceeded", checkpoints, limit)
-	s.emit(sup.Event{Type: sup.EventCheckpointsEvicted, Supervisor: n, Reason: reason})
+	tx.emit(sup.Event{Type: sup.EventCheckpointsEvicted, Supervisor: n, Reason: reason})
 }

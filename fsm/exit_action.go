@@ -87,37 +87,37 @@ func exitActionInGroup(c *Child) exitAction {
 // runExitAction performs the exit action of a child whose slot is now free. avoid lists nodes to
 // skip after a failure while another is eligible. p answers requests that wait for the child to
 // run; nil means that it exited.
-func (s *State) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup.NodeName, p *sup.Problem) {
+func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup.NodeName, p *sup.Problem) {
 	if p == nil && (f == exitRemoveFromGroup || f == exitRemove) {
-		p = s.endedProblem(c)
+		p = tx.endedProblem(c)
 	}
 	switch f {
 	case exitWithSupervisor:
-		s.drop(sv, c, nil)
+		tx.drop(sv, c, nil)
 	case exitReplace:
 		if c.stoppedByApply() {
-			s.handleApplyExit(sv, c)
+			tx.handleApplyExit(sv, c)
 		} else {
-			s.startReplacement(sv, c)
+			tx.startReplacement(sv, c)
 		}
 	case exitStayDown:
-		s.significantEnds(sv, c)
+		tx.significantEnds(sv, c)
 	case exitEndAttempt:
-		s.endAttempt(sv, c)
+		tx.endAttempt(sv, c)
 	case exitHalt:
-		s.halt(sv, c)
+		tx.halt(sv, c)
 	case exitAbortStart:
-		s.abandonStart(sv, c, p)
+		tx.abandonStart(sv, c, p)
 	case exitRemoveFromGroup:
-		s.remove(sv, c, p)
+		tx.remove(sv, c, p)
 	case exitRemove:
-		s.finishChild(sv, c, p)
+		tx.finishChild(sv, c, p)
 	case exitRestart:
-		s.queueRestart(sv, c)
+		tx.queueRestart(sv, c)
 	case exitCrash:
-		s.handleCrash(sv, c, avoid)
-		if c = sv.children.get(c.Key.Child); p != nil && c != nil && s.version >= 2 {
-			s.answerStartWaiters(sv, c, explained(p, s.text("; it will be retried like a crashed child")))
+		tx.handleCrash(sv, c, avoid)
+		if c = sv.children.get(c.Key.Child); p != nil && c != nil && tx.version >= 2 {
+			tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried like a crashed child")))
 		}
 	}
 }

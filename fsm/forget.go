@@ -25,39 +25,39 @@ type Revoked struct {
 func (s *State) Revoked() []Revoked { return s.revoked }
 
 // revoke revokes a node's certificates. It returns false if the revocation list is full.
-func (s *State) revoke(n sup.NodeName) bool {
-	at, was := slices.BinarySearchFunc(s.revoked, n, func(r Revoked, n sup.NodeName) int {
+func (tx *txn) revoke(n sup.NodeName) bool {
+	at, was := slices.BinarySearchFunc(tx.revoked, n, func(r Revoked, n sup.NodeName) int {
 		return strings.Compare(string(r.Node), string(n))
 	})
 	switch {
 	case was:
-		s.revoked = slices.Clone(s.revoked)
-		s.revoked[at].Wall = s.wall
-	case len(s.revoked) >= MaxNodes:
+		tx.revoked = slices.Clone(tx.revoked)
+		tx.revoked[at].Wall = tx.wall
+	case len(tx.revoked) >= MaxNodes:
 		return false
 	default:
-		s.revoked = slices.Insert(slices.Clone(s.revoked), at, Revoked{n, s.wall})
+		tx.revoked = slices.Insert(slices.Clone(tx.revoked), at, Revoked{n, tx.wall})
 	}
 	return true
 }
 
 // forgetNode removes the record of an agent that is gone. It holds no slots: its session is over.
-func (s *State) forgetNode(c *ForgetNode) Result {
-	i, known := s.memberAt(c.Node)
+func (tx *txn) forgetNode(c *ForgetNode) Result {
+	i, known := tx.memberAt(c.Node)
 	if !known {
-		if _, was := s.forgotAt(c.Node); !was || !c.Revoke {
-			return refused(s.nodeNotFound(c.Node))
+		if _, was := tx.forgotAt(c.Node); !was || !c.Revoke {
+			return refused(tx.nodeNotFound(c.Node))
 		}
-		if !s.revoke(c.Node) {
-			return refused(s.quota("", "", "nodes with revoked certificates", MaxNodes))
+		if !tx.revoke(c.Node) {
+			return refused(tx.quota("", "", "nodes with revoked certificates", MaxNodes))
 		}
 		return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	}
-	m := s.members[i]
+	m := tx.members[i]
 	switch n := m.node; {
 	case n.Voter:
 		why := "it is one of cluster.servers, and the servers of a cluster stay"
-		if s.version > 1 {
+		if tx.version > 1 {
 			why = fmt.Sprintf("it is a server: run `supnode servers remove %s` first", n.Name)
 		}
 		return refused(nodeInUse(c.Node, why))
@@ -65,36 +65,36 @@ func (s *State) forgetNode(c *ForgetNode) Result {
 		return refused(nodeInUse(c.Node, fmt.Sprintf("it is %s: drain it, stop its process, and remove it when it has left", n.Status)))
 	case m.lost.len() > 0:
 		return refused(nodeInUse(c.Node, "its children are being placed elsewhere; try again in a moment"))
-	case s.NeedsRelease(c.Node):
+	case tx.NeedsRelease(c.Node):
 		return refused(ReleaseRequired(c.Node))
 	}
-	if c.Revoke && !s.revoke(c.Node) {
-		return refused(s.quota("", "", "nodes with revoked certificates", MaxNodes))
+	if c.Revoke && !tx.revoke(c.Node) {
+		return refused(tx.quota("", "", "nodes with revoked certificates", MaxNodes))
 	}
-	if at, was := s.forgotAt(c.Node); was {
-		s.forgot = slices.Delete(slices.Clone(s.forgot), at, at+1)
+	if at, was := tx.forgotAt(c.Node); was {
+		tx.forgot = slices.Delete(slices.Clone(tx.forgot), at, at+1)
 	}
-	if len(s.forgot) >= MaxNodes {
+	if len(tx.forgot) >= MaxNodes {
 		oldest := 0
-		for k, f := range s.forgot {
-			if f.Session.Less(s.forgot[oldest].Session) {
+		for k, f := range tx.forgot {
+			if f.Session.Less(tx.forgot[oldest].Session) {
 				oldest = k
 			}
 		}
-		s.forgot = slices.Delete(slices.Clone(s.forgot), oldest, oldest+1)
+		tx.forgot = slices.Delete(slices.Clone(tx.forgot), oldest, oldest+1)
 	}
-	at, _ := s.forgotAt(c.Node)
-	s.forgot = slices.Insert(slices.Clone(s.forgot), at, forgotten{c.Node, m.node.Session})
-	s.members = slices.Delete(slices.Clone(s.members), i, i+1)
-	delete(s.byName, c.Node)
-	s.noteNode(c.Node)
+	at, _ := tx.forgotAt(c.Node)
+	tx.forgot = slices.Insert(slices.Clone(tx.forgot), at, forgotten{c.Node, m.node.Session})
+	tx.members = slices.Delete(slices.Clone(tx.members), i, i+1)
+	delete(tx.byName, c.Node)
+	tx.noteNode(c.Node)
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 }
 
 // clearForgotten deletes the record of a removed node when its name registers again.
-func (s *State) clearForgotten(n sup.NodeName) {
-	if at, was := s.forgotAt(n); was {
-		s.forgot = slices.Delete(slices.Clone(s.forgot), at, at+1)
+func (tx *txn) clearForgotten(n sup.NodeName) {
+	if at, was := tx.forgotAt(n); was {
+		tx.forgot = slices.Delete(slices.Clone(tx.forgot), at, at+1)
 	}
 }
 

@@ -3,12 +3,12 @@ package fsm
 // restartGroup restarts the siblings that the strategy ties to a failed child (S8, S9). They stop
 // in reverse start order and then start in order. Another failure meanwhile restarts the group
 // again (S11).
-func (s *State) restartGroup(sv *supervisor, failed *Child) {
+func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 	from, alone := sv.record.Spec.Strategy.Reach(failed.Order)
 	if alone {
 		return
 	}
-	rec := s.edit(sv)
+	rec := tx.edit(sv)
 	op := Op{Kind: OpGroup}
 	if rec.Op != nil {
 		op = *rec.Op
@@ -24,10 +24,10 @@ func (s *State) restartGroup(sv *supervisor, failed *Child) {
 		}
 		if c.Wants {
 			wait := c.NotBefore // S20
-			c = s.queueStart(sv, s.cancelStart(sv, c))
+			c = tx.queueStart(sv, tx.cancelStart(sv, c))
 			c.NotBefore = wait
 		} else {
-			s.queueRestart(sv, c) // a transient one that had ended (S2)
+			tx.queueRestart(sv, c) // a transient one that had ended (S2)
 		}
 	}
 }
@@ -39,14 +39,14 @@ func (sv *supervisor) inStoppingGroup(c *Child) bool {
 }
 
 // stopNextInGroup stops the last running child of a group. Once none is left, the group may start.
-func (s *State) stopNextInGroup(sv *supervisor) {
+func (tx *txn) stopNextInGroup(sv *supervisor) {
 	op := *sv.record.Op
 	for c := range sv.downTo(op.Down) {
 		if c.Phase != Unplaced {
-			s.stopAtCursor(sv, c, WhyGroup)
+			tx.stopAtCursor(sv, c, WhyGroup)
 			return
 		}
 	}
 	op.Down, op.Cursor = 0, 0
-	s.edit(sv).Op = &op
+	tx.edit(sv).Op = &op
 }

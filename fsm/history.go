@@ -115,14 +115,14 @@ func (c chunk) all() iter.Seq[[]byte] {
 }
 
 // emit adds an event to the history (S44).
-func (s *State) emit(e sup.Event) {
-	e.ID, e.Index, e.Time = s.history.newest+1, s.index, time.Unix(0, s.wall).UTC()
-	h := &s.history
+func (tx *txn) emit(e sup.Event) {
+	e.ID, e.Index, e.Time = tx.history.newest+1, tx.index, time.Unix(0, tx.wall).UTC()
+	h := &tx.history
 	h.event = e
 	encoded, err := fastcbor.Append(h.scratch[:0], &h.event)
 	if err != nil {
 		panic("fsm: history: an event does not encode: " + err.Error())
 	}
 	h.scratch, h.event = encoded, sup.Event{}
-	h.add(encoded, s.settings.EventHistory)
+	h.add(encoded, tx.settings.EventHistory)
 }

@@ -28,77 +28,77 @@ func describeLoss(detail string) string {
 }
 
 // nodeDown declares a session dead (L4).
-func (s *State) nodeDown(c *NodeDown) Result {
-	m := s.member(c.Node)
+func (tx *txn) nodeDown(c *NodeDown) Result {
+	m := tx.member(c.Node)
 	if m == nil || !m.node.Live() || m.node.Session != c.Session {
 		return stale()
 	}
 	if !c.Proven {
-		s.disconnect(m, c.Why, c.Crash)
+		tx.disconnect(m, c.Why, c.Crash)
 		return Result{Status: OK}
 	}
-	s.forgetOrphans(c.Node)
-	s.setNode(m, MemberDown)
-	s.loseNode(m, c.Why, true, c.Crash)
+	tx.forgetOrphans(c.Node)
+	tx.setNode(m, MemberDown)
+	tx.loseNode(m, c.Why, true, c.Crash)
 	return Result{Status: OK}
 }
 
 // loseNode frees the slots of an ended session. It emits one event with all affected children, and
 // then handles each supervisor in creation order (S23). x identifies the code that crashed the
 // node, if known.
-func (s *State) loseNode(m *member, why string, failed bool, x *sup.Crash) {
-	s.failDeliveries(m.node.Name)
+func (tx *txn) loseNode(m *member, why string, failed bool, x *sup.Crash) {
+	tx.failDeliveries(m.node.Name)
 	if failed {
 		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, MaxReason)}
 		if why == whyReregistered {
-			e.Reason = s.text("it restarted or its lease expired")
+			e.Reason = tx.text("it restarted or its lease expired")
 		}
-		if slots := slices.DeleteFunc(s.affected(m), (*Child).Disconnected); len(slots) > 0 {
+		if slots := slices.DeleteFunc(tx.affected(m), (*Child).Disconnected); len(slots) > 0 {
 			e.AffectedChildren = make([]sup.Key, len(slots))
 			for i, c := range slots {
 				e.AffectedChildren[i] = c.Key
 			}
 		}
-		s.emit(e)
+		tx.emit(e)
 	}
-	s.loseSlots(m, Loss{Why: why, Failed: failed, Crash: x})
+	tx.loseSlots(m, Loss{Why: why, Failed: failed, Crash: x})
 }
 
 // loseSlots begins to free a member's slots, except those that this entry marked as disconnected.
-func (s *State) loseSlots(m *member, l Loss) {
+func (tx *txn) loseSlots(m *member, l Loss) {
 	kept := m.matching((*Child).Disconnected)
 	for _, c := range kept {
 		m.slots.drop(c.Seat)
 	}
 	first := m.slots.first()
 	if first != nil {
-		s.unfreed += m.slots.len()
+		tx.unfreed += m.slots.len()
 		l.Session = first.Session
 		m.lose(l)
 	}
 	for _, c := range kept {
-		c.Seat = s.nextTicket() // seats must be above those of the lost slots
+		c.Seat = tx.nextTicket() // seats must be above those of the lost slots
 		m.slots.add(c)
 	}
 	if first != nil {
-		s.freeSome(m)
+		tx.freeSome(m)
 	}
 }
 
 // freeSome frees slots of ended sessions, oldest first, within the entry's budget.
-func (s *State) freeSome(m *member) {
-	for m.lost.len() > 0 && s.turn.room > 0 {
+func (tx *txn) freeSome(m *member) {
+	for m.lost.len() > 0 && tx.room > 0 {
 		loss := m.node.Losses[0]
-		slots := s.nextLost(&m.lost, s.turn.room)
-		s.turn.room -= len(slots)
+		slots := tx.nextLost(&m.lost, tx.room)
+		tx.room -= len(slots)
 		for len(slots) > 0 {
-			sv := s.supervisors.get(slots[0].Key.Supervisor)
+			sv := tx.supervisors.get(slots[0].Key.Supervisor)
 			if sv == nil {
 				panic("fsm: loss: a supervisor was removed before its children")
 			}
 			n := inOneSupervisor(slots)
-			s.lost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)
-			s.advanceAll() // let ancestors react before this supervisor does
+			tx.lost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)
+			tx.advanceAll() // let ancestors react before this supervisor does
 			slots = slots[n:]
 		}
 		if next := m.lost.first(); next == nil || next.Session != loss.Session {
@@ -175,26 +175,26 @@ func (s *State) inStartOrder(slots []*Child) {
 
 // lost frees slots whose node or guardian died, in one decision (S23) that does not count towards
 // the restart intensity (S16, S24). failed is false for a graceful leave (S22).
-func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
+func (tx *txn) lost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
 	var first *Child // the first child that restarts because of the loss
 	restarts := uint64(0)
 	for _, slot := range slots {
 		c := sv.children.get(slot.Key.Child) // handling an earlier loss may have changed the record
-		node, stopped, guilty, f := c.Node, c.Phase == Stopping, s.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
+		node, stopped, guilty, f := c.Node, c.Phase == Stopping, tx.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
 		if guilty {
-			c = s.suspect(sv, c, c.Inc)
+			c = tx.suspect(sv, c, c.Inc)
 		}
-		c = s.free(sv, c, sup.ExitNodeDown, why)
+		c = tx.free(sv, c, sup.ExitNodeDown, why)
 		switch {
-		case stopped && s.held:
+		case stopped && tx.held:
 			// Nothing is acknowledged before Released, so Why keeps the deferred stop.
 		case stopped:
-			s.stoppedSlot(sv, c)
-		case f == exitRestart && !c.Started() && s.lostAtStart(sv, c) > MaxLostAtStart:
-			s.abandonStart(sv, c, s.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
+			tx.stoppedSlot(sv, c)
+		case f == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
+			tx.abandonStart(sv, c, tx.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
 		case f == exitRestart || f == exitCrash:
-			if c = s.queueRestart(sv, c, node); guilty {
-				s.delaySuspect(c)
+			if c = tx.queueRestart(sv, c, node); guilty {
+				tx.delaySuspect(c)
 			}
 			if f == exitRestart {
 				continue
@@ -206,24 +206,24 @@ func (s *State) lost(sv *supervisor, slots []*Child, why string, failed bool, x 
 				first = c
 			}
 		default:
-			s.runExitAction(sv, c, f, nil, nil)
+			tx.runExitAction(sv, c, f, nil, nil)
 		}
 	}
 	if first == nil || sv.record.stopping() {
 		return // the end of a significant child among them stops the supervisor: nothing restarts (S38)
 	}
 	if failed {
-		rec := s.edit(sv)
+		rec := tx.edit(sv)
 		rec.TotalRestarts += restarts
 		rec.NodeFailureRestarts += restarts
 	}
-	s.restartGroup(sv, first)
+	tx.restartGroup(sv, first)
 }
 
 // lostAtStart counts consecutive node failures during a child's first start. They fail the start
 // only if a request is waiting for it (S16).
-func (s *State) lostAtStart(sv *supervisor, c *Child) uint8 {
-	if s.restarts(sv) {
+func (tx *txn) lostAtStart(sv *supervisor, c *Child) uint8 {
+	if tx.restarts(sv) {
 		c.Lost = 0
 	}
 	c.Lost++

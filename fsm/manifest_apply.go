@@ -13,32 +13,32 @@ import (
 // when their inits have returned or failed.
 
 // applyManifest creates a supervisor or updates it to match a manifest.
-func (s *State) applyManifest(key string, c *ApplyManifest) Result {
-	if p := s.checkETag(c); p != nil {
+func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
+	if p := tx.checkETag(c); p != nil {
 		return refused(p)
 	}
-	sv := s.supervisors.get(c.Spec.Name)
+	sv := tx.supervisors.get(c.Spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
-		res := s.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
+		res := tx.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
 		if res.Status == Pending {
-			sv = s.supervisors.get(c.Spec.Name)
+			sv = tx.supervisors.get(c.Spec.Name)
 			op := *sv.record.Op
 			op.Changes = c.Spec.Creation()
-			s.edit(sv).Op = &op
+			tx.edit(sv).Op = &op
 		}
 		return res
 	}
-	if p := s.mayApply(sv, &c.Spec); p != nil {
+	if p := tx.mayApply(sv, &c.Spec); p != nil {
 		return refused(p)
 	}
-	if s.revertsApply(sv, &c.Spec) {
-		s.cancelTree(sv, rolloutCancelled(c.Spec.Name, " because the previous manifest was applied"))
+	if tx.revertsApply(sv, &c.Spec) {
+		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, " because the previous manifest was applied"))
 		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
 			c = new(*c)
 			c.IfMatch = ""
 		}
 	}
-	return s.enqueue(sv, Queued{Key: key, ApplyManifest: c})
+	return tx.enqueue(sv, Queued{Key: key, ApplyManifest: c})
 }
 
 // revertsApply reports whether spec is the last successful manifest and another is being applied.
@@ -74,25 +74,25 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 
 // beginApply begins an apply. No other operation is running, except one blocked on placement, which the
 // apply takes over.
-func (s *State) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
-	changes, p := s.changes(sv, &c.Spec)
-	if p = cmp.Or(s.checkETag(c), p); p != nil {
+func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
+	changes, p := tx.changes(sv, &c.Spec)
+	if p = cmp.Or(tx.checkETag(c), p); p != nil {
 		return refused(p)
 	}
-	if s.version >= 3 {
-		s.adoptMembership(sv, c.Spec.Children)
+	if tx.version >= 3 {
+		tx.adoptMembership(sv, c.Spec.Children)
 	}
-	if s.treeApplying(sv, c.Spec); len(changes) == 0 {
+	if tx.treeApplying(sv, c.Spec); len(changes) == 0 {
 		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
-			s.treeApplied(sv.record.Name, true)
+			tx.treeApplied(sv.record.Name, true)
 			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
-				s.edit(sv).Rollout = nil // nothing is left of it
+				tx.edit(sv).Rollout = nil // nothing is left of it
 			}
-			s.clearNestedFailures(sv)
+			tx.clearNestedFailures(sv)
 		}
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
 	}
-	s.markEdited(sv.record.Name)
+	tx.markEdited(sv.record.Name)
 	parts := make(map[sup.ChildID]Part, len(changes))
 	for _, ch := range changes {
 		switch ch.Action {
@@ -102,9 +102,9 @@ func (s *State) beginApply(sv *supervisor, key string, c *ApplyManifest) Result 
 			parts[ch.Child] = PartReplaced
 		}
 	}
-	next, waits, subtrees := c.Spec, s.blockingChild(sv), s.subtreesToRoll(sv, &c.Spec, changes)
-	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: s.version >= 2 && !next.Strategy.InOrder()}
-	s.edit(sv).Op = op
+	next, waits, subtrees := c.Spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, &c.Spec, changes)
+	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.version >= 2 && !next.Strategy.InOrder()}
+	tx.edit(sv).Op = op
 	for c := range sv.children.all() {
 		if c.Part == PartStarts { // by the change before
 			op.Left++
@@ -113,13 +113,13 @@ func (s *State) beginApply(sv *supervisor, key string, c *ApplyManifest) Result 
 	switch {
 	case waits == nil:
 	case waits.Wants:
-		s.queueStart(sv, s.cancelStart(sv, waits))
+		tx.queueStart(sv, tx.cancelStart(sv, waits))
 	case parts[waits.Key.Child] == 0: // one of its own waits, and the change leaves it alone
-		s.retryPlacement(waits)
+		tx.retryPlacement(waits)
 	}
 	var heirs []sup.ChildID
-	if s.version >= 3 {
-		s.beginApplyRollout(sv, parts, subtrees)
+	if tx.version >= 3 {
+		tx.beginApplyRollout(sv, parts, subtrees)
 	} else if op.Singly {
 		heirs = addedChildren(changes)
 	}
@@ -129,7 +129,7 @@ func (s *State) beginApply(sv *supervisor, key string, c *ApplyManifest) Result 
 			part = PartGone // recreated if the manifest lists it
 		}
 		if part != 0 {
-			s.assignPart(sv, c, part)
+			tx.assignPart(sv, c, part)
 		}
 		if c = sv.children.get(c.Key.Child); c != nil && c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
 			c.Swap.Heir, heirs = heirs[0], heirs[1:]
@@ -139,20 +139,20 @@ func (s *State) beginApply(sv *supervisor, key string, c *ApplyManifest) Result 
 }
 
 // assignPart marks a child to be stopped by the apply.
-func (s *State) assignPart(sv *supervisor, c *Child, part Part) {
-	s.finishPart(sv, c, nil)
+func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
+	tx.finishPart(sv, c, nil)
 	c = sv.children.get(c.Key.Child)
-	swap := s.swap(c)
-	c = s.editChild(sv, s.cancelStart(sv, c))
+	swap := tx.swap(c)
+	c = tx.editChild(sv, tx.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
-	s.setMoveTarget(c, "")
+	tx.setMoveTarget(c, "")
 	if c.Why != 0 && c.Why != WhyTerminate { // it stops, or owes a stop
 		c.Why = WhyChange
 	}
 	if part == PartGone {
-		c = s.answerStartWaiters(sv, c, s.removedByApply(c.Key))
+		c = tx.answerStartWaiters(sv, c, tx.removedByApply(c.Key))
 		if c.Phase == Unplaced && c.Why == 0 {
-			s.drop(sv, c, nil)
+			tx.drop(sv, c, nil)
 		}
 	}
 }
@@ -161,55 +161,55 @@ func (s *State) assignPart(sv *supervisor, c *Child, part Part) {
 func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == PartReplaced }
 
 // handleApplyExit handles the exit, for any reason, of a child that the apply is stopping.
-func (s *State) handleApplyExit(sv *supervisor, c *Child) {
+func (tx *txn) handleApplyExit(sv *supervisor, c *Child) {
 	switch {
 	case sv.inRollingUpdate():
-		s.turnOf(sv, c)
+		tx.turnOf(sv, c)
 	case c.Part == PartGone:
-		s.drop(sv, c, s.removedByApply(c.Key))
+		tx.drop(sv, c, tx.removedByApply(c.Key))
 	}
 }
 
 // stepApply advances an apply and reports whether its stop phase is complete. The cursor is the
 // Order of the last child still awaited; later children have stopped.
-func (s *State) stepApply(sv *supervisor) bool {
+func (tx *txn) stepApply(sv *supervisor) bool {
 	switch op := sv.record.Op; {
 	case op.Next == nil:
 		return true
 	case op.Singly && sv.record.hasSteps():
 		return false
 	case op.Singly:
-		all := s.takeTurns(sv)
+		all := tx.takeTurns(sv)
 		if all && sv.record.Op.Next != nil {
-			s.adoptManifest(sv)
+			tx.adoptManifest(sv)
 		}
 		return all
 	case op.Cursor == 0 && sv.record.simple():
-		s.stopReplaced(sv)
+		tx.stopReplaced(sv)
 	}
 	for c := range sv.downTo(0) {
 		if c.Phase != Unplaced && c.stoppedByApply() {
-			s.stopAtCursor(sv, c, WhyChange)
+			tx.stopAtCursor(sv, c, WhyChange)
 			return false
 		}
 	}
-	s.adoptManifest(sv)
+	tx.adoptManifest(sv)
 	return true
 }
 
 // stopReplaced concurrently stops the simple_one_for_one children that an apply replaces (S13).
-func (s *State) stopReplaced(sv *supervisor) {
+func (tx *txn) stopReplaced(sv *supervisor) {
 	for _, c := range sv.replaced() {
 		if c.Phase == Placed || c.Phase == Running {
-			s.stopSlot(sv, c, WhyChange)
+			tx.stopSlot(sv, c, WhyChange)
 		}
 	}
 }
 
 // adoptManifest ends the first phase of an apply: the new manifest takes effect, also for running
 // children.
-func (s *State) adoptManifest(sv *supervisor) {
-	rec := s.edit(sv)
+func (tx *txn) adoptManifest(sv *supervisor) {
+	rec := tx.edit(sv)
 	op := *rec.Op
 	next := *op.Next
 	op.Next, op.Cursor = nil, 0
@@ -222,41 +222,41 @@ func (s *State) adoptManifest(sv *supervisor) {
 	}
 	rec.Spec = &spec
 	if rec.rolling() {
-		s.adoptPolicies(sv, next.Children)
+		tx.adoptPolicies(sv, next.Children)
 	}
 	in := rec.intensity()
-	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > s.clock { // drop delayed restarts
+	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > tx.clock { // drop delayed restarts
 		rec.Stamps = rec.Stamps[:len(rec.Stamps)-1]
 	}
 	if len(rec.Stamps) > in.MaxRestarts { // the newest count
 		rec.Stamps = rec.Stamps[len(rec.Stamps)-in.MaxRestarts:]
 	}
 	if rec.simple() {
-		s.applyTemplate(sv, len(made.Args))
+		tx.applyTemplate(sv, len(made.Args))
 	} else {
-		s.arrange(sv, next.Children)
+		tx.arrange(sv, next.Children)
 	}
 	if rec.selector() != selector {
-		s.passSelector(sv)
+		tx.passSelector(sv)
 	}
-	s.rename(sv, &next)
+	tx.rename(sv, &next)
 }
 
 // applyTemplate rebuilds stopped simple_one_for_one children from the new template. args is the number of
 // arguments that came from the old one.
-func (s *State) applyTemplate(sv *supervisor, args int) {
+func (tx *txn) applyTemplate(sv *supervisor, args int) {
 	for _, c := range sv.replaced() {
 		own := make([][]byte, 0, len(c.Spec.Args)-args)
 		for _, a := range c.Spec.Args[args:] {
 			own = append(own, a)
 		}
 		spec := sv.record.Spec.ChildTemplate.Make(c.Key.Child, own)
-		s.replace(sv, c, &spec)
+		tx.replace(sv, c, &spec)
 	}
 }
 
 // arrange gives the children the specs and order of a manifest, adding those that are missing.
-func (s *State) arrange(sv *supervisor, specs []sup.ChildSpec) {
+func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
 	moved, i := false, 0 // some stand otherwise than in the manifest
 	for c := range sv.children.all() {
 		moved = moved || c.Key.Child != specs[i].ID
@@ -265,26 +265,26 @@ func (s *State) arrange(sv *supervisor, specs []sup.ChildSpec) {
 	for i := range specs {
 		switch c := sv.children.get(specs[i].ID); {
 		case c == nil && specs[i].Schedule != nil:
-			s.addChild(sv, specs[i])
+			tx.addChild(sv, specs[i])
 		case c == nil:
-			s.awaitStartInApply(sv, s.addChild(sv, specs[i]))
+			tx.awaitStartInApply(sv, tx.addChild(sv, specs[i]))
 		case c.Schedule != nil:
-			s.updateSchedule(sv, c, &specs[i])
+			tx.updateSchedule(sv, c, &specs[i])
 		case c.Part == PartReplaced:
-			s.replace(sv, c, &specs[i])
+			tx.replace(sv, c, &specs[i])
 		}
 	}
 	if moved {
-		s.reorder(sv, specs)
+		tx.reorder(sv, specs)
 	}
 }
 
 // reorder gives the children the order of a manifest, which names all of them (S6).
-func (s *State) reorder(sv *supervisor, specs []sup.ChildSpec) {
-	rec := s.edit(sv)
+func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
+	rec := tx.edit(sv)
 	ordered := newSupervisor(rec).children
 	for i := range specs {
-		c := s.editChild(sv, sv.children.get(specs[i].ID))
+		c := tx.editChild(sv, sv.children.get(specs[i].ID))
 		rec.NextOrder++
 		c.Order = rec.NextOrder
 		ordered.add(c)
@@ -303,25 +303,25 @@ func (sv *supervisor) replaced() (children []*Child) {
 }
 
 // replace restarts a stopped child with a new spec, without counting the restart (S16).
-func (s *State) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
-	s.awaitStartInApply(sv, s.queueRestart(sv, s.setSpec(sv, c, spec)))
+func (tx *txn) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+	tx.awaitStartInApply(sv, tx.queueRestart(sv, tx.setSpec(sv, c, spec)))
 }
 
 // awaitStartInApply makes the apply wait for a child to start.
-func (s *State) awaitStartInApply(sv *supervisor, c *Child) {
-	s.editChild(sv, c).Part = PartStarts
+func (tx *txn) awaitStartInApply(sv *supervisor, c *Child) {
+	tx.editChild(sv, c).Part = PartStarts
 	op := *sv.record.Op
 	op.Left++
-	s.edit(sv).Op = &op
+	tx.edit(sv).Op = &op
 }
 
 // finishPart ends a child's part in an apply. p is why it failed to start; nil means that it runs
 // or was terminated.
-func (s *State) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
+func (tx *txn) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Part != PartStarts {
 		return
 	}
-	c = s.editChild(sv, c)
+	c = tx.editChild(sv, c)
 	c.Part, c.Swap = 0, nil
 	op := *sv.record.Op
 	op.Left--
@@ -330,15 +330,15 @@ func (s *State) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 			op.Problem = p
 		}
 	}
-	s.edit(sv).Op = &op
+	tx.edit(sv).Op = &op
 }
 
 // dropFromApply removes a terminated or finished child from the current apply.
-func (s *State) dropFromApply(sv *supervisor, c *Child) {
+func (tx *txn) dropFromApply(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		return
 	}
-	s.finishPart(sv, c, nil)
+	tx.finishPart(sv, c, nil)
 	next := sv.record.Op.Next
 	if next == nil || c.Part == PartGone || c.inStep(StepQueued) {
 		return
@@ -347,38 +347,38 @@ func (s *State) dropFromApply(sv *supervisor, c *Child) {
 	rest.Children = slices.DeleteFunc(slices.Clone(next.Children), func(spec sup.ChildSpec) bool { return spec.ID == c.Key.Child })
 	op := *sv.record.Op
 	op.Next, sv.steps = &rest, nil
-	s.edit(sv).Op = &op
+	tx.edit(sv).Op = &op
 }
 
 // finishApply ends a change.
-func (s *State) finishApply(sv *supervisor) {
-	rec := s.edit(sv)
+func (tx *txn) finishApply(sv *supervisor) {
+	rec := tx.edit(sv)
 	op := rec.Op
-	s.finishRollout(sv, op.Problem)
+	tx.finishRollout(sv, op.Problem)
 	rec.Op = nil
-	s.markEdited(rec.Name)
-	s.treeApplied(rec.Name, op.Problem == nil)
+	tx.markEdited(rec.Name)
+	tx.treeApplied(rec.Name, op.Problem == nil)
 	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
 	if op.Problem != nil {
-		what := s.missed(op.Missed)
+		what := tx.missed(op.Missed)
 		if op.Problem.Code == sup.CodeRolloutCancelled {
 			what = "; children that were already replaced keep their new specs"
 		} else if op.Early {
-			what = s.endedEarly()
+			what = tx.endedEarly()
 		}
 		o = Outcome{Supervisor: rec.Name, Child: op.Problem.Child, Problem: explained(op.Problem, what)}
 	}
 	for _, key := range op.Waiters {
-		s.complete(key, &o)
+		tx.complete(key, &o)
 	}
 }
 
 // abortApply fails an apply that is interrupted by the stop of its supervisor.
-func (s *State) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
+func (tx *txn) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
 	if op == nil || op.Kind != OpApplying && op.Kind != OpRestarting {
 		return
 	}
 	for _, key := range op.Waiters {
-		s.complete(key, &Outcome{Supervisor: sv.record.Name, Problem: p})
+		tx.complete(key, &Outcome{Supervisor: sv.record.Name, Problem: p})
 	}
 }

@@ -7,20 +7,20 @@ import (
 )
 
 // register gives a node a new session, and ends the one that it replaces (A4, P1).
-func (s *State) register(c *Register) Result {
-	i, known := s.memberAt(c.Node)
+func (tx *txn) register(c *Register) Result {
+	i, known := tx.memberAt(c.Node)
 	var current sup.Session
 	if known {
-		n := s.members[i].node
+		n := tx.members[i].node
 		current = n.Session
-		switch successor := s.Succeeds(c.Node, c.ID); {
-		case n.ID != c.ID && successor && (n.Live() || s.NeedsRelease(n.Name)): // the previous host may run children
+		switch successor := tx.Succeeds(c.Node, c.ID); {
+		case n.ID != c.ID && successor && (n.Live() || tx.NeedsRelease(n.Name)): // the previous host may run children
 			return Result{Status: Stale, Nonce: c.Nonce, Session: current}
 		case n.ID != c.ID && !successor:
 			remedy := fmt.Sprintf("run `supnode nodes remove %s` if the previous node is permanently gone", c.Node)
 			if n.Voter {
 				remedy = "restore the directory"
-				if s.version > 1 {
+				if tx.version > 1 {
 					remedy += fmt.Sprintf(", or run `supnode servers replace %s`", c.Node)
 				}
 			}
@@ -31,73 +31,73 @@ func (s *State) register(c *Register) Result {
 			}}
 		}
 	}
-	if s.version > 1 && c.Level < uint64(s.version) {
-		return Result{Status: Refused, Nonce: c.Nonce, Session: current, Problem: ReadsLess(c.Node, int(c.Level), s.version)}
+	if tx.version > 1 && c.Level < uint64(tx.version) {
+		return Result{Status: Refused, Nonce: c.Nonce, Session: current, Problem: ReadsLess(c.Node, int(c.Level), tx.version)}
 	}
 	if c.Replaces != current {
 		return Result{Status: Stale, Nonce: c.Nonce, Session: current}
 	}
-	if c.Resumes && !s.canResume(c) {
+	if c.Resumes && !tx.canResume(c) {
 		return Result{Status: Stale, Nonce: c.Nonce, Session: current, CannotResume: true}
 	}
 	if !known {
-		if len(s.members) >= MaxNodes {
-			return Result{Status: Refused, Nonce: c.Nonce, Problem: s.quota("", "", "nodes", MaxNodes)}
+		if len(tx.members) >= MaxNodes {
+			return Result{Status: Refused, Nonce: c.Nonce, Problem: tx.quota("", "", "nodes", MaxNodes)}
 		}
-		s.insertMember(i, &member{node: &Node{Name: c.Node, Status: MemberLeft}})
+		tx.insertMember(i, &member{node: &Node{Name: c.Node, Status: MemberLeft}})
 	}
-	s.clearForgotten(c.Node)
+	tx.clearForgotten(c.Node)
 	voter := c.Voter
-	if s.servers != nil {
-		voter = s.isServer(c.Node)
+	if tx.servers != nil {
+		voter = tx.isServer(c.Node)
 	}
-	m := s.members[i]
+	m := tx.members[i]
 	live, drained := m.node.Live(), m.node.Drained
 	if !c.Resumes {
-		s.forgetOrphans(c.Node)
+		tx.forgetOrphans(c.Node)
 	} else if live {
-		s.markDisconnected(m)
+		tx.markDisconnected(m)
 	}
-	s.session++
+	tx.session++
 	m.node = &Node{
-		Name: c.Node, ID: c.ID, Session: sup.Session{Gen: s.gen, Seq: s.session}, Status: MemberUp, Addr: c.Addr, Admin: c.Admin,
+		Name: c.Node, ID: c.ID, Session: sup.Session{Gen: tx.gen, Seq: tx.session}, Status: MemberUp, Addr: c.Addr, Admin: c.Admin,
 		Voter: voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Drained: drained,
 		Losses: m.node.Losses, Shutdown: m.node.Shutdown,
 	}
 	if drained {
 		m.node.Status = MemberDraining
 	}
-	s.stampStatus(m.node)
-	s.noteNode(c.Node)
-	s.failDeliveries(c.Node)
+	tx.stampStatus(m.node)
+	tx.noteNode(c.Node)
+	tx.failDeliveries(c.Node)
 	switch {
 	case !live && c.Resumes:
-		s.emitForDisconnected(m, sup.EventChildReconnected)
+		tx.emitForDisconnected(m, sup.EventChildReconnected)
 	case !live:
-		s.freeDisconnected(m, whyReregistered)
-		s.suspectLate(c.Crash)
+		tx.freeDisconnected(m, whyReregistered)
+		tx.suspectLate(c.Crash)
 	case c.Crash != nil:
-		s.loseNode(m, s.crashText(c.Crash), true, c.Crash)
+		tx.loseNode(m, tx.crashText(c.Crash), true, c.Crash)
 	default:
-		s.loseNode(m, whyReregistered, true, nil)
+		tx.loseNode(m, whyReregistered, true, nil)
 	}
-	s.reconnect(m)
-	s.emit(sup.Event{Type: sup.EventNodeJoined, Node: c.Node})
+	tx.reconnect(m)
+	tx.emit(sup.Event{Type: sup.EventNodeJoined, Node: c.Node})
 	if drained {
-		s.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
+		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
 	}
 	if !c.Reconnects {
-		s.setShutdown(false)
+		tx.setShutdown(false)
 	} else if m.node.Shutdown { // it missed the shutdown, and would receive every unpinned child
-		s.leave(&Leave{Node: c.Node, Session: m.node.Session, Paced: true})
+		tx.leave(&Leave{Node: c.Node, Session: m.node.Session, Paced: true})
 	}
 	return Result{Status: OK, Nonce: c.Nonce, Session: m.node.Session}
 }
 
 // leave begins a graceful leave. The node gets no new children, and its children move without
 // counting as restarts (P3).
-func (s *State) leave(c *Leave) Result {
-	m := s.member(c.Node)
+func (tx *txn) leave(c *Leave) Result {
+	m := tx.member(c.Node)
 	if m == nil || !m.node.Live() || m.node.Leaving() || m.node.Session != c.Session {
 		return stale()
 	}
@@ -105,20 +105,20 @@ func (s *State) leave(c *Leave) Result {
 		n := *m.node
 		n.Goodbye = true
 		m.node = &n
-		s.noteNode(n.Name)
+		tx.noteNode(n.Name)
 	} else {
-		s.setNode(m, MemberDraining)
-		s.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node})
+		tx.setNode(m, MemberDraining)
+		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node})
 	}
 	if c.Paced {
 		return Result{Status: OK}
 	}
-	for _, slot := range s.affected(m) {
-		sv := s.supervisors.get(slot.Key.Supervisor)
+	for _, slot := range tx.affected(m) {
+		sv := tx.supervisors.get(slot.Key.Supervisor)
 		// Children that a supervisor stop, group restart or apply is stopping keep that operation's
 		// order.
 		if slot.Phase != Stopping && sv.record.Status != sup.StatusStopping && !sv.inStoppingGroup(slot) && (!slot.stoppedByApply() || sv.inRollingUpdate()) {
-			s.stopSlot(sv, slot, WhyMove)
+			tx.stopSlot(sv, slot, WhyMove)
 		}
 	}
 	return Result{Status: OK}
@@ -126,33 +126,33 @@ func (s *State) leave(c *Leave) Result {
 
 // left ends the session of a node that has stopped all its children. Its remaining slots were not
 // moved.
-func (s *State) left(c *Left) Result {
-	m := s.member(c.Node)
+func (tx *txn) left(c *Left) Result {
+	m := tx.member(c.Node)
 	if m == nil || !m.node.Live() || m.node.Session != c.Session {
 		return stale()
 	}
-	s.setNode(m, MemberLeft)
-	s.forgetOrphans(c.Node)
+	tx.setNode(m, MemberLeft)
+	tx.forgetOrphans(c.Node)
 	e := sup.Event{Type: sup.EventNodeLeft, Node: c.Node}
 	if c.Why != "" && m.slots.len() > 0 {
 		e.Reason = truncate(c.Why, MaxReason)
-		for _, slot := range s.affected(m) {
+		for _, slot := range tx.affected(m) {
 			e.AffectedChildren = append(e.AffectedChildren, slot.Key)
 		}
 	}
-	s.emit(e)
-	s.loseNode(m, whyLeft, false, nil)
+	tx.emit(e)
+	tx.loseNode(m, whyLeft, false, nil)
 	return Result{Status: OK}
 }
 
-func (s *State) setNode(m *member, status NodeStatus) {
+func (tx *txn) setNode(m *member, status NodeStatus) {
 	n := *m.node
 	if n.Status = status; !n.Live() {
 		n.Goodbye = false
 	}
-	s.stampStatus(&n)
+	tx.stampStatus(&n)
 	m.node = &n
-	s.noteNode(n.Name)
+	tx.noteNode(n.Name)
 }
 
 // ReadsLess returns the problem for a node that does not support the state's version (E2).

@@ -91,32 +91,32 @@ func (s *State) Names(after string, limit int) (list []Named, more bool) {
 }
 
 // setName registers or unregisters a name at a client's request.
-func (s *State) setName(c *SetName) Result {
-	k, had := s.names.of[c.Name]
-	switch child := s.Child(c.Key); {
-	case s.version < 2:
+func (tx *txn) setName(c *SetName) Result {
+	k, had := tx.names.of[c.Name]
+	switch child := tx.Child(c.Key); {
+	case tx.version < 2:
 		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
 	case c.Key == sup.Key{}:
 		if !had {
-			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: s.text("name %q is not registered", c.Name)})
+			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: tx.text("name %q is not registered", c.Name)})
 		}
-		s.names.release(c.Name)
-		s.markEdited(k.Supervisor)
+		tx.names.release(c.Name)
+		tx.markEdited(k.Supervisor)
 		return done(k.Supervisor, k.Child)
 	case child == nil:
-		return refused(s.NoChild(c.Key))
+		return refused(tx.NoChild(c.Key))
 	case child.IsSupervisor():
-		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: s.text("child %s is a supervisor; only workers can have names", c.Key)}}))
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: tx.text("child %s is a supervisor; only workers can have names", c.Key)}}))
 	case had && k != c.Key:
-		return refused(s.nameTaken(c.Name, k))
+		return refused(tx.nameTaken(c.Name, k))
 	case had:
-	case len(s.names.by[c.Key]) >= sup.MaxNamesOfChild:
-		return refused(s.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
-	case len(s.names.of) >= MaxNames:
-		return refused(s.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
+	case len(tx.names.by[c.Key]) >= sup.MaxNamesOfChild:
+		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
+	case len(tx.names.of) >= MaxNames:
+		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
 	default:
-		s.names.assign(c.Name, c.Key)
-		s.markEdited(c.Key.Supervisor)
+		tx.names.assign(c.Name, c.Key)
+		tx.markEdited(c.Key.Supervisor)
 	}
 	return done(c.Key.Supervisor, c.Key.Child)
 }
@@ -150,50 +150,50 @@ func within(n, of sup.Name) bool {
 }
 
 // assignNames registers the unclaimed names in the specs of children and their descendants.
-func (s *State) assignNames(n sup.Name, children ...sup.ChildSpec) {
+func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
-		if _, had := s.names.of[name]; !had && len(s.names.of) < MaxNames {
-			s.names.assign(name, k)
+		if _, had := tx.names.of[name]; !had && len(tx.names.of) < MaxNames {
+			tx.names.assign(name, k)
 		}
 	}
 }
 
 // rename updates the children's names to match the new manifest. A name taken since the apply began
 // is reported as a failure.
-func (s *State) rename(sv *supervisor, next *sup.Spec) {
-	if len(s.names.of) == 0 && !hasNames(next.Children) {
+func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
+	if len(tx.names.of) == 0 && !hasNames(next.Children) {
 		return
 	}
 	for _, c := range next.Children {
 		k := sup.Key{Supervisor: next.Name, Child: c.ID}
-		for _, name := range s.names.by[k] {
+		for _, name := range tx.names.by[k] {
 			if !slices.Contains(c.Names, name) {
-				s.names.release(name)
+				tx.names.release(name)
 			}
 		}
 	}
 	for name, k := range sup.Named(next.Name, next.Children) {
-		if below := s.supervisors.get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && s.Child(k) == nil {
+		if below := tx.supervisors.get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
 			continue // it exited permanently in a tree that still runs
 		}
-		if s.version >= 3 && !s.canHoldName(k) {
+		if tx.version >= 3 && !tx.canHoldName(k) {
 			continue
 		}
 		var p *sup.Problem
-		switch was, had := s.names.of[name]; {
+		switch was, had := tx.names.of[name]; {
 		case had && !within(was.Supervisor, topLevel(next.Name)):
-			p = s.nameTaken(name, was)
-		case !had && len(s.names.of) >= MaxNames:
-			p = s.quota(k.Supervisor, k.Child, "names of children", MaxNames)
+			p = tx.nameTaken(name, was)
+		case !had && len(tx.names.of) >= MaxNames:
+			p = tx.quota(k.Supervisor, k.Child, "names of children", MaxNames)
 		default:
-			s.names.assign(name, k)
+			tx.names.assign(name, k)
 			continue
 		}
 		op := *sv.record.Op
 		if op.Missed++; op.Problem == nil {
 			op.Problem = p
 		}
-		s.edit(sv).Op = &op
+		tx.edit(sv).Op = &op
 	}
 }
 
@@ -206,24 +206,24 @@ func hasNames(children []sup.ChildSpec) bool {
 
 // releaseNames releases the names of a removed child. Children of a stopping subtree keep theirs,
 // because the subtree may restart.
-func (s *State) releaseNames(sv *supervisor, c *Child) {
-	if _, sub := sv.record.Name.Parent(); len(s.names.of) == 0 || sub && sv.record.stopping() {
+func (tx *txn) releaseNames(sv *supervisor, c *Child) {
+	if _, sub := sv.record.Name.Parent(); len(tx.names.of) == 0 || sub && sv.record.stopping() {
 		return
 	}
-	for _, name := range s.names.by[c.Key] {
-		s.names.release(name)
+	for _, name := range tx.names.by[c.Key] {
+		tx.names.release(name)
 	}
 	if c.IsSupervisor() {
-		s.names.releaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
+		tx.names.releaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
 	}
 }
 
 // releaseUnusedNames releases the names of initial children that were never added because the start ended.
-func (s *State) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
+func (tx *txn) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
 	if _, sub := n.Parent(); !sub {
 		for name, k := range sup.Named(n, rest) {
-			if s.names.of[name] == k {
-				s.names.release(name)
+			if tx.names.of[name] == k {
+				tx.names.release(name)
 			}
 		}
 	}
@@ -231,18 +231,18 @@ func (s *State) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
 
 // renameTree registers the names in a sub-supervisor's new spec. Workers get theirs when the apply
 // completes.
-func (s *State) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+func (tx *txn) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if c.IsSupervisor() || spec.Supervisor != nil {
-		s.releaseNames(sv, c)
-		s.assignNames(sv.record.Name, *spec)
+		tx.releaseNames(sv, c)
+		tx.assignNames(sv.record.Name, *spec)
 	}
 }
 
 // pruneNames releases the names of children, and their descendants, that a restarted supervisor no
 // longer has.
-func (s *State) pruneNames(n sup.Name, children []sup.ChildSpec) {
+func (tx *txn) pruneNames(n sup.Name, children []sup.ChildSpec) {
 	var start map[sup.ChildID]bool
-	s.names.releaseAll(func(k sup.Key) bool {
+	tx.names.releaseAll(func(k sup.Key) bool {
 		if !within(k.Supervisor, n) {
 			return false
 		}
@@ -282,10 +282,10 @@ func (s *State) canHoldName(k sup.Key) bool {
 }
 
 // releaseStaleNames releases the names of a worker whose id a supervisor takes after a subtree restart.
-func (s *State) releaseStaleNames(c *Child) {
-	if s.version >= 3 && c.IsSupervisor() {
-		for _, name := range s.names.by[c.Key] {
-			s.names.release(name)
+func (tx *txn) releaseStaleNames(c *Child) {
+	if tx.version >= 3 && c.IsSupervisor() {
+		for _, name := range tx.names.by[c.Key] {
+			tx.names.release(name)
 		}
 	}
 }

@@ -35,9 +35,9 @@ type Node struct {
 }
 
 // stampStatus records the time of a node's status change.
-func (s *State) stampStatus(n *Node) {
-	if s.version >= 2 {
-		n.Since = s.wall
+func (tx *txn) stampStatus(n *Node) {
+	if tx.version >= 2 {
+		n.Since = tx.wall
 	}
 }
 

@@ -49,18 +49,18 @@ func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {
 	}
 }
 
-func (s *State) passivate(req *Passivate) Result {
-	sv, p := s.onDemandSupervisor(req.Key.Supervisor)
+func (tx *txn) passivate(req *Passivate) Result {
+	sv, p := tx.onDemandSupervisor(req.Key.Supervisor)
 	if p != nil {
 		return refused(p)
 	}
 	c := sv.children.get(req.Key.Child)
-	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !s.isLost(c) {
-		c = s.editChild(sv, c)
+	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !tx.isLost(c) {
+		c = tx.editChild(sv, c)
 		if c.OnDemand = true; sv.record.simple() {
 			c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
 		}
-		s.stopSlot(sv, c, WhyHalt)
+		tx.stopSlot(sv, c, WhyHalt)
 	}
 	return done(req.Key.Supervisor, req.Key.Child)
 }
@@ -68,43 +68,43 @@ func (s *State) passivate(req *Passivate) Result {
 func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != sup.ExecBehavior }
 
 // activate does not queue behind an apply, because the init of an updated child may be the sender.
-func (s *State) activate(key string, req *Activate) Result {
+func (tx *txn) activate(key string, req *Activate) Result {
 	k := req.Key
-	sv, p := s.onDemandSupervisor(k.Supervisor)
+	sv, p := tx.onDemandSupervisor(k.Supervisor)
 	if p != nil {
 		return refused(p)
 	}
 	c := sv.children.get(k.Child)
 	switch {
 	case c == nil && req.Create:
-		return s.createOnDemand(sv, key, req)
+		return tx.createOnDemand(sv, key, req)
 	case c == nil:
-		return refused(s.childNotFound(k))
+		return refused(tx.childNotFound(k))
 	case c.Schedule != nil:
 		return refused(conflict(k, "cannot activate the scheduled child %s; use `supnode schedules run`", k))
 	case c.Phase == Running:
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: k.Supervisor, Child: k.Child, Node: c.Node, Incarnation: c.Inc.Token()}}
 	case c.passive():
-		c = s.queueStart(sv, c)
+		c = tx.queueStart(sv, c)
 		c.Probation = sv.triesTemplate()
 	case c.OnDemand && c.Why == WhyHalt:
-		c = s.editChild(sv, c)
+		c = tx.editChild(sv, c)
 		c.Why = WhyRestart
 	case c.Why != 0 && c.Why != WhyHalt, c.stoppedByApply(): // whether it returns is known once it has stopped
 		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), 0))
 	case c.Why == WhyHalt, c.Phase == Unplaced && !c.Wants && !c.Due:
 		return refused(&sup.Problem{
 			Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
-			Detail: fmt.Sprintf("child %s is %s; restart it to run it again", k, c.Status(s.clock)),
+			Detail: fmt.Sprintf("child %s is %s; restart it to run it again", k, c.Status(tx.clock)),
 		})
 	case len(c.Waiters) >= MaxQueue:
 		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
 	}
-	s.retryPlacement(s.await(sv, c, key, false)) // the leader reports a lack of nodes only once
+	tx.retryPlacement(tx.await(sv, c, key, false)) // the leader reports a lack of nodes only once
 	return Result{Status: Pending}
 }
 
-func (s *State) createOnDemand(sv *supervisor, key string, req *Activate) Result {
+func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result {
 	rec := sv.record
 	switch {
 	case !rec.simple():
@@ -114,9 +114,9 @@ func (s *State) createOnDemand(sv *supervisor, key string, req *Activate) Result
 	case req.Key.Child.IsGenerated():
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "id", Message: "IDs of the form child_N are reserved for generated children"}}))
 	}
-	res := s.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
+	res := tx.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
 	if c := sv.children.get(req.Key.Child); c != nil {
-		c = s.editChild(sv, c)
+		c = tx.editChild(sv, c)
 		c.OnDemand, c.Own, c.Probation = true, len(req.Args)+1, sv.triesTemplate()
 	}
 	return res

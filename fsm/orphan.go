@@ -72,18 +72,18 @@ func (c *Child) ReplaceAt() (at int64, ok bool) {
 	return c.DisconnectedAt + int64(*c.Spec.ReplaceAfter), true
 }
 
-func (s *State) abandon(a *Abandon) Result {
-	c := s.Child(a.Key)
-	if c == nil || c.Inc != a.Inc || s.held {
+func (tx *txn) abandon(a *Abandon) Result {
+	c := tx.Child(a.Key)
+	if c == nil || c.Inc != a.Inc || tx.held {
 		return stale()
 	}
-	if at, ok := c.ReplaceAt(); !ok || s.clock < at || c.Phase != Stopping && s.ineligibleReasons(c) != nil {
+	if at, ok := c.ReplaceAt(); !ok || tx.clock < at || c.Phase != Stopping && tx.ineligibleReasons(c) != nil {
 		return stale()
 	}
-	s.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})
+	tx.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})
 	why := fmt.Sprintf("node %s was down for longer than replace_after (%s); this copy may still be running",
 		c.Node, c.Spec.ReplaceAfter)
-	s.lost(s.supervisors.get(c.Key.Supervisor), []*Child{c}, why, true, nil)
+	tx.lost(tx.supervisors.get(c.Key.Supervisor), []*Child{c}, why, true, nil)
 	return Result{Status: OK}
 }
 
@@ -95,14 +95,14 @@ func (s *State) prospectsOfAbandon(a *Abandon) []Prospect {
 }
 
 // forgetOrphan drops the record of an orphan that is dead.
-func (s *State) forgetOrphan(o Orphan) {
-	s.orphans.remove(o)
-	s.noteNode(o.Node) // eligibility has changed
+func (tx *txn) forgetOrphan(o Orphan) {
+	tx.orphans.remove(o)
+	tx.noteNode(o.Node) // eligibility has changed
 }
 
-func (s *State) forgetOrphans(n sup.NodeName) {
-	for _, o := range s.Orphans(n) {
-		s.forgetOrphan(o)
+func (tx *txn) forgetOrphans(n sup.NodeName) {
+	for _, o := range tx.Orphans(n) {
+		tx.forgetOrphan(o)
 	}
 }
 

@@ -21,38 +21,38 @@ func (sv *supervisor) hasGatedStarts() bool {
 }
 
 // trackPacing registers a supervisor for pace if necessary.
-func (s *State) trackPacing(sv *supervisor) {
+func (tx *txn) trackPacing(sv *supervisor) {
 	if !sv.paced && sv.needsPacing() {
-		sv.paced, s.paced = true, append(s.paced, sv)
+		sv.paced, tx.paced = true, append(tx.paced, sv)
 	}
 }
 
 // pace advances all supervisors that need pacing, in order of creation.
-func (s *State) pace() {
-	s.paced = slices.DeleteFunc(s.paced, func(sv *supervisor) bool {
-		sv.paced = s.supervisors.get(sv.record.Name) == sv && sv.needsPacing()
+func (tx *txn) pace() {
+	tx.paced = slices.DeleteFunc(tx.paced, func(sv *supervisor) bool {
+		sv.paced = tx.supervisors.get(sv.record.Name) == sv && sv.needsPacing()
 		return !sv.paced
 	})
-	slices.SortFunc(s.paced, func(a, b *supervisor) int {
-		return cmp.Compare(s.supervisors.place(a.record.Name), s.supervisors.place(b.record.Name))
+	slices.SortFunc(tx.paced, func(a, b *supervisor) int {
+		return cmp.Compare(tx.supervisors.place(a.record.Name), tx.supervisors.place(b.record.Name))
 	})
-	for _, sv := range s.paced {
-		s.touch(sv)
+	for _, sv := range tx.paced {
+		tx.touch(sv)
 	}
-	s.turn.pacing = !s.held
-	s.advanceAll()
-	s.turn.pacing = false
+	tx.pacing = !tx.held
+	tx.advanceAll()
+	tx.pacing = false
 }
 
-func (s *State) paceSupervisor(sv *supervisor) {
-	if s.trackPacing(sv); !s.turn.pacing || !sv.paced || sv.record.stopping() {
+func (tx *txn) paceSupervisor(sv *supervisor) {
+	if tx.trackPacing(sv); !tx.pacing || !sv.paced || sv.record.stopping() {
 		return
 	}
-	s.releaseTurns(sv)
+	tx.releaseTurns(sv)
 	if sv.record.hasSteps() {
-		s.advanceRollout(sv)
+		tx.advanceRollout(sv)
 	}
 	if sv.hasGatedStarts() {
-		s.gateStarts(sv)
+		tx.gateStarts(sv)
 	}
 }

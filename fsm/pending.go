@@ -12,37 +12,37 @@ import (
 
 // unplaced records that the leader found no eligible node. A first start fails (S12, S31); any
 // other slot stays pending (S19).
-func (s *State) unplaced(u Unplaceable) {
-	sv := s.supervisors.get(u.Key.Supervisor)
-	if sv == nil || s.held {
+func (tx *txn) unplaced(u Unplaceable) {
+	sv := tx.supervisors.get(u.Key.Supervisor)
+	if sv == nil || tx.held {
 		return
 	}
 	c := sv.children.get(u.Key.Child)
-	if c == nil || !c.Wants || c.NotBefore > s.clock || u.Seat != 0 && u.Seat != c.Seat {
+	if c == nil || !c.Wants || c.NotBefore > tx.clock || u.Seat != 0 && u.Seat != c.Seat {
 		return
 	}
 	p := u.Problem
 	p.Supervisor, p.Child = u.Key.Supervisor, u.Key.Child
 	reason := pendingReason(&p)
 	if p.Detail == "" { // the leader need not find words
-		p.Detail = s.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
+		p.Detail = tx.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
 	}
 	if c.Started() && sv.mayStayPending(c) {
-		s.finishPart(sv, c, nil)
+		tx.finishPart(sv, c, nil)
 	} else if c.inStep(StepActive) && sv.record.restarting() {
-		s.failRollout(sv, new(p))
+		tx.failRollout(sv, new(p))
 	}
 	c = sv.children.get(u.Key.Child)
-	if !c.Started() && !s.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
-		s.abandonStart(sv, c, &p)
+	if !c.Started() && !tx.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
+		tx.abandonStart(sv, c, &p)
 		return
 	}
-	p.Detail = truncate(p.Detail, MaxDetail) + s.text("; the child is pending until a node is eligible")
+	p.Detail = truncate(p.Detail, MaxDetail) + tx.text("; the child is pending until a node is eligible")
 	if c.PendingReason != reason {
-		c = s.editChild(sv, c)
+		c = tx.editChild(sv, c)
 		c.PendingReason = reason
 	}
-	s.waitsForNode(sv, c, &p)
+	tx.waitsForNode(sv, c, &p)
 }
 
 // pendingReason is a problem in one line: `no_available_node: n1: down; n2: draining`.
@@ -65,33 +65,33 @@ func pendingReason(p *sup.Problem) string {
 // waitsForNode notifies waiting requests that a child, or a restarting descendant, is pending. An
 // apply ends without the child, except under a group strategy, where it continues once a node is
 // eligible.
-func (s *State) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
-	c = s.answerStartWaiters(sv, c, p)
+func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
+	c = tx.answerStartWaiters(sv, c, p)
 	failed := 0
 	if sv.record.applying() {
 		failed = sv.record.Op.Missed
 	}
-	s.finishPart(sv, c, p)
+	tx.finishPart(sv, c, p)
 	if sv.record.Spec.Strategy.InOrder() {
 		if sv.record.awaitsRollout() {
-			s.failRollout(sv, p)
+			tx.failRollout(sv, p)
 		}
 		if sv.record.applying() {
-			s.finishRollout(sv, p)
+			tx.finishRollout(sv, p)
 			op := *sv.record.Op
 			waiters := op.Waiters
 			op.Waiters = nil
-			s.edit(sv).Op = &op
-			told := explained(p, s.text("; the apply continues once the child has started")+s.absent(failed))
+			tx.edit(sv).Op = &op
+			told := explained(p, tx.text("; the apply continues once the child has started")+tx.absent(failed))
 			for _, key := range waiters {
-				s.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
+				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
 			}
 		}
-		s.touch(sv) // for the changes that wait
+		tx.touch(sv) // for the changes that wait
 	}
-	if s.restarts(sv) {
-		parent, sub := s.parent(sv.record.Name)
-		s.waitsForNode(parent, sub, p)
+	if tx.restarts(sv) {
+		parent, sub := tx.parent(sv.record.Name)
+		tx.waitsForNode(parent, sub, p)
 	}
 }
 
@@ -115,17 +115,17 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 }
 
 // takeOverBlocked lets queued applies take over an operation that is blocked on placement.
-func (s *State) takeOverBlocked(sv *supervisor) {
+func (tx *txn) takeOverBlocked(sv *supervisor) {
 	for {
 		i := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.ApplyManifest != nil })
-		if i < 0 || s.blockingChild(sv) == nil {
+		if i < 0 || tx.blockingChild(sv) == nil {
 			return
 		}
-		rec := s.edit(sv)
+		rec := tx.edit(sv)
 		q := rec.Queue[i]
 		rec.Queue = slices.Delete(slices.Clone(rec.Queue), i, i+1)
-		if res := s.runQueued(sv, q); res.Status != Pending {
-			s.settle(q.Key, res)
+		if res := tx.runQueued(sv, q); res.Status != Pending {
+			tx.settle(q.Key, res)
 		}
 	}
 }
@@ -146,15 +146,15 @@ func (s *State) lacksNode(c *Child) bool {
 
 // retryPlacement clears the pending reason of a child or subtree, so that the leader evaluates it
 // again and answers new waiters.
-func (s *State) retryPlacement(c *Child) {
+func (tx *txn) retryPlacement(c *Child) {
 	switch {
 	case c.PendingReason != "":
-		c = s.editChild(s.supervisors.get(c.Key.Supervisor), c)
+		c = tx.editChild(tx.supervisors.get(c.Key.Supervisor), c)
 		c.PendingReason = ""
-		s.note(c)
+		tx.note(c)
 	case c.IsSupervisor() && c.Phase == Placed:
-		for c := range s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)).children.all() {
-			s.retryPlacement(c)
+		for c := range tx.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)).children.all() {
+			tx.retryPlacement(c)
 		}
 	}
 }

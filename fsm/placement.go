@@ -55,20 +55,20 @@ func Crowded(c *Child, others int) string {
 }
 
 // place applies a placement if its preconditions hold, and ignores it otherwise.
-func (s *State) place(p Placement) {
-	sv := s.supervisors.get(p.Key.Supervisor)
-	if sv == nil || s.held {
+func (tx *txn) place(p Placement) {
+	sv := tx.supervisors.get(p.Key.Supervisor)
+	if sv == nil || tx.held {
 		return
 	}
-	c, m := sv.children.get(p.Key.Child), s.member(p.Node)
+	c, m := sv.children.get(p.Key.Child), tx.member(p.Node)
 	switch {
-	case c == nil || c.Phase != Unplaced || !c.Wants || c.NotBefore > s.clock:
+	case c == nil || c.Phase != Unplaced || !c.Wants || c.NotBefore > tx.clock:
 		return
-	case m == nil || m.node.Session != p.Session || s.Ineligible(c, m.node) != "":
+	case m == nil || m.node.Session != p.Session || tx.Ineligible(c, m.node) != "":
 		return
 	}
-	if sel := s.Selector(c); sel.MovesCursor(p.Node) && sv.record.Cursor != p.Node {
-		s.edit(sv).Cursor = p.Node
+	if sel := tx.Selector(c); sel.MovesCursor(p.Node) && sv.record.Cursor != p.Node {
+		tx.edit(sv).Cursor = p.Node
 	}
-	s.assignNode(sv, c, m)
+	tx.assignNode(sv, c, m)
 }

@@ -160,21 +160,21 @@ func (b *balance) fullest() *nodeLoad {
 }
 
 // rebalance records the planned moves that are still valid. The leader executes them in batches.
-func (s *State) rebalance(c *Rebalance) Result {
+func (tx *txn) rebalance(c *Rebalance) Result {
 	o := &Outcome{Moves: []sup.Move{}}
 	for _, m := range c.Moves[:min(len(c.Moves), MaxMoves)] {
-		sv := s.supervisors.get(m.Supervisor)
+		sv := tx.supervisors.get(m.Supervisor)
 		if sv == nil || sv.record.stopping() {
 			continue
 		}
-		child, to := sv.children.get(m.Child), s.Node(m.To)
+		child, to := sv.children.get(m.Child), tx.Node(m.To)
 		if child == nil || child.Phase != Running || child.Inc != m.Incarnation || child.Toward != "" || child.Node == m.To ||
-			to == nil || s.Ineligible(child, to) != "" {
+			to == nil || tx.Ineligible(child, to) != "" {
 			continue
 		}
-		child = s.editChild(sv, child)
-		s.note(child)
-		s.setMoveTarget(child, m.To)
+		child = tx.editChild(sv, child)
+		tx.note(child)
+		tx.setMoveTarget(child, m.To)
 		o.Moves = append(o.Moves, m)
 	}
 	return Result{Status: OK, Outcome: o}

@@ -43,7 +43,8 @@ func (s *State) Recover(r Recovery) error {
 		}
 	}
 	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
-	s.setShutdown(false)
+	tx := s.begin()
+	tx.setShutdown(false)
 	was := Former{Cluster: s.cluster}
 	members := s.members
 	s.members, s.byName = nil, map[sup.NodeName]*member{}
@@ -56,7 +57,7 @@ func (s *State) Recover(r Recovery) error {
 			was.Lost = append(was.Lost, n.Name)
 			continue
 		}
-		s.insertMember(len(s.members), &member{node: &n, slots: m.slots, running: m.running})
+		tx.insertMember(len(s.members), &member{node: &n, slots: m.slots, running: m.running})
 	}
 	former := slices.Clone(s.former)
 	if r.Other != "" && r.Other != s.cluster {
@@ -90,11 +91,11 @@ func (s *State) WasServer(n sup.NodeName) bool {
 }
 
 // replaced notes that lost servers are servers again.
-func (s *State) replaced() {
-	for i, f := range s.former {
-		if slices.ContainsFunc(f.Lost, s.isServer) {
-			s.former = slices.Clone(s.former)
-			s.former[i].Lost = slices.DeleteFunc(slices.Clone(f.Lost), s.isServer)
+func (tx *txn) replaced() {
+	for i, f := range tx.former {
+		if slices.ContainsFunc(f.Lost, tx.isServer) {
+			tx.former = slices.Clone(tx.former)
+			tx.former[i].Lost = slices.DeleteFunc(slices.Clone(f.Lost), tx.isServer)
 		}
 	}
 }

@@ -93,8 +93,8 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 }
 
 // storeSpec replaces the spec of a child without other effects.
-func (s *State) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
-	c = s.editChild(sv, c)
+func (tx *txn) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
+	c = tx.editChild(sv, c)
 	if c.inStep(StepQueued) {
 		sv.steps = nil
 	}
@@ -104,12 +104,12 @@ func (s *State) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child 
 	return c
 }
 
-func (s *State) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
+func (tx *txn) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
 	if c.Turn == t {
 		return c
 	}
-	c = s.editChild(sv, c)
-	s.note(c) // the leader may have moves waiting for this turn
+	c = tx.editChild(sv, c)
+	tx.note(c) // the leader may have moves waiting for this turn
 	sv.replicas.remove(c)
 	c.Turn = t
 	sv.replicas.add(c)
@@ -117,33 +117,33 @@ func (s *State) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
 }
 
 // endTurn releases the turn of a child and completes its step in a rollout.
-func (s *State) endTurn(sv *supervisor, c *Child) {
-	if c = s.setTurn(sv, c, nil); c.inStep(StepActive) {
-		s.setStepState(sv, c, StepDone)
-		s.countProgress(sv)
+func (tx *txn) endTurn(sv *supervisor, c *Child) {
+	if c = tx.setTurn(sv, c, nil); c.inStep(StepActive) {
+		tx.setStepState(sv, c, StepDone)
+		tx.countProgress(sv)
 	}
 }
 
 // releaseTurns ends the turns whose holders are available or are not going to start.
-func (s *State) releaseTurns(sv *supervisor) {
+func (tx *txn) releaseTurns(sv *supervisor) {
 	var holders []*Child
 	for _, ids := range sv.replicas.turns { // any order: sorted below
 		for id := range ids { // any order: sorted below
-			if c := sv.children.get(id); c.Turn.Suspended || !s.awaitsReport(c) {
+			if c := sv.children.get(id); c.Turn.Suspended || !tx.awaitsReport(c) {
 				holders = append(holders, c)
 			}
 		}
 	}
 	slices.SortFunc(holders, byStartOrder)
 	for _, c := range holders {
-		c = s.revertDisconnected(sv, c)
+		c = tx.revertDisconnected(sv, c)
 		switch t := *c.Turn; {
 		case c.inStep(StepNested):
-		case c.isDown(), s.lacksNode(c), s.available(c, t.Healthy) && !c.Spec.IsJob():
-			s.endTurn(sv, c)
-		case t.Suspended != s.unreachable(c):
+		case c.isDown(), tx.lacksNode(c), tx.available(c, t.Healthy) && !c.Spec.IsJob():
+			tx.endTurn(sv, c)
+		case t.Suspended != tx.unreachable(c):
 			t.Suspended = !t.Suspended
-			s.setTurn(sv, c, &t)
+			tx.setTurn(sv, c, &t)
 		}
 	}
 }

@@ -126,9 +126,9 @@ func (q *requests) expire(now int64, limit int) {
 	}
 }
 
-// begin looks up a request's key. A known key yields its outcome, Pending, or a rejection if the
+// knownResult looks up a request's key. A known key yields its outcome, Pending, or a rejection if the
 // request differs. Otherwise the caller must execute the request.
-func (s *State) begin(r *Request) (Result, bool) {
+func (s *State) knownResult(r *Request) (Result, bool) {
 	if r == nil || r.Key == "" {
 		return Result{}, false
 	}
@@ -157,28 +157,28 @@ func keyReused() *sup.Problem {
 }
 
 // executeOnce executes a client request once (S36). It is marked pending before anything can complete it.
-func (s *State) executeOnce(i int, c *Command) Result {
-	if res, known := s.begin(c.Request); known {
+func (tx *txn) executeOnce(i int, c *Command) Result {
+	if res, known := tx.knownResult(c.Request); known {
 		return res
 	}
 	key := ""
 	if r := c.Request; r != nil && r.Key != "" {
 		key = r.Key
-		s.requests.begin(&request{Key: key, Hash: r.Hash, Own: r.Own, Born: s.clock, Deliver: c.Deliver})
-		s.turn.open[key] = i
+		tx.requests.begin(&request{Key: key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Deliver: c.Deliver})
+		tx.open[key] = i
 	}
-	res := s.request(key, c)
-	if r := c.Request; r != nil && r.By != "" && s.version >= 2 && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
-		s.emit(c.requested())
+	res := tx.request(key, c)
+	if r := c.Request; r != nil && r.By != "" && tx.version >= 2 && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
+		tx.emit(c.requested())
 	}
-	_, open := s.turn.open[key]
+	_, open := tx.open[key]
 	switch {
 	case res.Status == Pending && key != "" && !open:
-		return s.turn.applied.Results[i]
+		return tx.applied.Results[i]
 	case res.Status == Pending:
 		return res
 	}
-	return s.settle(key, res)
+	return tx.settle(key, res)
 }
 
 // requested is the event that tells who asked for a change.
@@ -240,37 +240,37 @@ func (c *Command) requested() sup.Event {
 
 // settle records an immediate result. A busy or stale request had no effect, so its key is
 // released.
-func (s *State) settle(key string, res Result) Result {
+func (tx *txn) settle(key string, res Result) Result {
 	if res.Status == Stale || res.Problem != nil && res.Problem.Code == sup.CodeBusy {
 		if key != "" {
-			s.requests.end(key)
-			delete(s.turn.open, key)
+			tx.requests.end(key)
+			delete(tx.open, key)
 		}
 		return res
 	}
 	if res.Outcome == nil {
 		res.Outcome = &Outcome{Problem: res.Problem}
 	}
-	res.Outcome.Index = s.index
-	s.complete(key, res.Outcome)
+	res.Outcome.Index = tx.index
+	tx.complete(key, res.Outcome)
 	return res
 }
 
 // complete ends a pending request. An empty key is a request without one.
-func (s *State) complete(key string, o *Outcome) {
+func (tx *txn) complete(key string, o *Outcome) {
 	if key == "" {
 		return
 	}
-	r := s.requests.end(key)
+	r := tx.requests.end(key)
 	if r == nil {
 		panic("fsm: requests: a request that is not pending is completed")
 	}
-	o.Index = s.index
-	s.requests.keep(&request{Key: r.Key, Hash: r.Hash, Own: r.Own, Born: s.clock, Outcome: o})
-	s.turn.applied.Completed = append(s.turn.applied.Completed, Completion{Key: key, Outcome: o})
-	if i, ok := s.turn.open[key]; ok {
-		s.turn.applied.Results[i] = resultOf(o)
-		delete(s.turn.open, key)
+	o.Index = tx.index
+	tx.requests.keep(&request{Key: r.Key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Outcome: o})
+	tx.applied.Completed = append(tx.applied.Completed, Completion{Key: key, Outcome: o})
+	if i, ok := tx.open[key]; ok {
+		tx.applied.Results[i] = resultOf(o)
+		delete(tx.open, key)
 	}
 }
 

@@ -49,7 +49,7 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 		return nil, fmt.Errorf("snapshot has format %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w", v, format.Version, ErrUnknownVersion)
 	}
 	s := New()
-	b := builder{s: s}
+	b := builder{tx: s.begin()}
 	for {
 		sum := f.sum.Sum32()
 		kind, body, err := f.frame()
@@ -88,46 +88,46 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 
 // builder makes a state from the frames of a snapshot.
 type builder struct {
-	s        *State
+	tx       *txn
 	sv       *supervisor
 	children []*Child // of sv, not yet added
 	seats    int      // children that have a Seat
 }
 
 func (b *builder) add(kind frameKind, body []byte) error {
-	s := b.s
+	tx := b.tx
 	switch kind {
 	case frameHead:
 		var h snapshotHeader
 		if err := decMode.Unmarshal(body, &h); err != nil {
 			return err
 		}
-		s.index, s.clock, s.wall, s.cluster, s.gen, s.session = h.Index, h.Clock, h.Wall, h.Cluster, h.Gen, h.Session
-		s.ticket, s.term, s.leader, s.settings, s.retiring = h.Ticket, h.Term, h.Leader, h.Settings, h.Retiring
-		s.held, s.heldAt, s.once, s.history.newest, s.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
-		s.version, s.revoked, s.servers, s.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
+		tx.index, tx.clock, tx.wall, tx.cluster, tx.gen, tx.session = h.Index, h.Clock, h.Wall, h.Cluster, h.Gen, h.Session
+		tx.ticket, tx.term, tx.leader, tx.settings, tx.retiring = h.Ticket, h.Term, h.Leader, h.Settings, h.Retiring
+		tx.held, tx.heldAt, tx.once, tx.history.newest, tx.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
+		tx.version, tx.revoked, tx.servers, tx.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
 		for _, o := range h.Orphans {
-			s.orphans.add(o)
+			tx.orphans.add(o)
 		}
 		for _, n := range h.Names {
-			s.names.assign(n.Name, n.Key)
+			tx.names.assign(n.Name, n.Key)
 		}
 	case frameNode:
 		n := new(Node)
 		if err := decMode.Unmarshal(body, n); err != nil {
 			return err
 		}
-		s.insertMember(len(s.members), &member{node: n})
+		tx.insertMember(len(tx.members), &member{node: n})
 	case frameSupervisor:
 		rec := new(Supervisor)
 		if err := decMode.Unmarshal(body, rec); err != nil {
 			return err
 		}
-		if rec.Spec == nil || s.supervisors.get(rec.Name) != nil {
+		if rec.Spec == nil || tx.supervisors.get(rec.Name) != nil {
 			return fmt.Errorf("supervisor %q has no spec or is duplicated", rec.Name)
 		}
 		b.sv = newSupervisor(rec)
-		s.supervisors.add(b.sv)
+		tx.supervisors.add(b.sv)
 	case frameChild:
 		c := new(Child)
 		if err := decMode.Unmarshal(body, c); err != nil {
@@ -146,23 +146,23 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, r); err != nil {
 			return err
 		}
-		if s.requests.get(r.Key) != nil {
+		if tx.requests.get(r.Key) != nil {
 			return fmt.Errorf("request %q is duplicated", r.Key)
 		}
 		if r.Outcome == nil {
-			s.requests.begin(r)
+			tx.requests.begin(r)
 		} else {
-			s.requests.keep(r)
+			tx.requests.keep(r)
 		}
 	case frameStaged:
 		g := new(staged)
 		if err := decMode.Unmarshal(body, g); err != nil {
 			return err
 		}
-		if s.staged.get(g.Key) != nil {
+		if tx.staged.get(g.Key) != nil {
 			return fmt.Errorf("request %q is staged twice", g.Key)
 		}
-		s.staged.add(g)
+		tx.staged.add(g)
 	case frameTree, frameRetained, frameDetached, frameShelved:
 		return b.addToTree(kind, body)
 	case frameEvents:
@@ -170,8 +170,8 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, &c); err != nil {
 			return err
 		}
-		s.history.chunks = append(s.history.chunks, c)
-		s.history.size += int64(len(c.Data))
+		tx.history.chunks = append(tx.history.chunks, c)
+		tx.history.size += int64(len(c.Data))
 	default:
 		return fmt.Errorf("frame of unknown kind %d", kind)
 	}
@@ -197,7 +197,7 @@ func (b *builder) addChildren() error {
 			sv.scheduled++
 		}
 		if c.Toward != "" {
-			b.s.aimed++
+			b.tx.aimed++
 		}
 		if c.IsSupervisor() {
 			sv.subs++
@@ -222,9 +222,9 @@ func (b *builder) addChildren() error {
 // index rebuilds the derived indexes: slots awaiting placement, slots by node and stopped
 // supervisors.
 func (b *builder) index() error {
-	s := b.s
+	tx := b.tx
 	seats := make([]seat, 0, b.seats)
-	for sv := range s.supervisors.all() {
+	for sv := range tx.supervisors.all() {
 		for c := range sv.children.all() {
 			if c.Seat != 0 {
 				seats = append(seats, seat{c.Seat, c})
@@ -237,9 +237,9 @@ func (b *builder) index() error {
 		if i > 0 && seats[i-1].no == c.Seat {
 			return fmt.Errorf("snapshot: two slots have seat %d: %w", c.Seat, ErrCorrupt)
 		}
-		m, sv := s.member(c.Node), s.supervisors.get(c.Key.Supervisor)
+		m, sv := tx.member(c.Node), tx.supervisors.get(c.Key.Supervisor)
 		if c.Wants {
-			s.wanting.add(c)
+			tx.wanting.add(c)
 			sv.wants++
 			continue
 		}
@@ -253,28 +253,28 @@ func (b *builder) index() error {
 			m.running.update(c, 1)
 		}
 	}
-	for _, m := range s.members {
-		s.unfreed += m.lost.len()
+	for _, m := range tx.members {
+		tx.unfreed += m.lost.len()
 	}
-	for sv := range s.supervisors.all() {
-		if s.trackPacing(sv); sv.record.hasUnaddedChildren() {
-			s.growing = append(s.growing, sv)
+	for sv := range tx.supervisors.all() {
+		if tx.trackPacing(sv); sv.record.hasUnaddedChildren() {
+			tx.growing = append(tx.growing, sv)
 		}
 	}
-	for t := range s.trees.all() {
-		s.recount(t)
+	for t := range tx.trees.all() {
+		tx.recount(t)
 	}
 	var stopped []*Supervisor
-	for rec := range s.Supervisors() {
+	for rec := range tx.Supervisors() {
 		if rec.Status == sup.StatusStopped {
 			stopped = append(stopped, rec)
 		} else {
-			s.running++
+			tx.running++
 		}
 	}
 	slices.SortFunc(stopped, func(x, y *Supervisor) int { return cmp.Compare(x.Stopped, y.Stopped) })
 	for _, rec := range stopped {
-		s.stopped = append(s.stopped, rec.Name)
+		tx.stopped = append(tx.stopped, rec.Name)
 	}
 	return nil
 }

@@ -20,13 +20,13 @@ type PurgeSupervisor struct {
 
 // treeStarting prepares the tree for a start from a manifest. Declared children inherit their
 // checkpoints after an intensity stop; all others are shelved until the outcome is known.
-func (s *State) treeStarting(spec sup.Spec) {
-	t := s.ensureTree(spec.Name)
+func (tx *txn) treeStarting(spec sup.Spec) {
+	t := tx.ensureTree(spec.Name)
 	if t == nil {
 		return
 	}
 	t.Pending = &spec
-	s.markEdited(t.Name)
+	tx.markEdited(t.Name)
 	inherited := t.inherited(&spec)
 	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {
 		t.shelved.put(d)
@@ -64,40 +64,40 @@ func (t *tree) inherited(spec *sup.Spec) keySet {
 func (t *tree) inherits() bool { return t.Resuming || t.Stopped != nil && t.Stopped.Exceeded }
 
 // treeStarted discards the retained data after a successful start.
-func (s *State) treeStarted(n sup.Name) {
-	t := s.editTree(n)
+func (tx *txn) treeStarted(n sup.Name) {
+	t := tx.editTree(n)
 	if t == nil {
 		return
 	}
-	s.finishManifest(t, !t.Resuming)
+	tx.finishManifest(t, !t.Resuming)
 	t.Stopped, t.Retains, t.Resuming = nil, false, false
 	t.retained, t.retainedBytes, t.shelved = nil, 0, checkpointSet{}
 }
 
 // treeStopping records the children of a supervisor that is about to stop. An unfinished start does
 // not replace the data retained before it.
-func (s *State) treeStopping(sv *supervisor) {
-	t := s.editTree(sv.record.Name)
+func (tx *txn) treeStopping(sv *supervisor) {
+	t := tx.editTree(sv.record.Name)
 	if t != nil && !sv.record.starting() {
-		s.reconstructRevision(t, sv)
+		tx.reconstructRevision(t, sv)
 	}
-	s.markFinal(sv)
+	tx.markFinal(sv)
 	if t == nil {
 		return
 	}
-	s.markEdited(t.Name)
+	tx.markEdited(t.Name)
 	if t.Pending = nil; t.Retains {
 		return
 	}
 	t.Retains = true
-	s.retainChildren(t, sv)
+	t.retain(tx.childrenToRetain(sv)...)
 }
 
-// retainChildren copies into t the children of sv that a resume would start.
-func (s *State) retainChildren(t *tree, sv *supervisor) {
+// childrenToRetain returns copies of the children of sv that a resume would start.
+func (s *State) childrenToRetain(sv *supervisor) (children []*Child) {
 	for c := range sv.children.all() {
 		if !c.Final && c.Why != WhyTerminate && c.Spec.Restart != sup.Temporary {
-			t.retain(&Child{
+			children = append(children, &Child{
 				Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt,
 				Schedule: s.retainedSchedule(c),
 			})
@@ -106,29 +106,32 @@ func (s *State) retainChildren(t *tree, sv *supervisor) {
 	if op := sv.record.Op; op != nil {
 		for i := range op.Rest {
 			if op.Rest[i].Restart != sup.Temporary {
-				t.retain(&Child{Spec: &op.Rest[i]})
+				children = append(children, &Child{Spec: &op.Rest[i]})
 			}
 		}
 	}
+	return children
 }
 
-func (t *tree) retain(c *Child) {
-	t.retained = append(t.retained, c)
-	t.retainedBytes += childSize(c.Spec)
-	if c.Schedule != nil {
-		t.retainedBytes += recordOverhead * int64(len(c.Schedule.History))
+func (t *tree) retain(children ...*Child) {
+	t.retained = append(t.retained, children...)
+	for _, c := range children {
+		t.retainedBytes += childSize(c.Spec)
+		if c.Schedule != nil {
+			t.retainedBytes += recordOverhead * int64(len(c.Schedule.History))
+		}
 	}
 }
 
 // treeStopped completes the retained data when a stop ends. If the stop undid a failed start, the
 // supervisor returns to the stopped state that it had before.
-func (s *State) treeStopped(rec *Supervisor, failedStart bool) {
-	t := s.editTree(rec.Name)
+func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
+	t := tx.editTree(rec.Name)
 	switch {
 	case t == nil:
 		return
 	case !t.Retains || t.Stopped == nil && failedStart:
-		s.dropTree(rec.Name)
+		tx.dropTree(rec.Name)
 		return
 	case t.Stopped == nil:
 		t.Stopped = rec
@@ -142,9 +145,9 @@ func (s *State) treeStopped(rec *Supervisor, failedStart bool) {
 	t.shelved, t.Resuming = checkpointSet{}, false
 	if failedStart {
 		previous := *t.Stopped
-		previous.Stopped = s.nextTicket()
-		s.supervisors.add(newSupervisor(&previous))
-		s.stopped = append(s.stopped, rec.Name)
+		previous.Stopped = tx.nextTicket()
+		tx.supervisors.add(newSupervisor(&previous))
+		tx.stopped = append(tx.stopped, rec.Name)
 	}
 }
 
@@ -158,57 +161,57 @@ func (t *tree) retainedSpec() sup.Spec {
 	return spec
 }
 
-func (s *State) resumeSupervisor(key string, c *ResumeSupervisor) Result {
-	if p := s.checkStopped("resume", c.Name); p != nil {
+func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
+	if p := tx.checkStopped("resume", c.Name); p != nil {
 		return refused(p)
 	}
-	t := s.editTree(c.Name)
+	t := tx.editTree(c.Name)
 	if t == nil {
 		return refused(notRetained(c.Name))
 	}
 	spec, old := t.retainedSpec(), t.Stopped
-	if s.running+spec.Supervisors() > MaxSupervisors {
-		return refused(s.quota(c.Name, "", "supervisors", MaxSupervisors))
+	if tx.running+spec.Supervisors() > MaxSupervisors {
+		return refused(tx.quota(c.Name, "", "supervisors", MaxSupervisors))
 	}
-	if p := s.mayName(c.Name, spec.Children, ""); p != nil {
+	if p := tx.mayName(c.Name, spec.Children, ""); p != nil {
 		return refused(p)
 	}
 	t.Resuming = true
-	s.markEdited(c.Name)
-	s.forget(s.supervisors.get(c.Name))
+	tx.markEdited(c.Name)
+	tx.forget(tx.supervisors.get(c.Name))
 	// Adding the children brings the counter back to its old value, so no id is reused (S34).
 	next := old.NextOrder - min(old.NextOrder, uint64(len(spec.Children)))
-	s.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
+	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
 	return Result{Status: Pending}
 }
 
 // addInitialChild adds a child of a starting supervisor. remaining counts it and those after it.
-func (s *State) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining int) {
-	t := s.trees.get(sv.record.Name)
+func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining int) {
+	t := tx.trees.get(sv.record.Name)
 	if t == nil || !t.Resuming {
-		s.queueStart(sv, s.newChild(sv, spec))
+		tx.queueStart(sv, tx.newChild(sv, spec))
 		return
 	}
-	old, c := t.retained[len(t.retained)-remaining], s.newChild(sv, spec)
+	old, c := t.retained[len(t.retained)-remaining], tx.newChild(sv, spec)
 	if old.Schedule != nil {
 		c.Schedule = old.Schedule.clone()
-		s.disarm(c.Schedule)
+		tx.disarm(c.Schedule)
 	}
 	if c.Own, c.OnDemand = old.Own, old.OnDemand; old.Halted {
-		s.halt(sv, c)
+		tx.halt(sv, c)
 	} else {
-		s.queueStart(sv, c)
+		tx.queueStart(sv, c)
 	}
 }
 
-func (s *State) purgeSupervisor(c *PurgeSupervisor) Result {
-	if p := s.checkStopped("purge", c.Name); p != nil {
+func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
+	if p := tx.checkStopped("purge", c.Name); p != nil {
 		return refused(p)
 	}
-	s.dropTree(c.Name)
-	for _, n := range slices.Clone(s.stopped) {
+	tx.dropTree(c.Name)
+	for _, n := range slices.Clone(tx.stopped) {
 		if within(n, c.Name) {
-			s.forget(s.supervisors.get(n))
+			tx.forget(tx.supervisors.get(n))
 		}
 	}
 	return done(c.Name, "")

@@ -43,8 +43,8 @@ func (t *tree) manifest() *sup.Spec {
 func (t *tree) oldRevisions() []*revision { return t.Revisions[:max(len(t.Revisions)-1, 0)] }
 
 // addRevision appends a manifest to the history, unless it equals the last one.
-func (s *State) addRevision(t *tree, spec *sup.Spec) {
-	r := &revision{Number: 1, Index: s.index, Wall: s.wall}
+func (tx *txn) addRevision(t *tree, spec *sup.Spec) {
+	r := &revision{Number: 1, Index: tx.index, Wall: tx.wall}
 	changes := []sup.Change{{Action: sup.ChangeCreate}}
 	if last := t.manifest(); last != nil {
 		if r.Number += t.Revisions[len(t.Revisions)-1].Number; last.Strategy == spec.Strategy {
@@ -91,39 +91,39 @@ func subtreeSpecs(spec *sup.Spec) map[sup.ChildID]*sup.Spec {
 }
 
 // reconstructRevision gives a supervisor that was started before state version 3 its first revision.
-func (s *State) reconstructRevision(t *tree, sv *supervisor) {
+func (tx *txn) reconstructRevision(t *tree, sv *supervisor) {
 	if len(t.Revisions) > 0 {
 		return
 	}
 	// Children added one by one are not bounded by the size of a request, but a snapshot frame is.
-	if spec := s.currentSpec(sv); specSize(&spec) <= maxFrame/4 {
-		s.addRevision(t, &spec)
+	if spec := tx.currentSpec(sv); specSize(&spec) <= maxFrame/4 {
+		tx.addRevision(t, &spec)
 	}
 }
 
 // treeApplying notes the manifest of an apply that begins.
-func (s *State) treeApplying(sv *supervisor, spec sup.Spec) {
-	if t := s.editTree(sv.record.Name); t != nil {
-		s.reconstructRevision(t, sv)
+func (tx *txn) treeApplying(sv *supervisor, spec sup.Spec) {
+	if t := tx.editTree(sv.record.Name); t != nil {
+		tx.reconstructRevision(t, sv)
 		t.Pending = &spec
 	}
 }
 
 // treeApplied notes the end of an apply.
-func (s *State) treeApplied(n sup.Name, succeeded bool) {
-	if t := s.editTree(n); t != nil {
-		s.finishManifest(t, succeeded)
+func (tx *txn) treeApplied(n sup.Name, succeeded bool) {
+	if t := tx.editTree(n); t != nil {
+		tx.finishManifest(t, succeeded)
 	}
 }
 
 // finishManifest ends a start or an apply. Only success deletes the checkpoints of omitted children.
-func (s *State) finishManifest(t *tree, succeeded bool) {
+func (tx *txn) finishManifest(t *tree, succeeded bool) {
 	if succeeded && t.Pending != nil { // nil if the operation began before the upgrade to version 3
-		s.addRevision(t, t.Pending)
+		tx.addRevision(t, t.Pending)
 	}
-	if s.orphanUnexpected(t); succeeded && t.detached.orphanBytes > 0 {
+	if tx.orphanUnexpected(t); succeeded && t.detached.orphanBytes > 0 {
 		declared := keySet{}.add(t.Name, t.Pending) // may include a child whose start_child has failed
-		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && (!declared[d.Key] || s.Child(d.Key) != nil) })
+		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && (!declared[d.Key] || tx.Child(d.Key) != nil) })
 	}
 	t.Pending = nil
 }
@@ -218,10 +218,10 @@ func (s *State) ResolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch}, nil
 }
 
-func (s *State) rollback(key string, c *Rollback) Result {
-	apply, p := s.ResolveRollback(c)
+func (tx *txn) rollback(key string, c *Rollback) Result {
+	apply, p := tx.ResolveRollback(c)
 	if p != nil {
 		return refused(p)
 	}
-	return s.applyManifest(key, apply)
+	return tx.applyManifest(key, apply)
 }

@@ -56,12 +56,12 @@ func addedChildren(changes []sup.Change) (ids []sup.ChildID) {
 
 // takeTurns begins replacements up to the parallelism limit, and reports whether all are complete.
 // The cursor is the Order of the last one begun in order.
-func (s *State) takeTurns(sv *supervisor) bool {
+func (tx *txn) takeTurns(sv *supervisor) bool {
 	if sv.record.Op.Cursor == 0 { // children that are not running go first
 		for _, c := range slices.Collect(sv.children.all()) {
 			c = sv.children.get(c.Key.Child) // a turn before may have ended the change
 			if c.stoppedByApply() && c.Phase != Running && c.Why != WhyTerminate {
-				s.turnOf(sv, c)
+				tx.turnOf(sv, c)
 			}
 		}
 	}
@@ -72,8 +72,8 @@ func (s *State) takeTurns(sv *supervisor) bool {
 		}
 		op := *sv.record.Op
 		op.Cursor = c.Order
-		s.edit(sv).Op = &op
-		s.turnOf(sv, c)
+		tx.edit(sv).Op = &op
+		tx.turnOf(sv, c)
 	}
 	return sv.record.Op.Next == nil
 }
@@ -100,27 +100,27 @@ func (sv *supervisor) anyTerminating() bool {
 
 // turnOf begins to replace a child. A running child is left alone if its replacement has no
 // eligible node.
-func (s *State) turnOf(sv *supervisor, c *Child) {
-	next := s.successor(sv, c)
+func (tx *txn) turnOf(sv *supervisor, c *Child) {
+	next := tx.successor(sv, c)
 	if c.Phase == Running && next != nil {
-		if p := s.checkPlaceable(sv, c, next, s.text("with its new spec")); p != nil {
-			s.endApplyEarly(sv, p)
+		if p := tx.checkPlaceable(sv, c, next, tx.text("with its new spec")); p != nil {
+			tx.endApplyEarly(sv, p)
 			return
 		}
 	}
-	s.replaceInTurn(sv, c)
+	tx.replaceInTurn(sv, c)
 }
 
 // replaceInTurn stops a child, or starts its successor if it is already down.
-func (s *State) replaceInTurn(sv *supervisor, c *Child) {
-	s.awaitStartInApply(sv, c)
+func (tx *txn) replaceInTurn(sv *supervisor, c *Child) {
+	tx.awaitStartInApply(sv, c)
 	switch c = sv.children.get(c.Key.Child); {
 	case c.Phase == Unplaced && c.Why == 0:
-		s.startReplacement(sv, c)
+		tx.startReplacement(sv, c)
 	case c.Phase == Unplaced || c.Phase == Stopping: // it owes a stop, or stops
-		s.editChild(sv, c).Why = WhyChange
+		tx.editChild(sv, c).Why = WhyChange
 	default:
-		s.stopSlot(sv, c, WhyChange)
+		tx.stopSlot(sv, c, WhyChange)
 	}
 }
 
@@ -171,49 +171,49 @@ func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, ho
 
 // startReplacement replaces a stopped child. If the apply has ended meanwhile, the child restarts
 // unchanged.
-func (s *State) startReplacement(sv *supervisor, c *Child) {
+func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 	if r := sv.record.Rollout; r != nil && r.Cancelled && c.Part == PartStarts {
-		s.restoreChild(sv, c, c.Swap, sv.record.Op.Problem)
+		tx.restoreChild(sv, c, c.Swap, sv.record.Op.Problem)
 		return
 	}
 	if sv.record.Op.Next == nil {
-		s.finishPart(sv, c, nil)
-		s.queueRestart(sv, sv.children.get(c.Key.Child))
+		tx.finishPart(sv, c, nil)
+		tx.queueRestart(sv, sv.children.get(c.Key.Child))
 		return
 	}
-	next, swap := s.successor(sv, c), c.Swap
+	next, swap := tx.successor(sv, c), c.Swap
 	if next != nil && next.ID == c.Key.Child {
-		s.queueRestart(sv, s.setSpec(sv, c, next))
+		tx.queueRestart(sv, tx.setSpec(sv, c, next))
 		return
 	}
-	s.finishPart(sv, c, nil)
-	c = s.editChild(sv, sv.children.get(c.Key.Child))
+	tx.finishPart(sv, c, nil)
+	c = tx.editChild(sv, sv.children.get(c.Key.Child))
 	c.Part = PartGone
-	s.drop(sv, c, s.removedByApply(c.Key))
+	tx.drop(sv, c, tx.removedByApply(c.Key))
 	if next != nil && sv.children.get(next.ID) == nil {
-		heir := s.addChild(sv, *next)
-		s.awaitStartInApply(sv, heir)
-		s.editChild(sv, heir).Swap = swap
-		s.inheritTurn(sv, heir, c)
+		heir := tx.addChild(sv, *next)
+		tx.awaitStartInApply(sv, heir)
+		tx.editChild(sv, heir).Swap = swap
+		tx.inheritTurn(sv, heir, c)
 	} else {
-		s.countProgress(sv)
+		tx.countProgress(sv)
 	}
 }
 
 // setSpec replaces the spec of an unplaced child.
-func (s *State) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
-	c = s.editChild(sv, c)
-	if sv.record.simple() && s.version >= 2 {
+func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
+	c = tx.editChild(sv, c)
+	if sv.record.simple() && tx.version >= 2 {
 		c.Own = len(sv.ownArgs(c)) + 1
 	}
 	if c.IsSupervisor() {
 		sv.subs--
 	}
-	s.renameTree(sv, c, spec)
-	s.storeSpec(sv, c, spec)
+	tx.renameTree(sv, c, spec)
+	tx.storeSpec(sv, c, spec)
 	c.Crashes, c.Probation = 0, false
-	s.attachCheckpoint(sv, c)
-	if c.LastExit != nil && s.version >= 2 {
+	tx.attachCheckpoint(sv, c)
+	if c.LastExit != nil && tx.version >= 2 {
 		exit := *c.LastExit
 		exit.BeforeChange = true
 		c.LastExit = &exit
@@ -238,58 +238,58 @@ func (sv *supervisor) ownArgs(c *Child) [][]byte {
 }
 
 // revertChild ends an apply whose child failed to start, and restores the child's previous spec.
-func (s *State) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
+func (tx *txn) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	old := c.Swap
-	s.finishPart(sv, c, nil)
-	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
-	rests, what := old.Idle && len(c.Waiters) == 0, s.text("the child was reverted to its previous spec") // waiters mean that a restart was requested
+	tx.finishPart(sv, c, nil)
+	c = tx.cancelStart(sv, sv.children.get(c.Key.Child))
+	rests, what := old.Idle && len(c.Waiters) == 0, tx.text("the child was reverted to its previous spec") // waiters mean that a restart was requested
 	switch {
 	case rests:
-		what = s.text("the child was reverted and remains stopped")
-	case c.IsSupervisor() && s.version >= 3: // p names the descendant that failed
+		what = tx.text("the child was reverted and remains stopped")
+	case c.IsSupervisor() && tx.version >= 3: // p names the descendant that failed
 		what = fmt.Sprintf("sub-supervisor %q was reverted to its previous spec", c.Key.Supervisor.Sub(c.Key.Child))
 	}
-	s.endApplyEarly(sv, explained(p, "; "+what))
-	s.restoreChild(sv, c, old, p)
+	tx.endApplyEarly(sv, explained(p, "; "+what))
+	tx.restoreChild(sv, c, old, p)
 }
 
 // restoreChild puts old back in the place of the unplaced child c, or removes c if old is nil. The
 // turn lasts until the restored child is available.
-func (s *State) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem) {
-	s.finishPart(sv, c, nil)
-	c = s.cancelStart(sv, sv.children.get(c.Key.Child))
+func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem) {
+	tx.finishPart(sv, c, nil)
+	c = tx.cancelStart(sv, sv.children.get(c.Key.Child))
 	if c.Schedule != nil { // its removal was cancelled
-		s.makeIdle(sv, c)
+		tx.makeIdle(sv, c)
 		return
 	}
 	if old != nil && (old.Old.ID == c.Key.Child || sv.record.simple()) {
-		if c = s.setSpec(sv, c, old.Old); old.Idle && len(c.Waiters) == 0 {
+		if c = tx.setSpec(sv, c, old.Old); old.Idle && len(c.Waiters) == 0 {
 			c.Halted, c.LastExit = old.Halted, old.Exit
 		} else {
-			s.queueRestart(sv, c)
+			tx.queueRestart(sv, c)
 		}
 		return
 	}
-	s.drop(sv, c, p)
+	tx.drop(sv, c, p)
 	if old != nil {
-		restored := s.addChild(sv, *old.Old)
-		restored.Ran = s.version >= 3 // a failed first start would remove it for good
-		s.inheritTurn(sv, restored, c)
+		restored := tx.addChild(sv, *old.Old)
+		restored.Ran = tx.version >= 3 // a failed first start would remove it for good
+		tx.inheritTurn(sv, restored, c)
 	}
 }
 
 // leaveOut prevents a replaced child from being restored.
-func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
+func (tx *txn) leaveOut(sv *supervisor, id sup.ChildID) {
 	if !sv.inRollingUpdate() {
 		return
 	}
 	for c := range sv.children.all() {
 		if c.Step != nil && c.Step.Previous != nil && c.Step.Previous.Old.ID == id {
-			s.setStepState(sv, c, c.Step.State).Previous = nil
+			tx.setStepState(sv, c, c.Step.State).Previous = nil
 			c = sv.children.get(c.Key.Child)
 		}
 		if c.Part == PartStarts && c.Swap != nil && c.Swap.Old.ID == id {
-			s.editChild(sv, c).Swap = nil
+			tx.editChild(sv, c).Swap = nil
 			return
 		}
 	}
@@ -298,27 +298,27 @@ func (s *State) leaveOut(sv *supervisor, id sup.ChildID) {
 // endApplyEarly aborts an apply at its first failure and leaves untouched children unchanged. In a
 // group, changed children that have not started yet revert to their old specs, and new ones are
 // dropped.
-func (s *State) endApplyEarly(sv *supervisor, p *sup.Problem) {
+func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 	op := *sv.record.Op
 	op.Next, op.Cursor, op.Early = nil, 0, true
 	if op.Missed++; op.Problem == nil {
 		op.Problem = p
 	}
-	s.edit(sv).Op = &op
-	s.haltRollout(sv, p)
+	tx.edit(sv).Op = &op
+	tx.haltRollout(sv, p)
 	for _, c := range slices.Collect(sv.children.all()) {
 		switch old := c.Swap; {
 		case c.stoppedByApply():
-			c = s.editChild(sv, c)
+			c = tx.editChild(sv, c)
 			c.Part, c.Swap = 0, nil
 		case c.Part == PartStarts && c.Due && old != nil:
-			s.finishPart(sv, c, nil)
-			if c = s.setSpec(sv, sv.children.get(c.Key.Child), old.Old); old.Idle && len(c.Waiters) == 0 {
-				s.cancelStart(sv, c).Halted = old.Halted
+			tx.finishPart(sv, c, nil)
+			if c = tx.setSpec(sv, sv.children.get(c.Key.Child), old.Old); old.Idle && len(c.Waiters) == 0 {
+				tx.cancelStart(sv, c).Halted = old.Halted
 			}
 		case c.Part == PartStarts && c.Due: // a new one
-			s.finishPart(sv, c, nil)
-			s.drop(sv, sv.children.get(c.Key.Child), p)
+			tx.finishPart(sv, c, nil)
+			tx.drop(sv, sv.children.get(c.Key.Child), p)
 		}
 	}
 }

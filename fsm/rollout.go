@@ -84,36 +84,36 @@ func (c *Child) inStep(state StepState) bool { return c.Step != nil && c.Step.St
 // awaitsApply reports whether an apply has yet to replace or remove c.
 func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.inRollingUpdate() }
 
-func (s *State) editRollout(sv *supervisor) *Rollout {
-	rec := s.edit(sv)
+func (tx *txn) editRollout(sv *supervisor) *Rollout {
+	rec := tx.edit(sv)
 	rec.Rollout = new(*rec.Rollout)
 	return rec.Rollout
 }
 
 // setStepState returns the child's new step, which the caller may still modify.
-func (s *State) setStepState(sv *supervisor, c *Child, state StepState) *Step {
-	c = s.editChild(sv, c)
+func (tx *txn) setStepState(sv *supervisor, c *Child, state StepState) *Step {
+	c = tx.editChild(sv, c)
 	c.Step = new(*c.Step)
 	c.Step.State = state
 	return c.Step
 }
 
-func (s *State) beginRollout(sv *supervisor, r Rollout) {
-	r.ID, r.Status, r.StartedAt = s.index, sup.RolloutRunning, s.wall
-	s.edit(sv).Rollout, sv.steps = &r, nil
+func (tx *txn) beginRollout(sv *supervisor, r Rollout) {
+	r.ID, r.Status, r.StartedAt = tx.index, sup.RolloutRunning, tx.wall
+	tx.edit(sv).Rollout, sv.steps = &r, nil
 }
 
 // countProgress counts one finished child, at every level of the rollout.
-func (s *State) countProgress(sv *supervisor) {
-	for ; sv != nil && sv.record.rolling(); sv, _ = s.rolloutParent(sv) {
-		r := s.editRollout(sv)
+func (tx *txn) countProgress(sv *supervisor) {
+	for ; sv != nil && sv.record.rolling(); sv, _ = tx.rolloutParent(sv) {
+		r := tx.editRollout(sv)
 		r.Done = min(r.Done+1, r.Total)
 	}
 }
 
 // beginApplyRollout records the rollout of the apply that has just become sv's operation. It
 // takes over the children in parts that are replaced in turns, and removes them from parts.
-func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec) {
+func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec) {
 	op := sv.record.Op
 	var heirs []sup.ChildID
 	for _, id := range addedChildren(op.Changes) {
@@ -121,14 +121,14 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 			heirs = append(heirs, id)
 		}
 	}
-	op.Changes = s.withSubtreeChanges(sv, op.Next, op.Changes, subtrees)
+	op.Changes = tx.withSubtreeChanges(sv, op.Next, op.Changes, subtrees)
 	r := Rollout{Kind: sup.RolloutApply, Stepping: op.Singly || len(subtrees) > 0}
 	for _, ch := range op.Changes {
 		if ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart || ch.Action == sup.ChangeStop {
 			r.Total++
 		}
 	}
-	if s.beginRollout(sv, r); !r.Stepping {
+	if tx.beginRollout(sv, r); !r.Stepping {
 		return
 	}
 	replaced, policies := map[sup.ChildID]bool{}, map[sup.ChildID]*sup.Update{}
@@ -140,13 +140,13 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 		if parts[id] == 0 || parts[id] == PartGone && c.Phase == Unplaced {
 			continue
 		}
-		c = s.editChild(sv, c)
+		c = tx.editChild(sv, c)
 		c.Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update, Subtree: subtrees[id]}
 		if parts[id] == PartGone && len(heirs) > 0 {
 			c.Step.Heir, heirs = heirs[0], heirs[1:]
 			sv.record.Rollout.Total-- // one replacement, listed as a stop and a start
 		}
-		if next := s.stepTarget(sv, c); next != nil {
+		if next := tx.stepTarget(sv, c); next != nil {
 			c.Step.Update, replaced[next.ReplicaOf] = next.Update, op.Singly
 		}
 		if policy, ok := policies[c.Spec.ManifestID()]; ok { // the first successor sets the pace of a set
@@ -157,26 +157,26 @@ func (s *State) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, su
 	}
 	for c := range sv.children.all() { // replicas that an earlier rollout left on the target version
 		if set := c.Spec.ReplicaOf; set != "" && replaced[set] && c.Step == nil && sv.named(c.Key.Child) != nil {
-			s.editChild(sv, c).Step = &Step{State: StepDone}
+			tx.editChild(sv, c).Step = &Step{State: StepDone}
 		}
 	}
 }
 
 // finishSteps runs when every step has succeeded. Only then does an apply remove scheduled and
 // passive children: they are in service even while down, so a failed apply must leave them alone.
-func (s *State) finishSteps(sv *supervisor) {
-	if s.editRollout(sv).Stepping = false; !sv.inRollingUpdate() || sv.record.simple() {
+func (tx *txn) finishSteps(sv *supervisor) {
+	if tx.editRollout(sv).Stepping = false; !sv.inRollingUpdate() || sv.record.simple() {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.all()) {
 		if c.Part == 0 && sv.named(c.Key.Child) == nil {
-			s.assignPart(sv, c, PartGone)
+			tx.assignPart(sv, c, PartGone)
 		}
 	}
 }
 
 // adoptMembership records which existing children belong to the replica sets of a manifest.
-func (s *State) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
+func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 	for i := range specs {
 		next := &specs[i]
 		c := sv.children.get(next.ID)
@@ -187,50 +187,50 @@ func (s *State) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 		spec.ReplicaOf = next.ReplicaOf
 		if c.IsSupervisor() && !slices.Contains(spec.RestartFields(*next), "supervisor") {
 			if spec.Supervisor = next.Supervisor; c.Phase != Unplaced {
-				s.adoptMembership(s.subtree(c), next.Supervisor.Children)
+				tx.adoptMembership(tx.subtree(c), next.Supervisor.Children)
 			}
 		}
-		s.storeSpec(sv, c, &spec)
+		tx.storeSpec(sv, c, &spec)
 	}
 }
 
 // adoptPolicies gives children the update and after of a manifest, which need no restart.
-func (s *State) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
-	s.editRollout(sv).Adopted = true
+func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
+	tx.editRollout(sv).Adopted = true
 	for i := range specs {
 		next := &specs[i]
 		if c := sv.children.get(next.ID); c != nil && (c.Spec.Update != nil || next.Update != nil || len(c.Spec.After)+len(next.After) > 0) {
 			spec := *c.Spec
 			spec.Update, spec.After = next.Update, next.After
-			s.storeSpec(sv, c, &spec)
+			tx.storeSpec(sv, c, &spec)
 		}
 	}
 }
 
 // leaveRollout takes a child that is being terminated out of the queue. An apply still waits until
 // it is gone.
-func (s *State) leaveRollout(sv *supervisor, c *Child) *Child {
+func (tx *txn) leaveRollout(sv *supervisor, c *Child) *Child {
 	if !sv.awaitsApply(c) {
 		return c
 	}
-	c = s.editChild(sv, c)
-	c.Step, c.Part, c.Swap = nil, PartReplaced, s.swap(c)
+	c = tx.editChild(sv, c)
+	c.Step, c.Part, c.Swap = nil, PartReplaced, tx.swap(c)
 	return c
 }
 
 // finishRollout records the outcome of a rollout; p is nil on success.
-func (s *State) finishRollout(sv *supervisor, p *sup.Problem) {
+func (tx *txn) finishRollout(sv *supervisor, p *sup.Problem) {
 	if !sv.record.rolling() {
 		return
 	}
-	r := s.editRollout(sv)
-	r.Stepping, r.Key, r.EndedAt = false, "", s.wall
+	r := tx.editRollout(sv)
+	r.Stepping, r.Key, r.EndedAt = false, "", tx.wall
 	sv.steps = nil
 	switch {
 	case p == nil:
 		r.Status, r.Done = sup.RolloutSucceeded, max(r.Total-r.Skipped, 0)
 		if r.Kind == sup.RolloutApply {
-			s.clearNestedFailures(sv)
+			tx.clearNestedFailures(sv)
 		}
 	case r.Cancelled:
 		r.Status = sup.RolloutCancelled
@@ -242,14 +242,14 @@ func (s *State) finishRollout(sv *supervisor, p *sup.Problem) {
 	}
 	for c := range sv.children.all() {
 		if c.inStep(StepNested) { // sv was interrupted and cannot wait
-			s.failRollout(s.subtree(c), p)
-			s.finishRollout(s.subtree(c), p)
+			tx.failRollout(tx.subtree(c), p)
+			tx.finishRollout(tx.subtree(c), p)
 		}
 		if c.Step != nil {
-			s.editChild(sv, sv.children.get(c.Key.Child)).Step = nil
+			tx.editChild(sv, sv.children.get(c.Key.Child)).Step = nil
 		}
 	}
-	s.finishSubtree(sv, p)
+	tx.finishSubtree(sv, p)
 }
 
 // maxCurrent bounds RolloutInfo.Current.

@@ -19,7 +19,7 @@ type CancelRollout struct {
 // failRolloutOnExit handles an unexpected exit: it ends the child's turn, and fails the
 // rollout if the child was on the target version (S54). p is set if the child failed to start. It
 // reports whether the child was reverted, which replaces its exit action.
-func (s *State) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p *sup.Problem) bool {
+func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p *sup.Problem) bool {
 	if action == exitAbortStart || c.Step == nil && c.Turn == nil {
 		return false
 	}
@@ -30,17 +30,17 @@ func (s *State) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p
 		}
 		if c.Step.Previous != nil {
 			if c.inStep(StepDone) {
-				r := s.editRollout(sv)
+				r := tx.editRollout(sv)
 				r.Done = max(r.Done-1, 0)
 			}
-			s.awaitStartInApply(sv, c)
+			tx.awaitStartInApply(sv, c)
 			c.Swap = c.Step.Previous
-			s.revertChild(sv, c, p)
+			tx.revertChild(sv, c, p)
 			return true
 		}
-		s.failRollout(sv, p)
+		tx.failRollout(sv, p)
 	}
-	s.endTurn(sv, c)
+	tx.endTurn(sv, c)
 	return false
 }
 
@@ -75,31 +75,31 @@ func (sv *supervisor) mayStayPending(c *Child) bool {
 }
 
 // failRollout halts a running rollout. Turns that have begun run to their end.
-func (s *State) failRollout(sv *supervisor, p *sup.Problem) {
+func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 	if !sv.record.rolling() || sv.record.Rollout.Halted {
 		return
 	}
 	if sv.record.restarting() {
 		op := *sv.record.Op
 		op.Problem = p
-		s.edit(sv).Op = &op
-		s.haltRollout(sv, p)
+		tx.edit(sv).Op = &op
+		tx.haltRollout(sv, p)
 		return
 	}
 	for c := range sv.children.all() { // a group may be down, waiting for the rest to stop
 		if c.Part == PartReplaced && c.isDown() && c.Swap != nil && (!c.Swap.Idle || len(c.Waiters) > 0) {
-			s.queueRestart(sv, c)
+			tx.queueRestart(sv, c)
 		}
 	}
-	s.endApplyEarly(sv, p)
+	tx.endApplyEarly(sv, p)
 }
 
 // haltRollout discards the remaining steps, here and at the other levels of the tree.
-func (s *State) haltRollout(sv *supervisor, p *sup.Problem) {
+func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	if !sv.record.rolling() || sv.record.Rollout.Halted {
 		return
 	}
-	r := s.editRollout(sv)
+	r := tx.editRollout(sv)
 	r.Halted, r.Stepping = true, false
 	for _, c := range slices.Collect(sv.children.all()) {
 		step := c.Step
@@ -107,47 +107,47 @@ func (s *State) haltRollout(sv *supervisor, p *sup.Problem) {
 			continue
 		}
 		if step.State == StepNested {
-			s.failRollout(s.subtree(c), p)
+			tx.failRollout(tx.subtree(c), p)
 			continue
 		}
-		c = s.editChild(sv, c)
+		c = tx.editChild(sv, c)
 		c.Step = nil
 		switch {
 		case step.Previous != nil && (c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""):
-			s.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
+			tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
 		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && c.Spec.ReplicaOf != "":
 			c.Probation = true
 		case step.State == StepActive && c.Disconnected(): // it still has its old spec, so do not await its node
-			s.finishPart(sv, c, nil)
+			tx.finishPart(sv, c, nil)
 			c.Why = WhyRestart
 		}
 	}
-	if parent, _ := s.rolloutParent(sv); parent != nil {
-		s.failRollout(parent, p)
+	if parent, _ := tx.rolloutParent(sv); parent != nil {
+		tx.failRollout(parent, p)
 	}
 }
 
-func (s *State) cancelRollout(c *CancelRollout) Result {
-	sv := s.supervisors.get(c.Supervisor)
+func (tx *txn) cancelRollout(c *CancelRollout) Result {
+	sv := tx.supervisors.get(c.Supervisor)
 	if sv == nil {
-		return refused(s.supervisorNotFound(c.Supervisor))
+		return refused(tx.supervisorNotFound(c.Supervisor))
 	}
 	p := rolloutCancelled(c.Supervisor, "")
 	queued := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.RollingRestart != nil && q.Key == c.Request })
 	switch rec := sv.record; {
 	case c.Request != "" && queued >= 0:
-		s.edit(sv).Queue = slices.Concat(rec.Queue[:queued], rec.Queue[queued+1:])
-		s.complete(c.Request, &Outcome{Supervisor: rec.Name, Problem: p})
+		tx.edit(sv).Queue = slices.Concat(rec.Queue[:queued], rec.Queue[queued+1:])
+		tx.complete(c.Request, &Outcome{Supervisor: rec.Name, Problem: p})
 	case !rec.rolling() || c.Request != "" && c.Request != rec.Rollout.Key:
 		detail := fmt.Sprintf("supervisor %q has no rollout in progress", rec.Name)
 		if rec.starting() {
 			detail += "; it is starting, and `supnode sup stop` aborts that"
 		}
 		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: detail})
-	case s.held:
+	case tx.held:
 		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
 	default:
-		s.cancelTree(sv, p)
+		tx.cancelTree(sv, p)
 	}
 	return done(c.Supervisor, "")
 }
@@ -157,35 +157,35 @@ func rolloutCancelled(n sup.Name, why string) *sup.Problem {
 }
 
 // cancelTree cancels the rollout that sv takes part in, at every level.
-func (s *State) cancelTree(sv *supervisor, p *sup.Problem) {
-	for parent := sv; parent != nil; parent, _ = s.rolloutParent(sv) {
+func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
+	for parent := sv; parent != nil; parent, _ = tx.rolloutParent(sv) {
 		sv = parent
 	}
 	levels := []*supervisor{sv}
 	for i := 0; i < len(levels); i++ {
 		sv := levels[i]
-		s.editRollout(sv).Cancelled = true
+		tx.editRollout(sv).Cancelled = true
 		for c := range sv.children.all() {
 			switch {
 			case c.inStep(StepNested):
-				levels = append(levels, s.subtree(c))
+				levels = append(levels, tx.subtree(c))
 			case c.inStep(StepActive) && c.Phase == Running && c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob() &&
-				s.awaitedSibling(sv, c) == nil: // ready, but not yet available
-				c = s.editChild(sv, c)
-				s.awaitStartInApply(sv, c)
+				tx.awaitedSibling(sv, c) == nil: // ready, but not yet available
+				c = tx.editChild(sv, c)
+				tx.awaitStartInApply(sv, c)
 				c.Swap = c.Step.Previous
 			}
 		}
 	}
-	s.failRollout(sv, p)
+	tx.failRollout(sv, p)
 	for _, sv := range levels {
 		for _, c := range slices.Collect(sv.children.all()) {
 			switch {
 			case c.Part != PartStarts, c.Why == WhyTerminate, c.Why == WhyHalt:
 			case c.Phase == Unplaced:
-				s.restoreChild(sv, c, c.Swap, p)
+				tx.restoreChild(sv, c, c.Swap, p)
 			case c.Phase == Stopping || !c.Spec.IsJob():
-				s.stopSlot(sv, c, WhyChange)
+				tx.stopSlot(sv, c, WhyChange)
 			}
 		}
 	}
@@ -193,7 +193,7 @@ func (s *State) cancelTree(sv *supervisor, p *sup.Problem) {
 
 // revertDisconnected lets a cancelled rollout end without the node of a disconnected child: the
 // pending stop becomes a restart with the previous spec. It returns the child's current record.
-func (s *State) revertDisconnected(sv *supervisor, c *Child) *Child {
+func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
 	if !c.Disconnected() || c.Part != PartStarts || c.Why != WhyChange || c.Swap == nil || c.Swap.Idle ||
 		!sv.record.rolling() || !sv.record.Rollout.Cancelled {
 		return c
@@ -203,8 +203,8 @@ func (s *State) revertDisconnected(sv *supervisor, c *Child) *Child {
 	if old.ID != c.Key.Child || !old.SurvivesDisconnect() || (old.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil) {
 		return c
 	}
-	c = s.setSpec(sv, c, old)
-	s.finishPart(sv, c, nil)
+	c = tx.setSpec(sv, c, old)
+	tx.finishPart(sv, c, nil)
 	c.Why = WhyRestart
 	return c
 }

@@ -96,14 +96,14 @@ func byStartOrder(a, b *Child) int { return cmp.Compare(a.Order, b.Order) }
 
 // advanceIndexed is the fast path of advanceRollout. It returns false, having changed no record, if
 // a dependency may hold back a turn.
-func (s *State) advanceIndexed(sv *supervisor) bool {
-	r, x := &rolloutScan{dependencies: s.dependenciesOf(sv)}, sv.indexSteps()
+func (tx *txn) advanceIndexed(sv *supervisor) bool {
+	r, x := &rolloutScan{tx: tx, dependencies: tx.dependenciesOf(sv)}, sv.indexSteps()
 	failing, moving := r.scanWatched(x)
 	if !r.gatesOpen(x) {
 		return false
 	}
 	if x.trimQueue(sv); len(x.queue)+r.active+r.suspended == 0 {
-		s.finishSteps(sv)
+		tx.finishSteps(sv)
 		return true
 	}
 	r.offerTurns(failing...)
@@ -115,7 +115,7 @@ nextRun:
 			case c == nil || !c.inStep(StepQueued):
 			case r.atOverallLimit(c), r.active > 0 && !moving && c.Spec.ReplicaOf != "" && sv.freeTurns(c) <= 0:
 				continue nextRun // mayBegin would refuse its running and disconnected children
-			case s.unreachable(c):
+			case tx.unreachable(c):
 				disconnected = append(disconnected, c)
 			case c.Phase == Running:
 				r.offerTurns(c)

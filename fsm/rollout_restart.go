@@ -17,7 +17,7 @@ type RollingRestart struct {
 
 func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
 
-func (s *State) beginRestart(sv *supervisor, key string, ask *RollingRestart) Result {
+func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Result {
 	if ask.Set != "" && sv.replicas.members[ask.Set] == nil {
 		return refused(&sup.Problem{
 			Code: sup.CodeChildNotFound, Supervisor: ask.Supervisor, Child: ask.Set,
@@ -26,13 +26,13 @@ func (s *State) beginRestart(sv *supervisor, key string, ask *RollingRestart) Re
 	}
 	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Healthy: ask.Healthy, Stepping: true, Key: key}
 	for c := range sv.children.all() {
-		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && s.restartable(c) {
-			s.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
-			r.Total += s.countRestartable(c)
+		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && tx.restartable(c) {
+			tx.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
+			r.Total += tx.countRestartable(c)
 		}
 	}
-	s.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: keys(key)}
-	s.beginRollout(sv, r)
+	tx.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: keys(key)}
+	tx.beginRollout(sv, r)
 	return Result{Status: Pending}
 }
 
@@ -53,37 +53,37 @@ func (s *State) countRestartable(c *Child) (n int) {
 	return n
 }
 
-func (s *State) skipRestart(sv *supervisor, c *Child) {
-	s.editChild(sv, c).Step = nil
-	for ; sv != nil; sv, _ = s.rolloutParent(sv) {
-		s.editRollout(sv).Skipped++
+func (tx *txn) skipRestart(sv *supervisor, c *Child) {
+	tx.editChild(sv, c).Step = nil
+	for ; sv != nil; sv, _ = tx.rolloutParent(sv) {
+		tx.editRollout(sv).Skipped++
 	}
 }
 
 // restartInTurn restarts the editable child c without delay.
-func (s *State) restartInTurn(sv *supervisor, c *Child) {
+func (tx *txn) restartInTurn(sv *supervisor, c *Child) {
 	if c.Crashes, c.NotBefore = 0, 0; c.Phase != Unplaced {
-		s.stopSlot(sv, c, WhyRestart)
+		tx.stopSlot(sv, c, WhyRestart)
 	}
 }
 
 // finishRestart ends a rolling restart whose steps are over.
-func (s *State) finishRestart(sv *supervisor) {
+func (tx *txn) finishRestart(sv *supervisor) {
 	op, r := *sv.record.Op, sv.record.Rollout
 	o := Outcome{Supervisor: sv.record.Name}
 	if p := op.Problem; p != nil {
 		o.Child, o.Problem = p.Child, explained(p, fmt.Sprintf("; the restart stopped after %d of %d children, and the others were left as they are", r.Done, r.Total))
 	}
-	s.finishRollout(sv, op.Problem)
+	tx.finishRollout(sv, op.Problem)
 	o.Rollout = sv.record.Rollout
 	for _, key := range op.Waiters {
-		s.complete(key, &o)
+		tx.complete(key, &o)
 	}
 	if sv.record.Spec.Strategy.InOrder() { // a group restart may be in progress
 		op.Kind, op.Waiters, op.Problem = OpGroup, nil, nil
-		s.edit(sv).Op = &op
+		tx.edit(sv).Op = &op
 		return
 	}
-	s.edit(sv).Op = nil
-	s.runQueue(sv)
+	tx.edit(sv).Op = nil
+	tx.runQueue(sv)
 }

@@ -107,7 +107,7 @@ func nestedID(sub, id sup.ChildID) sup.ChildID {
 
 // clearNestedFailures forgets the failed and cancelled rollouts below sv after a successful apply,
 // which does not enter subtrees that already match the manifest.
-func (s *State) clearNestedFailures(sv *supervisor) {
+func (tx *txn) clearNestedFailures(sv *supervisor) {
 	if sv.subs == 0 {
 		return
 	}
@@ -115,11 +115,11 @@ func (s *State) clearNestedFailures(sv *supervisor) {
 		if !c.IsSupervisor() || c.Phase != Running {
 			continue
 		}
-		sub := s.subtree(c)
+		sub := tx.subtree(c)
 		if r := sub.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded && sub.record.Op == nil {
-			s.edit(sub).Rollout = nil
+			tx.edit(sub).Rollout = nil
 		}
-		s.clearNestedFailures(sub)
+		tx.clearNestedFailures(sub)
 	}
 }
 
@@ -141,47 +141,47 @@ func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.C
 }
 
 // beginSubtree continues the rollout inside c, unless c is busy with another operation.
-func (s *State) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
-	sub := s.subtree(c)
+func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
+	sub := tx.subtree(c)
 	if sub.record.Op != nil || sub.inTransition() {
 		return false
 	}
-	c = s.setTurn(sv, c, t)
-	s.setStepState(sv, c, StepNested)
-	s.editRollout(sv).Subtrees++
+	c = tx.setTurn(sv, c, t)
+	tx.setStepState(sv, c, StepNested)
+	tx.editRollout(sv).Subtrees++
 	if sv.record.restarting() {
-		s.beginRestart(sub, "", &RollingRestart{Healthy: sv.record.Rollout.Healthy})
+		tx.beginRestart(sub, "", &RollingRestart{Healthy: sv.record.Rollout.Healthy})
 		return true
 	}
-	s.edit(sub).Partial = true
+	tx.edit(sub).Partial = true
 	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
-	if res := s.beginApply(sub, "", &ApplyManifest{Spec: *m}); res.Status != Pending {
-		s.finishSubtree(sub, res.Problem)
+	if res := tx.beginApply(sub, "", &ApplyManifest{Spec: *m}); res.Status != Pending {
+		tx.finishSubtree(sub, res.Problem)
 	}
 	return true
 }
 
 // finishSubtree reports the end of a nested rollout to the parent, and updates the spec from which
 // the parent would restart the subtree.
-func (s *State) finishSubtree(sub *supervisor, p *sup.Problem) {
-	sv, c := s.rolloutParent(sub)
+func (tx *txn) finishSubtree(sub *supervisor, p *sup.Problem) {
+	sv, c := tx.rolloutParent(sub)
 	if sv == nil {
 		return
 	}
 	switch target := c.Step.Subtree; {
 	case target == nil:
 	case p == nil:
-		s.edit(sub).Partial = false
-		c = s.storeSpec(sv, c, target)
+		tx.edit(sub).Partial = false
+		c = tx.storeSpec(sv, c, target)
 	default:
 		spec := *c.Spec
 		spec.Supervisor = sub.partialManifest(spec.Supervisor, target.Supervisor)
-		c = s.storeSpec(sv, c, &spec)
+		c = tx.storeSpec(sv, c, &spec)
 	}
-	s.setTurn(sv, c, nil).Step = nil
-	s.editRollout(sv).Subtrees--
+	tx.setTurn(sv, c, nil).Step = nil
+	tx.editRollout(sv).Subtrees--
 	if p != nil {
-		s.failRollout(sv, p)
+		tx.failRollout(sv, p)
 	}
 }
 

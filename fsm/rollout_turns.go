@@ -9,6 +9,7 @@ import (
 // rolloutScan is one pass over the steps of a rollout.
 type rolloutScan struct {
 	dependencies
+	tx         *txn
 	gated      bool // some child has dependencies
 	queued     []*Child
 	active     int                    // turns of the rollout, except suspended ones
@@ -18,24 +19,24 @@ type rolloutScan struct {
 }
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
-func (s *State) advanceRollout(sv *supervisor) {
-	if !sv.record.Spec.Strategy.InOrder() && !s.fullScans && s.advanceIndexed(sv) {
+func (tx *txn) advanceRollout(sv *supervisor) {
+	if !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && tx.advanceIndexed(sv) {
 		return
 	}
-	r := s.scanRollout(sv)
+	r := tx.scanRollout(sv)
 	if len(r.queued)+len(r.added)+r.active+r.suspended == 0 {
-		s.finishSteps(sv)
+		tx.finishSteps(sv)
 		return
 	}
 	ready, added, p := r.passGates()
 	if p != nil {
-		s.failRollout(sv, p)
+		tx.failRollout(sv, p)
 		return
 	}
 	for _, spec := range added {
-		c := s.addChild(sv, *spec)
-		s.awaitStartInApply(sv, c)
-		s.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
+		c := tx.addChild(sv, *spec)
+		tx.awaitStartInApply(sv, c)
+		tx.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
 	}
 	for _, class := range ready {
 		r.offerTurns(class...)
@@ -45,7 +46,7 @@ func (s *State) advanceRollout(sv *supervisor) {
 // offerTurns begins the turn of each queued child that the limits allow.
 func (r *rolloutScan) offerTurns(queued ...*Child) {
 	for _, c := range queued {
-		if r.sv.record.hasSteps() && r.mayBegin(c) && r.s.beginTurn(r.sv, c) {
+		if r.sv.record.hasSteps() && r.mayBegin(c) && r.tx.beginTurn(r.sv, c) {
 			r.active++
 		}
 	}
@@ -59,8 +60,8 @@ func (sv *supervisor) targetSpecs() []sup.ChildSpec {
 	return sv.record.Op.Next.Children
 }
 
-func (s *State) scanRollout(sv *supervisor) *rolloutScan {
-	r := &rolloutScan{dependencies: s.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
+func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
+	r := &rolloutScan{tx: tx, dependencies: tx.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
 	needed, heirs := map[sup.ChildID]bool{}, map[sup.ChildID]bool{}
 	next := sv.targetSpecs()
 	for i := range next {
@@ -77,7 +78,7 @@ func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 			continue
 		case c.inStep(StepQueued):
 			if r.queued = append(r.queued, c); gated {
-				spec, heirs[c.Step.Heir] = s.stepTarget(sv, c), true
+				spec, heirs[c.Step.Heir] = tx.stepTarget(sv, c), true
 			}
 		case c.Turn.Suspended:
 			r.suspended++
@@ -85,7 +86,7 @@ func (s *State) scanRollout(sv *supervisor) *rolloutScan {
 			r.active++
 		}
 		if gated && c.Why == WhyChange && c.Part == PartStarts {
-			spec, heirs[c.Step.Heir] = s.stepTarget(sv, c), true
+			spec, heirs[c.Step.Heir] = tx.stepTarget(sv, c), true
 		}
 		if gated && spec != nil && r.unfinished[spec.ManifestID()] == 0 {
 			r.unfinished[spec.ManifestID()] = c.Order
@@ -201,44 +202,44 @@ func (s *State) stepTarget(sv *supervisor, c *Child) *sup.ChildSpec {
 }
 
 // beginTurn begins to replace a queued child and reports whether it now holds a turn.
-func (s *State) beginTurn(sv *supervisor, c *Child) bool {
-	restart, next := sv.record.restarting(), s.stepTarget(sv, c)
-	if restart && !s.restartable(c) {
-		s.skipRestart(sv, c)
+func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
+	restart, next := sv.record.restarting(), tx.stepTarget(sv, c)
+	if restart && !tx.restartable(c) {
+		tx.skipRestart(sv, c)
 		return false
 	}
 	t := &Turn{Set: c.Spec.ReplicaOf, Healthy: max(c.Step.Update.Healthy(), sv.record.Rollout.Healthy), Node: c.Node}
 	switch {
-	case (restart || c.Step.Subtree != nil) && s.canRollInside(c):
-		return s.beginSubtree(sv, c, t)
+	case (restart || c.Step.Subtree != nil) && tx.canRollInside(c):
+		return tx.beginSubtree(sv, c, t)
 	case !restart && !sv.inRollingUpdate():
-		s.failRollout(sv, subtreeInterrupted(c.Key))
+		tx.failRollout(sv, subtreeInterrupted(c.Key))
 		return false
-	case next != nil && s.available(c, 0):
-		if p := s.checkPlaceable(sv, c, next, "with its new spec"); p != nil {
-			switch t.InPlace = s.fitsInPlace(c, next); {
+	case next != nil && tx.available(c, 0):
+		if p := tx.checkPlaceable(sv, c, next, "with its new spec"); p != nil {
+			switch t.InPlace = tx.fitsInPlace(c, next); {
 			case t.InPlace:
-			case c.Spec.ReplicaOf != "" && !c.IsSupervisor() && s.Node(c.Node).Leaving(): // it is about to be pending
+			case c.Spec.ReplicaOf != "" && !c.IsSupervisor() && tx.Node(c.Node).Leaving(): // it is about to be pending
 				return false
 			case restart:
-				s.skipRestart(sv, c)
+				tx.skipRestart(sv, c)
 				return false
 			default:
-				s.failRollout(sv, p)
+				tx.failRollout(sv, p)
 				return false
 			}
 		}
 	}
-	c = s.setTurn(sv, c, t)
-	s.setMoveTarget(c, "")
-	step := s.setStepState(sv, c, StepActive)
+	c = tx.setTurn(sv, c, t)
+	tx.setMoveTarget(c, "")
+	step := tx.setStepState(sv, c, StepActive)
 	if restart {
-		s.restartInTurn(sv, c)
+		tx.restartInTurn(sv, c)
 		return true
 	}
-	c.Swap = s.swap(c)
+	c.Swap = tx.swap(c)
 	c.Swap.Heir, step.Previous = step.Heir, c.Swap
-	s.replaceInTurn(sv, s.cancelStart(sv, c))
+	tx.replaceInTurn(sv, tx.cancelStart(sv, c))
 	return true
 }
 
@@ -254,6 +255,6 @@ func (s *State) fitsInPlace(c *Child, next *sup.ChildSpec) bool {
 }
 
 // inheritTurn passes the turn and step of a removed child to the child that takes its place.
-func (s *State) inheritTurn(sv *supervisor, heir, from *Child) {
-	s.setTurn(sv, heir, from.Turn).Step = from.Step
+func (tx *txn) inheritTurn(sv *supervisor, heir, from *Child) {
+	tx.setTurn(sv, heir, from.Turn).Step = from.Step
 }

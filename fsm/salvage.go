@@ -71,7 +71,7 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 		if rec.applying() {
 			losses = append(losses, fmt.Sprintf("%s: an apply was in progress; apply the manifest again", rec.Name))
 		}
-		if p := next.adopt(t, rec.Status != sup.StatusStopped && !rec.stopping()); p != nil {
+		if p := next.begin().adopt(t, rec.Status != sup.StatusStopped && !rec.stopping()); p != nil {
 			losses = append(losses, fmt.Sprintf("%s: left stopped: %s", rec.Name, p.Detail))
 		}
 	}
@@ -106,7 +106,7 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
 		checkpoints = slices.AppendSeq(checkpoints, old.shelved.all())
 	} else {
-		s.retainChildren(t, sv)
+		t.retain(s.childrenToRetain(sv)...)
 	}
 	t.Stopped = &Supervisor{
 		Name: rec.Name, Spec: rec.Spec, Created: sv.record.Created, Home: rec.Home, Once: rec.Once, NextOrder: rec.NextOrder,
@@ -129,16 +129,16 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 }
 
 // adopt adds a stopped supervisor with its retained data and optionally resumes it.
-func (s *State) adopt(t *tree, resume bool) *sup.Problem {
-	t.Stopped.Stopped = s.nextTicket()
-	s.supervisors.add(newSupervisor(t.Stopped))
-	s.stopped = append(s.stopped, t.Name)
-	s.trees.add(t)
-	s.markEdited(t.Name)
-	s.recount(t)
+func (tx *txn) adopt(t *tree, resume bool) *sup.Problem {
+	t.Stopped.Stopped = tx.nextTicket()
+	tx.supervisors.add(newSupervisor(t.Stopped))
+	tx.stopped = append(tx.stopped, t.Name)
+	tx.trees.add(t)
+	tx.markEdited(t.Name)
+	tx.recount(t)
 	if !resume {
 		return nil
 	}
-	e := Entry{Wall: s.wall, Commands: []Command{{ResumeSupervisor: &ResumeSupervisor{Name: t.Name}}}}
-	return s.Apply(s.index+1, e).Results[0].Problem
+	e := Entry{Wall: tx.wall, Commands: []Command{{ResumeSupervisor: &ResumeSupervisor{Name: t.Name}}}}
+	return tx.Apply(tx.index+1, e).Results[0].Problem
 }

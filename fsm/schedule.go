@@ -85,9 +85,9 @@ func (s *State) mayBeginRuns(c *Child) bool {
 }
 
 // editSchedule returns an editable copy of c whose schedule state and active run are editable too.
-func (s *State) editSchedule(c *Child) *Child {
-	c = s.editChild(s.supervisors.get(c.Key.Supervisor), c)
-	s.note(c)
+func (tx *txn) editSchedule(c *Child) *Child {
+	c = tx.editChild(tx.supervisors.get(c.Key.Supervisor), c)
+	tx.note(c)
 	c.Schedule = c.Schedule.clone()
 	return c
 }
@@ -100,32 +100,32 @@ func (st ScheduleState) clone() *ScheduleState {
 }
 
 // noteSchedules tells the leader to look at a supervisor's schedules again.
-func (s *State) noteSchedules(sv *supervisor) {
+func (tx *txn) noteSchedules(sv *supervisor) {
 	if sv.scheduled == 0 {
 		return
 	}
 	for c := range sv.children.all() {
 		if c.Schedule != nil {
-			s.note(s.editChild(sv, c))
+			tx.note(tx.editChild(sv, c))
 		}
 	}
 }
 
-func (s *State) disarm(st *ScheduleState) { st.Armed, st.Revision = false, s.index }
+func (tx *txn) disarm(st *ScheduleState) { st.Armed, st.Revision = false, tx.index }
 
 // makeIdle replaces the start of a scheduled child, which counts as started without running.
-func (s *State) makeIdle(sv *supervisor, c *Child) *Child {
-	c = s.cancelRun(c)
+func (tx *txn) makeIdle(sv *supervisor, c *Child) *Child {
+	c = tx.cancelRun(c)
 	if !c.Started() {
 		c.Ran = true
-		s.countInitDone(sv)
+		tx.countInitDone(sv)
 	}
 	return c
 }
 
-func (s *State) advanceSchedule(a *AdvanceSchedule) Result {
-	c := s.Child(a.Key)
-	if c == nil || c.Schedule == nil || !s.MayAdvance(c) {
+func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
+	c := tx.Child(a.Key)
+	if c == nil || c.Schedule == nil || !tx.MayAdvance(c) {
 		return stale()
 	}
 	switch st := c.Schedule; {
@@ -133,24 +133,24 @@ func (s *State) advanceSchedule(a *AdvanceSchedule) Result {
 		a.Due != 0 && (!st.Armed || a.Due <= st.Cursor.At || a.Due > a.Cursor.At):
 		return stale()
 	}
-	c = s.editSchedule(c)
+	c = tx.editSchedule(c)
 	st := c.Schedule
-	st.Cursor, st.Revision, st.Armed = a.Cursor, s.index, true
+	st.Cursor, st.Revision, st.Armed = a.Cursor, tx.index, true
 	for _, at := range []int64{a.Due, a.Missed} {
 		if at != 0 && (st.DueSince == 0 || at < st.DueSince) {
 			st.DueSince = at
 		}
 	}
-	s.skipRun(c, a.Missed, sup.RunMissed)
+	tx.skipRun(c, a.Missed, sup.RunMissed)
 	switch {
 	case a.Due == 0:
 	case c.isDown():
-		s.beginRun(c, a.Due, false)
+		tx.beginRun(c, a.Due, false)
 	case c.LatestSpec().Schedule.Overlap == sup.OverlapWait:
-		s.dropQueued(c)
+		tx.dropQueued(c)
 		st.Queued = a.Due
 	default:
-		s.skipRun(c, a.Due, sup.RunSkipped)
+		tx.skipRun(c, a.Due, sup.RunSkipped)
 	}
 	return Result{Status: OK}
 }
@@ -171,40 +171,40 @@ func conflict(k sup.Key, format string, args ...any) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: fmt.Sprintf(format, args...)}
 }
 
-func (s *State) controlSchedule(req *ControlSchedule) Result {
+func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 	k := req.Key
-	c, p := s.ScheduledChild(k)
+	c, p := tx.ScheduledChild(k)
 	if p != nil {
 		return refused(p)
 	}
-	if rec := s.Supervisor(k.Supervisor); rec.stopping() {
-		return refused(s.supervisorStopped(rec))
+	if rec := tx.Supervisor(k.Supervisor); rec.stopping() {
+		return refused(tx.supervisorStopped(rec))
 	}
 	res := done(k.Supervisor, k.Child)
-	switch c = s.editSchedule(c); req.Action {
+	switch c = tx.editSchedule(c); req.Action {
 	case sup.ScheduleRun:
-		if !s.mayBeginRuns(c) {
+		if !tx.mayBeginRuns(c) {
 			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), 0))
 		}
 		if !c.isDown() {
 			return refused(conflict(k, "a run of %s is already active; wait for it, or cancel it with `supnode children stop %[1]s`", k))
 		}
-		s.beginRun(c, s.wallMilli(), true)
+		tx.beginRun(c, tx.wallMilli(), true)
 		res.Outcome.Run = c.Schedule.Run.ID
 	case sup.SchedulePause:
-		s.pause(c)
+		tx.pause(c)
 	case sup.ScheduleResume:
 		if c.Why == WhyHalt {
 			return refused(busy(fmt.Sprintf("child %s is still stopping; try again", k), 0))
 		}
 		if c.Schedule.Paused {
 			c.Schedule.Paused, c.Halted = false, false
-			s.disarm(c.Schedule)
+			tx.disarm(c.Schedule)
 		}
 	case sup.ScheduleReset:
 		c.Schedule.Cursor, c.Schedule.DueSince = Cursor{}, 0
-		s.dropQueued(c)
-		s.disarm(c.Schedule)
+		tx.dropQueued(c)
+		tx.disarm(c.Schedule)
 	default:
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "action", Message: "use run, pause, resume or reset"}}))
 	}
@@ -212,23 +212,23 @@ func (s *State) controlSchedule(req *ControlSchedule) Result {
 }
 
 // pause pauses the schedule of c, which must come from editSchedule.
-func (s *State) pause(c *Child) {
-	s.dropQueued(c)
-	c.Schedule.Paused, c.Schedule.DueSince, c.Schedule.Revision = true, 0, s.index
+func (tx *txn) pause(c *Child) {
+	tx.dropQueued(c)
+	c.Schedule.Paused, c.Schedule.DueSince, c.Schedule.Revision = true, 0, tx.index
 }
 
 // updateSchedule gives a scheduled child the spec of a manifest, for future runs only. A run that has
 // not found a node yet counts as a future run, since the new spec may be what it needs.
-func (s *State) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+func (tx *txn) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if len(c.LatestSpec().Differing(*spec)) == 0 {
 		return
 	}
 	from, to := c.LatestSpec().Schedule, spec.Schedule
-	c = s.editSchedule(c)
+	c = tx.editSchedule(c)
 	st := c.Schedule
-	if st.Revision = s.index; from.String() != to.String() {
-		s.dropQueued(c)
-		s.disarm(st)
+	if st.Revision = tx.index; from.String() != to.String() {
+		tx.dropQueued(c)
+		tx.disarm(st)
 	}
 	if from.TimeZone != to.TimeZone {
 		st.Cursor.Local = 0
@@ -238,7 +238,7 @@ func (s *State) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 		return
 	}
 	st.NextSpec = nil
-	s.retryPlacement(s.storeSpec(sv, c, spec))
+	tx.retryPlacement(tx.storeSpec(sv, c, spec))
 }
 
 // checkScheduleChanges refuses a manifest that adds a schedule to an existing child or removes one.
@@ -257,14 +257,14 @@ func (sv *supervisor) checkScheduleChanges(spec *sup.Spec) *sup.Problem {
 
 // restartSchedules runs after a restore. The state may be old, so its runs may have finished and
 // later times may have run (T5).
-func (s *State) restartSchedules() {
-	for c := range s.Scheduled() {
-		c = s.editSchedule(c)
-		s.cancelStart(s.supervisors.get(c.Key.Supervisor), c)
-		s.finishRun(c, sup.RunLost)
-		s.skipRun(c, c.Schedule.Queued, sup.RunLost)
+func (tx *txn) restartSchedules() {
+	for c := range tx.Scheduled() {
+		c = tx.editSchedule(c)
+		tx.cancelStart(tx.supervisors.get(c.Key.Supervisor), c)
+		tx.finishRun(c, sup.RunLost)
+		tx.skipRun(c, c.Schedule.Queued, sup.RunLost)
 		c.Schedule.Queued = 0
-		s.disarm(c.Schedule)
+		tx.disarm(c.Schedule)
 	}
 }
 

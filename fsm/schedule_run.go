@@ -42,58 +42,58 @@ func (s *State) wallMilli() int64 { return s.wall / int64(time.Millisecond) }
 
 // beginRun is the only way for an idle child to start. Like finishRun, skipRun and dropQueued, it
 // requires a child returned by editSchedule.
-func (s *State) beginRun(c *Child, scheduledAt int64, manual bool) {
+func (tx *txn) beginRun(c *Child, scheduledAt int64, manual bool) {
 	run := &RunRecord{
-		ID: sup.Incarnation{Gen: s.gen, Index: s.index}.Token(), Status: sup.RunActive,
-		ScheduledAt: scheduledAt, Manual: manual, StartedAt: s.wallMilli(),
+		ID: sup.Incarnation{Gen: tx.gen, Index: tx.index}.Token(), Status: sup.RunActive,
+		ScheduledAt: scheduledAt, Manual: manual, StartedAt: tx.wallMilli(),
 	}
 	if timeout := c.Spec.Schedule.Timeout; timeout > 0 {
-		run.Deadline = s.clock + int64(timeout)
+		run.Deadline = tx.clock + int64(timeout)
 	}
 	c.Schedule.Run = run
-	s.emitRun(sup.EventRunStarted, c, run)
-	s.requestPlacement(s.supervisors.get(c.Key.Supervisor), c)
+	tx.emitRun(sup.EventRunStarted, c, run)
+	tx.requestPlacement(tx.supervisors.get(c.Key.Supervisor), c)
 }
 
 // countAttempt charges a placement to the run. Waiting for the node's report would be too late: a
 // lost node may have run the command without reporting it.
-func (s *State) countAttempt(c *Child) {
-	run := s.editSchedule(c).Schedule.Run
+func (tx *txn) countAttempt(c *Child) {
+	run := tx.editSchedule(c).Schedule.Run
 	run.Attempts, run.Node = run.Attempts+1, c.Node
 }
 
 // retryElsewhere refunds the attempt of a node that could not start the command (S18).
-func (s *State) retryElsewhere(sv *supervisor, c *Child) *Child {
-	c = s.editSchedule(c)
+func (tx *txn) retryElsewhere(sv *supervisor, c *Child) *Child {
+	c = tx.editSchedule(c)
 	c.Schedule.Run.Attempts--
-	return s.requestPlacement(sv, c)
+	return tx.requestPlacement(sv, c)
 }
 
 // endAttempt is the exit action of a scheduled child: it retries or finishes the run.
-func (s *State) endAttempt(sv *supervisor, c *Child) {
-	c = s.editSchedule(c)
+func (tx *txn) endAttempt(sv *supervisor, c *Child) {
+	c = tx.editSchedule(c)
 	run := c.Schedule.Run
 	switch {
 	case run == nil: // a restore has ended it
 		return
 	case run.Expired:
-		s.finishRun(c, c.runOutcome(sup.RunTimedOut))
+		tx.finishRun(c, c.runOutcome(sup.RunTimedOut))
 	case c.LastExit.Reason != sup.ExitNormal && run.Attempts <= c.Spec.Schedule.Retries:
-		s.requestPlacement(sv, c)
-		wait := cmp.Or(c.Spec.Backoff, &retryBackoff).Wait(uint64(run.Attempts), s.jitterSeed(c))
-		c.NotBefore, c.Avoid = s.clock+int64(wait), []sup.NodeName{run.Node}
+		tx.requestPlacement(sv, c)
+		wait := cmp.Or(c.Spec.Backoff, &retryBackoff).Wait(uint64(run.Attempts), tx.jitterSeed(c))
+		c.NotBefore, c.Avoid = tx.clock+int64(wait), []sup.NodeName{run.Node}
 		return
 	case c.LastExit.Reason == sup.ExitError:
 		run.Exit = sup.BareExit(c.LastExit.Detail)
-		s.finishRun(c, sup.RunFailed)
+		tx.finishRun(c, sup.RunFailed)
 	default:
-		s.finishRun(c, c.runOutcome(sup.RunLost))
+		tx.finishRun(c, c.runOutcome(sup.RunLost))
 	}
-	if at := c.Schedule.Queued; at != 0 && s.MayAdvance(c) {
+	if at := c.Schedule.Queued; at != 0 && tx.MayAdvance(c) {
 		c.Schedule.Queued = 0
-		s.beginRun(c, at, false)
+		tx.beginRun(c, at, false)
 	}
-	s.dropQueued(c)
+	tx.dropQueued(c)
 }
 
 // runOutcome returns succeeded if the last attempt of the unplaced child c exited normally, which can
@@ -105,21 +105,21 @@ func (c *Child) runOutcome(otherwise sup.RunStatus) sup.RunStatus {
 	return otherwise
 }
 
-func (s *State) expireRun(req *ExpireRun) Result {
-	c := s.Child(req.Key)
-	if at := c.RunDeadline(); at == 0 || at > s.clock {
+func (tx *txn) expireRun(req *ExpireRun) Result {
+	c := tx.Child(req.Key)
+	if at := c.RunDeadline(); at == 0 || at > tx.clock {
 		return stale()
 	}
-	c = s.editSchedule(c)
+	c = tx.editSchedule(c)
 	c.Schedule.Run.Deadline, c.Schedule.Run.Expired = 0, true
-	switch sv := s.supervisors.get(req.Key.Supervisor); {
+	switch sv := tx.supervisors.get(req.Key.Supervisor); {
 	case c.Phase == Unplaced:
-		s.endAttempt(sv, s.cancelStart(sv, c))
+		tx.endAttempt(sv, tx.cancelStart(sv, c))
 	case c.Phase == Stopping:
 	case sv.record.stopping():
-		s.stopSlot(sv, c, WhyShutdown)
+		tx.stopSlot(sv, c, WhyShutdown)
 	default:
-		s.stopSlot(sv, c, WhyRestart) // leads to endAttempt
+		tx.stopSlot(sv, c, WhyRestart) // leads to endAttempt
 	}
 	return Result{Status: OK}
 }
@@ -133,24 +133,24 @@ func (c *Child) RunDeadline() int64 {
 }
 
 // cancelRun ends the active and queued runs of an unplaced child, and returns it editable.
-func (s *State) cancelRun(c *Child) *Child {
-	c = s.editSchedule(c)
-	s.dropQueued(c)
-	s.finishRun(c, c.runOutcome(sup.RunCancelled))
+func (tx *txn) cancelRun(c *Child) *Child {
+	c = tx.editSchedule(c)
+	tx.dropQueued(c)
+	tx.finishRun(c, c.runOutcome(sup.RunCancelled))
 	return c
 }
 
 // finishRun moves the active run, if any, to the history.
-func (s *State) finishRun(c *Child, status sup.RunStatus) {
+func (tx *txn) finishRun(c *Child, status sup.RunStatus) {
 	st := c.Schedule
 	if st.Run == nil {
 		return
 	}
-	s.emitRun(sup.EventRunFinished, c, st.endRun(status, s.wallMilli()))
+	tx.emitRun(sup.EventRunFinished, c, st.endRun(status, tx.wallMilli()))
 	if status == sup.RunSucceeded {
-		st.LastSuccess, st.DueSince = s.wallMilli(), st.Queued
+		st.LastSuccess, st.DueSince = tx.wallMilli(), st.Queued
 	}
-	s.storeSpec(s.supervisors.get(c.Key.Supervisor), c, c.LatestSpec())
+	tx.storeSpec(tx.supervisors.get(c.Key.Supervisor), c, c.LatestSpec())
 	st.NextSpec, c.Suspect = nil, nil // short runs would never clear a suspicion (S46)
 }
 
@@ -166,12 +166,12 @@ func (st *ScheduleState) record(run *RunRecord) {
 }
 
 // skipRun records that the time at, unless it is 0, does not run.
-func (s *State) skipRun(c *Child, at int64, status sup.RunStatus) {
+func (tx *txn) skipRun(c *Child, at int64, status sup.RunStatus) {
 	if at == 0 {
 		return
 	}
-	st, run := c.Schedule, &RunRecord{Status: status, ScheduledAt: at, EndedAt: s.wallMilli()}
-	s.emitRun(sup.EventRunSkipped, c, run)
+	st, run := c.Schedule, &RunRecord{Status: status, ScheduledAt: at, EndedAt: tx.wallMilli()}
+	tx.emitRun(sup.EventRunSkipped, c, run)
 	if status == sup.RunSkipped {
 		run.Skipped = 1
 		if last := len(st.History) - 1; last >= 0 && st.History[last].Status == status {
@@ -182,12 +182,12 @@ func (s *State) skipRun(c *Child, at int64, status sup.RunStatus) {
 	st.record(run)
 }
 
-func (s *State) dropQueued(c *Child) {
-	s.skipRun(c, c.Schedule.Queued, sup.RunSkipped)
+func (tx *txn) dropQueued(c *Child) {
+	tx.skipRun(c, c.Schedule.Queued, sup.RunSkipped)
 	c.Schedule.Queued = 0
 }
 
-func (s *State) emitRun(typ sup.EventType, c *Child, run *RunRecord) {
+func (tx *txn) emitRun(typ sup.EventType, c *Child, run *RunRecord) {
 	e := sup.Event{
 		Type: typ, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: run.Node,
 		Run: run.ID, ScheduledAt: milliTime(run.ScheduledAt), Attempt: uint64(run.Attempts), Exit: run.Exit,
@@ -197,7 +197,7 @@ func (s *State) emitRun(typ sup.EventType, c *Child, run *RunRecord) {
 	} else if run.Manual {
 		e.Reason = "manual"
 	}
-	s.emit(e)
+	tx.emit(e)
 }
 
 func milliTime(ms int64) *time.Time {

@@ -13,22 +13,22 @@ type Server struct {
 }
 
 // setServers records the Raft membership.
-func (s *State) setServers(c *Servers) Result {
-	if s.version < 2 || len(c.List) == 0 || slices.Equal(s.servers, c.List) {
+func (tx *txn) setServers(c *Servers) Result {
+	if tx.version < 2 || len(c.List) == 0 || slices.Equal(tx.servers, c.List) {
 		return stale()
 	}
-	before := s.servers
-	s.servers = slices.Clone(c.List)
-	s.replaced()
-	for _, m := range s.members {
-		if voter := s.isServer(m.node.Name); voter != m.node.Voter {
+	before := tx.servers
+	tx.servers = slices.Clone(c.List)
+	tx.replaced()
+	for _, m := range tx.members {
+		if voter := tx.isServer(m.node.Name); voter != m.node.Voter {
 			n := *m.node
 			n.Voter, n.Heir = voter, ""
 			if disk := newest(before, n.Name); !voter && disk != n.ID {
 				n.Heir = disk
 			}
 			m.node = &n
-			s.noteNode(n.Name)
+			tx.noteNode(n.Name)
 		}
 	}
 	return Result{Status: OK}

@@ -10,16 +10,16 @@ import (
 // then stops the children in place. A node takes part again when its process is restarted.
 type ShutdownCluster struct{}
 
-func (s *State) shutdownCluster() Result {
-	for _, m := range s.members {
-		s.leave(&Leave{Node: m.node.Name, Session: m.node.Session, Paced: true})
+func (tx *txn) shutdownCluster() Result {
+	for _, m := range tx.members {
+		tx.leave(&Leave{Node: m.node.Name, Session: m.node.Session, Paced: true})
 	}
-	s.setShutdown(true)
+	tx.setShutdown(true)
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 
-func (s *State) setShutdown(on bool) {
-	for _, m := range s.members {
+func (tx *txn) setShutdown(on bool) {
+	for _, m := range tx.members {
 		if m.node.Shutdown != on {
 			m.node = new(*m.node)
 			m.node.Shutdown = on

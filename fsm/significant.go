@@ -4,11 +4,11 @@ import sup "github.com/supnode/supnode/supervisor"
 
 // significantEnds stops the supervisor if a child's exit triggers auto_shutdown (S38). Stopping
 // with a group does not.
-func (s *State) significantEnds(sv *supervisor, c *Child) {
+func (tx *txn) significantEnds(sv *supervisor, c *Child) {
 	if !c.Spec.Significant || sv.awaitsApply(c) || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
 		return
 	}
-	s.stop(sv, sup.ReasonShutdown, nil)
+	tx.stop(sv, sup.ReasonShutdown, nil)
 }
 
 // significant reports whether any significant child is unfinished, which includes pending and

@@ -43,9 +43,9 @@ func (r *runningSlots) update(c *Child, by int) {
 }
 
 // countRunning records that c enters (1) or leaves (-1) the Running phase.
-func (s *State) countRunning(sv *supervisor, c *Child, by int) {
+func (tx *txn) countRunning(sv *supervisor, c *Child, by int) {
 	if sv.active += by; c.Node != "" {
-		s.member(c.Node).running.update(c, by)
+		tx.member(c.Node).running.update(c, by)
 	}
 }
 

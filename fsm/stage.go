@@ -62,22 +62,22 @@ func (s *State) Refusal(c *Command) (Result, bool) {
 	return refused(p), p != nil
 }
 
-func (s *State) stage(r *Request, c *Stage) Result {
+func (tx *txn) stage(r *Request, c *Stage) Result {
 	if r == nil || r.Key == "" {
 		return stale()
 	}
-	if res, known := s.begin(r); known {
+	if res, known := tx.knownResult(r); known {
 		return res
 	}
-	g := s.staged.get(r.Key)
+	g := tx.staged.get(r.Key)
 	switch {
-	case c.After != s.Staged(r.Key):
+	case c.After != tx.Staged(r.Key):
 		return stale()
-	case g == nil && s.staged.len() >= MaxStaged:
+	case g == nil && tx.staged.len() >= MaxStaged:
 		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
 	case g == nil:
 		g = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
-		s.staged.add(g)
+		tx.staged.add(g)
 	case !bytes.Equal(g.Hash, r.Hash):
 		return refused(keyReused())
 	}
@@ -85,22 +85,22 @@ func (s *State) stage(r *Request, c *Stage) Result {
 	if len(c.Levels) > 0 && len(more.Levels) == 0 {
 		more.Levels = make([]byte, len(more.Children))
 	}
-	more.Children, more.Heard = append(more.Children, c.Children...), s.clock
+	more.Children, more.Heard = append(more.Children, c.Children...), tx.clock
 	if more.Levels = append(more.Levels, c.Levels...); len(more.Levels) > 0 && len(more.Levels) < len(more.Children) {
 		more.Levels = append(more.Levels, make([]byte, len(more.Children)-len(more.Levels))...)
 	}
-	s.staged.set(&more)
+	tx.staged.set(&more)
 	return Result{Status: OK}
 }
 
 // expireStaged discards abandoned uploads of large manifests.
-func (s *State) expireStaged() {
-	if s.staged.len() == 0 {
+func (tx *txn) expireStaged() {
+	if tx.staged.len() == 0 {
 		return
 	}
-	for _, g := range slices.Collect(s.staged.all()) {
-		if s.clock-g.Heard > stagedLife {
-			s.staged.drop(g.Key)
+	for _, g := range slices.Collect(tx.staged.all()) {
+		if tx.clock-g.Heard > stagedLife {
+			tx.staged.drop(g.Key)
 		}
 	}
 }

@@ -8,19 +8,19 @@ import (
 
 // startSupervisor creates a supervisor and makes its children start, all at once or in order (S10). The request is done when
 // the last init has returned (S12).
-func (s *State) startSupervisor(key string, c *StartSupervisor) Result {
+func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
 	name := c.Spec.Name
-	if s.createdOnce(c) {
+	if tx.createdOnce(c) {
 		return stale()
 	}
-	if p := s.mayStart(&c.Spec); p != nil {
+	if p := tx.mayStart(&c.Spec); p != nil {
 		return refused(p)
 	}
-	if sv := s.supervisors.get(name); sv != nil {
-		s.forget(sv)
+	if sv := tx.supervisors.get(name); sv != nil {
+		tx.forget(sv)
 	}
-	s.treeStarting(c.Spec)
-	s.beginStart(c.Spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
+	tx.treeStarting(c.Spec)
+	tx.beginStart(c.Spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
 	return Result{Status: Pending}
 }
 
@@ -31,22 +31,22 @@ func (s *State) createdOnce(c *StartSupervisor) bool {
 }
 
 // beginStart begins a supervisor's start.
-func (s *State) beginStart(spec sup.Spec, rec *Supervisor) {
+func (tx *txn) beginStart(spec sup.Spec, rec *Supervisor) {
 	children := spec.Children
 	spec.Children = nil
-	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, s.index, sup.StatusStarting, s.wall, s.turn.rev
+	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, tx.index, sup.StatusStarting, tx.wall, tx.rev
 	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
 	sv := newSupervisor(rec)
 	sv.children.reserve(len(children))
-	s.supervisors.add(sv)
-	s.running++
-	s.touch(sv)
-	if len(children) > s.turn.room {
-		s.growing = append(s.growing, sv)
+	tx.supervisors.add(sv)
+	tx.running++
+	tx.touch(sv)
+	if len(children) > tx.room {
+		tx.growing = append(tx.growing, sv)
 	}
-	s.pruneNames(rec.Name, children)
-	s.assignNames(rec.Name, children...)
-	s.addInitialChildren(sv)
+	tx.pruneNames(rec.Name, children)
+	tx.assignNames(rec.Name, children...)
+	tx.addInitialChildren(sv)
 }
 
 func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
@@ -85,97 +85,97 @@ func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
 }
 
 // addChild appends a child to the start order (S6) and queues its start.
-func (s *State) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
-	return s.queueStart(sv, s.newChild(sv, &spec))
+func (tx *txn) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
+	return tx.queueStart(sv, tx.newChild(sv, &spec))
 }
 
 // newChild appends a child's record without starting it.
-func (s *State) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
-	rec := s.edit(sv)
+func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
+	rec := tx.edit(sv)
 	rec.NextOrder++
-	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, rev: s.turn.rev}
+	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, rev: tx.rev}
 	if spec.Schedule != nil {
-		c.Schedule = &ScheduleState{Revision: s.index}
+		c.Schedule = &ScheduleState{Revision: tx.index}
 		sv.scheduled++
 	}
 	sv.children.add(c)
 	sv.replicas.add(c)
-	s.releaseStaleNames(c)
-	s.assignNames(rec.Name, *spec)
+	tx.releaseStaleNames(c)
+	tx.assignNames(rec.Name, *spec)
 	if c.IsSupervisor() {
 		sv.subs++
 	}
-	s.attachCheckpoint(sv, c)
+	tx.attachCheckpoint(sv, c)
 	return c
 }
 
 // startDone ends a start.
-func (s *State) startDone(sv *supervisor) {
-	rec := s.edit(sv)
+func (tx *txn) startDone(sv *supervisor) {
+	rec := tx.edit(sv)
 	op := rec.Op
-	rec.Op, rec.Status, rec.StartedAt = nil, sup.StatusRunning, s.wall
-	if i, made := slices.BinarySearch(s.once, rec.Name); rec.Once && !made {
-		s.once = slices.Insert(slices.Clone(s.once), i, rec.Name)
+	rec.Op, rec.Status, rec.StartedAt = nil, sup.StatusRunning, tx.wall
+	if i, made := slices.BinarySearch(tx.once, rec.Name); rec.Once && !made {
+		tx.once = slices.Insert(slices.Clone(tx.once), i, rec.Name)
 	}
-	s.emit(sup.Event{Type: sup.EventSupervisorStarted, Supervisor: rec.Name})
+	tx.emit(sup.Event{Type: sup.EventSupervisorStarted, Supervisor: rec.Name})
 	for _, key := range op.Starters {
-		s.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes})
+		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes})
 	}
-	s.noteSchedules(sv)
-	s.treeStarted(rec.Name)
-	s.subStarted(sv)
+	tx.noteSchedules(sv)
+	tx.treeStarted(rec.Name)
+	tx.subStarted(sv)
 }
 
 // countInitDone decrements the number of children for which a starting supervisor waits.
-func (s *State) countInitDone(sv *supervisor) {
+func (tx *txn) countInitDone(sv *supervisor) {
 	if !sv.record.starting() {
 		return
 	}
-	if sv.record.Op != s.turn.countedOp {
-		s.turn.countedOp = new(*sv.record.Op)
+	if sv.record.Op != tx.countedOp {
+		tx.countedOp = new(*sv.record.Op)
 	}
-	s.turn.countedOp.Left--
-	s.edit(sv).Op = s.turn.countedOp
+	tx.countedOp.Left--
+	tx.edit(sv).Op = tx.countedOp
 }
 
 // abandonStart abandons a child's first start. This fails the supervisor's start (S12) or the
 // start_child request (S31).
-func (s *State) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
+func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 	switch {
 	case sv.record.starting():
-		s.undoStart(sv, p)
+		tx.undoStart(sv, p)
 		return
 	case c.Part == PartStarts && c.Swap != nil:
-		s.revertChild(sv, c, p)
+		tx.revertChild(sv, c, p)
 		return
 	}
-	s.finishPart(sv, c, explained(p, s.text("; the child was not added")))
-	s.drop(sv, sv.children.get(c.Key.Child), p)
+	tx.finishPart(sv, c, explained(p, tx.text("; the child was not added")))
+	tx.drop(sv, sv.children.get(c.Key.Child), p)
 	if c.inStep(StepActive) { // a new dependency
-		s.failRollout(sv, p)
+		tx.failRollout(sv, p)
 	}
-	s.startChildFailed(sv, c)
+	tx.startChildFailed(sv, c)
 }
 
 // undoStart stops the started children in reverse order, removes the supervisor and fails its start
 // with p.
-func (s *State) undoStart(sv *supervisor, p *sup.Problem) {
+func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 	op := sv.record.Op
-	s.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
+	tx.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
 }
 
 // runQueue carries out the requests that waited for an operation, in order, until one of them begins another.
-func (s *State) runQueue(sv *supervisor) {
+func (tx *txn) runQueue(sv *supervisor) {
 	for sv.record.Op == nil && len(sv.record.Queue) > 0 && !sv.inTransition() {
-		rec := s.edit(sv)
+		rec := tx.edit(sv)
 		q := rec.Queue[0]
 		rec.Queue = rec.Queue[1:]
-		if res := s.runQueued(sv, q); res.Status != Pending {
-			s.settle(q.Key, res)
+		if res := tx.runQueued(sv, q); res.Status != Pending {
+			tx.settle(q.Key, res)
 		}
 	}
 	if len(sv.record.Queue) == 0 && sv.record.Queue != nil {
-		s.edit(sv).Queue = nil
+		tx.edit(sv).Queue = nil
 	}
 }
 

@@ -54,7 +54,7 @@ type State struct {
 	trees     orderedMap[sup.Name, tree] // by top-level supervisor
 	evictable int64                      // bytes that count towards retained_bytes
 
-	turn turn
+	rev uint64 // number of transactions so far; not replicated
 }
 
 // New returns the state before the first entry.
@@ -127,8 +127,8 @@ func (s *State) Node(n sup.NodeName) *Node {
 func (s *State) member(n sup.NodeName) *member { return s.byName[n] }
 
 // insertMember inserts m at position i of the members.
-func (s *State) insertMember(i int, m *member) {
-	s.members, s.byName[m.node.Name] = slices.Insert(s.members, i, m), m
+func (tx *txn) insertMember(i int, m *member) {
+	tx.members, tx.byName[m.node.Name] = slices.Insert(tx.members, i, m), m
 }
 
 func (s *State) memberAt(n sup.NodeName) (int, bool) {

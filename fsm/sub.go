@@ -11,10 +11,10 @@ import (
 // propagate down the tree; subStarted and subStopped propagate up.
 
 // startSub starts a sub-supervisor with its initial children. c must be the current entry's copy.
-func (s *State) startSub(sv *supervisor, c *Child) {
+func (tx *txn) startSub(sv *supervisor, c *Child) {
 	name := c.Key.Supervisor.Sub(c.Key.Child)
-	if old := s.supervisors.get(name); old != nil { // its last run, or that of another child of this name
-		s.forget(old)
+	if old := tx.supervisors.get(name); old != nil { // its last run, or that of another child of this name
+		tx.forget(old)
 	}
 	c.Phase = Placed
 	sv.hold("", 1)
@@ -23,55 +23,55 @@ func (s *State) startSub(sv *supervisor, c *Child) {
 		sel := sv.record.selector()
 		spec.Selector = &sel
 	}
-	s.beginStart(spec, &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
+	tx.beginStart(spec, &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
 }
 
 // passSelector propagates a changed selector to pending children and to sub-supervisors that
 // inherit it.
-func (s *State) passSelector(sv *supervisor) {
+func (tx *txn) passSelector(sv *supervisor) {
 	sel := sv.record.selector()
 	for c := range sv.children.all() {
 		switch {
 		case !c.IsSupervisor():
 			if c.Spec.Selector == nil {
-				s.retryPlacement(c)
+				tx.retryPlacement(c)
 			}
 		case c.Phase != Unplaced && c.Spec.Supervisor.Selector == nil:
-			sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+			sub := tx.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
 			spec := *sub.record.Spec
 			spec.Selector = &sel
-			s.edit(sub).Spec = &spec
-			s.passSelector(sub)
+			tx.edit(sub).Spec = &spec
+			tx.passSelector(sub)
 		}
 	}
 }
 
 // stopSub stops the tree of a child, whose slot is Stopping.
-func (s *State) stopSub(c *Child) {
-	if sv := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)); !sv.record.stopping() {
-		s.stop(sv, sup.ReasonShutdown, nil)
+func (tx *txn) stopSub(c *Child) {
+	if sv := tx.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)); !sv.record.stopping() {
+		tx.stop(sv, sup.ReasonShutdown, nil)
 	}
 }
 
 // subStarted tells the parent of a supervisor that its start is complete.
-func (s *State) subStarted(sv *supervisor) {
-	if p, c := s.parent(sv.record.Name); p != nil {
-		s.markRunning(p, c, 0)
+func (tx *txn) subStarted(sv *supervisor) {
+	if p, c := tx.parent(sv.record.Name); p != nil {
+		tx.markRunning(p, c, 0)
 	}
 }
 
 // subStopped notifies the parent that a sub-supervisor has stopped. A stop caused by restart
 // intensity or auto_shutdown is an exit with the reason shutdown.
-func (s *State) subStopped(rec *Supervisor, op *Op) {
-	p, c := s.parent(rec.Name)
+func (tx *txn) subStopped(rec *Supervisor, op *Op) {
+	p, c := tx.parent(rec.Name)
 	switch {
 	case p == nil:
 	case c.Phase == Stopping:
-		s.stoppedSlot(p, s.free(p, c, sup.ExitShutdown, ""))
+		tx.stoppedSlot(p, tx.free(p, c, sup.ExitShutdown, ""))
 	case op.Remove:
-		s.startFailed(p, c, op.Problem, op.Problem.Detail)
+		tx.startFailed(p, c, op.Problem, op.Problem.Detail)
 	default:
-		s.exited(p, c, sup.ExitShutdown, rec.Reason, "")
+		tx.exited(p, c, sup.ExitShutdown, rec.Reason, "")
 	}
 }
 

@@ -36,7 +36,7 @@ type Supervisor struct {
 	// Partial is set on a sub-supervisor from the start of a nested apply until one succeeds.
 	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
 
-	rev uint64 // the turn that made this copy
+	rev uint64 // the transaction that made this copy and may still modify it
 }
 
 // OpKind names an operation of a supervisor.

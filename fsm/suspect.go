@@ -41,10 +41,10 @@ func (s *State) blames(x *sup.Crash, c *Child) bool {
 }
 
 // suspect records that a child crashed its node.
-func (s *State) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
-	c = s.editChild(sv, c)
+func (tx *txn) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
+	c = tx.editChild(sv, c)
 	ends := uint64(1)
-	if c.Suspect != nil && s.onTrial(c) {
+	if c.Suspect != nil && tx.onTrial(c) {
 		ends += c.Suspect.Ends
 	}
 	c.Suspect = &Suspect{Ends: ends, Inc: inc}
@@ -52,21 +52,21 @@ func (s *State) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
 }
 
 // suspectLate handles a crash report that arrives after the node was already declared down.
-func (s *State) suspectLate(x *sup.Crash) {
+func (tx *txn) suspectLate(x *sup.Crash) {
 	if x == nil {
 		return
 	}
-	c := s.Child(x.Child)
+	c := tx.Child(x.Child)
 	if c == nil || c.IsSupervisor() || !x.Incarnation.Less(c.Inc) && c.Phase != Unplaced || c.Suspect != nil && !c.Suspect.Inc.Less(x.Incarnation) {
 		return
 	}
-	s.suspect(s.supervisors.get(c.Key.Supervisor), c, x.Incarnation)
+	tx.suspect(tx.supervisors.get(c.Key.Supervisor), c, x.Incarnation)
 }
 
 // delaySuspect delays the restart of a suspect; c must be editable.
-func (s *State) delaySuspect(c *Child) {
+func (tx *txn) delaySuspect(c *Child) {
 	if n := c.Suspect.Ends; n > 1 {
-		c.NotBefore = s.clock + int64(suspectWaits.Wait(n-1, s.jitterSeed(c)))
+		c.NotBefore = tx.clock + int64(suspectWaits.Wait(n-1, tx.jitterSeed(c)))
 	}
 }
 

@@ -21,27 +21,27 @@ func (rec *Supervisor) next(args [][]byte) sup.ChildSpec {
 }
 
 // startFromTemplate adds a child made from the template; the request is done when its init has returned (S31, S34).
-func (s *State) startFromTemplate(sv *supervisor, key string, c *StartChild) Result {
+func (tx *txn) startFromTemplate(sv *supervisor, key string, c *StartChild) Result {
 	if c.Spec != nil {
-		return refused(s.wrongStrategy(sv.record))
+		return refused(tx.wrongStrategy(sv.record))
 	}
-	return s.addFromTemplate(sv, key, sv.record.next(c.Args))
+	return tx.addFromTemplate(sv, key, sv.record.next(c.Args))
 }
 
-func (s *State) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
+func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
 	rec := sv.record
 	limit := rec.Spec.MaxChildren
 	if limit == 0 {
 		limit = MaxChildren
 	}
 	if sv.children.len() >= limit {
-		return refused(s.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
+		return refused(tx.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}
 	if wrong := spec.ArgsBeyond(); wrong != nil {
 		return refused(sup.InvalidSpec(wrong))
 	}
-	s.markEdited(rec.Name)
-	s.await(sv, s.addChild(sv, spec), key, false)
+	tx.markEdited(rec.Name)
+	tx.await(sv, tx.addChild(sv, spec), key, false)
 	return Result{Status: Pending}
 }
 
@@ -67,7 +67,7 @@ func (s *State) Awaits(n sup.Name, key string) sup.ChildID {
 
 // stopTogether advances a concurrent stop (S13). The cursor records that all children were
 // signaled.
-func (s *State) stopTogether(sv *supervisor) {
+func (tx *txn) stopTogether(sv *supervisor) {
 	if sv.record.Op.Cursor != 0 {
 		return
 	}
@@ -78,15 +78,15 @@ func (s *State) stopTogether(sv *supervisor) {
 	for _, c := range children {
 		switch c.Phase {
 		case Unplaced:
-			s.drop(sv, c, nil)
+			tx.drop(sv, c, nil)
 		case Placed, Running:
-			s.stopSlot(sv, c, WhyShutdown)
+			tx.stopSlot(sv, c, WhyShutdown)
 		}
 		if sv.record.Op.Now {
-			s.killChild(c.Key)
+			tx.killChild(c.Key)
 		}
 	}
 	op := *sv.record.Op
 	op.Cursor = sv.record.NextOrder
-	s.edit(sv).Op = &op
+	tx.edit(sv).Op = &op
 }

@@ -43,34 +43,34 @@ func topLevel(n sup.Name) sup.Name {
 
 // editTree returns the tree of the top-level supervisor n, or nil, and has its size recounted at
 // the end of the entry.
-func (s *State) editTree(n sup.Name) *tree {
-	t := s.trees.get(n)
-	if last := len(s.turn.trees) - 1; t != nil && (last < 0 || s.turn.trees[last] != t) {
-		s.turn.trees = append(s.turn.trees, t)
+func (tx *txn) editTree(n sup.Name) *tree {
+	t := tx.trees.get(n)
+	if last := len(tx.editedTrees) - 1; t != nil && (last < 0 || tx.editedTrees[last] != t) {
+		tx.editedTrees = append(tx.editedTrees, t)
 	}
 	return t
 }
 
 // ensureTree is editTree, but creates a missing tree if the state version allows it.
-func (s *State) ensureTree(n sup.Name) *tree {
-	if s.version >= 3 && s.trees.get(n) == nil {
-		s.trees.add(&tree{treeHeader: treeHeader{Name: n}})
-		s.markEdited(n)
+func (tx *txn) ensureTree(n sup.Name) *tree {
+	if tx.version >= 3 && tx.trees.get(n) == nil {
+		tx.trees.add(&tree{treeHeader: treeHeader{Name: n}})
+		tx.markEdited(n)
 	}
-	return s.editTree(n)
+	return tx.editTree(n)
 }
 
-func (s *State) dropTree(n sup.Name) {
-	if t := s.trees.get(n); t != nil {
-		s.evictable -= t.counted
-		s.trees.drop(n)
+func (tx *txn) dropTree(n sup.Name) {
+	if t := tx.trees.get(n); t != nil {
+		tx.evictable -= t.counted
+		tx.trees.drop(n)
 	}
 }
 
 // markEdited changes the etag of the tree that contains n.
-func (s *State) markEdited(n sup.Name) {
-	if t := s.trees.get(topLevel(n)); t != nil {
-		t.Edit = sup.Incarnation{Gen: s.gen, Index: s.index}
+func (tx *txn) markEdited(n sup.Name) {
+	if t := tx.trees.get(topLevel(n)); t != nil {
+		t.Edit = sup.Incarnation{Gen: tx.gen, Index: tx.index}
 	}
 }
 
@@ -137,11 +137,11 @@ func (t *treeImage) write(f *frameWriter) {
 
 // addToTree restores a frame written by treeImage.write.
 func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
-	switch t := b.s.trees.last(); kind {
+	switch t := b.tx.trees.last(); kind {
 	case frameTree:
 		t = new(tree)
 		if err = decMode.Unmarshal(body, &t.treeHeader); err == nil {
-			b.s.trees.add(t)
+			b.tx.trees.add(t)
 		}
 	case frameRetained:
 		c := new(Child)
