@@ -85,9 +85,9 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 		c := sv.nextDue()
 		sv.dueFrom = c.Order
 		c = tx.requestPlacement(sv, c)
-		if op := *sv.record.Op; op.NotBefore > 0 && c.Wants { // all of the group waits with its first
+		if sv.record.Op.NotBefore > 0 && c.Wants { // delaying the first child delays the whole group
+			op := tx.editOp(sv)
 			c.NotBefore, op.NotBefore = max(c.NotBefore, op.NotBefore), 0
-			tx.edit(sv).Op = &op
 		}
 	}
 	tx.takeOverBlocked(sv)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/klauspost/compress/s2"
+
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/fastcbor"
 )

@@ -67,13 +67,12 @@ func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(
 // addInitialChildren adds as many initial children to a starting supervisor as the entry's budget
 // allows.
 func (tx *txn) addInitialChildren(sv *supervisor) {
-	op := *sv.record.Op
+	op := tx.editOp(sv)
 	n := max(min(len(op.Rest), tx.room), 0)
 	now := op.Rest[:n]
 	if op.Rest = op.Rest[n:]; len(op.Rest) == 0 {
 		op.Rest = nil
 	}
-	tx.edit(sv).Op = &op
 	tx.room -= n
 	for i := range now { // the records share their specs with the manifest history
 		tx.addInitialChild(sv, &now[i], len(op.Rest)+n-i)

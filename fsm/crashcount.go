@@ -34,10 +34,8 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		c.NotBefore = max(c.NotBefore, room)
 	}
 	tx.restartGroup(sv, c)
-	if op := sv.record.Op; op != nil && room > 0 && sv.record.Spec.Strategy.InOrder() {
-		waits := *op
-		waits.NotBefore = room
-		tx.edit(sv).Op = &waits
+	if sv.record.Op != nil && room > 0 && sv.record.Spec.Strategy.InOrder() {
+		tx.editOp(sv).NotBefore = room
 	}
 }
 

@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	sup "github.com/supnode/supnode/supervisor"
-)
+import sup "github.com/supnode/supnode/supervisor"
 
 // Nodes deliver messages to actors; the state only ensures that a message with an idempotency key
 // is delivered once (S36). A node delivers after its Deliver has committed. If it is lost before

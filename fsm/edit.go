@@ -52,6 +52,13 @@ func (tx *txn) edit(sv *supervisor) *Supervisor {
 	return sv.record
 }
 
+// editOp gives a supervisor a copy of its operation that the caller may modify.
+func (tx *txn) editOp(sv *supervisor) *Op {
+	rec := tx.edit(sv)
+	rec.Op = new(*rec.Op)
+	return rec.Op
+}
+
 // editChild returns a copy of a child's record that this entry may modify. Key, Seat, Phase,
 // Wants, Due and Node are indexed: change them only with requestPlacement, cancelStart, assignNode
 // and free.

@@ -8,16 +8,14 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 	if alone {
 		return
 	}
-	rec := tx.edit(sv)
-	op := Op{Kind: OpGroup}
-	if rec.Op != nil {
-		op = *rec.Op
+	if sv.record.Op == nil {
+		tx.edit(sv).Op = &Op{Kind: OpGroup}
 	}
+	op := tx.editOp(sv)
 	if op.Down == 0 {
-		op.Cursor = rec.NextOrder
+		op.Cursor = sv.record.NextOrder
 	}
 	op.Down = from // children of a group that is already stopping cannot fail
-	rec.Op = &op
 	for _, c := range sv.from(from - 1) {
 		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.stoppedByApply() || c.Halted {
 			continue
@@ -40,13 +38,12 @@ func (sv *supervisor) inStoppingGroup(c *Child) bool {
 
 // stopNextInGroup stops the last running child of a group. Once none is left, the group may start.
 func (tx *txn) stopNextInGroup(sv *supervisor) {
-	op := *sv.record.Op
-	for c := range sv.downTo(op.Down) {
+	for c := range sv.downTo(sv.record.Op.Down) {
 		if c.Phase != Unplaced {
 			tx.stopAtCursor(sv, c, WhyGroup)
 			return
 		}
 	}
+	op := tx.editOp(sv)
 	op.Down, op.Cursor = 0, 0
-	tx.edit(sv).Op = &op
 }

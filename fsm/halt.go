@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	sup "github.com/supnode/supnode/supervisor"
-)
+import sup "github.com/supnode/supnode/supervisor"
 
 // A child that is stopped manually keeps its record and is marked Halted. It runs again only after
 // a manual start, a change of its spec or a new start of its supervisor (S47).
@@ -101,9 +99,8 @@ func (tx *txn) killChildren(sv *supervisor) {
 	if sv.record.Op.Now {
 		return
 	}
-	op := *sv.record.Op
+	op := tx.editOp(sv)
 	op.Now, op.Cursor = true, 0 // also kill the children not yet reached
-	tx.edit(sv).Op = &op
 	for c := range sv.children.all() {
 		tx.killChild(c.Key)
 	}

@@ -22,9 +22,7 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 		res := tx.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
 		if res.Status == Pending {
 			sv = tx.supervisors.get(c.Spec.Name)
-			op := *sv.record.Op
-			op.Changes = c.Spec.Creation()
-			tx.edit(sv).Op = &op
+			tx.editOp(sv).Changes = c.Spec.Creation()
 		}
 		return res
 	}
@@ -209,11 +207,9 @@ func (tx *txn) stopReplaced(sv *supervisor) {
 // adoptManifest ends the first phase of an apply: the new manifest takes effect, also for running
 // children.
 func (tx *txn) adoptManifest(sv *supervisor) {
-	rec := tx.edit(sv)
-	op := *rec.Op
+	rec, op := tx.edit(sv), tx.editOp(sv)
 	next := *op.Next
 	op.Next, op.Cursor = nil, 0
-	rec.Op = &op
 	made, selector := rec.Spec.ChildTemplate, rec.selector() // the previous template and selector
 	spec := next
 	spec.Children = nil
@@ -310,9 +306,7 @@ func (tx *txn) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 // awaitStartInApply makes the apply wait for a child to start.
 func (tx *txn) awaitStartInApply(sv *supervisor, c *Child) {
 	tx.editChild(sv, c).Part = PartStarts
-	op := *sv.record.Op
-	op.Left++
-	tx.edit(sv).Op = &op
+	tx.editOp(sv).Left++
 }
 
 // finishPart ends a child's part in an apply. p is why it failed to start; nil means that it runs
@@ -323,14 +317,13 @@ func (tx *txn) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 	c = tx.editChild(sv, c)
 	c.Part, c.Swap = 0, nil
-	op := *sv.record.Op
+	op := tx.editOp(sv)
 	op.Left--
 	if p != nil {
 		if op.Missed++; op.Problem == nil {
 			op.Problem = p
 		}
 	}
-	tx.edit(sv).Op = &op
 }
 
 // dropFromApply removes a terminated or finished child from the current apply.
@@ -345,9 +338,7 @@ func (tx *txn) dropFromApply(sv *supervisor, c *Child) {
 	}
 	rest := *next
 	rest.Children = slices.DeleteFunc(slices.Clone(next.Children), func(spec sup.ChildSpec) bool { return spec.ID == c.Key.Child })
-	op := *sv.record.Op
-	op.Next, sv.steps = &rest, nil
-	tx.edit(sv).Op = &op
+	tx.editOp(sv).Next, sv.steps = &rest, nil
 }
 
 // finishApply ends a change.

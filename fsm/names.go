@@ -189,11 +189,10 @@ func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
 			tx.names.assign(name, k)
 			continue
 		}
-		op := *sv.record.Op
+		op := tx.editOp(sv)
 		if op.Missed++; op.Problem == nil {
 			op.Problem = p
 		}
-		tx.edit(sv).Op = &op
 	}
 }
 

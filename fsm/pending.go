@@ -78,10 +78,9 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 		}
 		if sv.record.applying() {
 			tx.finishRollout(sv, p)
-			op := *sv.record.Op
+			op := tx.editOp(sv)
 			waiters := op.Waiters
 			op.Waiters = nil
-			tx.edit(sv).Op = &op
 			told := explained(p, tx.text("; the apply continues once the child has started")+tx.absent(failed))
 			for _, key := range waiters {
 				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})

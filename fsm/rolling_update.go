@@ -70,9 +70,7 @@ func (tx *txn) takeTurns(sv *supervisor) bool {
 		if c == nil {
 			return sv.record.Op.Left == 0 && !sv.anyTerminating()
 		}
-		op := *sv.record.Op
-		op.Cursor = c.Order
-		tx.edit(sv).Op = &op
+		tx.editOp(sv).Cursor = c.Order
 		tx.turnOf(sv, c)
 	}
 	return sv.record.Op.Next == nil
@@ -299,12 +297,11 @@ func (tx *txn) leaveOut(sv *supervisor, id sup.ChildID) {
 // group, changed children that have not started yet revert to their old specs, and new ones are
 // dropped.
 func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
-	op := *sv.record.Op
+	op := tx.editOp(sv)
 	op.Next, op.Cursor, op.Early = nil, 0, true
 	if op.Missed++; op.Problem == nil {
 		op.Problem = p
 	}
-	tx.edit(sv).Op = &op
 	tx.haltRollout(sv, p)
 	for _, c := range slices.Collect(sv.children.all()) {
 		switch old := c.Swap; {

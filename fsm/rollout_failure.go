@@ -80,9 +80,7 @@ func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 		return
 	}
 	if sv.record.restarting() {
-		op := *sv.record.Op
-		op.Problem = p
-		tx.edit(sv).Op = &op
+		tx.editOp(sv).Problem = p
 		tx.haltRollout(sv, p)
 		return
 	}

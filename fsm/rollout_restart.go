@@ -69,7 +69,7 @@ func (tx *txn) restartInTurn(sv *supervisor, c *Child) {
 
 // finishRestart ends a rolling restart whose steps are over.
 func (tx *txn) finishRestart(sv *supervisor) {
-	op, r := *sv.record.Op, sv.record.Rollout
+	op, r := sv.record.Op, sv.record.Rollout
 	o := Outcome{Supervisor: sv.record.Name}
 	if p := op.Problem; p != nil {
 		o.Child, o.Problem = p.Child, explained(p, fmt.Sprintf("; the restart stopped after %d of %d children, and the others were left as they are", r.Done, r.Total))
@@ -80,8 +80,8 @@ func (tx *txn) finishRestart(sv *supervisor) {
 		tx.complete(key, &o)
 	}
 	if sv.record.Spec.Strategy.InOrder() { // a group restart may be in progress
+		op = tx.editOp(sv)
 		op.Kind, op.Waiters, op.Problem = OpGroup, nil, nil
-		tx.edit(sv).Op = &op
 		return
 	}
 	tx.edit(sv).Op = nil

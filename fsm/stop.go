@@ -32,10 +32,9 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 	case sup.StatusStopped:
 		return refused(tx.supervisorStopped(rec))
 	case sup.StatusStopping:
-		op := *rec.Op
+		op := tx.editOp(sv)
 		op.Waiters = append(op.Waiters[:len(op.Waiters):len(op.Waiters)], keys(key)...)
 		op.Remove = false
-		tx.edit(sv).Op = &op
 	default:
 		tx.stop(sv, reason, keys(key))
 	}
@@ -127,9 +126,7 @@ func (tx *txn) stopNext(sv *supervisor) {
 // stopAtCursor stops the child at the operation's cursor. Later children have already stopped.
 func (tx *txn) stopAtCursor(sv *supervisor, c *Child, why Why) {
 	if sv.record.Op.Cursor != c.Order {
-		op := *sv.record.Op
-		op.Cursor = c.Order
-		tx.edit(sv).Op = &op
+		tx.editOp(sv).Cursor = c.Order
 	}
 	if c.Phase != Stopping {
 		tx.stopSlot(sv, c, why)

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -88,6 +89,9 @@ type Op struct {
 	// Rest are the initial children of an OpStarting that CarryOn has yet to add.
 	Rest []sup.ChildSpec `cbor:"22,keyasint,omitempty" since:"2"`
 }
+
+// addFailure counts a child that failed to start. The first problem is the one that is reported.
+func (op *Op) addFailure(p *sup.Problem) { op.Missed, op.Problem = op.Missed+1, cmp.Or(op.Problem, p) }
 
 // Queued is a request that waits for the operation in progress. Exactly one command is set.
 type Queued struct {

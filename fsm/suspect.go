@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	sup "github.com/supnode/supnode/supervisor"
-)
+import sup "github.com/supnode/supnode/supervisor"
 
 // A child can crash its node, by panicking in its own goroutine or by exhausting memory.
 // Restarting it immediately would crash one node after another. It therefore becomes a suspect

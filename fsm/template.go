@@ -86,7 +86,5 @@ func (tx *txn) stopTogether(sv *supervisor) {
 			tx.killChild(c.Key)
 		}
 	}
-	op := *sv.record.Op
-	op.Cursor = sv.record.NextOrder
-	tx.edit(sv).Op = &op
+	tx.editOp(sv).Cursor = sv.record.NextOrder
 }
