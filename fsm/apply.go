@@ -36,7 +36,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		tx.unplaced(u)
 		tx.advanceAll() // propagate the failure now, so that it is handled once
 	}
-	if tx.advanceAll(); len(e.Unplaced) > 0 {
+	tx.advanceAll()
+	if len(e.Unplaced) > 0 {
 		tx.pace()
 	}
 	tx.enforceRetention()

@@ -14,7 +14,8 @@ func (s *State) checkRollout(sv *supervisor) error {
 		unmatched += max(len(ids), 1)
 	}
 	for c := range sv.children.all() {
-		if index.updatePacing(c, 1); c.Spec.ReplicaOf != "" {
+		index.updatePacing(c, 1)
+		if c.Spec.ReplicaOf != "" {
 			if _, ok := index.members[c.Spec.ReplicaOf][c.Key.Child]; !ok {
 				return fmt.Errorf("C20: child %s is missing from the index of its set", c.Key)
 			}
@@ -27,7 +28,8 @@ func (s *State) checkRollout(sv *supervisor) error {
 		case (c.inStep(StepActive) || c.inStep(StepNested)) && c.Turn == nil:
 			return fmt.Errorf("C20: child %s is being replaced without a turn", c.Key)
 		case c.inStep(StepNested):
-			if nested++; !c.IsSupervisor() || c.Phase != Running || !s.subtree(c).record.rolling() {
+			nested++
+			if !c.IsSupervisor() || c.Phase != Running || !s.subtree(c).record.rolling() {
 				return fmt.Errorf("C20: the rollout waits for child %s, which has none", c.Key)
 			}
 		}

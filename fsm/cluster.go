@@ -23,7 +23,8 @@ func (tx *txn) upgrade(c *Upgrade) Result {
 		return refused(p)
 	}
 	from := tx.version
-	if tx.version = max(from, c.Version); from < 3 && tx.version >= 3 {
+	tx.version = max(from, c.Version)
+	if from < 3 && tx.version >= 3 {
 		tx.migrateToV3()
 	}
 	return Result{Status: OK, Outcome: &Outcome{}}

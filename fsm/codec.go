@@ -131,7 +131,8 @@ func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 		if n := EntrySize(b) - entryHeader; n > maxCompressed {
 			return Entry{}, fmt.Errorf("log entry expands to %d bytes: %w", n, ErrCorrupt)
 		}
-		if d.body, err = s2.Decode(d.body, body); err != nil {
+		d.body, err = s2.Decode(d.body, body)
+		if err != nil {
 			return Entry{}, fmt.Errorf("decompress a log entry: %w (%w)", ErrCorrupt, err)
 		}
 		body = d.body

@@ -463,7 +463,8 @@ func (c *Command) Concerns() (k sup.Key) {
 	case c.RestartChild != nil:
 		k = c.RestartChild.Key
 	case c.StartChild != nil:
-		if k.Supervisor = c.StartChild.Supervisor; c.StartChild.Spec != nil {
+		k.Supervisor = c.StartChild.Supervisor
+		if c.StartChild.Spec != nil {
 			k.Child = c.StartChild.Spec.ID
 		}
 	}

@@ -70,7 +70,8 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 	op := tx.editOp(sv)
 	n := max(min(len(op.Rest), tx.room), 0)
 	now := op.Rest[:n]
-	if op.Rest = op.Rest[n:]; len(op.Rest) == 0 {
+	op.Rest = op.Rest[n:]
+	if len(op.Rest) == 0 {
 		op.Rest = nil
 	}
 	tx.room -= n

@@ -26,7 +26,8 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	}
 	tx.edit(sv).TotalRestarts++
 	c = tx.queueRestart(sv, c, avoid...)
-	if tx.applyBackoff(c, c.Spec.Backoff); tx.version >= 3 && c.Spec.Backoff == nil && room > 0 {
+	tx.applyBackoff(c, c.Spec.Backoff)
+	if tx.version >= 3 && c.Spec.Backoff == nil && room > 0 {
 		c.Crashes++ // waiting for the window is a backoff too
 	}
 	tx.avoidFailingNode(c)

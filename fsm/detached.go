@@ -55,7 +55,8 @@ func (m *checkpointSet) takeIf(match func(*detachedCheckpoint) bool) (taken []*d
 
 func (m *checkpointSet) count(d *detachedCheckpoint, sign int64) {
 	size := sign * int64(recordOverhead+d.Kept.size())
-	if m.bytes += size; d.Orphan {
+	m.bytes += size
+	if d.Orphan {
 		m.orphanBytes += size
 	}
 }
@@ -89,7 +90,8 @@ func (tx *txn) deleteCheckpoints(c *Child) {
 	if t == nil {
 		return
 	}
-	if t.detached.take(c.Key); c.IsSupervisor() {
+	t.detached.take(c.Key)
+	if c.IsSupervisor() {
 		sub := c.Key.Supervisor.Sub(c.Key.Child)
 		t.detached.takeIf(func(d *detachedCheckpoint) bool { return within(d.Key.Supervisor, sub) })
 	}
@@ -154,7 +156,8 @@ func (tx *txn) takeUnexpected(t *tree) []*detachedCheckpoint {
 				continue
 			}
 			name := c.Key.Supervisor.Sub(c.Key.Child)
-			if expected.add(name, c.Spec.Supervisor); c.Phase != Unplaced {
+			expected.add(name, c.Spec.Supervisor)
+			if c.Phase != Unplaced {
 				visit(tx.supervisors.get(name))
 			}
 		}
@@ -190,7 +193,8 @@ type keySet map[sup.Key]bool
 func (set keySet) add(n sup.Name, spec *sup.Spec) keySet {
 	for i := 0; spec != nil && i < len(spec.Children); i++ {
 		c := &spec.Children[i]
-		if set[sup.Key{Supervisor: n, Child: c.ID}] = true; c.Supervisor != nil {
+		set[sup.Key{Supervisor: n, Child: c.ID}] = true
+		if c.Supervisor != nil {
 			set.add(n.Sub(c.ID), c.Supervisor)
 		}
 	}

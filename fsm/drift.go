@@ -70,7 +70,8 @@ func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 	named := make(map[sup.ChildID]bool, len(spec.Children))
 	var gone, added []string
 	for _, c := range spec.Children {
-		if named[c.ID] = true; sv.children.get(c.ID) == nil && c.Restart != sup.Temporary {
+		named[c.ID] = true
+		if sv.children.get(c.ID) == nil && c.Restart != sup.Temporary {
 			gone = append(gone, string(c.ID))
 		}
 	}

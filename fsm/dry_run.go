@@ -113,7 +113,8 @@ func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []
 		k, limit := sup.Key{Supervisor: m.Name, Child: spec.ID}, spec.MaxPerNode
 		spec.Selector, spec.MaxPerNode, spec.Args = cmp.Or(spec.Selector, m.Selector), 0, nil
 		group := fmt.Sprint(limit, " ", sameStart(&spec))
-		if needed[group]++; needed[group] == 1 {
+		needed[group]++
+		if needed[group] == 1 {
 			for _, n := range s.start(k, spec).Nodes {
 				capacity[group] += max(limit-staying[n.Name], 0)
 			}

@@ -140,7 +140,8 @@ func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 	c = tx.editChild(sv, c)
 	tx.note(c)
 	c.Due, c.Halted = true, false
-	if sv.dues++; sv.dues == 1 || c.Order < sv.dueFrom {
+	sv.dues++
+	if sv.dues == 1 || c.Order < sv.dueFrom {
 		sv.dueFrom = c.Order
 	}
 	return c
@@ -190,7 +191,8 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	if c.Node != "" {
 		m := tx.member(c.Node)
 		from := m.holding(c)
-		if from.drop(c.Seat); from == &m.lost {
+		from.drop(c.Seat)
+		if from == &m.lost {
 			tx.unfreed--
 		}
 	}
@@ -259,7 +261,8 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.IsSupervisor() {
 		sv.subs--
 	}
-	if tx.detachCheckpoint(sv, c); c.Final {
+	tx.detachCheckpoint(sv, c)
+	if c.Final {
 		tx.deleteCheckpoints(c)
 	}
 	sv.kept -= c.Kept.size()
@@ -324,7 +327,8 @@ func (tx *txn) setMoveTarget(c *Child, n sup.NodeName) {
 	if c.Toward != "" {
 		tx.aimed--
 	}
-	if c.Toward = n; n != "" {
+	c.Toward = n
+	if n != "" {
 		tx.aimed++
 	}
 }

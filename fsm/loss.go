@@ -193,7 +193,8 @@ func (tx *txn) lost(sv *supervisor, slots []*Child, why string, failed bool, x *
 		case f == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
 			tx.abandonStart(sv, c, tx.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
 		case f == exitRestart || f == exitCrash:
-			if c = tx.queueRestart(sv, c, node); guilty {
+			c = tx.queueRestart(sv, c, node)
+			if guilty {
 				tx.delaySuspect(c)
 			}
 			if f == exitRestart {

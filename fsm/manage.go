@@ -162,7 +162,8 @@ func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
 		return refused(tx.missing(sv, c.Key))
 	}
 	tx.markEdited(c.Key.Supervisor)
-	if child = tx.leaveRollout(sv, child); child.Phase != Unplaced {
+	child = tx.leaveRollout(sv, child)
+	if child.Phase != Unplaced {
 		tx.stopSlot(sv, child, WhyTerminate)
 		if c.Now {
 			tx.killChild(c.Key)

@@ -80,7 +80,8 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	if tx.version >= 3 {
 		tx.adoptMembership(sv, c.Spec.Children)
 	}
-	if tx.treeApplying(sv, c.Spec); len(changes) == 0 {
+	tx.treeApplying(sv, c.Spec)
+	if len(changes) == 0 {
 		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
 			tx.treeApplied(sv.record.Name, true)
 			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
@@ -320,9 +321,7 @@ func (tx *txn) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	op := tx.editOp(sv)
 	op.Left--
 	if p != nil {
-		if op.Missed++; op.Problem == nil {
-			op.Problem = p
-		}
+		op.addFailure(p)
 	}
 }
 

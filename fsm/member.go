@@ -147,7 +147,8 @@ func (tx *txn) left(c *Left) Result {
 
 func (tx *txn) setNode(m *member, status NodeStatus) {
 	n := *m.node
-	if n.Status = status; !n.Live() {
+	n.Status = status
+	if !n.Live() {
 		n.Goodbye = false
 	}
 	tx.stampStatus(&n)

@@ -50,7 +50,8 @@ func (t *names) release(name string) {
 	}
 	delete(t.of, name)
 	rest := slices.DeleteFunc(slices.Clone(t.by[k]), func(n string) bool { return n == name })
-	if t.by[k] = rest; len(rest) == 0 {
+	t.by[k] = rest
+	if len(rest) == 0 {
 		delete(t.by, k)
 	}
 }
@@ -189,10 +190,7 @@ func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
 			tx.names.assign(name, k)
 			continue
 		}
-		op := tx.editOp(sv)
-		if op.Missed++; op.Problem == nil {
-			op.Problem = p
-		}
+		tx.editOp(sv).addFailure(p)
 	}
 }
 

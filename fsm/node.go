@@ -96,7 +96,8 @@ func (m *member) lose(l Loss) {
 // cleared drops the oldest loss once all its slots are free.
 func (m *member) cleared() {
 	n := *m.node
-	if n.Losses = n.Losses[1:]; len(n.Losses) == 0 {
+	n.Losses = n.Losses[1:]
+	if len(n.Losses) == 0 {
 		n.Losses = nil
 	}
 	m.node = &n

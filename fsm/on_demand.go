@@ -57,7 +57,8 @@ func (tx *txn) passivate(req *Passivate) Result {
 	c := sv.children.get(req.Key.Child)
 	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !tx.isLost(c) {
 		c = tx.editChild(sv, c)
-		if c.OnDemand = true; sv.record.simple() {
+		c.OnDemand = true
+		if sv.record.simple() {
 			c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
 		}
 		tx.stopSlot(sv, c, WhyHalt)

@@ -45,7 +45,8 @@ func (tx *txn) pace() {
 }
 
 func (tx *txn) paceSupervisor(sv *supervisor) {
-	if tx.trackPacing(sv); !tx.pacing || !sv.paced || sv.record.stopping() {
+	tx.trackPacing(sv)
+	if !tx.pacing || !sv.paced || sv.record.stopping() {
 		return
 	}
 	tx.releaseTurns(sv)

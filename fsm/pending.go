@@ -123,7 +123,8 @@ func (tx *txn) takeOverBlocked(sv *supervisor) {
 		rec := tx.edit(sv)
 		q := rec.Queue[i]
 		rec.Queue = slices.Delete(slices.Clone(rec.Queue), i, i+1)
-		if res := tx.runQueued(sv, q); res.Status != Pending {
+		res := tx.runQueued(sv, q)
+		if res.Status != Pending {
 			tx.settle(q.Key, res)
 		}
 	}

@@ -43,7 +43,8 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeNam
 	on := map[*nodeLoad][]*Child{}
 	for _, c := range movable {
 		x := sides[c.Node]
-		if on[x] = append(on[x], c); len(on[x]) == 1 {
+		on[x] = append(on[x], c)
+		if len(on[x]) == 1 {
 			sources = append(sources, x)
 		}
 	}
@@ -61,7 +62,8 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeNam
 		b.shift(c, from, to)
 		counts[c.Node]--
 		counts[to.node.Name]++
-		if on[from] = on[from][1:]; len(on[from]) == 0 {
+		on[from] = on[from][1:]
+		if len(on[from]) == 0 {
 			sources = slices.DeleteFunc(sources, func(x *nodeLoad) bool { return x == from })
 		}
 	}

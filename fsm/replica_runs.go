@@ -80,7 +80,8 @@ func runLength(children []sup.ChildSpec) int {
 
 // laterReplica returns the spec of replica 1+offset, given that of replica 1.
 func laterReplica(c sup.ChildSpec, offset int) sup.ChildSpec {
-	if c.ID = c.ReplicaOf + "." + sup.ChildID(strconv.Itoa(1+offset)); c.Port != 0 {
+	c.ID = c.ReplicaOf + "." + sup.ChildID(strconv.Itoa(1+offset))
+	if c.Port != 0 {
 		c.Port += offset
 	}
 	return c

@@ -30,7 +30,8 @@ type childIndex[K comparable] map[K]map[sup.ChildID]struct{}
 
 func (x *childIndex[K]) update(key K, id sup.ChildID, add bool) {
 	if !add {
-		if delete((*x)[key], id); len((*x)[key]) == 0 {
+		delete((*x)[key], id)
+		if len((*x)[key]) == 0 {
 			delete(*x, key)
 		}
 		if len(*x) == 0 {
@@ -83,7 +84,8 @@ func (x *replicaIndex) update(c *Child, by int) {
 
 func (x *replicaIndex) updatePacing(c *Child, by int) {
 	if t := c.Turn; t != nil {
-		if x.turns.update(t.Node, c.Key.Child, by > 0); !t.Suspended {
+		x.turns.update(t.Node, c.Key.Child, by > 0)
+		if !t.Suspended {
 			x.charged.update(t.Set, c.Key.Child, by > 0)
 		}
 	}
@@ -118,7 +120,8 @@ func (tx *txn) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
 
 // endTurn releases the turn of a child and completes its step in a rollout.
 func (tx *txn) endTurn(sv *supervisor, c *Child) {
-	if c = tx.setTurn(sv, c, nil); c.inStep(StepActive) {
+	c = tx.setTurn(sv, c, nil)
+	if c.inStep(StepActive) {
 		tx.setStepState(sv, c, StepDone)
 		tx.countProgress(sv)
 	}

@@ -141,7 +141,8 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 		return
 	case unfit && tx.hasUntriedNode(sv, c):
 		avoid, exit := tx.tried(c), c.LastExit
-		if c = tx.free(sv, c, sup.ExitError, detail); c.Schedule != nil {
+		c = tx.free(sv, c, sup.ExitError, detail)
+		if c.Schedule != nil {
 			c = tx.retryElsewhere(sv, c)
 		} else {
 			c = tx.queueStart(sv, c)
@@ -150,11 +151,13 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 		return
 	case unfit && tx.version >= 2 && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
 		p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
-		if c = tx.free(sv, c, sup.ExitError, detail); tx.failRolloutOnExit(sv, c, exitCrash, p) {
+		c = tx.free(sv, c, sup.ExitError, detail)
+		if tx.failRolloutOnExit(sv, c, exitCrash, p) {
 			return
 		}
 		c = tx.queueRestart(sv, c, avoid...)
-		if tx.applyBackoff(c, c.Spec.Backoff); c.Spec.Backoff == nil {
+		tx.applyBackoff(c, c.Spec.Backoff)
+		if c.Spec.Backoff == nil {
 			c.NotBefore = tx.clock + unfitWait
 		}
 		tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
@@ -166,7 +169,8 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 // startFailed frees a slot whose start failed with p.
 func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
 	f, tried := sv.exitActionOf(c, sup.ExitError, true), tx.tried(c)
-	if c = tx.free(sv, c, sup.ExitError, detail); !tx.failRolloutOnExit(sv, c, f, p) {
+	c = tx.free(sv, c, sup.ExitError, detail)
+	if !tx.failRolloutOnExit(sv, c, f, p) {
 		tx.runExitAction(sv, c, f, tried, p)
 	}
 }

@@ -257,7 +257,8 @@ func (b *builder) index() error {
 		tx.unfreed += m.lost.len()
 	}
 	for sv := range tx.supervisors.all() {
-		if tx.trackPacing(sv); sv.record.hasUnaddedChildren() {
+		tx.trackPacing(sv)
+		if sv.record.hasUnaddedChildren() {
 			tx.growing = append(tx.growing, sv)
 		}
 	}

@@ -86,7 +86,8 @@ func (tx *txn) treeStopping(sv *supervisor) {
 		return
 	}
 	tx.markEdited(t.Name)
-	if t.Pending = nil; t.Retains {
+	t.Pending = nil
+	if t.Retains {
 		return
 	}
 	t.Retains = true
@@ -197,7 +198,8 @@ func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining in
 		c.Schedule = old.Schedule.clone()
 		tx.disarm(c.Schedule)
 	}
-	if c.Own, c.OnDemand = old.Own, old.OnDemand; old.Halted {
+	c.Own, c.OnDemand = old.Own, old.OnDemand
+	if old.Halted {
 		tx.halt(sv, c)
 	} else {
 		tx.queueStart(sv, c)

@@ -47,7 +47,8 @@ func (tx *txn) addRevision(t *tree, spec *sup.Spec) {
 	r := &revision{Number: 1, Index: tx.index, Wall: tx.wall}
 	changes := []sup.Change{{Action: sup.ChangeCreate}}
 	if last := t.manifest(); last != nil {
-		if r.Number += t.Revisions[len(t.Revisions)-1].Number; last.Strategy == spec.Strategy {
+		r.Number += t.Revisions[len(t.Revisions)-1].Number
+		if last.Strategy == spec.Strategy {
 			changes = treeDiff(last, spec)
 		}
 	}
@@ -121,7 +122,8 @@ func (tx *txn) finishManifest(t *tree, succeeded bool) {
 	if succeeded && t.Pending != nil { // nil if the operation began before the upgrade to version 3
 		tx.addRevision(t, t.Pending)
 	}
-	if tx.orphanUnexpected(t); succeeded && t.detached.orphanBytes > 0 {
+	tx.orphanUnexpected(t)
+	if succeeded && t.detached.orphanBytes > 0 {
 		declared := keySet{}.add(t.Name, t.Pending) // may include a child whose start_child has failed
 		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && (!declared[d.Key] || tx.Child(d.Key) != nil) })
 	}

@@ -261,7 +261,8 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 		return
 	}
 	if old != nil && (old.Old.ID == c.Key.Child || sv.record.simple()) {
-		if c = tx.setSpec(sv, c, old.Old); old.Idle && len(c.Waiters) == 0 {
+		c = tx.setSpec(sv, c, old.Old)
+		if old.Idle && len(c.Waiters) == 0 {
 			c.Halted, c.LastExit = old.Halted, old.Exit
 		} else {
 			tx.queueRestart(sv, c)
@@ -299,9 +300,7 @@ func (tx *txn) leaveOut(sv *supervisor, id sup.ChildID) {
 func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 	op := tx.editOp(sv)
 	op.Next, op.Cursor, op.Early = nil, 0, true
-	if op.Missed++; op.Problem == nil {
-		op.Problem = p
-	}
+	op.addFailure(p)
 	tx.haltRollout(sv, p)
 	for _, c := range slices.Collect(sv.children.all()) {
 		switch old := c.Swap; {
@@ -310,7 +309,8 @@ func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 			c.Part, c.Swap = 0, nil
 		case c.Part == PartStarts && c.Due && old != nil:
 			tx.finishPart(sv, c, nil)
-			if c = tx.setSpec(sv, sv.children.get(c.Key.Child), old.Old); old.Idle && len(c.Waiters) == 0 {
+			c = tx.setSpec(sv, sv.children.get(c.Key.Child), old.Old)
+			if old.Idle && len(c.Waiters) == 0 {
 				tx.cancelStart(sv, c).Halted = old.Halted
 			}
 		case c.Part == PartStarts && c.Due: // a new one

@@ -128,7 +128,8 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 			r.Total++
 		}
 	}
-	if tx.beginRollout(sv, r); !r.Stepping {
+	tx.beginRollout(sv, r)
+	if !r.Stepping {
 		return
 	}
 	replaced, policies := map[sup.ChildID]bool{}, map[sup.ChildID]*sup.Update{}
@@ -165,7 +166,8 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 // finishSteps runs when every step has succeeded. Only then does an apply remove scheduled and
 // passive children: they are in service even while down, so a failed apply must leave them alone.
 func (tx *txn) finishSteps(sv *supervisor) {
-	if tx.editRollout(sv).Stepping = false; !sv.inRollingUpdate() || sv.record.simple() {
+	tx.editRollout(sv).Stepping = false
+	if !sv.inRollingUpdate() || sv.record.simple() {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.all()) {
@@ -186,7 +188,8 @@ func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 		spec := *c.Spec
 		spec.ReplicaOf = next.ReplicaOf
 		if c.IsSupervisor() && !slices.Contains(spec.RestartFields(*next), "supervisor") {
-			if spec.Supervisor = next.Supervisor; c.Phase != Unplaced {
+			spec.Supervisor = next.Supervisor
+			if c.Phase != Unplaced {
 				tx.adoptMembership(tx.subtree(c), next.Supervisor.Children)
 			}
 		}

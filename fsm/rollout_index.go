@@ -102,7 +102,8 @@ func (tx *txn) advanceIndexed(sv *supervisor) bool {
 	if !r.gatesOpen(x) {
 		return false
 	}
-	if x.trimQueue(sv); len(x.queue)+r.active+r.suspended == 0 {
+	x.trimQueue(sv)
+	if len(x.queue)+r.active+r.suspended == 0 {
 		tx.finishSteps(sv)
 		return true
 	}

@@ -62,7 +62,8 @@ func (tx *txn) skipRestart(sv *supervisor, c *Child) {
 
 // restartInTurn restarts the editable child c without delay.
 func (tx *txn) restartInTurn(sv *supervisor, c *Child) {
-	if c.Crashes, c.NotBefore = 0, 0; c.Phase != Unplaced {
+	c.Crashes, c.NotBefore = 0, 0
+	if c.Phase != Unplaced {
 		tx.stopSlot(sv, c, WhyRestart)
 	}
 }

@@ -155,7 +155,8 @@ func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	}
 	tx.edit(sub).Partial = true
 	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
-	if res := tx.beginApply(sub, "", &ApplyManifest{Spec: *m}); res.Status != Pending {
+	res := tx.beginApply(sub, "", &ApplyManifest{Spec: *m})
+	if res.Status != Pending {
 		tx.finishSubtree(sub, res.Problem)
 	}
 	return true

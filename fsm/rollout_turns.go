@@ -77,7 +77,8 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 		case c.Step == nil || c.inStep(StepDone):
 			continue
 		case c.inStep(StepQueued):
-			if r.queued = append(r.queued, c); gated {
+			r.queued = append(r.queued, c)
+			if gated {
 				spec, heirs[c.Step.Heir] = tx.stepTarget(sv, c), true
 			}
 		case c.Turn.Suspended:
@@ -217,7 +218,8 @@ func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
 		return false
 	case next != nil && tx.available(c, 0):
 		if p := tx.checkPlaceable(sv, c, next, "with its new spec"); p != nil {
-			switch t.InPlace = tx.fitsInPlace(c, next); {
+			t.InPlace = tx.fitsInPlace(c, next)
+			switch {
 			case t.InPlace:
 			case c.Spec.ReplicaOf != "" && !c.IsSupervisor() && tx.Node(c.Node).Leaving(): // it is about to be pending
 				return false

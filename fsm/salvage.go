@@ -71,7 +71,8 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 		if rec.applying() {
 			losses = append(losses, fmt.Sprintf("%s: an apply was in progress; apply the manifest again", rec.Name))
 		}
-		if p := next.begin().adopt(t, rec.Status != sup.StatusStopped && !rec.stopping()); p != nil {
+		p := next.begin().adopt(t, rec.Status != sup.StatusStopped && !rec.stopping())
+		if p != nil {
 			losses = append(losses, fmt.Sprintf("%s: left stopped: %s", rec.Name, p.Detail))
 		}
 	}

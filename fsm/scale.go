@@ -87,7 +87,8 @@ func (c *Scale) Edit(current sup.Spec) (sup.Spec, *sup.Problem) {
 	children := m.Children[:0]
 	for _, child := range m.Children {
 		var exists bool
-		if child.Names, exists = names[child.ID]; exists || string(child.ReplicaOf) == path[0] {
+		child.Names, exists = names[child.ID]
+		if exists || string(child.ReplicaOf) == path[0] {
 			children = append(children, child)
 		}
 	}

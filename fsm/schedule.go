@@ -181,7 +181,8 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 		return refused(tx.supervisorStopped(rec))
 	}
 	res := done(k.Supervisor, k.Child)
-	switch c = tx.editSchedule(c); req.Action {
+	c = tx.editSchedule(c)
+	switch req.Action {
 	case sup.ScheduleRun:
 		if !tx.mayBeginRuns(c) {
 			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), 0))
@@ -226,7 +227,8 @@ func (tx *txn) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	from, to := c.LatestSpec().Schedule, spec.Schedule
 	c = tx.editSchedule(c)
 	st := c.Schedule
-	if st.Revision = tx.index; from.String() != to.String() {
+	st.Revision = tx.index
+	if from.String() != to.String() {
 		tx.dropQueued(c)
 		tx.disarm(st)
 	}

@@ -44,7 +44,8 @@ func (r *runningSlots) update(c *Child, by int) {
 
 // countRunning records that c enters (1) or leaves (-1) the Running phase.
 func (tx *txn) countRunning(sv *supervisor, c *Child, by int) {
-	if sv.active += by; c.Node != "" {
+	sv.active += by
+	if c.Node != "" {
 		tx.member(c.Node).running.update(c, by)
 	}
 }

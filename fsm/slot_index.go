@@ -62,7 +62,8 @@ func (r *slotIndex) set(c *Child) { r.rows[r.find(c.Seat)].child = c }
 // drop empties a seat.
 func (r *slotIndex) drop(no uint64) {
 	r.rows[r.find(no)].child = nil
-	if r.live--; r.live == 0 {
+	r.live--
+	if r.live == 0 {
 		r.rows, r.head = nil, 0
 		return
 	}

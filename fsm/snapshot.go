@@ -162,7 +162,8 @@ func (f *frameWriter) children(records []*Child) {
 			continue
 		}
 		first := record.Key == sup.Key{}
-		if record, previous.ID = *c, c.Key.Child; !first && specs.equal(&previous, c.Spec) {
+		record, previous.ID = *c, c.Key.Child
+		if !first && specs.equal(&previous, c.Spec) {
 			record.Spec = nil
 		}
 		previous = *c.Spec
@@ -193,7 +194,8 @@ func (f *frameWriter) frame(kind frameKind, v any) {
 	if f.err != nil {
 		return
 	}
-	if f.buf, f.err = fastcbor.Append(f.buf[:0], v); f.err != nil {
+	f.buf, f.err = fastcbor.Append(f.buf[:0], v)
+	if f.err != nil {
 		return
 	}
 	f.head = binary.AppendUvarint(append(f.head[:0], byte(kind)), uint64(len(f.buf)))

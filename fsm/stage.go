@@ -86,7 +86,8 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 		more.Levels = make([]byte, len(more.Children))
 	}
 	more.Children, more.Heard = append(more.Children, c.Children...), tx.clock
-	if more.Levels = append(more.Levels, c.Levels...); len(more.Levels) > 0 && len(more.Levels) < len(more.Children) {
+	more.Levels = append(more.Levels, c.Levels...)
+	if len(more.Levels) > 0 && len(more.Levels) < len(more.Children) {
 		more.Levels = append(more.Levels, make([]byte, len(more.Children)-len(more.Levels))...)
 	}
 	tx.staged.set(&more)
@@ -124,7 +125,8 @@ func (s *State) withStaged(c *Command) *Command {
 	if !bytes.Equal(g.Hash, c.Request.Hash) {
 		return nil
 	}
-	if spec.Children = g.Children; len(g.Levels) > 0 {
+	spec.Children = g.Children
+	if len(g.Levels) > 0 {
 		spec.Children, _ = nest(g.Children, g.Levels, 0)
 	}
 	if start := c.StartSupervisor; start != nil {

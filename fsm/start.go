@@ -170,7 +170,8 @@ func (tx *txn) runQueue(sv *supervisor) {
 		rec := tx.edit(sv)
 		q := rec.Queue[0]
 		rec.Queue = rec.Queue[1:]
-		if res := tx.runQueued(sv, q); res.Status != Pending {
+		res := tx.runQueued(sv, q)
+		if res.Status != Pending {
 			tx.settle(q.Key, res)
 		}
 	}

@@ -145,7 +145,8 @@ func (sv *supervisor) hold(n sup.NodeName, by int) {
 	if n == "" {
 		return
 	}
-	if sv.onNode[n] += by; sv.onNode[n] == 0 {
+	sv.onNode[n] += by
+	if sv.onNode[n] == 0 {
 		delete(sv.onNode, n)
 	}
 }
