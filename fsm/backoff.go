@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"hash/fnv"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -48,7 +49,7 @@ const relocateAfter = 5
 
 // avoidFailingNode makes the editable child c try another node if it keeps crashing.
 func (tx *txn) avoidFailingNode(c *Child) {
-	if tx.version >= 3 && c.Crashes >= relocateAfter && len(c.Avoid) == 0 && c.LastNode != "" {
+	if tx.has(feature.CrashRelocation) && c.Crashes >= relocateAfter && len(c.Avoid) == 0 && c.LastNode != "" {
 		c.Avoid = []sup.NodeName{c.LastNode}
 	}
 }

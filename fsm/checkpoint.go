@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -40,7 +41,7 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 		return tx.forgetDetached(k)
 	}
 	c := sv.children.get(k.Key.Child)
-	if tx.version < 2 || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
+	if !tx.has(feature.Checkpoints) || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
 		return stale()
 	}
 	kept := &Kept{Inc: k.Inc, Seq: k.Seq, State: k.State}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -82,7 +83,7 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	if err := s.checkOrder(sv); err != nil {
 		return err
 	}
-	if s.version != 2 && !s.validWindow(rec) { // see migrateToV3
+	if (s.has(feature.SortedWindows) || !s.has(feature.DelayedRestarts)) && !s.validWindow(rec) { // see migrateToV3
 		return fmt.Errorf("C7: supervisor %q has window %v at %d, max %d", rec.Name, rec.Stamps, s.clock, rec.intensity().MaxRestarts)
 	}
 	return nil
@@ -106,7 +107,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("a free slot has a holder")
 	case c.Phase != Unplaced && (c.Wants || c.NotBefore != 0 || c.PendingReason != ""):
 		return bad("a held slot awaits placement")
-	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder() && s.version < 3):
+	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder() && !s.has(feature.Dependencies)):
 		return bad("due to start in a state that forbids it")
 	case !c.Wants && (c.NotBefore != 0 && !c.Due || c.PendingReason != ""):
 		return bad("delayed or pending without awaiting placement")

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -24,9 +25,7 @@ func (tx *txn) upgrade(c *Upgrade) Result {
 	}
 	from := tx.version
 	tx.version = max(from, c.Version)
-	if from < 3 && tx.version >= 3 {
-		tx.migrateToV3()
-	}
+	tx.migrate(from)
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 
@@ -129,7 +128,7 @@ func (tx *txn) bump(c *Bump) Result {
 		return stale()
 	}
 	tx.gen, tx.held, tx.forgot = c.Gen, true, nil
-	if tx.version >= 2 {
+	if tx.has(feature.StatusTimes) {
 		tx.heldAt = tx.clock
 	}
 	tx.restartSchedules()

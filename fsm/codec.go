@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/feature"
 )
 
 // A log entry consists of a magic byte, the format version, a CRC-32C of the version and the body,
@@ -75,7 +76,7 @@ func Encode(e Entry, stateVersion ...int) ([]byte, error) {
 	header := [entryHeader]byte{entryMagic, byte(version)}
 	var b []byte
 	err := fastcbor.WithEncoded(&e, func(body []byte) {
-		if version >= 3 && len(body) >= minCompressed && len(body) <= maxCompressed {
+		if feature.Compression.In(version) && len(body) >= minCompressed && len(body) <= maxCompressed {
 			header[1] |= entryCompressed
 			body = s2.EncodeSnappy(nil, body)
 		}

@@ -50,7 +50,7 @@ func onNode(weight int, generate func(*scenario, *Node) *Command) action {
 }
 
 // Requests to supervisors, and reports from children.
-var _ = addFeature(feature{
+var _ = addFeature(combinedFeature{
 	actions: []action{
 		{3, (*scenario).applyApp},
 		{4, (*scenario).applyApp},
@@ -62,7 +62,7 @@ var _ = addFeature(feature{
 			return nil
 		}},
 		{1, func(g *scenario) *Command { // a staged manifest for a second tree, which competes for names
-			if part := g.s.staged.first(); part != nil {
+			if part := g.s.staged.First(); part != nil {
 				return &Command{
 					Request:       &Request{Key: part.Key, Hash: part.Hash},
 					ApplyManifest: &ApplyManifest{Spec: spec("other"), Staged: len(part.Children)},
@@ -105,7 +105,7 @@ var _ = addFeature(feature{
 })
 
 // Nodes and the cluster.
-var _ = addFeature(feature{actions: []action{
+var _ = addFeature(combinedFeature{actions: []action{
 	onNode(2, func(g *scenario, n *Node) *Command {
 		crash := oneOf(g, nil, nil, &sup.Crash{Why: "out of memory", Memory: true})
 		return &Command{NodeDown: &NodeDown{Node: n.Name, Session: n.Session, Crash: crash}}
@@ -128,7 +128,7 @@ var _ = addFeature(feature{actions: []action{
 	}),
 	{3, func(g *scenario) *Command {
 		switch {
-		case g.s.held:
+		case g.s.onHold:
 			for _, n := range g.nodes(func(n *Node) bool { return !n.Live() }) {
 				g.submit(0, g.join(n.Name))
 			}

@@ -7,7 +7,7 @@ import (
 )
 
 // on_disconnect: keep, replace_after and cluster shutdown.
-var _ = addFeature(feature{
+var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){setKeep, setKeep},
 	actions: []action{
 		onChild(5, func(c *Child) bool { return placedChild(c) && survivesDisconnect(c) }, disconnectOrResume),

@@ -18,7 +18,7 @@ var (
 	scenarioNames = []string{"x", "y", "z"}
 )
 
-var _ = addFeature(feature{
+var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){
 		func(g *scenario, c *sup.ChildSpec) { c.Restart = oneOf(g, sup.Permanent, sup.Transient) },
 		func(_ *scenario, c *sup.ChildSpec) { c.Restart = sup.Temporary },

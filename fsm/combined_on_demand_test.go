@@ -2,7 +2,7 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-var _ = addFeature(feature{actions: []action{
+var _ = addFeature(combinedFeature{actions: []action{
 	onChild(5, placedChild, func(_ *scenario, c *Child) *Command {
 		return &Command{Passivate: &Passivate{Key: c.Key, Inc: c.Inc}}
 	}),

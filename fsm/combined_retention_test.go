@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-var _ = addFeature(feature{
+var _ = addFeature(combinedFeature{
 	actions: []action{
 		{4, func(g *scenario) *Command {
 			return g.request(Command{ResumeSupervisor: &ResumeSupervisor{Name: appName}})
@@ -38,7 +38,7 @@ var _ = addFeature(feature{
 // reasons in docs/history.md, and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)
-	t := g.s.trees.get(appName)
+	t := g.s.trees.Get(appName)
 	manifest := t.manifest()
 	if manifest == nil {
 		return nil
@@ -54,13 +54,13 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	resets := !live && !t.inherits() && !rec.Exceeded // a start from a manifest begins without checkpoints
 	if !t.inherits() && (rec.starting() || rec.stopping() && rec.Op.Problem != nil) {
 		// A start that fails discards the checkpoints that it saved, and restores the shelved ones.
-		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.get(k) == nil })
+		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.Get(k) == nil })
 	}
 	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
 	return func(Applied) {
-		now, after := g.s.trees.get(appName), storedCheckpoints(g.s)
+		now, after := g.s.trees.Get(appName), storedCheckpoints(g.s)
 		for k := range after {
-			if c := g.s.Child(k); c != nil && !c.IsSupervisor() && now != nil && now.detached.get(k) != nil {
+			if c := g.s.Child(k); c != nil && !c.IsSupervisor() && now != nil && now.detached.Get(k) != nil {
 				g.Fatalf("%s exists, but its checkpoint is detached", k)
 			}
 		}
@@ -107,15 +107,15 @@ func (g *scenario) exitedAsTemporary(k sup.Key, e Entry, manifests ...*sup.Spec)
 
 func storedCheckpoints(s *State) keySet {
 	all := keySet{}
-	for sv := range s.supervisors.all() {
-		for c := range sv.children.all() {
+	for sv := range s.supervisors.All() {
+		for c := range sv.children.All() {
 			if c.Kept != nil {
 				all[c.Key] = true
 			}
 		}
 	}
-	for t := range s.trees.all() {
-		for _, d := range slices.AppendSeq(slices.Collect(t.detached.all()), t.shelved.all()) {
+	for t := range s.trees.All() {
+		for _, d := range slices.AppendSeq(slices.Collect(t.detached.All()), t.shelved.All()) {
 			all[d.Key] = true
 		}
 	}

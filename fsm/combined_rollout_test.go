@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-var _ = addFeature(feature{
+var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){
 		func(g *scenario, c *sup.ChildSpec) {
 			c.Count, c.Update = new(2+g.rng.IntN(3)), &sup.Update{

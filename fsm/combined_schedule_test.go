@@ -25,7 +25,7 @@ func (g *scenario) advance(c *Child) *Command {
 	return &Command{AdvanceSchedule: a}
 }
 
-var _ = addFeature(feature{
+var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){(*scenario).withSchedule},
 	specOptions: []func(*scenario, *sup.Spec){func(g *scenario, s *sup.Spec) {
 		c := g.worker(oneOf(g, scenarioIDs...))

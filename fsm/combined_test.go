@@ -22,9 +22,9 @@ var (
 	combinedTime = flag.Duration("combined.time", 0, "run TestCombinedFeatures for this long")
 )
 
-// A feature plugs into TestCombinedFeatures. Register it with `var _ = addFeature(feature{...})`
+// A combinedFeature plugs into TestCombinedFeatures. Register it with `var _ = addFeature(combinedFeature{...})`
 // in a file of its own. All fields are optional.
-type feature struct {
+type combinedFeature struct {
 	// actions generate commands.
 	actions []action
 	// childOptions and specOptions set fields of a child or of a supervisor at any depth. An option
@@ -45,9 +45,9 @@ type action struct {
 	generate func(*scenario) *Command
 }
 
-var features []feature
+var features []combinedFeature
 
-func addFeature(f feature) bool {
+func addFeature(f combinedFeature) bool {
 	features = append(features, f)
 	return true
 }
@@ -106,7 +106,7 @@ const scenarioSteps = 80
 type scenario struct {
 	*generator
 	file    sup.Spec // the manifest as the user last edited it
-	enabled feature
+	enabled combinedFeature
 	replica *State
 	covered coverage
 
@@ -279,7 +279,7 @@ func (g *scenario) quiesce() {
 	for range 2000 {
 		switch {
 		case g.makeProgress():
-		case g.s.held:
+		case g.s.onHold:
 			g.submit(0, &Command{Released: &Released{Gen: g.s.gen}})
 		case g.unfinished() == "":
 			return
@@ -300,12 +300,12 @@ func (g *scenario) unfinished() string {
 			return "" // groups and restarting subtrees wait for it (S19)
 		}
 	}
-	for sv := range g.s.supervisors.all() {
+	for sv := range g.s.supervisors.All() {
 		if rec := sv.record; rec.Op != nil || len(rec.Queue) > 0 {
 			return fmt.Sprintf("%s has operation %s", rec.Name, compact(rec.Op))
 		}
-		for c := range sv.children.all() {
-			idle := func(f feature) bool { return f.idle != nil && f.idle(g, c) }
+		for c := range sv.children.All() {
+			idle := func(f combinedFeature) bool { return f.idle != nil && f.idle(g, c) }
 			if c.Turn != nil {
 				return "holds a turn: " + compact(c)
 			}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,7 +28,7 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	tx.edit(sv).TotalRestarts++
 	c = tx.queueRestart(sv, c, avoid...)
 	tx.applyBackoff(c, c.Spec.Backoff)
-	if tx.version >= 3 && c.Spec.Backoff == nil && room > 0 {
+	if tx.has(feature.CrashRelocation) && c.Spec.Backoff == nil && room > 0 {
 		c.Crashes++ // waiting for the window is a backoff too
 	}
 	tx.avoidFailingNode(c)
@@ -53,7 +54,7 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
 			Reason: tx.text("the restart is delayed until the restart window allows it")})
 	}
-	if tx.version >= 3 && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
+	if tx.has(feature.SortedWindows) && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
 		stamps = slices.Sorted(slices.Values(stamps))
 	}
 	if own {

@@ -88,7 +88,7 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 func (d dependencies) problem(id sup.ChildID, dep *Child) *sup.Problem {
 	p := &sup.Problem{
 		Code: sup.CodeInitFailed, Supervisor: dep.Key.Supervisor, Child: id,
-		Reason: fmt.Sprintf("its dependency %q is not available (status: %s)", dep.Key.Child, d.s.info(dep).Status),
+		Reason: fmt.Sprintf("its dependency %q is not available (status: %s)", dep.Key.Child, dep.Status(d.s.clock)),
 	}
 	p.Detail = fmt.Sprintf("cannot start child %q: %s", id, p.Reason)
 	return p

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,7 +28,7 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 // as absent.
 func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	diff, differing := sup.Spec.Diff, sup.ChildSpec.RestartFields
-	if s.version < 3 {
+	if !s.has(feature.Rollouts) {
 		diff, differing = sup.Spec.Changes, sup.ChildSpec.Differing
 	}
 	if p := sv.checkScheduleChanges(spec); p != nil {

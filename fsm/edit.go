@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -204,10 +205,10 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 		Type: sup.EventChildStopped, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: string(reason),
 		Incarnation: c.Inc.Token(),
 	}
-	if tx.version >= 2 {
+	if tx.has(feature.ExactEvents) {
 		e.Exit = tx.bareExit(detail)
 	}
-	if tx.version >= 3 {
+	if tx.has(feature.ExitCauses) {
 		e.Cause = exitCause(c, reason, detail)
 	}
 	tx.emit(e)

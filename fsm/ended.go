@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -10,7 +11,7 @@ import (
 // Sub-supervisors have their own records.
 func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 	rec := sv.record
-	if tx.version < 2 || c.LastExit == nil || c.IsSupervisor() {
+	if !tx.has(feature.EndedChildren) || c.LastExit == nil || c.IsSupervisor() {
 		return
 	}
 	if len(rec.Ended) >= MaxEnded && rec.stopping() && c.LastExit.Reason == sup.ExitShutdown {

@@ -1,6 +1,9 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // exitAction is what happens to a child when its incarnation ends. Apply performs it, and the
 // leader uses it to predict which children will need a node (predict.go).
@@ -116,7 +119,7 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 		tx.queueRestart(sv, c)
 	case exitCrash:
 		tx.handleCrash(sv, c, avoid)
-		if c = sv.children.get(c.Key.Child); p != nil && c != nil && tx.version >= 2 {
+		if c = sv.children.get(c.Key.Child); p != nil && c != nil && tx.has(feature.RestartFeedback) {
 			tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried like a crashed child")))
 		}
 	}

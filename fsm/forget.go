@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -57,7 +58,7 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 	switch n := m.node; {
 	case n.Voter:
 		why := "it is one of cluster.servers, and the servers of a cluster stay"
-		if tx.version > 1 {
+		if tx.has(feature.RecordedServers) {
 			why = fmt.Sprintf("it is a server: run `supnode servers remove %s` first", n.Name)
 		}
 		return refused(nodeInUse(c.Node, why))

@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // text formats a message that Apply may store in the state, such as a request's outcome. Replicas
 // must store identical bytes, so a cluster keeps the previous wording until it is upgraded.
 func (s *State) text(format string, args ...any) string {
-	if s.version < 3 {
+	if !s.has(feature.PlainWording) {
 		for _, t := range legacyTexts {
 			if t.current == format {
 				return fmt.Sprintf(t.legacy, args...)
@@ -29,7 +30,7 @@ func (s *State) forDisplay() *State {
 
 // crashText describes a crash in the wording of the state's version.
 func (s *State) crashText(x *sup.Crash) string {
-	if s.version >= 3 {
+	if s.has(feature.PlainWording) {
 		return x.String()
 	}
 	text := "its process ended: " + x.Why
@@ -45,7 +46,7 @@ func (s *State) crashText(x *sup.Crash) string {
 // bareExit is sup.BareExit as every release that reads the state's version computes it. Earlier
 // releases do not recognize the current hints.
 func (s *State) bareExit(detail string) string {
-	if s.version < 3 && (detail == sup.HintDaemonized || strings.HasPrefix(detail, sup.HintExitedImmediately)) {
+	if !s.has(feature.PlainWording) && (detail == sup.HintDaemonized || strings.HasPrefix(detail, sup.HintExitedImmediately)) {
 		return ""
 	}
 	return sup.BareExit(detail)

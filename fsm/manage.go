@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -114,7 +115,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 		return refused(conflict(k, "cannot restart the scheduled child %s; use `supnode schedules run` or `supnode schedules resume`", k))
 	case c.Why == WhyTerminate:
 		return refused(tx.terminated(k))
-	case tx.version >= 2 && c.Phase == Running:
+	case tx.has(feature.RestartFeedback) && c.Phase == Running:
 		if p := tx.checkPlaceable(sv, c, c.Spec, "now"); p != nil {
 			return refused(p)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -77,7 +78,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	if p = cmp.Or(tx.checkETag(c), p); p != nil {
 		return refused(p)
 	}
-	if tx.version >= 3 {
+	if tx.has(feature.Rollouts) {
 		tx.adoptMembership(sv, c.Spec.Children)
 	}
 	tx.treeApplying(sv, c.Spec)
@@ -102,7 +103,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		}
 	}
 	next, waits, subtrees := c.Spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, &c.Spec, changes)
-	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.version >= 2 && !next.Strategy.InOrder()}
+	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
 	tx.edit(sv).Op = op
 	for c := range sv.children.all() {
 		if c.Part == PartStarts { // by the change before
@@ -117,7 +118,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		tx.retryPlacement(waits)
 	}
 	var heirs []sup.ChildID
-	if tx.version >= 3 {
+	if tx.has(feature.Rollouts) {
 		tx.beginApplyRollout(sv, parts, subtrees)
 	} else if op.Singly {
 		heirs = addedChildren(changes)

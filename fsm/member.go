@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -20,7 +21,7 @@ func (tx *txn) register(c *Register) Result {
 			remedy := fmt.Sprintf("run `supnode nodes remove %s` if the previous node is permanently gone", c.Node)
 			if n.Voter {
 				remedy = "restore the directory"
-				if tx.version > 1 {
+				if tx.has(feature.RecordedServers) {
 					remedy += fmt.Sprintf(", or run `supnode servers replace %s`", c.Node)
 				}
 			}
@@ -31,7 +32,7 @@ func (tx *txn) register(c *Register) Result {
 			}}
 		}
 	}
-	if tx.version > 1 && c.Level < uint64(tx.version) {
+	if tx.has(feature.VersionedCluster) && c.Level < uint64(tx.version) {
 		return Result{Status: Refused, Nonce: c.Nonce, Session: current, Problem: ReadsLess(c.Node, int(c.Level), tx.version)}
 	}
 	if c.Replaces != current {

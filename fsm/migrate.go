@@ -3,10 +3,18 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// migrateToV3 runs when the state is upgraded to version 3. It also repairs two inconsistencies that
+// migrate converts a state that was just upgraded from an earlier version.
+func (tx *txn) migrate(from int) {
+	if !feature.RetainedTrees.In(from) && tx.has(feature.RetainedTrees) {
+		tx.migrateToV3()
+	}
+}
+
+// migrateToV3 creates the trees of running supervisors. It also repairs two inconsistencies that
 // version 2 can reach. Until now Apply had to reproduce them and Check to accept them, because
 // replicas that run the older release compute the same state.
 func (tx *txn) migrateToV3() {

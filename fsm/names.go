@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -95,7 +96,7 @@ func (s *State) Names(after string, limit int) (list []Named, more bool) {
 func (tx *txn) setName(c *SetName) Result {
 	k, had := tx.names.of[c.Name]
 	switch child := tx.Child(c.Key); {
-	case tx.version < 2:
+	case !tx.has(feature.GlobalNames):
 		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
 	case c.Key == sup.Key{}:
 		if !had {
@@ -177,7 +178,7 @@ func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
 		if below := tx.supervisors.get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
 			continue // it exited permanently in a tree that still runs
 		}
-		if tx.version >= 3 && !tx.canHoldName(k) {
+		if tx.has(feature.WorkerNames) && !tx.canHoldName(k) {
 			continue
 		}
 		var p *sup.Problem
@@ -280,7 +281,7 @@ func (s *State) canHoldName(k sup.Key) bool {
 
 // releaseStaleNames releases the names of a worker whose id a supervisor takes after a subtree restart.
 func (tx *txn) releaseStaleNames(c *Child) {
-	if tx.version >= 3 && c.IsSupervisor() {
+	if tx.has(feature.WorkerNames) && c.IsSupervisor() {
 		for _, name := range tx.names.by[c.Key] {
 			tx.names.release(name)
 		}
@@ -303,7 +304,7 @@ func (s *State) checkNames() error {
 				return fmt.Errorf("C15: the name %q is child %s's, not %s's", name, s.names.of[name], k)
 			}
 		}
-		if s.version >= 3 && !s.canHoldName(k) { // see migrateToV3
+		if s.has(feature.WorkerNames) && !s.canHoldName(k) { // see migrateToV3
 			return fmt.Errorf("C15: child %s has the names %q but does not exist", k, all)
 		}
 	}

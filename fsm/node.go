@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -36,7 +37,7 @@ type Node struct {
 
 // stampStatus records the time of a node's status change.
 func (tx *txn) stampStatus(n *Node) {
-	if tx.version >= 2 {
+	if tx.has(feature.StatusTimes) {
 		n.Since = tx.wall
 	}
 }

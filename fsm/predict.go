@@ -1,6 +1,9 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // Prospect is a child that is predicted to need a node once a command is applied.
 type Prospect struct {
@@ -188,7 +191,7 @@ func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
 	switch {
 	case r.Unfit && init && s.hasUntriedNode(sv, c):
 		return sv.next([]ending{{child: c, again: true, avoid: s.tried(c)}}, 0)
-	case r.Unfit && init && s.version >= 2 && c.Phase == Placed && f == exitCrash:
+	case r.Unfit && init && s.has(feature.UnfitNodes) && c.Phase == Placed && f == exitCrash:
 		return nil // it waits
 	case f == exitWithSupervisor:
 		return nil

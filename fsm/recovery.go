@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -66,7 +67,7 @@ func (s *State) Recover(r Recovery) error {
 	former = append(former, was)
 	s.former = former[max(0, len(former)-maxFormer):]
 	s.cluster = r.Cluster
-	if s.version > 1 {
+	if s.has(feature.RecordedServers) {
 		s.servers = []Server{{Node: r.Node, ID: r.Raft}}
 	}
 	return s.Check()

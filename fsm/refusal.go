@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -150,7 +151,7 @@ func restartHint(n sup.Name) string {
 // dynamic children and may discard checkpoints. A sub-supervisor can be restarted only while it is
 // a child of a running parent.
 func (s *State) resumeHint(rec *Supervisor) string {
-	if k, nested := rec.Name.Parent(); nested && s.version >= 3 {
+	if k, nested := rec.Name.Parent(); nested && s.has(feature.RetainedTrees) {
 		stopped := func(r *Supervisor) bool { return r != nil && (r.stopping() || r.Status == sup.StatusStopped) }
 		switch top, c := s.Supervisor(topLevel(rec.Name)), s.Child(k); {
 		case stopped(top) && s.resumable(top):

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -71,7 +72,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
 	}
 	tx.emit(e)
-	if restarted && from != c.Node && (from != "" || tx.version < 2) { // a child that never ran has not migrated
+	if restarted && from != c.Node && (from != "" || !tx.has(feature.ExactEvents)) { // a child that never ran has not migrated
 		tx.emit(sup.Event{
 			Type: sup.EventChildMigrated, Supervisor: c.Key.Supervisor, Child: c.Key.Child, FromNode: from, ToNode: c.Node,
 			Incarnation: c.Inc.Token(),
@@ -80,7 +81,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	c.Ran = c.IsSupervisor()
 	c.Phase, c.LastNode, c.Lost, c.Avoid, c.StartedAt = Running, c.Node, 0, nil, tx.wall
 	c.PID = pid
-	if c.Spec.Backoff != nil || tx.version >= 2 {
+	if c.Spec.Backoff != nil || tx.has(feature.StatusTimes) {
 		c.Since = tx.clock
 	}
 	tx.countRunning(sv, c, 1)
@@ -149,7 +150,7 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 		}
 		c.Avoid, c.LastExit = avoid, exit
 		return
-	case unfit && tx.version >= 2 && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
+	case unfit && tx.has(feature.UnfitNodes) && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
 		p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
 		c = tx.free(sv, c, sup.ExitError, detail)
 		if tx.failRolloutOnExit(sv, c, exitCrash, p) {
@@ -178,7 +179,7 @@ func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail stri
 // tried returns the nodes to avoid after a failed start: those tried since the child last ran,
 // until all have been.
 func (s *State) tried(c *Child) []sup.NodeName {
-	if s.version < 2 || slices.Contains(c.Avoid, c.Node) {
+	if !s.has(feature.UnfitNodes) || slices.Contains(c.Avoid, c.Node) {
 		return []sup.NodeName{c.Node}
 	}
 	return append(slices.Clone(c.Avoid), c.Node)
@@ -193,7 +194,7 @@ const unfitWait = int64(2 * time.Second)
 // hasUntriedNode reports whether an eligible node remains untried.
 func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
 	tried := s.tried(c)
-	if s.version < 2 || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
+	if !s.has(feature.UnfitNodes) || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
 		return false
 	}
 	if f := sv.exitActionOf(c, sup.ExitError, true); f != exitAbortStart && f != exitCrash && f != exitRemove && f != exitEndAttempt {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -168,7 +169,7 @@ func (tx *txn) executeOnce(i int, c *Command) Result {
 		tx.open[key] = i
 	}
 	res := tx.request(key, c)
-	if r := c.Request; r != nil && r.By != "" && tx.version >= 2 && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
+	if r := c.Request; r != nil && r.By != "" && tx.has(feature.AuditEvents) && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
 		tx.emit(c.requested())
 	}
 	_, open := tx.open[key]

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -222,7 +223,7 @@ func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
 // checkTopLevel refuses an operation on a missing or nested supervisor.
 func (s *State) checkTopLevel(verb string, n sup.Name) *sup.Problem {
 	switch {
-	case s.version < 3:
+	case !s.has(feature.RetainedTrees):
 		return &sup.Problem{Code: sup.CodeOlderNodes, Supervisor: n, Detail: fmt.Sprintf(
 			"cannot %s supervisor %q: this requires state version 3; run `supnode cluster upgrade` first", verb, n)}
 	case s.Supervisor(n) == nil:

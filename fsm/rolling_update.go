@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -32,7 +33,7 @@ func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv
 
 // swap saves the state of a child that an apply replaces, so that it can be reverted.
 func (s *State) swap(c *Child) *Swap {
-	if s.version < 2 {
+	if !s.has(feature.RollingUpdates) {
 		return nil
 	}
 	free, waits := c.Phase == Unplaced && c.Why == 0, c.Wants || c.Due
@@ -201,7 +202,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 // setSpec replaces the spec of an unplaced child.
 func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = tx.editChild(sv, c)
-	if sv.record.simple() && tx.version >= 2 {
+	if sv.record.simple() && tx.has(feature.RollingUpdates) {
 		c.Own = len(sv.ownArgs(c)) + 1
 	}
 	if c.IsSupervisor() {
@@ -211,7 +212,7 @@ func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	tx.storeSpec(sv, c, spec)
 	c.Crashes, c.Probation = 0, false
 	tx.attachCheckpoint(sv, c)
-	if c.LastExit != nil && tx.version >= 2 {
+	if c.LastExit != nil && tx.has(feature.RollingUpdates) {
 		exit := *c.LastExit
 		exit.BeforeChange = true
 		c.LastExit = &exit
@@ -244,7 +245,7 @@ func (tx *txn) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	switch {
 	case rests:
 		what = tx.text("the child was reverted and remains stopped")
-	case c.IsSupervisor() && tx.version >= 3: // p names the descendant that failed
+	case c.IsSupervisor() && tx.has(feature.Rollouts): // p names the descendant that failed
 		what = fmt.Sprintf("sub-supervisor %q was reverted to its previous spec", c.Key.Supervisor.Sub(c.Key.Child))
 	}
 	tx.endApplyEarly(sv, explained(p, "; "+what))
@@ -272,7 +273,7 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 	tx.drop(sv, c, p)
 	if old != nil {
 		restored := tx.addChild(sv, *old.Old)
-		restored.Ran = tx.version >= 3 // a failed first start would remove it for good
+		restored.Ran = tx.has(feature.Rollouts) // a failed first start would remove it for good
 		tx.inheritTurn(sv, restored, c)
 	}
 }

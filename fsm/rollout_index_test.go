@@ -11,7 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-var _ = addFeature(feature{invariant: func(g *scenario, _ Entry) func(Applied) {
+var _ = addFeature(combinedFeature{invariant: func(g *scenario, _ Entry) func(Applied) {
 	return func(Applied) { checkStepIndexes(g, g.s) }
 }})
 

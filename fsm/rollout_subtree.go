@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -42,7 +43,7 @@ func (s *State) canRollInside(c *Child) bool {
 
 // subtreesToRoll returns the new specs of the sub-supervisors that an apply updates from within.
 func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Change) map[sup.ChildID]*sup.ChildSpec {
-	if s.version < 3 || sv.subs == 0 {
+	if !s.has(feature.Rollouts) || sv.subs == 0 {
 		return nil
 	}
 	inside, affected := map[sup.ChildID]bool{}, 0

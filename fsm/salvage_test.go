@@ -11,7 +11,7 @@ import (
 
 // Any state of the combined test, with its bookkeeping scrambled, is salvaged into a valid one that
 // has the same permanent children and checkpoints.
-var _ = addFeature(feature{invariant: func(g *scenario, _ Entry) func(Applied) {
+var _ = addFeature(combinedFeature{invariant: func(g *scenario, _ Entry) func(Applied) {
 	return func(a Applied) {
 		if a.Index%37 == 0 {
 			checkSalvage(g, g.s)

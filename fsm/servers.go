@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -14,7 +15,7 @@ type Server struct {
 
 // setServers records the Raft membership.
 func (tx *txn) setServers(c *Servers) Result {
-	if tx.version < 2 || len(c.List) == 0 || slices.Equal(tx.servers, c.List) {
+	if !tx.has(feature.RecordedServers) || len(c.List) == 0 || slices.Equal(tx.servers, c.List) {
 		return stale()
 	}
 	before := tx.servers

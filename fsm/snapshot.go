@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -93,7 +94,7 @@ func (s *State) Capture() *Image {
 		supervisors: make([]imageSupervisor, 0, s.supervisors.len()),
 		events:      slices.Clone(s.history.chunks),
 	}
-	if s.version > 1 {
+	if s.has(feature.VersionedCluster) {
 		m.head.Version = s.version
 	}
 	for _, n := range s.members {
@@ -121,7 +122,7 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	}
 	for _, x := range m.supervisors {
 		f.frame(frameSupervisor, x.record)
-		if m.head.Version >= 3 {
+		if feature.Compression.In(m.head.Version) {
 			f.children(x.children)
 		} else {
 			writeFrames(f, frameChild, x.children)

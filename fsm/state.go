@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -74,6 +75,9 @@ func New() *State {
 
 // Version returns the state's format version. Newer features require an Upgrade.
 func (s *State) Version() int { return s.version }
+
+// has reports whether the state's version includes a feature.
+func (s *State) has(f feature.Feature) bool { return f.In(s.version) }
 
 // Index is the index of the last entry applied; 0 = none.
 func (s *State) Index() uint64 { return s.index }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -53,7 +54,7 @@ func (tx *txn) editTree(n sup.Name) *tree {
 
 // ensureTree is editTree, but creates a missing tree if the state version allows it.
 func (tx *txn) ensureTree(n sup.Name) *tree {
-	if tx.version >= 3 && tx.trees.get(n) == nil {
+	if tx.has(feature.RetainedTrees) && tx.trees.get(n) == nil {
 		tx.trees.add(&tree{treeHeader: treeHeader{Name: n}})
 		tx.markEdited(n)
 	}
@@ -77,7 +78,7 @@ func (tx *txn) markEdited(n sup.Name) {
 // ETag identifies the last edit of a top-level supervisor's tree. It is "0.0" if the supervisor
 // does not exist, and empty before state version 3.
 func (s *State) ETag(n sup.Name) string {
-	if s.version < 3 {
+	if !s.has(feature.RetainedTrees) {
 		return ""
 	}
 	var edit sup.Incarnation

@@ -1,0 +1,48 @@
+// Package feature names the behavior that depends on a cluster's state version (package format).
+//
+// Servers of different releases must compute identical states and understand each other, so new
+// behavior begins only when the cluster is upgraded. Code asks for a feature by name and never
+// compares versions. A released entry of this table must not change.
+package feature
+
+// Feature is a behavior. Its value is the state version that introduced it.
+type Feature int
+
+// In reports whether a state of the given version has the feature.
+func (f Feature) In(version int) bool { return version >= int(f) }
+
+// The features of version 2.
+const (
+	AuditEvents      Feature = 2 // requests carry their caller and emit change_requested
+	Checkpoints      Feature = 2 // children save state for their next incarnation
+	ClusterSettings  Feature = 2 // the replicated settings override those in a node's config file
+	DelayedRestarts  Feature = 2 // a full restart window may delay a restart
+	EndedChildren    Feature = 2 // a supervisor remembers the last exits of removed children
+	EntryBudget      Feature = 2 // large starts and losses are spread over several entries
+	ExactEvents      Feature = 2 // child_stopped has the exit status, and a first run is no migration
+	GlobalNames      Feature = 2 // clients can register names for children
+	RecordedServers  Feature = 2 // the state lists the servers, which can be changed
+	RestartFeedback  Feature = 2 // a manual restart checks for a node first and reports a failed init
+	RollingUpdates   Feature = 2 // an apply replaces independent children one by one and reverts a failure
+	StagedManifests  Feature = 2 // large manifests are uploaded in parts
+	StatusTimes      Feature = 2 // the state records when a child started, a node changed and a hold began
+	UnfitNodes       Feature = 2 // a child that a node cannot start is tried on the others
+	VersionedCluster Feature = 2 // snapshots and queries report the version, and older nodes cannot join
+)
+
+// The features of version 3.
+const (
+	ClockReports    Feature = 3 // servers compare their wall clocks
+	Compression     Feature = 3 // large entries are compressed, and snapshots omit repeated specs
+	CrashRelocation Feature = 3 // a child that keeps crashing tries another node
+	Dependencies    Feature = 3 // independent children wait for those listed in after
+	ExitCauses      Feature = 3 // child_stopped explains the exit
+	OrderedShutdown Feature = 3 // a cluster shutdown stops children in place
+	PlainWording    Feature = 3 // stored messages use the current wording
+	ProvenDeath     Feature = 3 // proof that a node is dead frees its keep commands
+	RetainedTrees   Feature = 3 // a tree keeps its revisions, an etag and the data to resume it
+	Rollouts        Feature = 3 // applies, restarts and moves share the turns of replica sets
+	SortedWindows   Feature = 3 // a restart window stays sorted after a delayed restart
+	UnmovableMarks  Feature = 3 // a drain records the commands that no other node can start
+	WorkerNames     Feature = 3 // only workers that exist or will return hold names
+)
