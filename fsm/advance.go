@@ -20,7 +20,7 @@ func (tx *txn) advanceAll() {
 			tx.touched = tx.touched[1:]
 		}
 		sv.touched = false
-		if tx.supervisors.get(sv.record.Name) == sv {
+		if tx.supervisors.Get(sv.record.Name) == sv {
 			tx.advance(sv)
 		}
 	}
@@ -38,7 +38,7 @@ func (tx *txn) advance(sv *supervisor) {
 	switch {
 	case rec.Status == sup.StatusStopped:
 	case rec.stopping():
-		if !tx.held {
+		if !tx.onHold {
 			tx.stopNext(sv)
 		}
 	case !rec.Spec.Strategy.InOrder():
@@ -46,11 +46,11 @@ func (tx *txn) advance(sv *supervisor) {
 			tx.startDone(sv)
 			tx.runQueue(sv)
 		}
-		if rec.applying() && !tx.held && tx.stepApply(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
+		if rec.applying() && !tx.onHold && tx.stepApply(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
 			tx.finishApply(sv)
 			tx.runQueue(sv)
 		}
-	case !tx.held:
+	case !tx.onHold:
 		tx.stepInOrder(sv)
 	}
 }

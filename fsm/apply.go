@@ -64,7 +64,7 @@ func (tx *txn) command(i int, c *Command) Result {
 	case c.Leave != nil:
 		return tx.leave(c.Leave)
 	case c.Left != nil:
-		return tx.left(c.Left)
+		return tx.nodeLeft(c.Left)
 	case c.Report != nil:
 		return tx.report(c.Report)
 	case c.Move != nil:
@@ -78,9 +78,9 @@ func (tx *txn) command(i int, c *Command) Result {
 	case c.Bump != nil:
 		return tx.bump(c.Bump)
 	case c.Released != nil:
-		return tx.released(c.Released)
+		return tx.endHold(c.Released)
 	case c.Delivered != nil:
-		return tx.delivered(c.Delivered)
+		return tx.completeDelivery(c.Delivered)
 	case c.Servers != nil:
 		return tx.setServers(c.Servers)
 	case c.Checkpoint != nil:
@@ -103,8 +103,8 @@ func (tx *txn) request(key string, c *Command) Result {
 	if c = tx.withStaged(c); c == nil {
 		return refused(busy("the upload of this manifest expired before it was complete; try again", 0))
 	}
-	if key != "" && tx.staged.get(key) != nil {
-		tx.staged.drop(key)
+	if key != "" && tx.staged.Get(key) != nil {
+		tx.staged.Delete(key)
 	}
 	switch {
 	case c.StartSupervisor != nil:

@@ -83,13 +83,13 @@ func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 func TestKeysAreBounded(t *testing.T) {
 	q := newRequests()
 	for i := range 10 {
-		q.pending.add(&request{Key: fmt.Sprintf("p%d", i)})
+		q.pending.Add(&request{Key: fmt.Sprintf("p%d", i)})
 		q.keep(&request{Key: fmt.Sprintf("o%d", i), Own: true, Born: int64(2 * i), Outcome: &Outcome{}})
 		q.keep(&request{Key: fmt.Sprintf("c%d", i), Born: int64(2*i + 1), Outcome: &Outcome{}})
 	}
 	q.expire(0, 15)
-	if q.len() != 15 || q.pending.len() != 10 {
-		t.Fatalf("%d are kept, %d of them pending", q.len(), q.pending.len())
+	if q.len() != 15 || q.pending.Len() != 10 {
+		t.Fatalf("%d are kept, %d of them pending", q.len(), q.pending.Len())
 	}
 	for _, k := range []string{"c9", "o9", "c8", "o8", "c7", "p0"} {
 		if q.get(k) == nil {
@@ -117,8 +117,8 @@ func TestRepliesAreBounded(t *testing.T) {
 		}
 	}
 	q.expire(0, 2)
-	if q.len() != 2 || q.replies != 20 || q.replying.len() != 2 {
-		t.Errorf("%d requests, %d replies of %d bytes are left", q.len(), q.replying.len(), q.replies)
+	if q.len() != 2 || q.replies != 20 || q.replying.Len() != 2 {
+		t.Errorf("%d requests, %d replies of %d bytes are left", q.len(), q.replying.Len(), q.replies)
 	}
 	if o := (Outcome{Reply: make([]byte, MaxReply+1)}).Kept(); o.Reply != nil || o.Unkept != MaxReply+1 {
 		t.Errorf("a reply of %d bytes is kept: %d, not kept: %d", MaxReply+1, len(o.Reply), o.Unkept)
@@ -183,8 +183,8 @@ func TestStoppedSupervisorsAreForgotten(t *testing.T) {
 	if err := w.s.Check(); err != nil {
 		t.Fatal(err)
 	}
-	if w.s.supervisors.len() != MaxStopped || w.s.Supervisor("s9") != nil || w.s.Supervisor("s10") == nil {
-		t.Fatalf("%d supervisors are kept", w.s.supervisors.len())
+	if w.s.supervisors.Len() != MaxStopped || w.s.Supervisor("s9") != nil || w.s.Supervisor("s10") == nil {
+		t.Fatalf("%d supervisors are kept", w.s.supervisors.Len())
 	}
 	w.reboot()
 }

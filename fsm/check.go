@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -54,7 +55,7 @@ func (s *State) checkRestored() error {
 	waits := map[string]int{}
 	seats := 0
 	running, stopped := 0, 0
-	for sv := range s.supervisors.all() {
+	for sv := range s.supervisors.All() {
 		if err := s.checkTree(sv, waits, &seats); err != nil {
 			return err
 		}
@@ -126,18 +127,18 @@ func (s *State) checkSlotIndexes(seats int) error {
 		}
 		last, lost = 0, lost+m.lost.len()
 		for _, r := range []*slotIndex{&m.lost, &m.slots} {
-			held := 0
+			count := 0
 			for c := range r.all() {
-				if c.Phase == Unplaced || c.Node != m.node.Name || c.Seat <= last || m.holding(c) != r {
+				if c.Phase == Unplaced || c.Node != m.node.Name || c.Seat <= last || m.indexOf(c) != r {
 					return fmt.Errorf("C3: slot %s is wrongly listed on %s", c.Key, m.node.Name)
 				}
 				last = c.Seat
-				held++
+				count++
 			}
-			if held != r.len() {
-				return fmt.Errorf("C3: %s holds %d slots; counted %d", m.node.Name, held, r.len())
+			if count != r.len() {
+				return fmt.Errorf("C3: %s holds %d slots; counted %d", m.node.Name, count, r.len())
 			}
-			listed += held
+			listed += count
 		}
 		if err := m.checkLosses(); err != nil {
 			return err
@@ -171,8 +172,8 @@ func (m *member) checkLosses() error {
 
 func (s *State) checkMembers() error {
 	aimed, running := 0, map[sup.NodeName]runningSlots{}
-	for sv := range s.supervisors.all() {
-		for c := range sv.children.all() {
+	for sv := range s.supervisors.All() {
+		for c := range sv.children.All() {
 			if c.Toward != "" {
 				aimed++
 			}
@@ -214,31 +215,31 @@ func (s *State) checkMembers() error {
 
 func (s *State) checkRequests(waits map[string]int) error {
 	delete(waits, "")
-	for r := range s.requests.pending.all() {
+	for r := range s.requests.pending.All() {
 		if r.Outcome != nil || waits[r.Key] != 1 {
 			return fmt.Errorf("C6: request %q is pending and waits in %d places", r.Key, waits[r.Key])
 		}
 	}
-	if len(waits) != s.requests.pending.len() {
-		return fmt.Errorf("C6: %d requests wait, %d are pending", len(waits), s.requests.pending.len())
+	if len(waits) != s.requests.pending.Len() {
+		return fmt.Errorf("C6: %d requests wait, %d are pending", len(waits), s.requests.pending.Len())
 	}
-	for r := range s.requests.delivering.all() {
+	for r := range s.requests.delivering.All() {
 		if r.Outcome != nil || r.Deliver == nil || r.Deliver.Claim == 0 {
 			return fmt.Errorf("C6: request %q is wrongly listed as delivered", r.Key)
 		}
 	}
 	replies := 0
-	for r := range s.requests.client.all() {
-		if replies += len(r.Outcome.Reply); len(r.Outcome.Reply) > 0 && s.requests.replying.get(r.Key) != r {
+	for r := range s.requests.client.All() {
+		if replies += len(r.Outcome.Reply); len(r.Outcome.Reply) > 0 && s.requests.replying.Get(r.Key) != r {
 			return fmt.Errorf("C6: the reply to request %q is not counted", r.Key)
 		}
 	}
 	if replies != s.requests.replies || replies > MaxReplies {
 		return fmt.Errorf("C6: %d bytes of replies are kept; counted %d", replies, s.requests.replies)
 	}
-	for _, q := range []*orderedMap[string, request]{&s.requests.own, &s.requests.client} {
+	for _, q := range []*ordered.Map[string, request]{&s.requests.own, &s.requests.client} {
 		born := int64(-1 << 63)
-		for r := range q.all() {
+		for r := range q.All() {
 			if r.Outcome == nil || r.Born < born || r.Born > s.clock {
 				return fmt.Errorf("C6: request %q is wrongly listed as completed", r.Key)
 			}

@@ -13,7 +13,7 @@ func (s *State) checkRollout(sv *supervisor) error {
 	for _, ids := range index.members { // any order: it is a sum
 		unmatched += max(len(ids), 1)
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		index.updatePacing(c, 1)
 		if c.Spec.ReplicaOf != "" {
 			if _, ok := index.members[c.Spec.ReplicaOf][c.Key.Child]; !ok {

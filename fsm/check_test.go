@@ -12,11 +12,11 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 	w1, w2 := key("pool", "w1"), key("pool", "w2")
 	g1, g2, g3 := key("group", "g1"), key("group", "g2"), key("group", "g3")
 	edited := func(s *State, k sup.Key, change func(c *Child)) {
-		tr := s.supervisors.get(k.Supervisor)
-		change(s.begin().editChild(tr, tr.children.get(k.Child)))
+		tr := s.supervisors.Get(k.Supervisor)
+		change(s.begin().editChild(tr, tr.children.Get(k.Child)))
 	}
 	record := func(s *State, n sup.Name, change func(rec *Supervisor)) {
-		change(s.begin().edit(s.supervisors.get(n)))
+		change(s.begin().edit(s.supervisors.Get(n)))
 	}
 	for _, c := range []struct {
 		name, invariant string
@@ -27,7 +27,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a free slot with an incarnation", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Inc.Index = 4 }) }},
 		{"a slot that stops for no reason", "C1", func(s *State) {
 			edited(s, w1, func(c *Child) { c.Phase = Stopping })
-			s.supervisors.get("pool").active--
+			s.supervisors.Get("pool").active--
 		}},
 		{"a stop owed without a hold", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Why = WhyTerminate }) }},
 		{"a child that never ran and never will", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.LastNode = "" }) }},
@@ -51,32 +51,36 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a start that lost count", "C5", func(s *State) {
 			record(s, "slow", func(rec *Supervisor) { op := *rec.Op; op.Left++; rec.Op = &op })
 		}},
-		{"an orphaned pending request", "C6", func(s *State) { s.requests.pending.add(&request{Key: "x"}) }},
+		{"an orphaned pending request", "C6", func(s *State) { s.requests.pending.Add(&request{Key: "x"}) }},
 		{"a child's request that is not pending", "C6", func(s *State) { edited(s, w1, func(c *Child) { c.Waiters = []Waiter{{Key: "x"}} }) }},
-		{"an orphaned message", "C6", func(s *State) { s.requests.delivering.add(&request{Key: "x"}) }},
+		{"an orphaned message", "C6", func(s *State) { s.requests.delivering.Add(&request{Key: "x"}) }},
 		{"a reply that is not counted", "C6", func(s *State) {
-			s.requests.client.add(&request{Key: "x", Born: s.clock, Outcome: &Outcome{Reply: []byte("1")}})
+			s.requests.client.Add(&request{Key: "x", Born: s.clock, Outcome: &Outcome{Reply: []byte("1")}})
 		}},
 		{"a window ahead of the clock", "C7", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Stamps = []int64{s.clock + 1} }) }},
 		{"a window that is not sorted", "C7", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Stamps = []int64{2, 1} }) }},
 		{"a window over its limit", "C7", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Stamps = []int64{1, 2, 3, 4} }) }},
 		{"a gap between events", "C8", func(s *State) { s.history.newest++ }},
 		{"a chunk with another first event", "C8", func(s *State) { s.history.chunks[0].First++ }},
-		{"a wrong running count", "C9", func(s *State) { s.supervisors.get("pool").active++ }},
-		{"a wrong count by node", "C9", func(s *State) { s.supervisors.get("pool").hold("n2", 1) }},
-		{"a wrong due count", "C9", func(s *State) { s.supervisors.get("group").dues++ }},
+		{"a wrong running count", "C9", func(s *State) { s.supervisors.Get("pool").active++ }},
+		{"a wrong count by node", "C9", func(s *State) { s.supervisors.Get("pool").occupy("n2", 1) }},
+		{"a wrong due count", "C9", func(s *State) { s.supervisors.Get("group").dues++ }},
 		{"a slot that runs and is due", "C1", func(s *State) { edited(s, g1, func(c *Child) { c.Due = true }) }},
 		{"a slot that is both due and waiting for a node", "C1", func(s *State) { edited(s, w2, func(c *Child) { c.Due, c.Wants = true, true }) }},
-		{"a due child that the scan skips", "C11", func(s *State) { sv := s.supervisors.get("group"); s.begin().queueStart(sv, s.Child(g2)); sv.dueFrom = 99 }},
-		{"a child that is due and not started", "C11", func(s *State) { s.begin().queueStart(s.supervisors.get("group"), s.Child(g2)) }},
+		{"a due child that the scan skips", "C11", func(s *State) {
+			sv := s.supervisors.Get("group")
+			s.begin().queueStart(sv, s.Child(g2))
+			sv.dueFrom = 99
+		}},
+		{"a child that is due and not started", "C11", func(s *State) { s.begin().queueStart(s.supervisors.Get("group"), s.Child(g2)) }},
 		{"two children that start at once", "C11", func(s *State) {
-			sv := s.supervisors.get("group")
+			sv := s.supervisors.Get("group")
 			s.begin().requestPlacement(sv, s.Child(g2))
 			s.begin().requestPlacement(sv, s.begin().free(sv, s.Child(g3), sup.ExitError, ""))
 		}},
 		{"a group operation that does nothing", "C11", func(s *State) { record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup} }) }},
 		{"a cursor without a group", "C11", func(s *State) {
-			s.begin().requestPlacement(s.supervisors.get("group"), s.Child(g2))
+			s.begin().requestPlacement(s.supervisors.Get("group"), s.Child(g2))
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Cursor: 1} })
 		}},
 		{"a cursor before its group", "C11", func(s *State) {
@@ -86,24 +90,24 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 3} })
 		}},
 		{"a child behind the cursor that is not due", "C12", func(s *State) {
-			s.begin().stopSlot(s.supervisors.get("group"), s.Child(g1), WhyGroup)
+			s.begin().stopSlot(s.supervisors.Get("group"), s.Child(g1), WhyGroup)
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 1} })
 		}},
 		{"a running supervisor out of sync with its parent", "C14", func(s *State) {
 			edited(s, key("tree", "db"), func(c *Child) { c.Phase = Placed })
-			s.supervisors.get("tree").active--
+			s.supervisors.Get("tree").active--
 		}},
 		{"a stopped supervisor out of sync with its parent", "C14", func(s *State) {
 			record(s, "tree/db", func(rec *Supervisor) { rec.Status, rec.Op, rec.Stopped = sup.StatusStopped, nil, 1 })
 		}},
 		{"an orphaned sub-supervisor", "C14", func(s *State) {
-			sv := s.supervisors.get("tree")
-			sv.children.drop("db")
+			sv := s.supervisors.Get("tree")
+			sv.children.Delete("db")
 			sv.subs, sv.active = 0, 0
-			sv.hold("", -1)
+			sv.occupy("", -1)
 		}},
 		{"a supervisor with a node", "C1", func(s *State) { edited(s, key("tree", "db"), func(c *Child) { c.Inc.Index = 3 }) }},
-		{"a wrong count of supervisors among the children", "C9", func(s *State) { s.supervisors.get("tree").subs++ }},
+		{"a wrong count of supervisors among the children", "C9", func(s *State) { s.supervisors.Get("tree").subs++ }},
 		{"a wrong count of supervisors", "C9", func(s *State) { s.running++ }},
 	} {
 		w := newWorld(t)

@@ -36,11 +36,11 @@ func (k *Kept) size() int {
 
 // checkpoint saves a child's state.
 func (tx *txn) checkpoint(k *Checkpoint) Result {
-	sv := tx.supervisors.get(k.Key.Supervisor)
-	if sv == nil || sv.children.get(k.Key.Child) == nil {
+	sv := tx.supervisors.Get(k.Key.Supervisor)
+	if sv == nil || sv.children.Get(k.Key.Child) == nil {
 		return tx.forgetDetached(k)
 	}
-	c := sv.children.get(k.Key.Child)
+	c := sv.children.Get(k.Key.Child)
 	if !tx.has(feature.Checkpoints) || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
 		return stale()
 	}

@@ -17,8 +17,8 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	var order uint64
 	active, outstanding, wants, dues := 0, 0, 0, 0
 	onNode := map[sup.NodeName]int{}
-	for c := range sv.children.all() {
-		if sv.children.get(c.Key.Child) != c || c.Key.Supervisor != rec.Name {
+	for c := range sv.children.All() {
+		if sv.children.Get(c.Key.Child) != c || c.Key.Supervisor != rec.Name {
 			return fmt.Errorf("C4: child %s is not found under its id", c.Key)
 		}
 		if c.Order <= order || c.Order > rec.NextOrder {
@@ -61,9 +61,9 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 			return fmt.Errorf("C9: supervisor %q has %d slots on %s; counted %d", rec.Name, k, n, sv.onNode[n])
 		}
 	}
-	held := sv.heldSubs()
+	occupied := sv.countPlacedSubs()
 	for _, k := range onNode { // any order: it is a sum
-		held += k
+		occupied += k
 	}
 	if n := sv.countCheckpointBytes(); n != sv.kept {
 		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, n, sv.kept)
@@ -71,8 +71,8 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 	if n := sv.countSubs(); n != sv.subs {
 		return fmt.Errorf("C9: supervisor %q has %d supervisors; counted %d", rec.Name, n, sv.subs)
 	}
-	if held != sv.held || wants != sv.wants || dues != sv.dues {
-		return fmt.Errorf("C9: supervisor %q has %d slots held, %d wanting, %d due; counted %d, %d, %d", rec.Name, held, wants, dues, sv.held, sv.wants, sv.dues)
+	if occupied != sv.occupied || wants != sv.wants || dues != sv.dues {
+		return fmt.Errorf("C9: supervisor %q has %d slots held, %d wanting, %d due; counted %d, %d, %d", rec.Name, occupied, wants, dues, sv.occupied, sv.wants, sv.dues)
 	}
 	if err := s.checkOp(sv, outstanding, waits); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("stopping without a reason")
 	case (c.Phase == Placed || c.Phase == Running) && c.Why != 0:
 		return bad("has a stop reason but is not stopping")
-	case c.Phase == Unplaced && c.Why != 0 && (!s.held || c.Wants):
+	case c.Phase == Unplaced && c.Why != 0 && (!s.onHold || c.Wants):
 		return bad("a stop is deferred although the state is not held")
 	case c.IsSupervisor() && (c.Wants || c.Node != "" || !c.Inc.IsZero() || c.Seat != 0):
 		return bad("a supervisor cannot be placed on a node")
@@ -173,7 +173,7 @@ func (s *State) checkSub(sv *supervisor, c *Child) error {
 		return nil
 	}
 	status := sup.StatusStopped
-	sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+	sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 	if sub != nil {
 		status = sub.record.Status
 	}
@@ -196,14 +196,14 @@ func (s *State) checkSub(sv *supervisor, c *Child) error {
 
 // countCheckpointBytes is how many bytes the children's checkpoints have.
 func (sv *supervisor) countCheckpointBytes() (n int) {
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		n += c.Kept.size()
 	}
 	return n
 }
 
 func (sv *supervisor) countSubs() (n int) {
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.IsSupervisor() {
 			n++
 		}
@@ -211,8 +211,8 @@ func (sv *supervisor) countSubs() (n int) {
 	return n
 }
 
-func (sv *supervisor) heldSubs() (n int) {
-	for c := range sv.children.all() {
+func (sv *supervisor) countPlacedSubs() (n int) {
+	for c := range sv.children.All() {
 		if c.IsSupervisor() && c.Phase != Unplaced {
 			n++
 		}
@@ -223,7 +223,7 @@ func (sv *supervisor) heldSubs() (n int) {
 func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) error {
 	rec := sv.record
 	bad := func(why string) error {
-		return fmt.Errorf("C5: supervisor %q is %s with operation %+v and %d children: %s", rec.Name, rec.Status, rec.Op, sv.children.len(), why)
+		return fmt.Errorf("C5: supervisor %q is %s with operation %+v and %d children: %s", rec.Name, rec.Status, rec.Op, sv.children.Len(), why)
 	}
 	for _, q := range rec.Queue {
 		waits[q.Key]++
@@ -247,21 +247,21 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 			return bad("stopping without a stop operation, or with queued requests")
 		}
 		if rec.stopsTogether() {
-			for c := range sv.children.all() {
-				if !s.held && (c.Phase != Stopping || op.Now && !c.Now) {
+			for c := range sv.children.All() {
+				if !s.onHold && (c.Phase != Stopping || op.Now && !c.Now) {
 					return bad("a concurrent stop missed a child")
 				}
 			}
-			if !s.held && sv.children.len() == 0 {
+			if !s.onHold && sv.children.Len() == 0 {
 				return bad("the stop is not waiting for any child")
 			}
 			break
 		}
-		if last := sv.children.last(); !s.held && (last == nil || last.Phase != Stopping || last.Order != op.Cursor) {
+		if last := sv.children.Last(); !s.onHold && (last == nil || last.Phase != Stopping || last.Order != op.Cursor) {
 			return bad("the stop is not waiting for any child")
 		}
 	case sup.StatusStopped:
-		if op != nil || len(rec.Queue) > 0 || sv.children.len() > 0 || rec.Stopped == 0 {
+		if op != nil || len(rec.Queue) > 0 || sv.children.Len() > 0 || rec.Stopped == 0 {
 			return bad("stopped but not cleaned up")
 		}
 	default:
@@ -288,11 +288,11 @@ func (s *State) checkOrder(sv *supervisor) error {
 	bad := func(why string) error {
 		return fmt.Errorf("C11: supervisor %q is %s with operation %+v, %d busy, %d due: %s", rec.Name, rec.Status, rec.Op, sv.busy(), sv.dues, why)
 	}
-	if !rec.Spec.Strategy.InOrder() || rec.stopping() || rec.Status == sup.StatusStopped || s.held {
+	if !rec.Spec.Strategy.InOrder() || rec.stopping() || rec.Status == sup.StatusStopped || s.onHold {
 		return nil
 	}
 	starting := 0
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Wants || c.Phase == Placed && !sv.inStoppingGroup(c) {
 			starting++
 		}
@@ -313,7 +313,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 	case down && rec.Op.Cursor < rec.Op.Down:
 		return bad("the cursor is not in the group")
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		switch {
 		case !sv.inStoppingGroup(c):
 		case c.Order > rec.Op.Cursor && !c.Due && !c.stoppedByApply() && !c.Halted:
@@ -331,10 +331,10 @@ func (s *State) checkOrder(sv *supervisor) error {
 func (s *State) checkChange(sv *supervisor) error {
 	op := sv.record.Op
 	bad := func(why string) error {
-		return fmt.Errorf("C13: supervisor %q has operation %+v and %d children: %s", sv.record.Name, op, sv.children.len(), why)
+		return fmt.Errorf("C13: supervisor %q has operation %+v and %d children: %s", sv.record.Name, op, sv.children.Len(), why)
 	}
 	starts, leaves := 0, 0
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		switch {
 		case c.Part == PartStarts:
 			starts++
@@ -354,7 +354,7 @@ func (s *State) checkChange(sv *supervisor) error {
 	switch {
 	case op.Left != starts:
 		return bad(fmt.Sprintf("%d children are starting", starts))
-	case s.held || op.Down != 0 || sv.record.awaitsRollout():
+	case s.onHold || op.Down != 0 || sv.record.awaitsRollout():
 	case op.Next != nil && leaves == 0 && !(op.Singly && starts > 0):
 		return bad("no child is left to stop")
 	case op.Next == nil && starts == 0 && !sv.inTransition():

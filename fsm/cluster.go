@@ -127,9 +127,9 @@ func (tx *txn) bump(c *Bump) Result {
 	if c.Gen <= tx.gen {
 		return stale()
 	}
-	tx.gen, tx.held, tx.forgot = c.Gen, true, nil
+	tx.gen, tx.onHold, tx.forgot = c.Gen, true, nil
 	if tx.has(feature.StatusTimes) {
-		tx.heldAt = tx.clock
+		tx.holdSince = tx.clock
 	}
 	tx.restartSchedules()
 	for _, m := range tx.members {
@@ -140,25 +140,25 @@ func (tx *txn) bump(c *Bump) Result {
 	return Result{Status: OK}
 }
 
-// released ends the hold after a bump: deferred stops complete and placement resumes.
-func (tx *txn) released(c *Released) Result {
-	if !tx.held || c.Gen != tx.gen || tx.unfreed > 0 {
+// endHold ends the hold after a bump: deferred stops complete and placement resumes.
+func (tx *txn) endHold(c *Released) Result {
+	if !tx.onHold || c.Gen != tx.gen || tx.unfreed > 0 {
 		return stale()
 	}
-	tx.held, tx.heldAt = false, 0
-	all := make([]*supervisor, 0, tx.supervisors.len())
-	for sv := range tx.supervisors.all() {
+	tx.onHold, tx.holdSince = false, 0
+	all := make([]*supervisor, 0, tx.supervisors.Len())
+	for sv := range tx.supervisors.All() {
 		all = append(all, sv)
 	}
 	for _, sv := range all {
 		var owed []sup.ChildID
-		for child := range sv.children.all() {
+		for child := range sv.children.All() {
 			if child.Why != 0 && child.Phase == Unplaced && (!sv.record.stopping() || sv.record.stopsTogether()) {
 				owed = append(owed, child.Key.Child)
 			}
 		}
 		for _, id := range owed {
-			tx.stoppedSlot(sv, sv.children.get(id))
+			tx.stoppedSlot(sv, sv.children.Get(id))
 		}
 		tx.noteSchedules(sv)
 		tx.touch(sv)

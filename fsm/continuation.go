@@ -40,7 +40,7 @@ func (tx *txn) nextIncomplete() *supervisor {
 
 // hasChildrenToAdd reports whether a supervisor still exists and has initial children left to add.
 func (s *State) hasChildrenToAdd(sv *supervisor) bool {
-	return sv.record.hasUnaddedChildren() && s.supervisors.get(sv.record.Name) == sv
+	return sv.record.hasUnaddedChildren() && s.supervisors.Get(sv.record.Name) == sv
 }
 
 func (tx *txn) continueBatch() Result {
@@ -109,7 +109,7 @@ func (s *State) isLost(c *Child) bool {
 		return false
 	}
 	m := s.member(c.Node)
-	return m.holding(c) == &m.lost
+	return m.indexOf(c) == &m.lost
 }
 
 // missing returns the problem for a child that does not exist or has not been added yet.

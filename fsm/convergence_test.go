@@ -41,7 +41,7 @@ func TestStateConverges(t *testing.T) {
 // checkConverges brings all nodes up, advances time and checks that no work remains.
 func (g *generator) checkConverges() {
 	g.settle()
-	if g.s.held {
+	if g.s.onHold {
 		g.apply(Command{Released: &Released{Gen: g.s.gen}})
 	}
 	for _, n := range nodeNames {
@@ -49,12 +49,12 @@ func (g *generator) checkConverges() {
 		g.ask(Command{Drain: &Drain{Node: n, Undo: true}})
 	}
 	g.settleAndAdvance(60)
-	for sv := range g.s.supervisors.all() {
+	for sv := range g.s.supervisors.All() {
 		rec := sv.record
 		if rec.Op != nil || len(rec.Queue) > 0 || rec.Status != sup.StatusRunning && rec.Status != sup.StatusStopped {
 			g.rt.Fatalf("%s is %s with operation %+v, and %d requests wait", rec.Name, rec.Status, rec.Op, len(rec.Queue))
 		}
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			ended := c.Phase == Unplaced && !c.Wants && c.Spec.Restart == sup.Transient && c.LastExit != nil && c.LastExit.Reason.Clean()
 			if c.Phase != Running && !ended && !c.Halted {
 				g.rt.Fatalf("%s, %s, is %s after %+v", c.Key, c.Spec.Restart, c.Status(g.s.clock), c.LastExit)
@@ -83,7 +83,7 @@ func (g *generator) changes(n sup.Name) string {
 	m.Spec.Intensity = &sup.Intensity{MaxRestarts: 100, Within: 1e9}
 	children := func() map[sup.ChildID]*Child {
 		all := map[sup.ChildID]*Child{}
-		for c := range g.s.supervisors.get(n).children.all() {
+		for c := range g.s.supervisors.Get(n).children.All() {
 			all[c.Key.Child] = c
 		}
 		return all

@@ -14,9 +14,9 @@ func (tx *txn) deliver(key string, c *Deliver) Result {
 	return Result{Status: Pending}
 }
 
-// delivered records the outcome of a delivery.
-func (tx *txn) delivered(c *Delivered) Result {
-	r := tx.requests.delivering.get(c.Request)
+// completeDelivery records the outcome of a delivery.
+func (tx *txn) completeDelivery(c *Delivered) Result {
+	r := tx.requests.delivering.Get(c.Request)
 	switch {
 	case r == nil || r.Deliver.Claim != c.Claim:
 		return stale()
@@ -52,7 +52,7 @@ func (o Outcome) Kept() Outcome {
 // failDeliveries fails the deliveries claimed by a node whose session has ended.
 func (tx *txn) failDeliveries(n sup.NodeName) {
 	var lost []*request
-	for r := range tx.requests.delivering.all() {
+	for r := range tx.requests.delivering.All() {
 		if r.Deliver.Node == n {
 			lost = append(lost, r)
 		}
@@ -64,7 +64,7 @@ func (tx *txn) failDeliveries(n sup.NodeName) {
 
 // expireDeliveries ends deliveries whose node has not reported a result in time.
 func (tx *txn) expireDeliveries() {
-	for r := tx.requests.delivering.first(); r != nil && tx.clock-r.Born > deliverLife; r = tx.requests.delivering.first() {
+	for r := tx.requests.delivering.First(); r != nil && tx.clock-r.Born > deliverLife; r = tx.requests.delivering.First() {
 		tx.complete(r.Key, tx.unknownDelivery(r.Deliver))
 	}
 }

@@ -44,12 +44,12 @@ func (d dependencies) get(id sup.ChildID) dependency {
 	}
 	dep.state = depReady
 	members := d.sv.replicas.members[id]
-	if c := d.sv.children.get(id); c != nil {
+	if c := d.sv.children.Get(id); c != nil {
 		members = map[sup.ChildID]struct{}{id: {}}
 	}
 	best := -1
 	for id := range members { // any order: ties are broken by start order
-		c := d.sv.children.get(id)
+		c := d.sv.children.Get(id)
 		job := c.Spec.IsJob()
 		state := d.readiness(c, job)
 		rank := int(state)
@@ -119,7 +119,7 @@ func (tx *txn) gateStarts(sv *supervisor) {
 		if c == nil || !c.Due && !c.Wants {
 			continue
 		}
-		if c = sv.children.get(c.Key.Child); c == nil { // an earlier failure may have changed it
+		if c = sv.children.Get(c.Key.Child); c == nil { // an earlier failure may have changed it
 			continue
 		}
 		switch wait, p := deps.gate(c); {
@@ -150,7 +150,7 @@ func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
 		return invalid("after", "after requires strategy one_for_one; this supervisor is %s", strategy)
 	}
 	for _, id := range spec.After {
-		switch dep := sv.children.get(id); {
+		switch dep := sv.children.Get(id); {
 		case dep == nil && sv.replicas.members[id] == nil:
 			return invalid("after", "supervisor %q has no child or replica set %q", sv.record.Name, id)
 		case dep != nil && dep.Schedule != nil:

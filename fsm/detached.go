@@ -1,6 +1,9 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"github.com/supnode/supnode/fsm/internal/ordered"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // A checkpoint belongs to a path in the tree, not to a child record. Records are dropped by subtree
 // restarts, applies and stops; the checkpoint is then detached, and the next record at the same path
@@ -16,33 +19,33 @@ type detachedCheckpoint struct {
 
 // checkpointSet holds detached checkpoints in a deterministic order. The zero value is empty.
 type checkpointSet struct {
-	orderedMap[sup.Key, detachedCheckpoint]
+	ordered.Map[sup.Key, detachedCheckpoint]
 	bytes, orphanBytes int64
 }
 
 func (m *checkpointSet) put(d *detachedCheckpoint) {
-	if m.at == nil {
-		m.orderedMap = newOrderedMap(func(d *detachedCheckpoint) sup.Key { return d.Key })
+	if m.Len() == 0 {
+		m.Map = ordered.NewMap(func(d *detachedCheckpoint) sup.Key { return d.Key })
 	}
 	m.take(d.Key)
-	m.add(d)
+	m.Add(d)
 	m.count(d, 1)
 }
 
 // take removes and returns a checkpoint, or returns nil.
 func (m *checkpointSet) take(k sup.Key) *Kept {
-	d := m.get(k)
+	d := m.Get(k)
 	if d == nil {
 		return nil
 	}
-	m.drop(k)
+	m.Delete(k)
 	m.count(d, -1)
 	return d.Kept
 }
 
 // takeIf removes and returns the checkpoints that match.
 func (m *checkpointSet) takeIf(match func(*detachedCheckpoint) bool) (taken []*detachedCheckpoint) {
-	for d := range m.all() {
+	for d := range m.All() {
 		if match(d) {
 			taken = append(taken, d)
 		}
@@ -99,13 +102,13 @@ func (tx *txn) deleteCheckpoints(c *Child) {
 
 // markFinal flags the children of a stopping supervisor that no restart or resume brings back.
 func (tx *txn) markFinal(sv *supervisor) {
-	t := tx.trees.get(topLevel(sv.record.Name))
+	t := tx.trees.Get(topLevel(sv.record.Name))
 	if t == nil {
 		return
 	}
 	nested := sv.record.Name != t.Name
 	declared := tx.declaredBy(t, sv)
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary) && !declared(c.Key) {
 			tx.editChild(sv, c).Final = true
 		}
@@ -145,24 +148,24 @@ func nestedSpec(manifest *sup.Spec, n sup.Name) *sup.Spec {
 
 // takeUnexpected removes and returns the detached checkpoints that no subtree restart would attach.
 func (tx *txn) takeUnexpected(t *tree) []*detachedCheckpoint {
-	if t.detached.len() == 0 {
+	if t.detached.Len() == 0 {
 		return nil
 	}
 	expected := keySet{}
 	var visit func(*supervisor)
 	visit = func(sv *supervisor) {
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			if !c.IsSupervisor() {
 				continue
 			}
 			name := c.Key.Supervisor.Sub(c.Key.Child)
 			expected.add(name, c.Spec.Supervisor)
 			if c.Phase != Unplaced {
-				visit(tx.supervisors.get(name))
+				visit(tx.supervisors.Get(name))
 			}
 		}
 	}
-	visit(tx.supervisors.get(t.Name))
+	visit(tx.supervisors.Get(t.Name))
 	return t.detached.takeIf(func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil })
 }
 
@@ -178,7 +181,7 @@ func (tx *txn) orphanUnexpected(t *tree) {
 // deleted unless the child had inherited them from a failed apply.
 func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
 	switch t := tx.editTree(topLevel(c.Key.Supervisor)); {
-	case t == nil || t.detached.len() == 0 || sv.record.applying():
+	case t == nil || t.detached.Len() == 0 || sv.record.applying():
 	case len(t.Revisions) == 0 || !declares(t.Name, t.manifest().Children, c.Key):
 		tx.deleteCheckpoints(c)
 	case tx.Supervisor(t.Name).Op == nil:
@@ -220,8 +223,8 @@ func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
 	if c := s.Child(k); c != nil {
 		return c.Kept, nil
 	}
-	if t := s.trees.get(topLevel(k.Supervisor)); t != nil {
-		if d := t.detached.get(k); d != nil {
+	if t := s.trees.Get(topLevel(k.Supervisor)); t != nil {
+		if d := t.detached.Get(k); d != nil {
 			return d.Kept, nil
 		}
 		for _, c := range t.retained {

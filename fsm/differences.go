@@ -9,7 +9,7 @@ import (
 // Changes returns the changes that applying spec would make if no operation were in progress. spec
 // must have its defaults filled in.
 func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
-	sv := s.supervisors.get(spec.Name)
+	sv := s.supervisors.Get(spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		if p := s.mayStart(spec); p != nil {
 			return nil, p
@@ -35,9 +35,9 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 		return nil, p
 	}
 	now := *sv.record.Spec
-	now.Children = make([]sup.ChildSpec, 0, sv.children.len())
+	now.Children = make([]sup.ChildSpec, 0, sv.children.Len())
 	var restarts []sup.Change // template children, whose templates can differ after a failed apply
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		switch {
 		case c.Why == WhyTerminate:
 		case !sv.record.simple():

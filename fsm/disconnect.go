@@ -45,7 +45,7 @@ func (s *State) canResume(c *Register) bool {
 // editSlots calls edit with an editable copy of each slot of m that matches.
 func (tx *txn) editSlots(m *member, match func(*Child) bool, edit func(*Child)) {
 	for _, c := range m.matching(match) {
-		c = tx.editChild(tx.supervisors.get(c.Key.Supervisor), c)
+		c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
 		tx.note(c)
 		edit(c)
 	}
@@ -118,8 +118,8 @@ func mayKeep(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
 }
 
 // withoutKept removes the prospects of keep slots from the loss of a session that leaves them held.
-func (s *State) withoutKept(prospects []Prospect, held bool) []Prospect {
-	if !held {
+func (s *State) withoutKept(prospects []Prospect, kept bool) []Prospect {
+	if !kept {
 		return prospects
 	}
 	return slices.DeleteFunc(prospects, func(p Prospect) bool {

@@ -21,7 +21,7 @@ func (tx *txn) drainNode(c *Drain) Result {
 		return outcome
 	}
 	for _, child := range m.matching(func(c *Child) bool { return c.Unmovable }) {
-		tx.editChild(tx.supervisors.get(child.Key.Supervisor), child).Unmovable = false
+		tx.editChild(tx.supervisors.Get(child.Key.Supervisor), child).Unmovable = false
 	}
 	n := *m.node
 	leaving := n.Leaving()
@@ -54,9 +54,9 @@ type Mobility struct {
 // targets. Temporary children are never moved (S3). Children that start in order move one at a
 // time (S10), including one that is starting, since a leaving node starts nothing.
 func (s *State) Moves(c *Child) Mobility {
-	sv := s.supervisors.get(c.Key.Supervisor)
+	sv := s.supervisors.Get(c.Key.Supervisor)
 	switch {
-	case sv == nil || s.held || c.Phase != Placed && c.Phase != Running || sv.record.stopping() || s.isLost(c) || c.Disconnected():
+	case sv == nil || s.onHold || c.Phase != Placed && c.Phase != Running || sv.record.stopping() || s.isLost(c) || c.Disconnected():
 		return Mobility{}
 	case c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}
@@ -72,11 +72,11 @@ func (s *State) Moves(c *Child) Mobility {
 // move stops a child so that it can run elsewhere (S16). If its rebalance target is no longer
 // eligible, the child stays unless its node is draining.
 func (tx *txn) move(c *Move) Result {
-	sv := tx.supervisors.get(c.Key.Supervisor)
+	sv := tx.supervisors.Get(c.Key.Supervisor)
 	if sv == nil {
 		return stale()
 	}
-	child := sv.children.get(c.Key.Child)
+	child := sv.children.Get(c.Key.Child)
 	if child == nil || c.Inc.IsZero() || child.Inc != c.Inc || !tx.Moves(child).Now {
 		return stale()
 	}
@@ -160,7 +160,7 @@ func (s *State) moveObstacle(c *Child) string {
 	if c.Unmovable {
 		return "no other node can start its command; check the program, user, dir and exec.allow there"
 	}
-	if sv := s.supervisors.get(c.Key.Supervisor); sv.pacesMoves(c) {
+	if sv := s.supervisors.Get(c.Key.Supervisor); sv.pacesMoves(c) {
 		if other := s.awaitedSibling(sv, c); other != nil && other.Turn == nil && other.Phase != Running && other.crashedLast() {
 			return fmt.Sprintf("it is the last available replica, and %s is failing", other.Key.Child)
 		}

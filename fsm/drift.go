@@ -14,7 +14,7 @@ const maxDrift = 20
 // Apart describes the drift that an apply with these changes would not correct: unchanged children
 // that are not running, and children manually added to or removed from nested supervisors.
 func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 }
 
 func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []string) []string {
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if concerned[c.Key.Child] || c.Schedule != nil {
 			continue
 		}
@@ -51,7 +51,7 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		if !c.IsSupervisor() || i.Status != sup.StatusRunning {
 			continue
 		}
-		sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+		sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 		if what := sub.otherChildren(c.Spec.Supervisor); what != "" {
 			words = append(words, fmt.Sprintf("supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
 				sub.record.Name, what, c.Key.Child, c.Key.Supervisor))
@@ -71,11 +71,11 @@ func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 	var gone, added []string
 	for _, c := range spec.Children {
 		named[c.ID] = true
-		if sv.children.get(c.ID) == nil && c.Restart != sup.Temporary {
+		if sv.children.Get(c.ID) == nil && c.Restart != sup.Temporary {
 			gone = append(gone, string(c.ID))
 		}
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if !named[c.Key.Child] {
 			added = append(added, string(c.Key.Child))
 		}

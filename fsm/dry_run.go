@@ -58,14 +58,14 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 		}
 	}
 	for m := range levels(spec) {
-		sv := s.supervisors.get(m.Name)
+		sv := s.supervisors.Get(m.Name)
 		if sv == nil || sv.record.Spec.Strategy != m.Strategy {
 			continue
 		}
 		for _, next := range m.Children {
-			add(sv.children.get(next.ID), next)
+			add(sv.children.Get(next.ID), next)
 		}
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			if m.ChildTemplate != nil && restarts[c.Key] != nil {
 				add(c, m.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
 			}

@@ -73,12 +73,12 @@ func (tx *txn) editChild(sv *supervisor, c *Child) *Child {
 	}
 	e := *c
 	e.rev, e.noted = tx.rev, false
-	sv.children.set(&e)
+	sv.children.Set(&e)
 	switch {
 	case e.Wants:
 		tx.wanting.set(&e)
 	case e.Node != "":
-		tx.member(e.Node).holding(&e).set(&e)
+		tx.member(e.Node).indexOf(&e).set(&e)
 	}
 	return &e
 }
@@ -176,7 +176,7 @@ func (tx *txn) assignNode(sv *supervisor, c *Child, m *member) {
 	c.Seat = tx.nextTicket()
 	tx.setMoveTarget(c, "")
 	m.slots.add(c)
-	sv.hold(c.Node, 1)
+	sv.occupy(c.Node, 1)
 	if c.Schedule != nil {
 		tx.countAttempt(c)
 	}
@@ -191,13 +191,13 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	tx.note(c)
 	if c.Node != "" {
 		m := tx.member(c.Node)
-		from := m.holding(c)
+		from := m.indexOf(c)
 		from.drop(c.Seat)
 		if from == &m.lost {
 			tx.unfreed--
 		}
 	}
-	sv.hold(c.Node, -1)
+	sv.occupy(c.Node, -1)
 	if c.Phase == Running {
 		tx.countRunning(sv, c, -1)
 	}
@@ -254,7 +254,7 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 		tx.cancelRun(c)
 		sv.scheduled--
 	}
-	sv.children.drop(c.Key.Child)
+	sv.children.Delete(c.Key.Child)
 	sv.replicas.remove(c)
 	tx.releaseNames(sv, c)
 	tx.recordRemoved(sv, c)

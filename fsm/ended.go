@@ -27,7 +27,7 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 
 // Ended lists the most recently removed children of a supervisor, newest first.
 func (s *State) Ended(n sup.Name) (infos []sup.ChildInfo) {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return nil
 	}

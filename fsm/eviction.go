@@ -66,7 +66,7 @@ func (s *State) evictableBytes(t *tree) int64 {
 }
 
 func (tx *txn) recount(t *tree) {
-	if tx.trees.get(t.Name) == t {
+	if tx.trees.Get(t.Name) == t {
 		n := tx.evictableBytes(t)
 		tx.evictable, t.counted = tx.evictable+n-t.counted, n
 	}
@@ -97,7 +97,7 @@ func (tx *txn) evictRevisions() {
 		index uint64
 	}
 	var old []candidate
-	for t := range tx.trees.all() {
+	for t := range tx.trees.All() {
 		for _, r := range t.oldRevisions() {
 			old = append(old, candidate{t, r.Index})
 		}
@@ -123,13 +123,13 @@ func (tx *txn) evictStopped(exceeded bool) {
 }
 
 func (s *State) stoppedByIntensity(n sup.Name) bool {
-	t := s.trees.get(n)
+	t := s.trees.Get(n)
 	return t != nil && t.Stopped.Exceeded
 }
 
 func (tx *txn) evictOrphans() {
 	var trees []*tree
-	for t := range tx.trees.all() {
+	for t := range tx.trees.All() {
 		if t.detached.orphanBytes > 0 {
 			trees = append(trees, t)
 		}
@@ -149,13 +149,13 @@ func (tx *txn) limitStopped() {
 	if len(tx.stopped) > MaxStopped {
 		n := tx.stopped[max(0, slices.IndexFunc(tx.stopped, func(n sup.Name) bool { return !tx.stoppedByIntensity(n) }))]
 		tx.evictTree(n, "the limit on stopped supervisors")
-		tx.forget(tx.supervisors.get(n))
+		tx.forget(tx.supervisors.Get(n))
 	}
 }
 
 func (tx *txn) evictTree(n sup.Name, limit string) {
-	if t := tx.trees.get(n); t != nil && t.detached.len() > 0 {
-		tx.emitEvicted(n, t.detached.len(), limit)
+	if t := tx.trees.Get(n); t != nil && t.detached.Len() > 0 {
+		tx.emitEvicted(n, t.detached.Len(), limit)
 	}
 	tx.dropTree(n)
 }

@@ -119,7 +119,7 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 		tx.queueRestart(sv, c)
 	case exitCrash:
 		tx.handleCrash(sv, c, avoid)
-		if c = sv.children.get(c.Key.Child); p != nil && c != nil && tx.has(feature.RestartFeedback) {
+		if c = sv.children.Get(c.Key.Child); p != nil && c != nil && tx.has(feature.RestartFeedback) {
 			tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried like a crashed child")))
 		}
 	}

@@ -44,7 +44,7 @@ func (g *generator) randomRequest() Command {
 	case k < 22:
 		name := pick(g, "name", alive)
 		for _, n := range alive { // stopping a large supervisor covers more cases
-			if sv := g.s.supervisors.get(n); sv.record.simple() && sv.children.len() > 1 {
+			if sv := g.s.supervisors.Get(n); sv.record.simple() && sv.children.Len() > 1 {
 				name = n
 			}
 		}
@@ -79,7 +79,7 @@ func (g *generator) randomRequest() Command {
 
 // manifest returns a random variation of a supervisor's current manifest.
 func (g *generator) manifest(n sup.Name) *ApplyManifest {
-	sv := g.s.supervisors.get(n)
+	sv := g.s.supervisors.Get(n)
 	next := *sv.record.Spec
 	if sv.record.simple() {
 		template := *next.ChildTemplate
@@ -89,7 +89,7 @@ func (g *generator) manifest(n sup.Name) *ApplyManifest {
 		next.ChildTemplate = &template
 		return &ApplyManifest{Spec: next}
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		spec := *g.s.asNamed(c)
 		switch g.n("difference", 5) {
 		case 0:
@@ -100,7 +100,7 @@ func (g *generator) manifest(n sup.Name) *ApplyManifest {
 		next.Children = append(next.Children, spec)
 	}
 	for range g.n("new", 3) {
-		if id := sup.ChildID(fmt.Sprintf("w%d", g.n("id", 30))); sv.children.get(id) == nil && !slices.ContainsFunc(next.Children, func(c sup.ChildSpec) bool { return c.ID == id }) {
+		if id := sup.ChildID(fmt.Sprintf("w%d", g.n("id", 30))); sv.children.Get(id) == nil && !slices.ContainsFunc(next.Children, func(c sup.ChildSpec) bool { return c.ID == id }) {
 			at := g.n("at", len(next.Children)+1)
 			next.Children = slices.Insert(next.Children, at, g.childOrTree(id, 1).WithDefaults())
 		}

@@ -42,7 +42,7 @@ func (g *generator) step() Applied {
 		e.Clock += 601e9
 	}
 	e.Wall = testWall + e.Clock
-	if g.n("bogus", 20) == 0 && g.s.supervisors.len() > 0 { // a placement that may no longer fit
+	if g.n("bogus", 20) == 0 && g.s.supervisors.Len() > 0 { // a placement that may no longer fit
 		if slots := g.slots(func(*Child) bool { return true }); len(slots) > 0 {
 			if nodes := g.nodes(func(*Node) bool { return true }); len(nodes) > 0 {
 				n := pick(g, "node", nodes)
@@ -94,7 +94,7 @@ func (g *generator) randomCommand() Command {
 	switch k := g.n("kind", 100); {
 	case k < 4:
 		return g.message()
-	case g.s.held && k < 25:
+	case g.s.onHold && k < 25:
 		return Command{Released: &Released{Gen: g.s.gen}}
 	case k < 7 && len(g.past) > 0:
 		return pick(g, "past", g.past)
@@ -179,7 +179,7 @@ func (g *generator) large() (Command, bool) {
 	if g.n("in parts", 20) > 0 {
 		return Command{}, false
 	}
-	was := g.s.staged.first()
+	was := g.s.staged.First()
 	if was == nil {
 		g.keys++
 		was = &staged{Key: fmt.Sprintf("k%d", g.keys), Hash: []byte("h")}
@@ -193,7 +193,7 @@ func (g *generator) large() (Command, bool) {
 
 // message generates a delivery claim or its outcome.
 func (g *generator) message() Command {
-	if r := g.s.requests.delivering.first(); r != nil && g.n("delivered", 2) == 0 {
+	if r := g.s.requests.delivering.First(); r != nil && g.n("delivered", 2) == 0 {
 		d := &Delivered{Request: r.Key, Claim: r.Deliver.Claim}
 		switch g.n("came of it", 4) {
 		case 0, 1:
@@ -289,14 +289,14 @@ func (g *generator) startWithGroup() {
 
 // inGroup reports whether a child is part of a group restart in progress.
 func (g *generator) inGroup(c *Child) bool {
-	sv := g.s.supervisors.get(c.Key.Supervisor)
+	sv := g.s.supervisors.Get(c.Key.Supervisor)
 	return sv.record.Op != nil && sv.record.Op.Kind == OpGroup && sv.dues > 0
 }
 
 func (g *generator) slots(keep func(*Child) bool) []*Child {
 	var all []*Child
-	for sv := range g.s.supervisors.all() {
-		for c := range sv.children.all() {
+	for sv := range g.s.supervisors.All() {
+		for c := range sv.children.All() {
 			if keep(c) {
 				all = append(all, c)
 			}

@@ -8,7 +8,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // stopChild stops a child without removing it. Like terminate_child it bypasses the operation
 // queue, unless an apply is stopping the child.
 func (tx *txn) stopChild(key string, c *StopChild) Result {
-	sv := tx.supervisors.get(c.Key.Supervisor)
+	sv := tx.supervisors.Get(c.Key.Supervisor)
 	switch {
 	case sv == nil:
 		return refused(tx.supervisorNotFound(c.Key.Supervisor))
@@ -18,14 +18,14 @@ func (tx *txn) stopChild(key string, c *StopChild) Result {
 	if c.Now {
 		tx.killChild(c.Key)
 	}
-	if child := sv.children.get(c.Key.Child); child != nil && (child.stoppedByApply() || child.Why == WhyChange || sv.awaitsApply(child)) {
+	if child := sv.children.Get(c.Key.Child); child != nil && (child.stoppedByApply() || child.Why == WhyChange || sv.awaitsApply(child)) {
 		return tx.enqueue(sv, Queued{Key: key, StopChild: c})
 	}
 	return tx.haltChild(sv, key, c)
 }
 
 func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
-	child := sv.children.get(c.Key.Child)
+	child := sv.children.Get(c.Key.Child)
 	switch {
 	case child == nil:
 		return refused(tx.childNotFound(c.Key))
@@ -43,7 +43,7 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 		if c.Now {
 			tx.killChild(c.Key)
 		}
-	case tx.held: // it may still be running somewhere
+	case tx.onHold: // it may still be running somewhere
 		child = tx.editChild(sv, tx.cancelStart(sv, child))
 		tx.note(child)
 		child.Why = WhyHalt
@@ -51,7 +51,7 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 		tx.halt(sv, child)
 		return done(c.Key.Supervisor, c.Key.Child)
 	}
-	tx.await(sv, sv.children.get(c.Key.Child), key, true)
+	tx.await(sv, sv.children.Get(c.Key.Child), key, true)
 	return Result{Status: Pending}
 }
 
@@ -60,7 +60,7 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 func (tx *txn) halt(sv *supervisor, c *Child) {
 	first := !c.Started()
 	tx.finishPart(sv, c, nil)
-	c = tx.editChild(sv, tx.cancelStart(sv, sv.children.get(c.Key.Child)))
+	c = tx.editChild(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
 	tx.note(c)
 	c.Halted, c.Ran = true, true
 	if c.Schedule != nil {
@@ -86,11 +86,11 @@ func (tx *txn) killChild(k sup.Key) {
 	if c == nil || c.Phase != Stopping || c.Now {
 		return
 	}
-	c = tx.editChild(tx.supervisors.get(k.Supervisor), c)
+	c = tx.editChild(tx.supervisors.Get(k.Supervisor), c)
 	tx.note(c)
 	c.Now = true
 	if c.IsSupervisor() {
-		tx.killChildren(tx.supervisors.get(k.Supervisor.Sub(k.Child)))
+		tx.killChildren(tx.supervisors.Get(k.Supervisor.Sub(k.Child)))
 	}
 }
 
@@ -101,7 +101,7 @@ func (tx *txn) killChildren(sv *supervisor) {
 	}
 	op := tx.editOp(sv)
 	op.Now, op.Cursor = true, 0 // also kill the children not yet reached
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		tx.killChild(c.Key)
 	}
 }

@@ -12,7 +12,7 @@ const crashMemory = time.Minute
 
 // Health summarizes the workers in a supervisor's tree, in time linear in their number.
 func (s *State) Health(n sup.Name) (h sup.Health) {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return h
 	}
@@ -48,7 +48,7 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 			h.Crashing++
 		}
 		if c.IsSupervisor() && c.Phase != Unplaced {
-			if sub := s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)); sub != nil {
+			if sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)); sub != nil {
 				s.countHealth(sub, h)
 				continue
 			}

@@ -92,12 +92,12 @@ func (tx *txn) freeSome(m *member) {
 		slots := tx.nextLost(&m.lost, tx.room)
 		tx.room -= len(slots)
 		for len(slots) > 0 {
-			sv := tx.supervisors.get(slots[0].Key.Supervisor)
+			sv := tx.supervisors.Get(slots[0].Key.Supervisor)
 			if sv == nil {
 				panic("fsm: loss: a supervisor was removed before its children")
 			}
 			n := inOneSupervisor(slots)
-			tx.lost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)
+			tx.freeLost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)
 			tx.advanceAll() // let ancestors react before this supervisor does
 			slots = slots[n:]
 		}
@@ -118,7 +118,7 @@ func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 			break
 		}
 		of := c.Key.Supervisor
-		sv := s.supervisors.get(of)
+		sv := s.supervisors.Get(of)
 		if limit >= from.len() || !sv.record.Spec.Strategy.InOrder() {
 			slots = append(slots, c)
 			continue
@@ -127,7 +127,7 @@ func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 			continue
 		}
 		whole[of] = true
-		for other := range sv.children.all() {
+		for other := range sv.children.All() {
 			if other.Session == session {
 				slots = append(slots, other)
 			}
@@ -162,7 +162,7 @@ func (s *State) inStartOrder(slots []*Child) {
 	place := map[sup.Name]uint64{}
 	for i, c := range slots {
 		if of := c.Key.Supervisor; i == 0 || slots[i-1].Key.Supervisor != of {
-			place[of] = s.supervisors.place(of)
+			place[of] = s.supervisors.Position(of)
 		}
 	}
 	slices.SortFunc(slots, func(a, b *Child) int {
@@ -173,20 +173,20 @@ func (s *State) inStartOrder(slots []*Child) {
 	})
 }
 
-// lost frees slots whose node or guardian died, in one decision (S23) that does not count towards
+// freeLost frees slots whose node or guardian died, in one decision (S23) that does not count towards
 // the restart intensity (S16, S24). failed is false for a graceful leave (S22).
-func (tx *txn) lost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
+func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
 	var first *Child // the first child that restarts because of the loss
 	restarts := uint64(0)
 	for _, slot := range slots {
-		c := sv.children.get(slot.Key.Child) // handling an earlier loss may have changed the record
+		c := sv.children.Get(slot.Key.Child) // handling an earlier loss may have changed the record
 		node, stopped, guilty, f := c.Node, c.Phase == Stopping, tx.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
 		if guilty {
 			c = tx.suspect(sv, c, c.Inc)
 		}
 		c = tx.free(sv, c, sup.ExitNodeDown, why)
 		switch {
-		case stopped && tx.held:
+		case stopped && tx.onHold:
 			// Nothing is acknowledged before Released, so Why keeps the deferred stop.
 		case stopped:
 			tx.stoppedSlot(sv, c)

@@ -10,7 +10,7 @@ import (
 // submitChildRequest executes start_child or restart_child, or queues it behind the current operation
 // (protocol.md, Group operations).
 func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
-	sv := tx.supervisors.get(name)
+	sv := tx.supervisors.Get(name)
 	switch {
 	case sv == nil:
 		return refused(tx.supervisorNotFound(name))
@@ -44,7 +44,7 @@ func (s *State) isPending(sv *supervisor, q Queued) bool {
 	if q.RestartChild == nil || op == nil || op.Kind == OpApplying && op.Next != nil {
 		return false
 	}
-	c := sv.children.get(q.RestartChild.Key.Child)
+	c := sv.children.Get(q.RestartChild.Key.Child)
 	return c != nil && (c.Wants && op.Kind != OpStarting || s.lacksNode(c))
 }
 
@@ -71,9 +71,9 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	switch {
 	case c.Spec == nil || len(c.Args) > 0:
 		return refused(tx.wrongStrategy(rec))
-	case sv.children.get(c.Spec.ID) != nil:
+	case sv.children.Get(c.Spec.ID) != nil:
 		return refused(tx.duplicateChild(rec.Name, c.Spec.ID))
-	case sv.children.len() >= MaxChildren:
+	case sv.children.Len() >= MaxChildren:
 		return refused(tx.quota(rec.Name, c.Spec.ID, "children of a supervisor", MaxChildren))
 	}
 	if p := tx.mayName(rec.Name, []sup.ChildSpec{*c.Spec}, ""); p != nil {
@@ -107,7 +107,7 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 // restartChild stops a child and starts it again, uncounted; the request is done when it runs, or its first start has failed (S33).
 func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Result {
 	k := ask.Key
-	c := sv.children.get(k.Child)
+	c := sv.children.Get(k.Child)
 	switch {
 	case c == nil:
 		return refused(tx.childNotFound(k))
@@ -141,7 +141,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 		if ask.Now {
 			tx.killChild(k)
 		}
-		c = sv.children.get(k.Child)
+		c = sv.children.Get(k.Child)
 	}
 	tx.await(sv, c, key, false)
 	return Result{Status: Pending}
@@ -150,14 +150,14 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 // terminateChild stops and removes a child (S32). It interrupts any operation except the
 // supervisor's stop.
 func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
-	sv := tx.supervisors.get(c.Key.Supervisor)
+	sv := tx.supervisors.Get(c.Key.Supervisor)
 	if sv == nil {
 		return refused(tx.supervisorNotFound(c.Key.Supervisor))
 	}
 	if sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped {
 		return refused(tx.supervisorStopped(sv.record))
 	}
-	child := sv.children.get(c.Key.Child)
+	child := sv.children.Get(c.Key.Child)
 	if child == nil {
 		tx.leaveOut(sv, c.Key.Child)
 		return refused(tx.missing(sv, c.Key))
@@ -169,11 +169,11 @@ func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
 		if c.Now {
 			tx.killChild(c.Key)
 		}
-		child = tx.answerStartWaiters(sv, sv.children.get(c.Key.Child), tx.terminated(c.Key))
+		child = tx.answerStartWaiters(sv, sv.children.Get(c.Key.Child), tx.terminated(c.Key))
 		tx.await(sv, child, key, true)
 		return Result{Status: Pending}
 	}
-	if tx.held {
+	if tx.onHold {
 		child = tx.answerStartWaiters(sv, tx.cancelStart(sv, child), tx.terminated(c.Key))
 		child = tx.editChild(sv, child)
 		tx.note(child)

@@ -18,11 +18,11 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 	if p := tx.checkETag(c); p != nil {
 		return refused(p)
 	}
-	sv := tx.supervisors.get(c.Spec.Name)
+	sv := tx.supervisors.Get(c.Spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		res := tx.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
 		if res.Status == Pending {
-			sv = tx.supervisors.get(c.Spec.Name)
+			sv = tx.supervisors.Get(c.Spec.Name)
 			tx.editOp(sv).Changes = c.Spec.Creation()
 		}
 		return res
@@ -42,15 +42,15 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 
 // revertsApply reports whether spec is the last successful manifest and another is being applied.
 func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
-	t := s.trees.get(spec.Name)
-	return !s.held && sv.record.rolling() && t.manifest() != nil && t.Pending != nil &&
+	t := s.trees.Get(spec.Name)
+	return !s.onHold && sv.record.rolling() && t.manifest() != nil && t.Pending != nil &&
 		len(t.manifest().Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
 }
 
 // mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
 func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	rec, had := sv.record, 1 // supervisors, itself among them
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Phase != Unplaced {
 			had += c.Spec.Supervisors()
 		}
@@ -105,7 +105,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	next, waits, subtrees := c.Spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, &c.Spec, changes)
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
 	tx.edit(sv).Op = op
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Part == PartStarts { // by the change before
 			op.Left++
 		}
@@ -123,7 +123,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	} else if op.Singly {
 		heirs = addedChildren(changes)
 	}
-	for _, c := range slices.Collect(sv.children.all()) {
+	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
 		if c.Why == WhyTerminate && !sv.record.simple() {
 			part = PartGone // recreated if the manifest lists it
@@ -131,7 +131,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		if part != 0 {
 			tx.assignPart(sv, c, part)
 		}
-		if c = sv.children.get(c.Key.Child); c != nil && c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
+		if c = sv.children.Get(c.Key.Child); c != nil && c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
 			c.Swap.Heir, heirs = heirs[0], heirs[1:]
 		}
 	}
@@ -141,7 +141,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 // assignPart marks a child to be stopped by the apply.
 func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
 	tx.finishPart(sv, c, nil)
-	c = sv.children.get(c.Key.Child)
+	c = sv.children.Get(c.Key.Child)
 	swap := tx.swap(c)
 	c = tx.editChild(sv, tx.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
@@ -164,7 +164,7 @@ func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == P
 func (tx *txn) handleApplyExit(sv *supervisor, c *Child) {
 	switch {
 	case sv.inRollingUpdate():
-		tx.turnOf(sv, c)
+		tx.beginReplacement(sv, c)
 	case c.Part == PartGone:
 		tx.drop(sv, c, tx.removedByApply(c.Key))
 	}
@@ -179,7 +179,7 @@ func (tx *txn) stepApply(sv *supervisor) bool {
 	case op.Singly && sv.record.hasSteps():
 		return false
 	case op.Singly:
-		all := tx.takeTurns(sv)
+		all := tx.advanceLegacyUpdate(sv)
 		if all && sv.record.Op.Next != nil {
 			tx.adoptManifest(sv)
 		}
@@ -237,7 +237,7 @@ func (tx *txn) adoptManifest(sv *supervisor) {
 	if rec.selector() != selector {
 		tx.passSelector(sv)
 	}
-	tx.rename(sv, &next)
+	tx.updateNames(sv, &next)
 }
 
 // applyTemplate rebuilds stopped simple_one_for_one children from the new template. args is the number of
@@ -256,12 +256,12 @@ func (tx *txn) applyTemplate(sv *supervisor, args int) {
 // arrange gives the children the specs and order of a manifest, adding those that are missing.
 func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
 	moved, i := false, 0 // some stand otherwise than in the manifest
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		moved = moved || c.Key.Child != specs[i].ID
 		i++
 	}
 	for i := range specs {
-		switch c := sv.children.get(specs[i].ID); {
+		switch c := sv.children.Get(specs[i].ID); {
 		case c == nil && specs[i].Schedule != nil:
 			tx.addChild(sv, specs[i])
 		case c == nil:
@@ -280,19 +280,19 @@ func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
 // reorder gives the children the order of a manifest, which names all of them (S6).
 func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
 	rec := tx.edit(sv)
-	ordered := newSupervisor(rec).children
+	children := newSupervisor(rec).children
 	for i := range specs {
-		c := tx.editChild(sv, sv.children.get(specs[i].ID))
+		c := tx.editChild(sv, sv.children.Get(specs[i].ID))
 		rec.NextOrder++
 		c.Order = rec.NextOrder
-		ordered.add(c)
+		children.Add(c)
 	}
-	sv.children = ordered // no Order is lower than before: dueFrom stands
+	sv.children = children // no Order is lower than before: dueFrom stands
 }
 
 // replaced returns the children that an apply stopped in order to restart them.
 func (sv *supervisor) replaced() (children []*Child) {
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Part == PartReplaced {
 			children = append(children, c)
 		}

@@ -115,7 +115,7 @@ func (tx *txn) leave(c *Leave) Result {
 		return Result{Status: OK}
 	}
 	for _, slot := range tx.affected(m) {
-		sv := tx.supervisors.get(slot.Key.Supervisor)
+		sv := tx.supervisors.Get(slot.Key.Supervisor)
 		// Children that a supervisor stop, group restart or apply is stopping keep that operation's
 		// order.
 		if slot.Phase != Stopping && sv.record.Status != sup.StatusStopping && !sv.inStoppingGroup(slot) && (!slot.stoppedByApply() || sv.inRollingUpdate()) {
@@ -125,9 +125,9 @@ func (tx *txn) leave(c *Leave) Result {
 	return Result{Status: OK}
 }
 
-// left ends the session of a node that has stopped all its children. Its remaining slots were not
+// nodeLeft ends the session of a node that has stopped all its children. Its remaining slots were not
 // moved.
-func (tx *txn) left(c *Left) Result {
+func (tx *txn) nodeLeft(c *Left) Result {
 	m := tx.member(c.Node)
 	if m == nil || !m.node.Live() || m.node.Session != c.Session {
 		return stale()

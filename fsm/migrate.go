@@ -18,7 +18,7 @@ func (tx *txn) migrate(from int) {
 // version 2 can reach. Until now Apply had to reproduce them and Check to accept them, because
 // replicas that run the older release compute the same state.
 func (tx *txn) migrateToV3() {
-	for sv := range tx.supervisors.all() {
+	for sv := range tx.supervisors.All() {
 		rec := sv.record
 		if topLevel(rec.Name) == rec.Name && rec.Status != sup.StatusStopped {
 			tx.ensureTree(rec.Name)
@@ -28,5 +28,5 @@ func (tx *txn) migrateToV3() {
 			tx.edit(sv).Stamps = slices.DeleteFunc(stamps, func(at int64) bool { return at > tx.clock && !rec.intensity().Waits() })
 		}
 	}
-	tx.names.releaseAll(func(k sup.Key) bool { return !tx.canHoldName(k) })
+	tx.names.ReleaseAll(func(k sup.Key) bool { return !tx.canHoldName(k) })
 }

@@ -34,17 +34,17 @@ type names struct {
 
 func newNames() names { return names{of: map[string]sup.Key{}, by: map[sup.Key][]string{}} }
 
-// assign gives a name to a child, replacing any previous holder.
-func (t *names) assign(name string, k sup.Key) {
-	t.release(name)
+// Assign gives a name to a child, replacing any previous holder.
+func (t *names) Assign(name string, k sup.Key) {
+	t.Release(name)
 	t.of[name] = k
 	all := t.by[k]
 	at, _ := slices.BinarySearch(all, name)
 	t.by[k] = slices.Insert(slices.Clone(all), at, name)
 }
 
-// release frees a name.
-func (t *names) release(name string) {
+// Release frees a name.
+func (t *names) Release(name string) {
 	k, had := t.of[name]
 	if !had {
 		return
@@ -57,11 +57,11 @@ func (t *names) release(name string) {
 	}
 }
 
-// releaseAll releases the names of all matching children.
-func (t *names) releaseAll(meant func(sup.Key) bool) {
+// ReleaseAll releases the names of all matching children.
+func (t *names) ReleaseAll(meant func(sup.Key) bool) {
 	for name, k := range t.of { // any order: each by itself
 		if meant(k) {
-			t.release(name)
+			t.Release(name)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (tx *txn) setName(c *SetName) Result {
 		if !had {
 			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: tx.text("name %q is not registered", c.Name)})
 		}
-		tx.names.release(c.Name)
+		tx.names.Release(c.Name)
 		tx.markEdited(k.Supervisor)
 		return done(k.Supervisor, k.Child)
 	case child == nil:
@@ -117,7 +117,7 @@ func (tx *txn) setName(c *SetName) Result {
 	case len(tx.names.of) >= MaxNames:
 		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
 	default:
-		tx.names.assign(c.Name, c.Key)
+		tx.names.Assign(c.Name, c.Key)
 		tx.markEdited(c.Key.Supervisor)
 	}
 	return done(c.Key.Supervisor, c.Key.Child)
@@ -155,14 +155,14 @@ func within(n, of sup.Name) bool {
 func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
 		if _, had := tx.names.of[name]; !had && len(tx.names.of) < MaxNames {
-			tx.names.assign(name, k)
+			tx.names.Assign(name, k)
 		}
 	}
 }
 
-// rename updates the children's names to match the new manifest. A name taken since the apply began
+// updateNames updates the children's names to match the new manifest. A name taken since the apply began
 // is reported as a failure.
-func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
+func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 	if len(tx.names.of) == 0 && !hasNames(next.Children) {
 		return
 	}
@@ -170,12 +170,12 @@ func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
 		k := sup.Key{Supervisor: next.Name, Child: c.ID}
 		for _, name := range tx.names.by[k] {
 			if !slices.Contains(c.Names, name) {
-				tx.names.release(name)
+				tx.names.Release(name)
 			}
 		}
 	}
 	for name, k := range sup.Named(next.Name, next.Children) {
-		if below := tx.supervisors.get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
+		if below := tx.supervisors.Get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
 			continue // it exited permanently in a tree that still runs
 		}
 		if tx.has(feature.WorkerNames) && !tx.canHoldName(k) {
@@ -188,7 +188,7 @@ func (tx *txn) rename(sv *supervisor, next *sup.Spec) {
 		case !had && len(tx.names.of) >= MaxNames:
 			p = tx.quota(k.Supervisor, k.Child, "names of children", MaxNames)
 		default:
-			tx.names.assign(name, k)
+			tx.names.Assign(name, k)
 			continue
 		}
 		tx.editOp(sv).addFailure(p)
@@ -209,10 +209,10 @@ func (tx *txn) releaseNames(sv *supervisor, c *Child) {
 		return
 	}
 	for _, name := range tx.names.by[c.Key] {
-		tx.names.release(name)
+		tx.names.Release(name)
 	}
 	if c.IsSupervisor() {
-		tx.names.releaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
+		tx.names.ReleaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
 	}
 }
 
@@ -221,7 +221,7 @@ func (tx *txn) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
 	if _, sub := n.Parent(); !sub {
 		for name, k := range sup.Named(n, rest) {
 			if tx.names.of[name] == k {
-				tx.names.release(name)
+				tx.names.Release(name)
 			}
 		}
 	}
@@ -240,7 +240,7 @@ func (tx *txn) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 // longer has.
 func (tx *txn) pruneNames(n sup.Name, children []sup.ChildSpec) {
 	var start map[sup.ChildID]bool
-	tx.names.releaseAll(func(k sup.Key) bool {
+	tx.names.ReleaseAll(func(k sup.Key) bool {
 		if !within(k.Supervisor, n) {
 			return false
 		}
@@ -283,7 +283,7 @@ func (s *State) canHoldName(k sup.Key) bool {
 func (tx *txn) releaseStaleNames(c *Child) {
 	if tx.has(feature.WorkerNames) && c.IsSupervisor() {
 		for _, name := range tx.names.by[c.Key] {
-			tx.names.release(name)
+			tx.names.Release(name)
 		}
 	}
 }

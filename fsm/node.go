@@ -75,8 +75,8 @@ type member struct {
 	running runningSlots // among both
 }
 
-// holding is the slotIndex that has a slot of the node.
-func (m *member) holding(c *Child) *slotIndex {
+// indexOf is the slotIndex that has a slot of the node.
+func (m *member) indexOf(c *Child) *slotIndex {
 	if c.Disconnected() || m.node.Live() && m.node.Session == c.Session {
 		return &m.slots
 	}

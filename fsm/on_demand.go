@@ -30,7 +30,7 @@ func (c *Child) passive() bool { return c.OnDemand && c.Halted && c.Why == 0 && 
 // onDemandSupervisor returns the named supervisor if its children can run on demand. In an ordered
 // group, an activation could wait for the very sibling that needs it.
 func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	switch {
 	case sv == nil:
 		return nil, s.supervisorNotFound(n)
@@ -54,7 +54,7 @@ func (tx *txn) passivate(req *Passivate) Result {
 	if p != nil {
 		return refused(p)
 	}
-	c := sv.children.get(req.Key.Child)
+	c := sv.children.Get(req.Key.Child)
 	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !tx.isLost(c) {
 		c = tx.editChild(sv, c)
 		c.OnDemand = true
@@ -75,7 +75,7 @@ func (tx *txn) activate(key string, req *Activate) Result {
 	if p != nil {
 		return refused(p)
 	}
-	c := sv.children.get(k.Child)
+	c := sv.children.Get(k.Child)
 	switch {
 	case c == nil && req.Create:
 		return tx.createOnDemand(sv, key, req)
@@ -116,7 +116,7 @@ func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result 
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "id", Message: "IDs of the form child_N are reserved for generated children"}}))
 	}
 	res := tx.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
-	if c := sv.children.get(req.Key.Child); c != nil {
+	if c := sv.children.Get(req.Key.Child); c != nil {
 		c = tx.editChild(sv, c)
 		c.OnDemand, c.Own, c.Probation = true, len(req.Args)+1, sv.triesTemplate()
 	}
@@ -145,7 +145,7 @@ func (s *State) prospectsOfActivate(req *Activate) []Prospect {
 	if p != nil {
 		return nil
 	}
-	switch c := sv.children.get(req.Key.Child); {
+	switch c := sv.children.Get(req.Key.Child); {
 	case c == nil && req.Create && sv.record.simple():
 		spec := sv.record.placing().ChildTemplate.Make(req.Key.Child, req.Args)
 		return sv.prospectsOfChild(&Child{Key: req.Key, Spec: &spec}, nil)

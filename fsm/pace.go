@@ -30,16 +30,16 @@ func (tx *txn) trackPacing(sv *supervisor) {
 // pace advances all supervisors that need pacing, in order of creation.
 func (tx *txn) pace() {
 	tx.paced = slices.DeleteFunc(tx.paced, func(sv *supervisor) bool {
-		sv.paced = tx.supervisors.get(sv.record.Name) == sv && sv.needsPacing()
+		sv.paced = tx.supervisors.Get(sv.record.Name) == sv && sv.needsPacing()
 		return !sv.paced
 	})
 	slices.SortFunc(tx.paced, func(a, b *supervisor) int {
-		return cmp.Compare(tx.supervisors.place(a.record.Name), tx.supervisors.place(b.record.Name))
+		return cmp.Compare(tx.supervisors.Position(a.record.Name), tx.supervisors.Position(b.record.Name))
 	})
 	for _, sv := range tx.paced {
 		tx.touch(sv)
 	}
-	tx.pacing = !tx.held
+	tx.pacing = !tx.onHold
 	tx.advanceAll()
 	tx.pacing = false
 }

@@ -13,11 +13,11 @@ import (
 // unplaced records that the leader found no eligible node. A first start fails (S12, S31); any
 // other slot stays pending (S19).
 func (tx *txn) unplaced(u Unplaceable) {
-	sv := tx.supervisors.get(u.Key.Supervisor)
-	if sv == nil || tx.held {
+	sv := tx.supervisors.Get(u.Key.Supervisor)
+	if sv == nil || tx.onHold {
 		return
 	}
-	c := sv.children.get(u.Key.Child)
+	c := sv.children.Get(u.Key.Child)
 	if c == nil || !c.Wants || c.NotBefore > tx.clock || u.Seat != 0 && u.Seat != c.Seat {
 		return
 	}
@@ -32,7 +32,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 	} else if c.inStep(StepActive) && sv.record.restarting() {
 		tx.failRollout(sv, new(p))
 	}
-	c = sv.children.get(u.Key.Child)
+	c = sv.children.Get(u.Key.Child)
 	if !c.Started() && !tx.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
 		tx.abandonStart(sv, c, &p)
 		return
@@ -99,13 +99,13 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 // that a request still awaits.
 func (s *State) blockingChild(sv *supervisor) *Child {
 	op := sv.record.Op
-	if s.held || op == nil || !sv.record.Spec.Strategy.InOrder() || op.Down != 0 || sv.busy() != 1 {
+	if s.onHold || op == nil || !sv.record.Spec.Strategy.InOrder() || op.Down != 0 || sv.busy() != 1 {
 		return nil
 	}
 	if op.Kind != OpGroup && (op.Kind != OpApplying || op.Next != nil || len(op.Waiters) > 0) {
 		return nil
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if s.lacksNode(c) {
 			return c
 		}
@@ -136,7 +136,7 @@ func (s *State) lacksNode(c *Child) bool {
 	if !c.IsSupervisor() || c.Phase != Placed {
 		return c.PendingReason != ""
 	}
-	for c := range s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)).children.all() {
+	for c := range s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)).children.All() {
 		if s.lacksNode(c) {
 			return true
 		}
@@ -149,11 +149,11 @@ func (s *State) lacksNode(c *Child) bool {
 func (tx *txn) retryPlacement(c *Child) {
 	switch {
 	case c.PendingReason != "":
-		c = tx.editChild(tx.supervisors.get(c.Key.Supervisor), c)
+		c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
 		c.PendingReason = ""
 		tx.note(c)
 	case c.IsSupervisor() && c.Phase == Placed:
-		for c := range tx.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)).children.all() {
+		for c := range tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)).children.All() {
 			tx.retryPlacement(c)
 		}
 	}

@@ -36,7 +36,7 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 		}
 	}
 	if c.Spec.MaxPerNode > 0 {
-		others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.get(c.Key.Supervisor).reserved(n.Name, c)
+		others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.Get(c.Key.Supervisor).reserved(n.Name, c)
 		if c.Phase != Unplaced && c.Node == n.Name {
 			others--
 		}
@@ -56,11 +56,11 @@ func Crowded(c *Child, others int) string {
 
 // place applies a placement if its preconditions hold, and ignores it otherwise.
 func (tx *txn) place(p Placement) {
-	sv := tx.supervisors.get(p.Key.Supervisor)
-	if sv == nil || tx.held {
+	sv := tx.supervisors.Get(p.Key.Supervisor)
+	if sv == nil || tx.onHold {
 		return
 	}
-	c, m := sv.children.get(p.Key.Child), tx.member(p.Node)
+	c, m := sv.children.Get(p.Key.Child), tx.member(p.Node)
 	switch {
 	case c == nil || c.Phase != Unplaced || !c.Wants || c.NotBefore > tx.clock:
 		return

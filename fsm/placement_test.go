@@ -65,7 +65,7 @@ func TestPlacementPreconditions(t *testing.T) {
 		{name: "a child that is terminated", change: func(w *world, p *Placement) { w.ask(Command{TerminateChild: &TerminateChild{Key: k}}) }},
 		{name: "a supervisor that stops", change: func(w *world, p *Placement) { w.ask(Command{StopSupervisor: &StopSupervisor{Name: "pool"}}) }},
 		{name: "a slot that must wait", change: func(w *world, p *Placement) {
-			w.s.begin().editChild(w.s.supervisors.get("pool"), w.s.Child(k)).NotBefore = w.s.clock + 1
+			w.s.begin().editChild(w.s.supervisors.Get("pool"), w.s.Child(k)).NotBefore = w.s.clock + 1
 		}},
 		{name: "a state that is held", change: func(w *world, p *Placement) {
 			w.apply(Command{Bump: &Bump{Gen: 2}})

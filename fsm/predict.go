@@ -25,7 +25,7 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 	if len(limit) > 0 {
 		most = limit[0]
 	}
-	if s.held || c.Request != nil && s.requests.get(c.Request.Key) != nil {
+	if s.onHold || c.Request != nil && s.requests.get(c.Request.Key) != nil {
 		return nil
 	}
 	switch {
@@ -40,13 +40,13 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 	case c.CarryOn != nil:
 		return s.prospectsOfContinuation(most)
 	case c.StartChild != nil:
-		if sv := s.supervisors.get(c.StartChild.Supervisor); sv.idle() {
+		if sv := s.supervisors.Get(c.StartChild.Supervisor); sv.idle() {
 			return sv.prospectOfAdd(c.StartChild)
 		}
 	case c.Activate != nil:
 		return s.prospectsOfActivate(c.Activate)
 	case c.RestartChild != nil:
-		sv := s.supervisors.get(c.RestartChild.Key.Supervisor)
+		sv := s.supervisors.Get(c.RestartChild.Key.Supervisor)
 		if child := s.Child(c.RestartChild.Key); child != nil && sv.idle() && child.Phase == Unplaced && child.Why == 0 {
 			return sv.prospectsOfChild(child, nil)
 		}
@@ -81,14 +81,14 @@ func (sv *supervisor) prospectOfAdd(c *StartChild) []Prospect {
 		p.Nth = sv.record.NextOrder + 1
 		return []Prospect{p}
 	}
-	if c.Spec == nil || sv.children.get(c.Spec.ID) != nil {
+	if c.Spec == nil || sv.children.Get(c.Spec.ID) != nil {
 		return nil
 	}
 	return sv.prospectsOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: c.Spec.ID}, Spec: c.Spec}, nil)
 }
 
-// prospectOfTurn predicts the start of the next child in order, unless it is backing off (S20).
-func (sv *supervisor) prospectOfTurn(c *Child, avoid []sup.NodeName) []Prospect {
+// prospectOfDue predicts the start of the next child in order, unless it is backing off (S20).
+func (sv *supervisor) prospectOfDue(c *Child, avoid []sup.NodeName) []Prospect {
 	if c.NotBefore != 0 {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (sv *supervisor) prospect(c *Child, avoid []sup.NodeName) Prospect {
 }
 
 func (s *State) prospectsOfStart(c *StartSupervisor, most int) []Prospect {
-	if sv := s.supervisors.get(c.Spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
+	if sv := s.supervisors.Get(c.Spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 		return nil
 	}
 	return prospectsOfSupervisor(&Supervisor{Name: c.Spec.Name, Spec: &c.Spec, Home: c.Home}, most)
@@ -170,7 +170,7 @@ func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []
 }
 
 func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
-	sv, reason, init := s.supervisors.get(c.Key.Supervisor), r.Reason, r.Kind == ReportInitFailed
+	sv, reason, init := s.supervisors.Get(c.Key.Supervisor), r.Reason, r.Kind == ReportInitFailed
 	ends := *c
 	switch r.Kind {
 	case ReportHanging:
@@ -223,7 +223,7 @@ func (s *State) afterInit(sv *supervisor, c *Child) []Prospect {
 	case inOrder && sv.busy() > 1:
 		return nil
 	case sv.dues > 0:
-		return sv.prospectOfTurn(sv.nextDue(), nil)
+		return sv.prospectOfDue(sv.nextDue(), nil)
 	case rec.starting() && (inOrder || !c.Started() && rec.Op.Left == 1):
 		if p, sub := s.parent(rec.Name); p != nil && sub.Phase == Placed {
 			return s.afterInit(p, sub)
@@ -248,7 +248,7 @@ func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Cras
 func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) (prospects []Prospect) {
 	for len(slots) > 0 {
 		n := inOneSupervisor(slots)
-		prospects = append(prospects, s.prospectsOfEnds(s.supervisors.get(slots[0].Key.Supervisor), slots[:n], x)...)
+		prospects = append(prospects, s.prospectsOfEnds(s.supervisors.Get(slots[0].Key.Supervisor), slots[:n], x)...)
 		slots = slots[n:]
 	}
 	return prospects
@@ -334,9 +334,9 @@ func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
 		case gone && e.later:
 			return nil
 		case gone && e.again:
-			return sv.prospectOfTurn(c, e.avoid)
+			return sv.prospectOfDue(c, e.avoid)
 		case !gone && c.Phase == Unplaced && !c.Halted && (c.Due || c.Order >= from):
-			return sv.prospectOfTurn(c, nil)
+			return sv.prospectOfDue(c, nil)
 		}
 	}
 	return nil
@@ -344,7 +344,7 @@ func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
 
 // upFrom reports whether any child at or after an Order still holds its slot after the given exits.
 func (sv *supervisor) upFrom(from uint64, ended map[uint64]ending) bool {
-	rows := sv.children.rows[sv.children.head:]
+	rows := sv.children.Rows()
 	for i := len(rows) - 1; i >= 0 && (rows[i] == nil || rows[i].Order >= from); i-- {
 		if rows[i] == nil || rows[i].Phase == Unplaced {
 			continue

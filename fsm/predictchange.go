@@ -5,7 +5,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // prospectsOfApply predicts the placements for an apply that creates its supervisor or stops no
 // children.
 func (s *State) prospectsOfApply(c *ApplyManifest, most int) []Prospect {
-	sv := s.supervisors.get(c.Spec.Name)
+	sv := s.supervisors.Get(c.Spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		return s.prospectsOfStart(&StartSupervisor{Spec: c.Spec, Home: c.Home}, most)
 	}
@@ -27,7 +27,7 @@ func (sv *supervisor) prospectsOfTakeOver(ended *Child) []Prospect {
 	if op.Next == nil || op.Down != 0 {
 		return nil
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.stoppedByApply() && c.Phase != Unplaced && c != ended {
 			return nil
 		}
@@ -56,7 +56,7 @@ func (sv *supervisor) prospectsOf(next *sup.Spec) []Prospect {
 		return prospects
 	}
 	for _, spec := range next.Children {
-		c := sv.children.get(spec.ID)
+		c := sv.children.Get(spec.ID)
 		switch {
 		case c == nil:
 			c = &Child{Key: sup.Key{Supervisor: next.Name, Child: spec.ID}}

@@ -21,7 +21,7 @@ type proposer struct {
 
 // propose gives an entry the placements that a leader would propose with it.
 func (w *world) propose(e *Entry) {
-	if w.s.held {
+	if w.s.onHold {
 		return
 	}
 	p := &proposer{world: w, e: e, load: map[sup.NodeName]int{}, cursors: map[sup.Name]sup.NodeName{}, siblings: map[string]int{}}

@@ -21,7 +21,7 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 
 // InfoWithoutHealth is like Info but does not visit the supervisor's children.
 func (s *State) InfoWithoutHealth(n sup.Name) (sup.Info, bool) {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return sup.Info{}, false
 	}
@@ -42,8 +42,8 @@ func (s *State) ChildInfo(k sup.Key) (sup.ChildInfo, bool) {
 // WhyHeld explains that nothing starts after a recovery, and until when.
 func (s *State) WhyHeld() string {
 	when := fmt.Sprintf("%.0f s after the leader was elected", HeldFor.Seconds()) // in version 1
-	if s.heldAt > 0 {
-		when = "at " + time.Unix(0, s.wall+s.heldAt-s.clock).Add(HeldFor).UTC().Format("15:04:05Z")
+	if s.holdSince > 0 {
+		when = "at " + time.Unix(0, s.wall+s.holdSince-s.clock).Add(HeldFor).UTC().Format("15:04:05Z")
 	}
 	return "held after a recovery: children start once all previous leases have expired, " + when
 }
@@ -52,7 +52,7 @@ func (s *State) WhyHeld() string {
 func (s *State) info(c *Child) sup.ChildInfo {
 	i := c.info(s.clock, s.wall, s.Selector(c))
 	i.Names = slices.Clone(s.names.by[c.Key])
-	if s.held && c.Wants && i.PendingReason == "" {
+	if s.onHold && c.Wants && i.PendingReason == "" {
 		i.PendingReason = s.WhyHeld()
 	}
 	return i
@@ -61,7 +61,7 @@ func (s *State) info(c *Child) sup.ChildInfo {
 // Children returns up to limit children of a supervisor that match keep (all if it is nil), in
 // start order. after is empty or the previous call's next, which is empty on the last page.
 func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil || limit <= 0 {
 		return nil, ""
 	}
@@ -85,7 +85,7 @@ func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.Chi
 
 // from returns the rows of the children after order, including holes.
 func (sv *supervisor) from(order uint64) []*Child {
-	rows := sv.children.rows[sv.children.head:]
+	rows := sv.children.Rows()
 	if order == 0 {
 		return rows
 	}
@@ -101,8 +101,8 @@ func (sv *supervisor) from(order uint64) []*Child {
 // Obstacle returns the worker that blocks a supervisor's operation, at any depth: one that is
 // stopping, or else one whose init hangs (S14a). It returns nil if there is none.
 func (s *State) Obstacle(n sup.Name) (hangs *Child) {
-	sv := s.supervisors.get(n)
-	if sv == nil || sv.record.Op == nil || sv.held == sv.active && !sv.record.awaitsRollout() {
+	sv := s.supervisors.Get(n)
+	if sv == nil || sv.record.Op == nil || sv.occupied == sv.active && !sv.record.awaitsRollout() {
 		return nil
 	}
 	from := sv.record.Op.Cursor
@@ -135,7 +135,7 @@ func (s *State) Within(c *Child) *Child {
 
 // Busy returns the number of a supervisor's children that are starting or stopping.
 func (s *State) Busy(n sup.Name) int {
-	if sv := s.supervisors.get(n); sv != nil {
+	if sv := s.supervisors.Get(n); sv != nil {
 		return sv.busy()
 	}
 	return 0
@@ -143,9 +143,9 @@ func (s *State) Busy(n sup.Name) int {
 
 // Counts returns the result of count_children (S35), or zero for an unknown supervisor.
 func (s *State) Counts(n sup.Name) sup.Counts {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return sup.Counts{}
 	}
-	return sup.Counts{Specs: sv.children.len(), Active: sv.active, Supervisors: sv.subs, Workers: sv.children.len() - sv.subs}
+	return sup.Counts{Specs: sv.children.Len(), Active: sv.active, Supervisors: sv.subs, Workers: sv.children.Len() - sv.subs}
 }

@@ -77,7 +77,7 @@ func (s *State) newBalance() *balance {
 			if c.Toward != "" {
 				x.load--
 				toward[c.Toward]++
-			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
+			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.Get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
 				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && c.Spec.MaxPerNode == 0 && s.Spread(c.Key.Supervisor) == "" {
 					x.free = append(x.free, c)
 				}
@@ -163,11 +163,11 @@ func (b *balance) fullest() *nodeLoad {
 func (tx *txn) rebalance(c *Rebalance) Result {
 	o := &Outcome{Moves: []sup.Move{}}
 	for _, m := range c.Moves[:min(len(c.Moves), MaxMoves)] {
-		sv := tx.supervisors.get(m.Supervisor)
+		sv := tx.supervisors.Get(m.Supervisor)
 		if sv == nil || sv.record.stopping() {
 			continue
 		}
-		child, to := sv.children.get(m.Child), tx.Node(m.To)
+		child, to := sv.children.Get(m.Child), tx.Node(m.To)
 		if child == nil || child.Phase != Running || child.Inc != m.Incarnation || child.Toward != "" || child.Node == m.To ||
 			to == nil || tx.Ineligible(child, to) != "" {
 			continue

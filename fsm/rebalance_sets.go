@@ -33,9 +33,9 @@ func (b *balance) spreadSets(limit int) {
 }
 
 func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeName]*nodeLoad, limit int) {
-	sv, counts := b.s.supervisors.get(set.Supervisor), map[sup.NodeName]int{}
+	sv, counts := b.s.supervisors.Get(set.Supervisor), map[sup.NodeName]int{}
 	for id := range sv.replicas.members[set.Child] { // any order: a count
-		c := sv.children.get(id)
+		c := sv.children.Get(id)
 		counts[cmp.Or(c.Toward, c.Node)]++
 	}
 	fuller := func(x, y *nodeLoad) int { return cmp.Or(counts[x.node.Name]-counts[y.node.Name], x.load-y.load) }

@@ -91,8 +91,8 @@ func (s *State) WasServer(n sup.NodeName) bool {
 	return slices.ContainsFunc(s.former, func(f Former) bool { return slices.Contains(f.Lost, n) })
 }
 
-// replaced notes that lost servers are servers again.
-func (tx *txn) replaced() {
+// forgetLostServers notes that lost servers are servers again.
+func (tx *txn) forgetLostServers() {
 	for i, f := range tx.former {
 		if slices.ContainsFunc(f.Lost, tx.isServer) {
 			tx.former = slices.Clone(tx.former)

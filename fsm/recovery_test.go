@@ -33,8 +33,8 @@ func TestEveryStateCanBeRecovered(t *testing.T) {
 		if err := g.s.Recover(r); err != nil {
 			rt.Fatal(err)
 		}
-		if !g.s.held || g.s.unfreed > 0 || g.s.gen < 5 {
-			rt.Fatalf("held %t, %d slots are not free, generation %d", g.s.held, g.s.unfreed, g.s.gen)
+		if !g.s.onHold || g.s.unfreed > 0 || g.s.gen < 5 {
+			rt.Fatalf("held %t, %d slots are not free, generation %d", g.s.onHold, g.s.unfreed, g.s.gen)
 		}
 		for _, name := range before {
 			if g.s.Supervisor(name) == nil {

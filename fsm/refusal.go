@@ -172,7 +172,7 @@ func (s *State) resumeHint(rec *Supervisor) string {
 
 // resumable reports whether a supervisor can be resumed once it has stopped.
 func (s *State) resumable(rec *Supervisor) bool {
-	return s.trees.get(rec.Name) != nil && !rec.starting() && !(rec.stopping() && rec.Op.Remove)
+	return s.trees.Get(rec.Name) != nil && !rec.starting() && !(rec.stopping() && rec.Op.Remove)
 }
 
 // cancelled fails a start that was interrupted by a stop.

@@ -132,7 +132,7 @@ func (tx *txn) releaseTurns(sv *supervisor) {
 	var holders []*Child
 	for _, ids := range sv.replicas.turns { // any order: sorted below
 		for id := range ids { // any order: sorted below
-			if c := sv.children.get(id); c.Turn.Suspended || !tx.awaitsReport(c) {
+			if c := sv.children.Get(id); c.Turn.Suspended || !tx.awaitsReport(c) {
 				holders = append(holders, c)
 			}
 		}
@@ -199,7 +199,7 @@ func (s *State) awaitedSibling(sv *supervisor, c *Child) (awaited *Child) {
 		healthy = 0 // any running sibling is as good as c
 	}
 	for id := range members { // any order: the result is the first in start order
-		switch other := sv.children.get(id); {
+		switch other := sv.children.Get(id); {
 		case id == c.Key.Child, other.isDown(), s.lacksNode(other), s.unreachable(other):
 		case s.available(other, healthy):
 			return nil
@@ -218,7 +218,7 @@ func (sv *supervisor) pacesMoves(c *Child) bool {
 // MoveTurns returns how many running replicas of c's set, c included, may begin to move now.
 // paced is false if a move of c needs no turn.
 func (s *State) MoveTurns(c *Child) (free int, paced bool) {
-	switch sv := s.supervisors.get(c.Key.Supervisor); {
+	switch sv := s.supervisors.Get(c.Key.Supervisor); {
 	case !sv.pacesMoves(c):
 		return 0, false
 	case c.Phase != Running: // moving it disrupts nothing
@@ -236,7 +236,7 @@ func (sv *supervisor) reserved(n sup.NodeName, c *Child) (places int) {
 		return 0
 	}
 	for id := range sv.replicas.turns[n] { // any order: a count
-		if id != c.Key.Child && sv.children.get(id).Phase == Unplaced {
+		if id != c.Key.Child && sv.children.Get(id).Phase == Unplaced {
 			places++
 		}
 	}
@@ -251,9 +251,9 @@ func (c *Child) startsInPlace(n *Node) bool {
 // ReplicasByNode counts the placed replicas of the set with the given key.
 func (s *State) ReplicasByNode(set sup.Key) map[sup.NodeName]int {
 	counts := map[sup.NodeName]int{}
-	if sv := s.supervisors.get(set.Supervisor); sv != nil {
+	if sv := s.supervisors.Get(set.Supervisor); sv != nil {
 		for id := range sv.replicas.members[set.Child] { // any order: a count
-			if c := sv.children.get(id); c.Node != "" {
+			if c := sv.children.Get(id); c.Node != "" {
 				counts[c.Node]++
 			}
 		}
@@ -263,9 +263,9 @@ func (s *State) ReplicasByNode(set sup.Key) map[sup.NodeName]int {
 
 // Replicas returns the members of a replica set in start order.
 func (s *State) Replicas(set sup.Key) (members []*Child) {
-	if sv := s.supervisors.get(set.Supervisor); sv != nil {
+	if sv := s.supervisors.Get(set.Supervisor); sv != nil {
 		for id := range sv.replicas.members[set.Child] { // any order: sorted below
-			members = append(members, sv.children.get(id))
+			members = append(members, sv.children.Get(id))
 		}
 	}
 	slices.SortFunc(members, byStartOrder)

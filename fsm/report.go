@@ -15,11 +15,11 @@ func (tx *txn) report(r *Report) Result {
 		tx.forgetOrphan(o)
 		return Result{Status: OK}
 	}
-	sv := tx.supervisors.get(r.Key.Supervisor)
+	sv := tx.supervisors.Get(r.Key.Supervisor)
 	if sv == nil {
 		return stale()
 	}
-	c := sv.children.get(r.Key.Child)
+	c := sv.children.Get(r.Key.Child)
 	if c == nil || c.Inc.IsZero() || c.Inc != r.Inc || tx.isLost(c) { // a free slot has none, and a supervisor's never has
 		return stale()
 	}
@@ -43,7 +43,7 @@ func (tx *txn) report(r *Report) Result {
 		}
 		if r.Kind == ReportMoved && c.Phase != Stopping {
 			tx.stopSlot(sv, c, WhyMove) // the report has overtaken the Move, or the Move was lost with its leader
-			c = sv.children.get(c.Key.Child)
+			c = sv.children.Get(c.Key.Child)
 		}
 		tx.exited(sv, c, reason, r.Detail, r.Output)
 	case ReportInitFailed:
@@ -114,11 +114,11 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, s
 		if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
 			tx.advanceAll() // as between two reports
 		}
-		c = sv.children.get(c.Key.Child)
+		c = sv.children.Get(c.Key.Child)
 	}
 	stopped := c.Phase == Stopping
 	if reason == sup.ExitNodeDown && !stopped {
-		tx.lost(sv, []*Child{c}, detail, true, nil)
+		tx.freeLost(sv, []*Child{c}, detail, true, nil)
 		return
 	}
 	f := sv.exitActionOf(c, reason, false)

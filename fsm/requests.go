@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -21,49 +22,49 @@ type request struct {
 // requests is the table of idempotency keys: pending ones, and the outcomes of others in the order in which they ended.
 // Keys made by nodes live for minutes, clients' keys for a day; pending ones until they end.
 type requests struct {
-	pending, delivering orderedMap[string, request] // delivering: the messages
-	own, client         orderedMap[string, request]
-	replying            orderedMap[string, request] // client requests with a stored reply
-	replies             int                         // bytes of these
+	pending, delivering ordered.Map[string, request] // delivering: the messages
+	own, client         ordered.Map[string, request]
+	replying            ordered.Map[string, request] // client requests with a stored reply
+	replies             int                          // bytes of these
 }
 
 func newRequests() requests {
 	key := func(r *request) string { return r.Key }
-	return requests{pending: newOrderedMap(key), delivering: newOrderedMap(key), own: newOrderedMap(key), client: newOrderedMap(key), replying: newOrderedMap(key)}
+	return requests{pending: ordered.NewMap(key), delivering: ordered.NewMap(key), own: ordered.NewMap(key), client: ordered.NewMap(key), replying: ordered.NewMap(key)}
 }
 
 func (q *requests) get(key string) *request {
-	if r := q.pending.get(key); r != nil {
+	if r := q.pending.Get(key); r != nil {
 		return r
 	}
-	if r := q.delivering.get(key); r != nil {
+	if r := q.delivering.Get(key); r != nil {
 		return r
 	}
-	if r := q.own.get(key); r != nil {
+	if r := q.own.Get(key); r != nil {
 		return r
 	}
-	return q.client.get(key)
+	return q.client.Get(key)
 }
 
-func (q *requests) len() int { return q.waiting() + q.own.len() + q.client.len() }
+func (q *requests) len() int { return q.waiting() + q.own.Len() + q.client.Len() }
 
 // waiting is how many are pending.
-func (q *requests) waiting() int { return q.pending.len() + q.delivering.len() }
+func (q *requests) waiting() int { return q.pending.Len() + q.delivering.Len() }
 
 // begin records a pending request.
 func (q *requests) begin(r *request) {
 	if r.Deliver != nil {
-		q.delivering.add(r)
+		q.delivering.Add(r)
 	} else {
-		q.pending.add(r)
+		q.pending.Add(r)
 	}
 }
 
 // end takes a pending request out; nil = none is pending under key.
 func (q *requests) end(key string) *request {
-	for _, in := range []*orderedMap[string, request]{&q.pending, &q.delivering} {
-		if r := in.get(key); r != nil {
-			in.drop(key)
+	for _, in := range []*ordered.Map[string, request]{&q.pending, &q.delivering} {
+		if r := in.Get(key); r != nil {
+			in.Delete(key)
 			return r
 		}
 	}
@@ -73,21 +74,21 @@ func (q *requests) end(key string) *request {
 // keep records an outcome.
 func (q *requests) keep(r *request) {
 	if r.Own {
-		q.own.add(r)
+		q.own.Add(r)
 		return
 	}
-	q.client.add(r)
+	q.client.Add(r)
 	if n := len(r.Outcome.Reply); n > 0 {
-		q.replying.add(r)
+		q.replying.Add(r)
 		q.replies += n
 	}
 }
 
 // forget drops the outcome of a client's request.
 func (q *requests) forget(key string) {
-	q.client.drop(key)
-	if r := q.replying.get(key); r != nil {
-		q.replying.drop(key)
+	q.client.Delete(key)
+	if r := q.replying.Get(key); r != nil {
+		q.replying.Delete(key)
 		q.replies -= len(r.Outcome.Reply)
 	}
 }
@@ -95,30 +96,30 @@ func (q *requests) forget(key string) {
 // forgetReplies takes the oldest replies out of their outcomes until limit bytes are left.
 func (q *requests) forgetReplies(limit int) {
 	for q.replies > limit {
-		r := *q.replying.first()
+		r := *q.replying.First()
 		o := *r.Outcome
 		o.Reply, o.Unkept = nil, len(o.Reply)
 		r.Outcome = &o
-		q.replying.drop(r.Key)
+		q.replying.Delete(r.Key)
 		q.replies -= o.Unkept
-		q.client.set(&r)
+		q.client.Set(&r)
 	}
 }
 
 // expire forgets outcomes that are too old at cluster time now, and the oldest ones beyond limit.
 func (q *requests) expire(now int64, limit int) {
-	for r := q.own.first(); r != nil && now-r.Born > ownKeyLife; r = q.own.first() {
-		q.own.drop(r.Key)
+	for r := q.own.First(); r != nil && now-r.Born > ownKeyLife; r = q.own.First() {
+		q.own.Delete(r.Key)
 	}
-	for r := q.client.first(); r != nil && now-r.Born > keyLife; r = q.client.first() {
+	for r := q.client.First(); r != nil && now-r.Born > keyLife; r = q.client.First() {
 		q.forget(r.Key)
 	}
 	q.forgetReplies(MaxReplies)
 	for q.len() > limit {
-		own, client := q.own.first(), q.client.first()
+		own, client := q.own.First(), q.client.First()
 		switch {
 		case own != nil && (client == nil || own.Born <= client.Born):
-			q.own.drop(own.Key)
+			q.own.Delete(own.Key)
 		case client != nil:
 			q.forget(client.Key)
 		default:

@@ -104,13 +104,13 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		}
 		tx.index, tx.clock, tx.wall, tx.cluster, tx.gen, tx.session = h.Index, h.Clock, h.Wall, h.Cluster, h.Gen, h.Session
 		tx.ticket, tx.term, tx.leader, tx.settings, tx.retiring = h.Ticket, h.Term, h.Leader, h.Settings, h.Retiring
-		tx.held, tx.heldAt, tx.once, tx.history.newest, tx.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
+		tx.onHold, tx.holdSince, tx.once, tx.history.newest, tx.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
 		tx.version, tx.revoked, tx.servers, tx.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
 		for _, o := range h.Orphans {
 			tx.orphans.add(o)
 		}
 		for _, n := range h.Names {
-			tx.names.assign(n.Name, n.Key)
+			tx.names.Assign(n.Name, n.Key)
 		}
 	case frameNode:
 		n := new(Node)
@@ -123,11 +123,11 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, rec); err != nil {
 			return err
 		}
-		if rec.Spec == nil || tx.supervisors.get(rec.Name) != nil {
+		if rec.Spec == nil || tx.supervisors.Get(rec.Name) != nil {
 			return fmt.Errorf("supervisor %q has no spec or is duplicated", rec.Name)
 		}
 		b.sv = newSupervisor(rec)
-		tx.supervisors.add(b.sv)
+		tx.supervisors.Add(b.sv)
 	case frameChild:
 		c := new(Child)
 		if err := decMode.Unmarshal(body, c); err != nil {
@@ -159,10 +159,10 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		if err := decMode.Unmarshal(body, g); err != nil {
 			return err
 		}
-		if tx.staged.get(g.Key) != nil {
+		if tx.staged.Get(g.Key) != nil {
 			return fmt.Errorf("request %q is staged twice", g.Key)
 		}
-		tx.staged.add(g)
+		tx.staged.Add(g)
 	case frameTree, frameRetained, frameDetached, frameShelved:
 		return b.addToTree(kind, body)
 	case frameEvents:
@@ -184,13 +184,13 @@ func (b *builder) addChildren() error {
 		return nil
 	}
 	sv := b.sv
-	sv.children.reserve(len(b.children))
+	sv.children.Reserve(len(b.children))
 	sv.replicas.reserve(b.children)
 	for _, c := range b.children {
-		if sv.children.get(c.Key.Child) != nil {
+		if sv.children.Get(c.Key.Child) != nil {
 			return fmt.Errorf("snapshot: child %s is duplicated: %w", c.Key, ErrCorrupt)
 		}
-		sv.children.add(c)
+		sv.children.Add(c)
 		sv.replicas.add(c)
 		sv.kept += c.Kept.size()
 		if c.Schedule != nil {
@@ -202,7 +202,7 @@ func (b *builder) addChildren() error {
 		if c.IsSupervisor() {
 			sv.subs++
 			if c.Phase != Unplaced {
-				sv.hold("", 1)
+				sv.occupy("", 1)
 			}
 			if c.Phase == Running {
 				sv.active++
@@ -224,8 +224,8 @@ func (b *builder) addChildren() error {
 func (b *builder) index() error {
 	tx := b.tx
 	seats := make([]seat, 0, b.seats)
-	for sv := range tx.supervisors.all() {
-		for c := range sv.children.all() {
+	for sv := range tx.supervisors.All() {
+		for c := range sv.children.All() {
 			if c.Seat != 0 {
 				seats = append(seats, seat{c.Seat, c})
 			}
@@ -237,7 +237,7 @@ func (b *builder) index() error {
 		if i > 0 && seats[i-1].no == c.Seat {
 			return fmt.Errorf("snapshot: two slots have seat %d: %w", c.Seat, ErrCorrupt)
 		}
-		m, sv := tx.member(c.Node), tx.supervisors.get(c.Key.Supervisor)
+		m, sv := tx.member(c.Node), tx.supervisors.Get(c.Key.Supervisor)
 		if c.Wants {
 			tx.wanting.add(c)
 			sv.wants++
@@ -246,8 +246,8 @@ func (b *builder) index() error {
 		if m == nil {
 			return fmt.Errorf("snapshot: child %s is on unknown node %q: %w", c.Key, c.Node, ErrCorrupt)
 		}
-		m.holding(c).add(c)
-		sv.hold(c.Node, 1)
+		m.indexOf(c).add(c)
+		sv.occupy(c.Node, 1)
 		if c.Phase == Running {
 			sv.active++
 			m.running.update(c, 1)
@@ -256,13 +256,13 @@ func (b *builder) index() error {
 	for _, m := range tx.members {
 		tx.unfreed += m.lost.len()
 	}
-	for sv := range tx.supervisors.all() {
+	for sv := range tx.supervisors.All() {
 		tx.trackPacing(sv)
 		if sv.record.hasUnaddedChildren() {
 			tx.growing = append(tx.growing, sv)
 		}
 	}
-	for t := range tx.trees.all() {
+	for t := range tx.trees.All() {
 		tx.recount(t)
 	}
 	var stopped []*Supervisor

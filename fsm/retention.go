@@ -36,12 +36,12 @@ func (tx *txn) treeStarting(spec sup.Spec) {
 
 // CheckpointWarnings reports the retained checkpoints that treeStarting would discard for spec.
 func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
-	t, lost := s.trees.get(spec.Name), 0
+	t, lost := s.trees.Get(spec.Name), 0
 	if t == nil || s.Supervisor(spec.Name).Status != sup.StatusStopped {
 		return nil
 	}
 	inherited := t.inherited(spec)
-	for d := range t.detached.all() {
+	for d := range t.detached.All() {
 		if !inherited[d.Key] {
 			lost++
 		}
@@ -55,7 +55,7 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 
 // inherited returns the children of spec that would continue with their retained checkpoints.
 func (t *tree) inherited(spec *sup.Spec) keySet {
-	if !t.inherits() || t.detached.len() == 0 {
+	if !t.inherits() || t.detached.Len() == 0 {
 		return nil
 	}
 	return keySet{}.add(t.Name, spec)
@@ -97,7 +97,7 @@ func (tx *txn) treeStopping(sv *supervisor) {
 
 // childrenToRetain returns copies of the children of sv that a resume would start.
 func (s *State) childrenToRetain(sv *supervisor) (children []*Child) {
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if !c.Final && c.Why != WhyTerminate && c.Spec.Restart != sup.Temporary {
 			children = append(children, &Child{
 				Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt,
@@ -141,14 +141,14 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	case !t.inherits():
 		t.detached = checkpointSet{}
 	}
-	for d := range t.shelved.all() {
+	for d := range t.shelved.All() {
 		t.detached.put(d)
 	}
 	t.shelved, t.Resuming = checkpointSet{}, false
 	if failedStart {
 		previous := *t.Stopped
 		previous.Stopped = tx.nextTicket()
-		tx.supervisors.add(newSupervisor(&previous))
+		tx.supervisors.Add(newSupervisor(&previous))
 		tx.stopped = append(tx.stopped, rec.Name)
 	}
 }
@@ -180,7 +180,7 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	}
 	t.Resuming = true
 	tx.markEdited(c.Name)
-	tx.forget(tx.supervisors.get(c.Name))
+	tx.forget(tx.supervisors.Get(c.Name))
 	// Adding the children brings the counter back to its old value, so no id is reused (S34).
 	next := old.NextOrder - min(old.NextOrder, uint64(len(spec.Children)))
 	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
@@ -189,7 +189,7 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 
 // addInitialChild adds a child of a starting supervisor. remaining counts it and those after it.
 func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining int) {
-	t := tx.trees.get(sv.record.Name)
+	t := tx.trees.Get(sv.record.Name)
 	if t == nil || !t.Resuming {
 		tx.queueStart(sv, tx.newChild(sv, spec))
 		return
@@ -214,7 +214,7 @@ func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
 	tx.dropTree(c.Name)
 	for _, n := range slices.Clone(tx.stopped) {
 		if within(n, c.Name) {
-			tx.forget(tx.supervisors.get(n))
+			tx.forget(tx.supervisors.Get(n))
 		}
 	}
 	return done(c.Name, "")

@@ -136,7 +136,7 @@ func (s *State) currentSpec(sv *supervisor) sup.Spec {
 	if sv.record.simple() {
 		return spec
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Why != WhyTerminate {
 			spec.Children = append(spec.Children, *s.asNamed(c))
 		}
@@ -153,7 +153,7 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 		return nil, p
 	}
 	var list []sup.Revision
-	if t := s.trees.get(n); t != nil {
+	if t := s.trees.Get(n); t != nil {
 		for _, r := range t.Revisions {
 			changes := slices.Clone(r.Changes)
 			for i, c := range changes {
@@ -171,13 +171,13 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 // Manifest returns a revision of a top-level supervisor, or its current specs if number is 0.
 // Replicas are expanded. The result shares memory with the state and must not be modified.
 func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
-	if sv := s.supervisors.get(n); number == 0 && sv != nil && topLevel(n) == n && sv.record.Status == sup.StatusRunning && !sv.record.stopping() {
+	if sv := s.supervisors.Get(n); number == 0 && sv != nil && topLevel(n) == n && sv.record.Status == sup.StatusRunning && !sv.record.stopping() {
 		return s.currentSpec(sv), nil // needs no history, so it works before the cluster is upgraded
 	}
 	if p := s.checkTopLevel("export", n); p != nil {
 		return sup.Spec{}, p
 	}
-	sv, t := s.supervisors.get(n), s.trees.get(n)
+	sv, t := s.supervisors.Get(n), s.trees.Get(n)
 	switch {
 	case t == nil:
 		return sup.Spec{}, notRetained(n)

@@ -26,7 +26,7 @@ type Swap struct {
 }
 
 // maxConcurrent returns how many children an apply may replace concurrently.
-func (sv *supervisor) maxConcurrent() int { return sup.AtOnce(sv.children.len() - sv.scheduled) }
+func (sv *supervisor) maxConcurrent() int { return sup.AtOnce(sv.children.Len() - sv.scheduled) }
 
 // inRollingUpdate reports whether a rolling update is in progress.
 func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv.record.Op.Singly }
@@ -55,30 +55,30 @@ func addedChildren(changes []sup.Change) (ids []sup.ChildID) {
 	return ids
 }
 
-// takeTurns begins replacements up to the parallelism limit, and reports whether all are complete.
+// advanceLegacyUpdate begins replacements up to the parallelism limit, and reports whether all are complete.
 // The cursor is the Order of the last one begun in order.
-func (tx *txn) takeTurns(sv *supervisor) bool {
+func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
 	if sv.record.Op.Cursor == 0 { // children that are not running go first
-		for _, c := range slices.Collect(sv.children.all()) {
-			c = sv.children.get(c.Key.Child) // a turn before may have ended the change
+		for _, c := range slices.Collect(sv.children.All()) {
+			c = sv.children.Get(c.Key.Child) // a turn before may have ended the change
 			if c.stoppedByApply() && c.Phase != Running && c.Why != WhyTerminate {
-				tx.turnOf(sv, c)
+				tx.beginReplacement(sv, c)
 			}
 		}
 	}
 	for sv.record.Op.Next != nil && sv.record.Op.Left < sv.maxConcurrent() {
-		c := sv.nextTurn()
+		c := sv.nextToReplace()
 		if c == nil {
 			return sv.record.Op.Left == 0 && !sv.anyTerminating()
 		}
 		tx.editOp(sv).Cursor = c.Order
-		tx.turnOf(sv, c)
+		tx.beginReplacement(sv, c)
 	}
 	return sv.record.Op.Next == nil
 }
 
-// nextTurn returns the next child to replace, in start order, or nil.
-func (sv *supervisor) nextTurn() *Child {
+// nextToReplace returns the next child to replace, in start order, or nil.
+func (sv *supervisor) nextToReplace() *Child {
 	for _, c := range sv.from(sv.record.Op.Cursor) {
 		if c != nil && c.stoppedByApply() && c.Why != WhyTerminate {
 			return c
@@ -89,7 +89,7 @@ func (sv *supervisor) nextTurn() *Child {
 
 // anyTerminating reports whether a child that is being terminated has yet to exit.
 func (sv *supervisor) anyTerminating() bool {
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.stoppedByApply() {
 			return true
 		}
@@ -97,9 +97,9 @@ func (sv *supervisor) anyTerminating() bool {
 	return false
 }
 
-// turnOf begins to replace a child. A running child is left alone if its replacement has no
+// beginReplacement begins to replace a child. A running child is left alone if its replacement has no
 // eligible node.
-func (tx *txn) turnOf(sv *supervisor, c *Child) {
+func (tx *txn) beginReplacement(sv *supervisor, c *Child) {
 	next := tx.successor(sv, c)
 	if c.Phase == Running && next != nil {
 		if p := tx.checkPlaceable(sv, c, next, tx.text("with its new spec")); p != nil {
@@ -113,7 +113,7 @@ func (tx *txn) turnOf(sv *supervisor, c *Child) {
 // replaceInTurn stops a child, or starts its successor if it is already down.
 func (tx *txn) replaceInTurn(sv *supervisor, c *Child) {
 	tx.awaitStartInApply(sv, c)
-	switch c = sv.children.get(c.Key.Child); {
+	switch c = sv.children.Get(c.Key.Child); {
 	case c.Phase == Unplaced && c.Why == 0:
 		tx.startReplacement(sv, c)
 	case c.Phase == Unplaced || c.Phase == Stopping: // it owes a stop, or stops
@@ -177,7 +177,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 	}
 	if sv.record.Op.Next == nil {
 		tx.finishPart(sv, c, nil)
-		tx.queueRestart(sv, sv.children.get(c.Key.Child))
+		tx.queueRestart(sv, sv.children.Get(c.Key.Child))
 		return
 	}
 	next, swap := tx.successor(sv, c), c.Swap
@@ -186,10 +186,10 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 		return
 	}
 	tx.finishPart(sv, c, nil)
-	c = tx.editChild(sv, sv.children.get(c.Key.Child))
+	c = tx.editChild(sv, sv.children.Get(c.Key.Child))
 	c.Part = PartGone
 	tx.drop(sv, c, tx.removedByApply(c.Key))
-	if next != nil && sv.children.get(next.ID) == nil {
+	if next != nil && sv.children.Get(next.ID) == nil {
 		heir := tx.addChild(sv, *next)
 		tx.awaitStartInApply(sv, heir)
 		tx.editChild(sv, heir).Swap = swap
@@ -240,7 +240,7 @@ func (sv *supervisor) ownArgs(c *Child) [][]byte {
 func (tx *txn) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	old := c.Swap
 	tx.finishPart(sv, c, nil)
-	c = tx.cancelStart(sv, sv.children.get(c.Key.Child))
+	c = tx.cancelStart(sv, sv.children.Get(c.Key.Child))
 	rests, what := old.Idle && len(c.Waiters) == 0, tx.text("the child was reverted to its previous spec") // waiters mean that a restart was requested
 	switch {
 	case rests:
@@ -256,7 +256,7 @@ func (tx *txn) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 // turn lasts until the restored child is available.
 func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem) {
 	tx.finishPart(sv, c, nil)
-	c = tx.cancelStart(sv, sv.children.get(c.Key.Child))
+	c = tx.cancelStart(sv, sv.children.Get(c.Key.Child))
 	if c.Schedule != nil { // its removal was cancelled
 		tx.makeIdle(sv, c)
 		return
@@ -283,10 +283,10 @@ func (tx *txn) leaveOut(sv *supervisor, id sup.ChildID) {
 	if !sv.inRollingUpdate() {
 		return
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Step != nil && c.Step.Previous != nil && c.Step.Previous.Old.ID == id {
 			tx.setStepState(sv, c, c.Step.State).Previous = nil
-			c = sv.children.get(c.Key.Child)
+			c = sv.children.Get(c.Key.Child)
 		}
 		if c.Part == PartStarts && c.Swap != nil && c.Swap.Old.ID == id {
 			tx.editChild(sv, c).Swap = nil
@@ -303,20 +303,20 @@ func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 	op.Next, op.Cursor, op.Early = nil, 0, true
 	op.addFailure(p)
 	tx.haltRollout(sv, p)
-	for _, c := range slices.Collect(sv.children.all()) {
+	for _, c := range slices.Collect(sv.children.All()) {
 		switch old := c.Swap; {
 		case c.stoppedByApply():
 			c = tx.editChild(sv, c)
 			c.Part, c.Swap = 0, nil
 		case c.Part == PartStarts && c.Due && old != nil:
 			tx.finishPart(sv, c, nil)
-			c = tx.setSpec(sv, sv.children.get(c.Key.Child), old.Old)
+			c = tx.setSpec(sv, sv.children.Get(c.Key.Child), old.Old)
 			if old.Idle && len(c.Waiters) == 0 {
 				tx.cancelStart(sv, c).Halted = old.Halted
 			}
 		case c.Part == PartStarts && c.Due: // a new one
 			tx.finishPart(sv, c, nil)
-			tx.drop(sv, sv.children.get(c.Key.Child), p)
+			tx.drop(sv, sv.children.Get(c.Key.Child), p)
 		}
 	}
 }

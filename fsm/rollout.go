@@ -117,7 +117,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 	op := sv.record.Op
 	var heirs []sup.ChildID
 	for _, id := range addedChildren(op.Changes) {
-		if op.Singly && sv.children.get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil {
+		if op.Singly && sv.children.Get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil {
 			heirs = append(heirs, id)
 		}
 	}
@@ -133,7 +133,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 		return
 	}
 	replaced, policies := map[sup.ChildID]bool{}, map[sup.ChildID]*sup.Update{}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		id := c.Key.Child
 		if parts[id] == PartGone && (c.Schedule != nil || c.passive()) {
 			delete(parts, id) // see finishSteps
@@ -156,7 +156,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 		policies[c.Spec.ManifestID()] = c.Step.Update
 		delete(parts, id)
 	}
-	for c := range sv.children.all() { // replicas that an earlier rollout left on the target version
+	for c := range sv.children.All() { // replicas that an earlier rollout left on the target version
 		if set := c.Spec.ReplicaOf; set != "" && replaced[set] && c.Step == nil && sv.named(c.Key.Child) != nil {
 			tx.editChild(sv, c).Step = &Step{State: StepDone}
 		}
@@ -170,7 +170,7 @@ func (tx *txn) finishSteps(sv *supervisor) {
 	if !sv.inRollingUpdate() || sv.record.simple() {
 		return
 	}
-	for _, c := range slices.Collect(sv.children.all()) {
+	for _, c := range slices.Collect(sv.children.All()) {
 		if c.Part == 0 && sv.named(c.Key.Child) == nil {
 			tx.assignPart(sv, c, PartGone)
 		}
@@ -181,7 +181,7 @@ func (tx *txn) finishSteps(sv *supervisor) {
 func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 	for i := range specs {
 		next := &specs[i]
-		c := sv.children.get(next.ID)
+		c := sv.children.Get(next.ID)
 		if c == nil || c.Spec.ReplicaOf == next.ReplicaOf && next.Supervisor == nil {
 			continue
 		}
@@ -202,7 +202,7 @@ func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
 	tx.editRollout(sv).Adopted = true
 	for i := range specs {
 		next := &specs[i]
-		if c := sv.children.get(next.ID); c != nil && (c.Spec.Update != nil || next.Update != nil || len(c.Spec.After)+len(next.After) > 0) {
+		if c := sv.children.Get(next.ID); c != nil && (c.Spec.Update != nil || next.Update != nil || len(c.Spec.After)+len(next.After) > 0) {
 			spec := *c.Spec
 			spec.Update, spec.After = next.Update, next.After
 			tx.storeSpec(sv, c, &spec)
@@ -243,13 +243,13 @@ func (tx *txn) finishRollout(sv *supervisor, p *sup.Problem) {
 			r.Failed = nestedID(sup.ChildID(below), p.Child)
 		}
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.inStep(StepNested) { // sv was interrupted and cannot wait
 			tx.failRollout(tx.subtree(c), p)
 			tx.finishRollout(tx.subtree(c), p)
 		}
 		if c.Step != nil {
-			tx.editChild(sv, sv.children.get(c.Key.Child)).Step = nil
+			tx.editChild(sv, sv.children.Get(c.Key.Child)).Step = nil
 		}
 	}
 	tx.finishSubtree(sv, p)

@@ -84,7 +84,7 @@ func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 		tx.haltRollout(sv, p)
 		return
 	}
-	for c := range sv.children.all() { // a group may be down, waiting for the rest to stop
+	for c := range sv.children.All() { // a group may be down, waiting for the rest to stop
 		if c.Part == PartReplaced && c.isDown() && c.Swap != nil && (!c.Swap.Idle || len(c.Waiters) > 0) {
 			tx.queueRestart(sv, c)
 		}
@@ -99,7 +99,7 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	}
 	r := tx.editRollout(sv)
 	r.Halted, r.Stepping = true, false
-	for _, c := range slices.Collect(sv.children.all()) {
+	for _, c := range slices.Collect(sv.children.All()) {
 		step := c.Step
 		if step == nil {
 			continue
@@ -126,7 +126,7 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 }
 
 func (tx *txn) cancelRollout(c *CancelRollout) Result {
-	sv := tx.supervisors.get(c.Supervisor)
+	sv := tx.supervisors.Get(c.Supervisor)
 	if sv == nil {
 		return refused(tx.supervisorNotFound(c.Supervisor))
 	}
@@ -142,7 +142,7 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 			detail += "; it is starting, and `supnode sup stop` aborts that"
 		}
 		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: detail})
-	case tx.held:
+	case tx.onHold:
 		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
 	default:
 		tx.cancelTree(sv, p)
@@ -163,7 +163,7 @@ func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
 	for i := 0; i < len(levels); i++ {
 		sv := levels[i]
 		tx.editRollout(sv).Cancelled = true
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			switch {
 			case c.inStep(StepNested):
 				levels = append(levels, tx.subtree(c))
@@ -177,7 +177,7 @@ func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
 	}
 	tx.failRollout(sv, p)
 	for _, sv := range levels {
-		for _, c := range slices.Collect(sv.children.all()) {
+		for _, c := range slices.Collect(sv.children.All()) {
 			switch {
 			case c.Part != PartStarts, c.Why == WhyTerminate, c.Why == WhyHalt:
 			case c.Phase == Unplaced:

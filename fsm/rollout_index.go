@@ -32,7 +32,7 @@ func (sv *supervisor) indexSteps() *stepIndex {
 		x.addDependencies(spec.After)
 	}
 	var last *Child
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.unsettled() {
 			x.watched[c.Key.Child] = struct{}{}
 		}
@@ -84,7 +84,7 @@ func (sv *supervisor) unsettledFrom(order uint64) (children []*Child) {
 		return sv.from(order)
 	}
 	for id := range sv.steps.watched { // any order: sorted below
-		if c := sv.children.get(id); c != nil && c.Order > order {
+		if c := sv.children.Get(id); c != nil && c.Order > order {
 			children = append(children, c)
 		}
 	}
@@ -112,7 +112,7 @@ func (tx *txn) advanceIndexed(sv *supervisor) bool {
 nextRun:
 	for _, run := range x.queue {
 		for _, id := range run {
-			switch c := sv.children.get(id); {
+			switch c := sv.children.Get(id); {
 			case c == nil || !c.inStep(StepQueued):
 			case r.atOverallLimit(c), r.active > 0 && !moving && c.Spec.ReplicaOf != "" && sv.freeTurns(c) <= 0:
 				continue nextRun // mayBegin would refuse its running and disconnected children
@@ -132,7 +132,7 @@ nextRun:
 func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) {
 	before := len(x.watched)
 	for id := range x.watched { // any order: the result is counted or sorted
-		switch c := r.sv.children.get(id); {
+		switch c := r.sv.children.Get(id); {
 		case c == nil || !c.unsettled():
 			delete(x.watched, id)
 		case c.Step == nil || c.inStep(StepDone):
@@ -157,7 +157,7 @@ func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) 
 // trimQueue makes every run begin with a queued child.
 func (x *stepIndex) trimQueue(sv *supervisor) {
 	queued := func(id sup.ChildID) bool {
-		c := sv.children.get(id)
+		c := sv.children.Get(id)
 		return c != nil && c.inStep(StepQueued)
 	}
 	runs := x.queue[:0]
@@ -187,13 +187,13 @@ func (r *rolloutScan) gatesOpen(x *stepIndex) bool {
 // given manifest IDs.
 func (r *rolloutScan) hasWorkOn(ids map[sup.ChildID]bool) bool {
 	unfinished := func(c *Child) bool { return c.Step != nil && !c.inStep(StepDone) || c.Part == PartGone }
-	for c := range r.sv.children.all() {
+	for c := range r.sv.children.All() {
 		if unfinished(c) && ids[c.Spec.ManifestID()] {
 			return true
 		}
 	}
 	for _, spec := range r.sv.targetSpecs() {
-		if c := r.sv.children.get(spec.ID); ids[spec.ManifestID()] && (c == nil || unfinished(c)) {
+		if c := r.sv.children.Get(spec.ID); ids[spec.ManifestID()] && (c == nil || unfinished(c)) {
 			return true
 		}
 	}

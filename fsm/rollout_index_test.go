@@ -17,13 +17,13 @@ var _ = addFeature(combinedFeature{invariant: func(g *scenario, _ Entry) func(Ap
 
 // checkStepIndexes compares every stepIndex, and the readers that use it, with a full scan.
 func checkStepIndexes(t tb, s *State) {
-	for sv := range s.supervisors.all() {
+	for sv := range s.supervisors.All() {
 		x := sv.steps
 		if x == nil {
 			continue
 		}
 		queue := slices.Concat(x.queue...)
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			if _, watched := x.watched[c.Key.Child]; c.unsettled() && !watched {
 				t.Fatalf("%s is not watched", c.Key)
 			}
@@ -146,7 +146,7 @@ func TestReplacementSkipsSettledChildren(t *testing.T) {
 			s := beginLargeRollout(t, shape.children, 40).s
 			// Visiting this record panics: it is queued on a node that does not exist.
 			last := s.Child(key(appName, "web.40"))
-			s.supervisors.get(appName).replicas.remove(last) // awaitedSibling samples the members
+			s.supervisors.Get(appName).replicas.remove(last) // awaitedSibling samples the members
 			last.Node = "unknown"
 			replaceReplica(s, 1)
 			if done := s.Supervisor(appName).Rollout.Done; done != 1 {
@@ -161,7 +161,7 @@ func TestRolloutEntryDoesNotVisitEveryChild(t *testing.T) {
 	// Visiting this record panics: it claims a turn that it does not have.
 	w.s.Child(key("app", "web.1000")).Step = &Step{State: StepActive}
 	w.s.Apply(w.s.Index()+1, Entry{Commands: []Command{{Tick: &Tick{}}}})
-	if n := len(w.s.supervisors.get("app").steps.watched); n != sup.MaxAtOnce {
+	if n := len(w.s.supervisors.Get("app").steps.watched); n != sup.MaxAtOnce {
 		t.Errorf("%d children are watched, want the %d that hold a turn", n, sup.MaxAtOnce)
 	}
 }

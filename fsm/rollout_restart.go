@@ -25,7 +25,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Res
 		})
 	}
 	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Healthy: ask.Healthy, Stepping: true, Key: key}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && tx.restartable(c) {
 			tx.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
 			r.Total += tx.countRestartable(c)
@@ -45,7 +45,7 @@ func (s *State) countRestartable(c *Child) (n int) {
 	if !s.canRollInside(c) {
 		return 1
 	}
-	for c := range s.subtree(c).children.all() {
+	for c := range s.subtree(c).children.All() {
 		if s.restartable(c) {
 			n += s.countRestartable(c)
 		}

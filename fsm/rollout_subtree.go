@@ -14,7 +14,7 @@ import (
 
 // subtree returns the supervisor that the child c is.
 func (s *State) subtree(c *Child) *supervisor {
-	return s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+	return s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 }
 
 // rolloutParent returns the parent whose rollout continues in sv, and sv's record there.
@@ -32,7 +32,7 @@ func (s *State) canRollInside(c *Child) bool {
 		return false
 	}
 	if sub := s.subtree(c); sub.inTransition() {
-		for c := range sub.children.all() {
+		for c := range sub.children.All() {
 			if c.NotBefore != 0 || s.lacksNode(c) {
 				return false
 			}
@@ -59,7 +59,7 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 	subtrees := map[sup.ChildID]*sup.ChildSpec{}
 	for i := range next.Children {
 		spec := &next.Children[i]
-		if c := sv.children.get(spec.ID); inside[spec.ID] && s.canRollInside(c) && c.Spec.Supervisor.Strategy == spec.Supervisor.Strategy {
+		if c := sv.children.Get(spec.ID); inside[spec.ID] && s.canRollInside(c) && c.Spec.Supervisor.Strategy == spec.Supervisor.Strategy {
 			subtrees[spec.ID] = spec
 		}
 	}
@@ -88,7 +88,7 @@ func (s *State) withSubtreeChanges(sv *supervisor, next *sup.Spec, changes []sup
 		ch.Action = sup.ChangeSet
 		all = append(all, ch)
 		m := subManifest(sv.record.Name, next, spec)
-		sub := s.supervisors.get(m.Name)
+		sub := s.supervisors.Get(m.Name)
 		inner, _ := s.changes(sub, m) // a refusal fails the subtree's turn
 		for _, in := range s.withSubtreeChanges(sub, m, inner, s.subtreesToRoll(sub, m, inner)) {
 			in.Child = nestedID(ch.Child, in.Child)
@@ -112,7 +112,7 @@ func (tx *txn) clearNestedFailures(sv *supervisor) {
 	if sv.subs == 0 {
 		return
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if !c.IsSupervisor() || c.Phase != Running {
 			continue
 		}
@@ -129,7 +129,7 @@ func (tx *txn) clearNestedFailures(sv *supervisor) {
 func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.Change) {
 	for i := 0; i < len(next.Children) && sv.subs > 0; i++ {
 		spec := &next.Children[i]
-		c := sv.children.get(spec.ID)
+		c := sv.children.Get(spec.ID)
 		if c == nil || !c.IsSupervisor() || c.Phase != Running ||
 			!s.subtree(c).record.Partial || len(c.Spec.RestartFields(*spec)) > 0 {
 			continue
@@ -195,7 +195,7 @@ func (sv *supervisor) partialManifest(old, target *sup.Spec) *sup.Spec {
 		lists[spec.ID]++
 	}
 	current := map[sup.ChildID]*sup.ChildSpec{}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Part != PartStarts {
 			current[c.Key.Child] = c.Spec
 		} else if c.Swap != nil {

@@ -27,7 +27,7 @@ func deployment(t testing.TB, children, version string) sup.Spec {
 
 // versions lists the workers of a tree as VERSION, or VERSION:STATUS unless they are running.
 func (p *player) versions(n sup.Name) (list []string) {
-	for c := range p.s.supervisors.get(n).children.all() {
+	for c := range p.s.supervisors.Get(n).children.All() {
 		if c.IsSupervisor() {
 			list = append(list, p.versions(n.Sub(c.Key.Child))...)
 			continue

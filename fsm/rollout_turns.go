@@ -71,7 +71,7 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 	}
 	gated := len(needed)+sv.replicas.dependents > 0
 	r.gated = gated
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		spec := c.Spec
 		switch {
 		case c.Step == nil || c.inStep(StepDone):
@@ -101,7 +101,7 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 		if !needed[spec.ManifestID()] || heirs[spec.ID] {
 			continue
 		}
-		if c := sv.children.get(spec.ID); c == nil || c.Part == PartGone {
+		if c := sv.children.Get(spec.ID); c == nil || c.Part == PartGone {
 			r.added, r.unfinished[spec.ManifestID()] = append(r.added, spec), sv.record.NextOrder+1
 		}
 	}
@@ -134,7 +134,7 @@ func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.Chi
 		return ok
 	}
 	for _, spec := range r.added {
-		if open(spec, 0) && r.sv.children.get(spec.ID) == nil {
+		if open(spec, 0) && r.sv.children.Get(spec.ID) == nil {
 			added = append(added, spec)
 		}
 	}

@@ -47,9 +47,9 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 		return nil, nil, err
 	}
 	children := map[sup.Name][]*Child{} // by top-level supervisor
-	for sv := range s.supervisors.all() {
+	for sv := range s.supervisors.All() {
 		top := topLevel(sv.record.Name)
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			children[top] = append(children[top], c)
 			// A command that outlives its lease must be stopped before another copy starts.
 			// A node that has left runs nothing, even if its slots have yet to be freed.
@@ -58,9 +58,9 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 			}
 		}
 	}
-	for sv := range s.supervisors.all() {
+	for sv := range s.supervisors.All() {
 		rec := sv.record
-		if topLevel(rec.Name) != rec.Name || rec.Status == sup.StatusStopped && s.trees.get(rec.Name) == nil {
+		if topLevel(rec.Name) != rec.Name || rec.Status == sup.StatusStopped && s.trees.Get(rec.Name) == nil {
 			continue
 		}
 		t, dropped := s.salvageTree(sv, children[rec.Name])
@@ -100,12 +100,12 @@ func (s *State) withoutSupervisors() (*State, error) {
 // the descendants that a resume will not bring back.
 func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, dropped []sup.Key) {
 	rec := sv.record
-	old := cmp.Or(s.trees.get(rec.Name), &tree{})
+	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
 	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Retains: true}}
-	checkpoints := slices.Collect(old.detached.all())
+	checkpoints := slices.Collect(old.detached.All())
 	if old.Retains && (old.Resuming || !rec.starting()) {
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
-		checkpoints = slices.AppendSeq(checkpoints, old.shelved.all())
+		checkpoints = slices.AppendSeq(checkpoints, old.shelved.All())
 	} else {
 		t.retain(s.childrenToRetain(sv)...)
 	}
@@ -122,7 +122,7 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 		}
 	}
 	for _, d := range checkpoints {
-		if t.detached.get(d.Key) == nil {
+		if t.detached.Get(d.Key) == nil {
 			t.detached.put(d)
 		}
 	}
@@ -132,9 +132,9 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 // adopt adds a stopped supervisor with its retained data and optionally resumes it.
 func (tx *txn) adopt(t *tree, resume bool) *sup.Problem {
 	t.Stopped.Stopped = tx.nextTicket()
-	tx.supervisors.add(newSupervisor(t.Stopped))
+	tx.supervisors.Add(newSupervisor(t.Stopped))
 	tx.stopped = append(tx.stopped, t.Name)
-	tx.trees.add(t)
+	tx.trees.Add(t)
 	tx.markEdited(t.Name)
 	tx.recount(t)
 	if !resume {

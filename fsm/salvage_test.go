@@ -48,11 +48,11 @@ func checkSalvage(t *scenario, s *State) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for sv := range s.supervisors.all() {
+	for sv := range s.supervisors.All() {
 		if topLevel(sv.record.Name) != sv.record.Name || sv.record.Status != sup.StatusRunning {
 			continue
 		}
-		for c := range sv.children.all() {
+		for c := range sv.children.All() {
 			if c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate {
 				continue
 			}

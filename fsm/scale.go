@@ -37,13 +37,13 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 	for _, sub := s.parent(c.Set.Supervisor); sub != nil; _, sub = s.parent(sub.Key.Supervisor) {
 		sv := s.subtree(sub)
 		declared := keySet{}.add(sv.record.Name, sub.Spec.Supervisor)
-		for child := range sv.children.all() {
+		for child := range sv.children.All() {
 			if !declared[child.Key] && !sv.record.simple() {
 				return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
 			}
 		}
 	}
-	return &ApplyManifest{Spec: s.currentSpec(s.supervisors.get(top)), Home: s.Home(top), IfMatch: s.ETag(top)}, nil
+	return &ApplyManifest{Spec: s.currentSpec(s.supervisors.Get(top)), Home: s.Home(top), IfMatch: s.ETag(top)}, nil
 }
 
 func (c *Scale) conflict(format string, args ...any) *sup.Problem {

@@ -63,11 +63,11 @@ func (c *Child) LatestSpec() *sup.ChildSpec {
 // Scheduled yields the scheduled children, by supervisor and in start order.
 func (s *State) Scheduled() iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
-		for sv := range s.supervisors.all() {
+		for sv := range s.supervisors.All() {
 			if sv.scheduled == 0 {
 				continue
 			}
-			for c := range sv.children.all() {
+			for c := range sv.children.All() {
 				if c.Schedule != nil && !yield(c) {
 					return
 				}
@@ -81,12 +81,12 @@ func (s *State) Scheduled() iter.Seq[*Child] {
 func (s *State) MayAdvance(c *Child) bool { return !c.Schedule.Paused && s.mayBeginRuns(c) }
 
 func (s *State) mayBeginRuns(c *Child) bool {
-	return !s.held && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
+	return !s.onHold && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
 }
 
 // editSchedule returns an editable copy of c whose schedule state and active run are editable too.
 func (tx *txn) editSchedule(c *Child) *Child {
-	c = tx.editChild(tx.supervisors.get(c.Key.Supervisor), c)
+	c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
 	tx.note(c)
 	c.Schedule = c.Schedule.clone()
 	return c
@@ -104,7 +104,7 @@ func (tx *txn) noteSchedules(sv *supervisor) {
 	if sv.scheduled == 0 {
 		return
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		if c.Schedule != nil {
 			tx.note(tx.editChild(sv, c))
 		}
@@ -250,7 +250,7 @@ func (sv *supervisor) checkScheduleChanges(spec *sup.Spec) *sup.Problem {
 		if next.Schedule == nil && sv.scheduled == 0 {
 			continue
 		}
-		if c := sv.children.get(next.ID); c != nil && (c.Schedule == nil) != (next.Schedule == nil) {
+		if c := sv.children.Get(next.ID); c != nil && (c.Schedule == nil) != (next.Schedule == nil) {
 			return conflict(c.Key, "cannot add or remove the schedule of the existing child %s; terminate it first or use another id", c.Key)
 		}
 	}
@@ -262,7 +262,7 @@ func (sv *supervisor) checkScheduleChanges(spec *sup.Spec) *sup.Problem {
 func (tx *txn) restartSchedules() {
 	for c := range tx.Scheduled() {
 		c = tx.editSchedule(c)
-		tx.cancelStart(tx.supervisors.get(c.Key.Supervisor), c)
+		tx.cancelStart(tx.supervisors.Get(c.Key.Supervisor), c)
 		tx.finishRun(c, sup.RunLost)
 		tx.skipRun(c, c.Schedule.Queued, sup.RunLost)
 		c.Schedule.Queued = 0
@@ -286,7 +286,7 @@ func (s *State) retainedSchedule(c *Child) *ScheduleState {
 // checkSchedules verifies invariant C17.
 func (s *State) checkSchedules(sv *supervisor) error {
 	n := 0
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		st := c.Schedule
 		if (st == nil) != (c.Spec.Schedule == nil) {
 			return fmt.Errorf("C17: the schedule state of %s does not match its spec", c.Key)

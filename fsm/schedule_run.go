@@ -52,7 +52,7 @@ func (tx *txn) beginRun(c *Child, scheduledAt int64, manual bool) {
 	}
 	c.Schedule.Run = run
 	tx.emitRun(sup.EventRunStarted, c, run)
-	tx.requestPlacement(tx.supervisors.get(c.Key.Supervisor), c)
+	tx.requestPlacement(tx.supervisors.Get(c.Key.Supervisor), c)
 }
 
 // countAttempt charges a placement to the run. Waiting for the node's report would be too late: a
@@ -112,7 +112,7 @@ func (tx *txn) expireRun(req *ExpireRun) Result {
 	}
 	c = tx.editSchedule(c)
 	c.Schedule.Run.Deadline, c.Schedule.Run.Expired = 0, true
-	switch sv := tx.supervisors.get(req.Key.Supervisor); {
+	switch sv := tx.supervisors.Get(req.Key.Supervisor); {
 	case c.Phase == Unplaced:
 		tx.endAttempt(sv, tx.cancelStart(sv, c))
 	case c.Phase == Stopping:
@@ -150,7 +150,7 @@ func (tx *txn) finishRun(c *Child, status sup.RunStatus) {
 	if status == sup.RunSucceeded {
 		st.LastSuccess, st.DueSince = tx.wallMilli(), st.Queued
 	}
-	tx.storeSpec(tx.supervisors.get(c.Key.Supervisor), c, c.LatestSpec())
+	tx.storeSpec(tx.supervisors.Get(c.Key.Supervisor), c, c.LatestSpec())
 	st.NextSpec, c.Suspect = nil, nil // short runs would never clear a suspicion (S46)
 }
 

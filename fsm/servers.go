@@ -20,7 +20,7 @@ func (tx *txn) setServers(c *Servers) Result {
 	}
 	before := tx.servers
 	tx.servers = slices.Clone(c.List)
-	tx.replaced()
+	tx.forgetLostServers()
 	for _, m := range tx.members {
 		if voter := tx.isServer(m.node.Name); voter != m.node.Voter {
 			n := *m.node

@@ -34,16 +34,16 @@ const maxOrderedStop = 1000
 func (sv *supervisor) shutsDownInOrder() bool {
 	spec := sv.record.Spec
 	return spec.Strategy.InOrder() ||
-		spec.Strategy == sup.OneForOne && spec.StopOrder != sup.StopTogether && sv.children.len() <= maxOrderedStop
+		spec.Strategy == sup.OneForOne && spec.StopOrder != sup.StopTogether && sv.children.Len() <= maxOrderedStop
 }
 
 // HasStopOrder reports whether it is worth delaying c's move in case a shutdown has to stop other
 // children first. A large one_for_one supervisor is taken to be a pool of peers.
 func (s *State) HasStopOrder(c *Child) bool {
-	sv := s.supervisors.get(c.Key.Supervisor)
+	sv := s.supervisors.Get(c.Key.Supervisor)
 	const poolSize = 32
-	pool := !sv.record.Spec.Strategy.InOrder() && sv.children.len() > poolSize
-	return c.Key.Supervisor.Depth() > 1 || !pool && sv.shutsDownInOrder() && !stopTogether(c, sv.children.last())
+	pool := !sv.record.Spec.Strategy.InOrder() && sv.children.Len() > poolSize
+	return c.Key.Supervisor.Depth() > 1 || !pool && sv.shutsDownInOrder() && !stopTogether(c, sv.children.Last())
 }
 
 func stopTogether(a, b *Child) bool {
@@ -53,7 +53,7 @@ func stopTogether(a, b *Child) bool {
 // NextToStop returns the workers of a tree that a shutdown stops next, out of those that remain. It
 // follows each supervisor's stop order (S13), except that the replicas of a set stop together.
 func (s *State) NextToStop(tree sup.Name, remains func(*Child) bool) (next []*Child) {
-	sv := s.supervisors.get(tree)
+	sv := s.supervisors.Get(tree)
 	if sv == nil {
 		return nil
 	}

@@ -17,7 +17,7 @@ func (sv *supervisor) significant() bool {
 	if sv.record.Spec.AutoShutdown != sup.AllSignificant {
 		return false
 	}
-	rows := sv.children.rows[sv.children.head:]
+	rows := sv.children.Rows()
 	at := len(rows) - len(sv.from(sv.unended))
 	for i := range rows {
 		c := rows[(at-1-i+len(rows))%len(rows)]

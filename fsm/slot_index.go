@@ -18,6 +18,9 @@ type seat struct {
 	child *Child
 }
 
+// minHoles is the number of holes below which a slotIndex is not compacted.
+const minHoles = 32
+
 func (r *slotIndex) len() int { return r.live }
 
 // first is the child with the lowest seat, or nil.

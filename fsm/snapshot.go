@@ -86,12 +86,12 @@ func (s *State) Capture() *Image {
 	m := &Image{
 		head: snapshotHeader{
 			Index: s.index, Clock: s.clock, Wall: s.wall, Cluster: s.cluster, Gen: s.gen, Session: s.session, Ticket: s.ticket,
-			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.held, Once: s.once,
+			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.onHold, Once: s.once,
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.names.list(),
-			HeldAt: s.heldAt, Orphans: s.Orphans(""),
+			HeldAt: s.holdSince, Orphans: s.Orphans(""),
 		},
 		nodes:       make([]*Node, 0, len(s.members)),
-		supervisors: make([]imageSupervisor, 0, s.supervisors.len()),
+		supervisors: make([]imageSupervisor, 0, s.supervisors.Len()),
 		events:      slices.Clone(s.history.chunks),
 	}
 	if s.has(feature.VersionedCluster) {
@@ -100,12 +100,12 @@ func (s *State) Capture() *Image {
 	for _, n := range s.members {
 		m.nodes = append(m.nodes, n.node)
 	}
-	for sv := range s.supervisors.all() {
-		m.supervisors = append(m.supervisors, imageSupervisor{sv.record, sv.children.copyRows()})
+	for sv := range s.supervisors.All() {
+		m.supervisors = append(m.supervisors, imageSupervisor{sv.record, sv.children.CopyRows()})
 	}
-	m.requests = slices.Concat(s.requests.pending.copyRows(), s.requests.delivering.copyRows(), s.requests.own.copyRows(), s.requests.client.copyRows())
-	m.staged = s.staged.copyRows()
-	for t := range s.trees.all() {
+	m.requests = slices.Concat(s.requests.pending.CopyRows(), s.requests.delivering.CopyRows(), s.requests.own.CopyRows(), s.requests.client.CopyRows())
+	m.staged = s.staged.CopyRows()
+	for t := range s.trees.All() {
 		m.trees = append(m.trees, t.capture())
 	}
 	return m

@@ -34,7 +34,7 @@ type staged struct {
 
 // Staged is how many children are staged under a key.
 func (s *State) Staged(key string) int {
-	if g := s.staged.get(key); g != nil {
+	if g := s.staged.Get(key); g != nil {
 		return len(g.Children)
 	}
 	return 0
@@ -53,7 +53,7 @@ func (s *State) Refusal(c *Command) (Result, bool) {
 		p = s.mayStart(&c.StartSupervisor.Spec)
 	case c.ApplyManifest != nil:
 		spec := &c.ApplyManifest.Spec
-		if sv := s.supervisors.get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
+		if sv := s.supervisors.Get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 			p = s.mayApply(sv, spec)
 		} else {
 			p = s.mayStart(spec)
@@ -69,15 +69,15 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 	if res, known := tx.knownResult(r); known {
 		return res
 	}
-	g := tx.staged.get(r.Key)
+	g := tx.staged.Get(r.Key)
 	switch {
 	case c.After != tx.Staged(r.Key):
 		return stale()
-	case g == nil && tx.staged.len() >= MaxStaged:
+	case g == nil && tx.staged.Len() >= MaxStaged:
 		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
 	case g == nil:
 		g = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
-		tx.staged.add(g)
+		tx.staged.Add(g)
 	case !bytes.Equal(g.Hash, r.Hash):
 		return refused(keyReused())
 	}
@@ -90,18 +90,18 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 	if len(more.Levels) > 0 && len(more.Levels) < len(more.Children) {
 		more.Levels = append(more.Levels, make([]byte, len(more.Children)-len(more.Levels))...)
 	}
-	tx.staged.set(&more)
+	tx.staged.Set(&more)
 	return Result{Status: OK}
 }
 
 // expireStaged discards abandoned uploads of large manifests.
 func (tx *txn) expireStaged() {
-	if tx.staged.len() == 0 {
+	if tx.staged.Len() == 0 {
 		return
 	}
-	for _, g := range slices.Collect(tx.staged.all()) {
+	for _, g := range slices.Collect(tx.staged.All()) {
 		if tx.clock-g.Heard > stagedLife {
-			tx.staged.drop(g.Key)
+			tx.staged.Delete(g.Key)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (s *State) withStaged(c *Command) *Command {
 	if c.Request == nil || s.Staged(c.Request.Key) != n {
 		return nil
 	}
-	g, w := s.staged.get(c.Request.Key), *c
+	g, w := s.staged.Get(c.Request.Key), *c
 	if !bytes.Equal(g.Hash, c.Request.Hash) {
 		return nil
 	}

@@ -21,8 +21,8 @@ func TestOutdatedClusterCommandsAreStale(t *testing.T) {
 			t.Errorf("%s: %+v", what, res)
 		}
 	}
-	if s := w.s; s.cluster != "c" || s.term != 3 || s.leader != "n2" || s.gen != 5 || !s.held {
-		t.Errorf("cluster %q, term %d of %s, generation %d, held=%t", s.cluster, s.term, s.leader, s.gen, s.held)
+	if s := w.s; s.cluster != "c" || s.term != 3 || s.leader != "n2" || s.gen != 5 || !s.onHold {
+		t.Errorf("cluster %q, term %d of %s, generation %d, held=%t", s.cluster, s.term, s.leader, s.gen, s.onHold)
 	}
 	if res := New().Apply(1, Entry{Commands: []Command{{Bootstrap: &Bootstrap{}}}}).Results[0]; res.Status != Stale {
 		t.Errorf("bootstrapped a cluster without a name: %+v", res)

@@ -16,7 +16,7 @@ func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
 	if p := tx.mayStart(&c.Spec); p != nil {
 		return refused(p)
 	}
-	if sv := tx.supervisors.get(name); sv != nil {
+	if sv := tx.supervisors.Get(name); sv != nil {
 		tx.forget(sv)
 	}
 	tx.treeStarting(c.Spec)
@@ -37,8 +37,8 @@ func (tx *txn) beginStart(spec sup.Spec, rec *Supervisor) {
 	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, tx.index, sup.StatusStarting, tx.wall, tx.rev
 	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
 	sv := newSupervisor(rec)
-	sv.children.reserve(len(children))
-	tx.supervisors.add(sv)
+	sv.children.Reserve(len(children))
+	tx.supervisors.Add(sv)
 	tx.running++
 	tx.touch(sv)
 	if len(children) > tx.room {
@@ -53,7 +53,7 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 	if p := mayRun(spec); p != nil {
 		return p
 	}
-	if sv := s.supervisors.get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
+	if sv := s.supervisors.Get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 		return s.duplicateSupervisor(sv.record)
 	}
 	if s.running+spec.Supervisors() > MaxSupervisors {
@@ -98,7 +98,7 @@ func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 		c.Schedule = &ScheduleState{Revision: tx.index}
 		sv.scheduled++
 	}
-	sv.children.add(c)
+	sv.children.Add(c)
 	sv.replicas.add(c)
 	tx.releaseStaleNames(c)
 	tx.assignNames(rec.Name, *spec)
@@ -150,7 +150,7 @@ func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 		return
 	}
 	tx.finishPart(sv, c, explained(p, tx.text("; the child was not added")))
-	tx.drop(sv, sv.children.get(c.Key.Child), p)
+	tx.drop(sv, sv.children.Get(c.Key.Child), p)
 	if c.inStep(StepActive) { // a new dependency
 		tx.failRollout(sv, p)
 	}

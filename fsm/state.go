@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -13,24 +14,24 @@ import (
 // State is the replicated state of a cluster. It is not safe for concurrent use; concurrent
 // readers use FSM.View. The records that it returns are immutable and remain valid.
 type State struct {
-	version  int    // selects the log format and Apply's behavior (package format)
-	index    uint64 // of the last entry applied
-	clock    int64  // cluster time, ns
-	wall     int64  // wall clock of the last entry's proposer, Unix ns; for display
-	cluster  string
-	gen      uint64
-	session  uint64 // the last session number issued; only increases
-	ticket   uint64 // the last seat or position issued; only increases
-	term     uint64
-	leader   sup.NodeName
-	settings Settings
-	retiring int64
-	held     bool
-	heldAt   int64 // cluster time of the Bump that holds; 0 = unknown
+	version   int    // selects the log format and Apply's behavior (package format)
+	index     uint64 // of the last entry applied
+	clock     int64  // cluster time, ns
+	wall      int64  // wall clock of the last entry's proposer, Unix ns; for display
+	cluster   string
+	gen       uint64
+	session   uint64 // the last session number issued; only increases
+	ticket    uint64 // the last seat or position issued; only increases
+	term      uint64
+	leader    sup.NodeName
+	settings  Settings
+	retiring  int64
+	onHold    bool
+	holdSince int64 // cluster time of the Bump that holds; 0 = unknown
 
 	members     []*member // sorted by name
 	byName      map[sup.NodeName]*member
-	supervisors orderedMap[sup.Name, supervisor]
+	supervisors ordered.Map[sup.Name, supervisor]
 	stopped     []sup.Name // stopped supervisors, in the order of their stops
 	running     int        // supervisors that are not stopped
 	wanting     slotIndex
@@ -48,12 +49,12 @@ type State struct {
 	unfreed int           // slots of sessions that are over
 	growing []*supervisor // supervisors that may lack initial children, by creation
 	paced   []*supervisor // supervisors that may need pacing
-	staged  orderedMap[string, staged]
+	staged  ordered.Map[string, staged]
 
 	fullScans bool // disables stepIndex, so that tests can compare the results
 
-	trees     orderedMap[sup.Name, tree] // by top-level supervisor
-	evictable int64                      // bytes that count towards retained_bytes
+	trees     ordered.Map[sup.Name, tree] // by top-level supervisor
+	evictable int64                       // bytes that count towards retained_bytes
 
 	rev uint64 // number of transactions so far; not replicated
 }
@@ -66,10 +67,10 @@ func New() *State {
 		byName:      map[sup.NodeName]*member{},
 		names:       newNames(),
 		orphans:     orphans{},
-		supervisors: newOrderedMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
-		trees:       newOrderedMap(func(t *tree) sup.Name { return t.Name }),
+		supervisors: ordered.NewMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
+		trees:       ordered.NewMap(func(t *tree) sup.Name { return t.Name }),
 		requests:    newRequests(),
-		staged:      newOrderedMap(func(g *staged) string { return g.Key }),
+		staged:      ordered.NewMap(func(g *staged) string { return g.Key }),
 	}
 }
 
@@ -115,10 +116,10 @@ func (s *State) WaitLease() Lease {
 func (s *State) Retiring() int64 { return s.retiring }
 
 // Held reports whether the state is held after a Bump: nothing is placed and no stop is acknowledged until Released.
-func (s *State) Held() bool { return s.held }
+func (s *State) Held() bool { return s.onHold }
 
 // HeldAt is the cluster time of the Bump that began the hold; 0 = unknown, as in states of version 1.
-func (s *State) HeldAt() int64 { return s.heldAt }
+func (s *State) HeldAt() int64 { return s.holdSince }
 
 // Node is a member's record, or nil.
 func (s *State) Node(n sup.NodeName) *Node {
@@ -154,7 +155,7 @@ func (s *State) Nodes() iter.Seq[*Node] {
 // Supervisor returns a supervisor's record, or nil. Stopped supervisors are retained for a while
 // (S37).
 func (s *State) Supervisor(n sup.Name) *Supervisor {
-	if sv := s.supervisors.get(n); sv != nil {
+	if sv := s.supervisors.Get(n); sv != nil {
 		return sv.record
 	}
 	return nil
@@ -163,7 +164,7 @@ func (s *State) Supervisor(n sup.Name) *Supervisor {
 // Supervisors yields all supervisors, including stopped ones, in creation order.
 func (s *State) Supervisors() iter.Seq[*Supervisor] {
 	return func(yield func(*Supervisor) bool) {
-		for sv := range s.supervisors.all() {
+		for sv := range s.supervisors.All() {
 			if !yield(sv.record) {
 				return
 			}
@@ -173,8 +174,8 @@ func (s *State) Supervisors() iter.Seq[*Supervisor] {
 
 // Child is a child's record, or nil.
 func (s *State) Child(k sup.Key) *Child {
-	if sv := s.supervisors.get(k.Supervisor); sv != nil {
-		return sv.children.get(k.Child)
+	if sv := s.supervisors.Get(k.Supervisor); sv != nil {
+		return sv.children.Get(k.Child)
 	}
 	return nil
 }
@@ -197,7 +198,7 @@ func (s *State) CountOn(n sup.NodeName) int {
 
 // CountOf is the number of slots of one supervisor that a node holds.
 func (s *State) CountOf(of sup.Name, n sup.NodeName) int {
-	if sv := s.supervisors.get(of); sv != nil {
+	if sv := s.supervisors.Get(of); sv != nil {
 		return sv.onNode[n]
 	}
 	return 0
@@ -217,7 +218,7 @@ func (s *State) Selector(c *Child) sup.Selector {
 	if c.Spec.Selector != nil {
 		return *c.Spec.Selector
 	}
-	if sv := s.supervisors.get(c.Key.Supervisor); sv != nil {
+	if sv := s.supervisors.Get(c.Key.Supervisor); sv != nil {
 		return sv.record.selector()
 	}
 	return *sup.LocalFirst
@@ -225,15 +226,15 @@ func (s *State) Selector(c *Child) sup.Selector {
 
 // CountChildren returns the number of a supervisor's children in any state.
 func (s *State) CountChildren(of sup.Name) int {
-	if sv := s.supervisors.get(of); sv != nil {
-		return sv.children.len()
+	if sv := s.supervisors.Get(of); sv != nil {
+		return sv.children.Len()
 	}
 	return 0
 }
 
 // Home is the node through which a supervisor was started (S29).
 func (s *State) Home(n sup.Name) sup.NodeName {
-	if sv := s.supervisors.get(n); sv != nil {
+	if sv := s.supervisors.Get(n); sv != nil {
 		return sv.record.Home
 	}
 	return ""
@@ -241,7 +242,7 @@ func (s *State) Home(n sup.Name) sup.NodeName {
 
 // Spread is the tag over whose values a supervisor spreads its children; empty = none (S29).
 func (s *State) Spread(n sup.Name) string {
-	if sv := s.supervisors.get(n); sv != nil {
+	if sv := s.supervisors.Get(n); sv != nil {
 		return sv.record.placing().Spread
 	}
 	return ""
@@ -249,7 +250,7 @@ func (s *State) Spread(n sup.Name) string {
 
 // Cursor is the name that a supervisor's round_robin chose last (S29).
 func (s *State) Cursor(n sup.Name) sup.NodeName {
-	if sv := s.supervisors.get(n); sv != nil {
+	if sv := s.supervisors.Get(n); sv != nil {
 		return sv.record.Cursor
 	}
 	return ""
@@ -269,7 +270,7 @@ func (s *State) Outcome(key string) (o *Outcome, pending, known bool) {
 
 // Claim returns the claim of the Deliver that is pending under a key, or 0.
 func (s *State) Claim(key string) uint64 {
-	if r := s.requests.delivering.get(key); r != nil {
+	if r := s.requests.delivering.Get(key); r != nil {
 		return r.Deliver.Claim
 	}
 	return 0

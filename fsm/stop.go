@@ -11,7 +11,7 @@ import (
 // stopSupervisor stops a supervisor (S13), failing any start in progress. Stopping a sub-supervisor
 // terminates that child of its parent.
 func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
-	sv := tx.supervisors.get(c.Name)
+	sv := tx.supervisors.Get(c.Name)
 	if sv == nil {
 		return refused(tx.supervisorNotFound(c.Name))
 	}
@@ -89,7 +89,7 @@ func (tx *txn) stopAll(sv *supervisor, reason string, op *Op) {
 	if before != nil {
 		tx.releaseUnusedNames(rec.Name, before.Rest)
 	}
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		tx.cancelRestart(sv, c, p)
 	}
 }
@@ -109,11 +109,11 @@ func (tx *txn) cancelRestart(sv *supervisor, c *Child, p *sup.Problem) {
 // stopNext stops the last remaining child, or all concurrently, and completes the operation when
 // none is left.
 func (tx *txn) stopNext(sv *supervisor) {
-	if sv.record.stopsTogether() && sv.children.len() > 0 {
+	if sv.record.stopsTogether() && sv.children.Len() > 0 {
 		tx.stopTogether(sv)
 		return
 	}
-	for c := sv.children.last(); c != nil; c = sv.children.last() {
+	for c := sv.children.Last(); c != nil; c = sv.children.Last() {
 		if c.Phase != Unplaced {
 			tx.stopAtCursor(sv, c, WhyShutdown)
 			return
@@ -135,7 +135,7 @@ func (tx *txn) stopAtCursor(sv *supervisor, c *Child, why Why) {
 
 // downTo iterates backwards from the operation's cursor, or the last child, to the given Order.
 func (sv *supervisor) downTo(order uint64) iter.Seq[*Child] {
-	rows := sv.children.rows[sv.children.head:]
+	rows := sv.children.Rows()
 	if cursor := sv.record.Op.Cursor; cursor != 0 {
 		rows = rows[:len(rows)-len(sv.from(cursor))]
 	}
@@ -155,7 +155,7 @@ func (tx *txn) endStop(sv *supervisor) {
 	rec.Op, rec.Stamps = nil, nil
 	tx.running--
 	if op.Remove {
-		tx.supervisors.drop(rec.Name)
+		tx.supervisors.Delete(rec.Name)
 		tx.forgetBelow(rec)
 	} else {
 		rec.Status, rec.Stopped = sup.StatusStopped, tx.nextTicket()
@@ -176,7 +176,7 @@ func (tx *txn) endStop(sv *supervisor) {
 // forgetBelow removes the stopped sub-supervisors that a failed start created (S12).
 func (tx *txn) forgetBelow(rec *Supervisor) {
 	for _, n := range slices.Clone(tx.stopped) {
-		if sv := tx.supervisors.get(n); strings.HasPrefix(string(n), string(rec.Name)+"/") && sv.record.Created >= rec.Created {
+		if sv := tx.supervisors.Get(n); strings.HasPrefix(string(n), string(rec.Name)+"/") && sv.record.Created >= rec.Created {
 			tx.forget(sv)
 		}
 	}
@@ -184,10 +184,10 @@ func (tx *txn) forgetBelow(rec *Supervisor) {
 
 // forget removes the record of a stopped supervisor.
 func (tx *txn) forget(sv *supervisor) {
-	if sv.record.Status != sup.StatusStopped || sv.children.len() > 0 {
+	if sv.record.Status != sup.StatusStopped || sv.children.Len() > 0 {
 		panic("fsm: stop: a supervisor that is not stopped is forgotten")
 	}
-	tx.supervisors.drop(sv.record.Name)
+	tx.supervisors.Delete(sv.record.Name)
 	for i, n := range tx.stopped {
 		if n == sv.record.Name {
 			tx.stopped = append(tx.stopped[:i:i], tx.stopped[i+1:]...)

@@ -13,11 +13,11 @@ import (
 // startSub starts a sub-supervisor with its initial children. c must be the current entry's copy.
 func (tx *txn) startSub(sv *supervisor, c *Child) {
 	name := c.Key.Supervisor.Sub(c.Key.Child)
-	if old := tx.supervisors.get(name); old != nil { // its last run, or that of another child of this name
+	if old := tx.supervisors.Get(name); old != nil { // its last run, or that of another child of this name
 		tx.forget(old)
 	}
 	c.Phase = Placed
-	sv.hold("", 1)
+	sv.occupy("", 1)
 	spec := *c.Spec.Supervisor
 	if spec.Selector == nil {
 		sel := sv.record.selector()
@@ -30,14 +30,14 @@ func (tx *txn) startSub(sv *supervisor, c *Child) {
 // inherit it.
 func (tx *txn) passSelector(sv *supervisor) {
 	sel := sv.record.selector()
-	for c := range sv.children.all() {
+	for c := range sv.children.All() {
 		switch {
 		case !c.IsSupervisor():
 			if c.Spec.Selector == nil {
 				tx.retryPlacement(c)
 			}
 		case c.Phase != Unplaced && c.Spec.Supervisor.Selector == nil:
-			sub := tx.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+			sub := tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 			spec := *sub.record.Spec
 			spec.Selector = &sel
 			tx.edit(sub).Spec = &spec
@@ -48,7 +48,7 @@ func (tx *txn) passSelector(sv *supervisor) {
 
 // stopSub stops the tree of a child, whose slot is Stopping.
 func (tx *txn) stopSub(c *Child) {
-	if sv := tx.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child)); !sv.record.stopping() {
+	if sv := tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)); !sv.record.stopping() {
 		tx.stop(sv, sup.ReasonShutdown, nil)
 	}
 }
@@ -94,8 +94,8 @@ func (s *State) parent(n sup.Name) (*supervisor, *Child) {
 	if !ok {
 		return nil, nil
 	}
-	sv := s.supervisors.get(k.Supervisor)
-	return sv, sv.children.get(k.Child)
+	sv := s.supervisors.Get(k.Supervisor)
+	return sv, sv.children.Get(k.Child)
 }
 
 // maySub rejects an invalid or too deeply nested sub-supervisor. Validate normally rejects it

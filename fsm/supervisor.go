@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -112,9 +113,9 @@ func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == 
 // supervisor is a supervisor with its children. All but the records is derived from them.
 type supervisor struct {
 	record    *Supervisor
-	children  orderedMap[sup.ChildID, Child]
+	children  ordered.Map[sup.ChildID, Child]
 	onNode    map[sup.NodeName]int // held slots by node; without zeros
-	held      int                  // slots that are held
+	occupied  int                  // slots that are held
 	active    int                  // slots that are Running
 	wants     int                  // slots that want a node
 	dues      int                  // slots that are Due
@@ -134,14 +135,14 @@ type supervisor struct {
 func newSupervisor(head *Supervisor) *supervisor {
 	return &supervisor{
 		record:   head,
-		children: newOrderedMap(func(c *Child) sup.ChildID { return c.Key.Child }),
+		children: ordered.NewMap(func(c *Child) sup.ChildID { return c.Key.Child }),
 		onNode:   map[sup.NodeName]int{},
 	}
 }
 
-// hold adjusts the count of slots held by a node. A sub-supervisor's slot has no node.
-func (sv *supervisor) hold(n sup.NodeName, by int) {
-	sv.held += by
+// occupy adjusts the count of slots held by a node. A sub-supervisor's slot has no node.
+func (sv *supervisor) occupy(n sup.NodeName, by int) {
+	sv.occupied += by
 	if n == "" {
 		return
 	}
@@ -152,7 +153,7 @@ func (sv *supervisor) hold(n sup.NodeName, by int) {
 }
 
 // busy returns the number of children that are awaiting placement, starting or stopping.
-func (sv *supervisor) busy() int { return sv.wants + sv.held - sv.active }
+func (sv *supervisor) busy() int { return sv.wants + sv.occupied - sv.active }
 
 // intensity is the supervisor's restart intensity (S15).
 func (rec *Supervisor) intensity() sup.Intensity {
@@ -185,7 +186,7 @@ func (sv *supervisor) info(now, wall int64) sup.Info {
 	window := rec.intensity().InWindow(rec.Stamps, now)
 	i := rec.Spec.Shown()
 	i.Name, i.Status, i.Reason, i.Selector = rec.Name, rec.Status, rec.Reason, &sel
-	i.ChildCount, i.ChildrenByNode = sv.children.len(), make(map[sup.NodeName]int, len(sv.onNode))
+	i.ChildCount, i.ChildrenByNode = sv.children.Len(), make(map[sup.NodeName]int, len(sv.onNode))
 	i.TotalRestarts, i.NodeFailureRestarts, i.CreatedIndex = rec.TotalRestarts, rec.NodeFailureRestarts, rec.Created
 	i.RestartsInWindow, i.RestartsAt = len(window), restartsAt(window, now, wall)
 	for n, k := range sv.onNode { // any order: it becomes a map again

@@ -58,7 +58,7 @@ func (tx *txn) suspectLate(x *sup.Crash) {
 	if c == nil || c.IsSupervisor() || !x.Incarnation.Less(c.Inc) && c.Phase != Unplaced || c.Suspect != nil && !c.Suspect.Inc.Less(x.Incarnation) {
 		return
 	}
-	tx.suspect(tx.supervisors.get(c.Key.Supervisor), c, x.Incarnation)
+	tx.suspect(tx.supervisors.Get(c.Key.Supervisor), c, x.Incarnation)
 }
 
 // delaySuspect delays the restart of a suspect; c must be editable.

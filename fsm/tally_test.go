@@ -58,7 +58,7 @@ func (g *generator) count(a Applied) {
 	for _, c := range a.Completed {
 		saw("message lost", c.Outcome != nil && c.Outcome.Problem != nil && c.Outcome.Problem.Code == sup.CodeOutcomeUnknown)
 	}
-	for sv := range g.s.supervisors.all() {
+	for sv := range g.s.supervisors.All() {
 		saw("op starting", sv.record.starting())
 		saw("op stopping", sv.record.stopping())
 		saw("op undoing a start", sv.record.stopping() && sv.record.Op.Remove)
@@ -78,13 +78,13 @@ func (g *generator) count(a Applied) {
 		saw("op applying, second half", sv.record.applying() && sv.record.Op.Next == nil)
 		saw("a change missed a child", sv.record.applying() && sv.record.Op.Missed > 0)
 		saw("a group in a change", sv.record.applying() && sv.record.Op.Down != 0)
-		saw("made from a template", sv.record.simple() && sv.children.len() > 1)
-		for c := range sv.children.all() {
+		saw("made from a template", sv.record.simple() && sv.children.Len() > 1)
+		for c := range sv.children.All() {
 			g.seen["slot "+map[Phase]string{Unplaced: "Unplaced", Placed: "Placed", Running: "Running", Stopping: "Stopping"}[c.Phase]]++
 			saw("wants", c.Wants)
 			if c.IsSupervisor() {
 				g.seen["tree "+map[Phase]string{Unplaced: "Unplaced", Placed: "Placed", Running: "Running", Stopping: "Stopping"}[c.Phase]]++
-				sub := g.s.supervisors.get(c.Key.Supervisor.Sub(c.Key.Child))
+				sub := g.s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 				saw("tree restarted", c.RestartCount > 0 && c.Phase == Running)
 				saw("tree exceeded", sub != nil && sub.record.Exceeded)
 				saw("tree undone", sub != nil && sub.record.stopping() && sub.record.Op.Remove)
@@ -107,7 +107,7 @@ func (g *generator) count(a Applied) {
 			saw("never ran in a group", down && !c.Started())
 		}
 	}
-	saw("held", g.s.held)
+	saw("held", g.s.onHold)
 	saw("forgotten", len(g.s.forgot) > 0)
 	saw("drained", len(g.nodes(func(n *Node) bool { return n.Drained })) > 0)
 	for _, c := range a.Completed {

@@ -34,7 +34,7 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 	if limit == 0 {
 		limit = MaxChildren
 	}
-	if sv.children.len() >= limit {
+	if sv.children.Len() >= limit {
 		return refused(tx.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}
 	if wrong := spec.ArgsBeyond(); wrong != nil {
@@ -47,12 +47,11 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 
 // Awaits returns the child whose start the request with this key waits for, or "".
 func (s *State) Awaits(n sup.Name, key string) sup.ChildID {
-	sv := s.supervisors.get(n)
+	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return ""
 	}
-	for i := len(sv.children.rows) - 1; i >= sv.children.head; i-- { // most likely among the newest
-		c := sv.children.rows[i]
+	for _, c := range slices.Backward(sv.children.Rows()) { // the child is most likely among the newest
 		if c == nil {
 			continue
 		}
@@ -71,7 +70,7 @@ func (tx *txn) stopTogether(sv *supervisor) {
 	if sv.record.Op.Cursor != 0 {
 		return
 	}
-	children := slices.Collect(sv.children.all())
+	children := slices.Collect(sv.children.All())
 	if !sv.record.simple() {
 		slices.Reverse(children)
 	}

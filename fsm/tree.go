@@ -45,7 +45,7 @@ func topLevel(n sup.Name) sup.Name {
 // editTree returns the tree of the top-level supervisor n, or nil, and has its size recounted at
 // the end of the entry.
 func (tx *txn) editTree(n sup.Name) *tree {
-	t := tx.trees.get(n)
+	t := tx.trees.Get(n)
 	if last := len(tx.editedTrees) - 1; t != nil && (last < 0 || tx.editedTrees[last] != t) {
 		tx.editedTrees = append(tx.editedTrees, t)
 	}
@@ -54,23 +54,23 @@ func (tx *txn) editTree(n sup.Name) *tree {
 
 // ensureTree is editTree, but creates a missing tree if the state version allows it.
 func (tx *txn) ensureTree(n sup.Name) *tree {
-	if tx.has(feature.RetainedTrees) && tx.trees.get(n) == nil {
-		tx.trees.add(&tree{treeHeader: treeHeader{Name: n}})
+	if tx.has(feature.RetainedTrees) && tx.trees.Get(n) == nil {
+		tx.trees.Add(&tree{treeHeader: treeHeader{Name: n}})
 		tx.markEdited(n)
 	}
 	return tx.editTree(n)
 }
 
 func (tx *txn) dropTree(n sup.Name) {
-	if t := tx.trees.get(n); t != nil {
+	if t := tx.trees.Get(n); t != nil {
 		tx.evictable -= t.counted
-		tx.trees.drop(n)
+		tx.trees.Delete(n)
 	}
 }
 
 // markEdited changes the etag of the tree that contains n.
 func (tx *txn) markEdited(n sup.Name) {
-	if t := tx.trees.get(topLevel(n)); t != nil {
+	if t := tx.trees.Get(topLevel(n)); t != nil {
 		t.Edit = sup.Incarnation{Gen: tx.gen, Index: tx.index}
 	}
 }
@@ -82,7 +82,7 @@ func (s *State) ETag(n sup.Name) string {
 		return ""
 	}
 	var edit sup.Incarnation
-	if t := s.trees.get(n); t != nil {
+	if t := s.trees.Get(n); t != nil {
 		edit = t.Edit
 	}
 	return fmt.Sprintf("%d.%d", edit.Gen, edit.Index)
@@ -99,14 +99,14 @@ func (s *State) checkETag(c *ApplyManifest) *sup.Problem {
 // checkTrees verifies invariant C16.
 func (s *State) checkTrees() error {
 	var evictable int64
-	for t := range s.trees.all() {
+	for t := range s.trees.All() {
 		rec := s.Supervisor(t.Name)
 		switch {
 		case rec == nil:
 			return fmt.Errorf("C16: data is retained for the unknown supervisor %q", t.Name)
-		case rec.Status == sup.StatusRunning && (t.Retains || t.shelved.len() > 0):
+		case rec.Status == sup.StatusRunning && (t.Retains || t.shelved.Len() > 0):
 			return fmt.Errorf("C16: running supervisor %q has data from before its start", t.Name)
-		case rec.Status == sup.StatusStopped && (t.Stopped == nil || t.shelved.len() > 0):
+		case rec.Status == sup.StatusStopped && (t.Stopped == nil || t.shelved.Len() > 0):
 			return fmt.Errorf("C16: stopped supervisor %q cannot be resumed", t.Name)
 		}
 		evictable += s.evictableBytes(t)
@@ -126,7 +126,7 @@ type treeImage struct {
 }
 
 func (t *tree) capture() treeImage {
-	return treeImage{t.treeHeader, t.retained, t.detached.copyRows(), t.shelved.copyRows()}
+	return treeImage{t.treeHeader, t.retained, t.detached.CopyRows(), t.shelved.CopyRows()}
 }
 
 func (t *treeImage) write(f *frameWriter) {
@@ -138,11 +138,11 @@ func (t *treeImage) write(f *frameWriter) {
 
 // addToTree restores a frame written by treeImage.write.
 func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
-	switch t := b.tx.trees.last(); kind {
+	switch t := b.tx.trees.Last(); kind {
 	case frameTree:
 		t = new(tree)
 		if err = decMode.Unmarshal(body, &t.treeHeader); err == nil {
-			b.tx.trees.add(t)
+			b.tx.trees.Add(t)
 		}
 	case frameRetained:
 		c := new(Child)

@@ -152,7 +152,7 @@ func (w *world) next() *Report {
 // evaluated.
 func (w *world) overlooked() bool {
 	for c := range w.s.Wanting() {
-		if w.placing && !w.s.held && c.PendingReason == "" && c.NotBefore <= w.s.clock {
+		if w.placing && !w.s.onHold && c.PendingReason == "" && c.NotBefore <= w.s.clock {
 			return true
 		}
 	}

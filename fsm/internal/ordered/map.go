@@ -1,0 +1,125 @@
+// Package ordered provides a map with a deterministic iteration order.
+package ordered
+
+import "iter"
+
+// Map holds records in insertion order and finds them by key. Deleting a record leaves a hole. Holes
+// are removed when they outnumber the records, so every operation takes amortized constant time.
+// The zero value is empty and read-only.
+type Map[K comparable, R any] struct {
+	rows []*R // nil is a hole; the last row is never a hole
+	head int  // rows before it are holes
+	at   map[K]int
+	key  func(*R) K
+}
+
+// NewMap returns an empty map whose records have the given key.
+func NewMap[K comparable, R any](key func(*R) K) Map[K, R] {
+	return Map[K, R]{at: map[K]int{}, key: key}
+}
+
+// Reserve sizes an empty map for n records.
+func (m *Map[K, R]) Reserve(n int) { m.rows, m.at = make([]*R, 0, n), make(map[K]int, n) }
+
+// minHoles is the number of holes below which a Map is not compacted.
+const minHoles = 32
+
+// Len returns the number of records.
+func (m *Map[K, R]) Len() int { return len(m.at) }
+
+// Get returns the record under k, or nil.
+func (m *Map[K, R]) Get(k K) *R {
+	if i, ok := m.at[k]; ok {
+		return m.rows[i]
+	}
+	return nil
+}
+
+// Add appends a record whose key must not exist yet.
+func (m *Map[K, R]) Add(x *R) {
+	k := m.key(x)
+	if _, ok := m.at[k]; ok {
+		panic("ordered: a key is added twice")
+	}
+	m.at[k] = len(m.rows)
+	m.rows = append(m.rows, x)
+}
+
+// Set replaces the record that has the same key.
+func (m *Map[K, R]) Set(x *R) {
+	i, ok := m.at[m.key(x)]
+	if !ok {
+		panic("ordered: replacing a missing record")
+	}
+	m.rows[i] = x
+}
+
+// Delete removes the record under k, which must exist.
+func (m *Map[K, R]) Delete(k K) {
+	i, ok := m.at[k]
+	if !ok {
+		panic("ordered: dropping a missing record")
+	}
+	m.rows[i] = nil
+	delete(m.at, k)
+	if len(m.at) == 0 {
+		m.rows, m.head = nil, 0
+		return
+	}
+	for m.rows[m.head] == nil {
+		m.head++
+	}
+	for m.rows[len(m.rows)-1] == nil {
+		m.rows = m.rows[:len(m.rows)-1]
+	}
+	if holes := len(m.rows) - len(m.at); holes > len(m.at) && holes > minHoles {
+		m.removeHoles()
+	}
+}
+
+func (m *Map[K, R]) removeHoles() {
+	rows := make([]*R, 0, len(m.at)+len(m.at)/4)
+	for _, x := range m.rows[m.head:] {
+		if x != nil {
+			m.at[m.key(x)] = len(rows)
+			rows = append(rows, x)
+		}
+	}
+	m.rows, m.head = rows, 0
+}
+
+// First returns the oldest record, or nil.
+func (m *Map[K, R]) First() *R {
+	if len(m.at) == 0 {
+		return nil
+	}
+	return m.rows[m.head]
+}
+
+// Last returns the newest record, or nil.
+func (m *Map[K, R]) Last() *R {
+	if len(m.at) == 0 {
+		return nil
+	}
+	return m.rows[len(m.rows)-1]
+}
+
+// All yields the records in order. The map must not change meanwhile.
+func (m *Map[K, R]) All() iter.Seq[*R] {
+	return func(yield func(*R) bool) {
+		for _, x := range m.rows[m.head:] {
+			if x != nil && !yield(x) {
+				return
+			}
+		}
+	}
+}
+
+// Rows returns the records in order, with nil for each hole. The slice must not be modified.
+func (m *Map[K, R]) Rows() []*R { return m.rows[m.head:] }
+
+// CopyRows returns a copy of Rows that later changes do not affect.
+func (m *Map[K, R]) CopyRows() []*R { return append([]*R(nil), m.rows[m.head:]...) }
+
+// Position returns a number that sorts the record under k in insertion order, until the next change.
+func (m *Map[K, R]) Position(k K) uint64 { return uint64(m.at[k]) }
