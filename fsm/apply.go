@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -162,9 +163,84 @@ func (tx *txn) request(key string, c *Command) Result {
 	panic(fmt.Sprintf("fsm: apply: entry %d has an empty command", tx.index))
 }
 
-// stale is the result of a command whose precondition does not hold; it changed nothing.
-func stale() Result { return Result{Status: Stale} }
+// executeOnce executes a client request once (S36). It is marked pending before anything can complete it.
+func (tx *txn) executeOnce(i int, c *Command) Result {
+	if res, known := tx.knownResult(c.Request); known {
+		return res
+	}
+	key := ""
+	if r := c.Request; r != nil && r.Key != "" {
+		key = r.Key
+		tx.requests.begin(&request{Key: key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Deliver: c.Deliver})
+		tx.open[key] = i
+	}
+	res := tx.request(key, c)
+	if r := c.Request; r != nil && r.By != "" && tx.has(feature.AuditEvents) && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
+		tx.emit(c.requested())
+	}
+	_, open := tx.open[key]
+	switch {
+	case res.Status == Pending && key != "" && !open:
+		return tx.applied.Results[i]
+	case res.Status == Pending:
+		return res
+	}
+	return tx.settle(key, res)
+}
 
-func done(n sup.Name, id sup.ChildID) Result {
-	return Result{Status: OK, Outcome: &Outcome{Supervisor: n, Child: id}}
+// requested is the event that tells who asked for a change.
+func (c *Command) requested() sup.Event {
+	k := c.Concerns()
+	e := sup.Event{Type: sup.EventChangeRequested, By: c.Request.By, Supervisor: k.Supervisor, Child: k.Child}
+	switch {
+	case c.StartSupervisor != nil:
+		e.Reason = "start_supervisor"
+	case c.StopSupervisor != nil:
+		e.Reason = "stop_supervisor"
+	case c.ApplyManifest != nil:
+		e.Reason = "apply"
+	case c.ResumeSupervisor != nil:
+		e.Reason = "resume_supervisor"
+	case c.PurgeSupervisor != nil:
+		e.Reason = "purge_supervisor"
+	case c.Rollback != nil:
+		e.Reason = "rollback"
+	case c.ControlSchedule != nil:
+		e.Reason = string(c.ControlSchedule.Action) + "_schedule"
+	case c.StartChild != nil:
+		e.Reason = "start_child"
+	case c.TerminateChild != nil:
+		e.Reason = "terminate_child"
+	case c.StopChild != nil:
+		e.Reason = "stop_child"
+	case c.Activate != nil:
+		e.Reason = "activate_child"
+	case c.RestartChild != nil:
+		e.Reason = "restart_child"
+	case c.Drain != nil && c.Drain.Undo:
+		e.Reason, e.Node = "undrain", c.Drain.Node
+	case c.Drain != nil:
+		e.Reason, e.Node = "drain", c.Drain.Node
+	case c.ReleaseNode != nil:
+		e.Reason, e.Node = "release_node", c.ReleaseNode.Node
+	case c.ShutdownCluster != nil:
+		e.Reason = "shutdown_cluster"
+	case c.ForgetNode != nil:
+		e.Reason, e.Node = "remove_node", c.ForgetNode.Node
+	case c.RollingRestart != nil:
+		e.Reason, e.Child = "restart", c.RollingRestart.Set
+	case c.CancelRollout != nil:
+		e.Reason = "cancel"
+	case c.Rebalance != nil:
+		e.Reason = "rebalance"
+	case c.Upgrade != nil:
+		e.Reason = "upgrade"
+	case c.Set != nil:
+		e.Reason = "cluster_set"
+	case c.SetName != nil && c.SetName.Key == sup.Key{}:
+		e.Reason = "delete_name"
+	case c.SetName != nil:
+		e.Reason = "put_name"
+	}
+	return e
 }

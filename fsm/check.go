@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm/internal/ordered"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -268,6 +269,88 @@ func (s *State) checkHistory() error {
 	}
 	if next != s.history.newest+1 || size != s.history.size {
 		return fmt.Errorf("C8: the newest event is %d instead of %d, %d bytes instead of %d", s.history.newest, next-1, s.history.size, size)
+	}
+	return nil
+}
+
+// checkNames: C15.
+func (s *State) checkNames() error {
+	if len(s.names.of) > MaxNames {
+		return fmt.Errorf("C15: %d names are registered", len(s.names.of))
+	}
+	listed := 0
+	for k, all := range s.names.by { // any order: each by itself
+		listed += len(all)
+		if !slices.IsSorted(all) || len(all) == 0 {
+			return fmt.Errorf("C15: child %s has the names %q", k, all)
+		}
+		for _, name := range all {
+			if s.names.of[name] != k {
+				return fmt.Errorf("C15: the name %q is child %s's, not %s's", name, s.names.of[name], k)
+			}
+		}
+		if s.has(feature.WorkerNames) && !s.canHoldName(k) { // see migrateToV3
+			return fmt.Errorf("C15: child %s has the names %q but does not exist", k, all)
+		}
+	}
+	if listed != len(s.names.of) {
+		return fmt.Errorf("C15: %d names are registered, but children have %d", len(s.names.of), listed)
+	}
+	return nil
+}
+
+// checkOrphans verifies that orphans are on known nodes and that no slot conflicts with them.
+func (s *State) checkOrphans() error {
+	for _, o := range s.Orphans("") {
+		if n := s.Node(o.Node); n == nil || n.Status == MemberLeft {
+			return fmt.Errorf("C2: orphan %s is on node %s, which is gone", o.Key, o.Node)
+		}
+		if c := s.Child(o.Key); c != nil && c.Node != "" && s.blockedByOrphan(c, c.Node) != "" {
+			return fmt.Errorf("C2: slot %s is held on %s despite its orphan on %s", o.Key, c.Node, o.Node)
+		}
+	}
+	return nil
+}
+
+// checkTrees verifies invariant C16.
+func (s *State) checkTrees() error {
+	var evictable int64
+	for t := range s.trees.All() {
+		rec := s.Supervisor(t.Name)
+		switch {
+		case rec == nil:
+			return fmt.Errorf("C16: data is retained for the unknown supervisor %q", t.Name)
+		case rec.Status == sup.StatusRunning && (t.Retains || t.shelved.Len() > 0):
+			return fmt.Errorf("C16: running supervisor %q has data from before its start", t.Name)
+		case rec.Status == sup.StatusStopped && (t.Stopped == nil || t.shelved.Len() > 0):
+			return fmt.Errorf("C16: stopped supervisor %q cannot be resumed", t.Name)
+		}
+		evictable += s.evictableBytes(t)
+	}
+	if evictable != s.evictable {
+		return fmt.Errorf("C16: %d bytes are retained; counted %d", evictable, s.evictable)
+	}
+	return nil
+}
+
+// checkSchedules verifies invariant C17.
+func (s *State) checkSchedules(sv *supervisor) error {
+	n := 0
+	for c := range sv.children.All() {
+		st := c.Schedule
+		if (st == nil) != (c.Spec.Schedule == nil) {
+			return fmt.Errorf("C17: the schedule state of %s does not match its spec", c.Key)
+		}
+		if st == nil {
+			continue
+		}
+		n++
+		if s.mayBeginRuns(c) && (st.Run == nil) != c.isDown() || st.Run == nil && (st.Queued != 0 || st.NextSpec != nil) {
+			return fmt.Errorf("C17: child %s is %s with run %+v", c.Key, c.Status(s.clock), st.Run)
+		}
+	}
+	if n != sv.scheduled {
+		return fmt.Errorf("C17: supervisor %q has %d schedules; counted %d", sv.record.Name, n, sv.scheduled)
 	}
 	return nil
 }

@@ -12,11 +12,29 @@
 // changed), Pending (the outcome follows under the request's key) or Refused. [Encode] and [Decode]
 // wrap an entry with a version and a checksum. An entry that fails verification stops the node.
 //
+// # Layers
+//
+// The prefix of a file's name gives its layer. From the bottom up:
+//
+//	log_, record_, settings, limits       commands and records
+//	state                                 State, and the queries and problems that rules share
+//	edit                                  txn, and changes that keep records and indexes consistent
+//	retention_                            revisions, checkpoints and the data of stopped trees
+//	otp_                                  starts, stops, crashes and restart strategies
+//	rollout, schedule_, session_, cluster the features built on them
+//	apply                                 dispatch, and the next step of each operation
+//	view_, check, snapshot, raft          readers, invariants and storage
+//
+// A file uses only its own and lower layers, except for the hooks that test/architecture lists.
+// Methods of [State] only read. Changes are methods of txn, which only [State.Apply], recovery and
+// the loading of snapshots create. The compat_ files hold code that only older versions reach.
+//
 // # Versions
 //
 // Replicas that run different releases must compute identical bytes. New fields therefore have a
 // since tag (package format), and any change to Apply, including the wording of a stored message,
-// is conditional on [State.Version]. TestGoldenLogs replays logs written by earlier releases.
+// is conditional on a feature of the state's version (package internal/feature). TestGoldenLogs
+// replays logs written by earlier releases.
 //
 // # The slot guard
 //
@@ -24,7 +42,7 @@
 // by a report from the incarnation that holds it or by the end of its node's session, so the state
 // never allows a second copy. An incarnation is the cluster generation and the index of the entry
 // that placed the child. Commands with on_disconnect: keep hold their slots beyond the session
-// (disconnect.go).
+// (session_disconnect.go).
 //
 // # Operations
 //
@@ -33,30 +51,30 @@
 // every change, advance derives the next step from the current state alone. After a [Bump] the state
 // is held: nothing is placed and no stop is acknowledged until [Released].
 //
-// Starting or losing many children is spread over several entries (continuation.go), so a slot may
-// briefly belong to an expired session. Large manifests are uploaded in parts (stage.go).
+// Starting or losing many children is spread over several entries (apply_continuation.go), so a slot may
+// briefly belong to an expired session. Large manifests are uploaded in parts (apply_stage.go).
 //
 // # Rollouts
 //
 // Applies and rolling restarts give each affected child a [Step] (rollout.go). Together with moves,
-// they share the turns of each replica set (replica_set.go). Turns and dependencies are evaluated
-// once per entry, after its commands (pace.go).
+// they share the turns of each replica set (rollout_replicas.go). Turns and dependencies are evaluated
+// once per entry, after its commands (apply_pace.go).
 //
 // # The path of a crash
 //
-//	report            report.go       accepts the agent's report if the incarnation matches
-//	exited            report.go       ends the incarnation
-//	exitActionOf      exit_action.go  chooses an action from the restart type and the operation
+//	report            otp_report.go   accepts the agent's report if the incarnation matches
+//	exited            otp_report.go   ends the incarnation
+//	exitActionOf      otp_exit.go     chooses an action from the restart type and the operation
 //	free              edit.go         frees the slot and emits child_stopped
-//	runExitAction     exit_action.go  performs the action
-//	handleCrash       crashcount.go   handles a counted restart
-//	countCrash        crashcount.go   checks the restart intensity
-//	queueRestart      manage.go       queues the child to start
+//	runExitAction     otp_exit.go     performs the action
+//	handleCrash       otp_crash.go    handles a counted restart
+//	countCrash        otp_crash.go    checks the restart intensity
+//	queueRestart      otp_manage.go   queues the child to start
 //	requestPlacement  edit.go         asks for a node when the child's turn comes
-//	restartGroup      group.go        restarts the siblings that the strategy selects
-//	place             placement.go    validates the node that the leader chose
+//	restartGroup      otp_group.go    restarts the siblings that the strategy selects
+//	place             otp_pending.go  validates the node that the leader chose
 //	assignNode        edit.go         records the new incarnation
-//	markRunning       report.go       records that init returned and emits child_restarted
+//	markRunning       otp_report.go   records that init returned and emits child_restarted
 //
 // # Terms
 //

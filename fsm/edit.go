@@ -1,9 +1,10 @@
 package fsm
 
 import (
-	"strings"
-	"unicode/utf8"
+	"slices"
+	"time"
 
+	"github.com/supnode/supnode/internal/fastcbor"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -283,46 +284,6 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// answerStartWaiters completes the requests that wait for a child to run; p is nil on success.
-func (tx *txn) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Child {
-	c, waiters := tx.takeWaiters(sv, c, false)
-	for _, w := range waiters {
-		o := &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p}
-		if p == nil {
-			o.Node, o.Incarnation = c.Node, c.Inc.Token()
-		}
-		tx.complete(w.Key, o)
-	}
-	return c
-}
-
-// takeWaiters removes and returns the requests that wait for a child to be removed, or to run.
-func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
-	var rest []Waiter
-	for _, w := range c.Waiters {
-		if w.Gone == gone {
-			taken = append(taken, w)
-		} else {
-			rest = append(rest, w)
-		}
-	}
-	if len(taken) > 0 {
-		c = tx.editChild(sv, c)
-		c.Waiters = rest
-	}
-	return c, taken
-}
-
-// await adds a request to those that wait for a child.
-func (tx *txn) await(sv *supervisor, c *Child, key string, gone bool) *Child {
-	if key == "" {
-		return c
-	}
-	c = tx.editChild(sv, c)
-	c.Waiters = append(c.Waiters[:len(c.Waiters):len(c.Waiters)], Waiter{Key: key, Gone: gone})
-	return c
-}
-
 // setMoveTarget records the node to which a rebalance moves c, which must be editable.
 func (tx *txn) setMoveTarget(c *Child, n sup.NodeName) {
 	if c.Toward != "" {
@@ -339,17 +300,132 @@ func (tx *txn) nextTicket() uint64 {
 	return tx.ticket
 }
 
-// KeptText makes text from a user's program safe for the log: valid UTF-8 of at most MaxDetail
-// bytes.
-func KeptText(text string) string { return truncate(strings.ToValidUTF8(text, "\uFFFD"), MaxDetail) }
+// touch notes that a supervisor changed.
+func (tx *txn) touch(sv *supervisor) {
+	if !sv.touched {
+		sv.touched = true
+		tx.touched = append(tx.touched, sv)
+	}
+}
 
-// truncate cuts text to at most n bytes, at the start of a rune.
-func truncate(text string, n int) string {
-	if len(text) <= n {
-		return text
+// insertMember inserts m at position i of the members.
+func (tx *txn) insertMember(i int, m *member) {
+	tx.members, tx.byName[m.node.Name] = slices.Insert(tx.members, i, m), m
+}
+
+// stampStatus records the time of a node's status change.
+func (tx *txn) stampStatus(n *Node) {
+	if tx.has(feature.StatusTimes) {
+		n.Since = tx.wall
 	}
-	for n > 0 && !utf8.RuneStart(text[n]) {
-		n--
+}
+
+// countRunning records that c enters (1) or leaves (-1) the Running phase.
+func (tx *txn) countRunning(sv *supervisor, c *Child, by int) {
+	sv.active += by
+	if c.Node != "" {
+		tx.member(c.Node).running.update(c, by)
 	}
-	return text[:n]
+}
+
+// emit adds an event to the history (S44).
+func (tx *txn) emit(e sup.Event) {
+	e.ID, e.Index, e.Time = tx.history.newest+1, tx.index, time.Unix(0, tx.wall).UTC()
+	h := &tx.history
+	h.event = e
+	encoded, err := fastcbor.Append(h.scratch[:0], &h.event)
+	if err != nil {
+		panic("fsm: history: an event does not encode: " + err.Error())
+	}
+	h.scratch, h.event = encoded, sup.Event{}
+	h.add(encoded, tx.settings.EventHistory)
+}
+
+// newChild appends a child's record without starting it.
+func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
+	rec := tx.edit(sv)
+	rec.NextOrder++
+	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, rev: tx.rev}
+	if spec.Schedule != nil {
+		c.Schedule = &ScheduleState{Revision: tx.index}
+		sv.scheduled++
+	}
+	sv.children.Add(c)
+	sv.replicas.add(c)
+	tx.releaseStaleNames(c)
+	tx.assignNames(rec.Name, *spec)
+	if c.IsSupervisor() {
+		sv.subs++
+	}
+	tx.attachCheckpoint(sv, c)
+	return c
+}
+
+// addChild appends a child to the start order (S6) and queues its start.
+func (tx *txn) addChild(sv *supervisor, spec sup.ChildSpec) *Child {
+	return tx.queueStart(sv, tx.newChild(sv, &spec))
+}
+
+// countInitDone decrements the number of children for which a starting supervisor waits.
+func (tx *txn) countInitDone(sv *supervisor) {
+	if !sv.record.starting() {
+		return
+	}
+	if sv.record.Op != tx.countedOp {
+		tx.countedOp = new(*sv.record.Op)
+	}
+	tx.countedOp.Left--
+	tx.edit(sv).Op = tx.countedOp
+}
+
+// forget removes the record of a stopped supervisor.
+func (tx *txn) forget(sv *supervisor) {
+	if sv.record.Status != sup.StatusStopped || sv.children.Len() > 0 {
+		panic("fsm: stop: a supervisor that is not stopped is forgotten")
+	}
+	tx.supervisors.Delete(sv.record.Name)
+	for i, n := range tx.stopped {
+		if n == sv.record.Name {
+			tx.stopped = append(tx.stopped[:i:i], tx.stopped[i+1:]...)
+			return
+		}
+	}
+}
+
+// recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
+func (tx *txn) recordRunTime(c *Child) {
+	if c.Since != 0 && c.backoff().RanLong(sup.Duration(tx.clock-c.Since)) {
+		c.Crashes, c.Probation = 0, false
+	}
+	if c.Suspect != nil && c.Suspect.Inc != c.Inc && !tx.onTrial(c) {
+		c.Suspect = nil
+	}
+	c.Since = 0
+}
+
+// forgetOrphan drops the record of an orphan that is dead.
+func (tx *txn) forgetOrphan(o Orphan) {
+	tx.orphans.remove(o)
+	tx.noteNode(o.Node) // eligibility has changed
+}
+
+func (tx *txn) forgetOrphans(n sup.NodeName) {
+	for _, o := range tx.Orphans(n) {
+		tx.forgetOrphan(o)
+	}
+}
+
+// retryPlacement clears the pending reason of a child or subtree, so that the leader evaluates it
+// again and answers new waiters.
+func (tx *txn) retryPlacement(c *Child) {
+	switch {
+	case c.PendingReason != "":
+		c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
+		c.PendingReason = ""
+		tx.note(c)
+	case c.IsSupervisor() && c.Phase == Placed:
+		for c := range tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)).children.All() {
+			tx.retryPlacement(c)
+		}
+	}
 }

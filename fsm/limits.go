@@ -33,3 +33,6 @@ const (
 	deliverLife     = 1800e9 // timeout of an unreported Deliver
 	maxHistoryChunk = 64 << 10
 )
+
+// maxFrame bounds one frame of a snapshot, in bytes.
+const maxFrame = 1 << 30

@@ -3,7 +3,6 @@ package fsm
 import (
 	"slices"
 	"strings"
-	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -12,83 +11,6 @@ import (
 // gives each affected child a Step. A queued child is supervised as usual, with its old spec, until
 // advanceRollout gives it a turn. A group strategy applies a manifest without steps, unless the
 // only change is inside one sub-supervisor.
-
-// Rollout is a supervisor's current or most recent rollout. It is immutable.
-type Rollout struct {
-	ID        uint64            `cbor:"1,keyasint"`
-	Kind      sup.RolloutKind   `cbor:"2,keyasint"`
-	Status    sup.RolloutStatus `cbor:"3,keyasint"`
-	Set       sup.ChildID       `cbor:"4,keyasint,omitempty"`
-	Total     int               `cbor:"5,keyasint,omitempty"`
-	Done      int               `cbor:"6,keyasint,omitempty"`
-	Skipped   int               `cbor:"7,keyasint,omitempty"`
-	Failed    sup.ChildID       `cbor:"8,keyasint,omitempty"`
-	Code      sup.Code          `cbor:"9,keyasint,omitempty"`
-	StartedAt int64             `cbor:"10,keyasint,omitempty"` // wall time, Unix ns
-	EndedAt   int64             `cbor:"11,keyasint,omitempty"`
-
-	// Healthy is a lower bound on every child's min_healthy_time.
-	Healthy sup.Duration `cbor:"12,keyasint,omitempty"`
-	// Stepping is set until all steps are done or the rollout halts.
-	Stepping bool `cbor:"13,keyasint,omitempty"`
-	// Halted is set by a failure or cancellation: no further turn begins.
-	Halted    bool `cbor:"14,keyasint,omitempty"`
-	Cancelled bool `cbor:"15,keyasint,omitempty"`
-	// Adopted is set once the settings and order of the manifest are in effect.
-	Adopted bool `cbor:"16,keyasint,omitempty"`
-	// Subtrees is the number of children in StepNested.
-	Subtrees int `cbor:"17,keyasint,omitempty"`
-	// Key is the idempotency key of a restart, by which its caller cancels it.
-	Key string `cbor:"18,keyasint,omitempty"`
-}
-
-// StepState is the progress of one child in a rollout.
-type StepState uint8
-
-// The states of a Step.
-const (
-	StepQueued StepState = 1 // waits for its turn
-	StepActive StepState = 2 // holds a turn
-	StepNested StepState = 3 // holds a turn while the rollout continues in its own children
-	StepDone   StepState = 4 // is on the target version; if it is a replica, a crash fails the rollout
-)
-
-// Step is a child's share of a running rollout. It is immutable.
-type Step struct {
-	State StepState `cbor:"1,keyasint"`
-	// Urgent is set if the child was not running when the rollout began (S53).
-	Urgent bool `cbor:"2,keyasint,omitempty"`
-	// Heir is the new child that replaces a child that the manifest removes.
-	Heir sup.ChildID `cbor:"3,keyasint,omitempty"`
-	// Update is the policy that applies to a queued child.
-	Update *sup.Update `cbor:"4,keyasint,omitempty"`
-	// Previous is restored if the replacement crashes.
-	Previous *Swap `cbor:"5,keyasint,omitempty"`
-	// Subtree is the new spec of a sub-supervisor that can be updated without stopping it.
-	Subtree *sup.ChildSpec `cbor:"6,keyasint,omitempty"`
-}
-
-func (rec *Supervisor) rolling() bool {
-	return rec.Rollout != nil && rec.Rollout.Status == sup.RolloutRunning
-}
-
-func (rec *Supervisor) hasSteps() bool { return rec.rolling() && rec.Rollout.Stepping }
-
-// awaitsRollout reports whether steps or sub-supervisors keep the operation from ending.
-func (rec *Supervisor) awaitsRollout() bool {
-	return rec.rolling() && (rec.Rollout.Stepping || rec.Rollout.Subtrees > 0)
-}
-
-func (c *Child) inStep(state StepState) bool { return c.Step != nil && c.Step.State == state }
-
-// awaitsApply reports whether an apply has yet to replace or remove c.
-func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.inRollingUpdate() }
-
-func (tx *txn) editRollout(sv *supervisor) *Rollout {
-	rec := tx.edit(sv)
-	rec.Rollout = new(*rec.Rollout)
-	return rec.Rollout
-}
 
 // setStepState returns the child's new step, which the caller may still modify.
 func (tx *txn) setStepState(sv *supervisor, c *Child, state StepState) *Step {
@@ -101,14 +23,6 @@ func (tx *txn) setStepState(sv *supervisor, c *Child, state StepState) *Step {
 func (tx *txn) beginRollout(sv *supervisor, r Rollout) {
 	r.ID, r.Status, r.StartedAt = tx.index, sup.RolloutRunning, tx.wall
 	tx.edit(sv).Rollout, sv.steps = &r, nil
-}
-
-// countProgress counts one finished child, at every level of the rollout.
-func (tx *txn) countProgress(sv *supervisor) {
-	for ; sv != nil && sv.record.rolling(); sv, _ = tx.rolloutParent(sv) {
-		r := tx.editRollout(sv)
-		r.Done = min(r.Done+1, r.Total)
-	}
 }
 
 // beginApplyRollout records the rollout of the apply that has just become sv's operation. It
@@ -253,45 +167,4 @@ func (tx *txn) finishRollout(sv *supervisor, p *sup.Problem) {
 		}
 	}
 	tx.finishSubtree(sv, p)
-}
-
-// maxCurrent bounds RolloutInfo.Current.
-const maxCurrent = 16
-
-// Info returns the rollout as users see it, without Current.
-func (r *Rollout) Info() sup.RolloutInfo {
-	i := sup.RolloutInfo{
-		ID: r.ID, Kind: r.Kind, Status: r.Status, Set: r.Set, Total: r.Total, Done: r.Done, Skipped: r.Skipped,
-		Failed: r.Failed, Code: r.Code, StartedAt: time.Unix(0, r.StartedAt).UTC(),
-	}
-	if r.Status != sup.RolloutRunning {
-		i.EndedAt = new(time.Unix(0, r.EndedAt).UTC())
-	}
-	return i
-}
-
-func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
-	if sv.record.Rollout == nil {
-		return nil
-	}
-	i := new(sv.record.Rollout.Info())
-	if !sv.record.rolling() {
-		return i
-	}
-	for _, c := range sv.unsettledFrom(0) {
-		switch {
-		case c == nil:
-		case c.inStep(StepNested) && s.subtree(c).record.rolling():
-			for _, id := range s.rolloutInfo(s.subtree(c)).Current {
-				i.Current = append(i.Current, nestedID(c.Key.Child, id))
-			}
-		case c.Part != 0 || c.inStep(StepActive):
-			i.Current = append(i.Current, c.Key.Child)
-		}
-		if len(i.Current) >= maxCurrent {
-			i.Current = i.Current[:maxCurrent]
-			break
-		}
-	}
-	return i
 }

@@ -8,14 +8,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// CancelRollout ends a supervisor's running rollout and reverts its unfinished turns (S55).
-type CancelRollout struct {
-	Supervisor sup.Name `cbor:"1,keyasint"`
-	// Request restricts the cancellation to the restart with this idempotency key, which may
-	// still be queued.
-	Request string `cbor:"2,keyasint,omitempty"`
-}
-
 // failRolloutOnExit handles an unexpected exit: it ends the child's turn, and fails the
 // rollout if the child was on the target version (S54). p is set if the child failed to start. It
 // reports whether the child was reverted, which replaces its exit action.
@@ -44,10 +36,6 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 	return false
 }
 
-func (c *Child) crashedLast() bool {
-	return c.LastExit != nil && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
-}
-
 func crashProblem(c *Child) *sup.Problem {
 	why := cmp.Or(c.LastExit.Detail, string(c.LastExit.Reason))
 	if c.LastExit.Output != "" {
@@ -57,21 +45,6 @@ func crashProblem(c *Child) *sup.Problem {
 		Code: sup.CodeInitFailed, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.LastNode, Reason: why,
 		Detail: fmt.Sprintf("child %s started and then exited: %s", c.Key, why),
 	}
-}
-
-// crashIsUncounted reports whether a crash of c is attributed to a rollout, so that it backs off
-// instead of counting towards the restart intensity (S54).
-func (sv *supervisor) crashIsUncounted(c *Child) bool {
-	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(StepQueued))
-}
-
-// mayStayPending reports whether a rollout continues although the child in turn has no node:
-// it had none before, or has lost it.
-func (sv *supervisor) mayStayPending(c *Child) bool {
-	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
-		return false
-	}
-	return c.Swap != nil && c.Swap.Down || c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
 }
 
 // failRollout halts a running rollout. Turns that have begun run to their end.

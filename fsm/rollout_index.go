@@ -1,26 +1,11 @@
 package fsm
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
-
-// stepIndex lets a rollout advance without visiting every child at every entry. It is derived on
-// demand and only narrows the search, so a restored replica makes the same decisions. It is
-// discarded when the manifest or the spec of a queued child changes.
-type stepIndex struct {
-	// watched has at least the unsettled children. editChild adds to it.
-	watched map[sup.ChildID]struct{}
-	// queue has at least the queued children, in start order, split into runs with the same limits.
-	queue [][]sup.ChildID
-	// after has the dependencies of the specs being rolled out, and afterDone is set once the
-	// rollout has no work left on any of them.
-	after     map[sup.ChildID]bool
-	afterDone bool
-}
 
 // indexSteps returns the index of the running rollout, building it if necessary.
 func (sv *supervisor) indexSteps() *stepIndex {
@@ -91,8 +76,6 @@ func (sv *supervisor) unsettledFrom(order uint64) (children []*Child) {
 	slices.SortFunc(children, byStartOrder)
 	return children
 }
-
-func byStartOrder(a, b *Child) int { return cmp.Compare(a.Order, b.Order) }
 
 // advanceIndexed is the fast path of advanceRollout. It returns false, having changed no record, if
 // a dependency may hold back a turn.

@@ -6,17 +6,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// RollingRestart restarts a supervisor's children in turns, with their current specs.
-type RollingRestart struct {
-	Supervisor sup.Name `cbor:"1,keyasint"`
-	// Set limits the restart to one replica set.
-	Set sup.ChildID `cbor:"2,keyasint,omitempty"`
-	// Healthy raises every child's min_healthy_time for this restart.
-	Healthy sup.Duration `cbor:"3,keyasint,omitempty"`
-}
-
-func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
-
 func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Result {
 	if ask.Set != "" && sv.replicas.members[ask.Set] == nil {
 		return refused(&sup.Problem{

@@ -12,19 +12,6 @@ import (
 // A rollout continues inside a running sub-supervisor as an operation of that supervisor (S56).
 // The parent waits for it, but never the other way round: stopping the subtree ends both.
 
-// subtree returns the supervisor that the child c is.
-func (s *State) subtree(c *Child) *supervisor {
-	return s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
-}
-
-// rolloutParent returns the parent whose rollout continues in sv, and sv's record there.
-func (s *State) rolloutParent(sv *supervisor) (*supervisor, *Child) {
-	if parent, c := s.parent(sv.record.Name); c != nil && c.inStep(StepNested) {
-		return parent, c
-	}
-	return nil, nil
-}
-
 // canRollInside reports whether c is a running sub-supervisor. A group that is blocked by a failing
 // child does not qualify: it might never get to the rollout, so it is replaced as a whole.
 func (s *State) canRollInside(c *Child) bool {
@@ -96,14 +83,6 @@ func (s *State) withSubtreeChanges(sv *supervisor, next *sup.Spec, changes []sup
 		}
 	}
 	return all
-}
-
-// nestedID returns the path of a child of the sub-supervisor sub, or sub itself if id is empty.
-func nestedID(sub, id sup.ChildID) sup.ChildID {
-	if id == "" {
-		return sub
-	}
-	return sub + "/" + id
 }
 
 // clearNestedFailures forgets the failed and cancelled rollouts below sv after a successful apply,

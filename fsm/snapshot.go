@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bufio"
+	"crypto/sha256"
 	"encoding/binary"
 	"hash"
 	"hash/crc32"
@@ -202,4 +203,33 @@ func (f *frameWriter) frame(kind frameKind, v any) {
 	f.head = binary.AppendUvarint(append(f.head[:0], byte(kind)), uint64(len(f.buf)))
 	f.raw(f.head)
 	f.raw(f.buf)
+}
+
+// Digest returns a hash that is equal on replicas that have applied the same entries. Of the event
+// history, which is large and decides nothing, it covers only the newest ID.
+func (m *Image) Digest() uint64 {
+	withoutEvents := *m
+	withoutEvents.events = nil
+	sum := sha256.New()
+	_, _ = withoutEvents.WriteTo(sum) // an encoding error would be the same on every replica
+	return binary.BigEndian.Uint64(sum.Sum(nil))
+}
+
+// treeImage is a tree in a snapshot. Each child and checkpoint has its own frame, which bounds the
+// size of frames.
+type treeImage struct {
+	header            treeHeader
+	retained          []*Child
+	detached, shelved []*detachedCheckpoint // nil entries are holes
+}
+
+func (t *treeImage) write(f *frameWriter) {
+	f.frame(frameTree, &t.header)
+	writeFrames(f, frameRetained, t.retained)
+	writeFrames(f, frameDetached, t.detached)
+	writeFrames(f, frameShelved, t.shelved)
+}
+
+func (t *tree) capture() treeImage {
+	return treeImage{t.treeHeader, t.retained, t.detached.CopyRows(), t.shelved.CopyRows()}
 }

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"iter"
-	"slices"
 	"sort"
 	"time"
 
@@ -130,11 +129,6 @@ func (s *State) Node(n sup.NodeName) *Node {
 }
 
 func (s *State) member(n sup.NodeName) *member { return s.byName[n] }
-
-// insertMember inserts m at position i of the members.
-func (tx *txn) insertMember(i int, m *member) {
-	tx.members, tx.byName[m.node.Name] = slices.Insert(tx.members, i, m), m
-}
 
 func (s *State) memberAt(n sup.NodeName) (int, bool) {
 	i := sort.Search(len(s.members), func(i int) bool { return s.members[i].node.Name >= n })

@@ -1,0 +1,100 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// advanceAll advances every supervisor that has changed, until nothing changes any more.
+func (tx *txn) advanceAll() {
+	for len(tx.touched) > 0 {
+		sv := tx.touched[0]
+		if len(tx.touched) == 1 {
+			tx.touched = tx.touched[:0] // keep the capacity for the next command
+		} else {
+			tx.touched = tx.touched[1:]
+		}
+		sv.touched = false
+		if tx.supervisors.Get(sv.record.Name) == sv {
+			tx.advance(sv)
+		}
+	}
+}
+
+// advance takes the next steps of a supervisor's operation. It depends only on the state, so a new
+// leader or a restored replica continues where the last one stopped. While the state is Held,
+// stops and ordered starts wait.
+func (tx *txn) advance(sv *supervisor) {
+	tx.paceSupervisor(sv)
+	if sv.record.restarting() && !sv.record.awaitsRollout() {
+		tx.finishRestart(sv)
+	}
+	rec := sv.record
+	switch {
+	case rec.Status == sup.StatusStopped:
+	case rec.stopping():
+		if !tx.onHold {
+			tx.stopNext(sv)
+		}
+	case !rec.Spec.Strategy.InOrder():
+		if rec.starting() && rec.Op.Left == 0 {
+			tx.startDone(sv)
+			tx.runQueue(sv)
+		}
+		if rec.applying() && !tx.onHold && tx.stepApply(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
+			tx.finishApply(sv)
+			tx.runQueue(sv)
+		}
+	case !tx.onHold:
+		tx.stepInOrder(sv)
+	}
+}
+
+// stepInOrder advances a supervisor whose children start in order (S10). Pending stops finish
+// first; the next due child starts only when no sibling is starting or stopping.
+func (tx *txn) stepInOrder(sv *supervisor) {
+	if sv.record.Op != nil && sv.record.Op.Down != 0 {
+		tx.stopNextInGroup(sv)
+	}
+	if sv.record.applying() && sv.record.Op.Down == 0 && !tx.stepApply(sv) {
+		return
+	}
+	if !sv.inTransition() {
+		switch {
+		case sv.record.starting():
+			tx.startDone(sv)
+		case sv.record.applying():
+			tx.finishApply(sv)
+		case sv.record.Op != nil:
+			tx.edit(sv).Op = nil
+		}
+		tx.runQueue(sv)
+	}
+	if !sv.inTransition() {
+		return
+	}
+	if sv.record.Op == nil {
+		tx.edit(sv).Op = &Op{Kind: OpGroup}
+	}
+	if sv.busy() == 0 && sv.dues > 0 {
+		c := sv.nextDue()
+		sv.dueFrom = c.Order
+		c = tx.requestPlacement(sv, c)
+		if sv.record.Op.NotBefore > 0 && c.Wants { // delaying the first child delays the whole group
+			op := tx.editOp(sv)
+			c.NotBefore, op.NotBefore = max(c.NotBefore, op.NotBefore), 0
+		}
+	}
+	tx.takeOverBlocked(sv)
+}
+
+func (tx *txn) runQueued(sv *supervisor, q Queued) Result {
+	switch {
+	case q.StartChild != nil:
+		return tx.startChild(sv, q.Key, q.StartChild)
+	case q.ApplyManifest != nil:
+		return tx.beginApply(sv, q.Key, q.ApplyManifest)
+	case q.RollingRestart != nil:
+		return tx.beginRestart(sv, q.Key, q.RollingRestart)
+	case q.StopChild != nil:
+		return tx.haltChild(sv, q.Key, q.StopChild)
+	}
+	return tx.restartChild(sv, q.Key, q.RestartChild)
+}

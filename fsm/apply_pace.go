@@ -1,0 +1,49 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Turns, rollouts and dependencies are evaluated once per entry, after its commands. The decision
+// to stop another replica thus sees every crash that the entry reports, and the scan of the
+// children is shared by the whole batch. Lease renewals produce an entry every heartbeat, so
+// min_healthy_time needs no timer.
+
+// trackPacing registers a supervisor for pace if necessary.
+func (tx *txn) trackPacing(sv *supervisor) {
+	if !sv.paced && sv.needsPacing() {
+		sv.paced, tx.paced = true, append(tx.paced, sv)
+	}
+}
+
+// pace advances all supervisors that need pacing, in order of creation.
+func (tx *txn) pace() {
+	tx.paced = slices.DeleteFunc(tx.paced, func(sv *supervisor) bool {
+		sv.paced = tx.supervisors.Get(sv.record.Name) == sv && sv.needsPacing()
+		return !sv.paced
+	})
+	slices.SortFunc(tx.paced, func(a, b *supervisor) int {
+		return cmp.Compare(tx.supervisors.Position(a.record.Name), tx.supervisors.Position(b.record.Name))
+	})
+	for _, sv := range tx.paced {
+		tx.touch(sv)
+	}
+	tx.pacing = !tx.onHold
+	tx.advanceAll()
+	tx.pacing = false
+}
+
+func (tx *txn) paceSupervisor(sv *supervisor) {
+	tx.trackPacing(sv)
+	if !tx.pacing || !sv.paced || sv.record.stopping() {
+		return
+	}
+	tx.releaseTurns(sv)
+	if sv.record.hasSteps() {
+		tx.advanceRollout(sv)
+	}
+	if sv.hasGatedStarts() {
+		tx.gateStarts(sv)
+	}
+}

@@ -1,0 +1,358 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// checkTree checks a supervisor and its children, and counts request waiters and occupied seats.
+func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) error {
+	rec := sv.record
+	if len(rec.Spec.Children) > 0 {
+		return fmt.Errorf("C4: supervisor %q has children in both its spec and its records", rec.Name)
+	}
+	var order uint64
+	active, outstanding, wants, dues := 0, 0, 0, 0
+	onNode := map[sup.NodeName]int{}
+	for c := range sv.children.All() {
+		if sv.children.Get(c.Key.Child) != c || c.Key.Supervisor != rec.Name {
+			return fmt.Errorf("C4: child %s is not found under its id", c.Key)
+		}
+		if c.Order <= order || c.Order > rec.NextOrder {
+			return fmt.Errorf("C4: child %s has order %d after %d, next %d", c.Key, c.Order, order, rec.NextOrder)
+		}
+		order = c.Order
+		if err := s.checkSlot(sv, c); err != nil {
+			return err
+		}
+		if err := s.checkSub(sv, c); err != nil {
+			return err
+		}
+		if c.Phase == Running {
+			active++
+		}
+		if c.Node != "" {
+			onNode[c.Node]++
+		}
+		if !c.Started() {
+			outstanding++
+		}
+		if c.Wants {
+			wants++
+		}
+		if c.Due {
+			dues++
+		}
+		if c.Seat != 0 {
+			*seats++
+		}
+		for _, w := range c.Waiters {
+			waits[w.Key]++
+		}
+	}
+	if active != sv.active || len(onNode) != len(sv.onNode) {
+		return fmt.Errorf("C9: supervisor %q has %d running on %d nodes; counted %d on %d", rec.Name, active, len(onNode), sv.active, len(sv.onNode))
+	}
+	for n, k := range onNode { // any order: each is compared
+		if sv.onNode[n] != k {
+			return fmt.Errorf("C9: supervisor %q has %d slots on %s; counted %d", rec.Name, k, n, sv.onNode[n])
+		}
+	}
+	occupied := sv.countPlacedSubs()
+	for _, k := range onNode { // any order: it is a sum
+		occupied += k
+	}
+	if n := sv.countCheckpointBytes(); n != sv.kept {
+		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, n, sv.kept)
+	}
+	if n := sv.countSubs(); n != sv.subs {
+		return fmt.Errorf("C9: supervisor %q has %d supervisors; counted %d", rec.Name, n, sv.subs)
+	}
+	if occupied != sv.occupied || wants != sv.wants || dues != sv.dues {
+		return fmt.Errorf("C9: supervisor %q has %d slots held, %d wanting, %d due; counted %d, %d, %d", rec.Name, occupied, wants, dues, sv.occupied, sv.wants, sv.dues)
+	}
+	if err := s.checkOp(sv, outstanding, waits); err != nil {
+		return err
+	}
+	if err := s.checkRollout(sv); err != nil {
+		return err
+	}
+	if err := s.checkOrder(sv); err != nil {
+		return err
+	}
+	if (s.has(feature.SortedWindows) || !s.has(feature.DelayedRestarts)) && !s.validWindow(rec) { // see migrateToV3
+		return fmt.Errorf("C7: supervisor %q has window %v at %d, max %d", rec.Name, rec.Stamps, s.clock, rec.intensity().MaxRestarts)
+	}
+	return nil
+}
+
+func (s *State) checkSlot(sv *supervisor, c *Child) error {
+	bad := func(why string) error {
+		return fmt.Errorf("C1: slot %s is %s, wants=%t, why=%s, node=%q, incarnation=%s, seat=%d: %s", c.Key, c.Phase, c.Wants, c.Why,
+			c.Node, c.Inc, c.Seat, why)
+	}
+	stopping := sv.record.stopping()
+	switch {
+	case c.Phase > Stopping || c.Why > WhyHalt || c.Part > PartStarts:
+		return bad("no such phase")
+	case c.Phase == Unplaced && (c.Node != "" || !c.Session.IsZero() || !c.Inc.IsZero()):
+		return bad("a free slot has a holder")
+	case c.Phase != Unplaced && (c.Wants || c.NotBefore != 0 || c.PendingReason != ""):
+		return bad("a held slot awaits placement")
+	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder() && !s.has(feature.Dependencies)):
+		return bad("due to start in a state that forbids it")
+	case !c.Wants && (c.NotBefore != 0 && !c.Due || c.PendingReason != ""):
+		return bad("delayed or pending without awaiting placement")
+	case c.Halted && (c.Phase != Unplaced || c.Wants || c.Due):
+		return bad("stopped manually but scheduled to run")
+	case c.Now && c.Phase != Stopping:
+		return bad("marked for killing but not stopping")
+	case c.Phase == Unplaced && c.Hanging:
+		return bad("hanging but not placed")
+	case c.Phase == Stopping && c.Why == 0:
+		return bad("stopping without a reason")
+	case (c.Phase == Placed || c.Phase == Running) && c.Why != 0:
+		return bad("has a stop reason but is not stopping")
+	case c.Phase == Unplaced && c.Why != 0 && (!s.onHold || c.Wants):
+		return bad("a stop is deferred although the state is not held")
+	case c.IsSupervisor() && (c.Wants || c.Node != "" || !c.Inc.IsZero() || c.Seat != 0):
+		return bad("a supervisor cannot be placed on a node")
+	case !c.IsSupervisor() && (c.Seat != 0) != (c.Wants || c.Phase != Unplaced) || c.Seat > s.ticket:
+		return bad("invalid seat")
+	case c.Wants && stopping:
+		return bad("awaits placement while its supervisor is stopping")
+	case c.Phase == Stopping && stopping && c.Why != WhyShutdown && c.Why != WhyTerminate:
+		return bad("restarting while its supervisor is stopping")
+	case c.Part == 0 && c.Swap != nil:
+		return bad("retains a previous spec outside an apply")
+	case c.Part != 0 && !sv.record.applying():
+		return bad("belongs to an apply that is not in progress")
+	case c.stoppedByApply() && (c.Wants || c.Due || c.Phase == Unplaced && c.Part == PartGone && c.Why == 0 || sv.record.Op.Next == nil):
+		return bad("marked for removal but not being removed")
+	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.inRollingUpdate() && !c.Due && c.Why == 0 && !c.IsSupervisor()):
+		return bad("marked for starting but not being started")
+	case !c.Started() && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && !stopping && c.Part != PartReplaced:
+		return bad("never started and not scheduled to start")
+	case c.Phase == Running && c.LastNode != c.Node:
+		return bad("running on a node other than its last node")
+	case c.Toward != "" && (c.Phase == Placed || c.Toward == c.Node):
+		return bad("C10: the move targets its current node, or the child is already placed")
+	case len(c.Waiters) > 0 && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && c.Part != PartReplaced:
+		return bad("a request waits for an idle slot")
+	}
+	if c.Disconnected() {
+		if n := s.Node(c.Node); n == nil || n.Status != MemberDown || n.Session != c.Session || !survivesDisconnect(c) {
+			return bad("C2: only a keep slot on a down node can be disconnected")
+		}
+		return nil
+	}
+	if c.Phase == Unplaced || c.IsSupervisor() {
+		return nil
+	}
+	m := s.member(c.Node)
+	if m != nil && s.isLost(c) {
+		return nil
+	}
+	if m == nil || !m.node.Live() || m.node.Session != c.Session || c.Session.Gen != s.gen || c.Inc.Gen != s.gen || c.Inc.Index > s.index {
+		return fmt.Errorf("C2: slot %s is held by %s in session %s, incarnation %s, at entry %d of generation %d", c.Key, c.Node, c.Session, c.Inc, s.index, s.gen)
+	}
+	return nil
+}
+
+// checkSub checks that a sub-supervisor's child record matches its supervisor record.
+func (s *State) checkSub(sv *supervisor, c *Child) error {
+	if !c.IsSupervisor() {
+		return nil
+	}
+	status := sup.StatusStopped
+	sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
+	if sub != nil {
+		status = sub.record.Status
+	}
+	fits := false
+	switch c.Phase {
+	case Unplaced:
+		fits = status == sup.StatusStopped
+	case Placed:
+		fits = status == sup.StatusStarting || status == sup.StatusStopping
+	case Running:
+		fits = status == sup.StatusRunning || status == sup.StatusStopping
+	case Stopping:
+		fits = status == sup.StatusStopping
+	}
+	if !fits {
+		return fmt.Errorf("C14: child %s is %s, and the supervisor is %s", c.Key, c.Phase, status)
+	}
+	return nil
+}
+
+// countCheckpointBytes is how many bytes the children's checkpoints have.
+func (sv *supervisor) countCheckpointBytes() (n int) {
+	for c := range sv.children.All() {
+		n += c.Kept.size()
+	}
+	return n
+}
+
+func (sv *supervisor) countSubs() (n int) {
+	for c := range sv.children.All() {
+		if c.IsSupervisor() {
+			n++
+		}
+	}
+	return n
+}
+
+func (sv *supervisor) countPlacedSubs() (n int) {
+	for c := range sv.children.All() {
+		if c.IsSupervisor() && c.Phase != Unplaced {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) error {
+	rec := sv.record
+	bad := func(why string) error {
+		return fmt.Errorf("C5: supervisor %q is %s with operation %+v and %d children: %s", rec.Name, rec.Status, rec.Op, sv.children.Len(), why)
+	}
+	for _, q := range rec.Queue {
+		waits[q.Key]++
+	}
+	switch op := rec.Op; rec.Status {
+	case sup.StatusStarting:
+		if op == nil || op.Kind != OpStarting || op.Left != outstanding+len(op.Rest) || op.Left == 0 && !rec.Spec.Strategy.InOrder() {
+			return bad(fmt.Sprintf("%d first inits are outstanding", outstanding))
+		}
+	case sup.StatusRunning:
+		if op == nil && len(rec.Queue) > 0 || op != nil && op.Kind != OpApplying && op.Kind != OpRestarting && (op.Kind != OpGroup || !rec.Spec.Strategy.InOrder()) {
+			return bad("running with a stalled queue or an invalid operation")
+		}
+		if rec.applying() {
+			if err := s.checkChange(sv); err != nil {
+				return err
+			}
+		}
+	case sup.StatusStopping:
+		if op == nil || op.Kind != OpStopping || len(rec.Queue) > 0 {
+			return bad("stopping without a stop operation, or with queued requests")
+		}
+		if rec.stopsTogether() {
+			for c := range sv.children.All() {
+				if !s.onHold && (c.Phase != Stopping || op.Now && !c.Now) {
+					return bad("a concurrent stop missed a child")
+				}
+			}
+			if !s.onHold && sv.children.Len() == 0 {
+				return bad("the stop is not waiting for any child")
+			}
+			break
+		}
+		if last := sv.children.Last(); !s.onHold && (last == nil || last.Phase != Stopping || last.Order != op.Cursor) {
+			return bad("the stop is not waiting for any child")
+		}
+	case sup.StatusStopped:
+		if op != nil || len(rec.Queue) > 0 || sv.children.Len() > 0 || rec.Stopped == 0 {
+			return bad("stopped but not cleaned up")
+		}
+	default:
+		return bad("no such status")
+	}
+	if rec.Op != nil {
+		for _, k := range rec.Op.Starters {
+			waits[k]++
+		}
+		for _, k := range rec.Op.Waiters {
+			waits[k]++
+		}
+	}
+	if len(rec.Queue) > MaxQueue {
+		return bad("its queue is too long")
+	}
+	return nil
+}
+
+// checkOrder checks a supervisor whose children start in order. No progress is expected while the
+// state is Held.
+func (s *State) checkOrder(sv *supervisor) error {
+	rec := sv.record
+	bad := func(why string) error {
+		return fmt.Errorf("C11: supervisor %q is %s with operation %+v, %d busy, %d due: %s", rec.Name, rec.Status, rec.Op, sv.busy(), sv.dues, why)
+	}
+	if !rec.Spec.Strategy.InOrder() || rec.stopping() || rec.Status == sup.StatusStopped || s.onHold {
+		return nil
+	}
+	starting := 0
+	for c := range sv.children.All() {
+		if c.Wants || c.Phase == Placed && !sv.inStoppingGroup(c) {
+			starting++
+		}
+		if c.Due && c.Order < sv.dueFrom {
+			return bad(fmt.Sprintf("%s is due but precedes the scan position", c.Key))
+		}
+	}
+	down := rec.Op != nil && rec.Op.Down != 0
+	switch {
+	case starting > 1:
+		return bad("several children are starting")
+	case sv.dues > 0 && sv.busy() == 0 && !down:
+		return bad("children are due but none is starting")
+	case (rec.Op != nil) != sv.inTransition():
+		return bad("the operation does not match the children's state")
+	case !down && rec.Op != nil && rec.Op.Cursor != 0 && rec.Op.Next == nil:
+		return bad("a cursor is set but no group is stopping")
+	case down && rec.Op.Cursor < rec.Op.Down:
+		return bad("the cursor is not in the group")
+	}
+	for c := range sv.children.All() {
+		switch {
+		case !sv.inStoppingGroup(c):
+		case c.Order > rec.Op.Cursor && !c.Due && !c.stoppedByApply() && !c.Halted:
+			return fmt.Errorf("C12: %s is behind the cursor of %+v, and %s", c.Key, rec.Op, c.Phase)
+		case c.Order == rec.Op.Cursor && c.Phase != Stopping:
+			return fmt.Errorf("C12: %s is at the cursor of %+v, and %s", c.Key, rec.Op, c.Phase)
+		case c.Wants:
+			return fmt.Errorf("C12: %s awaits placement while its group is stopping", c.Key)
+		}
+	}
+	return nil
+}
+
+// checkChange checks a supervisor during an apply. No progress is expected while the state is Held.
+func (s *State) checkChange(sv *supervisor) error {
+	op := sv.record.Op
+	bad := func(why string) error {
+		return fmt.Errorf("C13: supervisor %q has operation %+v and %d children: %s", sv.record.Name, op, sv.children.Len(), why)
+	}
+	starts, leaves := 0, 0
+	for c := range sv.children.All() {
+		switch {
+		case c.Part == PartStarts:
+			starts++
+		case c.stoppedByApply() && c.Phase != Unplaced:
+			leaves++
+			if op.Singly {
+				continue
+			}
+			if op.Down == 0 && op.Cursor != 0 && c.Order > op.Cursor {
+				return bad(fmt.Sprintf("%s is behind the cursor, and %s", c.Key, c.Phase))
+			}
+			if op.Down == 0 && c.Order == op.Cursor && c.Phase != Stopping {
+				return bad(fmt.Sprintf("%s is at the cursor, and %s", c.Key, c.Phase))
+			}
+		}
+	}
+	switch {
+	case op.Left != starts:
+		return bad(fmt.Sprintf("%d children are starting", starts))
+	case s.onHold || op.Down != 0 || sv.record.awaitsRollout():
+	case op.Next != nil && leaves == 0 && !(op.Singly && starts > 0):
+		return bad("no child is left to stop")
+	case op.Next == nil && starts == 0 && !sv.inTransition():
+		return bad("the operation has no work left")
+	}
+	return nil
+}

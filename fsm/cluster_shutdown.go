@@ -1,0 +1,18 @@
+package fsm
+
+func (tx *txn) shutdownCluster() Result {
+	for _, m := range tx.members {
+		tx.leave(&Leave{Node: m.node.Name, Session: m.node.Session, Paced: true})
+	}
+	tx.setShutdown(true)
+	return Result{Status: OK, Outcome: &Outcome{}}
+}
+
+func (tx *txn) setShutdown(on bool) {
+	for _, m := range tx.members {
+		if m.node.Shutdown != on {
+			m.node = new(*m.node)
+			m.node.Shutdown = on
+		}
+	}
+}

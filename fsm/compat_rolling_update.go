@@ -1,0 +1,58 @@
+package fsm
+
+import "slices"
+
+// advanceLegacyUpdate begins replacements up to the parallelism limit, and reports whether all are complete.
+// The cursor is the Order of the last one begun in order.
+func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
+	if sv.record.Op.Cursor == 0 { // children that are not running go first
+		for _, c := range slices.Collect(sv.children.All()) {
+			c = sv.children.Get(c.Key.Child) // a turn before may have ended the change
+			if c.stoppedByApply() && c.Phase != Running && c.Why != WhyTerminate {
+				tx.beginReplacement(sv, c)
+			}
+		}
+	}
+	for sv.record.Op.Next != nil && sv.record.Op.Left < sv.maxConcurrent() {
+		c := sv.nextToReplace()
+		if c == nil {
+			return sv.record.Op.Left == 0 && !sv.anyTerminating()
+		}
+		tx.editOp(sv).Cursor = c.Order
+		tx.beginReplacement(sv, c)
+	}
+	return sv.record.Op.Next == nil
+}
+
+// nextToReplace returns the next child to replace, in start order, or nil.
+func (sv *supervisor) nextToReplace() *Child {
+	for _, c := range sv.from(sv.record.Op.Cursor) {
+		if c != nil && c.stoppedByApply() && c.Why != WhyTerminate {
+			return c
+		}
+	}
+	return nil
+}
+
+// anyTerminating reports whether a child that is being terminated has yet to exit.
+func (sv *supervisor) anyTerminating() bool {
+	for c := range sv.children.All() {
+		if c.stoppedByApply() {
+			return true
+		}
+	}
+	return false
+}
+
+// beginReplacement begins to replace a child. A running child is left alone if its replacement has no
+// eligible node.
+func (tx *txn) beginReplacement(sv *supervisor, c *Child) {
+	next := tx.successor(sv, c)
+	if c.Phase == Running && next != nil {
+		if p := tx.checkPlaceable(sv, c, next, tx.text("with its new spec")); p != nil {
+			tx.endApplyEarly(sv, p)
+			return
+		}
+	}
+	tx.replaceInTurn(sv, c)
+}

@@ -1,0 +1,187 @@
+package fsm
+
+import (
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A checkpoint belongs to a path in the tree, not to a child record. Records are dropped by subtree
+// restarts, applies and stops; the checkpoint is then detached, and the next record at the same path
+// attaches it again. Deleting one is always an explicit step, taken when the child cannot return.
+
+// detachCheckpoint moves the checkpoint of the editable child c to its tree.
+func (tx *txn) detachCheckpoint(sv *supervisor, c *Child) {
+	if c.Kept == nil {
+		return
+	}
+	if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil {
+		t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept})
+		sv.kept -= c.Kept.size()
+		c.Kept = nil
+	}
+}
+
+// attachCheckpoint gives the editable child c the checkpoint stored at its path. A supervisor has
+// none: if it replaces a worker, the worker's checkpoint is detached in case the apply is reverted.
+func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
+	if c.IsSupervisor() {
+		tx.detachCheckpoint(sv, c)
+	} else if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
+		c.Kept = t.detached.take(c.Key)
+		sv.kept += c.Kept.size()
+	}
+}
+
+// deleteCheckpoints deletes the checkpoints of a dropped child and of its subtree.
+func (tx *txn) deleteCheckpoints(c *Child) {
+	t := tx.editTree(topLevel(c.Key.Supervisor))
+	if t == nil {
+		return
+	}
+	t.detached.take(c.Key)
+	if c.IsSupervisor() {
+		sub := c.Key.Supervisor.Sub(c.Key.Child)
+		t.detached.takeIf(func(d *detachedCheckpoint) bool { return within(d.Key.Supervisor, sub) })
+	}
+}
+
+// markFinal flags the children of a stopping supervisor that no restart or resume brings back.
+func (tx *txn) markFinal(sv *supervisor) {
+	t := tx.trees.Get(topLevel(sv.record.Name))
+	if t == nil {
+		return
+	}
+	nested := sv.record.Name != t.Name
+	declared := tx.declaredBy(t, sv)
+	for c := range sv.children.All() {
+		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary) && !declared(c.Key) {
+			tx.editChild(sv, c).Final = true
+		}
+	}
+}
+
+// declaredBy returns a function that reports whether a manifest declares a child of sv. The parent's
+// spec of sv is not enough: an unfinished or failed apply may have removed the child from it.
+func (s *State) declaredBy(t *tree, sv *supervisor) func(sup.Key) bool {
+	var inParent, inManifests keySet
+	if _, parent := s.parent(sv.record.Name); parent != nil {
+		inParent = keySet{}.add(sv.record.Name, parent.Spec.Supervisor)
+	}
+	return func(k sup.Key) bool {
+		if inManifests == nil && !inParent[k] && !sv.record.simple() { // expanding the manifest is costly
+			n := sv.record.Name
+			inManifests = keySet{}.add(n, nestedSpec(t.manifest(), n)).add(n, nestedSpec(t.Pending, n))
+		}
+		return inParent[k] || inManifests[k]
+	}
+}
+
+// takeUnexpected removes and returns the detached checkpoints that no subtree restart would attach.
+func (tx *txn) takeUnexpected(t *tree) []*detachedCheckpoint {
+	if t.detached.Len() == 0 {
+		return nil
+	}
+	expected := keySet{}
+	var visit func(*supervisor)
+	visit = func(sv *supervisor) {
+		for c := range sv.children.All() {
+			if !c.IsSupervisor() {
+				continue
+			}
+			name := c.Key.Supervisor.Sub(c.Key.Child)
+			expected.add(name, c.Spec.Supervisor)
+			if c.Phase != Unplaced {
+				visit(tx.supervisors.Get(name))
+			}
+		}
+	}
+	visit(tx.supervisors.Get(t.Name))
+	return t.detached.takeIf(func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil })
+}
+
+// orphanUnexpected keeps the checkpoints of children that a failed operation left out, as evictable.
+func (tx *txn) orphanUnexpected(t *tree) {
+	for _, d := range tx.takeUnexpected(t) {
+		t.detached.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept, Orphan: true})
+		t.Failed = tx.index
+	}
+}
+
+// startChildFailed handles the checkpoints of a dropped child whose first start failed. They are
+// deleted unless the child had inherited them from a failed apply.
+func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
+	switch t := tx.editTree(topLevel(c.Key.Supervisor)); {
+	case t == nil || t.detached.Len() == 0 || sv.record.applying():
+	case len(t.Revisions) == 0 || !declares(t.Name, t.manifest().Children, c.Key):
+		tx.deleteCheckpoints(c)
+	case tx.Supervisor(t.Name).Op == nil:
+		tx.orphanUnexpected(t)
+	}
+}
+
+// Checkpoint returns the checkpoint of a child, or nil if it has none. The child's supervisor may be
+// stopped or restarting.
+func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
+	if c := s.Child(k); c != nil {
+		return c.Kept, nil
+	}
+	if t := s.trees.Get(topLevel(k.Supervisor)); t != nil {
+		if d := t.detached.Get(k); d != nil {
+			return d.Kept, nil
+		}
+		for _, c := range t.retained {
+			if declares(t.Name, []sup.ChildSpec{*c.Spec}, k) {
+				return nil, nil
+			}
+		}
+	}
+	return nil, s.NoChild(k)
+}
+
+// forgetDetached handles a Checkpoint command for a child that has no record. Only an operator's
+// delete is allowed.
+func (tx *txn) forgetDetached(k *Checkpoint) Result {
+	if !k.Forget || !k.Inc.IsZero() {
+		return refused(tx.NoChild(k.Key))
+	}
+	if _, p := tx.Checkpoint(k.Key); p != nil {
+		return refused(p)
+	}
+	t := tx.editTree(topLevel(k.Key.Supervisor))
+	t.detached.take(k.Key)
+	t.shelved.take(k.Key)
+	return Result{Status: OK}
+}
+
+// editTree returns the tree of the top-level supervisor n, or nil, and has its size recounted at
+// the end of the entry.
+func (tx *txn) editTree(n sup.Name) *tree {
+	t := tx.trees.Get(n)
+	if last := len(tx.editedTrees) - 1; t != nil && (last < 0 || tx.editedTrees[last] != t) {
+		tx.editedTrees = append(tx.editedTrees, t)
+	}
+	return t
+}
+
+// ensureTree is editTree, but creates a missing tree if the state version allows it.
+func (tx *txn) ensureTree(n sup.Name) *tree {
+	if tx.has(feature.RetainedTrees) && tx.trees.Get(n) == nil {
+		tx.trees.Add(&tree{treeHeader: treeHeader{Name: n}})
+		tx.markEdited(n)
+	}
+	return tx.editTree(n)
+}
+
+func (tx *txn) dropTree(n sup.Name) {
+	if t := tx.trees.Get(n); t != nil {
+		tx.evictable -= t.counted
+		tx.trees.Delete(n)
+	}
+}
+
+// markEdited changes the etag of the tree that contains n.
+func (tx *txn) markEdited(n sup.Name) {
+	if t := tx.trees.Get(topLevel(n)); t != nil {
+		t.Edit = sup.Incarnation{Gen: tx.gen, Index: tx.index}
+	}
+}

@@ -1,0 +1,174 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A global name belongs to one child, wherever it runs (S43), and is released when the child is
+// removed. Children of a restarting subtree keep their names while they have no records.
+
+// NameOf returns the child that holds a name, or false.
+func (s *State) NameOf(name string) (sup.Key, bool) {
+	k, ok := s.names.of[name]
+	return k, ok
+}
+
+// Names returns up to limit names that sort after the given one, and whether there are more.
+func (s *State) Names(after string, limit int) (list []Named, more bool) {
+	behind := slices.DeleteFunc(slices.Collect(maps.Keys(s.names.of)), func(n string) bool { return n <= after })
+	slices.Sort(behind)
+	for _, name := range behind[:min(limit, len(behind))] {
+		list = append(list, Named{name, s.names.of[name]})
+	}
+	return list, len(behind) > limit
+}
+
+// setName registers or unregisters a name at a client's request.
+func (tx *txn) setName(c *SetName) Result {
+	k, had := tx.names.of[c.Name]
+	switch child := tx.Child(c.Key); {
+	case !tx.has(feature.GlobalNames):
+		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
+	case c.Key == sup.Key{}:
+		if !had {
+			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: tx.text("name %q is not registered", c.Name)})
+		}
+		tx.names.Release(c.Name)
+		tx.markEdited(k.Supervisor)
+		return done(k.Supervisor, k.Child)
+	case child == nil:
+		return refused(tx.NoChild(c.Key))
+	case child.IsSupervisor():
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: tx.text("child %s is a supervisor; only workers can have names", c.Key)}}))
+	case had && k != c.Key:
+		return refused(tx.nameTaken(c.Name, k))
+	case had:
+	case len(tx.names.by[c.Key]) >= sup.MaxNamesOfChild:
+		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
+	case len(tx.names.of) >= MaxNames:
+		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
+	default:
+		tx.names.Assign(c.Name, c.Key)
+		tx.markEdited(c.Key.Supervisor)
+	}
+	return done(c.Key.Supervisor, c.Key.Child)
+}
+
+// assignNames registers the unclaimed names in the specs of children and their descendants.
+func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
+	for name, k := range sup.Named(n, children) {
+		if _, had := tx.names.of[name]; !had && len(tx.names.of) < MaxNames {
+			tx.names.Assign(name, k)
+		}
+	}
+}
+
+// updateNames updates the children's names to match the new manifest. A name taken since the apply began
+// is reported as a failure.
+func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
+	if len(tx.names.of) == 0 && !hasNames(next.Children) {
+		return
+	}
+	for _, c := range next.Children {
+		k := sup.Key{Supervisor: next.Name, Child: c.ID}
+		for _, name := range tx.names.by[k] {
+			if !slices.Contains(c.Names, name) {
+				tx.names.Release(name)
+			}
+		}
+	}
+	for name, k := range sup.Named(next.Name, next.Children) {
+		if below := tx.supervisors.Get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
+			continue // it exited permanently in a tree that still runs
+		}
+		if tx.has(feature.WorkerNames) && !tx.canHoldName(k) {
+			continue
+		}
+		var p *sup.Problem
+		switch was, had := tx.names.of[name]; {
+		case had && !within(was.Supervisor, topLevel(next.Name)):
+			p = tx.nameTaken(name, was)
+		case !had && len(tx.names.of) >= MaxNames:
+			p = tx.quota(k.Supervisor, k.Child, "names of children", MaxNames)
+		default:
+			tx.names.Assign(name, k)
+			continue
+		}
+		tx.editOp(sv).addFailure(p)
+	}
+}
+
+func hasNames(children []sup.ChildSpec) bool {
+	for range sup.Named("", children) {
+		return true
+	}
+	return false
+}
+
+// releaseNames releases the names of a removed child. Children of a stopping subtree keep theirs,
+// because the subtree may restart.
+func (tx *txn) releaseNames(sv *supervisor, c *Child) {
+	if _, sub := sv.record.Name.Parent(); len(tx.names.of) == 0 || sub && sv.record.stopping() {
+		return
+	}
+	for _, name := range tx.names.by[c.Key] {
+		tx.names.Release(name)
+	}
+	if c.IsSupervisor() {
+		tx.names.ReleaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
+	}
+}
+
+// releaseUnusedNames releases the names of initial children that were never added because the start ended.
+func (tx *txn) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
+	if _, sub := n.Parent(); !sub {
+		for name, k := range sup.Named(n, rest) {
+			if tx.names.of[name] == k {
+				tx.names.Release(name)
+			}
+		}
+	}
+}
+
+// renameTree registers the names in a sub-supervisor's new spec. Workers get theirs when the apply
+// completes.
+func (tx *txn) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+	if c.IsSupervisor() || spec.Supervisor != nil {
+		tx.releaseNames(sv, c)
+		tx.assignNames(sv.record.Name, *spec)
+	}
+}
+
+// pruneNames releases the names of children, and their descendants, that a restarted supervisor no
+// longer has.
+func (tx *txn) pruneNames(n sup.Name, children []sup.ChildSpec) {
+	var start map[sup.ChildID]bool
+	tx.names.ReleaseAll(func(k sup.Key) bool {
+		if !within(k.Supervisor, n) {
+			return false
+		}
+		for k.Supervisor != n {
+			k, _ = k.Supervisor.Parent()
+		}
+		if start == nil {
+			start = make(map[sup.ChildID]bool, len(children))
+			for i := range children {
+				start[children[i].ID] = true
+			}
+		}
+		return !start[k.Child]
+	})
+}
+
+// releaseStaleNames releases the names of a worker whose id a supervisor takes after a subtree restart.
+func (tx *txn) releaseStaleNames(c *Child) {
+	if tx.has(feature.WorkerNames) && c.IsSupervisor() {
+		for _, name := range tx.names.by[c.Key] {
+			tx.names.Release(name)
+		}
+	}
+}

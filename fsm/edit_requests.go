@@ -1,0 +1,126 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// knownResult looks up a request's key. A known key yields its outcome, Pending, or a rejection if the
+// request differs. Otherwise the caller must execute the request.
+func (s *State) knownResult(r *Request) (Result, bool) {
+	if r == nil || r.Key == "" {
+		return Result{}, false
+	}
+	if len(r.Key) > MaxKey {
+		return refused(&sup.Problem{
+			Code: sup.CodeInvalidSpec, Bound: MaxKey,
+			Detail: fmt.Sprintf("an idempotency key is limited to %d bytes, got %d; use a shorter one, such as a UUID", MaxKey, len(r.Key)),
+		}), true
+	}
+	known := s.requests.get(r.Key)
+	switch {
+	case known == nil && s.requests.waiting() >= MaxPending:
+		return refused(busy(fmt.Sprintf("%d requests are waiting for their outcome; try again later", MaxPending), MaxPending)), true
+	case known == nil:
+		return Result{}, false
+	case !bytes.Equal(known.Hash, r.Hash):
+		return refused(keyReused()), true
+	case known.Outcome == nil:
+		return Result{Status: Pending}, true
+	}
+	return resultOf(known.Outcome), true
+}
+
+// settle records an immediate result. A busy or stale request had no effect, so its key is
+// released.
+func (tx *txn) settle(key string, res Result) Result {
+	if res.Status == Stale || res.Problem != nil && res.Problem.Code == sup.CodeBusy {
+		if key != "" {
+			tx.requests.end(key)
+			delete(tx.open, key)
+		}
+		return res
+	}
+	if res.Outcome == nil {
+		res.Outcome = &Outcome{Problem: res.Problem}
+	}
+	res.Outcome.Index = tx.index
+	tx.complete(key, res.Outcome)
+	return res
+}
+
+// complete ends a pending request. An empty key is a request without one.
+func (tx *txn) complete(key string, o *Outcome) {
+	if key == "" {
+		return
+	}
+	r := tx.requests.end(key)
+	if r == nil {
+		panic("fsm: requests: a request that is not pending is completed")
+	}
+	o.Index = tx.index
+	tx.requests.keep(&request{Key: r.Key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Outcome: o})
+	tx.applied.Completed = append(tx.applied.Completed, Completion{Key: key, Outcome: o})
+	if i, ok := tx.open[key]; ok {
+		tx.applied.Results[i] = resultOf(o)
+		delete(tx.open, key)
+	}
+}
+
+func keys(key string) []string {
+	if key == "" {
+		return nil
+	}
+	return []string{key}
+}
+
+// answerStartWaiters completes the requests that wait for a child to run; p is nil on success.
+func (tx *txn) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Child {
+	c, waiters := tx.takeWaiters(sv, c, false)
+	for _, w := range waiters {
+		o := &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p}
+		if p == nil {
+			o.Node, o.Incarnation = c.Node, c.Inc.Token()
+		}
+		tx.complete(w.Key, o)
+	}
+	return c
+}
+
+// takeWaiters removes and returns the requests that wait for a child to be removed, or to run.
+func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
+	var rest []Waiter
+	for _, w := range c.Waiters {
+		if w.Gone == gone {
+			taken = append(taken, w)
+		} else {
+			rest = append(rest, w)
+		}
+	}
+	if len(taken) > 0 {
+		c = tx.editChild(sv, c)
+		c.Waiters = rest
+	}
+	return c, taken
+}
+
+// await adds a request to those that wait for a child.
+func (tx *txn) await(sv *supervisor, c *Child, key string, gone bool) *Child {
+	if key == "" {
+		return c
+	}
+	c = tx.editChild(sv, c)
+	c.Waiters = append(c.Waiters[:len(c.Waiters):len(c.Waiters)], Waiter{Key: key, Gone: gone})
+	return c
+}
+
+// answerStops completes the requests that wait for a child to stop.
+func (tx *txn) answerStops(sv *supervisor, c *Child) *Child {
+	c, waiters := tx.takeWaiters(sv, c, true)
+	for _, w := range waiters {
+		tx.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child})
+	}
+	return c
+}

@@ -1,0 +1,43 @@
+package fsm
+
+// restartGroup restarts the siblings that the strategy ties to a failed child (S8, S9). They stop
+// in reverse start order and then start in order. Another failure meanwhile restarts the group
+// again (S11).
+func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
+	from, alone := sv.record.Spec.Strategy.Reach(failed.Order)
+	if alone {
+		return
+	}
+	if sv.record.Op == nil {
+		tx.edit(sv).Op = &Op{Kind: OpGroup}
+	}
+	op := tx.editOp(sv)
+	if op.Down == 0 {
+		op.Cursor = sv.record.NextOrder
+	}
+	op.Down = from // children of a group that is already stopping cannot fail
+	for _, c := range sv.from(from - 1) {
+		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.stoppedByApply() || c.Halted {
+			continue
+		}
+		if c.Wants {
+			wait := c.NotBefore // S20
+			c = tx.queueStart(sv, tx.cancelStart(sv, c))
+			c.NotBefore = wait
+		} else {
+			tx.queueRestart(sv, c) // a transient one that had ended (S2)
+		}
+	}
+}
+
+// stopNextInGroup stops the last running child of a group. Once none is left, the group may start.
+func (tx *txn) stopNextInGroup(sv *supervisor) {
+	for c := range sv.downTo(sv.record.Op.Down) {
+		if c.Phase != Unplaced {
+			tx.stopAtCursor(sv, c, WhyGroup)
+			return
+		}
+	}
+	op := tx.editOp(sv)
+	op.Down, op.Cursor = 0, 0
+}

@@ -1,0 +1,98 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// A child that is stopped manually keeps its record and is marked Halted. It runs again only after
+// a manual start, a change of its spec or a new start of its supervisor (S47).
+
+// stopChild stops a child without removing it. Like terminate_child it bypasses the operation
+// queue, unless an apply is stopping the child.
+func (tx *txn) stopChild(key string, c *StopChild) Result {
+	sv := tx.supervisors.Get(c.Key.Supervisor)
+	switch {
+	case sv == nil:
+		return refused(tx.supervisorNotFound(c.Key.Supervisor))
+	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
+		return refused(tx.supervisorStopped(sv.record))
+	}
+	if c.Now {
+		tx.killChild(c.Key)
+	}
+	if child := sv.children.Get(c.Key.Child); child != nil && (child.stoppedByApply() || child.Why == WhyChange || sv.awaitsApply(child)) {
+		return tx.enqueue(sv, Queued{Key: key, StopChild: c})
+	}
+	return tx.haltChild(sv, key, c)
+}
+
+func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
+	child := sv.children.Get(c.Key.Child)
+	switch {
+	case child == nil:
+		return refused(tx.childNotFound(c.Key))
+	case child.Why == WhyTerminate:
+		return refused(tx.terminated(c.Key))
+	}
+	child = tx.answerStartWaiters(sv, child, tx.stoppedManually(c.Key))
+	if child.OnDemand { // messages must not undo an operator's stop
+		child = tx.editChild(sv, child)
+		child.Spec, child.OnDemand = sv.currentSpec(child), false
+	}
+	switch {
+	case child.Phase != Unplaced:
+		tx.stopSlot(sv, child, WhyHalt)
+		if c.Now {
+			tx.killChild(c.Key)
+		}
+	case tx.onHold: // it may still be running somewhere
+		child = tx.editChild(sv, tx.cancelStart(sv, child))
+		tx.note(child)
+		child.Why = WhyHalt
+	default:
+		tx.halt(sv, child)
+		return done(c.Key.Supervisor, c.Key.Child)
+	}
+	tx.await(sv, sv.children.Get(c.Key.Child), key, true)
+	return Result{Status: Pending}
+}
+
+// halt marks a free slot as manually stopped. This does not trigger auto_shutdown (S38) or block
+// the supervisor's start.
+func (tx *txn) halt(sv *supervisor, c *Child) {
+	first := !c.Started()
+	tx.finishPart(sv, c, nil)
+	c = tx.editChild(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
+	tx.note(c)
+	c.Halted, c.Ran = true, true
+	if c.Schedule != nil {
+		tx.pause(tx.cancelRun(c))
+	}
+	if first {
+		tx.countInitDone(sv)
+	}
+}
+
+// killChild kills a stopping child immediately, including its subtree (S48).
+func (tx *txn) killChild(k sup.Key) {
+	c := tx.Child(k)
+	if c == nil || c.Phase != Stopping || c.Now {
+		return
+	}
+	c = tx.editChild(tx.supervisors.Get(k.Supervisor), c)
+	tx.note(c)
+	c.Now = true
+	if c.IsSupervisor() {
+		tx.killChildren(tx.supervisors.Get(k.Supervisor.Sub(k.Child)))
+	}
+}
+
+// killChildren makes a stopping supervisor kill all its children immediately.
+func (tx *txn) killChildren(sv *supervisor) {
+	if sv.record.Op.Now {
+		return
+	}
+	op := tx.editOp(sv)
+	op.Now, op.Cursor = true, 0 // also kill the children not yet reached
+	for c := range sv.children.All() {
+		tx.killChild(c.Key)
+	}
+}

@@ -1,0 +1,204 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// submitChildRequest executes start_child or restart_child, or queues it behind the current operation
+// (protocol.md, Group operations).
+func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
+	sv := tx.supervisors.Get(name)
+	switch {
+	case sv == nil:
+		return refused(tx.supervisorNotFound(name))
+	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
+		return refused(tx.supervisorStopped(sv.record))
+	}
+	return tx.enqueue(sv, q)
+}
+
+// enqueue executes a request, or queues it behind the current operation.
+func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
+	switch {
+	case sv.record.Op == nil && len(sv.record.Queue) == 0 || tx.isPending(sv, q):
+		return tx.runQueued(sv, q)
+	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && (q.StartChild != nil || q.RestartChild != nil):
+		return tx.runQueued(sv, q)
+	case q.ApplyManifest != nil && tx.blockingChild(sv) != nil:
+		return tx.runQueued(sv, q)
+	case len(sv.record.Queue) >= MaxQueue:
+		return refused(busy(fmt.Sprintf("%d requests are already queued for supervisor %s; try again later", MaxQueue, sv.record.Name), MaxQueue))
+	}
+	rec := tx.edit(sv)
+	rec.Queue = append(rec.Queue[:len(rec.Queue):len(rec.Queue)], q)
+	return Result{Status: Pending}
+}
+
+// isPending reports whether a request restarts a child that is about to start or awaits a node.
+// Such a request is not queued behind the operation that waits for the child.
+func (s *State) isPending(sv *supervisor, q Queued) bool {
+	op := sv.record.Op
+	if q.RestartChild == nil || op == nil || op.Kind == OpApplying && op.Next != nil {
+		return false
+	}
+	c := sv.children.Get(q.RestartChild.Key.Child)
+	return c != nil && (c.Wants && op.Kind != OpStarting || s.lacksNode(c))
+}
+
+// startChild adds a child; the request is done when its init has returned (S31).
+func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
+	rec := sv.record
+	if rec.simple() {
+		return tx.startFromTemplate(sv, key, c)
+	}
+	switch {
+	case c.Spec == nil || len(c.Args) > 0:
+		return refused(tx.wrongStrategy(rec))
+	case sv.children.Get(c.Spec.ID) != nil:
+		return refused(tx.duplicateChild(rec.Name, c.Spec.ID))
+	case sv.children.Len() >= MaxChildren:
+		return refused(tx.quota(rec.Name, c.Spec.ID, "children of a supervisor", MaxChildren))
+	}
+	if p := tx.mayName(rec.Name, []sup.ChildSpec{*c.Spec}, ""); p != nil {
+		return refused(p)
+	}
+	if p := sv.checkAfter(c.Spec); p != nil {
+		return refused(p)
+	}
+	if p := mayKeep(rec, c.Spec); p != nil {
+		return refused(p)
+	}
+	if sub := c.Spec.Supervisor; sub != nil {
+		if tx.running+sub.Supervisors() > MaxSupervisors {
+			return refused(tx.quota(rec.Name, c.Spec.ID, "supervisors", MaxSupervisors))
+		}
+		if p := tx.maySub(rec.Name, c.Spec); p != nil {
+			return refused(p)
+		}
+	}
+	if why := rec.Spec.ScheduleConflict(rec.Name.Depth()); why != "" && c.Spec.Schedule != nil {
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "schedule", Message: why}}))
+	}
+	tx.markEdited(rec.Name)
+	if c.Spec.Schedule != nil {
+		return done(rec.Name, tx.addChild(sv, *c.Spec).Key.Child)
+	}
+	tx.await(sv, tx.addChild(sv, *c.Spec), key, false)
+	return Result{Status: Pending}
+}
+
+// restartChild stops a child and starts it again, uncounted; the request is done when it runs, or its first start has failed (S33).
+func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Result {
+	k := ask.Key
+	c := sv.children.Get(k.Child)
+	switch {
+	case c == nil:
+		return refused(tx.childNotFound(k))
+	case c.Schedule != nil:
+		return refused(conflict(k, "cannot restart the scheduled child %s; use `supnode schedules run` or `supnode schedules resume`", k))
+	case c.Why == WhyTerminate:
+		return refused(tx.terminated(k))
+	case tx.has(feature.RestartFeedback) && c.Phase == Running:
+		if p := tx.checkPlaceable(sv, c, c.Spec, "now"); p != nil {
+			return refused(p)
+		}
+	}
+	if c.Crashes != 0 {
+		c = tx.editChild(sv, c)
+		c.Crashes = 0 // reset the backoff (S20)
+	}
+	switch {
+	case c.Wants:
+		c = tx.editChild(sv, c)
+		c.NotBefore, c.Avoid = 0, nil
+		c.PendingReason = "" // report it again if there is still no node
+		tx.note(c)
+	case c.Due: // it starts when its turn comes
+	case c.Phase == Unplaced && c.Why == 0:
+		c = tx.queueRestart(sv, c)
+	case c.Phase == Unplaced:
+		c = tx.editChild(sv, c)
+		c.Why = WhyRestart
+	default:
+		tx.stopSlot(sv, c, WhyRestart)
+		if ask.Now {
+			tx.killChild(k)
+		}
+		c = sv.children.Get(k.Child)
+	}
+	tx.await(sv, c, key, false)
+	return Result{Status: Pending}
+}
+
+// terminateChild stops and removes a child (S32). It interrupts any operation except the
+// supervisor's stop.
+func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
+	sv := tx.supervisors.Get(c.Key.Supervisor)
+	if sv == nil {
+		return refused(tx.supervisorNotFound(c.Key.Supervisor))
+	}
+	if sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped {
+		return refused(tx.supervisorStopped(sv.record))
+	}
+	child := sv.children.Get(c.Key.Child)
+	if child == nil {
+		tx.leaveOut(sv, c.Key.Child)
+		return refused(tx.missing(sv, c.Key))
+	}
+	tx.markEdited(c.Key.Supervisor)
+	child = tx.leaveRollout(sv, child)
+	if child.Phase != Unplaced {
+		tx.stopSlot(sv, child, WhyTerminate)
+		if c.Now {
+			tx.killChild(c.Key)
+		}
+		child = tx.answerStartWaiters(sv, sv.children.Get(c.Key.Child), tx.terminated(c.Key))
+		tx.await(sv, child, key, true)
+		return Result{Status: Pending}
+	}
+	if tx.onHold {
+		child = tx.answerStartWaiters(sv, tx.cancelStart(sv, child), tx.terminated(c.Key))
+		child = tx.editChild(sv, child)
+		tx.note(child)
+		child.Why = WhyTerminate
+		tx.await(sv, child, key, true)
+		return Result{Status: Pending}
+	}
+	tx.finishChild(sv, child, tx.terminated(c.Key))
+	return done(c.Key.Supervisor, c.Key.Child)
+}
+
+// finishChild removes a child that finished or was terminated. Requests waiting for it to run fail
+// with p.
+func (tx *txn) finishChild(sv *supervisor, c *Child, p *sup.Problem) {
+	tx.remove(sv, c, p)
+	tx.significantEnds(sv, c)
+}
+
+// remove removes a child from a live supervisor. A start that was waiting for the child continues
+// without it.
+func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
+	first := !c.Started()
+	tx.drop(sv, c, p)
+	tx.deleteCheckpoints(c)
+	if n := sv.record.Name; n == topLevel(n) && !sv.record.simple() {
+		tx.markEdited(n) // an earlier export lists the child and would run it again
+	}
+	if first {
+		tx.countInitDone(sv)
+	}
+}
+
+// queueRestart queues a restart of an unplaced child and counts it, unless the child has never run
+// (S22).
+func (tx *txn) queueRestart(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
+	c = tx.queueStart(sv, c)
+	if c.Started() {
+		c.RestartCount++
+	}
+	c.Avoid = avoid
+	return c
+}

@@ -1,0 +1,104 @@
+package fsm
+
+import (
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A passive child is a stopped child (S47) with OnDemand set, which any message may start again.
+// It is an ordinary record, so placement, checkpoints, names and resume need no special cases.
+
+// onDemandSupervisor returns the named supervisor if its children can run on demand. In an ordered
+// group, an activation could wait for the very sibling that needs it.
+func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
+	sv := s.supervisors.Get(n)
+	switch {
+	case sv == nil:
+		return nil, s.supervisorNotFound(n)
+	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
+		return nil, s.supervisorStopped(sv.record)
+	case sv.record.Spec.Strategy.InOrder():
+		return nil, needsStrategy(sv.record, "running children on demand requires one_for_one or simple_one_for_one")
+	}
+	return sv, nil
+}
+
+func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {
+	return &sup.Problem{
+		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
+		Detail: fmt.Sprintf("supervisor %q has strategy %s; %s", rec.Name, rec.Spec.Strategy, requirement),
+	}
+}
+
+func (tx *txn) passivate(req *Passivate) Result {
+	sv, p := tx.onDemandSupervisor(req.Key.Supervisor)
+	if p != nil {
+		return refused(p)
+	}
+	c := sv.children.Get(req.Key.Child)
+	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !tx.isLost(c) {
+		c = tx.editChild(sv, c)
+		c.OnDemand = true
+		if sv.record.simple() {
+			c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
+		}
+		tx.stopSlot(sv, c, WhyHalt)
+	}
+	return done(req.Key.Supervisor, req.Key.Child)
+}
+
+// activate does not queue behind an apply, because the init of an updated child may be the sender.
+func (tx *txn) activate(key string, req *Activate) Result {
+	k := req.Key
+	sv, p := tx.onDemandSupervisor(k.Supervisor)
+	if p != nil {
+		return refused(p)
+	}
+	c := sv.children.Get(k.Child)
+	switch {
+	case c == nil && req.Create:
+		return tx.createOnDemand(sv, key, req)
+	case c == nil:
+		return refused(tx.childNotFound(k))
+	case c.Schedule != nil:
+		return refused(conflict(k, "cannot activate the scheduled child %s; use `supnode schedules run`", k))
+	case c.Phase == Running:
+		return Result{Status: OK, Outcome: &Outcome{Supervisor: k.Supervisor, Child: k.Child, Node: c.Node, Incarnation: c.Inc.Token()}}
+	case c.passive():
+		c = tx.queueStart(sv, c)
+		c.Probation = sv.triesTemplate()
+	case c.OnDemand && c.Why == WhyHalt:
+		c = tx.editChild(sv, c)
+		c.Why = WhyRestart
+	case c.Why != 0 && c.Why != WhyHalt, c.stoppedByApply(): // whether it returns is known once it has stopped
+		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), 0))
+	case c.Why == WhyHalt, c.Phase == Unplaced && !c.Wants && !c.Due:
+		return refused(&sup.Problem{
+			Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
+			Detail: fmt.Sprintf("child %s is %s; restart it to run it again", k, c.Status(tx.clock)),
+		})
+	case len(c.Waiters) >= MaxQueue:
+		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
+	}
+	tx.retryPlacement(tx.await(sv, c, key, false)) // the leader reports a lack of nodes only once
+	return Result{Status: Pending}
+}
+
+func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result {
+	rec := sv.record
+	switch {
+	case !rec.simple():
+		return refused(needsStrategy(rec, "creating children by key requires simple_one_for_one"))
+	case rec.starting():
+		return refused(busy(fmt.Sprintf("supervisor %q is starting; try again", rec.Name), 0))
+	case req.Key.Child.IsGenerated():
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "id", Message: "IDs of the form child_N are reserved for generated children"}}))
+	}
+	res := tx.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
+	if c := sv.children.Get(req.Key.Child); c != nil {
+		c = tx.editChild(sv, c)
+		c.OnDemand, c.Own, c.Probation = true, len(req.Args)+1, sv.triesTemplate()
+	}
+	return res
+}

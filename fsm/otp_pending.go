@@ -1,0 +1,114 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A child without an eligible node is pending (S19). That does not count as a restart, and waiting
+// requests are answered. An ordered start stays blocked, but an apply may interrupt it.
+
+// unplaced records that the leader found no eligible node. A first start fails (S12, S31); any
+// other slot stays pending (S19).
+func (tx *txn) unplaced(u Unplaceable) {
+	sv := tx.supervisors.Get(u.Key.Supervisor)
+	if sv == nil || tx.onHold {
+		return
+	}
+	c := sv.children.Get(u.Key.Child)
+	if c == nil || !c.Wants || c.NotBefore > tx.clock || u.Seat != 0 && u.Seat != c.Seat {
+		return
+	}
+	p := u.Problem
+	p.Supervisor, p.Child = u.Key.Supervisor, u.Key.Child
+	reason := pendingReason(&p)
+	if p.Detail == "" { // the leader need not find words
+		p.Detail = tx.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
+	}
+	if c.Started() && sv.mayStayPending(c) {
+		tx.finishPart(sv, c, nil)
+	} else if c.inStep(StepActive) && sv.record.restarting() {
+		tx.failRollout(sv, new(p))
+	}
+	c = sv.children.Get(u.Key.Child)
+	if !c.Started() && !tx.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
+		tx.abandonStart(sv, c, &p)
+		return
+	}
+	p.Detail = truncate(p.Detail, MaxDetail) + tx.text("; the child is pending until a node is eligible")
+	if c.PendingReason != reason {
+		c = tx.editChild(sv, c)
+		c.PendingReason = reason
+	}
+	tx.waitsForNode(sv, c, &p)
+}
+
+// waitsForNode notifies waiting requests that a child, or a restarting descendant, is pending. An
+// apply ends without the child, except under a group strategy, where it continues once a node is
+// eligible.
+func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
+	c = tx.answerStartWaiters(sv, c, p)
+	failed := 0
+	if sv.record.applying() {
+		failed = sv.record.Op.Missed
+	}
+	tx.finishPart(sv, c, p)
+	if sv.record.Spec.Strategy.InOrder() {
+		if sv.record.awaitsRollout() {
+			tx.failRollout(sv, p)
+		}
+		if sv.record.applying() {
+			tx.finishRollout(sv, p)
+			op := tx.editOp(sv)
+			waiters := op.Waiters
+			op.Waiters = nil
+			told := explained(p, tx.text("; the apply continues once the child has started")+tx.absent(failed))
+			for _, key := range waiters {
+				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
+			}
+		}
+		tx.touch(sv) // for the changes that wait
+	}
+	if tx.restarts(sv) {
+		parent, sub := tx.parent(sv.record.Name)
+		tx.waitsForNode(parent, sub, p)
+	}
+}
+
+// takeOverBlocked lets queued applies take over an operation that is blocked on placement.
+func (tx *txn) takeOverBlocked(sv *supervisor) {
+	for {
+		i := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.ApplyManifest != nil })
+		if i < 0 || tx.blockingChild(sv) == nil {
+			return
+		}
+		rec := tx.edit(sv)
+		q := rec.Queue[i]
+		rec.Queue = slices.Delete(slices.Clone(rec.Queue), i, i+1)
+		res := tx.runQueued(sv, q)
+		if res.Status != Pending {
+			tx.settle(q.Key, res)
+		}
+	}
+}
+
+// place applies a placement if its preconditions hold, and ignores it otherwise.
+func (tx *txn) place(p Placement) {
+	sv := tx.supervisors.Get(p.Key.Supervisor)
+	if sv == nil || tx.onHold {
+		return
+	}
+	c, m := sv.children.Get(p.Key.Child), tx.member(p.Node)
+	switch {
+	case c == nil || c.Phase != Unplaced || !c.Wants || c.NotBefore > tx.clock:
+		return
+	case m == nil || m.node.Session != p.Session || tx.Ineligible(c, m.node) != "":
+		return
+	}
+	if sel := tx.Selector(c); sel.MovesCursor(p.Node) && sv.record.Cursor != p.Node {
+		tx.edit(sv).Cursor = p.Node
+	}
+	tx.assignNode(sv, c, m)
+}

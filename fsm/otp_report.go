@@ -1,0 +1,282 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// report applies an agent's report. The slot guard accepts it only from the slot's current
+// incarnation, and accepts Running only once.
+func (tx *txn) report(r *Report) Result {
+	if o, ok := tx.Orphan(r.Key, r.Inc); ok && r.Kind.Final() {
+		tx.forgetOrphan(o)
+		return Result{Status: OK}
+	}
+	sv := tx.supervisors.Get(r.Key.Supervisor)
+	if sv == nil {
+		return stale()
+	}
+	c := sv.children.Get(r.Key.Child)
+	if c == nil || c.Inc.IsZero() || c.Inc != r.Inc || tx.isLost(c) { // a free slot has none, and a supervisor's never has
+		return stale()
+	}
+	if c.Inc.Gen != tx.gen { // disconnected by a Bump: only a registration or a release frees it (K12)
+		return stale()
+	}
+	if r.Unleased && survivesDisconnect(c) {
+		tx.unleased = c.Key
+		defer func() { tx.unleased = sup.Key{} }()
+	}
+	switch r.Kind {
+	case ReportRunning:
+		if c.Phase != Placed {
+			return stale()
+		}
+		tx.markRunning(sv, c, r.PID)
+	case ReportEnded, ReportMoved:
+		reason := r.Reason
+		if !reason.Valid() {
+			reason = sup.ExitError
+		}
+		if r.Kind == ReportMoved && c.Phase != Stopping {
+			tx.stopSlot(sv, c, WhyMove) // the report has overtaken the Move, or the Move was lost with its leader
+			c = sv.children.Get(c.Key.Child)
+		}
+		tx.exited(sv, c, reason, r.Detail, r.Output)
+	case ReportInitFailed:
+		tx.initFailed(sv, c, r.Detail, r.Unfit)
+	case ReportHanging:
+		if c.Hanging {
+			return stale()
+		}
+		tx.markHanging(sv, c)
+	default:
+		panic("fsm: report: unknown kind")
+	}
+	return Result{Status: OK}
+}
+
+// markRunning records that a child's init returned (S44). pid is the main process of a command.
+func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
+	c = tx.editChild(sv, c)
+	tx.note(c)
+	e := sup.Event{
+		Type: sup.EventChildStarted, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),
+	}
+	first, from := !c.Started(), c.LastNode
+	restarted := !first && c.Schedule == nil
+	if restarted {
+		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
+	}
+	tx.emit(e)
+	if restarted && from != c.Node && (from != "" || !tx.has(feature.ExactEvents)) { // a child that never ran has not migrated
+		tx.emit(sup.Event{
+			Type: sup.EventChildMigrated, Supervisor: c.Key.Supervisor, Child: c.Key.Child, FromNode: from, ToNode: c.Node,
+			Incarnation: c.Inc.Token(),
+		})
+	}
+	c.Ran = c.IsSupervisor()
+	c.Phase, c.LastNode, c.Lost, c.Avoid, c.StartedAt = Running, c.Node, 0, nil, tx.wall
+	c.PID = pid
+	if c.Spec.Backoff != nil || tx.has(feature.StatusTimes) {
+		c.Since = tx.clock
+	}
+	tx.countRunning(sv, c, 1)
+	tx.answerStartWaiters(sv, c, nil)
+	if c.Part == PartStarts && c.Turn == nil {
+		tx.countProgress(sv)
+	}
+	tx.finishPart(sv, c, nil)
+	if first {
+		tx.countInitDone(sv)
+	}
+}
+
+// markHanging records that an incarnation outlived its shutdown timeout (S14). It keeps its slot,
+// so no replacement starts.
+func (tx *txn) markHanging(sv *supervisor, c *Child) {
+	c = tx.editChild(sv, c)
+	tx.note(c)
+	c.Hanging = true
+	tx.emit(sup.Event{
+		Type: sup.EventChildHanging, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),
+	})
+}
+
+// exited handles the exit of an incarnation and records its last output.
+func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, said string) {
+	if c.Phase == Placed && reason != sup.ExitNodeDown {
+		// The exit overtook the Running report. A failed init would have been reported as such.
+		tx.markRunning(sv, c, 0)
+		if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
+			tx.advanceAll() // as between two reports
+		}
+		c = sv.children.Get(c.Key.Child)
+	}
+	stopped := c.Phase == Stopping
+	if reason == sup.ExitNodeDown && !stopped {
+		tx.freeLost(sv, []*Child{c}, detail, true, nil)
+		return
+	}
+	f := sv.exitActionOf(c, reason, false)
+	c = tx.free(sv, c, reason, detail)
+	c.LastExit.Output = said
+	if stopped { // notify the requests that wait for the stop
+		tx.stoppedSlot(sv, c)
+		return
+	}
+	if !tx.failRolloutOnExit(sv, c, f, nil) {
+		tx.runExitAction(sv, c, f, nil, nil)
+	}
+}
+
+// initFailed fails a first start (S12, S31) or counts a crash during a restart (S18). If the node
+// is at fault, another is tried, and a child that has run before waits until one can start it.
+func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
+	switch {
+	case c.Phase == Stopping:
+		tx.stoppedSlot(sv, tx.free(sv, c, sup.ExitError, detail))
+		return
+	case unfit && tx.hasUntriedNode(sv, c):
+		avoid, exit := tx.tried(c), c.LastExit
+		c = tx.free(sv, c, sup.ExitError, detail)
+		if c.Schedule != nil {
+			c = tx.retryElsewhere(sv, c)
+		} else {
+			c = tx.queueStart(sv, c)
+		}
+		c.Avoid, c.LastExit = avoid, exit
+		return
+	case unfit && tx.has(feature.UnfitNodes) && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
+		p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
+		c = tx.free(sv, c, sup.ExitError, detail)
+		if tx.failRolloutOnExit(sv, c, exitCrash, p) {
+			return
+		}
+		c = tx.queueRestart(sv, c, avoid...)
+		tx.applyBackoff(c, c.Spec.Backoff)
+		if c.Spec.Backoff == nil {
+			c.NotBefore = tx.clock + unfitWait
+		}
+		tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
+		return
+	}
+	tx.startFailed(sv, c, tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), detail)
+}
+
+// startFailed frees a slot whose start failed with p.
+func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
+	f, tried := sv.exitActionOf(c, sup.ExitError, true), tx.tried(c)
+	c = tx.free(sv, c, sup.ExitError, detail)
+	if !tx.failRolloutOnExit(sv, c, f, p) {
+		tx.runExitAction(sv, c, f, tried, p)
+	}
+}
+
+// tried returns the nodes to avoid after a failed start: those tried since the child last ran,
+// until all have been.
+func (s *State) tried(c *Child) []sup.NodeName {
+	if !s.has(feature.UnfitNodes) || slices.Contains(c.Avoid, c.Node) {
+		return []sup.NodeName{c.Node}
+	}
+	return append(slices.Clone(c.Avoid), c.Node)
+}
+
+// maxUnfit limits how many nodes are tried before a start counts as failed.
+const maxUnfit = 16
+
+// unfitWait is how long a child without a backoff waits when no node can start it.
+const unfitWait = int64(2 * time.Second)
+
+// hasUntriedNode reports whether an eligible node remains untried.
+func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
+	tried := s.tried(c)
+	if !s.has(feature.UnfitNodes) || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
+		return false
+	}
+	if f := sv.exitActionOf(c, sup.ExitError, true); f != exitAbortStart && f != exitCrash && f != exitRemove && f != exitEndAttempt {
+		return false
+	}
+	for n := range s.Nodes() {
+		if !slices.Contains(tried, n.Name) && s.Ineligible(c, n) == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// stoppedSlot performs the action for which a slot was stopped, now that it is free.
+func (tx *txn) stoppedSlot(sv *supervisor, c *Child) {
+	f, why := sv.exitActionAfterStop(c), c.Why
+	c = tx.editChild(sv, c)
+	c.Why = 0
+	if why == WhyTerminate {
+		tx.runExitAction(sv, c, f, nil, tx.terminated(c.Key))
+		return
+	}
+	if f != exitWithSupervisor {
+		c = tx.answerStops(sv, c)
+	}
+	tx.runExitAction(sv, c, f, nil, nil)
+}
+
+// freeLost frees slots whose node or guardian died, in one decision (S23) that does not count towards
+// the restart intensity (S16, S24). failed is false for a graceful leave (S22).
+func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
+	var first *Child // the first child that restarts because of the loss
+	restarts := uint64(0)
+	for _, slot := range slots {
+		c := sv.children.Get(slot.Key.Child) // handling an earlier loss may have changed the record
+		node, stopped, guilty, f := c.Node, c.Phase == Stopping, tx.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
+		if guilty {
+			c = tx.suspect(sv, c, c.Inc)
+		}
+		c = tx.free(sv, c, sup.ExitNodeDown, why)
+		switch {
+		case stopped && tx.onHold:
+			// Nothing is acknowledged before Released, so Why keeps the deferred stop.
+		case stopped:
+			tx.stoppedSlot(sv, c)
+		case f == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
+			tx.abandonStart(sv, c, tx.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
+		case f == exitRestart || f == exitCrash:
+			c = tx.queueRestart(sv, c, node)
+			if guilty {
+				tx.delaySuspect(c)
+			}
+			if f == exitRestart {
+				continue
+			}
+			if _, alone := sv.record.Spec.Strategy.Reach(c.Order); first == nil || alone {
+				restarts++
+			}
+			if first == nil {
+				first = c
+			}
+		default:
+			tx.runExitAction(sv, c, f, nil, nil)
+		}
+	}
+	if first == nil || sv.record.stopping() {
+		return // the end of a significant child among them stops the supervisor: nothing restarts (S38)
+	}
+	if failed {
+		rec := tx.edit(sv)
+		rec.TotalRestarts += restarts
+		rec.NodeFailureRestarts += restarts
+	}
+	tx.restartGroup(sv, first)
+}
+
+// lostAtStart counts consecutive node failures during a child's first start. They fail the start
+// only if a request is waiting for it (S16).
+func (tx *txn) lostAtStart(sv *supervisor, c *Child) uint8 {
+	if tx.restarts(sv) {
+		c.Lost = 0
+	}
+	c.Lost++
+	return c.Lost
+}

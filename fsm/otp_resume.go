@@ -1,0 +1,40 @@
+package fsm
+
+import "slices"
+
+func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
+	if p := tx.checkStopped("resume", c.Name); p != nil {
+		return refused(p)
+	}
+	t := tx.editTree(c.Name)
+	if t == nil {
+		return refused(notRetained(c.Name))
+	}
+	spec, old := t.retainedSpec(), t.Stopped
+	if tx.running+spec.Supervisors() > MaxSupervisors {
+		return refused(tx.quota(c.Name, "", "supervisors", MaxSupervisors))
+	}
+	if p := tx.mayName(c.Name, spec.Children, ""); p != nil {
+		return refused(p)
+	}
+	t.Resuming = true
+	tx.markEdited(c.Name)
+	tx.forget(tx.supervisors.Get(c.Name))
+	// Adding the children brings the counter back to its old value, so no id is reused (S34).
+	next := old.NextOrder - min(old.NextOrder, uint64(len(spec.Children)))
+	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
+	return Result{Status: Pending}
+}
+
+func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
+	if p := tx.checkStopped("purge", c.Name); p != nil {
+		return refused(p)
+	}
+	tx.dropTree(c.Name)
+	for _, n := range slices.Clone(tx.stopped) {
+		if within(n, c.Name) {
+			tx.forget(tx.supervisors.Get(n))
+		}
+	}
+	return done(c.Name, "")
+}

@@ -1,0 +1,139 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// startSupervisor creates a supervisor and makes its children start, all at once or in order (S10). The request is done when
+// the last init has returned (S12).
+func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
+	name := c.Spec.Name
+	if tx.createdOnce(c) {
+		return stale()
+	}
+	if p := tx.mayStart(&c.Spec); p != nil {
+		return refused(p)
+	}
+	if sv := tx.supervisors.Get(name); sv != nil {
+		tx.forget(sv)
+	}
+	tx.treeStarting(c.Spec)
+	tx.beginStart(c.Spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
+	return Result{Status: Pending}
+}
+
+// beginStart begins a supervisor's start.
+func (tx *txn) beginStart(spec sup.Spec, rec *Supervisor) {
+	children := spec.Children
+	spec.Children = nil
+	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, tx.index, sup.StatusStarting, tx.wall, tx.rev
+	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
+	sv := newSupervisor(rec)
+	sv.children.Reserve(len(children))
+	tx.supervisors.Add(sv)
+	tx.running++
+	tx.touch(sv)
+	if len(children) > tx.room {
+		tx.growing = append(tx.growing, sv)
+	}
+	tx.pruneNames(rec.Name, children)
+	tx.assignNames(rec.Name, children...)
+	tx.addInitialChildren(sv)
+}
+
+// startDone ends a start.
+func (tx *txn) startDone(sv *supervisor) {
+	rec := tx.edit(sv)
+	op := rec.Op
+	rec.Op, rec.Status, rec.StartedAt = nil, sup.StatusRunning, tx.wall
+	if i, made := slices.BinarySearch(tx.once, rec.Name); rec.Once && !made {
+		tx.once = slices.Insert(slices.Clone(tx.once), i, rec.Name)
+	}
+	tx.emit(sup.Event{Type: sup.EventSupervisorStarted, Supervisor: rec.Name})
+	for _, key := range op.Starters {
+		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes})
+	}
+	tx.noteSchedules(sv)
+	tx.treeStarted(rec.Name)
+	tx.subStarted(sv)
+}
+
+// abandonStart abandons a child's first start. This fails the supervisor's start (S12) or the
+// start_child request (S31).
+func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
+	switch {
+	case sv.record.starting():
+		tx.undoStart(sv, p)
+		return
+	case c.Part == PartStarts && c.Swap != nil:
+		tx.revertChild(sv, c, p)
+		return
+	}
+	tx.finishPart(sv, c, explained(p, tx.text("; the child was not added")))
+	tx.drop(sv, sv.children.Get(c.Key.Child), p)
+	if c.inStep(StepActive) { // a new dependency
+		tx.failRollout(sv, p)
+	}
+	tx.startChildFailed(sv, c)
+}
+
+// undoStart stops the started children in reverse order, removes the supervisor and fails its start
+// with p.
+func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
+	op := sv.record.Op
+	tx.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
+}
+
+// runQueue carries out the requests that waited for an operation, in order, until one of them begins another.
+func (tx *txn) runQueue(sv *supervisor) {
+	for sv.record.Op == nil && len(sv.record.Queue) > 0 && !sv.inTransition() {
+		rec := tx.edit(sv)
+		q := rec.Queue[0]
+		rec.Queue = rec.Queue[1:]
+		res := tx.runQueued(sv, q)
+		if res.Status != Pending {
+			tx.settle(q.Key, res)
+		}
+	}
+	if len(sv.record.Queue) == 0 && sv.record.Queue != nil {
+		tx.edit(sv).Queue = nil
+	}
+}
+
+// addInitialChildren adds as many initial children to a starting supervisor as the entry's budget
+// allows.
+func (tx *txn) addInitialChildren(sv *supervisor) {
+	op := tx.editOp(sv)
+	n := max(min(len(op.Rest), tx.room), 0)
+	now := op.Rest[:n]
+	op.Rest = op.Rest[n:]
+	if len(op.Rest) == 0 {
+		op.Rest = nil
+	}
+	tx.room -= n
+	for i := range now { // the records share their specs with the manifest history
+		tx.addInitialChild(sv, &now[i], len(op.Rest)+n-i)
+	}
+}
+
+// addInitialChild adds a child of a starting supervisor. remaining counts it and those after it.
+func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining int) {
+	t := tx.trees.Get(sv.record.Name)
+	if t == nil || !t.Resuming {
+		tx.queueStart(sv, tx.newChild(sv, spec))
+		return
+	}
+	old, c := t.retained[len(t.retained)-remaining], tx.newChild(sv, spec)
+	if old.Schedule != nil {
+		c.Schedule = old.Schedule.clone()
+		tx.disarm(c.Schedule)
+	}
+	c.Own, c.OnDemand = old.Own, old.OnDemand
+	if old.Halted {
+		tx.halt(sv, c)
+	} else {
+		tx.queueStart(sv, c)
+	}
+}

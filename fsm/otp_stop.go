@@ -1,0 +1,167 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// stopSupervisor stops a supervisor (S13), failing any start in progress. Stopping a sub-supervisor
+// terminates that child of its parent.
+func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
+	sv := tx.supervisors.Get(c.Name)
+	if sv == nil {
+		return refused(tx.supervisorNotFound(c.Name))
+	}
+	rec := sv.record
+	reason := truncate(c.Reason, MaxReason)
+	if reason == "" {
+		reason = sup.ReasonShutdown
+	}
+	if k, sub := c.Name.Parent(); sub && rec.Status != sup.StatusStopped {
+		byItself := rec.stopping()
+		res := tx.terminateChild(key, &TerminateChild{Key: k, Now: c.Now})
+		if !byItself && sv.record.stopping() {
+			tx.edit(sv).Reason = reason
+		}
+		return res
+	}
+	switch rec.Status {
+	case sup.StatusStopped:
+		return refused(tx.supervisorStopped(rec))
+	case sup.StatusStopping:
+		op := tx.editOp(sv)
+		op.Waiters = append(op.Waiters[:len(op.Waiters):len(op.Waiters)], keys(key)...)
+		op.Remove = false
+	default:
+		tx.stop(sv, reason, keys(key))
+	}
+	if c.Now {
+		tx.killChildren(sv)
+	}
+	return Result{Status: Pending}
+}
+
+// stop begins the stop of a supervisor that starts or runs; a start in progress fails with it.
+func (tx *txn) stop(sv *supervisor, reason string, waiters []string) {
+	op := &Op{Kind: OpStopping, Waiters: waiters}
+	if rec := sv.record; rec.starting() {
+		op.Starters = rec.Op.Starters
+		op.Problem = cancelled(rec.Name, reason)
+	}
+	tx.stopAll(sv, reason, op)
+}
+
+// exceeded stops a supervisor whose restart intensity is exceeded (S15). One that is still starting fails to start (S12).
+func (tx *txn) exceeded(sv *supervisor) {
+	rec := tx.edit(sv)
+	rec.Exceeded = true
+	in := rec.intensity()
+	tx.emit(sup.Event{
+		Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
+	})
+	if rec.starting() {
+		tx.undoStart(sv, tx.maxRestartsExceeded(rec))
+		return
+	}
+	tx.stopAll(sv, sup.ReasonMaxRestartsExceeded, &Op{Kind: OpStopping})
+}
+
+// stopAll begins the stop op: nothing is started any more, requests that wait for a start or a restart fail, and children
+// stop in strictly reverse start order, or all at once (S13).
+func (tx *txn) stopAll(sv *supervisor, reason string, op *Op) {
+	if sv.record.rolling() { // first, so that the parent's spec of this subtree is current
+		stopping := *sv.record
+		stopping.Status, stopping.Reason = sup.StatusStopping, reason
+		tx.finishRollout(sv, tx.supervisorStopped(&stopping))
+	}
+	tx.treeStopping(sv)
+	rec := tx.edit(sv)
+	queue, before := rec.Queue, rec.Op
+	rec.Status, rec.Reason, rec.Op, rec.Queue = sup.StatusStopping, reason, op, nil
+	p := tx.supervisorStopped(rec)
+	for _, q := range queue {
+		tx.complete(q.Key, &Outcome{Supervisor: rec.Name, Problem: p})
+	}
+	tx.abortApply(sv, before, p)
+	if before != nil {
+		tx.releaseUnusedNames(rec.Name, before.Rest)
+	}
+	for c := range sv.children.All() {
+		tx.cancelRestart(sv, c, p)
+	}
+}
+
+// cancelRestart prevents a child of a stopping supervisor from restarting.
+func (tx *txn) cancelRestart(sv *supervisor, c *Child, p *sup.Problem) {
+	c = tx.answerStartWaiters(sv, tx.cancelStart(sv, tx.setTurn(sv, c, nil)), p)
+	if c.Part != 0 {
+		c = tx.editChild(sv, c)
+		c.Part, c.Swap = 0, nil
+	}
+	if c.Phase == Stopping {
+		tx.editChild(sv, c).Why = WhyShutdown
+	}
+}
+
+// stopNext stops the last remaining child, or all concurrently, and completes the operation when
+// none is left.
+func (tx *txn) stopNext(sv *supervisor) {
+	if sv.record.stopsTogether() && sv.children.Len() > 0 {
+		tx.stopTogether(sv)
+		return
+	}
+	for c := sv.children.Last(); c != nil; c = sv.children.Last() {
+		if c.Phase != Unplaced {
+			tx.stopAtCursor(sv, c, WhyShutdown)
+			return
+		}
+		tx.drop(sv, c, nil)
+	}
+	tx.endStop(sv)
+}
+
+// stopAtCursor stops the child at the operation's cursor. Later children have already stopped.
+func (tx *txn) stopAtCursor(sv *supervisor, c *Child, why Why) {
+	if sv.record.Op.Cursor != c.Order {
+		tx.editOp(sv).Cursor = c.Order
+	}
+	if c.Phase != Stopping {
+		tx.stopSlot(sv, c, why)
+	}
+}
+
+// endStop ends a stop whose children are gone. The record stays readable (S37), unless the stop undid a start.
+func (tx *txn) endStop(sv *supervisor) {
+	rec := tx.edit(sv)
+	op := rec.Op
+	rec.Op, rec.Stamps = nil, nil
+	tx.running--
+	if op.Remove {
+		tx.supervisors.Delete(rec.Name)
+		tx.forgetBelow(rec)
+	} else {
+		rec.Status, rec.Stopped = sup.StatusStopped, tx.nextTicket()
+		tx.emit(sup.Event{Type: sup.EventSupervisorStopped, Supervisor: rec.Name, Reason: rec.Reason})
+		tx.stopped = append(tx.stopped, rec.Name)
+	}
+	tx.treeStopped(rec, op.Remove)
+	tx.limitStopped()
+	for _, key := range op.Starters {
+		tx.complete(key, &Outcome{Supervisor: rec.Name, Problem: op.Problem})
+	}
+	for _, key := range op.Waiters {
+		tx.complete(key, &Outcome{Supervisor: rec.Name})
+	}
+	tx.subStopped(rec, op)
+}
+
+// forgetBelow removes the stopped sub-supervisors that a failed start created (S12).
+func (tx *txn) forgetBelow(rec *Supervisor) {
+	for _, n := range slices.Clone(tx.stopped) {
+		if sv := tx.supervisors.Get(n); strings.HasPrefix(string(n), string(rec.Name)+"/") && sv.record.Created >= rec.Created {
+			tx.forget(sv)
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// A sub-supervisor has two records: a supervisor named SUP/ID, and a child of its parent that has
+// no node. Each level has its own strategy, restart window and operation. startSub and stopSub
+// propagate down the tree; subStarted and subStopped propagate up.
+
+// startSub starts a sub-supervisor with its initial children. c must be the current entry's copy.
+func (tx *txn) startSub(sv *supervisor, c *Child) {
+	name := c.Key.Supervisor.Sub(c.Key.Child)
+	if old := tx.supervisors.Get(name); old != nil { // its last run, or that of another child of this name
+		tx.forget(old)
+	}
+	c.Phase = Placed
+	sv.occupy("", 1)
+	spec := *c.Spec.Supervisor
+	if spec.Selector == nil {
+		sel := sv.record.selector()
+		spec.Selector = &sel
+	}
+	tx.beginStart(spec, &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
+}
+
+// passSelector propagates a changed selector to pending children and to sub-supervisors that
+// inherit it.
+func (tx *txn) passSelector(sv *supervisor) {
+	sel := sv.record.selector()
+	for c := range sv.children.All() {
+		switch {
+		case !c.IsSupervisor():
+			if c.Spec.Selector == nil {
+				tx.retryPlacement(c)
+			}
+		case c.Phase != Unplaced && c.Spec.Supervisor.Selector == nil:
+			sub := tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
+			spec := *sub.record.Spec
+			spec.Selector = &sel
+			tx.edit(sub).Spec = &spec
+			tx.passSelector(sub)
+		}
+	}
+}
+
+// stopSub stops the tree of a child, whose slot is Stopping.
+func (tx *txn) stopSub(c *Child) {
+	if sv := tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)); !sv.record.stopping() {
+		tx.stop(sv, sup.ReasonShutdown, nil)
+	}
+}
+
+// subStarted tells the parent of a supervisor that its start is complete.
+func (tx *txn) subStarted(sv *supervisor) {
+	if p, c := tx.parent(sv.record.Name); p != nil {
+		tx.markRunning(p, c, 0)
+	}
+}
+
+// subStopped notifies the parent that a sub-supervisor has stopped. A stop caused by restart
+// intensity or auto_shutdown is an exit with the reason shutdown.
+func (tx *txn) subStopped(rec *Supervisor, op *Op) {
+	p, c := tx.parent(rec.Name)
+	switch {
+	case p == nil:
+	case c.Phase == Stopping:
+		tx.stoppedSlot(p, tx.free(p, c, sup.ExitShutdown, ""))
+	case op.Remove:
+		tx.startFailed(p, c, op.Problem, op.Problem.Detail)
+	default:
+		tx.exited(p, c, sup.ExitShutdown, rec.Reason, "")
+	}
+}

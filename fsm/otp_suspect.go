@@ -1,0 +1,40 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// A child can crash its node, by panicking in its own goroutine or by exhausting memory.
+// Restarting it immediately would crash one node after another. It therefore becomes a suspect
+// (S46): it backs off, and is placed only where losing the node leaves a majority of servers.
+
+// suspectWaits bounds a suspect's random restart delay, starting with its second node crash.
+var suspectWaits = sup.Backoff{Initial: 2e9, Max: 120e9, Factor: 2, Jitter: 1}
+
+// suspect records that a child crashed its node.
+func (tx *txn) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
+	c = tx.editChild(sv, c)
+	ends := uint64(1)
+	if c.Suspect != nil && tx.onTrial(c) {
+		ends += c.Suspect.Ends
+	}
+	c.Suspect = &Suspect{Ends: ends, Inc: inc}
+	return c
+}
+
+// suspectLate handles a crash report that arrives after the node was already declared down.
+func (tx *txn) suspectLate(x *sup.Crash) {
+	if x == nil {
+		return
+	}
+	c := tx.Child(x.Child)
+	if c == nil || c.IsSupervisor() || !x.Incarnation.Less(c.Inc) && c.Phase != Unplaced || c.Suspect != nil && !c.Suspect.Inc.Less(x.Incarnation) {
+		return
+	}
+	tx.suspect(tx.supervisors.Get(c.Key.Supervisor), c, x.Incarnation)
+}
+
+// delaySuspect delays the restart of a suspect; c must be editable.
+func (tx *txn) delaySuspect(c *Child) {
+	if n := c.Suspect.Ends; n > 1 {
+		c.NotBefore = tx.clock + int64(suspectWaits.Wait(n-1, tx.jitterSeed(c)))
+	}
+}

@@ -1,0 +1,56 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// startFromTemplate adds a child made from the template; the request is done when its init has returned (S31, S34).
+func (tx *txn) startFromTemplate(sv *supervisor, key string, c *StartChild) Result {
+	if c.Spec != nil {
+		return refused(tx.wrongStrategy(sv.record))
+	}
+	return tx.addFromTemplate(sv, key, sv.record.next(c.Args))
+}
+
+func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
+	rec := sv.record
+	limit := rec.Spec.MaxChildren
+	if limit == 0 {
+		limit = MaxChildren
+	}
+	if sv.children.Len() >= limit {
+		return refused(tx.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
+	}
+	if wrong := spec.ArgsBeyond(); wrong != nil {
+		return refused(sup.InvalidSpec(wrong))
+	}
+	tx.markEdited(rec.Name)
+	tx.await(sv, tx.addChild(sv, spec), key, false)
+	return Result{Status: Pending}
+}
+
+// stopTogether advances a concurrent stop (S13). The cursor records that all children were
+// signaled.
+func (tx *txn) stopTogether(sv *supervisor) {
+	if sv.record.Op.Cursor != 0 {
+		return
+	}
+	children := slices.Collect(sv.children.All())
+	if !sv.record.simple() {
+		slices.Reverse(children)
+	}
+	for _, c := range children {
+		switch c.Phase {
+		case Unplaced:
+			tx.drop(sv, c, nil)
+		case Placed, Running:
+			tx.stopSlot(sv, c, WhyShutdown)
+		}
+		if sv.record.Op.Now {
+			tx.killChild(c.Key)
+		}
+	}
+	tx.editOp(sv).Cursor = sv.record.NextOrder
+}

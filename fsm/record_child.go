@@ -1,0 +1,270 @@
+package fsm
+
+import (
+	"cmp"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Child is a child's record. It is immutable: Apply replaces it with a modified copy.
+type Child struct {
+	Key   sup.Key        `cbor:"1,keyasint"`
+	Spec  *sup.ChildSpec `cbor:"2,keyasint"` // with defaults filled in
+	Order uint64         `cbor:"3,keyasint"` // place in the start order (S6); rises within a supervisor
+	// NotBefore is the earliest cluster time at which the slot may be placed (S20), or 0.
+	NotBefore int64 `cbor:"6,keyasint,omitempty"`
+	// Avoid lists nodes that this decision excludes when another one is eligible (S18, S25).
+	Avoid []sup.NodeName `cbor:"7,keyasint,omitempty"`
+
+	// Set unless the slot is Unplaced:
+	Node    sup.NodeName    `cbor:"8,keyasint,omitempty"`
+	Session sup.Session     `cbor:"9,keyasint"`
+	Inc     sup.Incarnation `cbor:"10,keyasint"`
+
+	RestartCount uint64 `cbor:"11,keyasint,omitempty"` // S22
+
+	// LastNode is the node of the last successful start, if any.
+	LastNode sup.NodeName `cbor:"13,keyasint,omitempty"`
+	// PendingReason explains why no node is eligible for a slot that awaits placement (S19).
+	PendingReason string `cbor:"15,keyasint,omitempty"`
+	StartedAt     int64  `cbor:"16,keyasint,omitempty"` // wall time of the last init's return, Unix ns
+	LastExit      *Exit  `cbor:"17,keyasint,omitempty"`
+	// Waiters are the requests that wait for this child to run or to be gone.
+	Waiters []Waiter `cbor:"18,keyasint,omitempty"`
+	// Seat orders the child among those that wait for a node, or among those on its node.
+	Seat uint64 `cbor:"19,keyasint,omitempty"`
+	// Toward is the node to which a Rebalance moves the child.
+	Toward sup.NodeName `cbor:"40,keyasint,omitempty"`
+
+	// Crashes counts the crashes since the backoff was last reset (S20). Since is the cluster time at
+	// which the running incarnation started; version 1 records it only with a backoff.
+	Crashes uint64 `cbor:"21,keyasint,omitempty"`
+	Since   int64  `cbor:"22,keyasint,omitempty"`
+
+	// Swap allows reverting the child while it has a Part.
+	Swap *Swap `cbor:"70,keyasint,omitempty" since:"2"`
+	// Own is one more than the number of args that do not come from the template, or 0 if the current
+	// template determines that number.
+	Own int `cbor:"71,keyasint,omitempty" since:"2"`
+
+	// Suspect is set after the child has crashed its node, until it has run for a while (S46).
+	Suspect *Suspect `cbor:"60,keyasint,omitempty" since:"2"`
+
+	// Window is the child's own restart window, used with exceeded: wait if children are independent
+	// (S15).
+	Window *Window `cbor:"61,keyasint,omitempty" since:"2"`
+
+	// PID is the main process of a running command.
+	PID int `cbor:"62,keyasint,omitempty" since:"2"`
+
+	// Kept is the child's checkpoint (S60); nil = none.
+	Kept *Kept `cbor:"65,keyasint,omitempty" since:"2"`
+
+	// DisconnectedAt is the cluster time since which a keep slot's node has been down, or 0.
+	DisconnectedAt int64 `cbor:"120,keyasint,omitempty" since:"3"`
+
+	// Turn is held during a planned replacement, and Step while a rollout affects the child.
+	Turn *Turn `cbor:"100,keyasint,omitempty" since:"3"`
+	Step *Step `cbor:"101,keyasint,omitempty" since:"3"`
+
+	// Schedule is set if the spec has a schedule.
+	Schedule *ScheduleState `cbor:"170,keyasint,omitempty" since:"3"`
+
+	// The one-byte fields are adjacent to avoid padding.
+
+	Phase Phase `cbor:"4,keyasint"`
+	// Wants is set while an Unplaced child waits for the leader to choose a node.
+	Wants bool `cbor:"5,keyasint,omitempty"`
+	// Why is the reason for the stop of a Stopping child. While the state is Held, an Unplaced child
+	// can have it too, because its stop is not acknowledged before Released.
+	Why Why `cbor:"12,keyasint,omitempty"`
+	// Lost counts the node failures during the child's first start (S12).
+	Lost uint8 `cbor:"14,keyasint,omitempty"`
+	// Due is set while an Unplaced child waits for its turn to start (S10).
+	Due bool `cbor:"20,keyasint,omitempty"`
+	// Hanging is set if the incarnation should have exited but its code is still running (S14).
+	Hanging bool `cbor:"50,keyasint,omitempty"`
+	// Part is the child's role in the apply in progress, or 0.
+	Part Part `cbor:"23,keyasint,omitempty"`
+	// Ran marks a child as started although it has no LastNode: a supervisor, a scheduled child, or
+	// one that was stopped manually before it ran or was restored by a failed apply.
+	Ran bool `cbor:"24,keyasint,omitempty"`
+	// Halted is set on a child that stays stopped until it is started on request (S47).
+	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`
+	// OnDemand marks a child that was created by key or has passivated. While Halted, it is passive.
+	OnDemand bool `cbor:"150,keyasint,omitempty" since:"3"`
+	// Now is set if a Stopping child is to be killed immediately (S48).
+	Now bool `cbor:"64,keyasint,omitempty" since:"2"`
+	// Final is set on a child of a stopping supervisor that will not return. Its checkpoints are
+	// deleted with its record.
+	Final bool `cbor:"80,keyasint,omitempty" since:"3"`
+	// Probation is set on a child that a failed rollout left on its target version (S54).
+	Probation bool `cbor:"102,keyasint,omitempty" since:"3"`
+	// Unmovable is set if no other node could start the command when a drain tried to move it.
+	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
+
+	noted bool   // this copy is listed in Applied.Changed
+	rev   uint64 // the transaction that made this copy and may still modify it
+}
+
+// Window holds the cluster times of counted restarts in ascending order. The last may be in the
+// future.
+type Window struct {
+	Stamps []int64 `cbor:"1,keyasint"`
+}
+
+// Exit is how the last incarnation of a child ended.
+type Exit struct {
+	Reason sup.ExitReason `cbor:"1,keyasint"`
+	Detail string         `cbor:"2,keyasint,omitempty"`
+	At     int64          `cbor:"3,keyasint"`                     // wall time, Unix ns
+	Output string         `cbor:"4,keyasint,omitempty" since:"2"` // a command's last output
+	// BeforeChange is set if the child's spec has changed since this exit.
+	BeforeChange bool `cbor:"5,keyasint,omitempty" since:"2"`
+}
+
+// Waiter is a request that waits for a child.
+type Waiter struct {
+	Key  string `cbor:"1,keyasint"`
+	Gone bool   `cbor:"2,keyasint,omitempty"` // for it to be gone; else for it to run
+}
+
+// Started reports whether an init of the child has ever returned.
+func (c *Child) Started() bool { return c.LastNode != "" || c.Ran }
+
+// IsSupervisor reports whether the child is the nested supervisor Key.Supervisor/Key.Child. Such a
+// child has no node. It is Placed while its children start, and Stopping until they have all
+// stopped.
+func (c *Child) IsSupervisor() bool { return c.Spec.Supervisor != nil }
+
+// ShutdownTimeout is how long the child may take to stop (S14).
+func (c *Child) ShutdownTimeout() sup.Duration {
+	if c.IsSupervisor() {
+		return sup.Infinity
+	}
+	if c.Spec.ShutdownTimeout == nil {
+		return sup.DefaultShutdownTimeout
+	}
+	return *c.Spec.ShutdownTimeout
+}
+
+// StopTimeout returns the time allowed for the stop in progress.
+func (c *Child) StopTimeout() sup.Duration {
+	if c.Now {
+		return 0
+	}
+	return c.ShutdownTimeout()
+}
+
+// InitTimeout bounds the child's init (S14a).
+func (c *Child) InitTimeout() sup.Duration {
+	if c.Spec.InitTimeout == nil {
+		return sup.DefaultInitTimeout
+	}
+	return *c.Spec.InitTimeout
+}
+
+// Status is the child's status at cluster time now.
+func (c *Child) Status(now int64) sup.Status {
+	switch {
+	case c.Disconnected():
+		return sup.StatusDisconnected
+	case c.Phase == Running:
+		return sup.StatusRunning
+	case c.Phase == Stopping || c.Why != 0:
+		return sup.StatusStopping
+	case c.Schedule != nil && c.isDown() && !c.Halted:
+		return sup.StatusIdle
+	case c.passive():
+		return sup.StatusPassive
+	case c.Phase == Unplaced && !c.Wants && !c.Due && c.Part != PartReplaced:
+		if c.Halted {
+			return sup.StatusStopped
+		}
+		return sup.StatusExited
+	case c.Wants && c.NotBefore > now:
+		return sup.StatusBackoff
+	case c.Wants && c.PendingReason != "":
+		return sup.StatusPending
+	case c.Started() && c.Schedule == nil:
+		return sup.StatusRestarting
+	}
+	return sup.StatusStarting
+}
+
+// Kept is the checkpoint of a child. It is immutable.
+type Kept struct {
+	Inc   sup.Incarnation `cbor:"1,keyasint"`
+	Seq   uint64          `cbor:"2,keyasint,omitempty"`
+	State []byte          `cbor:"3,keyasint"`
+}
+
+// size is how many bytes count in the supervisor's quota.
+func (k *Kept) size() int {
+	if k == nil {
+		return 0
+	}
+	return len(k.State)
+}
+
+// Suspect records that a child crashed its node's process (S46).
+type Suspect struct {
+	Ends uint64          `cbor:"1,keyasint"` // how many in a row
+	Inc  sup.Incarnation `cbor:"2,keyasint"` // the start that ended the last one
+}
+
+// Disconnected reports whether the child holds its slot on a node that is down.
+func (c *Child) Disconnected() bool { return c.DisconnectedAt != 0 }
+
+// ReplaceAt returns the cluster time from which a child may be abandoned, if there is one.
+func (c *Child) ReplaceAt() (at int64, ok bool) {
+	if !c.Disconnected() || c.Spec.ReplaceAfter == nil {
+		return 0, false
+	}
+	return c.DisconnectedAt + int64(*c.Spec.ReplaceAfter), true
+}
+
+func survivesDisconnect(c *Child) bool { return c.Spec.SurvivesDisconnect() }
+
+// passive reports whether the child is stopped until its next message.
+func (c *Child) passive() bool { return c.OnDemand && c.Halted && c.Why == 0 && c.Part == 0 }
+
+func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != sup.ExecBehavior }
+
+// isDown reports whether a child has exited or was stopped, and is not going to start by itself.
+func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 }
+
+// stoppedByApply reports whether the current apply stops the child.
+func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == PartReplaced }
+
+func (c *Child) crashedLast() bool {
+	return c.LastExit != nil && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
+}
+
+func byStartOrder(a, b *Child) int { return cmp.Compare(a.Order, b.Order) }
+
+// describeLoss converts the stored reason of a node loss into a message.
+func describeLoss(detail string) string {
+	switch detail {
+	case whyReregistered:
+		return "its node restarted or its lease expired"
+	case whyLeft:
+		return "its node left"
+	case whyNewGeneration:
+		return "the cluster was restored, which restarts all children"
+	}
+	return detail
+}
+
+// Reasons for which Apply itself ends a session. They are stored in the state and must not change.
+const (
+	whyReregistered  = "registered anew"
+	whyLeft          = "left"
+	whyNewGeneration = "new cluster generation"
+)
+
+// defaultBackoff is a copy that the program cannot modify, since all replicas must agree on it.
+var defaultBackoff = sup.DefaultBackoff
+
+// backoff returns the child's backoff, or the default that rollouts impose (S54).
+func (c *Child) backoff() *sup.Backoff { return cmp.Or(c.Spec.Backoff, &defaultBackoff) }

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+	"sort"
+
+	"github.com/supnode/supnode/fsm/internal/ordered"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// supervisor is a supervisor with its children. All but the records is derived from them.
+type supervisor struct {
+	record    *Supervisor
+	children  ordered.Map[sup.ChildID, Child]
+	onNode    map[sup.NodeName]int // held slots by node; without zeros
+	occupied  int                  // slots that are held
+	active    int                  // slots that are Running
+	wants     int                  // slots that want a node
+	dues      int                  // slots that are Due
+	subs      int                  // children that are supervisors
+	kept      int                  // bytes of all children's checkpoints
+	scheduled int                  // children that have a schedule
+	dueFrom   uint64               // none with a lower Order is Due
+	unended   uint64               // the Order of the significant child that was found not to have ended last (S38)
+	names     map[sup.ChildID]int  // where the manifest that namedBy points to has its children
+	namedBy   *sup.Spec
+	replicas  replicaIndex
+	steps     *stepIndex // of the running rollout, or nil
+	paced     bool       // it is in State.paced
+	touched   bool       // changed by this entry and not yet advanced
+}
+
+func newSupervisor(head *Supervisor) *supervisor {
+	return &supervisor{
+		record:   head,
+		children: ordered.NewMap(func(c *Child) sup.ChildID { return c.Key.Child }),
+		onNode:   map[sup.NodeName]int{},
+	}
+}
+
+// occupy adjusts the count of slots held by a node. A sub-supervisor's slot has no node.
+func (sv *supervisor) occupy(n sup.NodeName, by int) {
+	sv.occupied += by
+	if n == "" {
+		return
+	}
+	sv.onNode[n] += by
+	if sv.onNode[n] == 0 {
+		delete(sv.onNode, n)
+	}
+}
+
+// busy returns the number of children that are awaiting placement, starting or stopping.
+func (sv *supervisor) busy() int { return sv.wants + sv.occupied - sv.active }
+
+// idle reports whether start_child and restart_child are carried out at once.
+func (sv *supervisor) idle() bool {
+	return sv != nil && sv.record.Status == sup.StatusRunning && sv.record.Op == nil
+}
+
+// from returns the rows of the children after order, including holes.
+func (sv *supervisor) from(order uint64) []*Child {
+	rows := sv.children.Rows()
+	if order == 0 {
+		return rows
+	}
+	i := sort.Search(len(rows), func(i int) bool {
+		for rows[i] == nil { // the last row is never a hole
+			i++
+		}
+		return rows[i].Order > order
+	})
+	return rows[i:]
+}
+
+// downTo iterates backwards from the operation's cursor, or the last child, to the given Order.
+func (sv *supervisor) downTo(order uint64) iter.Seq[*Child] {
+	rows := sv.children.Rows()
+	if cursor := sv.record.Op.Cursor; cursor != 0 {
+		rows = rows[:len(rows)-len(sv.from(cursor))]
+	}
+	return func(yield func(*Child) bool) {
+		for _, c := range slices.Backward(rows) {
+			if c != nil && (c.Order < order || !yield(c)) {
+				return
+			}
+		}
+	}
+}
+
+// inTransition reports whether an ordered supervisor has children that are starting, stopping or due to
+// do either.
+func (sv *supervisor) inTransition() bool {
+	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 ||
+		sv.record.hasUnaddedChildren() || sv.record.awaitsRollout())
+}
+
+// nextDue is the first child in the start order that is due; nil = none.
+func (sv *supervisor) nextDue() *Child {
+	if sv.dues == 0 {
+		return nil
+	}
+	for _, c := range sv.from(max(sv.dueFrom, 1) - 1) {
+		if c != nil && c.Due {
+			return c
+		}
+	}
+	panic("fsm: advance: a child that is due is not found")
+}
+
+// inStoppingGroup reports whether a child belongs to a stopping group, in which case its exit reason is
+// ignored.
+func (sv *supervisor) inStoppingGroup(c *Child) bool {
+	return sv.record.Op != nil && sv.record.Op.Down != 0 && c.Order >= sv.record.Op.Down
+}
+
+// ownArgs returns the args that a simple_one_for_one child adds to its template's.
+func (sv *supervisor) ownArgs(c *Child) [][]byte {
+	own := len(c.Spec.Args) - len(sv.record.Spec.ChildTemplate.Args)
+	if c.Own > 0 {
+		own = c.Own - 1
+	}
+	args := make([][]byte, 0, own)
+	for _, a := range c.Spec.Args[len(c.Spec.Args)-own:] {
+		args = append(args, a)
+	}
+	return args
+}
+
+// currentSpec returns the spec that a child starts with. An apply skips passive template children,
+// of which there may be very many; they adopt the template when they stop being passive. One on
+// probation adopts it at each restart, which takes it off the template of a failed apply.
+func (sv *supervisor) currentSpec(c *Child) *sup.ChildSpec {
+	retries := c.OnDemand && c.Probation && c.Phase == Unplaced && c.Step == nil && c.Part == 0
+	if !c.passive() && !retries || !sv.record.simple() {
+		return c.Spec
+	}
+	return new(sv.record.placing().ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
+}

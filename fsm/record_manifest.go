@@ -1,0 +1,184 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/supnode/supnode/internal/fastcbor"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// packReplicas replaces each run of replicas in a prepared manifest by its first replica. lengths
+// has the run length of every remaining child, in preorder, or is nil if nothing was packed. Unlike
+// Spec.Collapsed it is lossless, also for sets with gaps or differing replicas.
+func packReplicas(spec *sup.Spec) (packed *sup.Spec, lengths []int) {
+	if !hasReplicas(spec) {
+		return spec, nil
+	}
+	var pack func(sup.Spec) *sup.Spec
+	pack = func(s sup.Spec) *sup.Spec {
+		rest := s.Children
+		for s.Children = nil; len(rest) > 0; {
+			first, n := rest[0], runLength(rest)
+			if lengths = append(lengths, n); first.Supervisor != nil {
+				first.Supervisor = pack(*first.Supervisor)
+			}
+			s.Children, rest = append(s.Children, first), rest[n:]
+		}
+		return &s
+	}
+	packed = pack(*spec)
+	return packed, lengths
+}
+
+// unpackReplicas reverses packReplicas.
+func unpackReplicas(packed *sup.Spec, lengths []int) *sup.Spec {
+	if len(lengths) == 0 {
+		return packed
+	}
+	var unpack func(sup.Spec) *sup.Spec
+	unpack = func(s sup.Spec) *sup.Spec {
+		firsts := s.Children
+		s.Children = nil
+		for _, first := range firsts {
+			n := lengths[0]
+			if lengths = lengths[1:]; first.Supervisor != nil {
+				first.Supervisor = unpack(*first.Supervisor)
+			}
+			s.Children = append(slices.Grow(s.Children, n), first)
+			for i := 1; i < n; i++ {
+				s.Children = append(s.Children, laterReplica(first, i))
+			}
+		}
+		return &s
+	}
+	return unpack(*packed)
+}
+
+func hasReplicas(spec *sup.Spec) bool {
+	for i := range spec.Children {
+		if c := &spec.Children[i]; c.ReplicaOf != "" || c.Supervisor != nil && hasReplicas(c.Supervisor) {
+			return true
+		}
+	}
+	return false
+}
+
+// runLength returns how many leading children laterReplica can derive from the first.
+func runLength(children []sup.ChildSpec) int {
+	var specs specComparer
+	var want sup.ChildSpec
+	n := 1
+	for ; n < len(children) && children[0].ReplicaOf != ""; n++ {
+		if want = laterReplica(children[0], n); want.ID != children[n].ID || !specs.equal(&want, &children[n]) {
+			break
+		}
+	}
+	return n
+}
+
+// laterReplica returns the spec of replica 1+offset, given that of replica 1.
+func laterReplica(c sup.ChildSpec, offset int) sup.ChildSpec {
+	c.ID = c.ReplicaOf + "." + sup.ChildID(strconv.Itoa(1+offset))
+	if c.Port != 0 {
+		c.Port += offset
+	}
+	return c
+}
+
+// specComparer compares specs by their encoding, so that a snapshot round trip cannot change the
+// result. It reuses its buffers.
+type specComparer struct{ a, b []byte }
+
+func (c *specComparer) equal(a, b *sup.ChildSpec) bool {
+	var errA, errB error
+	c.a, errA = fastcbor.Append(c.a[:0], a)
+	c.b, errB = fastcbor.Append(c.b[:0], b)
+	return errA == nil && errB == nil && bytes.Equal(c.a, c.b)
+}
+
+// keySet is a set of paths in a tree.
+type keySet map[sup.Key]bool
+
+// add adds the children that spec, which may be nil, declares at any depth.
+func (set keySet) add(n sup.Name, spec *sup.Spec) keySet {
+	for i := 0; spec != nil && i < len(spec.Children); i++ {
+		c := &spec.Children[i]
+		set[sup.Key{Supervisor: n, Child: c.ID}] = true
+		if c.Supervisor != nil {
+			set.add(n.Sub(c.ID), c.Supervisor)
+		}
+	}
+	return set
+}
+
+// declares reports whether the children of supervisor n include k, at any depth.
+func declares(n sup.Name, children []sup.ChildSpec, k sup.Key) bool {
+	for i := range children {
+		switch c := &children[i]; {
+		case n == k.Supervisor && c.ID == k.Child:
+			return true
+		case c.Supervisor != nil && within(k.Supervisor, n.Sub(c.ID)):
+			return declares(n.Sub(c.ID), c.Supervisor.Children, k)
+		}
+	}
+	return false
+}
+
+// nestedSpec returns the spec of supervisor n in the manifest of its tree, or nil.
+func nestedSpec(manifest *sup.Spec, n sup.Name) *sup.Spec {
+	k, nested := n.Parent()
+	if !nested {
+		return manifest
+	}
+	parent := nestedSpec(manifest, k.Supervisor)
+	for i := 0; parent != nil && i < len(parent.Children); i++ {
+		if c := &parent.Children[i]; c.ID == k.Child {
+			return c.Supervisor
+		}
+	}
+	return nil
+}
+
+// recordOverhead is the size charged for a retained record, besides its variable-length data. Sizes
+// are estimated because encoding a large manifest would stall Apply. Eviction depends on them, so
+// they can change only with the state version.
+const recordOverhead = 128
+
+// childOverhead covers a ChildSpec and the small values it points to.
+const childOverhead = 384
+
+func childSize(c *sup.ChildSpec) int64 {
+	n := childOverhead + len(c.ID) + len(c.ReplicaOf) + len(c.Behavior)
+	for _, name := range c.Names {
+		n += len(name)
+	}
+	for _, id := range c.After {
+		n += len(id)
+	}
+	for _, a := range c.Args {
+		n += len(a)
+	}
+	for tag, value := range c.Require { // any order: it is a sum
+		n += len(tag) + len(value)
+	}
+	return int64(n) + specSize(c.Supervisor)
+}
+
+func specSize(s *sup.Spec) int64 {
+	if s == nil {
+		return 0
+	}
+	n := int64(recordOverhead)
+	if s.ChildTemplate != nil {
+		n += childSize(s.ChildTemplate)
+	}
+	for i := range s.EmptySets {
+		n += childSize(&s.EmptySets[i].Spec) + int64(len(s.EmptySets[i].Subtree))
+	}
+	for i := range s.Children {
+		n += childSize(&s.Children[i])
+	}
+	return n
+}

@@ -1,0 +1,86 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// childIndex groups the IDs of a supervisor's children by a key. It holds no empty groups.
+type childIndex[K comparable] map[K]map[sup.ChildID]struct{}
+
+func (x *childIndex[K]) update(key K, id sup.ChildID, add bool) {
+	if !add {
+		delete((*x)[key], id)
+		if len((*x)[key]) == 0 {
+			delete(*x, key)
+		}
+		if len(*x) == 0 {
+			*x = nil
+		}
+		return
+	}
+	if *x == nil {
+		*x = childIndex[K]{}
+	}
+	if (*x)[key] == nil {
+		(*x)[key] = map[sup.ChildID]struct{}{}
+	}
+	(*x)[key][id] = struct{}{}
+}
+
+// replicaIndex is derived from the Spec and Turn of a supervisor's children.
+type replicaIndex struct {
+	members    childIndex[sup.ChildID]  // by set
+	charged    childIndex[sup.ChildID]  // holders of turns that count, by Turn.Set
+	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
+	dependents int                      // children with after
+}
+
+// reserve sizes an empty index for the given children, all of which must then be added.
+func (x *replicaIndex) reserve(children []*Child) {
+	sizes := map[sup.ChildID]int{}
+	for _, c := range children {
+		if set := c.Spec.ReplicaOf; set != "" {
+			sizes[set]++
+		}
+	}
+	for set, n := range sizes { // any order: it becomes a map again
+		if x.members == nil {
+			x.members = childIndex[sup.ChildID]{}
+		}
+		x.members[set] = make(map[sup.ChildID]struct{}, n)
+	}
+}
+
+func (x *replicaIndex) add(c *Child) { x.update(c, 1) }
+
+func (x *replicaIndex) remove(c *Child) { x.update(c, -1) }
+
+func (x *replicaIndex) update(c *Child, by int) {
+	if set := c.Spec.ReplicaOf; set != "" {
+		x.members.update(set, c.Key.Child, by > 0)
+	}
+	x.updatePacing(c, by)
+}
+
+func (x *replicaIndex) updatePacing(c *Child, by int) {
+	if t := c.Turn; t != nil {
+		x.turns.update(t.Node, c.Key.Child, by > 0)
+		if !t.Suspended {
+			x.charged.update(t.Set, c.Key.Child, by > 0)
+		}
+	}
+	if len(c.Spec.After) > 0 {
+		x.dependents += by
+	}
+}
+
+// reserved counts the places on a node that are kept for successors other than c.
+func (sv *supervisor) reserved(n sup.NodeName, c *Child) (places int) {
+	if sv == nil {
+		return 0
+	}
+	for id := range sv.replicas.turns[n] { // any order: a count
+		if id != c.Key.Child && sv.children.Get(id).Phase == Unplaced {
+			places++
+		}
+	}
+	return places
+}

@@ -1,0 +1,135 @@
+package fsm
+
+import (
+	"github.com/supnode/supnode/fsm/internal/ordered"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// request is the immutable record of a client request, stored under its key (S36).
+type request struct {
+	Key     string   `cbor:"1,keyasint"`
+	Hash    []byte   `cbor:"2,keyasint"`
+	Own     bool     `cbor:"3,keyasint,omitempty"`
+	Born    int64    `cbor:"4,keyasint"`           // cluster time of its outcome, of a pending one of its beginning
+	Outcome *Outcome `cbor:"5,keyasint,omitempty"` // nil = pending
+	Deliver *Deliver `cbor:"6,keyasint,omitempty"` // set for a pending message
+}
+
+// requests is the table of idempotency keys: pending ones, and the outcomes of others in the order in which they ended.
+// Keys made by nodes live for minutes, clients' keys for a day; pending ones until they end.
+type requests struct {
+	pending, delivering ordered.Map[string, request] // delivering: the messages
+	own, client         ordered.Map[string, request]
+	replying            ordered.Map[string, request] // client requests with a stored reply
+	replies             int                          // bytes of these
+}
+
+func newRequests() requests {
+	key := func(r *request) string { return r.Key }
+	return requests{pending: ordered.NewMap(key), delivering: ordered.NewMap(key), own: ordered.NewMap(key), client: ordered.NewMap(key), replying: ordered.NewMap(key)}
+}
+
+func (q *requests) get(key string) *request {
+	if r := q.pending.Get(key); r != nil {
+		return r
+	}
+	if r := q.delivering.Get(key); r != nil {
+		return r
+	}
+	if r := q.own.Get(key); r != nil {
+		return r
+	}
+	return q.client.Get(key)
+}
+
+func (q *requests) len() int { return q.waiting() + q.own.Len() + q.client.Len() }
+
+// waiting is how many are pending.
+func (q *requests) waiting() int { return q.pending.Len() + q.delivering.Len() }
+
+// begin records a pending request.
+func (q *requests) begin(r *request) {
+	if r.Deliver != nil {
+		q.delivering.Add(r)
+	} else {
+		q.pending.Add(r)
+	}
+}
+
+// end takes a pending request out; nil = none is pending under key.
+func (q *requests) end(key string) *request {
+	for _, in := range []*ordered.Map[string, request]{&q.pending, &q.delivering} {
+		if r := in.Get(key); r != nil {
+			in.Delete(key)
+			return r
+		}
+	}
+	return nil
+}
+
+// keep records an outcome.
+func (q *requests) keep(r *request) {
+	if r.Own {
+		q.own.Add(r)
+		return
+	}
+	q.client.Add(r)
+	if n := len(r.Outcome.Reply); n > 0 {
+		q.replying.Add(r)
+		q.replies += n
+	}
+}
+
+// forget drops the outcome of a client's request.
+func (q *requests) forget(key string) {
+	q.client.Delete(key)
+	if r := q.replying.Get(key); r != nil {
+		q.replying.Delete(key)
+		q.replies -= len(r.Outcome.Reply)
+	}
+}
+
+// forgetReplies takes the oldest replies out of their outcomes until limit bytes are left.
+func (q *requests) forgetReplies(limit int) {
+	for q.replies > limit {
+		r := *q.replying.First()
+		o := *r.Outcome
+		o.Reply, o.Unkept = nil, len(o.Reply)
+		r.Outcome = &o
+		q.replying.Delete(r.Key)
+		q.replies -= o.Unkept
+		q.client.Set(&r)
+	}
+}
+
+// expire forgets outcomes that are too old at cluster time now, and the oldest ones beyond limit.
+func (q *requests) expire(now int64, limit int) {
+	for r := q.own.First(); r != nil && now-r.Born > ownKeyLife; r = q.own.First() {
+		q.own.Delete(r.Key)
+	}
+	for r := q.client.First(); r != nil && now-r.Born > keyLife; r = q.client.First() {
+		q.forget(r.Key)
+	}
+	q.forgetReplies(MaxReplies)
+	for q.len() > limit {
+		own, client := q.own.First(), q.client.First()
+		switch {
+		case own != nil && (client == nil || own.Born <= client.Born):
+			q.own.Delete(own.Key)
+		case client != nil:
+			q.forget(client.Key)
+		default:
+			return
+		}
+	}
+}
+
+// staged holds the manifest parts staged under a key. Records are immutable; their slices are only
+// appended to.
+type staged struct {
+	Key      string          `cbor:"1,keyasint"`
+	Hash     []byte          `cbor:"2,keyasint"`
+	Heard    int64           `cbor:"3,keyasint"` // cluster time of the last part
+	Children []sup.ChildSpec `cbor:"4,keyasint"`
+	Levels   []byte          `cbor:"5,keyasint,omitempty"`
+}

@@ -1,0 +1,163 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// Rollout is a supervisor's current or most recent rollout. It is immutable.
+type Rollout struct {
+	ID        uint64            `cbor:"1,keyasint"`
+	Kind      sup.RolloutKind   `cbor:"2,keyasint"`
+	Status    sup.RolloutStatus `cbor:"3,keyasint"`
+	Set       sup.ChildID       `cbor:"4,keyasint,omitempty"`
+	Total     int               `cbor:"5,keyasint,omitempty"`
+	Done      int               `cbor:"6,keyasint,omitempty"`
+	Skipped   int               `cbor:"7,keyasint,omitempty"`
+	Failed    sup.ChildID       `cbor:"8,keyasint,omitempty"`
+	Code      sup.Code          `cbor:"9,keyasint,omitempty"`
+	StartedAt int64             `cbor:"10,keyasint,omitempty"` // wall time, Unix ns
+	EndedAt   int64             `cbor:"11,keyasint,omitempty"`
+
+	// Healthy is a lower bound on every child's min_healthy_time.
+	Healthy sup.Duration `cbor:"12,keyasint,omitempty"`
+	// Stepping is set until all steps are done or the rollout halts.
+	Stepping bool `cbor:"13,keyasint,omitempty"`
+	// Halted is set by a failure or cancellation: no further turn begins.
+	Halted    bool `cbor:"14,keyasint,omitempty"`
+	Cancelled bool `cbor:"15,keyasint,omitempty"`
+	// Adopted is set once the settings and order of the manifest are in effect.
+	Adopted bool `cbor:"16,keyasint,omitempty"`
+	// Subtrees is the number of children in StepNested.
+	Subtrees int `cbor:"17,keyasint,omitempty"`
+	// Key is the idempotency key of a restart, by which its caller cancels it.
+	Key string `cbor:"18,keyasint,omitempty"`
+}
+
+// StepState is the progress of one child in a rollout.
+type StepState uint8
+
+// The states of a Step.
+const (
+	StepQueued StepState = 1 // waits for its turn
+	StepActive StepState = 2 // holds a turn
+	StepNested StepState = 3 // holds a turn while the rollout continues in its own children
+	StepDone   StepState = 4 // is on the target version; if it is a replica, a crash fails the rollout
+)
+
+// Step is a child's share of a running rollout. It is immutable.
+type Step struct {
+	State StepState `cbor:"1,keyasint"`
+	// Urgent is set if the child was not running when the rollout began (S53).
+	Urgent bool `cbor:"2,keyasint,omitempty"`
+	// Heir is the new child that replaces a child that the manifest removes.
+	Heir sup.ChildID `cbor:"3,keyasint,omitempty"`
+	// Update is the policy that applies to a queued child.
+	Update *sup.Update `cbor:"4,keyasint,omitempty"`
+	// Previous is restored if the replacement crashes.
+	Previous *Swap `cbor:"5,keyasint,omitempty"`
+	// Subtree is the new spec of a sub-supervisor that can be updated without stopping it.
+	Subtree *sup.ChildSpec `cbor:"6,keyasint,omitempty"`
+}
+
+// Turn is held by a child from its planned stop until its successor is available, fails or proves
+// unplaceable. It is immutable.
+type Turn struct {
+	// Set is the replica set that is charged; a renamed successor is no longer a member of it.
+	Set sup.ChildID `cbor:"1,keyasint,omitempty"`
+	// Healthy is how long the successor must run before the turn ends.
+	Healthy sup.Duration `cbor:"2,keyasint,omitempty"`
+	// Node is the vacated place, which counts towards max_per_node for other children.
+	Node sup.NodeName `cbor:"3,keyasint,omitempty"`
+	// InPlace lets the successor start on Node although that node is drained.
+	InPlace bool `cbor:"4,keyasint,omitempty"`
+	// Suspended turns belong to disconnected children and do not count towards the limit.
+	Suspended bool `cbor:"5,keyasint,omitempty"`
+}
+
+// Swap holds the data needed to revert a child's replacement, until the replacement runs.
+type Swap struct {
+	Old  *sup.ChildSpec `cbor:"1,keyasint"`           // what was there
+	Idle bool           `cbor:"2,keyasint,omitempty"` // it had exited, so a revert does not start it
+	Down bool           `cbor:"3,keyasint,omitempty"` // it was to run and did not: nothing is lost when its successor waits for a node
+	// Heir is the new child that replaces a removed one, if any.
+	Heir sup.ChildID `cbor:"4,keyasint,omitempty"`
+	// Halted is set if the child had been stopped manually (S47).
+	Halted bool `cbor:"5,keyasint,omitempty"`
+	// Exit is the last exit of an Idle child.
+	Exit *Exit `cbor:"6,keyasint,omitempty"`
+}
+
+func (rec *Supervisor) rolling() bool {
+	return rec.Rollout != nil && rec.Rollout.Status == sup.RolloutRunning
+}
+
+func (rec *Supervisor) hasSteps() bool { return rec.rolling() && rec.Rollout.Stepping }
+
+// awaitsRollout reports whether steps or sub-supervisors keep the operation from ending.
+func (rec *Supervisor) awaitsRollout() bool {
+	return rec.rolling() && (rec.Rollout.Stepping || rec.Rollout.Subtrees > 0)
+}
+
+func (c *Child) inStep(state StepState) bool { return c.Step != nil && c.Step.State == state }
+
+// awaitsApply reports whether an apply has yet to replace or remove c.
+func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.inRollingUpdate() }
+
+// inRollingUpdate reports whether a rolling update is in progress.
+func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv.record.Op.Singly }
+
+// triesTemplate reports whether children are activated with a template that an apply has yet to
+// prove. Their crashes must not stop the supervisor (S54).
+func (sv *supervisor) triesTemplate() bool {
+	return sv.record.simple() && sv.inRollingUpdate() && sv.record.Op.Next != nil
+}
+
+// crashIsUncounted reports whether a crash of c is attributed to a rollout, so that it backs off
+// instead of counting towards the restart intensity (S54).
+func (sv *supervisor) crashIsUncounted(c *Child) bool {
+	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(StepQueued))
+}
+
+// mayStayPending reports whether a rollout continues although the child in turn has no node:
+// it had none before, or has lost it.
+func (sv *supervisor) mayStayPending(c *Child) bool {
+	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
+		return false
+	}
+	return c.Swap != nil && c.Swap.Down || c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
+}
+
+// startsInPlace reports whether c may start on the draining node n.
+func (c *Child) startsInPlace(n *Node) bool {
+	return c.Phase == Unplaced && c.Turn != nil && c.Turn.InPlace && c.Turn.Node == n.Name && !n.Leaving()
+}
+
+// stepIndex lets a rollout advance without visiting every child at every entry. It is derived on
+// demand and only narrows the search, so a restored replica makes the same decisions. It is
+// discarded when the manifest or the spec of a queued child changes.
+type stepIndex struct {
+	// watched has at least the unsettled children. editChild adds to it.
+	watched map[sup.ChildID]struct{}
+	// queue has at least the queued children, in start order, split into runs with the same limits.
+	queue [][]sup.ChildID
+	// after has the dependencies of the specs being rolled out, and afterDone is set once the
+	// rollout has no work left on any of them.
+	after     map[sup.ChildID]bool
+	afterDone bool
+}
+
+// needsPacing reports whether a supervisor has work that paceSupervisor may advance.
+func (sv *supervisor) needsPacing() bool {
+	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts()
+}
+
+// hasGatedStarts reports whether an unplaced child may have to wait for its dependencies.
+func (sv *supervisor) hasGatedStarts() bool {
+	return !sv.record.Spec.Strategy.InOrder() && (sv.dues > 0 || sv.wants > 0 && sv.replicas.dependents > 0)
+}
+
+// nestedID returns the path of a child of the sub-supervisor sub, or sub itself if id is empty.
+func nestedID(sub, id sup.ChildID) sup.ChildID {
+	if id == "" {
+		return sub
+	}
+	return sub + "/" + id
+}

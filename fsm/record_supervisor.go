@@ -1,0 +1,153 @@
+package fsm
+
+import (
+	"cmp"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Supervisor is a supervisor's record without its children. Records are immutable: a change makes a new one.
+type Supervisor struct {
+	Name sup.Name `cbor:"1,keyasint"`
+	// Spec is its manifest with defaults filled in, without Children: those are the child records.
+	Spec      *sup.Spec    `cbor:"2,keyasint"`
+	Created   uint64       `cbor:"3,keyasint"` // index of the entry that created it
+	Home      sup.NodeName `cbor:"4,keyasint,omitempty"`
+	Cursor    sup.NodeName `cbor:"5,keyasint,omitempty"` // the name that round_robin chose last (S29)
+	Status    sup.Status   `cbor:"6,keyasint"`           // starting | running | stopping | stopped
+	Reason    string       `cbor:"7,keyasint,omitempty"` // why it stops or stopped
+	StartedAt int64        `cbor:"8,keyasint,omitempty"` // wall time at which its start began, then was complete, Unix ns
+	// Op is the one operation in progress; nil = none (protocol.md, Group operations).
+	Op *Op `cbor:"9,keyasint,omitempty"`
+	// Queue holds the requests that wait for Op to end, in order; at most MaxQueue.
+	Queue []Queued `cbor:"10,keyasint,omitempty"`
+	// Stamps are the cluster times of the counted restarts that may still be within the window, ascending (S15).
+	Stamps              []int64 `cbor:"11,keyasint,omitempty"`
+	TotalRestarts       uint64  `cbor:"12,keyasint,omitempty"`
+	NodeFailureRestarts uint64  `cbor:"13,keyasint,omitempty"`
+	NextOrder           uint64  `cbor:"14,keyasint"`           // the Order of the next child (S6)
+	Stopped             uint64  `cbor:"15,keyasint,omitempty"` // position in the order of stopped supervisors (S37)
+	Once                bool    `cbor:"16,keyasint,omitempty"` // its manifest is created once in the cluster's life
+	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // it stops or stopped by restart intensity (S45)
+	// Ended holds the last MaxEnded removed children, in order of removal.
+	Ended []*Child `cbor:"18,keyasint,omitempty" since:"2"`
+	// Rollout is the current or most recent rollout.
+	Rollout *Rollout `cbor:"100,keyasint,omitempty" since:"3"`
+	// Partial is set on a sub-supervisor from the start of a nested apply until one succeeds.
+	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
+
+	rev uint64 // the transaction that made this copy and may still modify it
+}
+
+// OpKind names an operation of a supervisor.
+type OpKind uint8
+
+// The operations of a supervisor.
+const (
+	OpStarting   OpKind = 1 // its initial children start (S12)
+	OpGroup      OpKind = 2 // an ordered group restart or manual start (S8–S11)
+	OpStopping   OpKind = 3 // its children stop in reverse start order (S13)
+	OpApplying   OpKind = 4 // a manifest is being applied
+	OpRestarting OpKind = 5 // its children restart in turns
+)
+
+// Op is the operation in progress of a supervisor. It is immutable.
+type Op struct {
+	Kind OpKind `cbor:"1,keyasint"`
+	// Cursor is the Order of the child whose stop the operation waits for. Later children have
+	// stopped.
+	Cursor uint64 `cbor:"2,keyasint,omitempty"`
+	// Left counts the children whose start an OpStarting or OpApplying still awaits.
+	Left int `cbor:"3,keyasint,omitempty"`
+	// Starters are the requests that wait for the start. In an OpStopping they fail with Problem when
+	// the stop ends.
+	Starters []string     `cbor:"4,keyasint,omitempty"`
+	Problem  *sup.Problem `cbor:"5,keyasint,omitempty"`
+	// Waiters lists the requests that complete with the stop.
+	Waiters []string `cbor:"6,keyasint,omitempty"`
+	// Remove is set if the stop undoes a failed start, which leaves no record (S12).
+	Remove bool `cbor:"7,keyasint,omitempty"`
+	// Down is the Order from which a restarting group is being stopped, or 0.
+	Down uint64 `cbor:"8,keyasint,omitempty"`
+
+	// Next is the manifest of an OpApplying until it is adopted. Changes is the plan of an apply,
+	// including one that starts the supervisor. Missed counts the children that failed to start;
+	// Problem is the first failure.
+	Next    *sup.Spec    `cbor:"9,keyasint,omitempty"`
+	Changes []sup.Change `cbor:"10,keyasint,omitempty"`
+	Missed  int          `cbor:"11,keyasint,omitempty"`
+
+	// NotBefore is the earliest cluster time at which a stopped group may start (S15).
+	NotBefore int64 `cbor:"12,keyasint,omitempty" since:"2"`
+	// Now is set if an OpStopping kills all children immediately (S48).
+	Now bool `cbor:"13,keyasint,omitempty" since:"2"`
+
+	// Singly is set if an OpApplying is a rolling update, and Early if it has stopped at a failure.
+	Singly bool `cbor:"20,keyasint,omitempty" since:"2"`
+	Early  bool `cbor:"21,keyasint,omitempty" since:"2"`
+	// Rest are the initial children of an OpStarting that CarryOn has yet to add.
+	Rest []sup.ChildSpec `cbor:"22,keyasint,omitempty" since:"2"`
+}
+
+// addFailure counts a child that failed to start. The first problem is the one that is reported.
+func (op *Op) addFailure(p *sup.Problem) { op.Missed, op.Problem = op.Missed+1, cmp.Or(op.Problem, p) }
+
+// Queued is a request that waits for the operation in progress. Exactly one command is set.
+type Queued struct {
+	Key          string        `cbor:"1,keyasint,omitempty"` // the request's key
+	StartChild   *StartChild   `cbor:"2,keyasint,omitempty"`
+	RestartChild *RestartChild `cbor:"3,keyasint,omitempty"`
+	// ApplyManifest targets a supervisor that existed when the request was queued.
+	ApplyManifest *ApplyManifest `cbor:"4,keyasint,omitempty"`
+	// StopChild targets a child that an apply is stopping.
+	StopChild      *StopChild      `cbor:"5,keyasint,omitempty" since:"2"`
+	RollingRestart *RollingRestart `cbor:"100,keyasint,omitempty" since:"3"`
+}
+
+func (rec *Supervisor) starting() bool { return rec.Op != nil && rec.Op.Kind == OpStarting }
+func (rec *Supervisor) stopping() bool { return rec.Op != nil && rec.Op.Kind == OpStopping }
+func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == OpApplying }
+
+// intensity is the supervisor's restart intensity (S15).
+func (rec *Supervisor) intensity() sup.Intensity {
+	if rec.Spec.Intensity == nil {
+		return sup.DefaultIntensity
+	}
+	return *rec.Spec.Intensity
+}
+
+// selector is the supervisor's own selector.
+func (rec *Supervisor) selector() sup.Selector {
+	if sel := rec.placing().Selector; sel != nil {
+		return *sel
+	}
+	return *sup.LocalFirst
+}
+
+// placing returns the manifest that governs placement, which is the new one during a rolling
+// update.
+func (rec *Supervisor) placing() *sup.Spec {
+	if rec.applying() && rec.Op.Singly && rec.Op.Next != nil {
+		return rec.Op.Next
+	}
+	return rec.Spec
+}
+
+func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
+
+// hasUnaddedChildren reports whether a starting supervisor has initial children left to add.
+func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(rec.Op.Rest) > 0 }
+
+// simple reports whether the supervisor's children are made from a template (S34).
+func (rec *Supervisor) simple() bool { return rec.Spec.Strategy == sup.SimpleOneForOne }
+
+// stopsTogether reports whether its children are all asked to stop at once (S13), or all killed (S48).
+func (rec *Supervisor) stopsTogether() bool {
+	return rec.simple() || rec.Spec.StopOrder == sup.StopTogether || rec.stopping() && rec.Op.Now
+}
+
+// next is the spec of the next child made from the template. The number in its id is the child's Order, which is never
+// given twice while the supervisor lives.
+func (rec *Supervisor) next(args [][]byte) sup.ChildSpec {
+	return rec.Spec.ChildTemplate.Make(sup.NthChild(rec.NextOrder+1), args)
+}

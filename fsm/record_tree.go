@@ -1,0 +1,164 @@
+package fsm
+
+import (
+	"strings"
+
+	"github.com/supnode/supnode/fsm/internal/ordered"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// tree holds the data of a top-level supervisor that outlives its child records: manifest history
+// (retention_revisions.go), checkpoints (edit_checkpoints.go) and the children to resume (retention_tree.go). From state
+// version 3 on, every top-level supervisor that is not stopped has one.
+type tree struct {
+	treeHeader
+	// retained are the direct children at the last stop, until the next start succeeds.
+	retained      []*Child
+	retainedBytes int64
+	// detached are the checkpoints of children that have no record now.
+	detached checkpointSet
+	// shelved are the checkpoints that the start in progress does not inherit. They are deleted if
+	// it succeeds and restored otherwise.
+	shelved checkpointSet
+	counted int64 // this tree's share of State.evictable
+}
+
+// treeHeader is the part of a tree that Capture copies by value. The data it points to is immutable.
+type treeHeader struct {
+	Name      sup.Name        `cbor:"1,keyasint"`
+	Edit      sup.Incarnation `cbor:"2,keyasint"`           // generation and index of the last edit
+	Revisions []*revision     `cbor:"3,keyasint,omitempty"` // oldest first
+	Pending   *sup.Spec       `cbor:"4,keyasint,omitempty"` // manifest of the start or apply in progress
+	Stopped   *Supervisor     `cbor:"5,keyasint,omitempty"` // the record to which retained belongs
+	Retains   bool            `cbor:"6,keyasint,omitempty"` // retained is valid, even if empty
+	Resuming  bool            `cbor:"7,keyasint,omitempty"` // the start in progress is a resume
+	Failed    uint64          `cbor:"8,keyasint,omitempty"` // index at which checkpoints were last orphaned
+}
+
+// topLevel returns the top-level supervisor of the tree that contains n.
+func topLevel(n sup.Name) sup.Name {
+	top, _, _ := strings.Cut(string(n), "/")
+	return sup.Name(top)
+}
+
+// within reports whether a supervisor equals another or is its descendant.
+func within(n, of sup.Name) bool {
+	return n == of || strings.HasPrefix(string(n), string(of)+"/")
+}
+
+// detachedCheckpoint is the checkpoint of a child that has no record. It is immutable.
+type detachedCheckpoint struct {
+	Key  sup.Key `cbor:"1,keyasint"`
+	Kept *Kept   `cbor:"2,keyasint"`
+	// Orphan is set if only another apply can bring the child back. Orphans may be evicted.
+	Orphan bool `cbor:"3,keyasint,omitempty"`
+}
+
+// checkpointSet holds detached checkpoints in a deterministic order. The zero value is empty.
+type checkpointSet struct {
+	ordered.Map[sup.Key, detachedCheckpoint]
+	bytes, orphanBytes int64
+}
+
+func (m *checkpointSet) put(d *detachedCheckpoint) {
+	if m.Len() == 0 {
+		m.Map = ordered.NewMap(func(d *detachedCheckpoint) sup.Key { return d.Key })
+	}
+	m.take(d.Key)
+	m.Add(d)
+	m.count(d, 1)
+}
+
+// take removes and returns a checkpoint, or returns nil.
+func (m *checkpointSet) take(k sup.Key) *Kept {
+	d := m.Get(k)
+	if d == nil {
+		return nil
+	}
+	m.Delete(k)
+	m.count(d, -1)
+	return d.Kept
+}
+
+// takeIf removes and returns the checkpoints that match.
+func (m *checkpointSet) takeIf(match func(*detachedCheckpoint) bool) (taken []*detachedCheckpoint) {
+	for d := range m.All() {
+		if match(d) {
+			taken = append(taken, d)
+		}
+	}
+	for _, d := range taken {
+		m.take(d.Key)
+	}
+	return taken
+}
+
+func (m *checkpointSet) count(d *detachedCheckpoint, sign int64) {
+	size := sign * int64(recordOverhead+d.Kept.size())
+	m.bytes += size
+	if d.Orphan {
+		m.orphanBytes += size
+	}
+}
+
+// revision is a manifest that was started or applied successfully. It is immutable.
+type revision struct {
+	Number   uint64       `cbor:"1,keyasint"`
+	Index    uint64       `cbor:"2,keyasint"`
+	Wall     int64        `cbor:"3,keyasint"`
+	Spec     *sup.Spec    `cbor:"4,keyasint"` // packed; see manifest
+	Size     int64        `cbor:"5,keyasint"`
+	Changes  []sup.Change `cbor:"6,keyasint,omitempty"` // the first differences from the previous revision
+	More     int          `cbor:"7,keyasint,omitempty"` // the number of further differences
+	Runs     []int        `cbor:"8,keyasint,omitempty"` // see packReplicas
+	Children int          `cbor:"9,keyasint,omitempty"` // direct children, counting every replica
+}
+
+// manifest returns the manifest as it was prepared for the log, with replicas expanded.
+func (r *revision) manifest() *sup.Spec { return unpackReplicas(r.Spec, r.Runs) }
+
+func (r *revision) setManifest(spec *sup.Spec) {
+	r.Spec, r.Runs = packReplicas(spec)
+	r.Size, r.Children = specSize(r.Spec), len(spec.Children)
+}
+
+// manifest returns the last successful manifest, or nil.
+func (t *tree) manifest() *sup.Spec {
+	if t == nil || len(t.Revisions) == 0 {
+		return nil
+	}
+	return t.Revisions[len(t.Revisions)-1].manifest()
+}
+
+func (t *tree) oldRevisions() []*revision { return t.Revisions[:max(len(t.Revisions)-1, 0)] }
+
+func (t *tree) retain(children ...*Child) {
+	t.retained = append(t.retained, children...)
+	for _, c := range children {
+		t.retainedBytes += childSize(c.Spec)
+		if c.Schedule != nil {
+			t.retainedBytes += recordOverhead * int64(len(c.Schedule.History))
+		}
+	}
+}
+
+// retainedSpec returns the manifest that a resume starts.
+func (t *tree) retainedSpec() sup.Spec {
+	spec := *t.Stopped.Spec
+	spec.Children = make([]sup.ChildSpec, len(t.retained))
+	for i, c := range t.retained {
+		spec.Children[i] = *c.Spec
+	}
+	return spec
+}
+
+// inherits reports whether the start in progress continues with the retained checkpoints.
+func (t *tree) inherits() bool { return t.Resuming || t.Stopped != nil && t.Stopped.Exceeded }
+
+// inherited returns the children of spec that would continue with their retained checkpoints.
+func (t *tree) inherited(spec *sup.Spec) keySet {
+	if !t.inherits() || t.detached.Len() == 0 {
+		return nil
+	}
+	return keySet{}.add(t.Name, spec)
+}

@@ -1,0 +1,341 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// An apply has two phases, both driven by the state so that any leader can continue them. First,
+// removed and changed children stop: in reverse start order, or as a rolling update if they are
+// independent. Then the manifest is adopted, and new and changed children start. The apply ends
+// when their inits have returned or failed.
+
+// applyManifest creates a supervisor or updates it to match a manifest.
+func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
+	if p := tx.checkETag(c); p != nil {
+		return refused(p)
+	}
+	sv := tx.supervisors.Get(c.Spec.Name)
+	if sv == nil || sv.record.Status == sup.StatusStopped {
+		res := tx.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
+		if res.Status == Pending {
+			sv = tx.supervisors.Get(c.Spec.Name)
+			tx.editOp(sv).Changes = c.Spec.Creation()
+		}
+		return res
+	}
+	if p := tx.mayApply(sv, &c.Spec); p != nil {
+		return refused(p)
+	}
+	if tx.revertsApply(sv, &c.Spec) {
+		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, " because the previous manifest was applied"))
+		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
+			c = new(*c)
+			c.IfMatch = ""
+		}
+	}
+	return tx.enqueue(sv, Queued{Key: key, ApplyManifest: c})
+}
+
+// revertsApply reports whether spec is the last successful manifest and another is being applied.
+func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
+	t := s.trees.Get(spec.Name)
+	return !s.onHold && sv.record.rolling() && t.manifest() != nil && t.Pending != nil &&
+		len(t.manifest().Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
+}
+
+// beginApply begins an apply. No other operation is running, except one blocked on placement, which the
+// apply takes over.
+func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
+	changes, p := tx.changes(sv, &c.Spec)
+	if p = cmp.Or(tx.checkETag(c), p); p != nil {
+		return refused(p)
+	}
+	if tx.has(feature.Rollouts) {
+		tx.adoptMembership(sv, c.Spec.Children)
+	}
+	tx.treeApplying(sv, c.Spec)
+	if len(changes) == 0 {
+		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
+			tx.treeApplied(sv.record.Name, true)
+			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
+				tx.edit(sv).Rollout = nil // nothing is left of it
+			}
+			tx.clearNestedFailures(sv)
+		}
+		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
+	}
+	tx.markEdited(sv.record.Name)
+	parts := make(map[sup.ChildID]Part, len(changes))
+	for _, ch := range changes {
+		switch ch.Action {
+		case sup.ChangeStop:
+			parts[ch.Child] = PartGone
+		case sup.ChangeRestart:
+			parts[ch.Child] = PartReplaced
+		}
+	}
+	next, waits, subtrees := c.Spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, &c.Spec, changes)
+	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
+	tx.edit(sv).Op = op
+	for c := range sv.children.All() {
+		if c.Part == PartStarts { // by the change before
+			op.Left++
+		}
+	}
+	switch {
+	case waits == nil:
+	case waits.Wants:
+		tx.queueStart(sv, tx.cancelStart(sv, waits))
+	case parts[waits.Key.Child] == 0: // one of its own waits, and the change leaves it alone
+		tx.retryPlacement(waits)
+	}
+	var heirs []sup.ChildID
+	if tx.has(feature.Rollouts) {
+		tx.beginApplyRollout(sv, parts, subtrees)
+	} else if op.Singly {
+		heirs = addedChildren(changes)
+	}
+	for _, c := range slices.Collect(sv.children.All()) {
+		part := parts[c.Key.Child]
+		if c.Why == WhyTerminate && !sv.record.simple() {
+			part = PartGone // recreated if the manifest lists it
+		}
+		if part != 0 {
+			tx.assignPart(sv, c, part)
+		}
+		if c = sv.children.Get(c.Key.Child); c != nil && c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
+			c.Swap.Heir, heirs = heirs[0], heirs[1:]
+		}
+	}
+	return Result{Status: Pending}
+}
+
+// assignPart marks a child to be stopped by the apply.
+func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
+	tx.finishPart(sv, c, nil)
+	c = sv.children.Get(c.Key.Child)
+	swap := tx.swap(c)
+	c = tx.editChild(sv, tx.cancelStart(sv, c))
+	c.Part, c.Swap = part, swap
+	tx.setMoveTarget(c, "")
+	if c.Why != 0 && c.Why != WhyTerminate { // it stops, or owes a stop
+		c.Why = WhyChange
+	}
+	if part == PartGone {
+		c = tx.answerStartWaiters(sv, c, tx.removedByApply(c.Key))
+		if c.Phase == Unplaced && c.Why == 0 {
+			tx.drop(sv, c, nil)
+		}
+	}
+}
+
+// handleApplyExit handles the exit, for any reason, of a child that the apply is stopping.
+func (tx *txn) handleApplyExit(sv *supervisor, c *Child) {
+	switch {
+	case sv.inRollingUpdate():
+		tx.beginReplacement(sv, c)
+	case c.Part == PartGone:
+		tx.drop(sv, c, tx.removedByApply(c.Key))
+	}
+}
+
+// stepApply advances an apply and reports whether its stop phase is complete. The cursor is the
+// Order of the last child still awaited; later children have stopped.
+func (tx *txn) stepApply(sv *supervisor) bool {
+	switch op := sv.record.Op; {
+	case op.Next == nil:
+		return true
+	case op.Singly && sv.record.hasSteps():
+		return false
+	case op.Singly:
+		all := tx.advanceLegacyUpdate(sv)
+		if all && sv.record.Op.Next != nil {
+			tx.adoptManifest(sv)
+		}
+		return all
+	case op.Cursor == 0 && sv.record.simple():
+		tx.stopReplaced(sv)
+	}
+	for c := range sv.downTo(0) {
+		if c.Phase != Unplaced && c.stoppedByApply() {
+			tx.stopAtCursor(sv, c, WhyChange)
+			return false
+		}
+	}
+	tx.adoptManifest(sv)
+	return true
+}
+
+// stopReplaced concurrently stops the simple_one_for_one children that an apply replaces (S13).
+func (tx *txn) stopReplaced(sv *supervisor) {
+	for _, c := range sv.replaced() {
+		if c.Phase == Placed || c.Phase == Running {
+			tx.stopSlot(sv, c, WhyChange)
+		}
+	}
+}
+
+// adoptManifest ends the first phase of an apply: the new manifest takes effect, also for running
+// children.
+func (tx *txn) adoptManifest(sv *supervisor) {
+	rec, op := tx.edit(sv), tx.editOp(sv)
+	next := *op.Next
+	op.Next, op.Cursor = nil, 0
+	made, selector := rec.Spec.ChildTemplate, rec.selector() // the previous template and selector
+	spec := next
+	spec.Children = nil
+	if spec.Name.Depth() > 1 {
+		spec.Name = "" // as in the parent's manifest
+	}
+	rec.Spec = &spec
+	if rec.rolling() {
+		tx.adoptPolicies(sv, next.Children)
+	}
+	in := rec.intensity()
+	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > tx.clock { // drop delayed restarts
+		rec.Stamps = rec.Stamps[:len(rec.Stamps)-1]
+	}
+	if len(rec.Stamps) > in.MaxRestarts { // the newest count
+		rec.Stamps = rec.Stamps[len(rec.Stamps)-in.MaxRestarts:]
+	}
+	if rec.simple() {
+		tx.applyTemplate(sv, len(made.Args))
+	} else {
+		tx.arrange(sv, next.Children)
+	}
+	if rec.selector() != selector {
+		tx.passSelector(sv)
+	}
+	tx.updateNames(sv, &next)
+}
+
+// applyTemplate rebuilds stopped simple_one_for_one children from the new template. args is the number of
+// arguments that came from the old one.
+func (tx *txn) applyTemplate(sv *supervisor, args int) {
+	for _, c := range sv.replaced() {
+		own := make([][]byte, 0, len(c.Spec.Args)-args)
+		for _, a := range c.Spec.Args[args:] {
+			own = append(own, a)
+		}
+		spec := sv.record.Spec.ChildTemplate.Make(c.Key.Child, own)
+		tx.replace(sv, c, &spec)
+	}
+}
+
+// arrange gives the children the specs and order of a manifest, adding those that are missing.
+func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
+	moved, i := false, 0 // some stand otherwise than in the manifest
+	for c := range sv.children.All() {
+		moved = moved || c.Key.Child != specs[i].ID
+		i++
+	}
+	for i := range specs {
+		switch c := sv.children.Get(specs[i].ID); {
+		case c == nil && specs[i].Schedule != nil:
+			tx.addChild(sv, specs[i])
+		case c == nil:
+			tx.awaitStartInApply(sv, tx.addChild(sv, specs[i]))
+		case c.Schedule != nil:
+			tx.updateSchedule(sv, c, &specs[i])
+		case c.Part == PartReplaced:
+			tx.replace(sv, c, &specs[i])
+		}
+	}
+	if moved {
+		tx.reorder(sv, specs)
+	}
+}
+
+// reorder gives the children the order of a manifest, which names all of them (S6).
+func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
+	rec := tx.edit(sv)
+	children := newSupervisor(rec).children
+	for i := range specs {
+		c := tx.editChild(sv, sv.children.Get(specs[i].ID))
+		rec.NextOrder++
+		c.Order = rec.NextOrder
+		children.Add(c)
+	}
+	sv.children = children // no Order is lower than before: dueFrom stands
+}
+
+// replaced returns the children that an apply stopped in order to restart them.
+func (sv *supervisor) replaced() (children []*Child) {
+	for c := range sv.children.All() {
+		if c.Part == PartReplaced {
+			children = append(children, c)
+		}
+	}
+	return children
+}
+
+// replace restarts a stopped child with a new spec, without counting the restart (S16).
+func (tx *txn) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+	tx.awaitStartInApply(sv, tx.queueRestart(sv, tx.setSpec(sv, c, spec)))
+}
+
+// awaitStartInApply makes the apply wait for a child to start.
+func (tx *txn) awaitStartInApply(sv *supervisor, c *Child) {
+	tx.editChild(sv, c).Part = PartStarts
+	tx.editOp(sv).Left++
+}
+
+// finishApply ends a change.
+func (tx *txn) finishApply(sv *supervisor) {
+	rec := tx.edit(sv)
+	op := rec.Op
+	tx.finishRollout(sv, op.Problem)
+	rec.Op = nil
+	tx.markEdited(rec.Name)
+	tx.treeApplied(rec.Name, op.Problem == nil)
+	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
+	if op.Problem != nil {
+		what := tx.missed(op.Missed)
+		if op.Problem.Code == sup.CodeRolloutCancelled {
+			what = "; children that were already replaced keep their new specs"
+		} else if op.Early {
+			what = tx.endedEarly()
+		}
+		o = Outcome{Supervisor: rec.Name, Child: op.Problem.Child, Problem: explained(op.Problem, what)}
+	}
+	for _, key := range op.Waiters {
+		tx.complete(key, &o)
+	}
+}
+
+// abortApply fails an apply that is interrupted by the stop of its supervisor.
+func (tx *txn) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
+	if op == nil || op.Kind != OpApplying && op.Kind != OpRestarting {
+		return
+	}
+	for _, key := range op.Waiters {
+		tx.complete(key, &Outcome{Supervisor: sv.record.Name, Problem: p})
+	}
+}
+
+// ResolveRollback returns the apply that a rollback would perform now.
+func (s *State) ResolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
+	if c.Revision == 0 {
+		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "revision", Message: "revision numbers start at 1"}})
+	}
+	if p := s.checkTopLevel("roll back", c.Name); p != nil {
+		return nil, p
+	}
+	spec, p := s.Manifest(c.Name, c.Revision)
+	if p != nil {
+		return nil, p
+	}
+	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch}, nil
+}
+
+func (tx *txn) rollback(key string, c *Rollback) Result {
+	apply, p := tx.ResolveRollback(c)
+	if p != nil {
+		return refused(p)
+	}
+	return tx.applyManifest(key, apply)
+}

@@ -1,0 +1,138 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A child with after is Due until its dependencies let it start (S57).
+
+// readiness is the state of a dependency, from worst to best.
+type readiness uint8
+
+const (
+	depFailed   readiness = iota // failing, stopped or unplaceable
+	depStarting                  // being placed, starting or stopping
+	depSettling                  // running, but not yet available; or an unfinished job
+	depReady
+)
+
+type dependency struct {
+	state readiness
+	child *Child // the child or replica that determines the state; nil if there is none
+}
+
+// dependencies caches the state of a supervisor's dependencies during one scan of its children.
+type dependencies struct {
+	s     *State
+	sv    *supervisor
+	known map[sup.ChildID]dependency
+}
+
+func (s *State) dependenciesOf(sv *supervisor) dependencies {
+	return dependencies{s, sv, map[sup.ChildID]dependency{}}
+}
+
+// get returns the state of a child, or of a set's best replica. All replicas of a job must finish.
+// A dependency that was removed or scaled to zero is not awaited.
+func (d dependencies) get(id sup.ChildID) dependency {
+	dep, ok := d.known[id]
+	if ok {
+		return dep
+	}
+	dep.state = depReady
+	members := d.sv.replicas.members[id]
+	if c := d.sv.children.Get(id); c != nil {
+		members = map[sup.ChildID]struct{}{id: {}}
+	}
+	best := -1
+	for id := range members { // any order: ties are broken by start order
+		c := d.sv.children.Get(id)
+		job := c.Spec.IsJob()
+		state := d.readiness(c, job)
+		rank := int(state)
+		if job {
+			rank = 2*int(depReady) - rank
+		}
+		if rank > best || rank == best && c.Order < dep.child.Order {
+			best, dep = rank, dependency{state, c}
+		}
+	}
+	d.known[id] = dep
+	return dep
+}
+
+func (d dependencies) readiness(c *Child, job bool) readiness {
+	switch {
+	case c.passive(), c.OnDemand && c.Why == WhyHalt: // a message starts it
+		return depReady
+	case c.Halted && c.LastExit == nil && d.sv.record.starting(): // resumed as stopped
+		return depReady
+	case c.isDown() && !c.Halted && c.LastExit != nil && (c.LastExit.Reason == sup.ExitNormal || c.IsSupervisor()):
+		return depReady
+	case c.isDown(), c.NotBefore > d.s.clock, d.s.lacksNode(c), d.s.unreachable(c) && !d.s.isLost(c):
+		return depFailed
+	case job:
+		return depSettling
+	case d.s.available(c, c.Spec.Update.Healthy()):
+		return depReady
+	case d.s.available(c, 0):
+		return depSettling
+	}
+	return depStarting
+}
+
+// problem explains that a failed dependency prevents a child from starting.
+func (d dependencies) problem(id sup.ChildID, dep *Child) *sup.Problem {
+	p := &sup.Problem{
+		Code: sup.CodeInitFailed, Supervisor: dep.Key.Supervisor, Child: id,
+		Reason: fmt.Sprintf("its dependency %q is not available (status: %s)", dep.Key.Child, dep.Status(d.s.clock)),
+	}
+	p.Detail = fmt.Sprintf("cannot start child %q: %s", id, p.Reason)
+	return p
+}
+
+// gate reports whether a child must wait before it starts, or why its first start fails. A restart
+// waits only for dependencies that are about to run, so that it is not held up by a migration.
+func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
+	first := !c.Started() && c.Turn == nil // a turn was gated before it began
+	for _, id := range c.Spec.After {
+		switch dep := d.get(id); {
+		case dep.state == depReady:
+		case dep.child.Due && dep.child.Order >= c.Order: // a failed apply can leave a cycle
+		case first && dep.state == depFailed && (dep.child.isDown() || !d.s.restarts(d.sv)):
+			return false, d.problem(c.Key.Child, dep.child)
+		case first || dep.state == depStarting:
+			wait = true
+		}
+	}
+	return wait, nil
+}
+
+// gateStarts releases the children whose dependencies are ready, and holds back unplaced children
+// whose dependencies have gone down since, as happens when the whole cluster restarts.
+func (tx *txn) gateStarts(sv *supervisor) {
+	deps := tx.dependenciesOf(sv)
+	for _, c := range slices.Clone(sv.unsettledFrom(0)) {
+		if c == nil || !c.Due && !c.Wants {
+			continue
+		}
+		if c = sv.children.Get(c.Key.Child); c == nil { // an earlier failure may have changed it
+			continue
+		}
+		switch wait, p := deps.gate(c); {
+		case c.Due && p != nil:
+			tx.abandonStart(sv, c, p)
+			if sv.record.applying() {
+				tx.failRollout(sv, p) // its own dependents must not start without it
+			}
+		case c.Due && !wait:
+			tx.requestPlacement(sv, c)
+		case c.Wants && wait && c.PendingReason == "" && c.NotBefore <= tx.clock:
+			avoid := c.Avoid
+			tx.queueStart(sv, tx.cancelStart(sv, c)).Avoid = avoid
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Every planned replacement of a replica (apply, restart, drain, leave, rebalance) holds a turn,
+// and a set has at most max_parallel of them (S51). Turns are replicated, so the limit holds across
+// operations and leaders.
+
+// endTurn releases the turn of a child and completes its step in a rollout.
+func (tx *txn) endTurn(sv *supervisor, c *Child) {
+	c = tx.setTurn(sv, c, nil)
+	if c.inStep(StepActive) {
+		tx.setStepState(sv, c, StepDone)
+		tx.countProgress(sv)
+	}
+}
+
+// releaseTurns ends the turns whose holders are available or are not going to start.
+func (tx *txn) releaseTurns(sv *supervisor) {
+	var holders []*Child
+	for _, ids := range sv.replicas.turns { // any order: sorted below
+		for id := range ids { // any order: sorted below
+			if c := sv.children.Get(id); c.Turn.Suspended || !tx.awaitsReport(c) {
+				holders = append(holders, c)
+			}
+		}
+	}
+	slices.SortFunc(holders, byStartOrder)
+	for _, c := range holders {
+		c = tx.revertDisconnected(sv, c)
+		switch t := *c.Turn; {
+		case c.inStep(StepNested):
+		case c.isDown(), tx.lacksNode(c), tx.available(c, t.Healthy) && !c.Spec.IsJob():
+			tx.endTurn(sv, c)
+		case t.Suspended != tx.unreachable(c):
+			t.Suspended = !t.Suspended
+			tx.setTurn(sv, c, &t)
+		}
+	}
+}
+
+// awaitsReport reports whether a child is starting or stopping on a live node.
+func (s *State) awaitsReport(c *Child) bool {
+	return c.Node != "" && c.Phase != Running && !c.Disconnected() && !s.unreachable(c)
+}
+
+// policy returns the update policy of a child. During an apply, the new manifest sets the pace.
+func (sv *supervisor) policy(c *Child) *sup.Update {
+	if c.inStep(StepQueued) {
+		return c.Step.Update
+	}
+	return c.Spec.Update
+}
+
+// freeTurns returns how many more turns c's set allows, not counting one that c holds itself.
+func (sv *supervisor) freeTurns(c *Child) int {
+	set := c.Spec.ReplicaOf
+	free := sv.policy(c).Parallel(len(sv.replicas.members[set])) - len(sv.replicas.charged[set])
+	if _, own := sv.replicas.charged[set][c.Key.Child]; own {
+		free++
+	}
+	return free
+}
+
+// awaitedSibling returns a replica that must recover before the running replica c may stop,
+// because c is the last available one (S52). It returns nil if c may stop.
+func (s *State) awaitedSibling(sv *supervisor, c *Child) (awaited *Child) {
+	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
+	if !s.available(c, 0) || policy.Parallel(len(members)) >= len(members) {
+		return nil
+	}
+	healthy := policy.Healthy()
+	if !s.available(c, healthy) {
+		healthy = 0 // any running sibling is as good as c
+	}
+	for id := range members { // any order: the result is the first in start order
+		switch other := sv.children.Get(id); {
+		case id == c.Key.Child, other.isDown(), s.lacksNode(other), s.unreachable(other):
+		case s.available(other, healthy):
+			return nil
+		case awaited == nil || other.Order < awaited.Order:
+			awaited = other
+		}
+	}
+	return awaited
+}
+
+// pacesMoves reports whether a move of c takes a turn.
+func (sv *supervisor) pacesMoves(c *Child) bool {
+	return c.Spec.ReplicaOf != "" && !sv.record.Spec.Strategy.InOrder()
+}
+
+// MoveTurns returns how many running replicas of c's set, c included, may begin to move now.
+// paced is false if a move of c needs no turn.
+func (s *State) MoveTurns(c *Child) (free int, paced bool) {
+	switch sv := s.supervisors.Get(c.Key.Supervisor); {
+	case !sv.pacesMoves(c):
+		return 0, false
+	case c.Phase != Running: // moving it disrupts nothing
+		return sup.MaxCount, true
+	case sv.freeTurns(c) <= 0 || s.awaitedSibling(sv, c) != nil:
+		return 0, true
+	default:
+		return sv.freeTurns(c), true
+	}
+}
+
+// ReplicasByNode counts the placed replicas of the set with the given key.
+func (s *State) ReplicasByNode(set sup.Key) map[sup.NodeName]int {
+	counts := map[sup.NodeName]int{}
+	if sv := s.supervisors.Get(set.Supervisor); sv != nil {
+		for id := range sv.replicas.members[set.Child] { // any order: a count
+			if c := sv.children.Get(id); c.Node != "" {
+				counts[c.Node]++
+			}
+		}
+	}
+	return counts
+}
+
+// Replicas returns the members of a replica set in start order.
+func (s *State) Replicas(set sup.Key) (members []*Child) {
+	if sv := s.supervisors.Get(set.Supervisor); sv != nil {
+		for id := range sv.replicas.members[set.Child] { // any order: sorted below
+			members = append(members, sv.children.Get(id))
+		}
+	}
+	slices.SortFunc(members, byStartOrder)
+	return members
+}

@@ -1,0 +1,172 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A scheduled child is an ordinary slot that is idle between runs. The leader does all calendar work
+// and proposes AdvanceSchedule; Apply only compares numbers. Wall times here are Unix milliseconds.
+
+// Scheduled yields the scheduled children, by supervisor and in start order.
+func (s *State) Scheduled() iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		for sv := range s.supervisors.All() {
+			if sv.scheduled == 0 {
+				continue
+			}
+			for c := range sv.children.All() {
+				if c.Schedule != nil && !yield(c) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// MayAdvance reports whether Apply accepts an AdvanceSchedule for the scheduled child c. When that
+// becomes true, the child is listed in Applied.Changed.
+func (s *State) MayAdvance(c *Child) bool { return !c.Schedule.Paused && s.mayBeginRuns(c) }
+
+func (s *State) mayBeginRuns(c *Child) bool {
+	return !s.onHold && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
+}
+
+func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
+	c := tx.Child(a.Key)
+	if c == nil || c.Schedule == nil || !tx.MayAdvance(c) {
+		return stale()
+	}
+	switch st := c.Schedule; {
+	case a.Revision != st.Revision, a.Cursor.At < st.Cursor.At, a.Cursor.Local < st.Cursor.Local,
+		a.Due != 0 && (!st.Armed || a.Due <= st.Cursor.At || a.Due > a.Cursor.At):
+		return stale()
+	}
+	c = tx.editSchedule(c)
+	st := c.Schedule
+	st.Cursor, st.Revision, st.Armed = a.Cursor, tx.index, true
+	for _, at := range []int64{a.Due, a.Missed} {
+		if at != 0 && (st.DueSince == 0 || at < st.DueSince) {
+			st.DueSince = at
+		}
+	}
+	tx.skipRun(c, a.Missed, sup.RunMissed)
+	switch {
+	case a.Due == 0:
+	case c.isDown():
+		tx.beginRun(c, a.Due, false)
+	case c.LatestSpec().Schedule.Overlap == sup.OverlapWait:
+		tx.dropQueued(c)
+		st.Queued = a.Due
+	default:
+		tx.skipRun(c, a.Due, sup.RunSkipped)
+	}
+	return Result{Status: OK}
+}
+
+// ScheduledChild returns the record of a scheduled child.
+func (s *State) ScheduledChild(k sup.Key) (*Child, *sup.Problem) {
+	switch c := s.Child(k); {
+	case c == nil:
+		return nil, s.NoChild(k)
+	case c.Schedule == nil:
+		return nil, conflict(k, "child %s has no schedule", k)
+	default:
+		return c, nil
+	}
+}
+
+func (tx *txn) controlSchedule(req *ControlSchedule) Result {
+	k := req.Key
+	c, p := tx.ScheduledChild(k)
+	if p != nil {
+		return refused(p)
+	}
+	if rec := tx.Supervisor(k.Supervisor); rec.stopping() {
+		return refused(tx.supervisorStopped(rec))
+	}
+	res := done(k.Supervisor, k.Child)
+	c = tx.editSchedule(c)
+	switch req.Action {
+	case sup.ScheduleRun:
+		if !tx.mayBeginRuns(c) {
+			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), 0))
+		}
+		if !c.isDown() {
+			return refused(conflict(k, "a run of %s is already active; wait for it, or cancel it with `supnode children stop %[1]s`", k))
+		}
+		tx.beginRun(c, tx.wallMilli(), true)
+		res.Outcome.Run = c.Schedule.Run.ID
+	case sup.SchedulePause:
+		tx.pause(c)
+	case sup.ScheduleResume:
+		if c.Why == WhyHalt {
+			return refused(busy(fmt.Sprintf("child %s is still stopping; try again", k), 0))
+		}
+		if c.Schedule.Paused {
+			c.Schedule.Paused, c.Halted = false, false
+			tx.disarm(c.Schedule)
+		}
+	case sup.ScheduleReset:
+		c.Schedule.Cursor, c.Schedule.DueSince = Cursor{}, 0
+		tx.dropQueued(c)
+		tx.disarm(c.Schedule)
+	default:
+		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "action", Message: "use run, pause, resume or reset"}}))
+	}
+	return res
+}
+
+// updateSchedule gives a scheduled child the spec of a manifest, for future runs only. A run that has
+// not found a node yet counts as a future run, since the new spec may be what it needs.
+func (tx *txn) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+	if len(c.LatestSpec().Differing(*spec)) == 0 {
+		return
+	}
+	from, to := c.LatestSpec().Schedule, spec.Schedule
+	c = tx.editSchedule(c)
+	st := c.Schedule
+	st.Revision = tx.index
+	if from.String() != to.String() {
+		tx.dropQueued(c)
+		tx.disarm(st)
+	}
+	if from.TimeZone != to.TimeZone {
+		st.Cursor.Local = 0
+	}
+	if st.Run != nil && st.Run.Attempts > 0 {
+		st.NextSpec = spec
+		return
+	}
+	st.NextSpec = nil
+	tx.retryPlacement(tx.storeSpec(sv, c, spec))
+}
+
+// checkScheduleChanges refuses a manifest that adds a schedule to an existing child or removes one.
+func (sv *supervisor) checkScheduleChanges(spec *sup.Spec) *sup.Problem {
+	for i := range spec.Children {
+		next := &spec.Children[i]
+		if next.Schedule == nil && sv.scheduled == 0 {
+			continue
+		}
+		if c := sv.children.Get(next.ID); c != nil && (c.Schedule == nil) != (next.Schedule == nil) {
+			return conflict(c.Key, "cannot add or remove the schedule of the existing child %s; terminate it first or use another id", c.Key)
+		}
+	}
+	return nil
+}
+
+// restartSchedules runs after a restore. The state may be old, so its runs may have finished and
+// later times may have run (T5).
+func (tx *txn) restartSchedules() {
+	for c := range tx.Scheduled() {
+		c = tx.editSchedule(c)
+		tx.cancelStart(tx.supervisors.Get(c.Key.Supervisor), c)
+		tx.finishRun(c, sup.RunLost)
+		tx.skipRun(c, c.Schedule.Queued, sup.RunLost)
+		c.Schedule.Queued = 0
+		tx.disarm(c.Schedule)
+	}
+}

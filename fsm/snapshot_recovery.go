@@ -1,0 +1,85 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxFormer limits the recorded ancestors of a recovered cluster.
+const maxFormer = 16
+
+// Recovery holds the parameters of State.Recover.
+type Recovery struct {
+	Cluster string // UUID of the new one
+	Node    sup.NodeName
+	ID      string // of the node's data_dir
+	Raft    string // distinguishes the new Raft ID from the previous one
+	Index   uint64 // log index assigned to the recovery
+	Gen     uint64 // the highest generation that the disk knows of
+	Wall    int64  // Unix ns
+	Other   string // a further cluster that ends with this: that of the disk on which another one's backup is put back
+}
+
+// Recover turns the state into that of a new cluster with a single server. It includes a Bump,
+// because the state may be out of date. The other servers are removed and can rejoin only with
+// empty data directories.
+func (s *State) Recover(r Recovery) error {
+	if s.cluster == "" {
+		return fmt.Errorf("no cluster was bootstrapped here: there is nothing to recover")
+	}
+	commands := []Command{{Bump: &Bump{Gen: max(s.gen, r.Gen) + 1}}, {CarryOn: &CarryOn{}}}
+	for n := range s.Nodes() {
+		if n.Voter { // the operator has declared it lost, or has stopped it for this recovery
+			commands = append(commands, Command{ReleaseNode: &ReleaseNode{Node: n.Name}})
+		}
+	}
+	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
+	tx := s.begin()
+	tx.setShutdown(false)
+	was := Former{Cluster: s.cluster}
+	members := s.members
+	s.members, s.byName = nil, map[sup.NodeName]*member{}
+	for _, m := range members {
+		n := *m.node
+		switch {
+		case n.Name == r.Node:
+			n.ID, n.Voter = r.ID, true
+		case n.Voter:
+			was.Lost = append(was.Lost, n.Name)
+			continue
+		}
+		tx.insertMember(len(s.members), &member{node: &n, slots: m.slots, running: m.running})
+	}
+	former := slices.Clone(s.former)
+	if r.Other != "" && r.Other != s.cluster {
+		former = append(former, Former{Cluster: r.Other})
+	}
+	former = append(former, was)
+	s.former = former[max(0, len(former)-maxFormer):]
+	s.cluster = r.Cluster
+	if s.has(feature.RecordedServers) {
+		s.servers = []Server{{Node: r.Node, ID: r.Raft}}
+	}
+	return s.Check()
+}
+
+// Ancestors returns the clusters from which this one descends by recovery, oldest first.
+func (s *State) Ancestors() (clusters []string) {
+	for _, f := range s.former {
+		clusters = append(clusters, f.Cluster)
+	}
+	return clusters
+}
+
+// CameFrom reports whether this cluster was recovered from the given one.
+func (s *State) CameFrom(cluster string) bool {
+	return slices.ContainsFunc(s.former, func(f Former) bool { return f.Cluster == cluster })
+}
+
+// WasServer reports whether a node is a lost server that has not been replaced.
+func (s *State) WasServer(n sup.NodeName) bool {
+	return slices.ContainsFunc(s.former, func(f Former) bool { return slices.Contains(f.Lost, n) })
+}

@@ -1,0 +1,353 @@
+package fsm
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// compressedError matches ErrCorrupt, but does not tell the user that an intact backup is corrupt.
+type compressedError struct{}
+
+func (compressedError) Error() string { return "the file is compressed with gzip; decompress it first" }
+func (compressedError) Unwrap() error { return ErrCorrupt }
+
+// Restore reads the state that a snapshot holds. The error is ErrCorrupt, ErrUnknownVersion or the reader's.
+func Restore(r io.Reader) (*State, error) { return restore(r, true) }
+
+// restore reads a snapshot. Unless strict is set, it accepts records that violate invariants.
+func restore(r io.Reader, strict bool) (_ *State, err error) {
+	defer func() { // a malformed snapshot can panic despite a valid checksum
+		if wrong := recover(); wrong != nil {
+			err = fmt.Errorf("snapshot is inconsistent: %v: %w", wrong, ErrCorrupt)
+		}
+	}()
+	f := &frameReader{r: bufio.NewReaderSize(r, 1<<16), sum: crc32.New(castagnoli)}
+	magic := make([]byte, len(snapshotMagic)+1)
+	if err := f.read(magic); err != nil {
+		return nil, err
+	}
+	if string(magic[:2]) == "\x1f\x8b" {
+		return nil, compressedError{}
+	}
+	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
+		return nil, fmt.Errorf("not a supnode snapshot: %w", ErrCorrupt)
+	}
+	if v := magic[len(snapshotMagic)]; v == 0 || v > format.Version {
+		return nil, fmt.Errorf("snapshot has format %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w", v, format.Version, ErrUnknownVersion)
+	}
+	s := New()
+	b := builder{tx: s.begin()}
+	for {
+		sum := f.sum.Sum32()
+		kind, body, err := f.frame()
+		if err != nil {
+			return nil, err
+		}
+		if kind != frameChild {
+			if err := b.addChildren(); err != nil {
+				return nil, err
+			}
+		}
+		if kind == frameEnd {
+			var want uint32
+			if err := decMode.Unmarshal(body, &want); err != nil || want != sum {
+				return nil, fmt.Errorf("snapshot has checksum %08x instead of %08x: %w", sum, want, ErrCorrupt)
+			}
+			break
+		}
+		if err := b.add(kind, body); err != nil {
+			return nil, fmt.Errorf("snapshot: %w (%w)", ErrCorrupt, err)
+		}
+	}
+	if _, err := f.r.ReadByte(); err != io.EOF {
+		return nil, fmt.Errorf("snapshot has trailing data: %w", ErrCorrupt)
+	}
+	if err := b.index(); !strict {
+		return s, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if err := s.checkRestored(); err != nil {
+		return nil, fmt.Errorf("snapshot: %w (%w); `supnode raft recover --salvage` can rebuild it", ErrCorrupt, err)
+	}
+	return s, nil
+}
+
+// builder makes a state from the frames of a snapshot.
+type builder struct {
+	tx       *txn
+	sv       *supervisor
+	children []*Child // of sv, not yet added
+	seats    int      // children that have a Seat
+}
+
+func (b *builder) add(kind frameKind, body []byte) error {
+	tx := b.tx
+	switch kind {
+	case frameHead:
+		var h snapshotHeader
+		if err := decMode.Unmarshal(body, &h); err != nil {
+			return err
+		}
+		tx.index, tx.clock, tx.wall, tx.cluster, tx.gen, tx.session = h.Index, h.Clock, h.Wall, h.Cluster, h.Gen, h.Session
+		tx.ticket, tx.term, tx.leader, tx.settings, tx.retiring = h.Ticket, h.Term, h.Leader, h.Settings, h.Retiring
+		tx.onHold, tx.holdSince, tx.once, tx.history.newest, tx.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
+		tx.version, tx.revoked, tx.servers, tx.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
+		for _, o := range h.Orphans {
+			tx.orphans.add(o)
+		}
+		for _, n := range h.Names {
+			tx.names.Assign(n.Name, n.Key)
+		}
+	case frameNode:
+		n := new(Node)
+		if err := decMode.Unmarshal(body, n); err != nil {
+			return err
+		}
+		tx.insertMember(len(tx.members), &member{node: n})
+	case frameSupervisor:
+		rec := new(Supervisor)
+		if err := decMode.Unmarshal(body, rec); err != nil {
+			return err
+		}
+		if rec.Spec == nil || tx.supervisors.Get(rec.Name) != nil {
+			return fmt.Errorf("supervisor %q has no spec or is duplicated", rec.Name)
+		}
+		b.sv = newSupervisor(rec)
+		tx.supervisors.Add(b.sv)
+	case frameChild:
+		c := new(Child)
+		if err := decMode.Unmarshal(body, c); err != nil {
+			return err
+		}
+		if n := len(b.children); c.Spec == nil && n > 0 { // see frameWriter.children
+			c.Spec = new(*b.children[n-1].Spec)
+			c.Spec.ID = c.Key.Child
+		}
+		if b.sv == nil || c.Spec == nil || c.Key.Supervisor != b.sv.record.Name {
+			return fmt.Errorf("child %s has no spec or belongs to another supervisor", c.Key)
+		}
+		b.children = append(b.children, c)
+	case frameRequest:
+		r := new(request)
+		if err := decMode.Unmarshal(body, r); err != nil {
+			return err
+		}
+		if tx.requests.get(r.Key) != nil {
+			return fmt.Errorf("request %q is duplicated", r.Key)
+		}
+		if r.Outcome == nil {
+			tx.requests.begin(r)
+		} else {
+			tx.requests.keep(r)
+		}
+	case frameStaged:
+		g := new(staged)
+		if err := decMode.Unmarshal(body, g); err != nil {
+			return err
+		}
+		if tx.staged.Get(g.Key) != nil {
+			return fmt.Errorf("request %q is staged twice", g.Key)
+		}
+		tx.staged.Add(g)
+	case frameTree, frameRetained, frameDetached, frameShelved:
+		return b.addToTree(kind, body)
+	case frameEvents:
+		var c chunk
+		if err := decMode.Unmarshal(body, &c); err != nil {
+			return err
+		}
+		tx.history.chunks = append(tx.history.chunks, c)
+		tx.history.size += int64(len(c.Data))
+	default:
+		return fmt.Errorf("frame of unknown kind %d", kind)
+	}
+	return nil
+}
+
+// addChildren adds a supervisor's children once all are read, so that its indexes never grow.
+func (b *builder) addChildren() error {
+	if len(b.children) == 0 {
+		return nil
+	}
+	sv := b.sv
+	sv.children.Reserve(len(b.children))
+	sv.replicas.reserve(b.children)
+	for _, c := range b.children {
+		if sv.children.Get(c.Key.Child) != nil {
+			return fmt.Errorf("snapshot: child %s is duplicated: %w", c.Key, ErrCorrupt)
+		}
+		sv.children.Add(c)
+		sv.replicas.add(c)
+		sv.kept += c.Kept.size()
+		if c.Schedule != nil {
+			sv.scheduled++
+		}
+		if c.Toward != "" {
+			b.tx.aimed++
+		}
+		if c.IsSupervisor() {
+			sv.subs++
+			if c.Phase != Unplaced {
+				sv.occupy("", 1)
+			}
+			if c.Phase == Running {
+				sv.active++
+			}
+		}
+		if c.Due {
+			sv.dues++
+		}
+		if c.Seat != 0 {
+			b.seats++
+		}
+	}
+	b.sv, b.children = nil, b.children[:0]
+	return nil
+}
+
+// index rebuilds the derived indexes: slots awaiting placement, slots by node and stopped
+// supervisors.
+func (b *builder) index() error {
+	tx := b.tx
+	seats := make([]seat, 0, b.seats)
+	for sv := range tx.supervisors.All() {
+		for c := range sv.children.All() {
+			if c.Seat != 0 {
+				seats = append(seats, seat{c.Seat, c})
+			}
+		}
+	}
+	slices.SortFunc(seats, func(x, y seat) int { return cmp.Compare(x.no, y.no) })
+	for i, seat := range seats {
+		c := seat.child
+		if i > 0 && seats[i-1].no == c.Seat {
+			return fmt.Errorf("snapshot: two slots have seat %d: %w", c.Seat, ErrCorrupt)
+		}
+		m, sv := tx.member(c.Node), tx.supervisors.Get(c.Key.Supervisor)
+		if c.Wants {
+			tx.wanting.add(c)
+			sv.wants++
+			continue
+		}
+		if m == nil {
+			return fmt.Errorf("snapshot: child %s is on unknown node %q: %w", c.Key, c.Node, ErrCorrupt)
+		}
+		m.indexOf(c).add(c)
+		sv.occupy(c.Node, 1)
+		if c.Phase == Running {
+			sv.active++
+			m.running.update(c, 1)
+		}
+	}
+	for _, m := range tx.members {
+		tx.unfreed += m.lost.len()
+	}
+	for sv := range tx.supervisors.All() {
+		tx.trackPacing(sv)
+		if sv.record.hasUnaddedChildren() {
+			tx.growing = append(tx.growing, sv)
+		}
+	}
+	for t := range tx.trees.All() {
+		tx.recount(t)
+	}
+	var stopped []*Supervisor
+	for rec := range tx.Supervisors() {
+		if rec.Status == sup.StatusStopped {
+			stopped = append(stopped, rec)
+		} else {
+			tx.running++
+		}
+	}
+	slices.SortFunc(stopped, func(x, y *Supervisor) int { return cmp.Compare(x.Stopped, y.Stopped) })
+	for _, rec := range stopped {
+		tx.stopped = append(tx.stopped, rec.Name)
+	}
+	return nil
+}
+
+// frameReader reads frames and sums what it read. A frame's body is valid until the next one is read.
+type frameReader struct {
+	r    *bufio.Reader
+	sum  hash.Hash32
+	body bytes.Buffer
+}
+
+func (f *frameReader) read(b []byte) error {
+	if _, err := io.ReadFull(f.r, b); err != nil {
+		return torn(err)
+	}
+	f.sum.Write(b)
+	return nil
+}
+
+func (f *frameReader) frame() (frameKind, []byte, error) {
+	kind, err := f.r.ReadByte()
+	if err != nil {
+		return 0, nil, torn(err)
+	}
+	n, err := binary.ReadUvarint(f.r)
+	if err != nil {
+		return 0, nil, torn(err)
+	}
+	if n > maxFrame {
+		return 0, nil, fmt.Errorf("snapshot has a frame of %d bytes: %w", n, ErrCorrupt)
+	}
+	f.body.Reset()
+	f.sum.Write(binary.AppendUvarint(append(f.body.AvailableBuffer(), kind), n))
+	for rest := int(n); rest > 0; { // memory grows only with the data that is present
+		part, err := f.r.Peek(min(rest, f.r.Size()))
+		if err != nil {
+			return 0, nil, torn(err)
+		}
+		f.body.Write(part)
+		_, _ = f.r.Discard(len(part)) // the bytes are buffered
+		rest -= len(part)
+	}
+	f.sum.Write(f.body.Bytes())
+	return frameKind(kind), f.body.Bytes(), nil
+}
+
+// torn reports a truncated snapshot as ErrCorrupt.
+func torn(err error) error {
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		return fmt.Errorf("snapshot is truncated: %w", ErrCorrupt)
+	}
+	return fmt.Errorf("read a snapshot: %w", err)
+}
+
+// addToTree restores a frame written by treeImage.write.
+func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
+	switch t := b.tx.trees.Last(); kind {
+	case frameTree:
+		t = new(tree)
+		if err = decMode.Unmarshal(body, &t.treeHeader); err == nil {
+			b.tx.trees.Add(t)
+		}
+	case frameRetained:
+		c := new(Child)
+		if err = decMode.Unmarshal(body, c); err == nil {
+			t.retain(c)
+		}
+	default:
+		set, d := &t.detached, new(detachedCheckpoint)
+		if kind == frameShelved {
+			set = &t.shelved
+		}
+		if err = decMode.Unmarshal(body, d); err == nil {
+			set.put(d)
+		}
+	}
+	return err
+}

@@ -1,0 +1,170 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// createdOnce reports whether a create-once manifest has already been created.
+func (s *State) createdOnce(c *StartSupervisor) bool {
+	_, made := slices.BinarySearch(s.once, c.Spec.Name)
+	return c.Once && made
+}
+
+func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
+	if p := mayRun(spec); p != nil {
+		return p
+	}
+	if sv := s.supervisors.Get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
+		return s.duplicateSupervisor(sv.record)
+	}
+	if s.running+spec.Supervisors() > MaxSupervisors {
+		return s.quota(spec.Name, "", "supervisors", MaxSupervisors)
+	}
+	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
+		return p
+	}
+	return s.mayHave(spec.Name, spec)
+}
+
+// mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
+func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
+	rec, had := sv.record, 1 // supervisors, itself among them
+	for c := range sv.children.All() {
+		if c.Phase != Unplaced {
+			had += c.Spec.Supervisors()
+		}
+	}
+	switch p := mayRun(spec); {
+	case p != nil:
+		return p
+	case rec.Status == sup.StatusStopping:
+		return s.supervisorStopped(rec)
+	case rec.Spec.Strategy != spec.Strategy:
+		return s.strategyChanged(rec, spec.Strategy)
+	case s.running-had+spec.Supervisors() > MaxSupervisors:
+		return s.quota(rec.Name, "", "supervisors", MaxSupervisors)
+	}
+	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {
+		return p
+	}
+	return s.mayHave(rec.Name, spec)
+}
+
+// mayRun rejects a spec that this version cannot run. Validate normally rejects it earlier, with a
+// location.
+func mayRun(spec *sup.Spec) *sup.Problem {
+	var e *sup.FieldError
+	switch {
+	case spec.Name == "":
+		e = &sup.FieldError{Location: "name", Message: "a supervisor needs a name"}
+	case strings.Contains(string(spec.Name), "/"):
+		e = &sup.FieldError{Location: "name", Message: "the name of a sub-supervisor is made of its parent's; start it there, as a child"}
+	case !spec.Strategy.Valid():
+		e = &sup.FieldError{Location: "strategy", Message: fmt.Sprintf("%q is not a strategy", spec.Strategy)}
+	case spec.Strategy == sup.SimpleOneForOne && (spec.ChildTemplate == nil || len(spec.Children) > 0):
+		e = &sup.FieldError{Location: "child_template", Message: "simple_one_for_one has a child_template and no children"}
+	case spec.AutoShutdown != "" && !spec.AutoShutdown.Valid():
+		e = &sup.FieldError{Location: "auto_shutdown", Message: fmt.Sprintf("%q is not known", spec.AutoShutdown)}
+	case spec.Strategy == sup.SimpleOneForOne && spec.AutoShutdown.Stops(false):
+		e = &sup.FieldError{Location: "auto_shutdown", Message: "simple_one_for_one has no auto_shutdown"}
+	}
+	if e == nil {
+		return nil
+	}
+	return &sup.Problem{
+		Code: sup.CodeInvalidSpec, Supervisor: spec.Name, Errors: []sup.FieldError{*e},
+		Detail: e.Location + ": " + e.Message,
+	}
+}
+
+// mayHave refuses children that a supervisor may not have, at any depth.
+func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
+	if len(spec.Children) > MaxChildren {
+		return s.quota(n, "", "children of a supervisor", MaxChildren)
+	}
+	ids := make(map[sup.ChildID]bool, len(spec.Children))
+	for i := range spec.Children {
+		c := &spec.Children[i]
+		if ids[c.ID] {
+			return s.duplicateChild(n, c.ID)
+		}
+		ids[c.ID] = true
+		if p := s.maySub(n, c); p != nil {
+			return p
+		}
+	}
+	return nil
+}
+
+// maySub rejects an invalid or too deeply nested sub-supervisor. Validate normally rejects it
+// earlier.
+func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
+	if c.Supervisor == nil {
+		return nil
+	}
+	spec, name := *c.Supervisor, n.Sub(c.ID)
+	if n.Depth()+c.Levels() > sup.MaxDepth {
+		e := sup.FieldError{Location: "supervisor", Message: fmt.Sprintf("supervisors may be %d levels deep; %s would be deeper", sup.MaxDepth, name)}
+		return sup.InvalidSpec([]sup.FieldError{e})
+	}
+	spec.Name = "sub" // it has none of its own
+	if p := mayRun(&spec); p != nil {
+		return p
+	}
+	return s.mayHave(name, c.Supervisor)
+}
+
+// mayName rejects children whose names are taken. Names held under own are available, because an
+// apply reassigns them.
+func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup.Problem {
+	more := 0
+	for name := range sup.Named(n, children) {
+		switch k, had := s.names.of[name]; {
+		case !had:
+			more++
+		case own == "" || !within(k.Supervisor, own):
+			return s.nameTaken(name, k)
+		}
+	}
+	if more > 0 && len(s.names.of)+more > MaxNames {
+		return s.quota(n, "", "names of children", MaxNames)
+	}
+	return nil
+}
+
+// checkAfter validates update and after of a child that start_child adds.
+func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
+	invalid := func(field, format string, args ...any) *sup.Problem {
+		return sup.InvalidSpec([]sup.FieldError{{Location: field, Message: fmt.Sprintf(format, args...)}})
+	}
+	switch strategy := sv.record.Spec.Strategy; {
+	case strategy == sup.OneForOne:
+	case spec.Update != nil:
+		return invalid("update", "update requires strategy one_for_one; this supervisor is %s", strategy)
+	case len(spec.After) > 0:
+		return invalid("after", "after requires strategy one_for_one; this supervisor is %s", strategy)
+	}
+	for _, id := range spec.After {
+		switch dep := sv.children.Get(id); {
+		case dep == nil && sv.replicas.members[id] == nil:
+			return invalid("after", "supervisor %q has no child or replica set %q", sv.record.Name, id)
+		case dep != nil && dep.Schedule != nil:
+			return invalid("after", "%q is scheduled and cannot be a dependency", id)
+		case dep != nil && dep.Spec.Restart == sup.Temporary:
+			return invalid("after", "%q is temporary and is removed when it exits", id)
+		}
+	}
+	return nil
+}
+
+// mayKeep checks on_disconnect of a child that is added to a running supervisor.
+func mayKeep(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
+	if why := rec.Spec.KeepConflict(rec.Name.Depth()); why != "" && c.SurvivesDisconnect() {
+		return sup.InvalidSpec([]sup.FieldError{{Location: "on_disconnect", Message: why}})
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Ineligible explains why a node cannot run a child (S28), or returns "". The leader also excludes
+// nodes whose lease it no longer renews, and takes Child.Avoid into account.
+func (s *State) Ineligible(c *Child, n *Node) string {
+	switch n.Status {
+	case MemberDown:
+		return "down"
+	case MemberLeft:
+		return "left"
+	case MemberDraining:
+		if !c.startsInPlace(n) {
+			return "draining"
+		}
+	}
+	if sel := s.Selector(c); sel.Pinned() && sel.Node != n.Name {
+		return fmt.Sprintf("the child is pinned to %s", sel.Node)
+	}
+	if _, ok := slices.BinarySearch(n.Behaviors, c.Spec.Behavior); !ok {
+		return fmt.Sprintf("behavior %q is not registered there", c.Spec.Behavior)
+	}
+	if why := c.Spec.Unmet(n.Tag); why != "" {
+		return why
+	}
+	if why := s.blockedByOrphan(c, n.Name); why != "" {
+		return why
+	}
+	if c.Suspect != nil {
+		if why := s.suspectRestriction(n); why != "" {
+			return why
+		}
+	}
+	if c.Spec.MaxPerNode > 0 {
+		others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.Get(c.Key.Supervisor).reserved(n.Name, c)
+		if c.Phase != Unplaced && c.Node == n.Name {
+			others--
+		}
+		return Crowded(c, others)
+	}
+	return ""
+}
+
+// Crowded explains why max_per_node excludes a node that runs the given number of a child's
+// siblings, or returns "".
+func Crowded(c *Child, others int) string {
+	if c.Spec.MaxPerNode == 0 || others < c.Spec.MaxPerNode {
+		return ""
+	}
+	return fmt.Sprintf("it holds %d of the supervisor's children, and max_per_node is %d", others, c.Spec.MaxPerNode)
+}
+
+// blockedByOrphan explains why an orphan keeps a child off a node, or returns "". Only a child
+// with replace_after accepts a second copy, and never on the same node.
+func (s *State) blockedByOrphan(c *Child, n sup.NodeName) string {
+	for _, o := range s.orphans[c.Key] {
+		if o.Node == n || c.Spec.ReplaceAfter == nil {
+			return fmt.Sprintf("an earlier copy of the child may still be running on %s", o.Node)
+		}
+	}
+	return ""
+}
+
+// suspectRestriction returns why a suspect must not run on a node, or "". In a cluster that cannot spare any
+// server, a suspect is only delayed.
+func (s *State) suspectRestriction(n *Node) string {
+	if !n.Voter {
+		return ""
+	}
+	servers, safe := 0, 0
+	for _, m := range s.members {
+		if !m.node.Voter {
+			continue
+		}
+		servers++
+		if m.node != n && m.node.Live() && !m.node.Leaving() && !s.runsSuspect(m) {
+			safe++
+		}
+	}
+	switch {
+	case servers < 3:
+		return ""
+	case n.Name == s.leader:
+		return s.text("it is the leader, and the child crashed its previous node")
+	case safe <= servers/2:
+		return s.text("the child crashed its previous node, and losing this one could leave only %d of %d servers", safe, servers)
+	}
+	return ""
+}
+
+// runsSuspect reports whether a node runs a suspect.
+func (s *State) runsSuspect(m *member) bool {
+	for c := range m.slots.all() {
+		if s.risky(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// ineligibleReasons returns the reason why each node is ineligible for a child, or nil if any is eligible.
+func (s *State) ineligibleReasons(c *Child) *sup.Problem {
+	p := &sup.Problem{Code: sup.CodeNoAvailableNode, Detail: "there is no other node"}
+	for _, m := range s.members {
+		why := s.Ineligible(c, m.node)
+		if why == "" {
+			return nil
+		}
+		p.Reasons = append(p.Reasons, sup.NodeReason{Node: m.node.Name, Reason: why})
+	}
+	return p
+}
+
+// pendingReason is a problem in one line: `no_available_node: n1: down; n2: draining`.
+func pendingReason(p *sup.Problem) string {
+	text := string(p.Code) + ": "
+	if len(p.Reasons) == 0 {
+		return truncate(text+p.Detail, MaxDetail)
+	}
+	for i, r := range p.Reasons {
+		if i > 0 {
+			text += "; "
+		}
+		if text += string(r.Node) + ": " + r.Reason; len(text) > MaxDetail {
+			break
+		}
+	}
+	return truncate(text, MaxDetail)
+}
+
+// checkPlaceable returns a problem if no node is eligible for next, the replacement of the running
+// child c. how qualifies the replacement in the message.
+func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, how string) *sup.Problem {
+	if next.Supervisor != nil || c.Disconnected() { // the stop waits for the node, which is then eligible again
+		return nil
+	}
+	successor := *c
+	successor.Spec, successor.Suspect = next, nil
+	p := s.ineligibleReasons(&successor)
+	if p != nil {
+		p.Supervisor, p.Child = c.Key.Supervisor, next.ID
+		p.Detail = s.text("no node is eligible to run child %q of supervisor %q %s, so it was left running: %s", next.ID, c.Key.Supervisor, how, pendingReason(p))
+	}
+	return p
+}

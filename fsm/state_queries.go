@@ -1,0 +1,213 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// parent returns a supervisor's parent and its child record there, or nil at the top level.
+func (s *State) parent(n sup.Name) (*supervisor, *Child) {
+	k, ok := n.Parent()
+	if !ok {
+		return nil, nil
+	}
+	sv := s.supervisors.Get(k.Supervisor)
+	return sv, sv.children.Get(k.Child)
+}
+
+// subtree returns the supervisor that the child c is.
+func (s *State) subtree(c *Child) *supervisor {
+	return s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
+}
+
+// restarts reports whether a supervisor is starting because it or an ancestor is restarting.
+// Unplaceable children then wait instead of failing the start (S19).
+func (s *State) restarts(sv *supervisor) bool {
+	for sv.record.starting() {
+		p, c := s.parent(sv.record.Name)
+		if p == nil || c.Started() {
+			return p != nil
+		}
+		sv = p
+	}
+	return false
+}
+
+// isLost reports whether a slot is held by an ended session.
+func (s *State) isLost(c *Child) bool {
+	if s.unfreed == 0 || c.Node == "" {
+		return false
+	}
+	m := s.member(c.Node)
+	return m.indexOf(c) == &m.lost
+}
+
+// unreachable reports whether a child holds a slot on a node that has no live session.
+func (s *State) unreachable(c *Child) bool {
+	return c.Node != "" && (s.isLost(c) || !s.Node(c.Node).Live())
+}
+
+// available reports whether a child has been ready for the given time.
+func (s *State) available(c *Child, healthy sup.Duration) bool {
+	return c.Phase == Running && s.clock-c.Since >= int64(healthy) && !s.unreachable(c)
+}
+
+// lacksNode reports whether a child, or a descendant of a starting sub-supervisor, has no eligible
+// node.
+func (s *State) lacksNode(c *Child) bool {
+	if !c.IsSupervisor() || c.Phase != Placed {
+		return c.PendingReason != ""
+	}
+	for c := range s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)).children.All() {
+		if s.lacksNode(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// blockingChild returns the child that blocks an ordered start for lack of a node, or nil. A new manifest
+// may unblock it, so an apply does not queue behind it, unless the blocked operation is an apply
+// that a request still awaits.
+func (s *State) blockingChild(sv *supervisor) *Child {
+	op := sv.record.Op
+	if s.onHold || op == nil || !sv.record.Spec.Strategy.InOrder() || op.Down != 0 || sv.busy() != 1 {
+		return nil
+	}
+	if op.Kind != OpGroup && (op.Kind != OpApplying || op.Next != nil || len(op.Waiters) > 0) {
+		return nil
+	}
+	for c := range sv.children.All() {
+		if s.lacksNode(c) {
+			return c
+		}
+	}
+	return nil
+}
+
+// asNamed is the spec of a child with the names that it has now.
+func (s *State) asNamed(c *Child) *sup.ChildSpec {
+	if len(s.names.of) == 0 && len(c.LatestSpec().Names) == 0 { // as of very many
+		return c.LatestSpec()
+	}
+	spec := *c.LatestSpec()
+	spec.Names = s.names.by[c.Key]
+	return &spec
+}
+
+// canHoldName reports whether k is a worker, or may become one when its subtree starts.
+func (s *State) canHoldName(k sup.Key) bool {
+	if c := s.Child(k); c != nil {
+		return !c.IsSupervisor()
+	}
+	if rec := s.Supervisor(k.Supervisor); rec != nil && (rec.starting() || rec.Status == sup.StatusRunning) {
+		return rec.starting() && declares(rec.Name, rec.Op.Rest, k)
+	}
+	_, nested := k.Supervisor.Parent()
+	return nested
+}
+
+// isServer reports whether a node is listed as a server.
+func (s *State) isServer(n sup.NodeName) bool {
+	return slices.ContainsFunc(s.servers, func(l Server) bool { return l.Node == n })
+}
+
+// trialRun is how long a suspect must run to be cleared. If a node crash cannot be attributed, all
+// children that ran for less are suspects.
+const trialRun = 30e9
+
+// onTrial reports whether an incarnation is still within its trial period.
+func (s *State) onTrial(c *Child) bool { return c.Phase != Running || s.clock-c.Since < trialRun }
+
+// risky reports whether a child is suspected of crashing nodes.
+func (s *State) risky(c *Child) bool { return c.Suspect != nil && s.onTrial(c) }
+
+// blames reports whether a node crash is attributed to the child.
+func (s *State) blames(x *sup.Crash, c *Child) bool {
+	switch {
+	case x == nil || c.IsSupervisor():
+		return false
+	case x.Child != sup.Key{}:
+		return x.Child == c.Key && x.Incarnation == c.Inc
+	case x.Behavior != "":
+		return x.Behavior == c.Spec.Behavior && s.onTrial(c)
+	}
+	return s.onTrial(c) && (x.Memory || c.Spec.Behavior != sup.ExecBehavior)
+}
+
+func (s *State) wallMilli() int64 { return s.wall / int64(time.Millisecond) }
+
+// ETag identifies the last edit of a top-level supervisor's tree. It is "0.0" if the supervisor
+// does not exist, and empty before state version 3.
+func (s *State) ETag(n sup.Name) string {
+	if !s.has(feature.RetainedTrees) {
+		return ""
+	}
+	var edit sup.Incarnation
+	if t := s.trees.Get(n); t != nil {
+		edit = t.Edit
+	}
+	return fmt.Sprintf("%d.%d", edit.Gen, edit.Index)
+}
+
+// checkETag refuses a conditional apply whose etag is out of date.
+func (s *State) checkETag(c *ApplyManifest) *sup.Problem {
+	if c.IfMatch == "" {
+		return nil
+	}
+	return sup.CheckETag(c.Spec.Name, c.IfMatch, s.ETag(c.Spec.Name))
+}
+
+// Orphans returns the orphans on a node, or on all nodes if n is empty, sorted by key and age.
+func (s *State) Orphans(n sup.NodeName) (list []Orphan) {
+	for _, of := range s.orphans { // any order: sorted below
+		for _, o := range of {
+			if n == "" || o.Node == n {
+				list = append(list, o)
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Orphan) int {
+		return cmp.Or(cmp.Compare(a.Key.Supervisor, b.Key.Supervisor), cmp.Compare(a.Key.Child, b.Key.Child))
+	})
+	return list
+}
+
+// OrphansOf returns the orphans with a key. The caller must not modify the slice.
+func (s *State) OrphansOf(k sup.Key) []Orphan { return s.orphans[k] }
+
+// Orphan returns the record of an abandoned incarnation.
+func (s *State) Orphan(k sup.Key, inc sup.Incarnation) (Orphan, bool) {
+	for _, o := range s.orphans[k] {
+		if o.Inc == inc {
+			return o, true
+		}
+	}
+	return Orphan{}, false
+}
+
+// jitterSeed returns a deterministic pseudo-random number for this entry and child.
+func (s *State) jitterSeed(c *Child) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(c.Key.String()))
+	return (h.Sum64() ^ s.index) * 0x9E3779B97F4A7C15 >> 32 // spreads the index over the high bits
+}
+
+func (s *State) validWindow(rec *Supervisor) bool {
+	in, n := rec.intensity(), len(rec.Stamps)
+	return slices.IsSorted(rec.Stamps) && n <= in.MaxRestarts && (in.Waits() || n == 0 || rec.Stamps[n-1] <= s.clock)
+}
+
+// rolloutParent returns the parent whose rollout continues in sv, and sv's record there.
+func (s *State) rolloutParent(sv *supervisor) (*supervisor, *Child) {
+	if parent, c := s.parent(sv.record.Name); c != nil && c.inStep(StepNested) {
+		return parent, c
+	}
+	return nil, nil
+}
