@@ -39,12 +39,13 @@ func echo(t *testing.T, addr string) net.Listener {
 func TestProxyForwardsPartitionsAndRefuses(t *testing.T) {
 	t.Parallel()
 	node := echo(t, "127.0.0.1:0")
-	w, err := newProxy(node.Addr().String())
+	all, err := newProxies([]member{{name: "n1", port: node.Addr().String()}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer w.close()
-	c, err := net.Dial("tcp", w.addr)
+	defer all.close()
+	addr := all.addr("n1", "n1")
+	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,18 +67,18 @@ func TestProxyForwardsPartitionsAndRefuses(t *testing.T) {
 	say("one")
 	hear("one")
 
-	w.hold()
+	all.cut("n1")
 	say("two")
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	if got, err := answers.ReadString('\n'); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a partitioned node responded with %q (%v)", got, err)
 	}
-	w.release()
+	all.join()
 	hear("two")
 
 	node.Close()
 	refused := func() bool {
-		c, err := net.Dial("tcp", w.addr)
+		c, err := net.Dial("tcp", addr)
 		if err == nil {
 			c.Close()
 		}

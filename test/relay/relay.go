@@ -1,89 +1,58 @@
-// Package relay provides a test proxy that can cut connections, discard traffic and record it.
+// Package relay sets up a fault proxy for a test, to cut connections, discard traffic and record it.
 package relay
 
 import (
 	"bytes"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/supnode/supnode/internal/faultproxy"
 )
 
 // Relay is a proxy in front of an address.
 type Relay struct {
-	Addr    string
+	faultproxy.Proxy
 	Swallow atomic.Bool  // discard traffic; an affected connection never delivers data again
 	Heard   atomic.Int64 // chunks that clients sent, over all connections
 
-	l      net.Listener
-	served sync.WaitGroup
-	mu     sync.Mutex // guards both below
-	conns  []net.Conn
-	tapes  []*bytes.Buffer
+	t     testing.TB
+	mu    sync.Mutex // guards tapes
+	tapes []*bytes.Buffer
 }
 
 // New starts a relay to an address. It stops when the test ends.
 func New(t testing.TB, to string) *Relay {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
+	r := &Relay{t: t}
+	r.Target, r.Gates = to, r.gates
+	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
-	r := &Relay{Addr: l.Addr().String(), l: l}
-	r.served.Go(func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			out, err := net.Dial("tcp", to)
-			if err != nil {
-				in.Close()
-				continue
-			}
-			r.connect(in, out)
-		}
-	})
-	t.Cleanup(r.close)
+	t.Cleanup(r.Close)
 	return r
 }
 
-func (r *Relay) connect(in, out net.Conn) {
-	tape := &bytes.Buffer{}
-	r.mu.Lock()
-	r.conns, r.tapes = append(r.conns, in, out), append(r.tapes, tape)
-	r.mu.Unlock()
-	swallowed := &atomic.Bool{}
-	r.served.Go(func() {
-		r.pass(out, in, swallowed, func(b []byte) {
-			r.mu.Lock()
-			tape.Write(b)
-			r.mu.Unlock()
-			r.Heard.Add(1)
-		})
-	})
-	r.served.Go(func() { r.pass(in, out, swallowed, func([]byte) {}) })
-}
-
-func (r *Relay) pass(dst, src net.Conn, swallowed *atomic.Bool, heard func([]byte)) {
-	defer dst.Close()
-	b := make([]byte, 4096)
-	for {
-		n, err := src.Read(b)
-		if err != nil {
-			return
-		}
-		heard(b[:n])
-		if r.Swallow.Load() {
-			swallowed.Store(true)
-		}
-		if swallowed.Load() {
-			continue
-		}
-		if _, err := dst.Write(b[:n]); err != nil {
-			return
-		}
+func (r *Relay) gates(net.Conn) (there, back *faultproxy.Gate) {
+	var swallowed atomic.Bool
+	deliver := func([]byte) bool {
+		swallowed.CompareAndSwap(false, r.Swallow.Load())
+		return !swallowed.Load()
 	}
+	var tape bytes.Buffer
+	record := func(data []byte) bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if tape.Len() == 0 {
+			r.tapes = append(r.tapes, &tape)
+		}
+		tape.Write(data)
+		r.Heard.Add(1)
+		return deliver(data)
+	}
+	return &faultproxy.Gate{Filter: record}, &faultproxy.Gate{Filter: deliver}
 }
 
 // Said returns the bytes that clients sent, per connection.
@@ -96,18 +65,9 @@ func (r *Relay) Said() (said [][]byte) {
 	return said
 }
 
-// Cut closes all connections through it.
+// Cut resets the current connections.
 func (r *Relay) Cut() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.conns {
-		c.Close()
+	if err := errors.Join(r.Set(faultproxy.Reset), r.Set(faultproxy.Pass)); err != nil {
+		r.t.Error(err)
 	}
-	r.conns = nil
-}
-
-func (r *Relay) close() {
-	r.l.Close()
-	r.Cut()
-	r.served.Wait()
 }

@@ -7,13 +7,23 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/internal/faultproxy"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Anyone stands for any caller of a node's advertised address.
 const Anyone = "*"
+
+// link is the proxy that one node dials to reach another.
+type link struct {
+	faultproxy.Proxy
+	from, to string
+	made     atomic.Int64 // counts the accepted connections
+}
 
 // Net is the links between all pairs of nodes, and one from Anyone to each. Its methods are for one goroutine.
 type Net struct {
@@ -32,11 +42,16 @@ func New(nodes map[string]string, pid func(node string) int) (*Net, error) {
 	n.callers.nodes = n.processes
 	for _, to := range n.names {
 		for _, from := range append([]string{Anyone}, n.others(to)...) {
-			n.links[[2]string{from, to}] = newLink(from, to, nodes[to], n.gates)
+			l := &link{Proxy: faultproxy.Proxy{Addr: machine.Addr(), Target: nodes[to]}, from: from, to: to}
+			l.Gates = func(c net.Conn) (there, back *faultproxy.Gate) {
+				l.made.Add(1)
+				return n.gates(l, c)
+			}
+			n.links[[2]string{from, to}] = l
 		}
 	}
 	for _, l := range n.links {
-		if err := l.open(); err != nil {
+		if err := l.Start(); err != nil {
 			n.Close()
 			return nil, err
 		}
@@ -45,17 +60,17 @@ func New(nodes map[string]string, pid func(node string) int) (*Net, error) {
 }
 
 // gates returns a link's forward and reverse gates.
-func (n *Net) gates(over *link, c net.Conn) (there, back *gate) {
+func (n *Net) gates(over *link, c net.Conn) (there, back *faultproxy.Gate) {
 	if over.from == Anyone {
 		switch from := n.callers.of(c); from {
 		case "":
 		case over.to:
-			return newGate(), newGate() // nothing is between a node and itself
+			return new(faultproxy.Gate), new(faultproxy.Gate) // nothing is between a node and itself
 		default:
 			over = n.link(from, over.to)
 		}
 	}
-	return over.there, over.back
+	return &over.There, &over.Back
 }
 
 // processes returns the PIDs of the running nodes.
@@ -72,34 +87,29 @@ func (n *Net) processes() map[string]int {
 // Close closes all links and waits for their goroutines.
 func (n *Net) Close() {
 	for _, l := range n.links {
-		l.close()
+		l.Close()
 	}
 }
 
 // Addr returns the address that node from dials to reach node to.
-func (n *Net) Addr(from, to string) string { return n.link(from, to).addr }
+func (n *Net) Addr(from, to string) string { return n.link(from, to).Addr }
 
 // Ports returns the ports that the links listen on.
 func (n *Net) Ports() []int {
 	var out []int
 	for _, l := range n.links {
-		out = append(out, portOf(l.addr))
+		out = append(out, portOf(l.Addr))
 	}
 	return out
 }
 
 // Made returns the number of connections made over a link.
-func (n *Net) Made(from, to string) int {
-	l := n.link(from, to)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.made
-}
+func (n *Net) Made(from, to string) int { return int(n.link(from, to).made.Load()) }
 
 // Cut holds everything that from sends to to: its own connections' bytes and its answers on to's. What was held arrives
 // after Join.
 func (n *Net) Cut(from, to string) {
-	n.direction(from, to, func(g *gate) { g.held = true })
+	n.direction(from, to, func(f *faultproxy.Faults) { f.Held = true })
 }
 
 // Isolate cuts a node off from all others, both ways.
@@ -124,31 +134,31 @@ func (n *Net) Deafen(node string) {
 
 // Delay makes what from sends to to arrive d later.
 func (n *Net) Delay(from, to string, d time.Duration) {
-	n.direction(from, to, func(g *gate) { g.delay = d })
+	n.direction(from, to, func(f *faultproxy.Faults) { f.Delay = d })
 }
 
 // Lose emulates packet loss as TCP presents it: a share of the writes, and everything queued behind
 // them, arrives one retransmission timeout late.
 func (n *Net) Lose(from, to string, share float64, rto time.Duration) {
-	n.direction(from, to, func(g *gate) { g.loss, g.rto = share, rto })
+	n.direction(from, to, func(f *faultproxy.Faults) { f.Loss, f.RTO = share, rto })
 }
 
 // Restore undoes Cut.
 func (n *Net) Restore(from, to string) {
-	n.direction(from, to, func(g *gate) { g.held = false })
+	n.direction(from, to, func(f *faultproxy.Faults) { f.Held = false })
 }
 
 // Set changes what happens to from's connections to to.
-func (n *Net) Set(from, to string, m Mode) error { return n.link(from, to).set(m) }
+func (n *Net) Set(from, to string, m faultproxy.Mode) error { return n.link(from, to).Set(m) }
 
 // Join restores all links and delivers the held data.
 func (n *Net) Join() error {
 	for _, l := range n.links {
-		if err := l.set(Pass); err != nil {
+		if err := l.Set(faultproxy.Pass); err != nil {
 			return err
 		}
-		for _, g := range []*gate{l.there, l.back} {
-			g.set(func() { g.held, g.delay, g.loss = false, 0, 0 })
+		for _, g := range []*faultproxy.Gate{&l.There, &l.Back} {
+			g.Set(func(f *faultproxy.Faults) { *f = faultproxy.Faults{} })
 		}
 	}
 	return nil
@@ -204,20 +214,20 @@ func (n *Net) foreign() (map[uint64]string, error) {
 	}
 	for _, l := range n.links {
 		if l.from != Anyone {
-			scan(l.from, portOf(l.addr), fmt.Sprintf("over the link from %s to %s", l.from, l.to))
+			scan(l.from, portOf(l.Addr), fmt.Sprintf("over the link from %s to %s", l.from, l.to))
 		}
 	}
 	return out, nil
 }
 
-func (n *Net) direction(from, to string, change func(*gate)) {
-	gates := []*gate{n.link(from, to).there, n.link(to, from).back}
+func (n *Net) direction(from, to string, change func(*faultproxy.Faults)) {
+	gates := []*faultproxy.Gate{&n.link(from, to).There, &n.link(to, from).Back}
 	for _, name := range n.names {
 		l := n.link(Anyone, name)
-		gates = append(gates, l.there, l.back)
+		gates = append(gates, &l.There, &l.Back)
 	}
 	for _, g := range gates {
-		g.set(func() { change(g) })
+		g.Set(change)
 	}
 }
 

@@ -14,10 +14,12 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/supnode/supnode/internal/faultproxy"
 	"github.com/supnode/supnode/test/await"
 )
 
-// echo is a node: it answers each line with its own name and that line.
+// echo is a node: it answers each line with its own name and that line. It resets the
+// connection if the line is "reset".
 func echo(t *testing.T, name string) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -34,6 +36,10 @@ func echo(t *testing.T, name string) (addr string) {
 			go func() {
 				defer c.Close()
 				for s := bufio.NewScanner(c); s.Scan(); {
+					if s.Text() == "reset" {
+						c.(*net.TCPConn).SetLinger(0)
+						return
+					}
 					fmt.Fprintln(c, name, s.Text())
 				}
 			}()
@@ -189,8 +195,11 @@ func TestMuteAndDeafAreEachOneWay(t *testing.T) {
 			c.sendLine("y") // deaf: arrives, its answer is held; mute: is held itself
 			c.expectSilence()
 			toward := n.link("a", "b")
-			if toward.there.held == deaf || toward.back.held != deaf {
-				t.Errorf("outbound held = %v, inbound held = %v", toward.there.held, toward.back.held)
+			var there, back bool
+			toward.There.Set(func(f *faultproxy.Faults) { there = f.Held })
+			toward.Back.Set(func(f *faultproxy.Faults) { back = f.Held })
+			if there == deaf || back != deaf {
+				t.Errorf("outbound held = %v, inbound held = %v", there, back)
 			}
 			if err := n.Join(); err != nil {
 				t.Fatal(err)
@@ -224,7 +233,7 @@ func TestResetAndRefuse(t *testing.T) {
 	c := dial(t, n.Addr("a", "b"))
 	c.sendLine("x")
 	c.expectLine("b x")
-	if err := n.Set("a", "b", Reset); err != nil {
+	if err := n.Set("a", "b", faultproxy.Reset); err != nil {
 		t.Fatal(err)
 	}
 	c.SetReadDeadline(time.Now().Add(await.Patience))
@@ -240,7 +249,7 @@ func TestResetAndRefuse(t *testing.T) {
 	if !errors.Is(err, syscall.ECONNRESET) {
 		t.Error("a fresh connection was not reset:", err)
 	}
-	if err := n.Set("a", "b", Refuse); err != nil {
+	if err := n.Set("a", "b", faultproxy.Refuse); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := net.Dial("tcp", n.Addr("a", "b")); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -260,13 +269,7 @@ func TestCutDelaysPeerClose(t *testing.T) {
 	c.sendLine("x")
 	c.expectLine("b x")
 	n.Deafen("a")
-	far := n.link("a", "b")
-	far.mu.Lock()
-	for p := range far.conns {
-		p.far.(*net.TCPConn).SetLinger(0)
-		p.far.Close() // as when b is killed
-	}
-	far.mu.Unlock()
+	c.sendLine("reset") // as when b is killed
 	c.expectSilence()
 	if err := n.Join(); err != nil {
 		t.Fatal(err)
