@@ -12,8 +12,8 @@ import (
 // backgroundTask is a running Options.Beside.
 type backgroundTask struct {
 	cancel context.CancelFunc
-	failed chan error    // the error that it returned
-	done   chan struct{} // closed when it has returned
+	failed chan error    // receives the error of a task that failed
+	done   chan struct{} // closed when the task has returned
 }
 
 // begin starts Options.Beside.

@@ -22,7 +22,8 @@ func Check(file string, cfg *config.Config) (warnings []string, err error) {
 // certificates loads the node's certificates, failing as its start would.
 func certificates(cfg *config.Config) (all []reload.Certificate, err error) {
 	if f := cfg.Node.RPC.TLS; f != nil {
-		if all, err = rpc.ReadCertificates(rpc.TLSFiles(*f), cfg.Node.Name); err != nil {
+		all, err = rpc.ReadCertificates(rpc.TLSFiles(*f), cfg.Node.Name)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -50,7 +50,8 @@ func (s *service) extendTimeout(d time.Duration) {
 func (s *service) ready() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.started = true; !s.stopped {
+	s.started = true
+	if !s.stopped {
 		s.notify(daemon.SdNotifyReady)
 	}
 }

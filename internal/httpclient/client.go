@@ -111,7 +111,7 @@ type Request struct {
 	Method  string
 	Path    []string // elements, not escaped
 	Query   url.Values
-	Body    []byte // JSON; nil = none
+	Body    []byte // JSON, or nil for no body
 	Key     string // idempotency key of a write; generated if empty
 	Light   bool   // generate a key only if there is another address to fail over to
 	IfMatch string // etag on which an apply is conditional

@@ -28,7 +28,7 @@ type Problem struct {
 	// Body is the complete response, including fields that this type omits.
 	Body []byte `json:"-"`
 
-	path []string // of the request
+	path []string // the request's path
 }
 
 // Wrong describes an invalid field in a request.
@@ -61,7 +61,7 @@ func (p *Problem) Unwrap() error {
 	for _, node := range slices.Sorted(maps.Keys(p.Reasons)) {
 		typed.Reasons = append(typed.Reasons, supervisor.NodeReason{Node: supervisor.NodeName(node), Reason: p.Reasons[node]})
 	}
-	if len(p.path) > 2 && p.path[1] == "supervisors" { // most responses do not repeat it
+	if len(p.path) > 2 && p.path[1] == "supervisors" { // most responses omit the supervisor's name
 		typed.Supervisor = cmp.Or(typed.Supervisor, supervisor.Name(p.path[2]))
 	}
 	return typed

@@ -15,13 +15,13 @@ const (
 // The certificate expiry metric.
 const (
 	Metric      = "supnode_certificate_expiry_timestamp_seconds"
-	MetricLabel = "certificate" // its field in the config file
+	MetricLabel = "certificate" // the label's value is the certificate's config field
 	MetricHelp  = "Expiry time of a certificate in use, in Unix seconds, labeled by config field."
 )
 
 // Certificate describes a certificate in use.
 type Certificate struct {
-	Field       string // of the config file
+	Field       string // the config field that names the certificate
 	Path        string
 	From, Until time.Time
 	Renew       string // renewal instructions

@@ -72,7 +72,7 @@ type end struct {
 func (e *end) fail(err error) {
 	if e.failed.CompareAndSwap(nil, &err) {
 		if t, ok := e.conn.(interface{ SetLinger(int) error }); ok {
-			_ = t.SetLinger(0) // a reset
+			_ = t.SetLinger(0) // makes Close reset the connection
 		}
 		e.conn.Close()
 		e.carrier.Close()

@@ -9,7 +9,7 @@ import (
 // positions. Other input is unchanged, because // is text in YAML.
 func withoutComments(src string) string {
 	text := []byte(src)
-	commas := []int{} // that nothing has followed yet
+	commas := []int{} // positions of the commas that no value has followed yet
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':

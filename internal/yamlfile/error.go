@@ -41,7 +41,8 @@ const maxExcerpt = 120
 // lineAt returns a line of src, counting from 1.
 func lineAt(src string, line int) string {
 	for text := range strings.Lines(src) {
-		if line--; line == 0 {
+		line--
+		if line == 0 {
 			return strings.TrimRight(text, "\r\n")
 		}
 	}

@@ -24,7 +24,7 @@ const (
 type File struct {
 	name string
 	src  string
-	root *value // nil: the file is empty
+	root *value // nil if the file is empty
 }
 
 // place is a position in the file, counted from 1.
@@ -43,7 +43,7 @@ const (
 type value struct {
 	kind   kind
 	at     place
-	scalar any // string, bool, int64, uint64, float64, or json.Number: as it is written
+	scalar any // string, bool, int64, uint64, float64, or a json.Number with the source text
 	text   string
 	items  []*value
 	fields []field
@@ -215,7 +215,7 @@ func (f *File) find(path string) (at place, found bool) {
 
 type step struct {
 	key   string
-	index int // -1: key
+	index int // -1 if the step selects a key
 }
 
 // steps splits a path such as "a.b[2].c".

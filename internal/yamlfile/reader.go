@@ -17,7 +17,7 @@ const maxErrors = 100
 type reader struct {
 	file    *File
 	masked  bool                // the source was passed through mask
-	total   size                // of all documents so far, with aliases expanded
+	total   size                // the size of all documents so far, with aliases expanded
 	anchors map[*yaml.Node]size // the complete anchored nodes of this document
 	errs    Errors
 }
@@ -43,7 +43,8 @@ func (r *reader) measure(n *yaml.Node) bool {
 	before, own := r.total, size{1, len(n.Value)}
 	if n.Kind == yaml.AliasNode {
 		var defined bool
-		if own, defined = r.anchors[n.Alias]; !defined {
+		own, defined = r.anchors[n.Alias]
+		if !defined {
 			r.errorf(position(n), "anchor &%s is not defined before this alias", n.Value)
 			return false
 		}
