@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -18,7 +19,7 @@ func TestStateConverges(t *testing.T) {
 		t.Skip("its coverage check needs a full random search")
 	}
 	met := map[string]int{}
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")
 		g.startWithGroup()
@@ -92,7 +93,8 @@ func (g *generator) changes(n sup.Name) string {
 	want, refused := g.s.Changes(&m.Spec)
 	request := g.ask(Command{ApplyManifest: m})
 	disturbed := g.injectFault(n)
-	g.settleAndAdvance(3)
+	// Children are replaced in turn, and each may wait for a timer, as may the injected fault.
+	g.settleAndAdvance(len(before) + len(m.Spec.Children) + 2)
 	o, _, _ := g.s.Outcome(request)
 	switch {
 	case o == nil:

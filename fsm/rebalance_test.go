@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -17,7 +18,7 @@ func TestRebalancePlanTerminates(t *testing.T) {
 		t.Skip("its coverage check needs a full random search")
 	}
 	moved, homeward := 0, 0
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")
 		for i := range 2 + g.n("supervisors", 3) {

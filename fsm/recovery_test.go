@@ -7,6 +7,7 @@ import (
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -17,7 +18,7 @@ func recovery(s *State) Recovery {
 // C1, C4: a cluster recovered from any state is held until the previous leases expire, and then
 // converges. The backup may be old.
 func TestEveryStateCanBeRecovered(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")
 		g.startWithGroup()

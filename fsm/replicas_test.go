@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -54,11 +55,7 @@ func TestReplicasAgree(t *testing.T) {
 		}
 	}
 	// Keep generating until even the rare cases have occurred often enough.
-	for range 5 {
-		if rapid.Check(t, check); t.Failed() || len(seen.missing()) == 0 {
-			break
-		}
-	}
+	property.Repeat(t, 5, check, func() bool { return len(seen.missing()) == 0 })
 	if t.Failed() {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -55,7 +56,7 @@ func TestReach(t *testing.T) { // S7–S9, S34
 // refused when it would have made one.
 func TestWindowNeverHoldsMoreThanMaxRestarts(t *testing.T) {
 	refusals := 0
-	property := func(rt *rapid.T) {
+	check := func(rt *rapid.T) {
 		in := Intensity{
 			MaxRestarts: rapid.IntRange(0, 5).Draw(rt, "max"),
 			Within:      Duration(rapid.IntRange(1, 50).Draw(rt, "within")),
@@ -89,9 +90,7 @@ func TestWindowNeverHoldsMoreThanMaxRestarts(t *testing.T) {
 			}
 		}
 	}
-	for range 5 { // with -short, one Check runs too few cases for the coverage check
-		rapid.Check(t, property)
-	}
+	property.Repeat(t, 5, check, func() bool { return refusals >= 100 }) // one round is too few with -short
 	if refusals < 100 && !t.Failed() {
 		t.Errorf("only %d restarts were refused", refusals)
 	}
@@ -179,7 +178,7 @@ func TestChoose(t *testing.T) { // S29
 
 // round_robin gives each of n nodes its turn, whatever the names are.
 func TestRoundRobinIsFair(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 9).Draw(rt, "nodes")
 		var nodes []Candidate
 		for i := range n {

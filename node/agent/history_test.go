@@ -10,6 +10,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -424,7 +425,7 @@ func (x *history) tail() (s string) {
 }
 
 func TestRulesHoldInAnyOrderOfEvents(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := map[int]*rapid.Generator[int]{}
 		x := newHistory(func(n int) int {
 			if g[n] == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -179,7 +180,7 @@ func (l *simulation) act() {
 // are healthy, every child that should run is placed on a live session, every request is answered,
 // and nothing more is proposed than renewals need.
 func TestAnyHistory(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)
 		l := &simulation{world: w, rt: rt, nodes: []sup.NodeName{"n1", "n2", "n3"},
 			holds: map[sup.NodeName]map[sup.Key]sup.Incarnation{}, leases: map[sup.NodeName]Instant{}, asked: map[uint64]Instant{}}

@@ -8,6 +8,7 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
 
@@ -25,7 +26,7 @@ func TestModel(t *testing.T) {
 		t.Run(string(strategy), func(t *testing.T) {
 			t.Parallel()
 			met := map[string]int{}
-			rapid.Check(t, func(t *rapid.T) { story(t, met, 1, strategy) })
+			property.Check(t, func(t *rapid.T) { story(t, met, 1, strategy) })
 			// Check coverage: every command must have produced each of its responses.
 			for _, what := range []string{
 				"start ok", "start refused", "stop ok", "stop pending", "stop refused", "add pending", "add refused",
@@ -49,14 +50,14 @@ func TestModel(t *testing.T) {
 // TestModelMixed runs supervisors of all strategies together, so one node's loss affects them all.
 func TestModelMixed(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { story(t, map[string]int{}, 1, implemented...) })
+	property.Check(t, func(t *rapid.T) { story(t, map[string]int{}, 1, implemented...) })
 }
 
 // TestModelTrees has children that are supervisors, of all strategies, in trees of up to three levels.
 func TestModelTrees(t *testing.T) {
 	t.Parallel()
 	met := map[string]int{}
-	rapid.Check(t, func(t *rapid.T) { story(t, met, 3, implemented...) })
+	property.Check(t, func(t *rapid.T) { story(t, met, 3, implemented...) })
 	for _, what := range []string{
 		"tree child_started", "tree child_restarted", "tree child_stopped shutdown", "level 2 stopped by shutdown", "level 3 stopped by shutdown",
 	} {
@@ -75,7 +76,7 @@ func TestModelRollouts(t *testing.T) {
 	t.Parallel()
 	met := map[string]int{}
 	strategies := []sup.Strategy{sup.OneForOne, sup.OneForOne, sup.OneForOne, sup.RestForOne}
-	rapid.Check(t, func(t *rapid.T) { play(t, met, &draw{t: t, strategies: strategies, levels: 2, rollouts: true}) })
+	property.Check(t, func(t *rapid.T) { play(t, met, &draw{t: t, strategies: strategies, levels: 2, rollouts: true}) })
 	for _, what := range []string{"cancel ok", "move stale", "nested rollout", "queued replica"} {
 		if met[what] == 0 && !t.Failed() {
 			t.Errorf("%s did not happen in any story", what)
