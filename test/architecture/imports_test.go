@@ -82,10 +82,11 @@ type source struct {
 	file *ast.File
 }
 
-func sources(t *testing.T) (all []source, fset *token.FileSet) {
+func sources(t *testing.T) ([]source, *token.FileSet) { return sourcesIn(t, filepath.Join("..", "..")) }
+
+func sourcesIn(t *testing.T, root string) (all []source, fset *token.FileSet) {
 	t.Helper()
 	fset = token.NewFileSet()
-	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
