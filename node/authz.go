@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -39,7 +40,7 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 		if p := (*judge)(caller.Client.Token, needs); p != nil {
 			return p
 		}
-	case !caller.Says && n.version() < 2:
+	case !caller.Says && !feature.AuditEvents.In(n.version()):
 		// The first release forwards no identity, and the cluster may still be downgraded to it.
 	case !caller.Says:
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
@@ -32,7 +33,7 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	}
 	s := n.server()
 	aboutCluster := q.Kind == QueryCluster && q.Set == nil
-	if s != nil && (aboutCluster || q.Kind == QueryServers) && s.replica.Version() < 2 {
+	if s != nil && (aboutCluster || q.Kind == QueryServers) && !feature.VersionedCluster.In(s.replica.Version()) {
 		q.Stale = true // the leader may run the first release, which lacks these queries
 	}
 	if !q.Stale {

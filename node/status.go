@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/store"
@@ -33,7 +34,7 @@ func (n *Node) Status() Status {
 		s.Peers = server.members.Servers()
 		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
 		s.Apart = server.configDrift()
-		if server.replica.Version() >= 3 { // older servers do not report their clocks
+		if feature.ClockReports.In(server.replica.Version()) { // older servers do not report their clocks
 			s.Clocks = server.time.Problem()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -71,7 +72,7 @@ func clusterInfo(s *fsm.State, change *fsm.Set) *sup.ClusterInfo {
 	c := &sup.ClusterInfo{ID: s.Cluster(), Version: s.Version(), Latest: format.Version, Older: s.Older(format.Version),
 		HeartbeatInterval: sup.Duration(set.HeartbeatInterval), LeaseTTL: sup.Duration(set.LeaseTTL), FastFailover: set.FastFailover, EventHistory: set.EventHistory,
 		NodeLostAfter: sup.Duration(set.Lease().Wait()).Round(time.Millisecond)}
-	if s.Version() >= 3 {
+	if feature.RetainedTrees.In(s.Version()) {
 		c.RetainedBytes, c.RetainedInUse = set.RetentionLimit(), s.RetainedBytes()
 	}
 	if c.Older == nil {

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -154,7 +155,7 @@ func (m *Machine) declare(v *member, why string) {
 	if v.probing {
 		m.stopProbe(v)
 	}
-	proven := why == WhyRefused && m.st.Version() >= 3
+	proven := why == WhyRefused && feature.ProvenDeath.In(m.st.Version())
 	if v.crash != nil {
 		why = v.crash.String()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -22,7 +23,7 @@ func (d *Driver) Ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	var answer fsm.Result
 	var answered, whole bool
 	d.o.View(func(st *fsm.State) {
-		whole = st.Version() < 2
+		whole = !feature.StagedManifests.In(st.Version())
 		answer, answered = st.Refusal(&c)
 	})
 	switch {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -57,7 +58,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		items, size = m.queues.take()
 	}
 	e := fsm.Entry{Clock: m.clusterTime()}
-	if len(items) > 0 && m.st.Version() >= 2 {
+	if len(items) > 0 && feature.EntryBudget.In(m.st.Version()) {
 		e.Most = m.entryBudget()
 	}
 	e.Commands = slices.Grow(e.Commands, len(items))

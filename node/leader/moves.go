@@ -2,6 +2,7 @@ package leader
 
 import (
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -146,7 +147,8 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 			}
 			switch m.decideMove(w, c, all) {
 			case unfit:
-				if d.stays++; (!c.Unmovable || c.Toward != "") && m.st.Version() >= 3 {
+				d.stays++
+				if (!c.Unmovable || c.Toward != "") && feature.UnmovableMarks.In(m.st.Version()) {
 					m.begin(c).Unfit = true
 				}
 			case goes:

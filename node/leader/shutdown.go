@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -28,7 +29,9 @@ type Resigning struct{}
 func (Resigning) leaderEvent() {}
 
 // ordersShutdown reports whether all agents support in-place stops.
-func (m *Machine) ordersShutdown() bool { return m.cfg.OrderedShutdown && m.st.Version() >= 3 }
+func (m *Machine) ordersShutdown() bool {
+	return m.cfg.OrderedShutdown && feature.OrderedShutdown.In(m.st.Version())
+}
 
 // holdMoves gives nodes that were signalled together time to announce it. Otherwise the first would
 // move its children, out of order, to nodes that are about to leave.

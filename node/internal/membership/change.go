@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/voters"
@@ -39,7 +40,7 @@ func (m *Manager) Apply(ctx context.Context, c Change) (err error) {
 	if m.election.Leadership() == nil || m.replica.Raft.State() != raft.Leader {
 		return m.router.NotLeader()
 	}
-	if m.replica.Version() < 2 {
+	if !feature.RecordedServers.In(m.replica.Version()) {
 		return &sup.Problem{Code: sup.CodeOlderNodes, Detail: "changing servers requires cluster version 2: install this version of supnode on every node, " +
 			"run `supnode cluster upgrade`, then retry"}
 	}

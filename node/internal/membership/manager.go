@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/election"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/replica"
@@ -103,7 +104,7 @@ func (m *Manager) recordServers(ctx context.Context, lead *election.Leadership) 
 	defer m.recording.Unlock()
 	list := replica.ServerList(m.replica.Configuration())
 	var same bool
-	m.replica.FSM.View(func(s *fsm.State) { same = s.Version() < 2 || slices.Equal(s.Servers(), list) })
+	m.replica.FSM.View(func(s *fsm.State) { same = !feature.RecordedServers.In(s.Version()) || slices.Equal(s.Servers(), list) })
 	if !same {
 		_, _ = lead.Driver.Ask(ctx, fsm.Command{Servers: &fsm.Servers{List: list}}) // reconcile retries
 	}
