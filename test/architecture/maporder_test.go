@@ -14,10 +14,10 @@ import (
 	"testing"
 )
 
-// exports finds the export data of everything that the core imports, as the build cache has it.
-func exports(t *testing.T) importer.Lookup {
+// exports finds the export data of the packages and their imports, as the build cache has it.
+func exports(t *testing.T, packages ...string) importer.Lookup {
 	t.Helper()
-	list := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./fsm", "./node/leader", "./node/agent", "./node/voters")
+	list := exec.Command("go", append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, packages...)...)
 	list.Dir = filepath.Join("..", "..")
 	out, err := list.Output()
 	if err != nil {
@@ -35,8 +35,8 @@ func exports(t *testing.T) importer.Lookup {
 // comment that explains why its order does not matter.
 func TestCoreRangesOverNoMap(t *testing.T) {
 	fset := token.NewFileSet()
-	imp := importer.ForCompiler(fset, "gc", exports(t))
-	for _, dir := range []string{"supervisor", "fsm", "node/leader", "node/agent", "node/voters"} {
+	imp := importer.ForCompiler(fset, "gc", exports(t, "./fsm", "./node/leader", "./node/agent", "./node/voters"))
+	for _, dir := range []string{"supervisor", "fsm", "fsm/internal/ordered", "node/leader", "node/agent", "node/voters"} {
 		var files []*ast.File
 		path := filepath.Join("..", "..", filepath.FromSlash(dir))
 		names, err := os.ReadDir(path)
