@@ -176,3 +176,19 @@ func TestLogWithGapThatNoSnapshotCoversIsRefused(t *testing.T) {
 		expect.Error(t, err, "begins at entry 62", "supnode servers replace")
 	}
 }
+
+// The process ended between saving an installed snapshot and clearing the log.
+func TestLogThatConflictsWithSnapshotIsDropped(t *testing.T) {
+	dir := t.TempDir()
+	var d fatalRecorder
+	s := open(t, dir, &d)
+	snapshot(t, s, 50, 3)
+	if err := errors.Join(s.Log().StoreLogs(entries(1, 60, 2)), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	s = open(t, dir, &d)
+	defer s.Close()
+	if last, err := s.Log().LastIndex(); last != 0 || err != nil || s.Snapshot() != (store.Position{Term: 3, Index: 50}) {
+		t.Errorf("the log ends at %d (%v) and the snapshot at %v", last, err, s.Snapshot())
+	}
+}

@@ -167,15 +167,16 @@ func afterGap(log raft.LogStore, missing, last uint64) (uint64, error) {
 }
 
 // dropSuperseded deletes the entries that an installed snapshot replaced: those before the
-// contiguous tail, or all of them if the log ends before the snapshot. They may be uncommitted and
-// must not be replicated.
-func dropSuperseded(log Log, begins, snapshot uint64) error {
+// contiguous tail, or all of them if the log ends before the snapshot or conflicts with it. They may
+// be uncommitted and must not be replicated.
+func dropSuperseded(log Log, begins uint64, snapshot Position) error {
 	first, err1 := log.FirstIndex()
 	last, err2 := log.LastIndex()
 	if err := errors.Join(err1, err2); err != nil || last == 0 {
 		return err
 	}
-	if last < snapshot {
+	var entry raft.Log
+	if last < snapshot.Index || log.GetLog(snapshot.Index, &entry) == nil && entry.Term != snapshot.Term {
 		begins = last + 1
 	}
 	if first == begins {

@@ -62,6 +62,9 @@ func (k *sink) commit() error {
 	err := k.SnapshotSink.Close()
 	if err == nil {
 		k.store.rejected.Store(nil)
+		if end := (Position{k.meta.Term, k.meta.Index}); k.store.newest.Load().Before(end) {
+			k.store.newest.Store(&end)
+		}
 		err = k.store.prune()
 	}
 	return k.store.latch.check("finish a snapshot", err)

@@ -25,6 +25,7 @@ type snapshots struct {
 	dir      string
 	verify   func(io.Reader, uint64) error
 	rejected atomic.Pointer[error]
+	newest   atomic.Pointer[Position]
 }
 
 func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
@@ -89,17 +90,16 @@ func openSnapshot(dir string, files raft.SnapshotStore, id string) (*raft.Snapsh
 	return m, r, nil
 }
 
-// verifySnapshots verifies the newest snapshot and that the log, contiguous from first, continues
-// it. Raft would silently fall back to an older one and then panic. It returns the snapshot's
-// index, or 0.
-func verifySnapshots(dir string, log Log, first uint64, files raft.SnapshotStore) (newest uint64, err error) {
+// verifySnapshots verifies the newest snapshot, because Raft would silently fall back to an older one
+// and then panic. The log is contiguous from first. It returns the snapshots, newest first.
+func verifySnapshots(dir string, log Log, first uint64, files raft.SnapshotStore) ([]*raft.SnapshotMeta, error) {
 	names, err := snapshotNames(dir)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	metas, err := files.List()
 	if err != nil {
-		return 0, fmt.Errorf("cannot list the snapshots in %s: %w", snapshotDir(dir), err)
+		return nil, fmt.Errorf("cannot list the snapshots in %s: %w", snapshotDir(dir), err)
 	}
 	known := map[string]bool{}
 	for _, m := range metas {
@@ -117,15 +117,10 @@ func verifySnapshots(dir string, log Log, first uint64, files raft.SnapshotStore
 	}
 	if len(names) > 0 {
 		if err := readable(names[0]); err != nil {
-			return 0, damaged(dir, log, first, names, readable, err)
+			return nil, damaged(dir, log, first, names, readable, err)
 		}
-		newest = names[0].index
 	}
-	if first > newest+1 {
-		return 0, fmt.Errorf("the Raft log %s begins at entry %d and no snapshot in %s reaches it (they were removed, or are another node's): %s",
-			Path(dir), first, snapshotDir(dir), ReplaceAdvice)
-	}
-	return newest, nil
+	return slices.DeleteFunc(metas, func(m *raft.SnapshotMeta) bool { return verifyMeta(dir, m.ID, m) != nil }), nil
 }
 
 // damaged explains how to recover from a damaged newest snapshot. Falling back to the previous one

@@ -58,6 +58,7 @@ type Store struct {
 	log    *guardedLog
 	recent *recentLog
 	snaps  *snapshots
+	lost   Position
 }
 
 // Open opens or creates the store in o.Dir and verifies its contents.
@@ -83,28 +84,47 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot use the snapshot directory %s: %w", snapshotDir(o.Dir), Explain(err)), log.Close())
 	}
-	if err := verify(o, log, files); err != nil {
+	newest, err := verify(o, log, files)
+	if err != nil {
 		return nil, errors.Join(err, log.Close())
+	}
+	lost, err := loadLost(log)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s is damaged (%w): %s", Path(o.Dir), err, ReplaceAdvice), log.Close())
 	}
 	guarded := &guardedLog{inner: log, latch: latch, verify: o.Verify, latency: &latency{open: map[*write]struct{}{}}}
 	snaps := &snapshots{inner: files, latch: latch, dir: o.Dir, verify: o.VerifySnapshot}
-	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps}, nil
+	snaps.newest.Store(&newest)
+	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost}, nil
 }
 
-// verify checks the log and the snapshots, and drops superseded entries.
-func verify(o Options, log Log, files raft.SnapshotStore) error {
+// verify checks the log and the snapshots, and drops superseded entries. It returns the position of
+// the newest snapshot.
+func verify(o Options, log Log, files raft.SnapshotStore) (newest Position, err error) {
 	begins, err := verifyLog(o.Dir, log, o.Verify)
 	if err != nil {
-		return err
+		return newest, err
 	}
-	newest, err := verifySnapshots(o.Dir, log, begins, files)
+	metas, err := verifySnapshots(o.Dir, log, begins, files)
 	if err != nil {
-		return err
+		return newest, err
 	}
-	if err := dropSuperseded(log, begins, newest); err != nil {
-		return fmt.Errorf("cannot write the Raft log %s: %w", Path(o.Dir), Explain(err))
+	if len(metas) > 0 {
+		newest = Position{metas[0].Term, metas[0].Index}
 	}
-	return nil
+	switch {
+	case begins <= newest.Index+1:
+		err = dropSuperseded(log, begins, newest)
+	case reinstalled(metas):
+		err = discardAfterGap(o, log)
+	default:
+		return newest, fmt.Errorf("the Raft log %s begins at entry %d and no snapshot in %s reaches it (they were removed, or are another node's): %s",
+			Path(o.Dir), begins, snapshotDir(o.Dir), ReplaceAdvice)
+	}
+	if err != nil {
+		return newest, fmt.Errorf("cannot write the Raft log %s: %w", Path(o.Dir), Explain(err))
+	}
+	return newest, nil
 }
 
 // openLog opens raft.db. Each write is on disk before it is acknowledged. The free list is rebuilt at the start
@@ -148,6 +168,9 @@ func (s *Store) Stable() raft.StableStore { return s.log }
 
 // Snapshots returns the snapshot store.
 func (s *Store) Snapshots() raft.SnapshotStore { return s.snaps }
+
+// Snapshot returns the last entry that the newest snapshot covers, or the zero value.
+func (s *Store) Snapshot() Position { return *s.snaps.newest.Load() }
 
 // Path returns the path of the log file in a Raft directory.
 func Path(dir string) string { return filepath.Join(dir, LogFile) }

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -127,7 +129,7 @@ func (r *Replica) compact(ctx context.Context) {
 		}
 		if size, err := r.snapshot(ctx, trailing, span.damaged > 0); err == nil {
 			r.usage.compacted(span, size-rand.N(size/3+1))
-		} else if ctx.Err() == nil {
+		} else if ctx.Err() == nil && !errors.Is(err, errPreempted) {
 			r.log.Error("snapshot failed; the Raft log is kept and will grow", "error", err)
 			wake = nil // back off until the next tick
 		}
@@ -142,19 +144,28 @@ func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (i
 	if err := r.Raft.ReloadConfig(conf); err != nil {
 		return 0, err
 	}
+	ctx, abandon := context.WithCancelCause(ctx)
+	defer abandon(nil)
+	r.snapshots.abandon.Store(&abandon)
+	if !r.snapshots.acquire(ctx.Done()) {
+		return 0, context.Cause(ctx)
+	}
 	pause := &snapshotPause{ctx: ctx, changed: &r.leaderChanged}
 	if !repair {
 		r.FSM.View(func(s *fsm.State) { pause.length = time.Duration(s.Lease().TTL) })
 	}
 	r.applier.pause.Store(pause)
 	done := make(chan error, 1)
-	go func() { done <- r.Raft.Snapshot().Error() }() // ends with Raft, which a hung disk can delay
+	go func() { // ends with Raft, which a hung disk can delay
+		defer r.snapshots.release()
+		done <- r.Raft.Snapshot().Error()
+	}()
 	select {
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return 0, context.Cause(ctx)
 	case err := <-done:
 		if err != nil {
-			return 0, err
+			return 0, cmp.Or(context.Cause(ctx), err)
 		}
 	}
 	return r.snapshotSize()

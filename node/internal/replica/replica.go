@@ -48,6 +48,7 @@ type Replica struct {
 	onCommit CommitObserver
 
 	usage       *logUsage
+	snapshots   *snapshotLock
 	digester    *digester
 	corruptions atomic.Uint64
 	lastDamaged atomic.Uint64 // index
@@ -59,7 +60,7 @@ type Replica struct {
 func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
 	r := &Replica{
 		FSM: fsm.NewFSM(log.Named("fsm"), fatal), dir: dir, log: log, usage: newLogUsage(), digester: newDigester(),
-		leaderCh: make(chan bool, 16), started: make(chan struct{}),
+		snapshots: newSnapshotLock(), leaderCh: make(chan bool, 16), started: make(chan struct{}),
 	}
 	var err error
 	r.Store, err = store.Open(store.Options{
@@ -82,6 +83,8 @@ type Options struct {
 	Bootstrap *raft.Configuration // initial voters; nil unless this start creates the cluster
 	Created   func() error        // called once the store is initialized, before Raft can vote
 	OnCommit  CommitObserver
+
+	wrap func(transport) transport // lets tests inject faults
 }
 
 // raftConfig returns the Raft settings for election timeout t.
@@ -125,13 +128,18 @@ func (r *Replica) Start(o Options) error {
 	}
 	r.applier = newApplier(r.FSM, r.usage, r.digester)
 	retrying := &retryingTransport{transport: r.trans, log: rlog}
-	r.Raft, err = raft.NewRaft(rc, r.applier, st.Log(), st.Terms(r.started), st.Snapshots(), retrying)
+	if o.wrap != nil {
+		retrying.transport = o.wrap(r.trans)
+	}
+	follower := newFollowerTransport(retrying, r)
+	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{st.Log(), st}, st.Terms(r.started), st.Snapshots(), follower)
 	if err != nil {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
 	}
 	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.recordLeaderChange))
 	retrying.raft.Store(r.Raft)
+	follower.start()
 	close(r.started)
 	r.proposer = newProposer(r.Raft)
 	return nil

@@ -1,0 +1,302 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// diskImage describes the store with which a test server starts.
+type diskImage struct {
+	servers     []raft.Server
+	snapshots   []store.Position
+	first, last uint64 // of the log
+	term        uint64 // of its entries
+}
+
+var (
+	leaderAndNonvoter = []raft.Server{{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2", Suffrage: raft.Nonvoter}}
+	threeVoters       = []raft.Server{{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2"}, {ID: "n3", Address: "n3"}}
+	sentSnapshot      = store.Position{Term: 3, Index: 40}
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (d diskImage) write(t *testing.T) (dir string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs Raft on disk")
+	}
+	dir = t.TempDir()
+	st, err := store.Open(store.Options{Dir: dir, Fatal: func(err error) { t.Error(err) }})
+	must(t, err)
+	defer st.Close()
+	conf := raft.Configuration{Servers: d.servers}
+	_, addresses := raft.NewInmemTransport("")
+	for _, at := range d.snapshots {
+		time.Sleep(time.Millisecond) // the name of a snapshot contains the time
+		sink, err := st.Snapshots().Create(raft.SnapshotVersionMax, at.Index, at.Term, conf, 1, addresses)
+		must(t, err)
+		empty, err := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }).Snapshot()
+		must(t, err)
+		must(t, errors.Join(empty.Persist(sink), sink.Close()))
+	}
+	tick, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{{Tick: &fsm.Tick{}}}}, format.Version)
+	must(t, err)
+	var logs []*raft.Log
+	for i := d.first; i <= d.last && i > 0; i++ {
+		logs = append(logs, &raft.Log{Index: i, Term: d.term, Data: tick})
+	}
+	if d.first == 1 {
+		logs[0] = &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}
+	}
+	must(t, errors.Join(st.Log().StoreLogs(logs), st.Stable().SetUint64([]byte("CurrentTerm"), d.term)))
+	return dir
+}
+
+// testNetwork connects replicas over loopback.
+type testNetwork map[raft.ServerAddress][]string
+
+func newTestNetwork() testNetwork {
+	return testNetwork{"n1": {machine.Addr()}, "n2": {machine.Addr()}, "n3": {machine.Addr()}}
+}
+
+// start runs a replica until stop is called or the test ends.
+func (n testNetwork) start(t *testing.T, id raft.ServerAddress, dir string, wrap func(transport) transport) (r *Replica, stop func()) {
+	t.Helper()
+	port, err := rpc.Open(rpc.Config{Node: sup.NodeName(id), Listen: n[id][0]})
+	must(t, err)
+	r, err = Open(dir, hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	must(t, err)
+	must(t, r.Start(Options{
+		Port: port, Timeout: 30 * time.Millisecond, Created: func() error { return nil }, wrap: wrap,
+		Peers: rpc.Peers[raft.ServerAddress]{
+			Own: id, Where: func(a raft.ServerAddress) []string { return n[a] }, Known: func(raft.ServerAddress) bool { return true },
+		},
+	}))
+	go func() {
+		for {
+			select {
+			case <-r.LeaderCh():
+			case <-r.proposer.stopped:
+				return
+			}
+		}
+	}()
+	stop = sync.OnceFunc(func() {
+		r.Stop()
+		r.Store.Close()
+		port.Close()
+	})
+	t.Cleanup(stop)
+	return r, stop
+}
+
+type linkFault string
+
+const (
+	requestDropped linkFault = "request dropped"
+	replyDropped   linkFault = "reply dropped"
+	repeated       linkFault = "repeated"
+	delayed        linkFault = "delayed" // it times out, and arrives after each later request
+)
+
+// faultyLink injects a fault into one replication request.
+type faultyLink struct {
+	transport
+	fault linkFault
+	at    int
+
+	mu        sync.Mutex // guards the fields below
+	steps     int
+	snapshots int
+	late      func() error
+}
+
+func (l *faultyLink) deliver(send func(reply bool) error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	discard := func() error { return send(false) }
+	if l.steps++; l.steps == l.at {
+		switch l.fault {
+		case requestDropped:
+			return io.ErrUnexpectedEOF
+		case replyDropped:
+			return errors.Join(discard(), io.ErrUnexpectedEOF)
+		case repeated:
+			_ = discard()
+		case delayed:
+			l.late = discard
+			return io.ErrUnexpectedEOF
+		}
+	}
+	err := send(true)
+	if l.late != nil {
+		_ = l.late()
+	}
+	return err
+}
+
+func (l *faultyLink) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if req.PrevLogEntry == 0 && len(req.Entries) == 0 {
+		return l.transport.AppendEntries(id, addr, req, resp)
+	}
+	sent := *req // Raft reuses req
+	return l.deliver(func(reply bool) error {
+		if !reply {
+			return l.transport.AppendEntries(id, addr, &sent, new(raft.AppendEntriesResponse))
+		}
+		return l.transport.AppendEntries(id, addr, &sent, resp)
+	})
+}
+
+func (l *faultyLink) InstallSnapshot(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	content, err := io.ReadAll(data)
+	if err != nil {
+		return err
+	}
+	return l.deliver(func(reply bool) error {
+		if !reply {
+			return l.transport.InstallSnapshot(id, addr, req, new(raft.InstallSnapshotResponse), bytes.NewReader(content))
+		}
+		l.snapshots++
+		return l.transport.InstallSnapshot(id, addr, req, resp, bytes.NewReader(content))
+	})
+}
+
+// awaitSameLog waits until the follower has applied and stored the leader's entries after sentSnapshot.
+func awaitSameLog(t *testing.T, leader, follower *Replica) {
+	t.Helper()
+	await.True(t, "the leader commits", func() bool { return leader.Raft.Barrier(0).Error() == nil })
+	last := leader.Raft.LastIndex()
+	await.True(t, "the follower catches up", func() bool { return follower.Raft.AppliedIndex() >= last })
+	for i := sentSnapshot.Index + 1; i <= last; i++ {
+		if got, want := follower.TermOf(i), leader.TermOf(i); got != want {
+			t.Fatalf("entry %d has term %d, want %d", i, got, want)
+		}
+	}
+}
+
+func TestFollowerCatchesUpDespiteAnyFault(t *testing.T) {
+	t.Parallel()
+	// The steps are a rejected request, the snapshot, two batches of entries and the commit index.
+	// The leader's log is short because it probes a conflicting log one entry at a time.
+	for name, c := range map[string]struct {
+		last  uint64
+		steps []int
+	}{
+		"short log":                            {10, []int{1, 2, 3, 4, 5}},
+		"conflicting log up to the snapshot":   {40, []int{2, 3, 4, 5}},
+		"conflicting log beyond the snapshot":  {42, []int{4, 5, 6, 7}},
+		"conflicting log beyond the whole log": {70, []int{20, 21, 22}},
+	} {
+		for _, fault := range []linkFault{requestDropped, replyDropped, repeated, delayed} {
+			for _, step := range c.steps {
+				t.Run(fmt.Sprintf("%s/%s/step %d", name, fault, step), func(t *testing.T) {
+					t.Parallel()
+					net, link := newTestNetwork(), &faultyLink{fault: fault, at: step}
+					dir := diskImage{servers: leaderAndNonvoter, first: 1, last: c.last, term: 2}.write(t)
+					follower, stop := net.start(t, "n2", dir, nil)
+					image := diskImage{servers: leaderAndNonvoter, snapshots: []store.Position{sentSnapshot}, first: 41, last: 58, term: 3}
+					leader, _ := net.start(t, "n1", image.write(t), func(inner transport) transport {
+						link.transport = inner
+						return link
+					})
+					awaitSameLog(t, leader, follower)
+					awaitSameLog(t, leader, follower)
+					link.mu.Lock()
+					if link.steps < step || link.snapshots > 1 {
+						t.Errorf("%d requests and %d snapshots were sent", link.steps, link.snapshots)
+					}
+					link.mu.Unlock()
+					stop()
+					follower, _ = net.start(t, "n2", dir, nil)
+					awaitSameLog(t, leader, follower)
+				})
+			}
+		}
+	}
+}
+
+func TestInstallPreemptsPausedSnapshot(t *testing.T) {
+	t.Parallel()
+	net := newTestNetwork()
+	follower, _ := net.start(t, "n2", diskImage{servers: leaderAndNonvoter, first: 1, last: 1, term: 1}.write(t), nil)
+	settings := fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 60e9, FastFailover: "off", EventHistory: 1 << 20}
+	boot, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: settings}}}}, format.Version)
+	must(t, err)
+	must(t, follower.trans.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte("n1")},
+		Term:      1, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 2, Entries: []*raft.Log{{Index: 2, Term: 1, Data: boot}},
+	}, new(raft.AppendEntriesResponse)))
+	must(t, follower.FSM.WaitIndex(t.Context(), 2))
+	local := make(chan error, 1)
+	go func() {
+		_, err := follower.snapshot(t.Context(), 0, false)
+		local <- err
+	}()
+	await.True(t, "the local snapshot begins", func() bool { return len(follower.snapshots.held) > 0 })
+
+	image := diskImage{servers: leaderAndNonvoter, snapshots: []store.Position{sentSnapshot}, first: 41, last: 45, term: 3}
+	leader, _ := net.start(t, "n1", image.write(t), nil)
+	awaitSameLog(t, leader, follower)
+	if err := <-local; !errors.Is(err, errPreempted) {
+		t.Errorf("the local snapshot returned %v", err)
+	}
+	if got := follower.Raft.Stats()["last_snapshot_index"]; got != "40" {
+		t.Errorf("Raft's last snapshot is at %s", got)
+	}
+}
+
+// An earlier version left n3 with a gap. Entry 50 is committed on n1 and n3 only.
+func TestServerWithGapAfterReinstalledSnapshotRecovers(t *testing.T) {
+	t.Parallel()
+	net, once := newTestNetwork(), []store.Position{sentSnapshot}
+	damaged := diskImage{servers: threeVoters, snapshots: slices.Repeat(once, 2), first: 48, last: 50, term: 3}.write(t)
+	_, stop := net.start(t, "n3", damaged, nil)
+	stop() // the restriction on votes survives a restart
+	n3, _ := net.start(t, "n3", damaged, nil)
+	n2, _ := net.start(t, "n2", diskImage{servers: threeVoters, snapshots: once, term: 3}.write(t), nil)
+	var vote raft.RequestVoteResponse
+	must(t, n2.trans.RequestVote("n3", "n3", &raft.RequestVoteRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte("n2")},
+		Term:      4, LastLogTerm: 3, LastLogIndex: 49,
+	}, &vote))
+	if vote.Granted {
+		t.Error("n3 voted for a server without entry 50")
+	}
+	time.Sleep(15 * n2.Timeout) // both stand for election several times
+	if last := max(n2.Raft.LastIndex(), n3.Raft.LastIndex()); last != sentSnapshot.Index {
+		t.Fatalf("a server without the committed entries was elected and wrote entry %d", last)
+	}
+	n1, stop := net.start(t, "n1", diskImage{servers: threeVoters, snapshots: once, first: 41, last: 50, term: 3}.write(t), nil)
+	await.True(t, "n3 catches up", func() bool { return n3.Raft.AppliedIndex() > 50 })
+	if n3.TermOf(50) != 3 || n1.TermOf(50) != 3 {
+		t.Error("entry 50 was overwritten")
+	}
+	stop()
+	await.True(t, "n2 and n3 commit", func() bool { return n2.Raft.Barrier(0).Error() == nil || n3.Raft.Barrier(0).Error() == nil })
+}
