@@ -69,6 +69,16 @@ func TestP2CommandsHave100MillisecondsMore(t *testing.T) {
 	w.up("n2")
 	w.advance(60 * ms)
 	w.want(len(w.log) == 0, "it is alive after all")
+	// So does a renewal ahead of the Hello. The node is probed again, in case it was sent before the exit.
+	w = refused()
+	w.advance(50 * ms)
+	w.stream["n2"] = 1000
+	w.want(len(of[Probe](w.step(StreamUp{Stream: 1000}, w.renewal("n2", second)))) == 1, "no new probe")
+	w.run(200 * ms)
+	w.want(w.st.Node("n2").Live(), "a renewal did not cancel the proof")
+	w.step(Probed{Node: "n2", Session: w.session["n2"], Refused: true})
+	w.run(100 * ms)
+	w.want(!w.st.Node("n2").Live(), "the second refusal is no proof")
 }
 
 func TestP2FastFailoverAppliesWhereRefusalCanBeTrusted(t *testing.T) {

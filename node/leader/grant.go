@@ -76,6 +76,10 @@ func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
 			m.grants.waiting = queueRenewal(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, at: m.now})
 			m.grants.tickAt = min(m.grants.tickAt, m.urgentAt(n))
+			if v := m.know(n); v.proof != 0 { // the node is not connected before its Hello, so it is probed again (P2)
+				v.proof = 0
+				m.probe(v)
+			}
 			return
 		}
 	}

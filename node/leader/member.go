@@ -109,8 +109,9 @@ func (m *Machine) candidate(v *member) bool {
 	return v != nil && v.connected() && !v.down && !v.leaving && m.now < v.heard+m.st.Lease().TTL
 }
 
-// hear records contact from v's live session.
+// hear records contact from v's live session, which also cancels a proof of its death (P2).
 func (m *Machine) hear(v *member) {
+	m.stopProbe(v)
 	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newest
 	was := m.candidate(v)
 	v.heard = m.now
@@ -216,7 +217,6 @@ func (m *Machine) welcome(s *stream) {
 	m.send(s, lease.ToAgent{Welcome: w})
 	if v.live && s.session == v.session {
 		m.hear(v)
-		m.stopProbe(v)
 		if h.Digest == 0 {
 			m.compare(v, h.Holding)
 		} else {
@@ -296,7 +296,6 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 			s.session = res.Session
 			v.leaseless = true
 			v.expiry = max(v.expiry, m.now+m.wait())
-			m.stopProbe(v)
 			m.hear(v)
 			m.adopt(v)
 		}
