@@ -11,7 +11,7 @@ import (
 // request's key and have no effect until the request itself commits. A retry resumes the upload,
 // also under another leader. An upload expires after a minute without progress.
 
-// Staged is how many children are staged under a key.
+// Staged returns the number of children staged under a key.
 func (s *State) Staged(key string) int {
 	if g := s.staged.Get(key); g != nil {
 		return len(g.Children)

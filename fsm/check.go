@@ -154,7 +154,7 @@ func (s *State) checkSlotIndexes(seats int) error {
 	return nil
 }
 
-// checkLosses: the losses of a member are exactly those that hold slots, oldest first.
+// checkLosses verifies that a member lists exactly the ended sessions that hold slots, oldest first.
 func (m *member) checkLosses() error {
 	var sessions, listed []sup.Session
 	for c := range m.lost.all() {
@@ -273,13 +273,13 @@ func (s *State) checkHistory() error {
 	return nil
 }
 
-// checkNames: C15.
+// checkNames verifies invariant C15.
 func (s *State) checkNames() error {
 	if len(s.names.of) > MaxNames {
 		return fmt.Errorf("C15: %d names are registered", len(s.names.of))
 	}
 	listed := 0
-	for k, all := range s.names.by { // any order: each by itself
+	for k, all := range s.names.by { // any order: the entries are independent
 		listed += len(all)
 		if !slices.IsSorted(all) || len(all) == 0 {
 			return fmt.Errorf("C15: child %s has the names %q", k, all)

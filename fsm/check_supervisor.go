@@ -167,7 +167,7 @@ func (s *State) checkSub(sv *supervisor, c *Child) error {
 		return nil
 	}
 	status := sup.StatusStopped
-	sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
+	sub := s.subtree(c)
 	if sub != nil {
 		status = sub.record.Status
 	}
@@ -188,7 +188,7 @@ func (s *State) checkSub(sv *supervisor, c *Child) error {
 	return nil
 }
 
-// countCheckpointBytes is how many bytes the children's checkpoints have.
+// countCheckpointBytes returns the total size of the children's checkpoints.
 func (sv *supervisor) countCheckpointBytes() (n int) {
 	for c := range sv.children.All() {
 		n += c.Kept.size()

@@ -53,7 +53,7 @@ func newest(list []Server, n sup.NodeName) (id string) {
 	return id
 }
 
-// forgetLostServers notes that lost servers are servers again.
+// forgetLostServers drops the servers that have been replaced since a recovery from Former.Lost.
 func (tx *txn) forgetLostServers() {
 	for i, f := range tx.former {
 		if slices.ContainsFunc(f.Lost, tx.isServer) {

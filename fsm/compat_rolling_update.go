@@ -7,7 +7,7 @@ import "slices"
 func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
 	if sv.record.Op.Cursor == 0 { // children that are not running go first
 		for _, c := range slices.Collect(sv.children.All()) {
-			c = sv.children.Get(c.Key.Child) // a turn before may have ended the change
+			c = sv.children.Get(c.Key.Child) // an earlier replacement may have ended the apply
 			if c.stoppedByApply() && c.Phase != Running && c.Why != WhyTerminate {
 				tx.beginReplacement(sv, c)
 			}

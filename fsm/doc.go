@@ -70,7 +70,7 @@
 //	handleCrash       otp_crash.go    handles a counted restart
 //	countCrash        otp_crash.go    checks the restart intensity
 //	queueRestart      otp_manage.go   queues the child to start
-//	requestPlacement  edit.go         asks for a node when the child's turn comes
+//	requestPlacement  edit.go         asks for a node when the child may start
 //	restartGroup      otp_group.go    restarts the siblings that the strategy selects
 //	place             otp_pending.go  validates the node that the leader chose
 //	assignNode        edit.go         records the new incarnation
@@ -79,7 +79,7 @@
 // # Terms
 //
 //   - slot: a child's exclusive right to run on one node, held from Placed on
-//   - due: waiting for its turn in an ordered start; wanting: waiting for a node
+//   - due: waiting for earlier siblings or dependencies; wanting: waiting for a node
 //   - group: children that restart together under one_for_all or rest_for_one
 //   - change: an apply to a running supervisor; a child's [Part] is its role in the change
 //   - singly: as a rolling update; a child's [Swap] is the data needed to revert it

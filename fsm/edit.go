@@ -127,7 +127,7 @@ func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// queueStart queues an unplaced child to start: immediately, or in its turn if the strategy orders
+// queueStart queues an unplaced child to start: immediately, or after its siblings if the strategy orders
 // starts (S10).
 func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 	if c.Schedule != nil {
@@ -149,7 +149,7 @@ func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// cancelStart withdraws a child's pending start, whether it waits for a node or for its turn.
+// cancelStart withdraws a child's pending start, whether it waits for a node or for its siblings.
 func (tx *txn) cancelStart(sv *supervisor, c *Child) *Child {
 	if !c.Wants && !c.Due {
 		return c
@@ -424,7 +424,7 @@ func (tx *txn) retryPlacement(c *Child) {
 		c.PendingReason = ""
 		tx.note(c)
 	case c.IsSupervisor() && c.Phase == Placed:
-		for c := range tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)).children.All() {
+		for c := range tx.subtree(c).children.All() {
 			tx.retryPlacement(c)
 		}
 	}

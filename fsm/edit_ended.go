@@ -15,7 +15,7 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 		return
 	}
 	if len(rec.Ended) >= MaxEnded && rec.stopping() && c.LastExit.Reason == sup.ExitShutdown {
-		return // that it went down with its supervisor is worth less than how others failed
+		return // a shutdown must not displace the records of failures
 	}
 	spec, exit := *c.Spec, *c.LastExit
 	spec.Args, spec.Names, exit.Detail = nil, nil, truncate(exit.Detail, MaxReason)

@@ -124,8 +124,8 @@ type ShutdownCluster struct{}
 // under the request's key.
 type Stage struct {
 	After    int             `cbor:"1,keyasint,omitempty"`
-	Of       int             `cbor:"4,keyasint,omitempty"` // how many there will be; a hint
-	Children []sup.ChildSpec `cbor:"2,keyasint"`           // in the order of the manifest, supervisors among them without their children
+	Of       int             `cbor:"4,keyasint,omitempty"` // expected total, used only as a capacity hint
+	Children []sup.ChildSpec `cbor:"2,keyasint"`           // in manifest order; nested supervisors are flattened
 	// Levels gives each child's depth. A child belongs to the nearest preceding one of the level
 	// above. If it is empty, all are at level 0.
 	Levels []byte `cbor:"3,keyasint,omitempty"`

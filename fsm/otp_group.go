@@ -25,7 +25,7 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 			c = tx.queueStart(sv, tx.cancelStart(sv, c))
 			c.NotBefore = wait
 		} else {
-			tx.queueRestart(sv, c) // a transient one that had ended (S2)
+			tx.queueRestart(sv, c) // a transient child that had exited (S2)
 		}
 	}
 }

@@ -116,7 +116,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 		c.NotBefore, c.Avoid = 0, nil
 		c.PendingReason = "" // report it again if there is still no node
 		tx.note(c)
-	case c.Due: // it starts when its turn comes
+	case c.Due: // it is already queued
 	case c.Phase == Unplaced && c.Why == 0:
 		c = tx.queueRestart(sv, c)
 	case c.Phase == Unplaced:

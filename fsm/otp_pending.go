@@ -24,7 +24,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 	p := u.Problem
 	p.Supervisor, p.Child = u.Key.Supervisor, u.Key.Child
 	reason := pendingReason(&p)
-	if p.Detail == "" { // the leader need not find words
+	if p.Detail == "" { // the leader may leave the message to Apply
 		p.Detail = tx.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
 	}
 	if c.Started() && sv.mayStayPending(c) {
@@ -69,7 +69,7 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
 			}
 		}
-		tx.touch(sv) // for the changes that wait
+		tx.touch(sv) // a queued apply may now take over
 	}
 	if tx.restarts(sv) {
 		parent, sub := tx.parent(sv.record.Name)

@@ -20,7 +20,7 @@ func (tx *txn) report(r *Report) Result {
 		return stale()
 	}
 	c := sv.children.Get(r.Key.Child)
-	if c == nil || c.Inc.IsZero() || c.Inc != r.Inc || tx.isLost(c) { // a free slot has none, and a supervisor's never has
+	if c == nil || c.Inc.IsZero() || c.Inc != r.Inc || tx.isLost(c) { // free slots and supervisors have no incarnation
 		return stale()
 	}
 	if c.Inc.Gen != tx.gen { // disconnected by a Bump: only a registration or a release frees it (K12)
@@ -112,7 +112,7 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, s
 		// The exit overtook the Running report. A failed init would have been reported as such.
 		tx.markRunning(sv, c, 0)
 		if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
-			tx.advanceAll() // as between two reports
+			tx.advanceAll() // as if the Running report had come first
 		}
 		c = sv.children.Get(c.Key.Child)
 	}

@@ -9,7 +9,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // startSub starts a sub-supervisor with its initial children. c must be the current entry's copy.
 func (tx *txn) startSub(sv *supervisor, c *Child) {
 	name := c.Key.Supervisor.Sub(c.Key.Child)
-	if old := tx.supervisors.Get(name); old != nil { // its last run, or that of another child of this name
+	if old := tx.supervisors.Get(name); old != nil { // the record of an earlier run under this name
 		tx.forget(old)
 	}
 	c.Phase = Placed
@@ -33,7 +33,7 @@ func (tx *txn) passSelector(sv *supervisor) {
 				tx.retryPlacement(c)
 			}
 		case c.Phase != Unplaced && c.Spec.Supervisor.Selector == nil:
-			sub := tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
+			sub := tx.subtree(c)
 			spec := *sub.record.Spec
 			spec.Selector = &sel
 			tx.edit(sub).Spec = &spec
@@ -44,7 +44,7 @@ func (tx *txn) passSelector(sv *supervisor) {
 
 // stopSub stops the tree of a child, whose slot is Stopping.
 func (tx *txn) stopSub(c *Child) {
-	if sv := tx.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)); !sv.record.stopping() {
+	if sv := tx.subtree(c); !sv.record.stopping() {
 		tx.stop(sv, sup.ReasonShutdown, nil)
 	}
 }

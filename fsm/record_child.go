@@ -80,7 +80,7 @@ type Child struct {
 	Why Why `cbor:"12,keyasint,omitempty"`
 	// Lost counts the node failures during the child's first start (S12).
 	Lost uint8 `cbor:"14,keyasint,omitempty"`
-	// Due is set while an Unplaced child waits for its turn to start (S10).
+	// Due is set while an Unplaced child waits for its siblings or dependencies (S10).
 	Due bool `cbor:"20,keyasint,omitempty"`
 	// Hanging is set if the incarnation should have exited but its code is still running (S14).
 	Hanging bool `cbor:"50,keyasint,omitempty"`
@@ -199,7 +199,7 @@ type Kept struct {
 	State []byte          `cbor:"3,keyasint"`
 }
 
-// size is how many bytes count in the supervisor's quota.
+// size returns the bytes that count towards the supervisor's quota.
 func (k *Kept) size() int {
 	if k == nil {
 		return 0
@@ -209,8 +209,8 @@ func (k *Kept) size() int {
 
 // Suspect records that a child crashed its node's process (S46).
 type Suspect struct {
-	Ends uint64          `cbor:"1,keyasint"` // how many in a row
-	Inc  sup.Incarnation `cbor:"2,keyasint"` // the start that ended the last one
+	Ends uint64          `cbor:"1,keyasint"` // consecutive node crashes
+	Inc  sup.Incarnation `cbor:"2,keyasint"` // the incarnation that caused the last crash
 }
 
 // Disconnected reports whether the child holds its slot on a node that is down.

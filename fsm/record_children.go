@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// supervisor is a supervisor with its children. All but the records is derived from them.
+// supervisor holds the records of a supervisor and its children, and indexes derived from them.
 type supervisor struct {
 	record    *Supervisor
 	children  ordered.Map[sup.ChildID, Child]
@@ -21,13 +21,13 @@ type supervisor struct {
 	subs      int                  // children that are supervisors
 	kept      int                  // bytes of all children's checkpoints
 	scheduled int                  // children that have a schedule
-	dueFrom   uint64               // none with a lower Order is Due
-	unended   uint64               // the Order of the significant child that was found not to have ended last (S38)
-	names     map[sup.ChildID]int  // where the manifest that namedBy points to has its children
+	dueFrom   uint64               // no child with a lower Order is Due
+	unended   uint64               // Order at which significant resumes its search (S38)
+	names     map[sup.ChildID]int  // positions of the children in the manifest namedBy
 	namedBy   *sup.Spec
 	replicas  replicaIndex
-	steps     *stepIndex // of the running rollout, or nil
-	paced     bool       // it is in State.paced
+	steps     *stepIndex // index of the running rollout, or nil
+	paced     bool       // listed in State.paced
 	touched   bool       // changed by this entry and not yet advanced
 }
 
@@ -96,7 +96,7 @@ func (sv *supervisor) inTransition() bool {
 		sv.record.hasUnaddedChildren() || sv.record.awaitsRollout())
 }
 
-// nextDue is the first child in the start order that is due; nil = none.
+// nextDue returns the first due child in start order, or nil.
 func (sv *supervisor) nextDue() *Child {
 	if sv.dues == 0 {
 		return nil

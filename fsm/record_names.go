@@ -44,14 +44,14 @@ func (t *names) Release(name string) {
 
 // ReleaseAll releases the names of all matching children.
 func (t *names) ReleaseAll(meant func(sup.Key) bool) {
-	for name, k := range t.of { // any order: each by itself
+	for name, k := range t.of { // any order: the entries are independent
 		if meant(k) {
 			t.Release(name)
 		}
 	}
 }
 
-// list is the table by name.
+// list returns the table sorted by name.
 func (t *names) list() []Named {
 	var all []Named
 	for name, k := range t.of { // any order: sorted below

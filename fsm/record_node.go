@@ -11,7 +11,7 @@ import (
 type Node struct {
 	Name      sup.NodeName `cbor:"1,keyasint"`
 	ID        string       `cbor:"2,keyasint"` // UUID of its state.db
-	Session   sup.Session  `cbor:"3,keyasint"` // the last one it had; it may hold slots while Live
+	Session   sup.Session  `cbor:"3,keyasint"` // its latest session, which may hold slots while Live
 	Status    NodeStatus   `cbor:"4,keyasint"`
 	Addr      string       `cbor:"5,keyasint"`
 	Admin     string       `cbor:"6,keyasint,omitempty"`
@@ -38,7 +38,7 @@ type Node struct {
 type Loss struct {
 	Session sup.Session `cbor:"1,keyasint"`
 	Why     string      `cbor:"2,keyasint,omitempty"`
-	Failed  bool        `cbor:"3,keyasint,omitempty"` // false: the node left in peace
+	Failed  bool        `cbor:"3,keyasint,omitempty"` // false if the node left gracefully
 	Crash   *sup.Crash  `cbor:"4,keyasint,omitempty"`
 }
 
@@ -64,10 +64,10 @@ type member struct {
 	slots slotIndex
 	lost  slotIndex
 
-	running runningSlots // among both
+	running runningSlots // covers slots and lost
 }
 
-// indexOf is the slotIndex that has a slot of the node.
+// indexOf returns the index that lists one of the member's slots.
 func (m *member) indexOf(c *Child) *slotIndex {
 	if c.Disconnected() || m.node.Live() && m.node.Session == c.Session {
 		return &m.slots

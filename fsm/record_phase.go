@@ -43,9 +43,9 @@ type Why uint8
 const (
 	WhyTerminate Why = 1 // it is removed (S32)
 	WhyRestart   Why = 2 // manual restart (S33)
-	WhyMove      Why = 3 // it is started again elsewhere, its node leaves (P3)
-	WhyShutdown  Why = 4 // it is removed, its supervisor stops (S13)
-	WhyGroup     Why = 5 // it is started again in its turn, its group restarts (S8, S9)
+	WhyMove      Why = 3 // moved to another node (P3)
+	WhyShutdown  Why = 4 // removed because its supervisor is stopping (S13)
+	WhyGroup     Why = 5 // restarted with its group (S8, S9)
 	WhyChange    Why = 6 // an apply; the child's Part decides the next step
 	WhyHalt      Why = 7 // manual stop (S47)
 )
@@ -79,6 +79,6 @@ type Part uint8
 // apply continues.
 const (
 	PartGone     Part = 1 // omitted from the manifest, or terminated meanwhile
-	PartReplaced Part = 2 // it is started again, with another spec
+	PartReplaced Part = 2 // restarted with a new spec
 	PartStarts   Part = 3 // being started by this apply or the one that it took over
 )

@@ -10,7 +10,7 @@ type request struct {
 	Key     string   `cbor:"1,keyasint"`
 	Hash    []byte   `cbor:"2,keyasint"`
 	Own     bool     `cbor:"3,keyasint,omitempty"`
-	Born    int64    `cbor:"4,keyasint"`           // cluster time of its outcome, of a pending one of its beginning
+	Born    int64    `cbor:"4,keyasint"`           // cluster time of its outcome, or of its start while pending
 	Outcome *Outcome `cbor:"5,keyasint,omitempty"` // nil = pending
 	Deliver *Deliver `cbor:"6,keyasint,omitempty"` // set for a pending message
 }
@@ -21,7 +21,7 @@ type requests struct {
 	pending, delivering ordered.Map[string, request] // delivering: the messages
 	own, client         ordered.Map[string, request]
 	replying            ordered.Map[string, request] // client requests with a stored reply
-	replies             int                          // bytes of these
+	replies             int                          // total size of the stored replies
 }
 
 func newRequests() requests {
@@ -44,7 +44,7 @@ func (q *requests) get(key string) *request {
 
 func (q *requests) len() int { return q.waiting() + q.own.Len() + q.client.Len() }
 
-// waiting is how many are pending.
+// waiting returns the number of pending requests.
 func (q *requests) waiting() int { return q.pending.Len() + q.delivering.Len() }
 
 // begin records a pending request.
@@ -56,7 +56,7 @@ func (q *requests) begin(r *request) {
 	}
 }
 
-// end takes a pending request out; nil = none is pending under key.
+// end removes and returns the request that is pending under key, or returns nil.
 func (q *requests) end(key string) *request {
 	for _, in := range []*ordered.Map[string, request]{&q.pending, &q.delivering} {
 		if r := in.Get(key); r != nil {

@@ -74,9 +74,9 @@ type Turn struct {
 
 // Swap holds the data needed to revert a child's replacement, until the replacement runs.
 type Swap struct {
-	Old  *sup.ChildSpec `cbor:"1,keyasint"`           // what was there
+	Old  *sup.ChildSpec `cbor:"1,keyasint"`           // the previous spec
 	Idle bool           `cbor:"2,keyasint,omitempty"` // it had exited, so a revert does not start it
-	Down bool           `cbor:"3,keyasint,omitempty"` // it was to run and did not: nothing is lost when its successor waits for a node
+	Down bool           `cbor:"3,keyasint,omitempty"` // it was not running, so its replacement may wait for a node
 	// Heir is the new child that replaces a removed one, if any.
 	Heir sup.ChildID `cbor:"4,keyasint,omitempty"`
 	// Halted is set if the child had been stopped manually (S47).

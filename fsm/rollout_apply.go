@@ -62,7 +62,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
 			tx.treeApplied(sv.record.Name, true)
 			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
-				tx.edit(sv).Rollout = nil // nothing is left of it
+				tx.edit(sv).Rollout = nil // the failed rollout has been superseded
 			}
 			tx.clearNestedFailures(sv)
 		}
@@ -82,7 +82,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
 	tx.edit(sv).Op = op
 	for c := range sv.children.All() {
-		if c.Part == PartStarts { // by the change before
+		if c.Part == PartStarts { // left by the apply that this one takes over
 			op.Left++
 		}
 	}
@@ -90,7 +90,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	case waits == nil:
 	case waits.Wants:
 		tx.queueStart(sv, tx.cancelStart(sv, waits))
-	case parts[waits.Key.Child] == 0: // one of its own waits, and the change leaves it alone
+	case parts[waits.Key.Child] == 0: // a descendant is pending, and the apply does not affect it
 		tx.retryPlacement(waits)
 	}
 	var heirs []sup.ChildID
@@ -122,7 +122,7 @@ func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
 	c = tx.editChild(sv, tx.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
 	tx.setMoveTarget(c, "")
-	if c.Why != 0 && c.Why != WhyTerminate { // it stops, or owes a stop
+	if c.Why != 0 && c.Why != WhyTerminate { // a stop is in progress or deferred
 		c.Why = WhyChange
 	}
 	if part == PartGone {
@@ -199,7 +199,7 @@ func (tx *txn) adoptManifest(sv *supervisor) {
 	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > tx.clock { // drop delayed restarts
 		rec.Stamps = rec.Stamps[:len(rec.Stamps)-1]
 	}
-	if len(rec.Stamps) > in.MaxRestarts { // the newest count
+	if len(rec.Stamps) > in.MaxRestarts { // keep the newest
 		rec.Stamps = rec.Stamps[len(rec.Stamps)-in.MaxRestarts:]
 	}
 	if rec.simple() {
@@ -228,7 +228,7 @@ func (tx *txn) applyTemplate(sv *supervisor, args int) {
 
 // arrange gives the children the specs and order of a manifest, adding those that are missing.
 func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
-	moved, i := false, 0 // some stand otherwise than in the manifest
+	moved, i := false, 0 // moved is set if the order differs from the manifest's
 	for c := range sv.children.All() {
 		moved = moved || c.Key.Child != specs[i].ID
 		i++
@@ -260,7 +260,7 @@ func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
 		c.Order = rec.NextOrder
 		children.Add(c)
 	}
-	sv.children = children // no Order is lower than before: dueFrom stands
+	sv.children = children // no Order has decreased, so dueFrom remains valid
 }
 
 // replaced returns the children that an apply stopped in order to restart them.
@@ -284,7 +284,7 @@ func (tx *txn) awaitStartInApply(sv *supervisor, c *Child) {
 	tx.editOp(sv).Left++
 }
 
-// finishApply ends a change.
+// finishApply ends an apply and answers its requests.
 func (tx *txn) finishApply(sv *supervisor) {
 	rec := tx.edit(sv)
 	op := rec.Op

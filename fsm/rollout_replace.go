@@ -10,7 +10,7 @@ import (
 
 // A child that an apply replaces in its turn has PartStarts from its stop until its successor has
 // started. If that fails, the previous spec is restored and the apply ends (S50). From state version
-// 3 on, advanceRollout decides whose turn it is; takeTurns and turnOf do so in version 2.
+// 3 on, advanceRollout decides the order; compat_rolling_update.go does so in version 2.
 
 // maxConcurrent returns how many children an apply may replace concurrently.
 func (sv *supervisor) maxConcurrent() int { return sup.AtOnce(sv.children.Len() - sv.scheduled) }
@@ -45,7 +45,7 @@ func (tx *txn) replaceInTurn(sv *supervisor, c *Child) {
 	switch c = sv.children.Get(c.Key.Child); {
 	case c.Phase == Unplaced && c.Why == 0:
 		tx.startReplacement(sv, c)
-	case c.Phase == Unplaced || c.Phase == Stopping: // it owes a stop, or stops
+	case c.Phase == Unplaced || c.Phase == Stopping: // a stop is in progress or deferred
 		tx.editChild(sv, c).Why = WhyChange
 	default:
 		tx.stopSlot(sv, c, WhyChange)
@@ -214,7 +214,7 @@ func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 			if old.Idle && len(c.Waiters) == 0 {
 				tx.cancelStart(sv, c).Halted = old.Halted
 			}
-		case c.Part == PartStarts && c.Due: // a new one
+		case c.Part == PartStarts && c.Due: // added by this apply
 			tx.finishPart(sv, c, nil)
 			tx.drop(sv, sv.children.Get(c.Key.Child), p)
 		}

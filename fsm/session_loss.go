@@ -117,7 +117,7 @@ func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 	return slots
 }
 
-// inOneSupervisor is how many slots at the beginning belong to the first one's supervisor.
+// inOneSupervisor returns the number of leading slots that belong to the same supervisor.
 func inOneSupervisor(slots []*Child) int {
 	n := 1
 	for n < len(slots) && slots[n].Key.Supervisor == slots[0].Key.Supervisor {

@@ -39,7 +39,7 @@ const (
 	frameShelved  frameKind = 83
 )
 
-// snapshotHeader is what a state has besides its records.
+// snapshotHeader holds the parts of a state that are not records.
 type snapshotHeader struct {
 	Index    uint64       `cbor:"1,keyasint"`
 	Clock    int64        `cbor:"2,keyasint"`

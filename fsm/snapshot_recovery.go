@@ -13,14 +13,14 @@ const maxFormer = 16
 
 // Recovery holds the parameters of State.Recover.
 type Recovery struct {
-	Cluster string // UUID of the new one
+	Cluster string // UUID of the new cluster
 	Node    sup.NodeName
-	ID      string // of the node's data_dir
+	ID      string // UUID of the node's data_dir
 	Raft    string // distinguishes the new Raft ID from the previous one
 	Index   uint64 // log index assigned to the recovery
 	Gen     uint64 // the highest generation that the disk knows of
 	Wall    int64  // Unix ns
-	Other   string // a further cluster that ends with this: that of the disk on which another one's backup is put back
+	Other   string // the disk's own cluster, if a backup of another is restored on it
 }
 
 // Recover turns the state into that of a new cluster with a single server. It includes a Bump,

@@ -83,11 +83,11 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 	return s, nil
 }
 
-// builder makes a state from the frames of a snapshot.
+// builder rebuilds a state from the frames of a snapshot.
 type builder struct {
 	tx       *txn
 	sv       *supervisor
-	children []*Child // of sv, not yet added
+	children []*Child // children of sv that have been read but not added
 	seats    int      // children that have a Seat
 }
 

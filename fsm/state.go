@@ -14,7 +14,7 @@ import (
 // readers use FSM.View. The records that it returns are immutable and remain valid.
 type State struct {
 	version   int    // selects the log format and Apply's behavior (package format)
-	index     uint64 // of the last entry applied
+	index     uint64 // index of the last entry applied
 	clock     int64  // cluster time, ns
 	wall      int64  // wall clock of the last entry's proposer, Unix ns; for display
 	cluster   string

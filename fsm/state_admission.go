@@ -32,7 +32,7 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 
 // mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
 func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
-	rec, had := sv.record, 1 // supervisors, itself among them
+	rec, had := sv.record, 1 // had counts the tree's supervisors, including this one
 	for c := range sv.children.All() {
 		if c.Phase != Unplaced {
 			had += c.Spec.Supervisors()
@@ -111,7 +111,7 @@ func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 		e := sup.FieldError{Location: "supervisor", Message: fmt.Sprintf("supervisors may be %d levels deep; %s would be deeper", sup.MaxDepth, name)}
 		return sup.InvalidSpec([]sup.FieldError{e})
 	}
-	spec.Name = "sub" // it has none of its own
+	spec.Name = "sub" // nested specs have no name
 	if p := mayRun(&spec); p != nil {
 		return p
 	}

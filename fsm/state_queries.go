@@ -91,9 +91,9 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 	return nil
 }
 
-// asNamed is the spec of a child with the names that it has now.
+// asNamed returns a child's spec with its current names.
 func (s *State) asNamed(c *Child) *sup.ChildSpec {
-	if len(s.names.of) == 0 && len(c.LatestSpec().Names) == 0 { // as of very many
+	if len(s.names.of) == 0 && len(c.LatestSpec().Names) == 0 { // the common case needs no copy
 		return c.LatestSpec()
 	}
 	spec := *c.LatestSpec()

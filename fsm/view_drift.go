@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxDrift bounds what Apart says.
+// maxDrift bounds the items that Apart lists.
 const maxDrift = 20
 
 // Apart describes the drift that an apply with these changes would not correct: unchanged children
@@ -51,7 +51,7 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		if !c.IsSupervisor() || i.Status != sup.StatusRunning {
 			continue
 		}
-		sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
+		sub := s.subtree(c)
 		if what := sub.otherChildren(c.Spec.Supervisor); what != "" {
 			words = append(words, fmt.Sprintf("supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
 				sub.record.Name, what, c.Key.Child, c.Key.Supervisor))

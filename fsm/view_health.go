@@ -48,7 +48,7 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 			h.Crashing++
 		}
 		if c.IsSupervisor() && c.Phase != Unplaced {
-			if sub := s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)); sub != nil {
+			if sub := s.subtree(c); sub != nil {
 				s.countHealth(sub, h)
 				continue
 			}

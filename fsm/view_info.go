@@ -47,7 +47,7 @@ func (s *State) WhyHeld() string {
 	return "held after a recovery: children start once all previous leases have expired, " + when
 }
 
-// info is a child for readers.
+// info returns the public view of a child.
 func (s *State) info(c *Child) sup.ChildInfo {
 	i := c.info(s.clock, s.wall, s.Selector(c))
 	i.Names = slices.Clone(s.names.by[c.Key])

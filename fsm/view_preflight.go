@@ -14,7 +14,7 @@ type Start struct {
 	Key   sup.Key
 	Spec  *sup.ChildSpec
 	Nodes []*Node
-	Why   []sup.NodeReason // the others can't
+	Why   []sup.NodeReason // why the other nodes are ineligible
 	Waits bool             // already pending, so having no node is not a regression
 }
 

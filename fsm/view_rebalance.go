@@ -30,19 +30,19 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 	return b.moves
 }
 
-// balance is a plan in the making.
+// balance is a rebalance plan under construction.
 type balance struct {
 	s     *State
 	sides []*nodeLoad // the nodes that may take children, by name
 	moves []sup.Move
 }
 
-// nodeLoad is a node with its load as it will be.
+// nodeLoad is a node with its planned load.
 type nodeLoad struct {
 	node  *Node
 	load  int
-	free  []*Child // that may be moved, longest there first; nil = is moved
-	spent bool     // nothing of it can go where there is less, as loads are
+	free  []*Child // movable children, oldest first; nil once moved
+	spent bool     // none of its children can move to a less loaded node
 
 	tried map[*nodeLoad]int // per target: entries of free from this index on are ineligible
 }
