@@ -1,0 +1,44 @@
+//go:build linux
+
+package boottime
+
+import (
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestSetTimerReportsAnExpiry(t *testing.T) {
+	fd, err := NewTimer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	later := Now() + int64(time.Hour)
+	if pending, err := SetTimer(fd, later); pending || err != nil || !TimerPending(fd) {
+		t.Errorf("first deadline: pending = %v, %v", pending, err)
+	}
+	if pending, err := SetTimer(fd, 0); !pending || err != nil || TimerPending(fd) {
+		t.Errorf("past deadline: pending = %v, %v", pending, err)
+	}
+	if pending, err := SetTimer(fd, later); pending || err != nil {
+		t.Errorf("after the expiry: pending = %v, %v", pending, err)
+	}
+}
+
+func TestAlarm(t *testing.T) {
+	a, err := NewAlarm()
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := Now() + int64(time.Millisecond)
+	a.Set(at)
+	if !a.Wait() || Now() < at {
+		t.Error("the alarm did not go off at its time")
+	}
+	a.Stop()
+	if a.Wait() {
+		t.Error("a stopped alarm went off")
+	}
+}
