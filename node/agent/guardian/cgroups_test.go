@@ -23,7 +23,7 @@ import (
 
 func inCgroup(c *Config, dir string) { c.Cgroup = dir }
 
-// A command and its probes start in their own cgroup, which is removed before the exit is reported.
+// A command and its probes start in their own cgroup, which is removed after the exit.
 func TestCommandGetsOwnCgroup(t *testing.T) {
 	dir := machine.TempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
@@ -46,9 +46,7 @@ func TestCommandGetsOwnCgroup(t *testing.T) {
 	if e := r.waitEnd(s); e.Reason != sup.ExitKilled {
 		t.Errorf("%+v", e)
 	}
-	if left := groups(); len(left) != 1 { // the guardian's
-		t.Errorf("left: %v", left)
-	}
+	await.True(t, "only the guardian's cgroup is left", func() bool { return len(groups()) == 1 })
 	missing := r.start(Program{Command: "/bin/sh", Dir: "/", Args: []string{"-c", "exit 3"}})
 	if e := r.waitEnd(missing); e.Detail != "exit status 3" {
 		t.Errorf("%+v", e)
@@ -149,5 +147,42 @@ func TestLimitsAreEnforced(t *testing.T) {
 				t.Errorf("%+v after %v", e, time.Since(began))
 			}
 		})
+	}
+}
+
+// confinedRig gives every command its own cgroup, and returns a script that changes to its directory.
+func confinedRig(t *testing.T) (r *rig, dir, enter string) {
+	dir = machine.TempCgroup(t)
+	r = newRig(t, func(c *Config) { inCgroup(c, dir) })
+	r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error) {
+		return r.cgroups.Create("own", sup.Limits{})
+	}
+	return r, dir, "set -e; cd " + filepath.Dir(dir) + "$(sed -n s/^0:://p /proc/self/cgroup); "
+}
+
+func TestCommandMayCreateCgroups(t *testing.T) {
+	r, dir, enter := confinedRig(t)
+	s := r.shell(enter + `mkdir -p a/b; setsid sleep 1000 & echo $! > a/b/cgroup.procs; echo 1 > a/cgroup.freeze; exit 7`)
+	if e := r.waitEnd(s); e.Detail != "exit status 7" {
+		t.Errorf("%+v", e)
+	}
+	await.True(t, "its cgroups are removed", func() bool { left, _ := filepath.Glob(dir + "/*/own-*"); return len(left) == 0 })
+	if err := os.MkdirAll(filepath.Join(dir, "supnode-"+r.nodeID, "guardian-1", "a", "b"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	r.Close()
+	if left, _ := filepath.Glob(dir + "/supnode-*"); len(left) > 0 {
+		t.Errorf("left after Close: %v", left)
+	}
+}
+
+// A probe that is forked into a frozen cgroup would block the guardian.
+func TestProbeOfFrozenCommandFails(t *testing.T) {
+	r, _, enter := confinedRig(t)
+	probe := fastProbe("/bin/true")
+	probe.InitialDelay = sup.Of(time.Second) // so that no probe is being forked during the freeze
+	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", enter + "echo 1 > cgroup.freeze; sleep 1000"}, Liveness: probe})
+	if e := r.waitEnd(s); !strings.Contains(e.Detail, "cgroup is frozen") {
+		t.Errorf("%+v", e)
 	}
 }

@@ -238,6 +238,9 @@ func (g *guardian) kill() { _ = g.process.Kill() }
 
 // spawn asks the guardian to start a command, in group unless that is nil.
 func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group) error {
+	if group.Frozen() { // the fork would block the guardian
+		return errors.New("the command's cgroup is frozen")
+	}
 	s.InCgroup = group != nil
 	return g.send(wire.Order{Spawn: s}, o.write, group.FD())
 }

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// leftoverRound is the interval between scans for leftover processes.
-const leftoverRound = 2 * time.Millisecond
+// The interval between scans for leftover processes doubles from minLeftoverRound to maxLeftoverRound.
+const minLeftoverRound, maxLeftoverRound = 2 * time.Millisecond, 200 * time.Millisecond
 
 // KillLeftovers kills every process started under the given node IDs (see [FormerNodes]) and
 // returns their number. It scans until two consecutive passes find nothing, because one pass can
@@ -30,7 +30,7 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 	}
 	nodes := append([]string{nodeID}, former...)
 	seen := map[int]uint64{} // start time by PID; a dying process loses its environment before its sockets
-	for clean := 0; clean < 2; {
+	for clean, pause := 0, minLeftoverRound; clean < 2; {
 		living, refused := 0, error(nil)
 		for _, pid := range proc.PIDs() {
 			s, there := proc.ReadStat(pid)
@@ -55,7 +55,8 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 		case <-ctx.Done():
 			return len(seen), fmt.Errorf("cannot kill process %d, left over from a previous run of this node; stop it manually: %w",
 				living, errors.Join(refused, ctx.Err()))
-		case <-time.After(leftoverRound):
+		case <-time.After(pause):
+			pause = min(2*pause, maxLeftoverRound)
 		}
 	}
 	return len(seen), nil

@@ -41,6 +41,7 @@ type loop struct {
 	closeTimer *time.Timer
 	heard      time.Time // time of the guardian's last message
 
+	postponed  time.Time // when postponed probes were last logged
 	asked      time.Time // time of the last ping
 	unanswered int       // consecutive unanswered pings
 }
@@ -209,7 +210,7 @@ func (p preparedTask) discard() {
 	if p.output != nil {
 		p.output.discard()
 	}
-	p.cgroup.End(nil) // it is empty
+	p.cgroup.Remove()
 	_ = p.childSocket.Close()
 }
 
@@ -319,6 +320,12 @@ func (r *Runner) onReport(msg wire.Report) {
 			fenced := !c.spawn.Keep && !r.leases(c)
 			r.clear(c, syscall.WaitStatus(msg.Exit.Status), fenced)
 		}
+	case msg.Stuck != nil:
+		log := r.config.Logger
+		if c := r.loop.numbers[msg.Stuck.ID]; c != nil {
+			log = log.With("child", c.spawn.Key.String())
+		}
+		log.Warn("killed process has not exited; it belongs to another user or is blocked in the kernel", "pid", msg.Stuck.PID)
 	case msg.Lapsed != nil:
 		r.mu.Lock()
 		if *msg.Lapsed == r.session {
@@ -354,8 +361,8 @@ func (r *Runner) onStarted(s wire.Started) {
 	}
 }
 
-// clear finishes a task after the guardian reported its exit. It first removes the task's cgroup
-// and, after an unexpected exit, collects the last output.
+// clear finishes a task after the guardian reported its exit. It first empties the task's cgroup
+// and, after an unexpected exit, collects the last output. The cgroup is removed afterwards.
 func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 	r.untrack(c)
 	byItself := !fenced && !c.asked && (c.forced == "" || c.hung != "")
@@ -368,7 +375,7 @@ func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 	c.phase, c.status, c.fenced = clearing, status, fenced
 	killed := c.killed
 	r.work.Go(func() {
-		note, tail := c.cgroup.End(r.quit), &outputTail{}
+		note, tail := c.cgroup.Kill(r.quit), &outputTail{}
 		if note == "" && byItself && status.Signaled() && status.Signal() == syscall.SIGKILL && r.oomCounter.killed(0) > killed {
 			note = outOfMemory
 		}
@@ -376,5 +383,6 @@ func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 			tail = c.output.waitTail()
 		}
 		r.touch(c.id(), func(c *task) { c.cleared, c.tail = &note, tail })
+		c.cgroup.Remove()
 	})
 }

@@ -8,23 +8,25 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"golang.org/x/sys/unix"
 )
 
-// drainFor limits the wait for an exited command's remaining output. Only an unrelated process that
-// received the pipe can keep it open.
-const drainFor = time.Second
+// drainFor and drainBytes limit the reading of an exited command's remaining output. Only an
+// unrelated process that received the pipe can keep it open or full.
+const drainFor, drainBytes = time.Second, 4 << 20
 
 // An output is the pipe from a command's stdout and stderr to its log.
 type output struct {
-	read  *os.File
-	write int // the command's end, -1 once it is handed over; blocking, as commands expect
-	log   outputLog
-	tail  outputTail    // valid after pump returns
-	ended chan struct{} // closed when pump returns
+	read   *os.File
+	write  int // the command's end, -1 once it is handed over; blocking, as commands expect
+	log    outputLog
+	tail   outputTail    // valid after pump returns
+	ended  chan struct{} // closed when pump returns
+	exited atomic.Bool   // finish was called
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
@@ -72,7 +74,10 @@ func (o *output) waitTail() *outputTail {
 }
 
 // finish makes pump return soon.
-func (o *output) finish() { _ = o.read.SetReadDeadline(time.Now().Add(drainFor)) }
+func (o *output) finish() {
+	o.exited.Store(true)
+	_ = o.read.SetReadDeadline(time.Now().Add(drainFor))
+}
 
 var readBuffers = sync.Pool{New: func() any { b := make([]byte, 32<<10); return &b }}
 
@@ -85,10 +90,11 @@ func (o *output) pump() {
 	if err != nil {
 		return
 	}
+	drained := 0
 	_ = raw.Read(func(fd uintptr) (done bool) {
 		buffer := readBuffers.Get().(*[]byte)
 		defer readBuffers.Put(buffer)
-		for {
+		for drained < drainBytes { // the deadline applies only while the pipe is empty
 			n, err := unix.Read(int(fd), *buffer)
 			switch {
 			case errors.Is(err, unix.EINTR):
@@ -99,8 +105,12 @@ func (o *output) pump() {
 			default:
 				o.tail.add((*buffer)[:n])
 				_, _ = o.log.Write((*buffer)[:n])
+				if o.exited.Load() {
+					drained += n
+				}
 			}
 		}
+		return true
 	})
 }
 

@@ -5,11 +5,14 @@ package guardian
 import (
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	"github.com/supnode/supnode/test/await"
+	"golang.org/x/sys/unix"
 )
 
 func TestOutputGoesToLog(t *testing.T) {
@@ -46,5 +49,37 @@ func TestContinuousOutputDoesNotBlockCommand(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(r.dir, "logs", "pool", "c1.log.3")); err == nil {
 		t.Error("a fourth file is kept")
+	}
+}
+
+// refill stands in for an unrelated process that keeps the pipe full.
+type refill struct {
+	fd   int
+	used atomic.Bool
+}
+
+func (r *refill) Write(p []byte) (int, error) {
+	r.used.Store(true)
+	return unix.Write(r.fd, p)
+}
+
+func (*refill) Release() {}
+
+func TestEndlessOutputDoesNotDelayExit(t *testing.T) {
+	log := &refill{}
+	o, err := newOutput(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer o.closeWriteEnd()
+	log.fd = o.write
+	_, _ = unix.Write(o.write, make([]byte, 4096))
+	go o.pump()
+	await.True(t, "the pump is reading", log.used.Load)
+	o.finish()
+	select {
+	case <-o.ended:
+	case <-time.After(await.Patience):
+		t.Error("the pump still reads the pipe of an exited command")
 	}
 }

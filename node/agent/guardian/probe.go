@@ -106,6 +106,10 @@ func (r *Runner) stopProbes(c *task) {
 
 func (r *Runner) beginProbe(c *task) {
 	if r.probes.Load() >= wire.MaxProbes || r.guardian == nil {
+		if r.guardian != nil && time.Since(r.loop.postponed) > time.Minute {
+			r.loop.postponed = time.Now()
+			r.config.Logger.Warn("too many probes are running; postponing others", "limit", wire.MaxProbes)
+		}
 		c.schedule.postpone(boottime.Now() + int64(probeLater))
 		return
 	}

@@ -42,8 +42,14 @@ func (r *Runner) onDeath() {
 	}
 	r.work.Go(func() {
 		r.cgroups.KillAll(r.quit)
-		if _, err := KillLeftovers(context.Background(), r.config.NodeID); err != nil {
-			r.config.Logger.Error("cannot kill leftover processes", "error", err)
+		for { // giving up would let a command run beside its replacement
+			ctx, cancel := context.WithTimeout(context.Background(), leftoverTimeout)
+			_, err := KillLeftovers(ctx, r.config.NodeID)
+			cancel()
+			if err == nil {
+				break
+			}
+			r.config.Logger.Error("cannot kill leftover processes; retrying", "error", err)
 		}
 		g.cgroup.End(r.quit)
 		r.loop.swept <- struct{}{}

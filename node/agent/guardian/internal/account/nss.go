@@ -33,7 +33,9 @@ func queryNSS(command ...string) (string, error) {
 		defer time.AfterFunc(nssTTL, func() { nssLookups.Delete(key) })
 		ctx, cancel := context.WithTimeout(context.Background(), nssTimeout)
 		defer cancel()
-		out, err := exec.CommandContext(ctx, command[0], command[1:]...).Output()
+		c := exec.CommandContext(ctx, command[0], command[1:]...)
+		c.WaitDelay = time.Second // an NSS module may leave a daemon that holds the pipe
+		out, err := c.Output()
 		if err != nil {
 			return "", fmt.Errorf("cannot be looked up: %s: %w", key, err)
 		}

@@ -3,10 +3,15 @@
 package cgroup
 
 import (
+	"bufio"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +22,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+	"golang.org/x/sys/unix"
 )
 
 // Before systemd 251 only root could read the delegation attribute. Other users check ownership.
@@ -68,7 +74,7 @@ func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 func TestLeftoverCgroupsAreCleared(t *testing.T) {
 	dir := machine.TempCgroup(t)
 	node := uuid.NewString()
-	left := filepath.Join(dir, "supnode-"+node, "7-1")
+	left := filepath.Join(dir, "supnode-"+node, "7-1", "nested", "twice")
 	if err := os.MkdirAll(left, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -82,8 +88,8 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := Open(dir, node, hclog.NewNullLogger())
-	if g.dir == "" || len(g.all()) > 0 {
-		t.Errorf("%+v, left %v", g, g.all())
+	if all, _ := filepath.Glob(g.dir + "/*/cgroup.procs"); g.dir == "" || len(all) > 0 {
+		t.Errorf("%+v, left %v", g, all)
 	}
 	select {
 	case err := <-ended:
@@ -147,4 +153,97 @@ func TestMain(m *testing.M) {
 		return
 	}
 	m.Run()
+}
+
+// asNobody calls f on a thread whose file access is that of an unprivileged user.
+func asNobody(f func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread() // never unlocked, so the thread and its fsuid are discarded
+		_, _ = unix.SetfsuidRetUid(65534)
+		f()
+	}()
+	<-done
+}
+
+// Each script runs in the group's directory and places the process $1.
+func TestEndRemovesWhatCommandsCreate(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	for name, script := range map[string]string{
+		"nested":               `mkdir -p a/b/c d; echo $1 > a/b/cgroup.procs`,
+		"threaded":             `mkdir -p a/b; echo threaded > a/cgroup.type; echo $1 > cgroup.procs; echo $1 > a/cgroup.threads`,
+		"frozen":               `mkdir a; echo $1 > a/cgroup.procs; echo 1 > a/cgroup.freeze; echo 1 > cgroup.freeze`,
+		"no access":            `mkdir -p a/b; echo $1 > a/b/cgroup.procs; chmod -R 0 .`,
+		"no cgroup.kill":       `mkdir -p a/b; echo threaded > cgroup.type; echo threaded > a/cgroup.type; echo $1 > a/cgroup.procs; chmod -R 0 a`,
+		"longer than PATH_MAX": `echo $1 > cgroup.procs; mkdir -p $(for i in $(seq 30); do printf %0200d/ 0; done)`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			var logged strings.Builder
+			g := &Tree{dir: machine.TempCgroup(t), log: hclog.New(&hclog.LoggerOptions{Output: &logged})}
+			c, err := g.Create("command", sup.Limits{})
+			sleep := exec.Command("sleep", "1000")
+			if err = errors.Join(err, sleep.Start()); err != nil {
+				t.Fatal(err)
+			}
+			defer sleep.Wait()
+			defer sleep.Process.Kill()
+			setup := exec.Command("sh", "-ec", script+"; chown -R 65534 ..", "sh", fmt.Sprint(sleep.Process.Pid))
+			setup.Dir = c.dir
+			if out, err := setup.CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v", out, err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+			defer cancel()
+			asNobody(func() { c.End(ctx.Done()) })
+			if _, err := os.Stat(c.dir); !errors.Is(err, os.ErrNotExist) {
+				t.Errorf("the cgroup remains: %s", &logged)
+			}
+		})
+	}
+}
+
+// Another user's cgroups cannot be removed. They are logged, and their names are not reused.
+func TestForeignCgroupIsSkipped(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	dir := machine.TempCgroup(t)
+	tree := filepath.Join(dir, treeName("n"))
+	if err := errors.Join(os.MkdirAll(tree+"/guardian-1/a", 0o755), os.Chown(tree, 65534, -1), os.Chown(dir, 65534, -1)); err != nil {
+		t.Fatal(err)
+	}
+	asNobody(func() {
+		var logged strings.Builder
+		g := &Tree{dir: tree, log: hclog.New(&hclog.LoggerOptions{Output: &logged})}
+		g.root().End(nil)
+		c, err := g.Create("guardian", sup.Limits{})
+		c.Remove()
+		if err != nil || !strings.Contains(logged.String(), "cannot remove cgroup") {
+			t.Errorf("%v; logged: %s", err, &logged)
+		}
+	})
+}
+
+// A directory of regular files stands in for a cgroup whose processes do not die.
+func TestSlowKillIsLogged(t *testing.T) {
+	defer func(d time.Duration) { warnAfter = d }(warnAfter)
+	warnAfter = 0
+	logs, output := io.Pipe()
+	c := &Group{dir: t.TempDir(), log: hclog.New(&hclog.LoggerOptions{Output: output})}
+	if err := os.WriteFile(c.dir+"/cgroup.events", []byte("populated 1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	go func() {
+		c.Kill(ctx.Done())
+		output.Close()
+	}()
+	line, _ := bufio.NewReader(logs).ReadString('\n')
+	cancel()
+	if rest, _ := io.ReadAll(logs); !strings.Contains(line, "have not exited") || len(rest) > 0 {
+		t.Errorf("logged %q, then %q", line, rest)
+	}
 }

@@ -3,8 +3,10 @@
 package cgroup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +19,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Group holds one incarnation.
+const (
+	// The interval at which killed processes are checked doubles from minPoll to maxPoll.
+	minPoll, maxPoll = 2 * time.Millisecond, 100 * time.Millisecond
+	// removeWithin bounds the retries to remove a cgroup that is busy.
+	removeWithin = 2 * time.Second
+)
+
+// warnAfter is how long killed processes may live before that is logged. Tests shorten it.
+var warnAfter = 5 * time.Second
+
+// A Group is the cgroup of an incarnation or a guardian, with the cgroups that commands create below it.
 type Group struct {
 	dir    string
 	limits sup.Limits
@@ -51,7 +63,8 @@ func (c *Group) limit() error {
 		list = append(list, setting{"pids.max", strconv.Itoa(n), false})
 	}
 	for _, s := range list {
-		if err := write(c.dir, s.file, s.value); err != nil && !(s.optional && errors.Is(err, os.ErrNotExist)) {
+		err := write(c.dir, s.file, s.value)
+		if err != nil && !(s.optional && errors.Is(err, os.ErrNotExist)) {
 			return err
 		}
 	}
@@ -60,56 +73,117 @@ func (c *Group) limit() error {
 	return os.NewSyscallError("open "+c.dir, err)
 }
 
-// End kills the cgroup's processes, removes it and describes any limit it hit. c may be nil.
-func (c *Group) End(quit <-chan struct{}) (note string) {
+// Frozen reports whether a process started in the cgroup would be suspended. c may be nil.
+func (c *Group) Frozen() bool {
+	if c == nil {
+		return false
+	}
+	words, _ := readWords(filepath.Join(c.dir, "cgroup.freeze"))
+	return slices.Contains(words, "1")
+}
+
+// End is Kill followed by Remove.
+func (c *Group) End(quit <-chan struct{}) {
+	c.Kill(quit)
+	c.Remove()
+}
+
+// Kill kills the processes in and below the cgroup, and describes any limit that they hit. It waits
+// until they are dead or quit is closed, because a command must not run beside its replacement. c
+// may be nil.
+func (c *Group) Kill(quit <-chan struct{}) (note string) {
 	if c == nil {
 		return ""
 	}
-	c.empty(quit)
-	note = c.note()
+	restoreAccess(unix.AT_FDCWD, c.dir, 0o700)
+	restoreAccess(unix.AT_FDCWD, c.dir+"/cgroup.events", 0o400)
+	slow := time.After(warnAfter)
+	for pause := minPoll; c.count("cgroup.events", "populated") > 0; pause = min(2*pause, maxPoll) {
+		err := write(c.dir, "cgroup.kill", "1")
+		if err != nil { // Linux before 5.14, a threaded cgroup, or changed permissions
+			err = walk(unix.AT_FDCWD, c.dir, killThreads)
+		}
+		select {
+		case <-quit:
+			return c.note()
+		case <-slow:
+			c.log.Warn("killed processes have not exited; still waiting", "cgroup", c.dir, "error", err)
+		case <-time.After(pause):
+		}
+	}
+	return c.note()
+}
+
+// killThreads kills the processes that have a thread in a cgroup. Unlike cgroup.procs,
+// cgroup.threads can be read in every type of cgroup.
+func killThreads(parent int, name string) error {
+	name += "/cgroup.threads"
+	restoreAccess(parent, name, 0o400)
+	fd, err := unix.Openat(parent, name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	file := os.NewFile(uintptr(fd), name)
+	defer file.Close()
+	text, err := io.ReadAll(file)
+	for word := range strings.FieldsSeq(string(text)) {
+		if tid, _ := strconv.Atoi(word); tid > 0 { // 0 stands for a thread in another PID namespace
+			err = cmp.Or(err, unix.Kill(tid, unix.SIGKILL))
+		}
+	}
+	return err
+}
+
+// Remove removes an empty cgroup and those below it, and logs a failure. c may be nil.
+func (c *Group) Remove() {
+	if c == nil {
+		return
+	}
 	if c.fd >= 0 {
 		unix.Close(c.fd)
 	}
-	for {
-		err := unix.Rmdir(c.dir)
-		if err == nil || errors.Is(err, unix.ENOENT) {
-			return note
+	for began := time.Now(); ; time.Sleep(maxPoll) {
+		err := walk(unix.AT_FDCWD, c.dir, func(parent int, name string) error {
+			return unix.Unlinkat(parent, name, unix.AT_REMOVEDIR)
+		})
+		if err == nil {
+			return
 		}
-		if !errors.Is(err, unix.EBUSY) || !pauseUnless(quit) {
+		if !errors.Is(err, unix.EBUSY) || time.Since(began) > removeWithin {
 			c.log.Warn("cannot remove cgroup", "cgroup", c.dir, "error", err)
-			return note
-		}
-	}
-}
-
-// empty kills processes until the cgroup is empty.
-func (c *Group) empty(quit <-chan struct{}) {
-	for c.populated() {
-		if err := write(c.dir, "cgroup.kill", "1"); errors.Is(err, os.ErrNotExist) { // Linux before 5.14
-			procs, _ := readWords(filepath.Join(c.dir, "cgroup.procs"))
-			for _, p := range procs {
-				if pid, err := strconv.Atoi(p); err == nil {
-					_ = unix.Kill(pid, unix.SIGKILL)
-				}
-			}
-		}
-		if !pauseUnless(quit) {
 			return
 		}
 	}
 }
 
-// pauseUnless sleeps for one polling interval. It returns false if quit is closed first.
-func pauseUnless(quit <-chan struct{}) bool {
-	select {
-	case <-quit:
-		return false
-	case <-time.After(pollEvery):
-		return true
+// walk visits a cgroup after those below it, and returns the first error. It uses descriptors
+// because paths may exceed PATH_MAX.
+func walk(parent int, name string, visit func(parent int, name string) error) (first error) {
+	restoreAccess(parent, name, 0o700)
+	if fd, err := unix.Openat(parent, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err == nil {
+		dir := os.NewFile(uintptr(fd), name)
+		entries, _ := dir.ReadDir(-1) // a missed cgroup makes the caller try again
+		for _, e := range entries {
+			if e.IsDir() {
+				first = cmp.Or(first, walk(fd, e.Name(), visit))
+			}
+		}
+		dir.Close()
 	}
+	err := visit(parent, name)
+	if errors.Is(err, os.ErrNotExist) {
+		return first
+	}
+	return cmp.Or(first, err)
 }
 
-func (c *Group) populated() bool { return c.count("cgroup.events", "populated") > 0 }
+// restoreAccess undoes a chmod by a command that runs as supnode's user.
+func restoreAccess(parent int, name string, need uint32) {
+	var s unix.Stat_t
+	if unix.Fstatat(parent, name, &s, 0) == nil && s.Mode&need != need {
+		_ = unix.Fchmodat(parent, name, s.Mode&0o777|need, 0)
+	}
+}
 
 // note describes the limit that the cgroup hit, or returns "".
 func (c *Group) note() string {
@@ -146,6 +220,3 @@ func write(dir, file, value string) error {
 	_, err = f.WriteString(value)
 	return err
 }
-
-// pollEvery is the interval at which killed processes are checked.
-const pollEvery = 2 * time.Millisecond

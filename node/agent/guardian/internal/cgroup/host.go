@@ -3,7 +3,6 @@
 package cgroup
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -21,13 +20,9 @@ import (
 // failing that, on the host.
 func OOMFile() string {
 	cgroups, _ := os.ReadFile("/proc/self/cgroup")
-	mounts, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return "/proc/vmstat"
-	}
-	defer mounts.Close()
-	for lines := bufio.NewScanner(mounts); lines.Scan(); {
-		head, tail, _ := strings.Cut(lines.Text(), " - ")
+	mounts, _ := os.ReadFile("/proc/self/mountinfo")
+	for line := range strings.Lines(string(mounts)) {
+		head, tail, _ := strings.Cut(line, " - ")
 		mount, kind := strings.Fields(head), strings.Fields(tail)
 		if len(mount) < 5 || len(kind) < 3 {
 			continue
@@ -123,19 +118,17 @@ func delegated(dir string) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askWithin)
 	defer cancel()
-	answer, err := exec.CommandContext(ctx, "systemctl", "--user", "show", "--property=Delegate", "--", filepath.Base(dir)).Output()
+	ask := exec.CommandContext(ctx, "systemctl", "--user", "show", "--property=Delegate", "--", filepath.Base(dir))
+	ask.WaitDelay = askWithin
+	answer, err := ask.Output()
 	return err == nil && strings.TrimSpace(string(answer)) == "Delegate=yes"
 }
 
 // mountPoint is where the cgroup v2 hierarchy is mounted.
 func mountPoint() (string, error) {
-	file, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	for lines := bufio.NewScanner(file); lines.Scan(); {
-		before, after, _ := strings.Cut(lines.Text(), " - ")
+	mounts, _ := os.ReadFile("/proc/self/mountinfo")
+	for line := range strings.Lines(string(mounts)) {
+		before, after, _ := strings.Cut(line, " - ")
 		if fields := strings.Fields(before); len(fields) > 4 && strings.HasPrefix(after, "cgroup2 ") && fields[3] == "/" {
 			return fields[4], nil
 		}

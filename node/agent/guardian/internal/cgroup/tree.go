@@ -4,6 +4,8 @@
 package cgroup
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -20,12 +22,14 @@ import (
 )
 
 const (
+	// Special locations for Open, as in exec.cgroup.
+	auto, off = "auto", "off"
 	// ownLeaf is supnode's own cgroup. A cgroup that delegates controllers cannot contain
 	// processes.
 	ownLeaf = "supnode"
 	// cpuPeriod is the CPU quota period in µs.
 	cpuPeriod = 100_000
-	// clearWithin bounds the removal of cgroups that an earlier process left.
+	// clearWithin bounds the wait for the processes that an earlier process left.
 	clearWithin = 5 * time.Second
 	// askWithin bounds a call to systemctl.
 	askWithin = 2 * time.Second
@@ -58,27 +62,35 @@ func (g *Tree) open(where, nodeID string) (err error) {
 	case off:
 		return errors.New("exec.cgroup is off")
 	case "", auto:
-		if base, err = ownCgroup(); err != nil {
+		base, err = ownCgroup()
+		if err != nil {
 			return err
 		}
 	}
-	if g.controllers, err = readWords(filepath.Join(base, "cgroup.controllers")); err != nil {
+	g.controllers, err = readWords(filepath.Join(base, "cgroup.controllers"))
+	if err != nil {
 		return fmt.Errorf("%s is not a cgroup v2 directory: %w", base, err)
 	}
 	g.controllers = slices.DeleteFunc(g.controllers, func(c string) bool { return c != "memory" && c != "cpu" && c != "pids" })
 	g.dir = filepath.Join(base, treeName(nodeID))
-	if err := os.Mkdir(g.dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
+	ctx, cancel := context.WithTimeout(context.Background(), clearWithin)
+	defer cancel()
+	g.root().End(ctx.Done()) // left by a previous process
+	err = os.MkdirAll(g.dir, 0o755)
+	if err != nil {
 		return fmt.Errorf("cannot create a cgroup in %s: %w", base, errors.Unwrap(err))
 	}
 	if where == "" || where == auto {
-		if err := moveSelfTo(filepath.Join(base, ownLeaf)); err != nil {
+		leaf := filepath.Join(base, ownLeaf)
+		err = cmp.Or(os.MkdirAll(leaf, 0o755), write(leaf, "cgroup.procs", strconv.Itoa(os.Getpid())))
+		if err != nil {
 			return err
 		}
 	}
-	g.clear()
 	for _, dir := range []string{base, g.dir} {
 		for _, c := range g.controllers {
-			if err := write(dir, "cgroup.subtree_control", "+"+c); err != nil {
+			err := write(dir, "cgroup.subtree_control", "+"+c)
+			if err != nil {
 				return fmt.Errorf("cannot enable controller %s in %s: %w; the cgroup must contain no processes", c, dir, err)
 			}
 		}
@@ -89,52 +101,23 @@ func (g *Tree) open(where, nodeID string) (err error) {
 // treeName returns the name of the directory that holds a node's cgroups.
 func treeName(nodeID string) string { return "supnode-" + nodeID }
 
-// moveSelfTo creates a cgroup and moves this process into it.
-func moveSelfTo(dir string) error {
-	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return write(dir, "cgroup.procs", strconv.Itoa(os.Getpid()))
-}
+// root returns the directory of the node's cgroups as a Group.
+func (g *Tree) root() *Group { return &Group{dir: g.dir, fd: -1, log: g.log} }
 
-// clear kills and removes the cgroups left by a previous process.
-func (g *Tree) clear() {
-	quit := make(chan struct{})
-	t := time.AfterFunc(clearWithin, func() { close(quit) })
-	defer t.Stop()
-	for _, c := range g.all() {
-		c.End(quit)
-	}
-}
-
-// KillAll kills processes until all the cgroups are empty.
+// KillAll kills processes until all the cgroups are empty. It leaves empty cgroups usable.
 func (g *Tree) KillAll(quit <-chan struct{}) {
-	for _, c := range g.all() {
-		c.empty(quit)
-	}
-}
-
-// all lists the node's cgroups.
-func (g *Tree) all() (list []*Group) {
-	if g.dir == "" {
-		return nil
-	}
-	entries, err := os.ReadDir(g.dir)
-	if err != nil {
-		return nil
-	}
+	entries, _ := os.ReadDir(g.dir)
 	for _, e := range entries {
 		if e.IsDir() {
-			list = append(list, &Group{dir: filepath.Join(g.dir, e.Name()), fd: -1, log: g.log})
+			(&Group{dir: filepath.Join(g.dir, e.Name()), log: g.log}).Kill(quit)
 		}
 	}
-	return list
 }
 
-// Close removes the directory.
+// Close removes the node's cgroups, which must be empty.
 func (g *Tree) Close() {
 	if g.dir != "" {
-		_ = unix.Rmdir(g.dir)
+		g.root().Remove()
 	}
 }
 
@@ -164,10 +147,11 @@ func (g *Tree) ForGuardian(guardian int) *Group {
 	}
 	c, err := g.Create("guardian", sup.Limits{})
 	if err == nil {
-		if err = write(c.dir, "cgroup.procs", strconv.Itoa(guardian)); err == nil {
+		err = write(c.dir, "cgroup.procs", strconv.Itoa(guardian))
+		if err == nil {
 			return c
 		}
-		c.End(nil)
+		c.Remove()
 	}
 	g.log.Warn("cannot move guardian into its cgroup", "error", err)
 	return nil
@@ -176,19 +160,21 @@ func (g *Tree) ForGuardian(guardian int) *Group {
 // Create creates a cgroup with a fresh name: a cgroup that was killed also kills processes cloned
 // into it later.
 func (g *Tree) Create(name string, l sup.Limits) (*Group, error) {
-	c := &Group{dir: filepath.Join(g.dir, fmt.Sprintf("%s-%d", name, g.last.Add(1))), limits: l, fd: -1, log: g.log}
-	if err := unix.Mkdir(c.dir, 0o755); err != nil {
+	c, err := &Group{limits: l, fd: -1, log: g.log}, error(unix.EEXIST)
+	for errors.Is(err, unix.EEXIST) { // skip the names of cgroups that could not be removed
+		c.dir = filepath.Join(g.dir, fmt.Sprintf("%s-%d", name, g.last.Add(1)))
+		err = unix.Mkdir(c.dir, 0o755)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot create a cgroup in %s: %w", g.dir, err)
 	}
-	if err := c.limit(); err != nil {
-		_ = unix.Rmdir(c.dir)
+	err = c.limit()
+	if err != nil {
+		c.Remove()
 		return nil, fmt.Errorf("limits: %w", err)
 	}
 	return c, nil
 }
-
-// Special locations for Open, as in exec.cgroup.
-const auto, off = "auto", "off"
 
 // OfProcess returns the cgroup v2 path of a process if one of the nodes created it, or "".
 func OfProcess(pid int, nodes []string) string {

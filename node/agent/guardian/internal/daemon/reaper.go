@@ -48,6 +48,7 @@ type reaper struct {
 	leaders  map[int]*command      // running commands by pid
 	owners   map[int]*command      // cached owners of orphans
 	killed   map[int]agent.Instant // killed children, and when to kill their descendants too
+	pings    map[int]int           // how many pings each killed child has outlived
 	sweepAt  agent.Instant         // earliest next sweep; leaves CPU time for processes to exit
 	ending   map[*command]bool     // commands in state ended
 
@@ -74,6 +75,7 @@ func run(isolation string) int {
 		ending:    map[*command]bool{},
 		killed:    map[int]agent.Instant{},
 		notifiers: map[int]*command{},
+		pings:     map[int]int{},
 		pidfds:    map[int]int{},
 		unwatched: map[int]bool{},
 		buffer:    make([]byte, 2*wire.MaxMessage),
@@ -252,6 +254,7 @@ func (w *reaper) handleOrder(o wire.Order, fds []int) {
 	}
 	if o.Ping {
 		w.reap() // reapExited does not see the CLONE_PARENT siblings of running commands
+		w.reportStuck()
 		w.oomHistory.record(oomKills())
 		w.report(wire.Report{Pong: true})
 	}

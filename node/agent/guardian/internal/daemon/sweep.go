@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -81,6 +82,7 @@ func (w *reaper) reapChild(pid int) bool {
 	w.unwatchExit(pid)
 	delete(w.owners, pid)
 	delete(w.killed, pid)
+	delete(w.pings, pid)
 	if c != nil {
 		w.dying()
 		delete(w.leaders, pid)
@@ -200,6 +202,21 @@ func (w *reaper) killChild(pid int, t agent.Instant) {
 		proc.KillTree(pid, 0)
 	}
 	w.killed[pid] = t + int64(deepAfter)
+}
+
+// reportStuck is called at each ping. It reports the killed children that have outlived a whole
+// interval, since their commands' exits are withheld until they die.
+func (w *reaper) reportStuck() {
+	for pid := range w.killed {
+		w.pings[pid]++
+		if w.pings[pid] == 2 {
+			stuck := &wire.Stuck{PID: pid}
+			if c := w.rootOwner(pid); c != nil {
+				stuck.ID = c.id
+			}
+			w.report(wire.Report{Stuck: stuck})
+		}
+	}
 }
 
 // mustKill reports whether an orphan must be killed, and adds the commands that wait for it to busy.

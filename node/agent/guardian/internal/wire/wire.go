@@ -81,6 +81,13 @@ type Report struct {
 	Lapsed   *sup.Session  `cbor:"5,keyasint,omitempty"` // the timer fired in this session
 	Pong     bool          `cbor:"6,keyasint,omitempty"` // answers a Ping
 	Notified *Notification `cbor:"7,keyasint,omitempty"`
+	Stuck    *Stuck        `cbor:"8,keyasint,omitempty"`
+}
+
+// Stuck reports once that a killed process has not exited.
+type Stuck struct {
+	ID  uint64 `cbor:"1,keyasint,omitempty"` // of its command, if known
+	PID int    `cbor:"2,keyasint"`
 }
 
 // Started answers a spawn.
