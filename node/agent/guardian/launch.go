@@ -3,12 +3,14 @@
 package guardian
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -76,45 +78,29 @@ func launch(c Config, timer int, groups *cgroup.Tree, n *runrecord.Record) (*gua
 func fork(c Config, timer int, n *runrecord.Record) (*guardian, error) {
 	var opened []int
 	defer func() { wire.CloseAll(opened) }()
-	keep := func(fd int, err error, what string) (int, error) {
-		if err != nil {
-			return -1, os.NewSyscallError(what, err)
+	var failed error
+	keep := func(fd int, err error) int {
+		if err == nil {
+			opened = append(opened, fd)
 		}
-		opened = append(opened, fd)
-		return fd, nil
+		failed = cmp.Or(failed, err)
+		return fd
 	}
-	fd, err := unix.Open("/dev/null", unix.O_RDWR|unix.O_CLOEXEC, 0)
-	null, err := keep(fd, err, "open /dev/null")
-	if err != nil {
-		return nil, err
-	}
-	listener := null
+	null := keep(unix.Open("/dev/null", unix.O_RDWR|unix.O_CLOEXEC, 0))
+	memory := keep(unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0))
+	lock := keep(dupOf(c.Lock.file))
+	listener, crashes, self := null, null, null
 	if c.Listener != nil {
-		fd, err := dupOf(c.Listener)
-		if listener, err = keep(fd, err, "dup listener"); err != nil {
-			return nil, err
-		}
+		listener = keep(dupOf(c.Listener))
 	}
-	crashes := null
 	if c.Crash != nil {
-		fd, err := dupOf(c.Crash)
-		if crashes, err = keep(fd, err, "dup crash"); err != nil {
-			return nil, err
-		}
+		crashes = keep(dupOf(c.Crash))
 	}
-	fd, err = unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	memory, err := keep(fd, err, "open "+cgroup.OOMFile())
-	if err != nil {
-		return nil, err
-	}
-	fd, err = dupOf(c.Lock.file)
-	lock, err := keep(fd, err, "dup lock")
-	if err != nil {
-		return nil, err
-	}
-	self := null
 	if fd, err := unix.PidfdOpen(os.Getpid(), 0); err == nil { // since Linux 5.3
-		self, _ = keep(fd, nil, "")
+		self = keep(fd, nil)
+	}
+	if failed != nil {
+		return nil, fmt.Errorf("open its descriptors: %w", failed)
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -252,12 +238,7 @@ func (g *guardian) send(o wire.Order, given ...int) error {
 	if err != nil {
 		return err
 	}
-	var fds []int
-	for _, fd := range given {
-		if fd >= 0 {
-			fds = append(fds, fd)
-		}
-	}
+	fds := slices.DeleteFunc(given, func(fd int) bool { return fd < 0 })
 	if memory >= 0 {
 		defer unix.Close(memory)
 		fds = append(fds, memory)

@@ -44,7 +44,7 @@ func (l *Lock) acquire(ctx context.Context, wait time.Duration) error {
 		return fmt.Errorf("guardian lock: %w", err)
 	}
 	for began := time.Now(); ; time.Sleep(lockRetry) {
-		err = flock(file)
+		err = unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if err == nil {
 			l.file = file
 			return nil
@@ -60,18 +60,6 @@ func (l *Lock) acquire(ctx context.Context, wait time.Duration) error {
 	}
 	return fmt.Errorf("%s is still locked after %v by %s: either another supnode is using this data directory, "+
 		"or commands from a previous run cannot be killed; find them with ps -ef, stop them and retry", l.path, wait, holder(file))
-}
-
-func flock(file *os.File) error {
-	raw, err := file.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var failed error
-	if err := raw.Control(func(fd uintptr) { failed = unix.Flock(int(fd), unix.LOCK_EX|unix.LOCK_NB) }); err != nil {
-		return err
-	}
-	return failed
 }
 
 // holder describes the process whose PID is in the lock file.

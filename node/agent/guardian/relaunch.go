@@ -119,10 +119,7 @@ func (r *Runner) beginClose() (gone bool) {
 // leave releases the runner's resources after the event loop ends.
 func (r *Runner) leave() {
 	r.mu.Lock()
-	tasks := make([]*task, 0, len(r.tasks))
-	for _, c := range r.tasks {
-		tasks = append(tasks, c)
-	}
+	tasks := slices.Collect(maps.Values(r.tasks))
 	r.mu.Unlock()
 	for _, c := range tasks {
 		r.finish(c, c.ended(sup.ExitKilled, leaseOver))

@@ -44,7 +44,8 @@ func (u Allowed) Resolve(name, group string) (a *Credentials, env []string, err 
 	}
 	gid := found.Gid
 	if group != "" {
-		if gid, err = u.findGroup(group); err != nil {
+		gid, err = u.findGroup(group)
+		if err != nil {
 			return nil, nil, err
 		}
 	}

@@ -42,17 +42,15 @@ func TimerPending(fd int) bool {
 }
 
 // An Alarm is a BOOTTIME timer that a goroutine can wait for.
-type Alarm struct {
-	fd   int
-	file *os.File
-}
+type Alarm struct{ file *os.File }
 
+// NewAlarm returns an alarm that is not set.
 func NewAlarm() (*Alarm, error) {
 	fd, err := NewTimer()
 	if err != nil {
 		return nil, err
 	}
-	return &Alarm{fd: fd, file: os.NewFile(uintptr(fd), "alarm")}, nil
+	return &Alarm{file: os.NewFile(uintptr(fd), "alarm")}, nil
 }
 
 // Set makes wait return at an instant.

@@ -27,7 +27,8 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 	}
 	stdin := 0 // the guardian's is /dev/null
 	if s.StdinOpen {
-		if stdin, err = openIdlePipe(); err != nil {
+		stdin, err = openIdlePipe()
+		if err != nil {
 			return 0, err
 		}
 		defer unix.Close(stdin)
@@ -93,7 +94,8 @@ func readOOMScore() oomScore {
 	}
 	own := make([]byte, 16)
 	n, _ := file.ReadAt(own, 0)
-	if own = bytes.TrimSpace(own[:n]); n == 0 || string(own) == "0" {
+	own = bytes.TrimSpace(own[:n])
+	if n == 0 || string(own) == "0" {
 		file.Close()
 		return oomScore{}
 	}

@@ -44,7 +44,8 @@ func startForkThreads() (threads [ForkThreads]*forkThread, err error) {
 		go t.serve()
 		var tid int
 		t.run(func() { tid = unix.Gettid() })
-		if t.children, err = proc.OpenThreadChildren(tid); err != nil {
+		t.children, err = proc.OpenThreadChildren(tid)
+		if err != nil {
 			return threads, err
 		}
 		threads[i] = t

@@ -75,7 +75,8 @@ func (w *reaper) openNotifySocket(s *wire.Spawn) (*notifySocket, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSCRED, 1); err == nil {
+	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSCRED, 1)
+	if err == nil {
 		err = unix.Bind(fd, &unix.SockaddrUnix{Name: s.NotifySocket})
 	}
 	if err == nil {

@@ -109,17 +109,21 @@ func (w *reaper) prepare(isolation string) (err error) {
 	// Caught and dropped, not ignored: an ignored signal would stay ignored in commands, which are stopped by SIGTERM.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT,
 		unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
-	if w.threads, err = startForkThreads(); err != nil {
+	w.threads, err = startForkThreads()
+	if err != nil {
 		return err
 	}
-	if w.orphans, err = proc.OpenThreadChildren(os.Getpid()); err != nil {
+	w.orphans, err = proc.OpenThreadChildren(os.Getpid())
+	if err != nil {
 		return err
 	}
-	if w.sigchld, err = sigchldEventFD(); err != nil {
+	w.sigchld, err = sigchldEventFD()
+	if err != nil {
 		return err
 	}
 	for _, fd := range []*int{&w.epoll, &w.notifyPoll, &w.exitPoll} {
-		if *fd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+		*fd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+		if err != nil {
 			return os.NewSyscallError("epoll_create1", err)
 		}
 	}

@@ -294,7 +294,8 @@ func (w *reaper) rootOwner(root int) *command {
 	}
 	c := w.owners[root]
 	if c == nil {
-		if c = w.marks[mark.ReadCommand(root, mark.OwnLimit())]; c != nil {
+		c = w.marks[mark.ReadCommand(root, mark.OwnLimit())]
+		if c != nil {
 			w.owners[root] = c
 		}
 	}

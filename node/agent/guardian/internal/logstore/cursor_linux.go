@@ -19,7 +19,8 @@ func cursorOf(f *os.File) (LogCursor, error) {
 	err = raw.Control(func(fd uintptr) {
 		failed = unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_INO|unix.STATX_BTIME, &s)
 	})
-	if err = errors.Join(err, failed); err != nil {
+	err = errors.Join(err, failed)
+	if err != nil {
 		return LogCursor{}, os.NewSyscallError("statx", err)
 	}
 	c := LogCursor{Device: unix.Mkdev(s.Dev_major, s.Dev_minor), Inode: s.Ino}

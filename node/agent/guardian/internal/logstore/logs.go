@@ -189,7 +189,8 @@ func (l *Logs) Health() LogHealth {
 	defer l.mu.Unlock()
 	first := ""
 	for path, why := range l.blocked {
-		if h.Blocked++; first == "" || path < first {
+		h.Blocked++
+		if first == "" || path < first {
 			first, h.Why = path, fmt.Sprintf("%s: %v", path, why)
 		}
 	}

@@ -112,7 +112,8 @@ func (l *Logs) listen(path string) (more <-chan struct{}, leave func()) {
 	return w.more, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if w.count--; w.count == 0 && l.told[path] == w {
+		w.count--
+		if w.count == 0 && l.told[path] == w {
 			delete(l.told, path)
 		}
 	}
@@ -144,7 +145,8 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 		p.Next = &LogCursor{}
 		return p, nil
 	default:
-		if at, err = files.last(q.Lines); err != nil {
+		at, err = files.last(q.Lines)
+		if err != nil {
 			return LogPage{}, err
 		}
 	}
@@ -183,7 +185,8 @@ func openLog(path string, most int) (files logFiles, err error) {
 		}
 		id, err := cursorOf(f)
 		info, failed := f.Stat()
-		if err = errors.Join(err, failed); err == nil && !info.Mode().IsRegular() {
+		err = errors.Join(err, failed)
+		if err == nil && !info.Mode().IsRegular() {
 			err = fmt.Errorf("%s is not a regular file", f.Name())
 		}
 		if err != nil {
@@ -232,7 +235,8 @@ func (files logFiles) last(n int) (LogCursor, error) {
 				if newline < 0 {
 					break
 				}
-				if n--; n == 0 {
+				n--
+				if n == 0 {
 					return f.at(from + int64(newline) + 1), nil
 				}
 				part = part[:newline]
@@ -271,7 +275,8 @@ func (files logFiles) page(at LogCursor, begins []begin, times bool, p *LogPage)
 			}
 			part = part[:n]
 			if times {
-				if part, n, err = files.stamped(i, part, at.Offset, int(room)); err != nil {
+				part, n, err = files.stamped(i, part, at.Offset, int(room))
+				if err != nil {
 					return err
 				}
 			}

@@ -101,7 +101,8 @@ func (l *Logs) timesFor(log string, id LogCursor) (*lineTimes, error) {
 		}
 		fallthrough
 	case errors.Is(err, os.ErrNotExist):
-		if t, _, err = openTimes(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC); err == nil {
+		t, _, err = openTimes(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+		if err == nil {
 			_, err = t.WriteAt(headerOf(id), 0)
 		}
 	}
@@ -223,7 +224,8 @@ func (files logFiles) stamped(i int, part []byte, offset int64, room int) (text 
 // beginsLine reports whether a line starts at an offset of file i. Lines can span files.
 func (files logFiles) beginsLine(i int, offset int64) (bool, error) {
 	for offset == 0 {
-		if i--; i < 0 {
+		i--
+		if i < 0 {
 			return true, nil
 		}
 		offset = files[i].size

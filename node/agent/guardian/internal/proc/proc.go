@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Path returns the path of a file in /proc/PID.
 func Path(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
 
 // ReadFile reads a small file of a process in three system calls. It returns nil on failure.
@@ -107,17 +108,10 @@ func NumericEntries(path string) ([]int, error) {
 
 // Children lists the children of a process, including zombies. It may miss some if the process
 // reaps a child concurrently.
-func Children(pid int) []int {
-	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
-	if err != nil {
-		return nil
-	}
-	var list []int
+func Children(pid int) (list []int) {
+	threads, _ := NumericEntries(Path(pid, "task"))
 	for _, thread := range threads {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/children", pid, thread.Name()))
-		if err != nil {
-			continue
-		}
+		text, _ := os.ReadFile(Path(pid, fmt.Sprintf("task/%d/children", thread)))
 		list = appendPIDs(list, text)
 	}
 	return list
@@ -176,7 +170,8 @@ func (o *ThreadChildren) List() ([]int, error) {
 		if n == 0 {
 			return appendPIDs(nil, o.buffer[:length]), nil
 		}
-		if length += n; length == len(o.buffer) {
+		length += n
+		if length == len(o.buffer) {
 			o.buffer = append(o.buffer, make([]byte, len(o.buffer))...)
 		}
 	}
@@ -204,6 +199,7 @@ func RootOf(pid, guardian int) int {
 	return 0
 }
 
+// Memory returns the resident bytes of a process, and how many of them are shared.
 func Memory(pid int) (resident, shared int64) {
 	if f := bytes.Fields(ReadFile(pid, "statm", make([]byte, 128))); len(f) > 2 {
 		resident, _ = strconv.ParseInt(string(f[1]), 10, 64)

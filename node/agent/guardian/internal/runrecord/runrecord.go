@@ -38,7 +38,8 @@ var Dirs = func() []string {
 
 // fileName returns a record's file name, or a glob if nodeID is "*". dataDir must exist.
 func fileName(dataDir, nodeID string) (name, resolved string, err error) {
-	if resolved, err = filepath.Abs(dataDir); err == nil {
+	resolved, err = filepath.Abs(dataDir)
+	if err == nil {
 		resolved, err = filepath.EvalSymlinks(resolved)
 	}
 	return fmt.Sprintf("%x-%s.json", sha256.Sum256([]byte(resolved)), nodeID), resolved, err

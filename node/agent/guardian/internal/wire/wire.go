@@ -5,6 +5,7 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -107,26 +108,15 @@ type Exit struct {
 	Left   bool   `cbor:"4,keyasint,omitempty"` // descendants outlived the main process
 }
 
+// The options are constant, so they cannot fail.
 var (
-	Encoder = func() cbor.EncMode {
-		m, err := cbor.CoreDetEncOptions().EncMode()
-		if err != nil {
-			panic(err)
-		}
-		return m
-	}()
-	Decoder = func() cbor.DecMode {
-		m, err := cbor.DecOptions{
-			DupMapKey:         cbor.DupMapKeyEnforcedAPF,
-			ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
-			MaxArrayElements:  1 << 20,
-			UTF8:              cbor.UTF8DecodeInvalid, // arguments and variables are arbitrary bytes
-		}.DecMode()
-		if err != nil {
-			panic(err)
-		}
-		return m
-	}()
+	Encoder, _ = cbor.CoreDetEncOptions().EncMode()
+	Decoder, _ = cbor.DecOptions{
+		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
+		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
+		MaxArrayElements:  1 << 20,
+		UTF8:              cbor.UTF8DecodeInvalid, // arguments and variables are arbitrary bytes
+	}.DecMode()
 )
 
 // EncodeOrder encodes o. An oversized order goes into a memory file, which the caller must send as
@@ -168,22 +158,16 @@ func DecodeOrder(message []byte, fds []int) (Order, []int, error) {
 	if len(fds) == 0 || o.MemfdSize < 0 || o.MemfdSize > maxOrder {
 		return Order{}, fds, errors.New("oversized order has no memory file")
 	}
-	memory := fds[len(fds)-1]
+	memory := os.NewFile(uintptr(fds[len(fds)-1]), "order")
 	fds = fds[:len(fds)-1]
-	defer unix.Close(memory)
+	defer memory.Close()
 	message = make([]byte, o.MemfdSize)
-	for read := 0; read < len(message); {
-		n, err := unix.Pread(memory, message[read:], int64(read))
-		if err != nil {
-			return Order{}, fds, err
-		}
-		if n == 0 {
-			return Order{}, fds, errors.New("oversized order is truncated")
-		}
-		read += n
+	_, err := memory.ReadAt(message, 0)
+	if err != nil {
+		return Order{}, fds, fmt.Errorf("read oversized order: %w", err)
 	}
 	o = Order{}
-	err := Decoder.Unmarshal(message, &o)
+	err = Decoder.Unmarshal(message, &o)
 	return o, fds, err
 }
 
@@ -198,6 +182,7 @@ func Receive(socket int, buffer []byte) (n int, fds []int, err error) {
 	}
 }
 
+// CloseAll closes descriptors.
 func CloseAll(fds []int) {
 	for _, fd := range fds {
 		unix.Close(fd)
@@ -205,15 +190,10 @@ func CloseAll(fds []int) {
 }
 
 func descriptors(control []byte) (fds []int) {
-	messages, err := unix.ParseSocketControlMessage(control)
-	if err != nil {
-		return nil
-	}
+	messages, _ := unix.ParseSocketControlMessage(control)
 	for i := range messages {
-		rights, err := unix.ParseUnixRights(&messages[i])
-		if err == nil {
-			fds = append(fds, rights...)
-		}
+		rights, _ := unix.ParseUnixRights(&messages[i]) // nil for other kinds of message
+		fds = append(fds, rights...)
 	}
 	return fds
 }
