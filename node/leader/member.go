@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -159,7 +160,7 @@ func (m *Machine) hello(s *stream, h *lease.Hello) {
 		m.closeStream(s)
 		return
 	}
-	if why := differs(h.Settings, m.st.Settings()); why != "" && m.st.Version() < 2 { // as leaders of the previous release do
+	if why := differs(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) { // as leaders of the previous release do
 		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})
 		m.closeStream(s)

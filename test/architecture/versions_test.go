@@ -1,0 +1,25 @@
+package architecture
+
+import (
+	"go/ast"
+	"go/types"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestVersionsAreComparedByFeature keeps package feature the only list of what each version does.
+func TestVersionsAreComparedByFeature(t *testing.T) {
+	all, fset := sources(t)
+	comparison := regexp.MustCompile(`^([\w.]+\.)?[vV]ersion(\(\))? [<>]=? [1-9]$`)
+	for _, s := range all {
+		if top, _, _ := strings.Cut(s.pkg, "/"); s.test || top != "fsm" && top != "node" {
+			continue
+		}
+		for n := range ast.Preorder(s.file) {
+			if e, ok := n.(*ast.BinaryExpr); ok && comparison.MatchString(types.ExprString(e)) {
+				t.Errorf("%s compares a version; name the behavior in internal/feature", fset.Position(e.Pos()))
+			}
+		}
+	}
+}
