@@ -23,7 +23,8 @@ type Entry struct {
 	Most int `cbor:"7,keyasint,omitempty" since:"2"`
 }
 
-// Command is a union: exactly one pointer is set.
+// Command is a union: exactly one pointer besides Request is set. commandKinds declares how each
+// is applied.
 type Command struct {
 	Request *Request `cbor:"1,keyasint,omitempty"` // set on client requests (S36)
 
@@ -434,46 +435,6 @@ type Applied struct {
 	Completed []Completion   // requests completed by this entry, including those in Results
 	LastEvent uint64         // id of the newest event after this entry
 	Restored  bool           // no entry: the whole state was replaced by a snapshot; everything may have changed
-}
-
-// Concerns returns the supervisor and child that a request refers to. Either may be empty.
-func (c *Command) Concerns() (k sup.Key) {
-	switch {
-	case c.StartSupervisor != nil:
-		k.Supervisor = c.StartSupervisor.Spec.Name
-	case c.StopSupervisor != nil:
-		k.Supervisor = c.StopSupervisor.Name
-	case c.ApplyManifest != nil:
-		k.Supervisor = c.ApplyManifest.Spec.Name
-	case c.ResumeSupervisor != nil:
-		k.Supervisor = c.ResumeSupervisor.Name
-	case c.PurgeSupervisor != nil:
-		k.Supervisor = c.PurgeSupervisor.Name
-	case c.RollingRestart != nil:
-		k.Supervisor = c.RollingRestart.Supervisor
-	case c.CancelRollout != nil:
-		k.Supervisor = c.CancelRollout.Supervisor
-	case c.Rollback != nil:
-		k.Supervisor = c.Rollback.Name
-	case c.ControlSchedule != nil:
-		k = c.ControlSchedule.Key
-	case c.TerminateChild != nil:
-		k = c.TerminateChild.Key
-	case c.StopChild != nil:
-		k = c.StopChild.Key
-	case c.SetName != nil:
-		k = c.SetName.Key
-	case c.Activate != nil:
-		k = c.Activate.Key
-	case c.RestartChild != nil:
-		k = c.RestartChild.Key
-	case c.StartChild != nil:
-		k.Supervisor = c.StartChild.Supervisor
-		if c.StartChild.Spec != nil {
-			k.Child = c.StartChild.Spec.ID
-		}
-	}
-	return k
 }
 
 // stale is the result of a command whose precondition does not hold; it changed nothing.

@@ -3,6 +3,7 @@
 package request
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -30,42 +31,7 @@ type Envelope struct {
 var ErrNotClientCommand = errors.New("a request must contain exactly one client command")
 
 // IsClientCommand reports whether c holds exactly one command that clients may submit.
-func IsClientCommand(c fsm.Command) bool {
-	c.Request = nil
-	given := take(&c.StartSupervisor) +
-		take(&c.StopSupervisor) +
-		take(&c.ApplyManifest) +
-		take(&c.ResumeSupervisor) +
-		take(&c.PurgeSupervisor) +
-		take(&c.Rollback) +
-		take(&c.ControlSchedule) +
-		take(&c.RollingRestart) +
-		take(&c.CancelRollout) +
-		take(&c.StartChild) +
-		take(&c.StopChild) +
-		take(&c.RestartChild) +
-		take(&c.TerminateChild) +
-		take(&c.Activate) +
-		take(&c.Passivate) +
-		take(&c.SetName) +
-		take(&c.Drain) +
-		take(&c.ForgetNode) +
-		take(&c.ReleaseNode) +
-		take(&c.ShutdownCluster) +
-		take(&c.Rebalance) +
-		take(&c.Upgrade) +
-		take(&c.Set)
-	return given == 1 && c == fsm.Command{}
-}
-
-// take clears a field and returns 1 if it was set.
-func take[T any](field **T) int {
-	if *field == nil {
-		return 0
-	}
-	*field = nil
-	return 1
-}
+func IsClientCommand(c fsm.Command) bool { return c.Role() != "" }
 
 // IsClaim reports whether c is only a claim to deliver a client's message.
 func IsClaim(c fsm.Command) bool {
@@ -74,16 +40,8 @@ func IsClaim(c fsm.Command) bool {
 	return is && c == fsm.Command{}
 }
 
-// RequiredRole returns the role needed to submit c.
-func RequiredRole(c fsm.Command) sup.Role {
-	if c.ForgetNode != nil || c.ReleaseNode != nil || c.ShutdownCluster != nil || c.Upgrade != nil || c.Set != nil {
-		return sup.RoleAdmin
-	}
-	if c.Passivate != nil || c.Activate != nil && !c.Activate.Create {
-		return sup.RoleViewer // part of running and messaging actors, which every node may do
-	}
-	return sup.RoleOperator
-}
+// RequiredRole returns the role needed to submit a client command or a claim.
+func RequiredRole(c fsm.Command) sup.Role { return cmp.Or(c.Role(), sup.RoleOperator) }
 
 // Prepare validates cmd and returns it with defaults filled in.
 func Prepare(cmd fsm.Command) (fsm.Command, error) {
