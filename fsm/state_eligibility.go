@@ -2,59 +2,9 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
-
-// Ineligible explains why a node cannot run a child (S28), or returns "". The leader also excludes
-// nodes whose lease it no longer renews, and takes Child.Avoid into account.
-func (s *State) Ineligible(c *Child, n *Node) string {
-	switch n.Status {
-	case MemberDown:
-		return "down"
-	case MemberLeft:
-		return "left"
-	case MemberDraining:
-		if !c.startsInPlace(n) {
-			return "draining"
-		}
-	}
-	if sel := s.Selector(c); sel.Pinned() && sel.Node != n.Name {
-		return fmt.Sprintf("the child is pinned to %s", sel.Node)
-	}
-	if _, ok := slices.BinarySearch(n.Behaviors, c.Spec.Behavior); !ok {
-		return fmt.Sprintf("behavior %q is not registered there", c.Spec.Behavior)
-	}
-	if why := c.Spec.Unmet(n.Tag); why != "" {
-		return why
-	}
-	if why := s.blockedByOrphan(c, n.Name); why != "" {
-		return why
-	}
-	if c.Suspect != nil {
-		if why := s.suspectRestriction(n); why != "" {
-			return why
-		}
-	}
-	if c.Spec.MaxPerNode > 0 {
-		others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.Get(c.Key.Supervisor).reserved(n.Name, c)
-		if c.Phase != Unplaced && c.Node == n.Name {
-			others--
-		}
-		return Crowded(c, others)
-	}
-	return ""
-}
-
-// Crowded explains why max_per_node excludes a node that runs the given number of a child's
-// siblings, or returns "".
-func Crowded(c *Child, others int) string {
-	if c.Spec.MaxPerNode == 0 || others < c.Spec.MaxPerNode {
-		return ""
-	}
-	return fmt.Sprintf("it holds %d of the supervisor's children, and max_per_node is %d", others, c.Spec.MaxPerNode)
-}
 
 // blockedByOrphan explains why an orphan keeps a child off a node, or returns "". Only a child
 // with replace_after accepts a second copy, and never on the same node.

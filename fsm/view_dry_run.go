@@ -112,7 +112,7 @@ func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []
 	for _, spec := range limited {
 		k, limit := sup.Key{Supervisor: m.Name, Child: spec.ID}, spec.MaxPerNode
 		spec.Selector, spec.MaxPerNode, spec.Args = cmp.Or(spec.Selector, m.Selector), 0, nil
-		group := fmt.Sprint(limit, " ", sameStart(&spec))
+		group := fmt.Sprint(limit, " ", s.sameStart(k, &spec))
 		needed[group]++
 		if needed[group] == 1 {
 			for _, n := range s.start(k, spec).Nodes {

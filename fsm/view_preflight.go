@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -44,7 +43,7 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 				continue
 			}
 			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector), 0 // see overflow
-			if same := sameStart(&c); !seen[same] {
+			if same := s.sameStart(k, &c); !seen[same] {
 				seen[same], c.Args = true, c.SpawnArgs()
 				starts = append(starts, s.start(k, c))
 			}
@@ -54,16 +53,10 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 	return starts[:min(len(starts), limit)]
 }
 
-// sameStart returns a key for the spec fields that determine whether and where a child can start.
-func sameStart(c *sup.ChildSpec) string {
+// sameStart returns a key for everything that determines whether and where a child can start.
+func (s *State) sameStart(k sup.Key, c *sup.ChildSpec) string {
 	var b strings.Builder
-	b.WriteString(c.Behavior)
-	if c.Selector != nil && c.Selector.Pinned() {
-		b.WriteString("@" + string(c.Selector.Node))
-	}
-	for _, key := range slices.Sorted(maps.Keys(c.Require)) {
-		b.WriteString("\x00" + key + "\x00" + c.Require[key])
-	}
+	b.WriteString(s.PlacementClass(&Child{Key: k, Spec: c}))
 	for _, a := range c.Args {
 		b.WriteString("\x01" + string(a))
 	}

@@ -78,7 +78,8 @@ func (s *State) newBalance() *balance {
 				x.load--
 				toward[c.Toward]++
 			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.Get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
-				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && c.Spec.MaxPerNode == 0 && s.Spread(c.Key.Supervisor) == "" {
+				_, needsRoom := c.NeedsRoom()
+				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && !needsRoom && s.Spread(c.Key.Supervisor) == "" {
 					x.free = append(x.free, c)
 				}
 			}

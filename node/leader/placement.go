@@ -2,7 +2,6 @@ package leader
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -25,17 +24,10 @@ type entryPlan struct {
 	sharing  map[sup.Name]map[string]int      // children by the values of the tag over which their supervisor spreads them
 }
 
-// class holds the child properties that determine eligibility (S28). Children of one class have the
-// same eligible nodes.
+// class identifies children that have the same eligible nodes (S28).
 type class struct {
-	behavior string
-	pin      sup.NodeName // the node of a pinned child
-	require  string       // the tags that a node must have
-	of       sup.Name     // the supervisor of a child with max_per_node
-	max      int
-	turn     fsm.Turn // may reserve a place under max_per_node
-	suspect  bool     // S46
-	orphans  string   // the nodes with orphans of the child, and whether it tolerates them
+	constraints string       // see fsm.State.PlacementClass
+	pin         sup.NodeName // the node of a pinned child
 }
 
 // choice holds the candidate nodes for a class.
@@ -51,7 +43,7 @@ func (w *entryPlan) full() bool {
 
 // try places a child that wants a node now.
 func (w *entryPlan) try(c *fsm.Child) {
-	if !c.Wants || w.m.placer.placing[c.Key] {
+	if !c.Wants || w.m.placer.placing[c.Key] != nil {
 		return
 	}
 	if c.NotBefore > w.m.clusterTime() { // S20
@@ -64,7 +56,7 @@ func (w *entryPlan) try(c *fsm.Child) {
 func (w *entryPlan) place(t target) {
 	m, pl := w.m, &w.m.placer
 	key := t.child.Key
-	if pl.placing[key] {
+	if pl.placing[key] != nil {
 		return
 	}
 	from := w.choiceFor(t)
@@ -91,9 +83,9 @@ func (w *entryPlan) place(t target) {
 		w.e.Placements = append(w.e.Placements, p)
 		w.p.placed = w.e.Placements
 		w.size += 40 + len(key.Supervisor) + len(key.Child) + len(node)
-		pl.placing[key] = true
+		pl.placing[key] = t.child
 		pl.planned[node]++
-		pl.siblings[onNode{key.Supervisor, node}]++
+		pl.room.Add(t.child, node, 1)
 		if t.sel.MovesCursor(node) {
 			pl.cursors[key.Supervisor] = node
 		}
@@ -102,8 +94,8 @@ func (w *entryPlan) place(t target) {
 		w.share(t, node)
 		return
 	}
-	if t.child.Spec.MaxPerNode > 0 && !t.predicted {
-		pl.full[key.Supervisor] = true
+	if among, ok := t.child.NeedsRoom(); ok && !t.predicted {
+		pl.full[among] = true
 	}
 	if t.predicted || problem == nil || pl.told[key] == words {
 		return
@@ -140,14 +132,13 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 	return sup.Choose(t.sel, eligible, t.home, cursor, draw)
 }
 
-// withCapacity leaves out the nodes that hold max_per_node of the supervisor's children, with those on their way there.
+// withCapacity leaves out the nodes that the placements under way will fill.
 func (w *entryPlan) withCapacity(t target, eligible []sup.Candidate) []sup.Candidate {
-	if t.child.Spec.MaxPerNode == 0 {
+	if _, ok := t.child.NeedsRoom(); !ok {
 		return eligible
 	}
-	of := t.child.Key.Supervisor
 	return slices.DeleteFunc(slices.Clone(eligible), func(c sup.Candidate) bool {
-		return fsm.Crowded(t.child, w.m.st.CountOf(of, c.Name)+w.m.placer.siblings[onNode{of, c.Name}]) != ""
+		return w.m.st.NoRoom(t.child, c.Name, &w.m.placer.room) != ""
 	})
 }
 
@@ -175,7 +166,7 @@ func (w *entryPlan) spread(t target, eligible []sup.Candidate) []sup.Candidate {
 		counts = map[string]int{}
 		for n := range w.m.st.Nodes() {
 			value, _ := n.Tag(t.spread)
-			counts[value] += w.m.st.CountOf(of, n.Name) + w.m.placer.siblings[onNode{of, n.Name}]
+			counts[value] += w.m.st.CountOf(of, n.Name) + w.m.placer.room.CountOf(of, n.Name)
 		}
 		if w.sharing == nil {
 			w.sharing = map[sup.Name]map[string]int{}
@@ -227,21 +218,9 @@ func (w *entryPlan) count(n sup.NodeName) {
 }
 
 func (w *entryPlan) choiceFor(t target) *choice {
-	k := class{behavior: t.child.Spec.Behavior, suspect: t.child.Suspect != nil}
+	k := class{constraints: w.m.st.PlacementClass(t.child)}
 	if t.sel.Pinned() {
 		k.pin = t.sel.Node
-	}
-	for _, key := range slices.Sorted(maps.Keys(t.child.Spec.Require)) {
-		k.require += key + "\x00" + t.child.Spec.Require[key] + "\x00"
-	}
-	if k.max = t.child.Spec.MaxPerNode; k.max > 0 {
-		k.of = t.child.Key.Supervisor
-	}
-	if turn := t.child.Turn; turn != nil && (k.max > 0 || turn.InPlace) {
-		k.turn = *turn
-	}
-	for _, o := range w.m.st.OrphansOf(t.child.Key) {
-		k.orphans += fmt.Sprintln(o.Node, t.child.Spec.ReplaceAfter != nil)
 	}
 	c := w.classes[k]
 	if c == nil {
@@ -255,21 +234,25 @@ func (w *entryPlan) choiceFor(t target) *choice {
 // findCandidates lists the nodes eligible for a class. It reports no problem while a live node is
 // merely disconnected, because that node will either return or be declared dead.
 func (m *Machine) findCandidates(t target, k class) *choice {
-	c := &choice{}
+	c, behavior := &choice{}, t.child.Spec.Behavior
 	if k.pin == "" && m.awaitsNodes() {
 		return c
 	}
 	var reasons []sup.NodeReason
+	var nonePlanned fsm.Planned // withCapacity counts them
 	silent, live, able := false, 0, 0
 	for n := range m.st.Nodes() {
 		v := m.know(n)
 		if n.Live() {
 			live++
-			if _, ok := slices.BinarySearch(n.Behaviors, k.behavior); ok && (k.pin == "" || k.pin == n.Name) {
+			if _, ok := slices.BinarySearch(n.Behaviors, behavior); ok && (k.pin == "" || k.pin == n.Name) {
 				able++
 			}
 		}
 		why := m.st.Ineligible(t.child, n)
+		if why == "" {
+			why = m.st.NoRoom(t.child, n.Name, &nonePlanned)
+		}
 		switch {
 		case why == "" && m.candidate(v):
 			c.eligible = append(c.eligible, sup.Candidate{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]})
@@ -300,8 +283,8 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		if k.pin != "" {
 			who = fmt.Sprintf("node %s does not have", k.pin)
 		}
-		c.problem = &sup.Problem{Code: sup.CodeBehaviorNotFound, Behavior: k.behavior, Node: k.pin,
-			Detail: fmt.Sprintf("%s behavior %q: %s", who, k.behavior, sup.WhereIsBehavior(k.behavior))}
+		c.problem = &sup.Problem{Code: sup.CodeBehaviorNotFound, Behavior: behavior, Node: k.pin,
+			Detail: fmt.Sprintf("%s behavior %q: %s", who, behavior, sup.WhereIsBehavior(behavior))}
 	default:
 		if k.pin != "" && m.st.Node(k.pin) == nil {
 			reasons = append(reasons, sup.NodeReason{Node: k.pin, Reason: "the child is pinned to it, and no node of this name has ever joined"})

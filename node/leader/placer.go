@@ -10,7 +10,7 @@ import (
 // placer finds nodes for pending slots. It is level-triggered: todo and ahead are only
 // optimizations, and a full rescan gives the same result.
 type placer struct {
-	placing       map[sup.Key]bool          // slots whose placement is proposed
+	placing       map[sup.Key]*fsm.Child    // slots whose placement is proposed
 	planned       map[sup.NodeName]int      // how many of them on each node
 	cursors       map[sup.Name]sup.NodeName // where round_robin will be once they are applied
 	ahead         []target                  // slots that a proposed command will make want a node, for which its entry had no room
@@ -20,21 +20,15 @@ type placer struct {
 	againAt       Instant                   // rescan then
 	selectorCalls selectorCalls
 
-	siblings map[onNode]int    // how many of placing of one supervisor on each node
-	crowded  bool              // a child waits for in-flight placements to commit (max_per_node)
-	full     map[sup.Name]bool // supervisors of which a child found nodes with max_per_node of its siblings
-}
-
-// onNode is a supervisor's part of a node.
-type onNode struct {
-	of sup.Name
-	on sup.NodeName
+	room    fsm.Planned       // the room that the slots in placing will take
+	crowded bool              // a child waits for in-flight placements to commit
+	full    map[sup.Name]bool // a child found no room among these supervisors' children; see fsm.Child.NeedsRoom
 }
 
 func newPlacer() placer {
 	return placer{
-		placing: map[sup.Key]bool{}, planned: map[sup.NodeName]int{}, cursors: map[sup.Name]sup.NodeName{},
-		told: map[sup.Key]string{}, againAt: never, selectorCalls: newSelectorCalls(), siblings: map[onNode]int{}, full: map[sup.Name]bool{},
+		placing: map[sup.Key]*fsm.Child{}, planned: map[sup.NodeName]int{}, cursors: map[sup.Name]sup.NodeName{},
+		told: map[sup.Key]string{}, againAt: never, selectorCalls: newSelectorCalls(), full: map[sup.Name]bool{},
 	}
 }
 
@@ -66,7 +60,7 @@ func (m *Machine) predict(c *fsm.Command, most int) []target {
 			own.Selector = &p.Selector
 			p.Child.Spec = &own
 		}
-		for n := p.Nth; n > 0 && m.placer.placing[p.Child.Key]; n++ { // others are being made: each takes a number
+		for n := p.Nth; n > 0 && m.placer.placing[p.Child.Key] != nil; n++ { // others are being made: each takes a number
 			p.Child.Key.Child = sup.NthChild(n + 1)
 		}
 		ts[i] = target{child: p.Child, sel: p.Selector, home: p.Home, spread: p.Spread, predicted: true}
@@ -152,11 +146,12 @@ func (m *Machine) queuePlacement(k sup.Key) {
 	if c == nil || !c.Wants {
 		delete(pl.selectorCalls.chosen, k)
 	}
-	if pl.full[k.Supervisor] && (c == nil || !c.Wants) { // there may be room now
+	if (pl.full[k.Supervisor] || pl.full[""]) && (c == nil || !c.Wants) { // there may be room now
 		delete(pl.full, k.Supervisor)
+		delete(pl.full, "")
 		pl.rescan = true
 	}
-	if c == nil || !c.Wants || pl.placing[k] || pl.rescan {
+	if c == nil || !c.Wants || pl.placing[k] != nil || pl.rescan {
 		return
 	}
 	if len(pl.todo) >= MaxPlacements {
@@ -172,13 +167,10 @@ func (m *Machine) placementsApplied(p *proposal) {
 	pl := &m.placer
 	retry := false
 	for _, pm := range p.placed {
+		pl.room.Add(pl.placing[pm.Key], pm.Node, -1)
 		delete(pl.placing, pm.Key)
 		if pl.planned[pm.Node]--; pl.planned[pm.Node] <= 0 {
 			delete(pl.planned, pm.Node)
-		}
-		at := onNode{pm.Key.Supervisor, pm.Node}
-		if pl.siblings[at]--; pl.siblings[at] <= 0 {
-			delete(pl.siblings, at)
 		}
 		if c := m.st.Child(pm.Key); c != nil && c.Wants {
 			retry = true

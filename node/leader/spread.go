@@ -63,7 +63,8 @@ func (m *Machine) placesEarly(cause *fsm.Command, t target) bool {
 	if cause.Report == nil && m.recovering() {
 		return false
 	}
-	return t.spread == "" && !t.sel.Spreads() && t.child.Spec.MaxPerNode == 0
+	_, needsRoom := t.child.NeedsRoom()
+	return t.spread == "" && !t.sel.Spreads() && !needsRoom
 }
 
 // withoutSelf removes the incarnation that a predicted start replaces from its node's load.

@@ -1,0 +1,224 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// constraint is a rule that keeps children off nodes (S28).
+type constraint struct {
+	// class encodes all that the rule reads from a child. It is "" if the rule does not apply.
+	class func(s *State, c *Child) string
+	// excludes explains why a node cannot run the child, or returns "". Apply enforces it, so it may
+	// affect only specs that earlier versions refuse. It is nil if only the leader checks the rule.
+	excludes func(s *State, c *Child, n *Node) string
+
+	// The other functions are set if the rule limits what runs together on a node.
+
+	// competes reports whether the child needs room, and among the children of which supervisor. An
+	// empty name means those of all supervisors.
+	competes func(c *Child) (among sup.Name, ok bool)
+	// full explains why a node has no room for the child once the planned placements are applied,
+	// or returns "".
+	full func(s *State, c *Child, n sup.NodeName, planned *Planned) string
+}
+
+// constraints lists the placement rules. The first one that excludes a node gives the reason.
+var constraints = []constraint{
+	{ // node status
+		class: func(_ *State, c *Child) string {
+			if c.Phase == Unplaced && c.Turn != nil && c.Turn.InPlace {
+				return string(c.Turn.Node)
+			}
+			return ""
+		},
+		excludes: func(_ *State, c *Child, n *Node) string {
+			switch {
+			case n.Status == MemberDown:
+				return "down"
+			case n.Status == MemberLeft:
+				return "left"
+			case n.Status == MemberDraining && !c.startsInPlace(n):
+				return "draining"
+			}
+			return ""
+		},
+	},
+	{ // pin
+		class: func(s *State, c *Child) string {
+			if sel := s.Selector(c); sel.Pinned() {
+				return string(sel.Node)
+			}
+			return ""
+		},
+		excludes: func(s *State, c *Child, n *Node) string {
+			if sel := s.Selector(c); sel.Pinned() && sel.Node != n.Name {
+				return fmt.Sprintf("the child is pinned to %s", sel.Node)
+			}
+			return ""
+		},
+	},
+	{ // behavior
+		class: func(_ *State, c *Child) string { return c.Spec.Behavior },
+		excludes: func(_ *State, c *Child, n *Node) string {
+			if _, ok := slices.BinarySearch(n.Behaviors, c.Spec.Behavior); !ok {
+				return fmt.Sprintf("behavior %q is not registered there", c.Spec.Behavior)
+			}
+			return ""
+		},
+	},
+	{ // require
+		class: func(_ *State, c *Child) (class string) {
+			if len(c.Spec.Require) == 0 {
+				return ""
+			}
+			for _, key := range slices.Sorted(maps.Keys(c.Spec.Require)) {
+				class += strconv.Quote(key) + strconv.Quote(c.Spec.Require[key])
+			}
+			return class
+		},
+		excludes: func(_ *State, c *Child, n *Node) string { return c.Spec.Unmet(n.Tag) },
+	},
+	{ // orphans
+		class: func(s *State, c *Child) (class string) {
+			for _, o := range s.orphans[c.Key] {
+				class += fmt.Sprintln(o.Node, c.Spec.ReplaceAfter != nil)
+			}
+			return class
+		},
+		excludes: func(s *State, c *Child, n *Node) string { return s.blockedByOrphan(c, n.Name) },
+	},
+	{ // suspects (S46)
+		class: func(_ *State, c *Child) string {
+			if c.Suspect == nil {
+				return ""
+			}
+			return "suspect"
+		},
+		excludes: func(s *State, c *Child, n *Node) string {
+			if c.Suspect == nil {
+				return ""
+			}
+			return s.suspectRestriction(n)
+		},
+	},
+	{ // max_per_node
+		class: func(_ *State, c *Child) string {
+			if c.Spec.MaxPerNode == 0 {
+				return ""
+			}
+			class := strconv.Itoa(c.Spec.MaxPerNode) + " " + string(c.Key.Supervisor)
+			if c.Turn != nil { // a place is reserved for the child
+				class += " " + string(c.Turn.Node)
+			}
+			return class
+		},
+		excludes: func(s *State, c *Child, n *Node) string {
+			if c.Spec.MaxPerNode <= 0 {
+				return ""
+			}
+			others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.Get(c.Key.Supervisor).reserved(n.Name, c)
+			if c.Phase != Unplaced && c.Node == n.Name {
+				others--
+			}
+			return Crowded(c, others)
+		},
+		competes: func(c *Child) (sup.Name, bool) { return c.Key.Supervisor, c.Spec.MaxPerNode > 0 },
+		full: func(s *State, c *Child, n sup.NodeName, planned *Planned) string {
+			return Crowded(c, s.CountOf(c.Key.Supervisor, n)+planned.CountOf(c.Key.Supervisor, n))
+		},
+	},
+}
+
+// Crowded explains why max_per_node excludes a node that runs the given number of a child's
+// siblings, or returns "".
+func Crowded(c *Child, others int) string {
+	if c.Spec.MaxPerNode == 0 || others < c.Spec.MaxPerNode {
+		return ""
+	}
+	return fmt.Sprintf("it holds %d of the supervisor's children, and max_per_node is %d", others, c.Spec.MaxPerNode)
+}
+
+// Planned tallies the placements that a leader has proposed and not yet applied. The zero value is empty.
+type Planned struct {
+	siblings map[supervisorOnNode]int
+}
+
+type supervisorOnNode struct {
+	of sup.Name
+	on sup.NodeName
+}
+
+// Add counts a placement of c on n if delta is 1, and takes it back if delta is -1.
+func (p *Planned) Add(c *Child, n sup.NodeName, delta int) {
+	if p.siblings == nil {
+		p.siblings = map[supervisorOnNode]int{}
+	}
+	at := supervisorOnNode{c.Key.Supervisor, n}
+	p.siblings[at] += delta
+	if p.siblings[at] == 0 {
+		delete(p.siblings, at)
+	}
+}
+
+// CountOf returns the number of a supervisor's children that are planned for a node.
+func (p *Planned) CountOf(of sup.Name, n sup.NodeName) int {
+	return p.siblings[supervisorOnNode{of, n}]
+}
+
+// Ineligible explains why a node cannot run a child (S28), or returns "". The leader also excludes
+// nodes that have no room or whose lease it no longer renews, and takes Child.Avoid into account.
+func (s *State) Ineligible(c *Child, n *Node) string {
+	for _, rule := range constraints {
+		if rule.excludes == nil {
+			continue
+		}
+		if why := rule.excludes(s, c, n); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// NoRoom explains why a node is too full for a child once the planned placements are applied, or
+// returns "".
+func (s *State) NoRoom(c *Child, n sup.NodeName, planned *Planned) string {
+	for _, rule := range constraints {
+		if rule.full == nil {
+			continue
+		}
+		if why := rule.full(s, c, n, planned); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// NeedsRoom reports whether the nodes that can take c depend on where other children run. These
+// belong to the supervisor that it returns, or to any supervisor if the name is empty.
+func (c *Child) NeedsRoom() (among sup.Name, ok bool) {
+	for _, rule := range constraints {
+		if rule.competes == nil {
+			continue
+		}
+		if name, competes := rule.competes(c); competes && (!ok || name == "") {
+			among, ok = name, true
+		}
+	}
+	return among, ok
+}
+
+// PlacementClass returns a key that is equal for unplaced children only if the same nodes can take them.
+func (s *State) PlacementClass(c *Child) string {
+	key := make([]byte, 0, 128)
+	for _, rule := range constraints {
+		class := rule.class(s, c)
+		key = append(strconv.AppendInt(key, int64(len(class)), 10), ':')
+		key = append(key, class...)
+	}
+	return string(key)
+}
