@@ -119,6 +119,7 @@ func playScript(t *testing.T, name string) *player {
 		t.Fatal(err)
 	}
 	p := &player{world: newWorld(t)}
+	p.eager = true
 	for line := range strings.Lines(string(text)) {
 		if order, ok := strings.CutPrefix(strings.TrimRight(line, "\n"), "> "); ok {
 			p.do(order)

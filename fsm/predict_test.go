@@ -25,3 +25,27 @@ func TestProspectsOfReusedName(t *testing.T) {
 		}
 	}
 }
+
+// Only starts and independent restarts are predicted. Other slots are placed by the next entry.
+func TestProspectsOmitOrderedGroupsAndChanges(t *testing.T) {
+	for strategy, restarts := range map[sup.Strategy]int{sup.OneForOne: 1, sup.OneForAll: 0, sup.RestForOne: 0} {
+		w := newWorld(t)
+		w.register("n1")
+		manifest := spec("pool", child("a", sup.Permanent))
+		manifest.Strategy = strategy
+		expect := func(want int, c Command) {
+			t.Helper()
+			if got := len(w.s.Prospects(c)); got != want {
+				t.Errorf("%s: %d prospects for %s, want %d", strategy, got, compact(c), want)
+			}
+		}
+		expect(1, Command{ApplyManifest: &ApplyManifest{Spec: manifest}})
+		w.ask(Command{ApplyManifest: &ApplyManifest{Spec: manifest}})
+		w.settle()
+		a, grown := w.s.Child(key("pool", "a")), spec("pool", child("a", sup.Permanent), child("b", sup.Permanent))
+		grown.Strategy = strategy
+		expect(0, Command{ApplyManifest: &ApplyManifest{Spec: grown}})
+		expect(restarts, Command{Report: &Report{Key: a.Key, Inc: a.Inc, Kind: ReportEnded, Reason: sup.ExitError}})
+		expect(restarts, Command{NodeDown: &NodeDown{Node: "n1", Session: w.s.Node("n1").Session}})
+	}
+}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -59,6 +60,40 @@ func (w *world) propose(e *Entry) {
 				p.place(x)
 			}
 		}
+	}
+	if w.eager {
+		p.placeSteps()
+	}
+}
+
+// placeSteps also places the children that the entry starts as a step of an ordered group or of an
+// apply. Today's leader needs another entry for them, but released leaders do not. It finds them by
+// applying the entry to a copy of the state.
+func (p *proposer) placeSteps() {
+	if !slices.ContainsFunc(p.e.Commands, func(c Command) bool {
+		return c.Report != nil || c.ApplyManifest != nil || c.CarryOn != nil || c.NodeDown != nil || c.Left != nil || c.Register != nil
+	}) {
+		return
+	}
+	next, err := Restore(bytes.NewReader(encoded(p.t, p.s.Capture())))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	next.Apply(p.s.index+1, *p.e)
+	for c := range next.Wanting() {
+		of, now := c.Key.Supervisor, p.s.Child(c.Key)
+		step := slices.ContainsFunc(p.e.Commands, func(c Command) bool { return c.ApplyManifest != nil })
+		for k, ok := c.Key, true; ok; k, ok = k.Supervisor.Parent() {
+			rec := p.s.Supervisor(k.Supervisor)
+			step = step || rec != nil && (rec.Spec.Strategy.InOrder() || rec.applying())
+		}
+		seen := placed(p.e, c.Key) || slices.ContainsFunc(p.e.Unplaced, func(u Unplaceable) bool { return u.Key == c.Key })
+		if !step || seen || now != nil && now.Wants && now.Seat == c.Seat || c.NotBefore != 0 || next.Selector(c).Kind == sup.SelectCustom {
+			continue
+		}
+		child, spec := *c, *c.Spec
+		child.Spec, spec.Selector = &spec, new(next.Selector(c))
+		p.place(Prospect{Child: &child, Selector: *spec.Selector, Home: next.Home(of), Cursor: p.s.Cursor(of), Spread: next.Spread(of)})
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 func newPlayer(t *testing.T, version int) *player {
 	p := &player{world: newWorldOf(t, version)}
-	p.keeps = true
+	p.keeps, p.eager = true, true
 	return p
 }
 

@@ -68,7 +68,7 @@ func play(t *testing.T, text string) string {
 		t.Fatal("the script does not open with a description")
 	}
 	p := &player{world: newWorld(t)}
-	p.keeps = true
+	p.keeps, p.eager = true, true
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		switch {
@@ -135,6 +135,7 @@ func (p *player) do(line string) {
 			p.t.Fatal(err)
 		}
 		p.world = newWorldOf(p.t, version)
+		p.eager = true
 	case "selectors":
 		_, p.custom = options(words[1:])
 		for name, answer := range p.custom {

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -19,7 +21,10 @@ type Prospect struct {
 
 // Prospects predicts the children that a command will start, so that the leader can place them in
 // the same entry. Mistakes are harmless: Apply ignores surplus placements, and a later entry adds
-// missing ones. most is the entry's Most.
+// missing ones. The optional limit is the entry's Most.
+//
+// Only starts, and restarts of independent children after an exit or a node loss, are predicted.
+// Changes to a running supervisor and the later steps of an ordered group take one more entry.
 func (s *State) Prospects(c Command, limit ...int) []Prospect {
 	most := 0
 	if len(limit) > 0 {
@@ -29,14 +34,8 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 		return nil
 	}
 	switch {
-	case c.StartSupervisor != nil:
-		if whole := s.withStaged(&c); whole != nil {
-			return s.prospectsOfStart(whole.StartSupervisor, most)
-		}
-	case c.ApplyManifest != nil:
-		if whole := s.withStaged(&c); whole != nil {
-			return s.prospectsOfApply(whole.ApplyManifest, most)
-		}
+	case c.StartSupervisor != nil, c.ApplyManifest != nil:
+		return s.prospectsOfStart(s.withStaged(&c), most)
 	case c.CarryOn != nil:
 		return s.prospectsOfContinuation(most)
 	case c.StartChild != nil:
@@ -50,9 +49,9 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 		if child := s.Child(c.RestartChild.Key); child != nil && sv.idle() && child.Phase == Unplaced && child.Why == 0 {
 			return sv.prospectsOfChild(child, nil)
 		}
-	case c.Report != nil:
+	case c.Report != nil && c.Report.Kind.Final():
 		if child := s.Child(c.Report.Key); child != nil && child.Inc == c.Report.Inc && child.Phase != Unplaced {
-			return s.prospectOfReport(c.Report, child)
+			return s.prospectsOfExit(c.Report, child)
 		}
 	case c.NodeDown != nil:
 		return s.withoutKept(s.prospectsOfLoss(c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Crash, most), !c.NodeDown.Proven)
@@ -67,9 +66,6 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 }
 
 func (sv *supervisor) prospectOfAdd(c *StartChild) []Prospect {
-	if c == nil {
-		return nil
-	}
 	if sv.record.simple() && c.Spec == nil {
 		spec := sv.record.next(c.Args)
 		p := sv.prospect(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: &spec}, nil)
@@ -82,21 +78,13 @@ func (sv *supervisor) prospectOfAdd(c *StartChild) []Prospect {
 	return sv.prospectsOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: c.Spec.ID}, Spec: c.Spec}, nil)
 }
 
-// prospectOfDue predicts the start of the next child in order, unless it is backing off (S20).
-func (sv *supervisor) prospectOfDue(c *Child, avoid []sup.NodeName) []Prospect {
-	if c.NotBefore != 0 {
-		return nil
-	}
-	return sv.prospectsOfChild(c, avoid)
-}
-
 // prospectsOfChild predicts the placements for a starting child, or for a sub-supervisor's
 // children.
 func (sv *supervisor) prospectsOfChild(c *Child, avoid []sup.NodeName) []Prospect {
 	return sv.someOfChild(c, avoid, 0)
 }
 
-// someOfChild are at most so many of them; 0 = all.
+// someOfChild is like prospectsOfChild, but returns at most the given number, or all if it is 0.
 func (sv *supervisor) someOfChild(c *Child, avoid []sup.NodeName, most int) []Prospect {
 	if c.Spec.Schedule != nil { // it starts idle
 		return nil
@@ -115,26 +103,34 @@ func (sv *supervisor) someOfChild(c *Child, avoid []sup.NodeName, most int) []Pr
 func (sv *supervisor) prospect(c *Child, avoid []sup.NodeName) Prospect {
 	p := Prospect{
 		Child: &Child{Key: c.Key, Spec: c.Spec, Order: c.Order, Wants: true, LastNode: c.LastNode, RestartCount: c.RestartCount, Toward: c.Toward,
-			Suspect: c.Suspect},
+			Suspect: c.Suspect, Avoid: avoid},
 		Home: sv.record.Home, Cursor: sv.record.Cursor, Selector: sv.record.selector(), Spread: sv.record.placing().Spread,
 	}
 	if c.Spec.Selector != nil {
 		p.Selector = *c.Spec.Selector
 	}
-	switch {
-	case c.Due:
+	if c.Due {
 		p.Child.Avoid = c.Avoid
-	default:
-		p.Child.Avoid = avoid
 	}
 	return p
 }
 
-func (s *State) prospectsOfStart(c *StartSupervisor, most int) []Prospect {
-	if sv := s.supervisors.Get(c.Spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
+// prospectsOfStart predicts the placements for a start, or for an apply that creates its supervisor.
+func (s *State) prospectsOfStart(c *Command, most int) []Prospect {
+	var rec Supervisor
+	switch {
+	case c == nil: // its staged parts have expired
+		return nil
+	case c.StartSupervisor != nil:
+		rec.Spec, rec.Home = &c.StartSupervisor.Spec, c.StartSupervisor.Home
+	default:
+		rec.Spec, rec.Home = &c.ApplyManifest.Spec, c.ApplyManifest.Home
+	}
+	rec.Name = rec.Spec.Name
+	if sv := s.supervisors.Get(rec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 		return nil
 	}
-	return prospectsOfSupervisor(&Supervisor{Name: c.Spec.Name, Spec: &c.Spec, Home: c.Home}, most)
+	return prospectsOfSupervisor(&rec, most)
 }
 
 // prospectsOfSupervisor predicts the placements for a starting supervisor whose spec includes all
@@ -164,70 +160,32 @@ func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []
 	return prospects
 }
 
-func (s *State) prospectOfReport(r *Report, c *Child) []Prospect {
+// prospectsOfExit predicts the restart of a child that has exited.
+func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	sv, reason, init := s.supervisors.Get(c.Key.Supervisor), r.Reason, r.Kind == ReportInitFailed
-	ends := *c
-	switch r.Kind {
-	case ReportHanging:
+	if sv.record.Spec.Strategy.InOrder() || c.stoppedByApply() {
 		return nil
-	case ReportRunning:
-		if c.Phase != Placed {
-			return nil
-		}
-		return s.afterInit(sv, c)
-	case ReportInitFailed:
-		reason = sup.ExitError
-	case ReportMoved:
-		if c.Phase != Stopping {
-			ends.Phase, ends.Why = Stopping, WhyMove
-		}
 	}
-	f := sv.exitActionOf(&ends, reason, init)
-	switch {
+	ends := *c
+	var avoid []sup.NodeName
+	if init {
+		reason, avoid = sup.ExitError, s.tried(c)
+	}
+	if r.Kind == ReportMoved && c.Phase != Stopping {
+		ends.Phase, ends.Why = Stopping, WhyMove
+	}
+	switch f := sv.exitActionOf(&ends, reason, init); {
 	case r.Unfit && init && s.hasUntriedNode(sv, c):
-		return sv.next([]ending{{child: c, again: true, avoid: s.tried(c)}}, 0)
 	case r.Unfit && init && s.has(feature.UnfitNodes) && c.Phase == Placed && f == exitCrash:
 		return nil // it waits
-	case f == exitWithSupervisor:
-		return nil
-	case (f == exitReplace || c.stoppedByApply()) && sv.inRollingUpdate():
-		return s.prospectsOfSwap(sv, c)
-	case c.stoppedByApply(): // it may be the last that the change waits for
-		return sv.prospectsOfTakeOver(c)
-	case f == exitAbortStart && c.Swap != nil:
-		return sv.prospectsOfChildAs(c, c.Swap.Old)
 	case reason == sup.ExitNodeDown:
-		return s.prospectsOfEnds(sv, []*Child{c}, nil)
-	case f != exitCrash:
-		return sv.next([]ending{{child: c, again: f == exitRestart}}, 0)
-	case c.Spec.Backoff != nil || sv.crashIsUncounted(c) || c.Crashes >= relocateAfter || !s.restartsNow(sv, c):
+		return s.prospectsOfSlots([]*Child{c}, nil)
+	case f == exitRestart:
+		avoid = nil
+	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
 		return nil
 	}
-	e := ending{child: c, again: true}
-	if init {
-		e.avoid = s.tried(c)
-	}
-	return sv.next([]ending{e}, c.Order)
-}
-
-// afterInit predicts the placements that follow a child's start, which may complete its
-// supervisor's start.
-func (s *State) afterInit(sv *supervisor, c *Child) []Prospect {
-	rec, inOrder := sv.record, sv.record.Spec.Strategy.InOrder()
-	switch {
-	case inOrder && sv.busy() > 1:
-		return nil
-	case sv.dues > 0:
-		return sv.prospectOfDue(sv.nextDue(), nil)
-	case rec.starting() && (inOrder || !c.Started() && rec.Op.Left == 1):
-		if p, sub := s.parent(rec.Name); p != nil && sub.Phase == Placed {
-			return s.afterInit(p, sub)
-		}
-	}
-	if inOrder && len(rec.Queue) > 0 {
-		return sv.prospectOfAdd(rec.Queue[0].StartChild)
-	}
-	return nil
+	return sv.prospectsOfChild(c, avoid)
 }
 
 func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Crash, most int) []Prospect {
@@ -238,115 +196,79 @@ func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Cras
 	return s.prospectsOfSlots(s.nextLost(&m.slots, entryBudget(most)), x)
 }
 
-// prospectsOfSlots predicts the placements for a lost session's slots, by supervisor and start
-// order.
-func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) (prospects []Prospect) {
-	for len(slots) > 0 {
-		n := inOneSupervisor(slots)
-		prospects = append(prospects, s.prospectsOfEnds(s.supervisors.Get(slots[0].Key.Supervisor), slots[:n], x)...)
-		slots = slots[n:]
+// prospectsOfSlots predicts the placements for lost slots. Where a suspect may go is known only
+// once the loss is applied (S46).
+func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) []Prospect {
+	prospects := make([]Prospect, 0, len(slots))
+	for _, c := range slots {
+		sv := s.supervisors.Get(c.Key.Supervisor)
+		if sv.record.Spec.Strategy.InOrder() || s.blames(x, c) {
+			continue
+		}
+		var avoid []sup.NodeName
+		if c.Phase != Stopping {
+			avoid = []sup.NodeName{c.Node}
+		}
+		if f := sv.exitActionOf(c, sup.ExitNodeDown, false); f == exitRestart || f == exitCrash {
+			prospects = append(prospects, sv.prospectsOfChild(c, avoid)...)
+		}
 	}
 	return prospects
 }
 
-// prospectsOfEnds predicts the placements for one supervisor's lost slots, in start order.
-func (s *State) prospectsOfEnds(sv *supervisor, slots []*Child, x *sup.Crash) []Prospect {
-	if sv.record.stopping() {
-		return nil
+// prospectsOfContinuation predicts the placements for a CarryOn.
+func (s *State) prospectsOfContinuation(most int) (prospects []Prospect) {
+	left := entryBudget(most)
+	for _, m := range s.members {
+		if m.lost.len() > 0 && left > 0 {
+			slots := s.nextLost(&m.lost, left)
+			left -= len(slots)
+			prospects = append(prospects, s.prospectsOfSlots(slots, m.node.Losses[0].Crash)...)
+		}
 	}
-	ends, failed := make([]ending, 0, len(slots)), uint64(0)
-	var swapped []Prospect
-	for _, c := range slots {
-		f := sv.exitActionOf(c, sup.ExitNodeDown, false)
-		if f == exitReplace && sv.inRollingUpdate() {
-			swapped = append(swapped, s.prospectsOfSwap(sv, c)...)
-			continue
+	for _, sv := range s.growing {
+		if left <= 0 {
+			break
 		}
-		e := ending{child: c, again: f == exitRestart || f == exitCrash, later: s.blames(x, c)}
-		if c.Phase != Stopping {
-			e.avoid = []sup.NodeName{c.Node}
+		if s.hasChildrenToAdd(sv) && !sv.record.Spec.Strategy.InOrder() { // otherwise they start in order
+			initial := sv.prospectsOfInitial(sv.record.Op.Rest, left)
+			left -= len(initial)
+			prospects = append(prospects, initial...)
 		}
-		if f == exitCrash && failed == 0 {
-			failed = c.Order
-		}
-		ends = append(ends, e)
 	}
-	return append(swapped, sv.next(ends, failed)...)
+	return prospects
 }
 
-// ending is a child exit that a prediction assumes.
-type ending struct {
-	child *Child
-	again bool // it is to run again
-	avoid []sup.NodeName
-	later bool // but not yet: where a suspect may go is known when the loss is applied (S46)
-}
-
-// next predicts which children start after the given exits. failed is the Order of the first
-// failure, or 0. An ordered supervisor starts at most one, and none while siblings are starting or
-// stopping.
-func (sv *supervisor) next(ends []ending, failed uint64) []Prospect {
-	if !sv.record.Spec.Strategy.InOrder() {
-		prospects := make([]Prospect, 0, len(ends))
-		for _, e := range ends {
-			if e.again && !e.later {
-				prospects = append(prospects, sv.prospectsOfChild(e.child, e.avoid)...)
-			}
-		}
+// withoutKept removes the prospects of keep slots from the loss of a session that leaves them held.
+func (s *State) withoutKept(prospects []Prospect, kept bool) []Prospect {
+	if !kept {
 		return prospects
 	}
-	ended, busy := make(map[uint64]ending, len(ends)), sv.busy()
-	for _, e := range ends {
-		ended[e.child.Order] = e
-		if e.child.Phase != Running {
-			busy--
-		}
-	}
-	from := uint64(1 << 63) // first Order of the stopping group
-	if sv.record.Op != nil && sv.record.Op.Down != 0 {
-		from = sv.record.Op.Down
-	}
-	if failed != 0 {
-		reach, _ := sv.record.Spec.Strategy.Reach(failed)
-		from = min(from, reach)
-	}
-	if busy > 0 && failed == 0 || sv.upFrom(from, ended) {
+	return slices.DeleteFunc(prospects, func(p Prospect) bool {
+		c := s.Child(p.Child.Key)
+		return c != nil && survivesDisconnect(c)
+	})
+}
+
+func (s *State) prospectsOfActivate(req *Activate) []Prospect {
+	sv, p := s.onDemandSupervisor(req.Key.Supervisor)
+	if p != nil {
 		return nil
 	}
-	first := from // no child before it can be the one
-	if sv.dues > 0 {
-		first = min(first, sv.dueFrom)
-	}
-	for _, e := range ends {
-		first = min(first, e.child.Order)
-	}
-	for _, c := range sv.from(max(first, 1) - 1) {
-		if c == nil {
-			continue
-		}
-		e, gone := ended[c.Order]
-		switch {
-		case gone && e.later:
-			return nil
-		case gone && e.again:
-			return sv.prospectOfDue(c, e.avoid)
-		case !gone && c.Phase == Unplaced && !c.Halted && (c.Due || c.Order >= from):
-			return sv.prospectOfDue(c, nil)
-		}
+	switch c := sv.children.Get(req.Key.Child); {
+	case c == nil && req.Create && sv.record.simple():
+		spec := sv.record.placing().ChildTemplate.Make(req.Key.Child, req.Args)
+		return sv.prospectsOfChild(&Child{Key: req.Key, Spec: &spec}, nil)
+	case c != nil && c.passive():
+		next := Child{Key: c.Key, Spec: sv.currentSpec(c), Order: c.Order, LastNode: c.LastNode, RestartCount: c.RestartCount}
+		return sv.prospectsOfChild(&next, nil)
 	}
 	return nil
 }
 
-// upFrom reports whether any child at or after an Order still holds its slot after the given exits.
-func (sv *supervisor) upFrom(from uint64, ended map[uint64]ending) bool {
-	rows := sv.children.Rows()
-	for i := len(rows) - 1; i >= 0 && (rows[i] == nil || rows[i].Order >= from); i-- {
-		if rows[i] == nil || rows[i].Phase == Unplaced {
-			continue
-		}
-		if _, gone := ended[rows[i].Order]; !gone {
-			return true
-		}
+func (s *State) prospectsOfAbandon(a *Abandon) []Prospect {
+	if c := s.Child(a.Key); c != nil && c.Inc == a.Inc && c.Disconnected() {
+		return s.prospectsOfSlots([]*Child{c}, nil)
 	}
-	return false
+	return nil
 }

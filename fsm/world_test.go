@@ -11,6 +11,7 @@ import (
 // world plays leader, nodes and clients around a State: it makes entries, and with placing set it proposes nodes in the
 // same entry, as a leader does.
 type world struct {
+	eager   bool // see placeSteps
 	t       tb
 	s       *State
 	placing bool
@@ -159,7 +160,7 @@ func (w *world) overlooked() bool {
 	return false
 }
 
-// settle commits node reports until no work remains.
+// settle commits node reports and unpredicted placements until no work remains.
 func (w *world) settle() {
 	w.t.Helper()
 	for i := 0; ; i++ {
@@ -172,7 +173,7 @@ func (w *world) settle() {
 			w.apply(Command{Report: r})
 		case w.s.Unfinished():
 			w.apply(Command{CarryOn: &CarryOn{}})
-		default:
+		case !w.overlooked() || len(w.apply(Command{Tick: &Tick{}}).Changed) == 0:
 			return
 		}
 	}

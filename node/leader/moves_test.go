@@ -317,7 +317,7 @@ func TestDrainChildrenThatStartInOrderMoveOneAfterAnother(t *testing.T) {
 		w.reportExits("n2", 5)
 		w.settle()
 		w.running()
-		w.want(len(w.entries) <= 3, "%d entries per move", len(w.entries))
+		w.want(len(w.entries) <= 4, "%d entries per move (exit, placement, start and next move)", len(w.entries))
 	}
 	c := w.st.Child(key("pool", "c0000"))
 	w.want(before.Less(c.Inc) && c.RestartCount == 1, "once each: %+v", c)
