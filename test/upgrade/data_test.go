@@ -36,6 +36,11 @@ const tree = `{"name": "app", "restart_intensity": {"exceeded": "wait"}, "childr
 	{"id": "tier", "supervisor": {"children": [
 		{"id": "w", "count": 2, "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}}]}`
 
+// scheduled uses features of format 3. Its job is due once a year.
+const scheduled = `{"name": "cron", "children": [
+	{"id": "report", "schedule": {"cron": "0 3 1 1 *"}, "behavior": "exec", "args": [{"command": "/bin/true"}]},
+	{"id": "w", "count": 1, "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}`
+
 // manifests were started in every fixture; "ended" was stopped.
 var manifests = []map[string]any{
 	{"name": "shop", "strategy": "one_for_all", "restart_intensity": map[string]any{"max_restarts": 7, "within": "1m"}, "children": []any{sleeper("web"), sleeper("mail")}},
@@ -110,6 +115,13 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 			}
 		}
 	}
+	if r.Format >= 3 {
+		for command, want := range map[string]string{"schedules history cron/report": "succeeded", "sup history cron": "start w.2", "ps cron": "w.2"} {
+			if got := supnode(strings.Fields(command)...); !strings.Contains(got, want) {
+				t.Errorf("supnode %s printed %q, want %q", command, got, want)
+			}
+		}
+	}
 	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
 	}
@@ -147,6 +159,17 @@ func writeFixture(ctx context.Context, t *testing.T, r cluster.Release) {
 		check(t, os.WriteFile(state, []byte("offset 42"), 0o600))
 		run(ctx, t, c.Node("n1"), "children", "checkpoint", "put", "app/tier/w.1", state)
 		run(ctx, t, c.Node("n1"), "children", "stop", "app/tier/w.2")
+	}
+	if r.Format >= 3 {
+		check(t, client.StartSupervisor(ctx, json.RawMessage(scheduled), "cron"))
+		run(ctx, t, c.Node("n1"), "schedules", "run", "cron/report")
+		await.Nil(t, "the run to finish", func() error {
+			if runs := run(ctx, t, c.Node("n1"), "schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
+				return errors.New(runs)
+			}
+			return nil
+		})
+		run(ctx, t, c.Node("n1"), "scale", "cron/w", "2")
 	}
 	check(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
