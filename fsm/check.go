@@ -88,17 +88,10 @@ func (s *State) checkRestored() error {
 	if err := s.checkSlotIndexes(seats); err != nil {
 		return err
 	}
-	if err := s.checkMembers(); err != nil {
-		return err
-	}
-	if err := s.checkOrphans(); err != nil {
-		return err
-	}
-	if err := s.checkTrees(); err != nil {
-		return err
-	}
-	if err := s.checkNames(); err != nil {
-		return err
+	for _, check := range []func() error{s.checkMembers, s.checkOrphans, s.checkTrees, s.checkNames} {
+		if err := check(); err != nil {
+			return err
+		}
 	}
 	if err := s.checkRequests(waits); err != nil {
 		return err

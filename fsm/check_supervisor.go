@@ -14,7 +14,7 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 		return fmt.Errorf("C4: supervisor %q has children in both its spec and its records", rec.Name)
 	}
 	var order uint64
-	active, outstanding, wants, dues := 0, 0, 0, 0
+	var active, outstanding, wants, dues, occupied, subs, kept int
 	onNode := map[sup.NodeName]int{}
 	for c := range sv.children.All() {
 		if sv.children.Get(c.Key.Child) != c || c.Key.Supervisor != rec.Name {
@@ -36,6 +36,13 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 		if c.Node != "" {
 			onNode[c.Node]++
 		}
+		if c.Phase != Unplaced {
+			occupied++
+		}
+		if c.IsSupervisor() {
+			subs++
+		}
+		kept += c.Kept.size()
 		if !c.Started() {
 			outstanding++
 		}
@@ -60,15 +67,11 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) erro
 			return fmt.Errorf("C9: supervisor %q has %d slots on %s; counted %d", rec.Name, k, n, sv.onNode[n])
 		}
 	}
-	occupied := sv.countPlacedSubs()
-	for _, k := range onNode { // any order: it is a sum
-		occupied += k
+	if kept != sv.kept {
+		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, kept, sv.kept)
 	}
-	if n := sv.countCheckpointBytes(); n != sv.kept {
-		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, n, sv.kept)
-	}
-	if n := sv.countSubs(); n != sv.subs {
-		return fmt.Errorf("C9: supervisor %q has %d supervisors; counted %d", rec.Name, n, sv.subs)
+	if subs != sv.subs {
+		return fmt.Errorf("C9: supervisor %q has %d supervisors; counted %d", rec.Name, subs, sv.subs)
 	}
 	if occupied != sv.occupied || wants != sv.wants || dues != sv.dues {
 		return fmt.Errorf("C9: supervisor %q has %d slots held, %d wanting, %d due; counted %d, %d, %d", rec.Name, occupied, wants, dues, sv.occupied, sv.wants, sv.dues)
@@ -186,32 +189,6 @@ func (s *State) checkSub(sv *supervisor, c *Child) error {
 		return fmt.Errorf("C14: child %s is %s, and the supervisor is %s", c.Key, c.Phase, status)
 	}
 	return nil
-}
-
-// countCheckpointBytes returns the total size of the children's checkpoints.
-func (sv *supervisor) countCheckpointBytes() (n int) {
-	for c := range sv.children.All() {
-		n += c.Kept.size()
-	}
-	return n
-}
-
-func (sv *supervisor) countSubs() (n int) {
-	for c := range sv.children.All() {
-		if c.IsSupervisor() {
-			n++
-		}
-	}
-	return n
-}
-
-func (sv *supervisor) countPlacedSubs() (n int) {
-	for c := range sv.children.All() {
-		if c.IsSupervisor() && c.Phase != Unplaced {
-			n++
-		}
-	}
-	return n
 }
 
 func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) error {

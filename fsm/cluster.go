@@ -146,11 +146,7 @@ func (tx *txn) endHold(c *Released) Result {
 		return stale()
 	}
 	tx.onHold, tx.holdSince = false, 0
-	all := make([]*supervisor, 0, tx.supervisors.Len())
-	for sv := range tx.supervisors.All() {
-		all = append(all, sv)
-	}
-	for _, sv := range all {
+	for _, sv := range slices.Collect(tx.supervisors.All()) {
 		var owed []sup.ChildID
 		for child := range sv.children.All() {
 			if child.Why != 0 && child.Phase == Unplaced && (!sv.record.stopping() || sv.record.stopsTogether()) {

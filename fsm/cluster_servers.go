@@ -17,12 +17,11 @@ func (tx *txn) setServers(c *Servers) Result {
 	tx.forgetLostServers()
 	for _, m := range tx.members {
 		if voter := tx.isServer(m.node.Name); voter != m.node.Voter {
-			n := *m.node
+			n := m.edit()
 			n.Voter, n.Heir = voter, ""
 			if disk := newest(before, n.Name); !voter && disk != n.ID {
 				n.Heir = disk
 			}
-			m.node = &n
 			tx.noteNode(n.Name)
 		}
 	}

@@ -11,8 +11,7 @@ func (tx *txn) shutdownCluster() Result {
 func (tx *txn) setShutdown(on bool) {
 	for _, m := range tx.members {
 		if m.node.Shutdown != on {
-			m.node = new(*m.node)
-			m.node.Shutdown = on
+			m.edit().Shutdown = on
 		}
 	}
 }

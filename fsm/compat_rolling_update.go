@@ -1,9 +1,28 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
 
-// advanceLegacyUpdate begins replacements up to the parallelism limit, and reports whether all are complete.
-// The cursor is the Order of the last one begun in order.
+	"github.com/supnode/supnode/internal/feature"
+)
+
+// Before feature.Rollouts, a rolling update has no steps or turns and follows a cursor instead.
+
+// pairLegacyHeirs assigns the added children of an apply that has just begun to the removed ones.
+func (tx *txn) pairLegacyHeirs(sv *supervisor) {
+	if tx.has(feature.Rollouts) || !sv.record.Op.Singly {
+		return
+	}
+	heirs := addedChildren(sv.record.Op.Changes)
+	for c := range sv.children.All() {
+		if c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
+			c.Swap.Heir, heirs = heirs[0], heirs[1:]
+		}
+	}
+}
+
+// advanceLegacyUpdate begins replacements up to the parallelism limit, and reports whether all are
+// complete. The cursor is the Order of the last one begun in order.
 func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
 	if sv.record.Op.Cursor == 0 { // children that are not running go first
 		for _, c := range slices.Collect(sv.children.All()) {

@@ -84,24 +84,20 @@ func (tx *txn) editChild(sv *supervisor, c *Child) *Child {
 	return &e
 }
 
-// note records that a slot changed. c must be the current entry's copy.
-func (tx *txn) note(c *Child) {
-	if c.noted {
-		return
-	}
-	c.noted = true
-	if !tx.gone[c.Key] {
+// editSlot is editChild for a change that the leader must see. It lists the child in Applied.Changed.
+func (tx *txn) editSlot(sv *supervisor, c *Child) *Child {
+	c = tx.editChild(sv, c)
+	if !c.noted && !tx.gone[c.Key] {
 		tx.applied.Changed = append(tx.applied.Changed, c.Key)
 	}
+	c.noted = true
+	return c
 }
 
 func (tx *txn) noteNode(n sup.NodeName) {
-	for _, m := range tx.applied.Nodes {
-		if m == n {
-			return
-		}
+	if !slices.Contains(tx.applied.Nodes, n) {
+		tx.applied.Nodes = append(tx.applied.Nodes, n)
 	}
-	tx.applied.Nodes = append(tx.applied.Nodes, n)
 }
 
 // requestPlacement queues an unplaced child for placement. A nested supervisor needs no node and
@@ -110,8 +106,7 @@ func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 {
 		panic("fsm: slot guard: only a free slot can want a node")
 	}
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	if c.Due {
 		c.Due = false
 		sv.dues--
@@ -139,8 +134,7 @@ func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 	if c.Phase != Unplaced || c.Wants || c.Why != 0 || c.Due {
 		panic("fsm: slot guard: only a free slot can be due")
 	}
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	c.Due, c.Halted = true, false
 	sv.dues++
 	if sv.dues == 1 || c.Order < sv.dueFrom {
@@ -154,8 +148,7 @@ func (tx *txn) cancelStart(sv *supervisor, c *Child) *Child {
 	if !c.Wants && !c.Due {
 		return c
 	}
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	if c.Due {
 		sv.dues--
 	} else {
@@ -168,8 +161,7 @@ func (tx *txn) cancelStart(sv *supervisor, c *Child) *Child {
 
 // assignNode places a waiting child on a member. The entry's index becomes its incarnation.
 func (tx *txn) assignNode(sv *supervisor, c *Child, m *member) {
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	tx.wanting.drop(c.Seat)
 	sv.wants--
 	c.Phase, c.Wants, c.NotBefore, c.PendingReason = Placed, false, 0, ""
@@ -188,8 +180,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	if c.Phase == Unplaced {
 		panic("fsm: slot guard: a free slot is freed")
 	}
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	if c.Node != "" {
 		m := tx.member(c.Node)
 		from := m.indexOf(c)
@@ -234,7 +225,7 @@ func (tx *txn) stopSlot(sv *supervisor, c *Child, why Why) {
 		tx.countRunning(sv, c, -1)
 	}
 	if c.Phase != Stopping {
-		tx.note(c)
+		tx.editSlot(sv, c)
 	}
 	c.Phase, c.Why = Stopping, why
 	if c.IsSupervisor() {
@@ -248,8 +239,7 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Phase != Unplaced {
 		panic("fsm: slot guard: a held slot is removed")
 	}
-	c = tx.editChild(sv, tx.cancelStart(sv, c))
-	tx.note(c)
+	c = tx.editSlot(sv, tx.cancelStart(sv, c))
 	tx.setMoveTarget(c, "")
 	if c.Schedule != nil {
 		tx.cancelRun(c)
@@ -384,12 +374,7 @@ func (tx *txn) forget(sv *supervisor) {
 		panic("fsm: stop: a supervisor that is not stopped is forgotten")
 	}
 	tx.supervisors.Delete(sv.record.Name)
-	for i, n := range tx.stopped {
-		if n == sv.record.Name {
-			tx.stopped = append(tx.stopped[:i:i], tx.stopped[i+1:]...)
-			return
-		}
-	}
+	tx.stopped = slices.DeleteFunc(slices.Clone(tx.stopped), func(n sup.Name) bool { return n == sv.record.Name })
 }
 
 // recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
@@ -420,9 +405,8 @@ func (tx *txn) forgetOrphans(n sup.NodeName) {
 func (tx *txn) retryPlacement(c *Child) {
 	switch {
 	case c.PendingReason != "":
-		c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
+		c = tx.editSlot(tx.supervisors.Get(c.Key.Supervisor), c)
 		c.PendingReason = ""
-		tx.note(c)
 	case c.IsSupervisor() && c.Phase == Placed:
 		for c := range tx.subtree(c).children.All() {
 			tx.retryPlacement(c)

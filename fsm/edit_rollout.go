@@ -36,8 +36,7 @@ func (tx *txn) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
 	if c.Turn == t {
 		return c
 	}
-	c = tx.editChild(sv, c)
-	tx.note(c) // the leader may have moves waiting for this turn
+	c = tx.editSlot(sv, c) // the leader may have moves waiting for this turn
 	sv.replicas.remove(c)
 	c.Turn = t
 	sv.replicas.add(c)

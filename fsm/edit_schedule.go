@@ -4,8 +4,7 @@ import sup "github.com/supnode/supnode/supervisor"
 
 // editSchedule returns an editable copy of c whose schedule state and active run are editable too.
 func (tx *txn) editSchedule(c *Child) *Child {
-	c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
-	tx.note(c)
+	c = tx.editSlot(tx.supervisors.Get(c.Key.Supervisor), c)
 	c.Schedule = c.Schedule.clone()
 	return c
 }
@@ -17,7 +16,7 @@ func (tx *txn) noteSchedules(sv *supervisor) {
 	}
 	for c := range sv.children.All() {
 		if c.Schedule != nil {
-			tx.note(tx.editChild(sv, c))
+			tx.editSlot(sv, c)
 		}
 	}
 }

@@ -8,12 +8,9 @@ import sup "github.com/supnode/supnode/supervisor"
 // stopChild stops a child without removing it. Like terminate_child it bypasses the operation
 // queue, unless an apply is stopping the child.
 func (tx *txn) stopChild(key string, c *StopChild) Result {
-	sv := tx.supervisors.Get(c.Key.Supervisor)
-	switch {
-	case sv == nil:
-		return refused(tx.supervisorNotFound(c.Key.Supervisor))
-	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
-		return refused(tx.supervisorStopped(sv.record))
+	sv, p := tx.liveSupervisor(c.Key.Supervisor)
+	if p != nil {
+		return refused(p)
 	}
 	if c.Now {
 		tx.killChild(c.Key)
@@ -44,8 +41,7 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 			tx.killChild(c.Key)
 		}
 	case tx.onHold: // it may still be running somewhere
-		child = tx.editChild(sv, tx.cancelStart(sv, child))
-		tx.note(child)
+		child = tx.editSlot(sv, tx.cancelStart(sv, child))
 		child.Why = WhyHalt
 	default:
 		tx.halt(sv, child)
@@ -60,8 +56,7 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 func (tx *txn) halt(sv *supervisor, c *Child) {
 	first := !c.Started()
 	tx.finishPart(sv, c, nil)
-	c = tx.editChild(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
-	tx.note(c)
+	c = tx.editSlot(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
 	c.Halted, c.Ran = true, true
 	if c.Schedule != nil {
 		tx.pause(tx.cancelRun(c))
@@ -77,8 +72,7 @@ func (tx *txn) killChild(k sup.Key) {
 	if c == nil || c.Phase != Stopping || c.Now {
 		return
 	}
-	c = tx.editChild(tx.supervisors.Get(k.Supervisor), c)
-	tx.note(c)
+	c = tx.editSlot(tx.supervisors.Get(k.Supervisor), c)
 	c.Now = true
 	if c.IsSupervisor() {
 		tx.killChildren(tx.supervisors.Get(k.Supervisor.Sub(k.Child)))

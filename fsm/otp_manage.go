@@ -10,12 +10,9 @@ import (
 // submitChildRequest executes start_child or restart_child, or queues it behind the current operation
 // (protocol.md, Group operations).
 func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
-	sv := tx.supervisors.Get(name)
-	switch {
-	case sv == nil:
-		return refused(tx.supervisorNotFound(name))
-	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
-		return refused(tx.supervisorStopped(sv.record))
+	sv, p := tx.liveSupervisor(name)
+	if p != nil {
+		return refused(p)
 	}
 	return tx.enqueue(sv, q)
 }
@@ -112,10 +109,9 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 	}
 	switch {
 	case c.Wants:
-		c = tx.editChild(sv, c)
+		c = tx.editSlot(sv, c)
 		c.NotBefore, c.Avoid = 0, nil
 		c.PendingReason = "" // report it again if there is still no node
-		tx.note(c)
 	case c.Due: // it is already queued
 	case c.Phase == Unplaced && c.Why == 0:
 		c = tx.queueRestart(sv, c)
@@ -136,12 +132,9 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 // terminateChild stops and removes a child (S32). It interrupts any operation except the
 // supervisor's stop.
 func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
-	sv := tx.supervisors.Get(c.Key.Supervisor)
-	if sv == nil {
-		return refused(tx.supervisorNotFound(c.Key.Supervisor))
-	}
-	if sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped {
-		return refused(tx.supervisorStopped(sv.record))
+	sv, p := tx.liveSupervisor(c.Key.Supervisor)
+	if p != nil {
+		return refused(p)
 	}
 	child := sv.children.Get(c.Key.Child)
 	if child == nil {
@@ -161,8 +154,7 @@ func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
 	}
 	if tx.onHold {
 		child = tx.answerStartWaiters(sv, tx.cancelStart(sv, child), tx.terminated(c.Key))
-		child = tx.editChild(sv, child)
-		tx.note(child)
+		child = tx.editSlot(sv, child)
 		child.Why = WhyTerminate
 		tx.await(sv, child, key, true)
 		return Result{Status: Pending}

@@ -12,16 +12,11 @@ import (
 // onDemandSupervisor returns the named supervisor if its children can run on demand. In an ordered
 // group, an activation could wait for the very sibling that needs it.
 func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
-	sv := s.supervisors.Get(n)
-	switch {
-	case sv == nil:
-		return nil, s.supervisorNotFound(n)
-	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
-		return nil, s.supervisorStopped(sv.record)
-	case sv.record.Spec.Strategy.InOrder():
+	sv, p := s.liveSupervisor(n)
+	if p == nil && sv.record.Spec.Strategy.InOrder() {
 		return nil, needsStrategy(sv.record, "running children on demand requires one_for_one or simple_one_for_one")
 	}
-	return sv, nil
+	return sv, p
 }
 
 func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {

@@ -61,8 +61,7 @@ func (tx *txn) report(r *Report) Result {
 
 // markRunning records that a child's init returned (S44). pid is the main process of a command.
 func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	e := sup.Event{
 		Type: sup.EventChildStarted, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),
 	}
@@ -98,8 +97,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 // markHanging records that an incarnation outlived its shutdown timeout (S14). It keeps its slot,
 // so no replacement starts.
 func (tx *txn) markHanging(sv *supervisor, c *Child) {
-	c = tx.editChild(sv, c)
-	tx.note(c)
+	c = tx.editSlot(sv, c)
 	c.Hanging = true
 	tx.emit(sup.Event{
 		Type: sup.EventChildHanging, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),

@@ -75,25 +75,29 @@ func (m *member) indexOf(c *Child) *slotIndex {
 	return &m.lost
 }
 
+// edit gives the member a copy of its record that the caller may modify.
+func (m *member) edit() *Node {
+	m.node = new(*m.node)
+	return m.node
+}
+
 // lose assigns the member's slots to an ended session.
 func (m *member) lose(l Loss) {
 	m.lost.join(&m.slots)
 	if last := len(m.node.Losses) - 1; last >= 0 && m.node.Losses[last].Session == l.Session {
 		return // disconnected slots follow the others of their session
 	}
-	n := *m.node
+	n := m.edit()
 	n.Losses = append(n.Losses[:len(n.Losses):len(n.Losses)], l)
-	m.node = &n
 }
 
 // cleared drops the oldest loss once all its slots are free.
 func (m *member) cleared() {
-	n := *m.node
+	n := m.edit()
 	n.Losses = n.Losses[1:]
 	if len(n.Losses) == 0 {
 		n.Losses = nil
 	}
-	m.node = &n
 }
 
 // forgotten records a removed node's last session, so that a returning agent is not mistaken for

@@ -93,11 +93,8 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	case parts[waits.Key.Child] == 0: // a descendant is pending, and the apply does not affect it
 		tx.retryPlacement(waits)
 	}
-	var heirs []sup.ChildID
 	if tx.has(feature.Rollouts) {
 		tx.beginApplyRollout(sv, parts, subtrees)
-	} else if op.Singly {
-		heirs = addedChildren(changes)
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
@@ -107,10 +104,8 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		if part != 0 {
 			tx.assignPart(sv, c, part)
 		}
-		if c = sv.children.Get(c.Key.Child); c != nil && c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
-			c.Swap.Heir, heirs = heirs[0], heirs[1:]
-		}
 	}
+	tx.pairLegacyHeirs(sv)
 	return Result{Status: Pending}
 }
 

@@ -35,8 +35,7 @@ func (s *State) canResume(c *Register) bool {
 // editSlots calls edit with an editable copy of each slot of m that matches.
 func (tx *txn) editSlots(m *member, match func(*Child) bool, edit func(*Child)) {
 	for _, c := range m.matching(match) {
-		c = tx.editChild(tx.supervisors.Get(c.Key.Supervisor), c)
-		tx.note(c)
+		c = tx.editSlot(tx.supervisors.Get(c.Key.Supervisor), c)
 		edit(c)
 	}
 }

@@ -23,21 +23,20 @@ func (tx *txn) drainNode(c *Drain) Result {
 	for _, child := range m.matching(func(c *Child) bool { return c.Unmovable }) {
 		tx.editChild(tx.supervisors.Get(child.Key.Supervisor), child).Unmovable = false
 	}
-	n := *m.node
+	n := m.edit()
 	leaving := n.Leaving()
 	n.Drained = !c.Undo
 	n.Goodbye = n.Drained && leaving
-	m.node = &n
 	tx.noteNode(c.Node)
 	switch {
 	case leaving || !n.Live():
 	case c.Undo:
 		n.Status = MemberUp
-		tx.stampStatus(&n)
+		tx.stampStatus(n)
 		tx.emit(sup.Event{Type: sup.EventNodeUndrained, Node: c.Node})
 	default:
 		n.Status = MemberDraining
-		tx.stampStatus(&n)
+		tx.stampStatus(n)
 		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
 	}
 	return outcome
@@ -81,8 +80,7 @@ func (tx *txn) move(c *Move) Result {
 		return stale()
 	}
 	if child.Toward != "" && (c.Unfit || !tx.targetEligible(child)) {
-		child = tx.editChild(sv, child)
-		tx.note(child)
+		child = tx.editSlot(sv, child)
 		tx.setMoveTarget(child, "")
 		if tx.Node(child.Node).Status == MemberUp {
 			return stale()
@@ -168,8 +166,7 @@ func (tx *txn) rebalance(c *Rebalance) Result {
 			to == nil || tx.Ineligible(child, to) != "" {
 			continue
 		}
-		child = tx.editChild(sv, child)
-		tx.note(child)
+		child = tx.editSlot(sv, child)
 		tx.setMoveTarget(child, m.To)
 		o.Moves = append(o.Moves, m)
 	}

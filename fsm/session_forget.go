@@ -59,9 +59,7 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 	if c.Revoke && !tx.revoke(c.Node) {
 		return refused(tx.quota("", "", "nodes with revoked certificates", MaxNodes))
 	}
-	if at, was := tx.forgotAt(c.Node); was {
-		tx.forgot = slices.Delete(slices.Clone(tx.forgot), at, at+1)
-	}
+	tx.clearForgotten(c.Node)
 	if len(tx.forgot) >= MaxNodes {
 		oldest := 0
 		for k, f := range tx.forgot {

@@ -129,10 +129,7 @@ func inOneSupervisor(slots []*Child) int {
 // affected returns the slots of a member's session, by supervisor creation and then start order
 // (S23).
 func (s *State) affected(m *member) []*Child {
-	slots := make([]*Child, 0, m.slots.len())
-	for c := range m.slots.all() {
-		slots = append(slots, c)
-	}
+	slots := slices.AppendSeq(make([]*Child, 0, m.slots.len()), m.slots.all())
 	s.inStartOrder(slots)
 	return slots
 }

@@ -103,10 +103,8 @@ func (tx *txn) leave(c *Leave) Result {
 		return stale()
 	}
 	if m.node.Drained {
-		n := *m.node
-		n.Goodbye = true
-		m.node = &n
-		tx.noteNode(n.Name)
+		m.edit().Goodbye = true
+		tx.noteNode(c.Node)
 	} else {
 		tx.setNode(m, MemberDraining)
 		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node})
@@ -147,13 +145,12 @@ func (tx *txn) nodeLeft(c *Left) Result {
 }
 
 func (tx *txn) setNode(m *member, status NodeStatus) {
-	n := *m.node
+	n := m.edit()
 	n.Status = status
 	if !n.Live() {
 		n.Goodbye = false
 	}
-	tx.stampStatus(&n)
-	m.node = &n
+	tx.stampStatus(n)
 	tx.noteNode(n.Name)
 }
 

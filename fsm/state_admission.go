@@ -8,6 +8,18 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// liveSupervisor returns a supervisor that accepts requests, or the reason why there is none.
+func (s *State) liveSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
+	switch sv := s.supervisors.Get(n); {
+	case sv == nil:
+		return nil, s.supervisorNotFound(n)
+	case sv.record.Status == sup.StatusStopping || sv.record.Status == sup.StatusStopped:
+		return nil, s.supervisorStopped(sv.record)
+	default:
+		return sv, nil
+	}
+}
+
 // createdOnce reports whether a create-once manifest has already been created.
 func (s *State) createdOnce(c *StartSupervisor) bool {
 	_, made := slices.BinarySearch(s.once, c.Spec.Name)

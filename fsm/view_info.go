@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -244,12 +245,9 @@ func (sv *supervisor) info(now, wall int64) sup.Info {
 	window := rec.intensity().InWindow(rec.Stamps, now)
 	i := rec.Spec.Shown()
 	i.Name, i.Status, i.Reason, i.Selector = rec.Name, rec.Status, rec.Reason, &sel
-	i.ChildCount, i.ChildrenByNode = sv.children.Len(), make(map[sup.NodeName]int, len(sv.onNode))
+	i.ChildCount, i.ChildrenByNode = sv.children.Len(), maps.Clone(sv.onNode)
 	i.TotalRestarts, i.NodeFailureRestarts, i.CreatedIndex = rec.TotalRestarts, rec.NodeFailureRestarts, rec.Created
 	i.RestartsInWindow, i.RestartsAt = len(window), restartsAt(window, now, wall)
-	for n, k := range sv.onNode { // any order: it becomes a map again
-		i.ChildrenByNode[n] = k
-	}
 	if rec.StartedAt != 0 {
 		i.StartedAt = time.Unix(0, rec.StartedAt).UTC()
 		if rec.Status != sup.StatusStopped && wall > rec.StartedAt {
