@@ -176,13 +176,15 @@ func TestCommandMayCreateCgroups(t *testing.T) {
 	}
 }
 
-// A probe that is forked into a frozen cgroup would block the guardian.
-func TestProbeOfFrozenCommandFails(t *testing.T) {
-	r, _, enter := confinedRig(t)
-	probe := fastProbe("/bin/true")
-	probe.InitialDelay = sup.Of(time.Second) // so that no probe is being forked during the freeze
-	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", enter + "echo 1 > cgroup.freeze; sleep 1000"}, Liveness: probe})
-	if e := r.waitEnd(s); !strings.Contains(e.Detail, "cgroup is frozen") {
+// A fork into a frozen cgroup, such as that of a command's probe, would block the guardian.
+func TestNothingStartsInFrozenCgroup(t *testing.T) {
+	r, dir, _ := confinedRig(t)
+	r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error) {
+		c, err := r.cgroups.Create("frozen", sup.Limits{})
+		freeze := filepath.Join(dir, "supnode-"+r.nodeID, "frozen-2", "cgroup.freeze")
+		return c, errors.Join(err, os.WriteFile(freeze, []byte("1"), 0))
+	}
+	if e := r.waitEnd(r.shell("true")); !strings.Contains(e.Detail, "cgroup is frozen") {
 		t.Errorf("%+v", e)
 	}
 }

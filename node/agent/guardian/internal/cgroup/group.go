@@ -33,7 +33,7 @@ var warnAfter = 5 * time.Second
 type Group struct {
 	dir    string
 	limits sup.Limits
-	fd     int // of dir
+	fd     int // an open descriptor of dir, or -1
 	log    hclog.Logger
 }
 

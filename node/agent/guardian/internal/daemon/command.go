@@ -21,7 +21,7 @@ import (
 type command struct {
 	id      uint64
 	session sup.Session
-	pid     int // and its process group
+	pid     int // the main process and its process group
 	key     sup.Key
 	inc     sup.Incarnation
 	mark    mark.Command

@@ -40,7 +40,7 @@ type reaper struct {
 	session  sup.Session
 	fired    bool          // the timer fired: no spawn until another session
 	purging  bool          // all descendants are being killed
-	sparing  bool          // except those of keep commands; set by the first one, until the guardian exits
+	sparing  bool          // purges spare keep commands; set when the first of them starts
 	since    agent.Instant // when the current round of killing began
 	commands map[uint64]*command
 	marks    map[mark.Command]*command
@@ -53,8 +53,8 @@ type reaper struct {
 	ending   map[*command]bool     // commands in state ended
 
 	exitPoll  int          // an epoll descriptor for pidfds
-	pidfds    map[int]int  // of forked children, by PID
-	unwatched map[int]bool // forked children without one
+	pidfds    map[int]int  // the pidfd of each forked child, by PID
+	unwatched map[int]bool // forked children without a pidfd
 
 	notifyPoll int              // an epoll descriptor for all notify sockets
 	notifiers  map[int]*command // by descriptor

@@ -19,7 +19,7 @@ const pruneInterval = time.Hour
 
 // oldLog is a command's log with its rotated files and timestamps.
 type oldLog struct {
-	path  string // of CHILD.log
+	path  string // the path of CHILD.log
 	files []string
 	size  int64
 	last  time.Time // time of the last write

@@ -35,7 +35,7 @@ type Writer struct {
 	users int // guarded by logs.mu, which is taken after mu
 
 	mu       sync.Mutex // guards what follows
-	queue    []piece    // the first is being written
+	queue    []piece    // the first piece is being written
 	writing  bool       // the writer goroutine is running
 	progress chan struct{}
 	stalled  bool // the queue made no progress for stallFor
@@ -45,7 +45,7 @@ type Writer struct {
 
 	// Owned by the writer goroutine.
 	file   *os.File
-	opened os.FileInfo // of file, as it was opened
+	opened os.FileInfo // describes file when it was opened
 	length int64
 	times  *lineTimes      // nil = not open
 	inLine bool            // the file ends in an unterminated line

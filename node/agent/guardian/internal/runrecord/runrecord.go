@@ -21,8 +21,8 @@ import (
 type Record struct {
 	DataDir string `json:"data_dir"`
 	NodeID  string `json:"node_id"`
-	PID     int    `json:"pid"`   // of supnode
-	Start   uint64 `json:"start"` // of supnode, in clock ticks since boot
+	PID     int    `json:"pid"`   // supnode's process
+	Start   uint64 `json:"start"` // its start time in clock ticks since boot
 
 	Path string `json:"-"`
 }

@@ -87,7 +87,7 @@ type Report struct {
 
 // Stuck reports once that a killed process has not exited.
 type Stuck struct {
-	ID  uint64 `cbor:"1,keyasint,omitempty"` // of its command, if known
+	ID  uint64 `cbor:"1,keyasint,omitempty"` // the process's command, or 0 if unknown
 	PID int    `cbor:"2,keyasint"`
 }
 
