@@ -268,26 +268,12 @@ func (s *State) checkHistory() error {
 
 // checkNames verifies invariant C15.
 func (s *State) checkNames() error {
-	if len(s.names.of) > MaxNames {
-		return fmt.Errorf("C15: %d names are registered", len(s.names.of))
+	if s.names.Len() > MaxNames {
+		return fmt.Errorf("C15: %d names are registered", s.names.Len())
 	}
-	listed := 0
-	for k, all := range s.names.by { // any order: the entries are independent
-		listed += len(all)
-		if !slices.IsSorted(all) || len(all) == 0 {
-			return fmt.Errorf("C15: child %s has the names %q", k, all)
-		}
-		for _, name := range all {
-			if s.names.of[name] != k {
-				return fmt.Errorf("C15: the name %q is child %s's, not %s's", name, s.names.of[name], k)
-			}
-		}
-		if s.has(feature.WorkerNames) && !s.canHoldName(k) { // see migrateToV3
-			return fmt.Errorf("C15: child %s has the names %q but does not exist", k, all)
-		}
-	}
-	if listed != len(s.names.of) {
-		return fmt.Errorf("C15: %d names are registered, but children have %d", len(s.names.of), listed)
+	// See migrateToV3 for the holders that earlier versions allow.
+	if err := s.names.Check(func(k sup.Key) bool { return !s.has(feature.WorkerNames) || s.canHoldName(k) }); err != nil {
+		return fmt.Errorf("C15: %w", err)
 	}
 	return nil
 }

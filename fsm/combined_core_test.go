@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/supnode/supnode/format"
@@ -159,11 +158,13 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 	edits := func(c Command) bool {
 		return c.SetName != nil || c.ApplyManifest != nil || c.Rollback != nil || c.TerminateChild != nil || c.StopSupervisor != nil
 	}
-	if len(g.s.names.of) == 0 || slices.ContainsFunc(e.Commands, edits) {
+	if g.s.names.Len() == 0 || slices.ContainsFunc(e.Commands, edits) {
 		return nil
 	}
-	names := maps.Clone(g.s.names.of)
-	maps.DeleteFunc(names, func(_ string, k sup.Key) bool {
+	names := g.s.allNames()
+	names = slices.DeleteFunc(names, func(n Named) bool {
+		k := n.Key
+
 		// Version 2 can give a name to a terminated child of a starting subtree. The upgrade releases it.
 		if rec := g.s.Supervisor(k.Supervisor); g.s.version < 3 && g.s.Child(k) == nil && rec != nil && !rec.stopping() && rec.Status != sup.StatusStopped {
 			return true
@@ -180,9 +181,10 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 		return false
 	})
 	return func(Applied) {
-		for name, k := range names {
+		for _, named := range names {
+			name, k := named.Name, named.Key
 			rec := g.s.Supervisor(topLevel(k.Supervisor))
-			if g.s.names.of[name] != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
+			if holder, _ := g.s.NameOf(name); holder != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
 				g.Fatalf("%s lost the name %q", k, name)
 			}
 		}

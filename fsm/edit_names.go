@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -11,25 +10,9 @@ import (
 // A global name belongs to one child, wherever it runs (S43), and is released when the child is
 // removed. Children of a restarting subtree keep their names while they have no records.
 
-// NameOf returns the child that holds a name, or false.
-func (s *State) NameOf(name string) (sup.Key, bool) {
-	k, ok := s.names.of[name]
-	return k, ok
-}
-
-// Names returns up to limit names that sort after the given one, and whether there are more.
-func (s *State) Names(after string, limit int) (list []Named, more bool) {
-	behind := slices.DeleteFunc(slices.Collect(maps.Keys(s.names.of)), func(n string) bool { return n <= after })
-	slices.Sort(behind)
-	for _, name := range behind[:min(limit, len(behind))] {
-		list = append(list, Named{name, s.names.of[name]})
-	}
-	return list, len(behind) > limit
-}
-
 // setName registers or unregisters a name at a client's request.
 func (tx *txn) setName(c *SetName) Result {
-	k, had := tx.names.of[c.Name]
+	k, had := tx.names.Holder(c.Name)
 	switch child := tx.Child(c.Key); {
 	case !tx.has(feature.GlobalNames):
 		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
@@ -47,9 +30,9 @@ func (tx *txn) setName(c *SetName) Result {
 	case had && k != c.Key:
 		return refused(tx.nameTaken(c.Name, k))
 	case had:
-	case len(tx.names.by[c.Key]) >= sup.MaxNamesOfChild:
+	case len(tx.names.Of(c.Key)) >= sup.MaxNamesOfChild:
 		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
-	case len(tx.names.of) >= MaxNames:
+	case tx.names.Len() >= MaxNames:
 		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
 	default:
 		tx.names.Assign(c.Name, c.Key)
@@ -61,7 +44,7 @@ func (tx *txn) setName(c *SetName) Result {
 // assignNames registers the unclaimed names in the specs of children and their descendants.
 func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
-		if _, had := tx.names.of[name]; !had && len(tx.names.of) < MaxNames {
+		if _, had := tx.names.Holder(name); !had && tx.names.Len() < MaxNames {
 			tx.names.Assign(name, k)
 		}
 	}
@@ -70,12 +53,12 @@ func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
 // updateNames updates the children's names to match the new manifest. A name taken since the apply began
 // is reported as a failure.
 func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
-	if len(tx.names.of) == 0 && !hasNames(next.Children) {
+	if tx.names.Len() == 0 && !hasNames(next.Children) {
 		return
 	}
 	for _, c := range next.Children {
 		k := sup.Key{Supervisor: next.Name, Child: c.ID}
-		for _, name := range tx.names.by[k] {
+		for _, name := range tx.names.Of(k) {
 			if !slices.Contains(c.Names, name) {
 				tx.names.Release(name)
 			}
@@ -89,10 +72,10 @@ func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 			continue
 		}
 		var p *sup.Problem
-		switch was, had := tx.names.of[name]; {
+		switch was, had := tx.names.Holder(name); {
 		case had && !within(was.Supervisor, topLevel(next.Name)):
 			p = tx.nameTaken(name, was)
-		case !had && len(tx.names.of) >= MaxNames:
+		case !had && tx.names.Len() >= MaxNames:
 			p = tx.quota(k.Supervisor, k.Child, "names of children", MaxNames)
 		default:
 			tx.names.Assign(name, k)
@@ -112,12 +95,10 @@ func hasNames(children []sup.ChildSpec) bool {
 // releaseNames releases the names of a removed child. Children of a stopping subtree keep theirs,
 // because the subtree may restart.
 func (tx *txn) releaseNames(sv *supervisor, c *Child) {
-	if _, sub := sv.record.Name.Parent(); len(tx.names.of) == 0 || sub && sv.record.stopping() {
+	if _, sub := sv.record.Name.Parent(); tx.names.Len() == 0 || sub && sv.record.stopping() {
 		return
 	}
-	for _, name := range tx.names.by[c.Key] {
-		tx.names.Release(name)
-	}
+	tx.names.Release(tx.names.Of(c.Key)...)
 	if c.IsSupervisor() {
 		tx.names.ReleaseAll(func(k sup.Key) bool { return within(k.Supervisor, c.Key.Supervisor.Sub(c.Key.Child)) })
 	}
@@ -127,7 +108,7 @@ func (tx *txn) releaseNames(sv *supervisor, c *Child) {
 func (tx *txn) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
 	if _, sub := n.Parent(); !sub {
 		for name, k := range sup.Named(n, rest) {
-			if tx.names.of[name] == k {
+			if holder, _ := tx.names.Holder(name); holder == k {
 				tx.names.Release(name)
 			}
 		}
@@ -167,8 +148,6 @@ func (tx *txn) pruneNames(n sup.Name, children []sup.ChildSpec) {
 // releaseStaleNames releases the names of a worker whose id a supervisor takes after a subtree restart.
 func (tx *txn) releaseStaleNames(c *Child) {
 	if tx.has(feature.WorkerNames) && c.IsSupervisor() {
-		for _, name := range tx.names.by[c.Key] {
-			tx.names.Release(name)
-		}
+		tx.names.Release(tx.names.Of(c.Key)...)
 	}
 }

@@ -40,7 +40,7 @@ func TestFailedApplyKeepsOmittedPassiveChild(t *testing.T) {
 	p.run("register n1 exec go | start app a#1 b!go&main | finish")
 	p.passivate(key("app", "b"))
 	p.run("apply app a#2 | ended app/a shutdown | leader | initfailed app/a no | finish")
-	p.want("names", p.s.names.list(), "[{main app/b}]")
+	p.want("names", p.s.allNames(), "[{main app/b}]")
 	p.run("apply app a#2 | finish")
 	p.want("children", p.s.CountChildren("app"), "1")
 }

@@ -24,6 +24,12 @@ type ReleaseNode struct {
 	Node sup.NodeName `cbor:"1,keyasint"`
 }
 
+// Named is a global name and the child that holds it.
+type Named struct {
+	Name string  `cbor:"1,keyasint"`
+	Key  sup.Key `cbor:"2,keyasint"`
+}
+
 // SetName registers a free name for a child, or unregisters the name if Key is zero.
 type SetName struct {
 	Name string  `cbor:"1,keyasint"`

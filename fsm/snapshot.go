@@ -88,7 +88,7 @@ func (s *State) Capture() *Image {
 		head: snapshotHeader{
 			Index: s.index, Clock: s.clock, Wall: s.wall, Cluster: s.cluster, Gen: s.gen, Session: s.session, Ticket: s.ticket,
 			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.onHold, Once: s.once,
-			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.names.list(),
+			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.allNames(),
 			HeldAt: s.holdSince, Orphans: s.Orphans(""),
 		},
 		nodes:       make([]*Node, 0, len(s.members)),

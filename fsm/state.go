@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/nametable"
 	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -40,7 +41,7 @@ type State struct {
 	servers     []Server    // Raft's configuration; if nil, nodes report their own roles
 	former      []Former    // clusters out of which this one was recovered
 	once        []sup.Name  // manifests created once, sorted
-	names       names
+	names       nametable.Table
 	orphans     orphans
 	requests    requests
 	history     history
@@ -64,7 +65,7 @@ func New() *State {
 		version:     1,
 		gen:         1,
 		byName:      map[sup.NodeName]*member{},
-		names:       newNames(),
+		names:       nametable.New(),
 		orphans:     orphans{},
 		supervisors: ordered.NewMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
 		trees:       ordered.NewMap(func(t *tree) sup.Name { return t.Name }),

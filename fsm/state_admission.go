@@ -135,14 +135,14 @@ func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup.Problem {
 	more := 0
 	for name := range sup.Named(n, children) {
-		switch k, had := s.names.of[name]; {
+		switch k, had := s.names.Holder(name); {
 		case !had:
 			more++
 		case own == "" || !within(k.Supervisor, own):
 			return s.nameTaken(name, k)
 		}
 	}
-	if more > 0 && len(s.names.of)+more > MaxNames {
+	if more > 0 && s.names.Len()+more > MaxNames {
 		return s.quota(n, "", "names of children", MaxNames)
 	}
 	return nil

@@ -93,11 +93,11 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 
 // asNamed returns a child's spec with its current names.
 func (s *State) asNamed(c *Child) *sup.ChildSpec {
-	if len(s.names.of) == 0 && len(c.LatestSpec().Names) == 0 { // the common case needs no copy
+	if s.names.Len() == 0 && len(c.LatestSpec().Names) == 0 { // the common case needs no copy
 		return c.LatestSpec()
 	}
 	spec := *c.LatestSpec()
-	spec.Names = s.names.by[c.Key]
+	spec.Names = s.names.Of(c.Key)
 	return &spec
 }
 
@@ -210,4 +210,21 @@ func (s *State) rolloutParent(sv *supervisor) (*supervisor, *Child) {
 		return parent, c
 	}
 	return nil, nil
+}
+
+// NameOf returns the child that holds a name, or false.
+func (s *State) NameOf(name string) (sup.Key, bool) { return s.names.Holder(name) }
+
+// Names returns up to limit names that sort after the given one, and whether there are more.
+func (s *State) Names(after string, limit int) (list []Named, more bool) {
+	list = slices.DeleteFunc(s.allNames(), func(n Named) bool { return n.Name <= after })
+	return append([]Named(nil), list[:min(limit, len(list))]...), len(list) > limit
+}
+
+func (s *State) allNames() (list []Named) {
+	for _, name := range s.names.Sorted() {
+		k, _ := s.names.Holder(name)
+		list = append(list, Named{name, k})
+	}
+	return list
 }

@@ -51,7 +51,7 @@ func (s *State) WhyHeld() string {
 // info returns the public view of a child.
 func (s *State) info(c *Child) sup.ChildInfo {
 	i := c.info(s.clock, s.wall, s.Selector(c))
-	i.Names = slices.Clone(s.names.by[c.Key])
+	i.Names = slices.Clone(s.names.Of(c.Key))
 	if s.onHold && c.Wants && i.PendingReason == "" {
 		i.PendingReason = s.WhyHeld()
 	}

@@ -185,7 +185,7 @@ func pure(path string) bool {
 		return false
 	}
 	switch dir {
-	case "fsm/", "fsm/internal/ordered/":
+	case "fsm/", "fsm/internal/nametable/", "fsm/internal/ordered/":
 		return file != "raft.go"
 	case "supervisor/", "node/leader/", "node/agent/", "node/voters/":
 		return !slices.ContainsFunc(shell[dir], func(s string) bool { return strings.HasPrefix(file, s) })
