@@ -80,7 +80,7 @@ func (sv *supervisor) unsettledFrom(order uint64) (children []*Child) {
 // advanceIndexed is the fast path of advanceRollout. It returns false, having changed no record, if
 // a dependency may hold back a turn.
 func (tx *txn) advanceIndexed(sv *supervisor) bool {
-	r, x := &rolloutScan{tx: tx, dependencies: tx.dependenciesOf(sv)}, sv.indexSteps()
+	r, x := &rolloutScan{dependencies: tx.dependenciesOf(sv)}, sv.indexSteps()
 	failing, moving := r.scanWatched(x)
 	if !r.gatesOpen(x) {
 		return false
@@ -90,7 +90,7 @@ func (tx *txn) advanceIndexed(sv *supervisor) bool {
 		tx.finishSteps(sv)
 		return true
 	}
-	r.offerTurns(failing...)
+	tx.offerTurns(r, failing...)
 	var disconnected []*Child
 nextRun:
 	for _, run := range x.queue {
@@ -102,11 +102,11 @@ nextRun:
 			case tx.unreachable(c):
 				disconnected = append(disconnected, c)
 			case c.Phase == Running:
-				r.offerTurns(c)
+				tx.offerTurns(r, c)
 			}
 		}
 	}
-	r.offerTurns(disconnected...)
+	tx.offerTurns(r, disconnected...)
 	return true
 }
 

@@ -9,7 +9,6 @@ import (
 // rolloutScan is one pass over the steps of a rollout.
 type rolloutScan struct {
 	dependencies
-	tx         *txn
 	gated      bool // some child has dependencies
 	queued     []*Child
 	active     int                    // turns of the rollout, except suspended ones
@@ -39,14 +38,14 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 		tx.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
 	}
 	for _, class := range ready {
-		r.offerTurns(class...)
+		tx.offerTurns(r, class...)
 	}
 }
 
 // offerTurns begins the turn of each queued child that the limits allow.
-func (r *rolloutScan) offerTurns(queued ...*Child) {
+func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 	for _, c := range queued {
-		if r.sv.record.hasSteps() && r.mayBegin(c) && r.tx.beginTurn(r.sv, c) {
+		if r.sv.record.hasSteps() && r.mayBegin(c) && tx.beginTurn(r.sv, c) {
 			r.active++
 		}
 	}
@@ -61,7 +60,7 @@ func (sv *supervisor) targetSpecs() []sup.ChildSpec {
 }
 
 func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
-	r := &rolloutScan{tx: tx, dependencies: tx.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
+	r := &rolloutScan{dependencies: tx.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
 	needed, heirs := map[sup.ChildID]bool{}, map[sup.ChildID]bool{}
 	next := sv.targetSpecs()
 	for i := range next {
