@@ -19,7 +19,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	s.index, s.wall, s.clock = index, e.Wall, max(s.clock, e.Clock)
 	tx := s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
-	tx.open, tx.room = map[string]int{}, entryBudget(e.Most)
+	tx.room = entryBudget(e.Most)
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
 		tx.applied.Changed = make([]sup.Key, 0, n)
 	}
@@ -83,6 +83,9 @@ func (tx *txn) executeOnce(i int, c *Command) Result {
 	r, key := c.Request, c.Request.key()
 	if key != "" {
 		tx.requests.begin(&request{Key: key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Deliver: c.Deliver})
+		if tx.open == nil {
+			tx.open = map[string]int{}
+		}
 		tx.open[key] = i
 	}
 	res := tx.request(key, c)

@@ -45,17 +45,17 @@ func BenchmarkExit(b *testing.B) {
 		b.Run(fmt.Sprintf("children=%d", n), func(b *testing.B) {
 			s := full(b, n)
 			b.ReportAllocs()
-			i := 0
+			i, commands := 0, make([]Command, 0, 1) // reused, as by the decoder
 			for b.Loop() {
 				i++
 				k := key("pool", sup.ChildID(fmt.Sprintf("worker-%d", i%n)))
 				c, clock := s.Child(k), s.clock+10
 				s.Apply(s.index+1, Entry{
 					Clock:      clock,
-					Commands:   []Command{{Report: &Report{Key: k, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError}}},
+					Commands:   append(commands, Command{Report: &Report{Key: k, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError}}),
 					Placements: []Placement{{Key: k, Node: c.Node, Session: c.Session}},
 				})
-				s.Apply(s.index+1, Entry{Clock: clock, Commands: []Command{{Report: &Report{Key: k, Inc: s.Child(k).Inc, Kind: ReportRunning}}}})
+				s.Apply(s.index+1, Entry{Clock: clock, Commands: append(commands, Command{Report: &Report{Key: k, Inc: s.Child(k).Inc, Kind: ReportRunning}})})
 			}
 		})
 	}

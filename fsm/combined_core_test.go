@@ -164,7 +164,6 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 	names := g.s.allNames()
 	names = slices.DeleteFunc(names, func(n Named) bool {
 		k := n.Key
-
 		// Version 2 can give a name to a terminated child of a starting subtree. The upgrade releases it.
 		if rec := g.s.Supervisor(k.Supervisor); g.s.version < 3 && g.s.Child(k) == nil && rec != nil && !rec.stopping() && rec.Status != sup.StatusStopped {
 			return true
