@@ -66,7 +66,7 @@ func (sv *supervisor) anyTerminating() bool {
 // beginReplacement begins to replace a child. A running child is left alone if its replacement has no
 // eligible node.
 func (tx *txn) beginReplacement(sv *supervisor, c *Child) {
-	next := tx.successor(sv, c)
+	next := sv.successor(c)
 	if c.Phase == Running && next != nil {
 		if p := tx.checkPlaceable(sv, c, next, tx.text("with its new spec")); p != nil {
 			tx.endApplyEarly(sv, p)

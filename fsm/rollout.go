@@ -61,7 +61,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 			c.Step.Heir, heirs = heirs[0], heirs[1:]
 			sv.record.Rollout.Total-- // one replacement, listed as a stop and a start
 		}
-		if next := tx.stepTarget(sv, c); next != nil {
+		if next := sv.stepTarget(c); next != nil {
 			c.Step.Update, replaced[next.ReplicaOf] = next.Update, op.Singly
 		}
 		if policy, ok := policies[c.Spec.ManifestID()]; ok { // the first successor sets the pace of a set

@@ -53,7 +53,7 @@ func (tx *txn) replaceInTurn(sv *supervisor, c *Child) {
 }
 
 // successor returns the spec of a child's replacement, or nil.
-func (s *State) successor(sv *supervisor, c *Child) *sup.ChildSpec {
+func (sv *supervisor) successor(c *Child) *sup.ChildSpec {
 	next := sv.record.Op.Next
 	if sv.record.simple() {
 		spec := next.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))
@@ -93,7 +93,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 		tx.queueRestart(sv, sv.children.Get(c.Key.Child))
 		return
 	}
-	next, swap := tx.successor(sv, c), c.Swap
+	next, swap := sv.successor(c), c.Swap
 	if next != nil && next.ID == c.Key.Child {
 		tx.queueRestart(sv, tx.setSpec(sv, c, next))
 		return

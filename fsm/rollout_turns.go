@@ -78,7 +78,7 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 		case c.inStep(StepQueued):
 			r.queued = append(r.queued, c)
 			if gated {
-				spec, heirs[c.Step.Heir] = tx.stepTarget(sv, c), true
+				spec, heirs[c.Step.Heir] = sv.stepTarget(c), true
 			}
 		case c.Turn.Suspended:
 			r.suspended++
@@ -86,7 +86,7 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 			r.active++
 		}
 		if gated && c.Why == WhyChange && c.Part == PartStarts {
-			spec, heirs[c.Step.Heir] = tx.stepTarget(sv, c), true
+			spec, heirs[c.Step.Heir] = sv.stepTarget(c), true
 		}
 		if gated && spec != nil && r.unfinished[spec.ManifestID()] == 0 {
 			r.unfinished[spec.ManifestID()] = c.Order
@@ -141,7 +141,7 @@ func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.Chi
 	for _, c := range r.queued {
 		next := c.Spec
 		if r.gated && !r.sv.record.simple() { // templates have no dependencies, and making their specs is costly
-			next = r.s.stepTarget(r.sv, c)
+			next = r.sv.stepTarget(c)
 		}
 		switch {
 		case next == nil && waiting[c.Spec.ManifestID()], next != nil && !open(next, c.Order):
@@ -175,7 +175,7 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 	case c.Spec.ReplicaOf == "":
 		return true
 	}
-	return sv.freeTurns(c) > 0 && (s.scalesDown(sv, c) || s.awaitedSibling(sv, c) == nil)
+	return sv.freeTurns(c) > 0 && (sv.scalesDown(c) || s.awaitedSibling(sv, c) == nil)
 }
 
 // atOverallLimit reports whether the supervisor's limit on turns (S49) holds back the queued child c.
@@ -184,26 +184,26 @@ func (r *rolloutScan) atOverallLimit(c *Child) bool {
 }
 
 // scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
-func (s *State) scalesDown(sv *supervisor, c *Child) bool {
+func (sv *supervisor) scalesDown(c *Child) bool {
 	return sv.inRollingUpdate() && sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(c.Spec.ReplicaOf+".1") != nil)
 }
 
 // stepTarget returns the spec that is to run in the place of a child, or nil if it is removed.
-func (s *State) stepTarget(sv *supervisor, c *Child) *sup.ChildSpec {
+func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
 	switch {
 	case sv.record.restarting():
 		return c.Spec
 	case c.Step.Subtree != nil:
 		return c.Step.Subtree
 	case sv.record.simple():
-		return s.successor(sv, c)
+		return sv.successor(c)
 	}
 	return sv.named(cmp.Or(c.Step.Heir, c.Key.Child))
 }
 
 // beginTurn begins to replace a queued child and reports whether it now holds a turn.
 func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
-	restart, next := sv.record.restarting(), tx.stepTarget(sv, c)
+	restart, next := sv.record.restarting(), sv.stepTarget(c)
 	if restart && !tx.restartable(c) {
 		tx.skipRestart(sv, c)
 		return false

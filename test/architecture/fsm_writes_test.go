@@ -14,7 +14,6 @@ import (
 var mayWrite = map[string]string{
 	"State.salvage":                 "it fills a new state",
 	"State.withoutSupervisors":      "it fills a new state",
-	"supervisor.named":              "it fills a cache that only Apply and the leader use",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
 	"Scale.Edit":                    "it modifies the copy that Collapsed returns",
 	"supervisor.prospectsOfInitial": "it modifies a copy of a spec",
