@@ -17,7 +17,11 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		panic(fmt.Sprintf("fsm: apply: entry %d after entry %d", index, s.index))
 	}
 	s.index, s.wall, s.clock = index, e.Wall, max(s.clock, e.Clock)
-	tx := s.begin()
+	if s.scratch == nil {
+		s.scratch = new(txn)
+	}
+	tx := s.scratch.(*txn)
+	*tx = *s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
 	tx.room = entryBudget(e.Most)
 	if n := len(e.Commands) + len(e.Placements); n > 64 {

@@ -57,6 +57,8 @@ type State struct {
 	evictable int64                       // bytes that count towards retained_bytes
 
 	rev uint64 // number of transactions so far; not replicated
+	// scratch is the *txn that Apply reuses. It is untyped so that readers cannot call its methods.
+	scratch any
 }
 
 // New returns the state before the first entry.
