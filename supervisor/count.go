@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -27,6 +28,18 @@ func (s Spec) Prepared() (Spec, []FieldError) {
 		return s, wrong
 	}
 	return s.counted(), nil
+}
+
+// Prepared is like Spec.Prepared for a child that is added to a running supervisor.
+func (c ChildSpec) Prepared() (ChildSpec, []FieldError) {
+	c = c.WithDefaults()
+	if wrong := c.Validate(); len(wrong) > 0 {
+		return c, wrong
+	}
+	if c.Supervisor != nil {
+		c.Supervisor = new(c.Supervisor.counted())
+	}
+	return c, nil
 }
 
 // counted expands each child that has a count into its replicas.
@@ -127,6 +140,28 @@ func (v *validator) count(at string, c ChildSpec) {
 	if v.countedBytes > maxCountedBytes {
 		v.add(at+"count", "the specs of all replicas exceed the limit of %s; lower the count or shorten the spec", Size(maxCountedBytes))
 		v.countedBytes = math.MinInt
+	}
+}
+
+// sets validates the fields that Prepared fills in, because a Go program can set them too. ids holds
+// the position of each child.
+func (v *validator) sets(at string, s Spec, ids map[ChildID]int) {
+	for i, c := range s.Children {
+		if c.ReplicaOf == "" {
+			continue
+		}
+		of, _ := c.ID.nthOf()
+		switch j, taken := ids[c.ReplicaOf]; {
+		case of != c.ReplicaOf || c.Count != nil:
+			v.add(fmt.Sprintf("%schildren[%d].id", at, i), "%q is not a replica of %q; leave ReplicaOf empty and set count", c.ID, c.ReplicaOf)
+		case taken:
+			v.add(fmt.Sprintf("%schildren[%d].id", at, j), "duplicate id %q: already used by a replica set", of)
+		}
+	}
+	for _, e := range s.EmptySets {
+		if _, taken := ids[e.Spec.ID]; taken || e.Index < 0 || !e.Spec.ID.Valid() {
+			v.add(at+"children", "invalid empty replica set %q; leave EmptySets empty and set count to 0", e.Spec.ID)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -94,6 +95,9 @@ func (v *validator) rollout(at string, c ChildSpec) {
 	if len(c.After) > MaxAfter {
 		v.add(at+"after", "%d dependencies exceed the limit of %d", len(c.After), MaxAfter)
 	}
+	if i := slices.Index(c.After, c.ManifestID()); i >= 0 && c.ID != "" {
+		v.add(fmt.Sprintf("%safter[%d]", at, i), "%q cannot start after itself; give the child another id or remove the dependency", c.After[i])
+	}
 	if c.Restart != Transient && c.IsJob() {
 		v.add(at+"restart", "a job (ready.exit) requires restart: transient")
 	}
@@ -136,6 +140,7 @@ func (v *validator) dependencies(at string, s Spec) {
 func (v *validator) after(at string, c *ChildSpec, earlier map[ChildID]*ChildSpec) {
 	for i, id := range c.After {
 		switch dep, in := earlier[id], fmt.Sprintf("%safter[%d]", at, i); {
+		case id == c.ManifestID(): // reported by rollout
 		case dep == nil:
 			v.add(in, "%q is not an earlier child of this supervisor; list dependencies before the children that need them", id)
 		case dep.Schedule != nil:

@@ -90,6 +90,7 @@ func (v *validator) spec(at string, s Spec) {
 			v.add(fmt.Sprintf("%schildren[%d].id", at, i), "id %q conflicts with one of the %d replicas of children[%d]", c.ID, *s.Children[j].Count, j)
 		}
 	}
+	v.sets(at, s, seen)
 }
 
 // Validate returns the errors in a child spec. See Spec.Validate.
@@ -98,7 +99,20 @@ func (c ChildSpec) Validate() []FieldError {
 	if c.Count != nil {
 		v.add("count", "start_child starts one child; set count in the supervisor's manifest and apply it")
 	}
+	if c.ReplicaOf != "" {
+		v.add("id", "start_child cannot add a replica to the set %q; scale the set instead", c.ReplicaOf)
+	}
 	v.child("", c)
+	return v.errors
+}
+
+// ValidateMade returns the errors in the child that the template c makes with args. It completes the
+// validation of a manifest, which cannot see these args.
+func (c ChildSpec) ValidateMade(args [][]byte) []FieldError {
+	var v validator
+	c = c.Make("", args)
+	v.rollout("", c)
+	v.args("", c)
 	return v.errors
 }
 

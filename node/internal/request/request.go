@@ -57,8 +57,8 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		cmd.ApplyManifest = &apply
 	case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
 		start := *cmd.StartChild
-		spec := start.Spec.WithDefaults()
-		start.Spec, errs = &spec, spec.Validate()
+		start.Spec = new(*start.Spec)
+		*start.Spec, errs = start.Spec.Prepared()
 		cmd.StartChild = &start
 	case cmd.StartChild != nil:
 		errs = validateArgs(cmd.StartChild.Args)
