@@ -3,7 +3,11 @@ package fsm
 import sup "github.com/supnode/supnode/supervisor"
 
 // advanceAll advances every supervisor that has changed, until nothing changes any more.
-func (tx *txn) advanceAll() {
+func (tx *txn) advanceAll() { tx.advanceWith((*txn).advance) }
+
+// advanceWith is advanceAll with another step function, which lets tests simulate a loop.
+func (tx *txn) advanceWith(step func(*txn, *supervisor)) {
+	var budget stepBudget
 	for len(tx.touched) > 0 {
 		sv := tx.touched[0]
 		if len(tx.touched) == 1 {
@@ -13,7 +17,8 @@ func (tx *txn) advanceAll() {
 		}
 		sv.touched = false
 		if tx.supervisors.Get(sv.record.Name) == sv {
-			tx.advance(sv)
+			tx.chargeStep(&budget, sv)
+			step(tx, sv)
 		}
 	}
 }

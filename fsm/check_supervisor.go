@@ -287,6 +287,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 	for c := range sv.children.All() {
 		switch {
 		case !sv.inStoppingGroup(c):
+		case c.isDown() && !s.has(feature.GroupRerunsIdle): // see migrate
 		case c.Order > rec.Op.Cursor && !c.Due && !c.stoppedByApply() && !c.Halted:
 			return fmt.Errorf("C12: %s is behind the cursor of %+v, and %s", c.Key, rec.Op, c.Phase)
 		case c.Order == rec.Op.Cursor && c.Phase != Stopping:

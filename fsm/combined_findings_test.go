@@ -43,3 +43,31 @@ func TestSalvageWhileKeepSlotsOfLeftNodeAreFreed(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// An apply adds a worker and changes a finished job. The group restarts, and the apply is cancelled.
+func TestCancelDuringGroupRestart(t *testing.T) {
+	manifest := func(children ...sup.ChildSpec) Command {
+		m := spec("app", children...)
+		m.Strategy = sup.RestForOne
+		return Command{ApplyManifest: &ApplyManifest{Spec: m}}
+	}
+	for _, version := range []int{3, format.Version} {
+		w := newWorldOf(t, version)
+		w.register("n1")
+		db, job := child("db", sup.Permanent), child("job", sup.Transient)
+		w.ask(manifest(db, job))
+		w.settle()
+		w.report(key("app", "job"), ReportEnded, sup.ExitNormal, "")
+		job.Args = sup.Args("v2")
+		w.ask(manifest(db, child("worker", sup.Permanent), job))
+		w.apply() // places the worker
+		w.report(key("app", "db"), ReportEnded, sup.ExitError, "")
+		w.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}})
+		w.reboot()
+		w.ask(Command{Upgrade: &Upgrade{Version: format.Version}})
+		w.settle()
+		if c := w.s.Child(key("app", "job")); c.Phase != Running || len(c.Spec.Args) > 0 {
+			t.Errorf("version %d: the previous job did not restart with its group: %s", version, compact(c))
+		}
+	}
+}

@@ -11,7 +11,10 @@ var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){setKeep, setKeep},
 	actions: []action{
 		onChild(5, func(c *Child) bool { return placedChild(c) && survivesDisconnect(c) }, disconnectOrResume),
-		onChild(3, (*Child).Disconnected, func(_ *scenario, c *Child) *Command {
+		onChild(3, func(c *Child) bool { return placedChild(c) && survivesDisconnect(c) }, func(g *scenario, c *Child) *Command {
+			if !c.Disconnected() {
+				g.submit(0, &Command{NodeDown: &NodeDown{Node: c.Node, Session: c.Session}})
+			}
 			return &Command{Abandon: &Abandon{Key: c.Key, Inc: c.Inc}}
 		}),
 		{1, func(g *scenario) *Command {

@@ -15,6 +15,8 @@ const appName sup.Name = "app"
 var (
 	scenarioNodes = []sup.NodeName{"n1", "n2"}
 	scenarioIDs   = []sup.ChildID{"a", "b", "c", "d"}
+	// collidingIDs include IDs that the replicas of a set have, or get when it grows.
+	collidingIDs  = []sup.ChildID{"a", "b", "c", "d", "a", "b", "a.1", "a.2", "b.2", "a.1.1"}
 	scenarioNames = []string{"x", "y", "z"}
 )
 
@@ -119,14 +121,14 @@ func (g *scenario) position(s *sup.Spec) (*sup.Spec, *sup.ChildSpec) {
 func (g *scenario) restructure(s *sup.Spec, c *sup.ChildSpec) {
 	switch k := g.rng.IntN(8); {
 	case c == nil || k < 2:
-		s.Children = slices.Insert(s.Children, g.rng.IntN(len(s.Children)+1), g.plainChild(oneOf(g, scenarioIDs...), 2))
+		s.Children = slices.Insert(s.Children, g.rng.IntN(len(s.Children)+1), g.plainChild(oneOf(g, collidingIDs...), 2))
 	case k < 4 || s.ChildTemplate != nil:
 		c.Args = g.workerArgs()
 	case k == 4:
 		id := c.ID
 		s.Children = slices.DeleteFunc(s.Children, func(c sup.ChildSpec) bool { return c.ID == id })
 	case k == 5:
-		c.ID = oneOf(g, scenarioIDs...)
+		c.ID = oneOf(g, collidingIDs...)
 	case k == 6:
 		*c = g.plainChild(c.ID, 2)
 	default:
@@ -176,10 +178,21 @@ func (g *scenario) addChild() *Command {
 		c.Args = subset(g, [][]byte{[]byte(`"arg"`)})
 		return g.request(Command{StartChild: c})
 	}
-	m := g.mutate(sup.Spec{Children: []sup.ChildSpec{g.plainChild(oneOf(g, scenarioIDs...), 2)}}, 2, false)
-	if len(m.Children) != 1 || len(m.Children[0].Validate()) > 0 {
+	m := g.mutate(sup.Spec{Children: []sup.ChildSpec{g.plainChild(oneOf(g, collidingIDs...), 2)}}, 2, false)
+	if len(m.Children) != 1 {
 		return nil
 	}
-	c.Spec = &g.prepared(m).Children[0]
+	spec, invalid := m.Children[0].Prepared()
+	if invalid != nil {
+		return nil
+	}
+	// A manifest of one child cannot refer to siblings, so these come from the state. The result may
+	// depend on itself: an earlier release accepts that, and any node may run one.
+	siblings := g.slots(func(c *Child) bool { return c.Key.Supervisor == rec.Name })
+	if other := oneOf(g, siblings...); other != nil && spec.Schedule == nil && g.oneIn(2) {
+		spec.ID = oneOf(g, spec.ID, spec.ID, other.Spec.ManifestID(), oneOf(g, append(slices.Clone(other.Spec.After), spec.ID)...))
+		spec.After = []sup.ChildID{oneOf(g, other.Spec.ManifestID(), other.Spec.ManifestID(), other.Key.Child)}
+	}
+	c.Spec = &spec
 	return g.request(Command{StartChild: c})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -56,7 +57,8 @@ func addFeature(f combinedFeature) bool {
 // collide. Each seed enables a random subset of actions and options, which reaches long chains of
 // rare steps. Some seeds begin at a released state version and upgrade later. After each entry it
 // checks the invariants; it also compares a replica that restarts from snapshots, and verifies that
-// every operation finishes once faults stop. A failure prints a minimized log.
+// Apply returns and every operation finishes once faults stop.
+// A failure prints a minimized log.
 func TestCombinedFeatures(t *testing.T) {
 	seeds := searchSize[uint64](0, 400, 4000)
 	var covered coverage
@@ -94,9 +96,23 @@ func searchSize[T any](short, normal, long T) T {
 // regressionSeeds have failed in long runs.
 var regressionSeeds = []uint64{12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
 
+// scenarioTimeout is far above the milliseconds that a scenario takes.
+const scenarioTimeout = time.Minute
+
 func checkScenario(t *testing.T, seed uint64, covered coverage) {
-	if _, failure := runScenario(seed, nil, covered); failure != "" {
-		t.Fatalf("-combined.seed=%d\n%s", seed, minimize(seed))
+	done := make(chan string, 1)
+	go func() { // abandoned if it hangs
+		_, failure := runScenario(seed, nil, covered)
+		done <- failure
+	}()
+	select {
+	case failure := <-done:
+		if failure != "" {
+			t.Fatalf("-combined.seed=%d\n%s", seed, minimize(seed))
+		}
+	case <-time.After(scenarioTimeout):
+		stacks := make([]byte, 1<<16)
+		t.Fatalf("-combined.seed=%d: Apply does not return\n%s", seed, stacks[:runtime.Stack(stacks, true)])
 	}
 }
 

@@ -12,6 +12,14 @@ func (tx *txn) migrate(from int) {
 	if !feature.RetainedTrees.In(from) && tx.has(feature.RetainedTrees) {
 		tx.migrateToV3()
 	}
+	if !feature.GroupRerunsIdle.In(from) && tx.has(feature.GroupRerunsIdle) {
+		// Until now, a reverted apply could leave a finished child out of its group's restart.
+		for sv := range tx.supervisors.All() {
+			if op := sv.record.Op; op != nil && op.Down != 0 {
+				tx.queueGroup(sv)
+			}
+		}
+	}
 }
 
 // migrateToV3 creates the trees of running supervisors. It also repairs two inconsistencies that

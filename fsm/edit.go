@@ -28,6 +28,8 @@ type txn struct {
 	room int
 	// countedOp is a copy that countInitDone made in this entry and may modify again.
 	countedOp *Op
+	// edits counts the changes to records.
+	edits int
 	// pacing is set while pace runs.
 	pacing bool
 	// editedTrees may have changed in size, and limitChanged is set if retained_bytes may have.
@@ -292,6 +294,7 @@ func (tx *txn) nextTicket() uint64 {
 
 // touch notes that a supervisor changed.
 func (tx *txn) touch(sv *supervisor) {
+	tx.checkStackDepth()
 	if !sv.touched {
 		sv.touched = true
 		tx.touched = append(tx.touched, sv)

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/supnode/supnode/internal/feature"
+
 // restartGroup restarts the siblings that the strategy ties to a failed child (S8, S9). They stop
 // in reverse start order and then start in order. Another failure meanwhile restarts the group
 // again (S11).
@@ -16,7 +18,17 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 		op.Cursor = sv.record.NextOrder
 	}
 	op.Down = from // children of a group that is already stopping cannot fail
-	for _, c := range sv.from(from - 1) {
+	tx.queueGroup(sv)
+}
+
+// queueGroup queues the unplaced children of a stopping group to start with it.
+func (tx *txn) queueGroup(sv *supervisor) {
+	for _, c := range sv.from(sv.record.Op.Down - 1) {
+		// The restart also concerns the finished child that a revert of the apply would put back.
+		if c != nil && c.Swap != nil && c.Swap.Idle && !c.Swap.Halted && tx.has(feature.GroupRerunsIdle) {
+			c = tx.editChild(sv, c)
+			c.Swap = &Swap{Old: c.Swap.Old, Down: true, Heir: c.Swap.Heir}
+		}
 		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.stoppedByApply() || c.Halted {
 			continue
 		}

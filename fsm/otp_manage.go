@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -62,7 +63,7 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	if p := tx.mayName(rec.Name, []sup.ChildSpec{*c.Spec}, ""); p != nil {
 		return refused(p)
 	}
-	if p := sv.checkAfter(c.Spec); p != nil {
+	if p := cmp.Or(sv.checkAfter(c.Spec), tx.checkSiblings(sv, c.Spec)); p != nil {
 		return refused(p)
 	}
 	if p := mayKeep(rec, c.Spec); p != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -23,6 +24,8 @@ type FSM struct {
 	broken  error         // set once; nothing is applied afterwards
 	moved   chan struct{} // closed when index moves
 	watched bool          // moved has a waiter
+
+	applying atomic.Pointer[raft.Log]
 
 	watchMu  sync.RWMutex // guards watchers
 	watchers []func(Applied)
@@ -57,6 +60,12 @@ func (f *FSM) Index() uint64 {
 	defer f.mu.RUnlock()
 	return f.state.index
 }
+
+// Applying returns the entry that is being applied or has panicked, or nil. It never blocks.
+func (f *FSM) Applying() *raft.Log { return f.applying.Load() }
+
+// Logger returns the logger that was passed to NewFSM.
+func (f *FSM) Logger() hclog.Logger { return f.logger }
 
 // WaitIndex waits until the command with this index is applied here. Only indexes of commands are waited for: other
 // entries of the Raft log do not move Index.
@@ -124,7 +133,9 @@ func (f *FSM) applyAll(logs []*raft.Log, answers []any, applied *[]Applied) erro
 			answers[i] = ErrFormerTerm
 			continue
 		}
+		f.applying.Store(log)
 		a := f.state.Apply(log.Index, entry)
+		f.applying.Store(nil)
 		answers[i] = a
 		*applied = append(*applied, a)
 	}

@@ -28,7 +28,7 @@ type Supervisor struct {
 	NextOrder           uint64  `cbor:"14,keyasint"`           // the Order of the next child (S6)
 	Stopped             uint64  `cbor:"15,keyasint,omitempty"` // position in the order of stopped supervisors (S37)
 	Once                bool    `cbor:"16,keyasint,omitempty"` // its manifest is created once in the cluster's life
-	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // it stops or stopped by restart intensity (S45)
+	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // stopped by its restart intensity (S45) or the step limit
 	// Ended holds the last MaxEnded removed children, in order of removal.
 	Ended []*Child `cbor:"18,keyasint,omitempty" since:"2"`
 	// Rollout is the current or most recent rollout.

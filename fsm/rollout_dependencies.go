@@ -101,6 +101,7 @@ func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 	for _, id := range c.Spec.After {
 		switch dep := d.get(id); {
 		case dep.state == depReady:
+		case dep.child.Key == c.Key: // version 3 accepts such a child, which would be released and held back forever
 		case dep.child.Due && dep.child.Order >= c.Order: // a failed apply can leave a cycle
 		case first && dep.state == depFailed && (dep.child.isDown() || !d.s.restarts(d.sv)):
 			return false, d.problem(c.Key.Child, dep.child)

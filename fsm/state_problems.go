@@ -126,7 +126,7 @@ func explained(p *sup.Problem, more string) *sup.Problem {
 
 // supervisorStopped rejects a request to a stopping or stopped supervisor (S45).
 func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
-	if rec.Exceeded {
+	if rec.Exceeded && rec.Reason != sup.ReasonStepLimitExceeded {
 		return s.maxRestartsExceeded(rec)
 	}
 	text := "supervisor %q has stopped (%s); %s"

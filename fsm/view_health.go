@@ -18,7 +18,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 	}
 	s.countHealth(sv, &h)
 	switch rec := sv.record; {
-	case rec.Status == sup.StatusStopped && rec.Reason == sup.ReasonMaxRestartsExceeded:
+	case rec.Status == sup.StatusStopped && (rec.Reason == sup.ReasonMaxRestartsExceeded || rec.Exceeded):
 		h.Status = sup.HealthFailed
 	case rec.Status == sup.StatusStopped, h.Desired == 0 && h.Stopped > 0:
 		h.Status = sup.HealthStopped

@@ -27,7 +27,7 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 		case errors.As(err, new(*SupervisorNotFoundError)):
 		case err != nil || info.Status != StatusStopped:
 			return info.Status == StatusRunning, err
-		case info.Reason == ReasonMaxRestartsExceeded:
+		case info.Reason == ReasonMaxRestartsExceeded, info.Reason == ReasonStepLimitExceeded:
 			switch err := h.Resume(ctx); {
 			case errors.As(err, new(*ConflictError)): // another caller was first
 				return false, nil

@@ -61,6 +61,7 @@ const (
 const (
 	ReasonShutdown            = "shutdown"
 	ReasonMaxRestartsExceeded = "max_restarts_exceeded"
+	ReasonStepLimitExceeded   = "step_limit_exceeded" // a bug in supnode kept the supervisor in a loop
 )
 
 // Exceeded is the action to take when the restart intensity is exceeded (S15).

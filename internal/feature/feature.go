@@ -46,3 +46,9 @@ const (
 	UnmovableMarks  Feature = 3 // a drain records the commands that no other node can start
 	WorkerNames     Feature = 3 // only workers that exist or will return hold names
 )
+
+// The features of version 4.
+const (
+	GroupRerunsIdle Feature = 4 // a group restart reruns a finished child even if an apply to it is reverted
+	SiblingChecks   Feature = 4 // start_child rejects a child that conflicts with the others in its tree
+)

@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"fmt"
+	"runtime"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A bug can keep a supervisor changing forever. Every replica would then hang in the same entry, so
+// the steps of advanceAll are limited per tree. One step handles all children of a supervisor; only
+// sub-supervisors and chains of dependencies need further steps, so the limit grows with those. It
+// is the same in every state version, because an earlier release never finishes such an entry.
+const (
+	maxSteps       = 1 << 16
+	stepsPerRecord = 64      // further steps for each supervisor that changes and its children with after
+	uncountedSteps = 1 << 10 // keeps the accounting out of ordinary entries
+
+	// maxStackDepth is far above the recursion through a tree of sup.MaxDepth levels.
+	maxStackDepth      = 10_000
+	editsPerStackCheck = 1 << 14
+)
+
+// stepBudget counts the steps of one advanceAll. It depends only on replicated state and the order
+// of the steps, so every replica reaches the limit at the same point.
+type stepBudget struct {
+	total     int
+	completed int               // requests that had completed at the last step
+	used      map[sup.Name]int  // by top-level supervisor, less the allowances
+	allowed   map[sup.Name]bool // supervisors whose allowance is included
+	exceeded  map[sup.Name]bool // trees that have reached the limit
+}
+
+// chargeStep accounts for a step of sv. At the limit it stops the tree. Sub-supervisors that go on
+// changing cannot wait for their turn in that stop.
+func (tx *txn) chargeStep(b *stepBudget, sv *supervisor) {
+	if b.total++; b.total <= uncountedSteps {
+		return
+	}
+	if b.exceeded == nil {
+		b.exceeded = map[sup.Name]bool{}
+	}
+	if n := len(tx.applied.Completed); b.used == nil || n != b.completed { // each queued request has its own budget
+		b.completed, b.used, b.allowed = n, map[sup.Name]int{}, map[sup.Name]bool{}
+	}
+	name := sv.record.Name
+	top := topLevel(name)
+	if !b.allowed[name] {
+		b.allowed[name] = true
+		b.used[top] -= stepsPerRecord * (1 + sv.replicas.dependents)
+	}
+	switch b.used[top]++; {
+	case b.used[top] > 2*maxSteps:
+		panic(fmt.Sprintf("fsm: apply: supervisor %q keeps changing although it was stopped", name))
+	case b.used[top] <= maxSteps && !b.exceeded[top]:
+		return
+	}
+	b.exceeded[top] = true
+	if root := tx.supervisors.Get(top); root != nil && tx.stopLooping(root) {
+		tx.edit(root).Exceeded = true // as after too many restarts, a new start inherits the checkpoints
+	}
+	tx.stopLooping(sv)
+}
+
+// stopLooping begins to stop sv, unless that has happened already.
+func (tx *txn) stopLooping(sv *supervisor) bool {
+	if sv.record.stopping() || sv.record.Status == sup.StatusStopped {
+		return false
+	}
+	tx.stop(sv, sup.ReasonStepLimitExceeded, nil)
+	return true
+}
+
+// checkStackDepth turns runaway recursion into a panic, which is logged with its entry. A stack
+// overflow would end the process without that.
+func (tx *txn) checkStackDepth() {
+	if tx.edits++; tx.edits%editsPerStackCheck == 0 && runtime.Callers(maxStackDepth, make([]uintptr, 1)) > 0 {
+		panic("fsm: apply: unbounded recursion")
+	}
+}

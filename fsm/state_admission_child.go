@@ -1,0 +1,149 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A manifest is validated as a whole before it is proposed. The rules that relate children to each
+// other are repeated here for start_child, whose siblings are known only when it is applied.
+
+func invalidField(field, format string, args ...any) *sup.Problem {
+	return sup.InvalidSpec([]sup.FieldError{{Location: field, Message: fmt.Sprintf(format, args...)}})
+}
+
+// specsOf returns the spec of a child or an empty set, or the specs of a set's replicas in any order.
+func (sv *supervisor) specsOf(id sup.ChildID) (specs []*sup.ChildSpec) {
+	if c := sv.children.Get(id); c != nil {
+		return append(specs, c.Spec)
+	}
+	for member := range sv.replicas.members[id] { // any order: callers test all of them
+		specs = append(specs, sv.children.Get(member).Spec)
+	}
+	for i, empty := range sv.record.Spec.EmptySets {
+		if empty.Spec.ID == id && specs == nil {
+			return append(specs, &sv.record.Spec.EmptySets[i].Spec)
+		}
+	}
+	return specs
+}
+
+// checkSiblings rejects a new child whose ID, ports or dependencies conflict with existing children.
+func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem {
+	if !s.has(feature.SiblingChecks) {
+		return nil
+	}
+	if set := sv.setClaiming(spec.ID); set != "" {
+		return &sup.Problem{
+			Code: sup.CodeDuplicateChild, Supervisor: sv.record.Name, Child: spec.ID,
+			Detail: fmt.Sprintf("the ID %q belongs to the replica set %q of supervisor %q; use another ID, or scale the set", spec.ID, set, sv.record.Name),
+		}
+	}
+	for _, id := range spec.After { // checkAfter covers single children
+		unfit := func(c *sup.ChildSpec) bool { return c.Schedule != nil || c.Restart == sup.Temporary }
+		if sv.children.Get(id) == nil && slices.ContainsFunc(sv.specsOf(id), unfit) {
+			return invalidField("after", "the replica set %q is temporary or scheduled and cannot be a dependency", id)
+		}
+	}
+	if sv.reaches(spec.After, spec.ID) {
+		return invalidField("after", "%q would wait for itself through its dependencies; remove one of them", spec.ID)
+	}
+	if sv.replicas.dependents > 0 && (spec.Schedule != nil || spec.Restart == sup.Temporary) {
+		for c := range sv.children.All() {
+			if slices.Contains(c.Spec.After, spec.ID) {
+				return invalidField("id", "%q starts after %q, which therefore cannot be temporary or scheduled", c.Key.Child, spec.ID)
+			}
+		}
+	}
+	ports := map[int]bool{}
+	walkSpecs(spec, func(c *sup.ChildSpec) bool {
+		if c.Port != 0 {
+			ports[c.Port] = true
+		}
+		return false
+	})
+	if len(ports) == 0 {
+		return nil
+	}
+	if other := s.portUser(s.supervisors.Get(topLevel(sv.record.Name)), ports); other != nil {
+		return invalidField("port", "port %d overlaps with child %q; choose another port", other.Port, other.ID)
+	}
+	return nil
+}
+
+// setClaiming returns the replica set that is named id, or whose range of replicas includes id.
+func (sv *supervisor) setClaiming(id sup.ChildID) sup.ChildID {
+	if sv.specsOf(id) != nil {
+		return id
+	}
+	set, n := splitReplicaID(id)
+	for member := range sv.replicas.members[set] { // any order: the result is the same
+		if _, highest := splitReplicaID(member); n <= highest {
+			return set
+		}
+	}
+	return ""
+}
+
+// splitReplicaID returns the set and number of an ID such as web.2, and zero values for other IDs.
+func splitReplicaID(id sup.ChildID) (set sup.ChildID, n int) {
+	dot := strings.LastIndexByte(string(id), '.')
+	digits := string(id[dot+1:])
+	if n, _ = strconv.Atoi(digits); dot < 0 || n < 1 || strconv.Itoa(n) != digits {
+		return "", 0
+	}
+	return id[:dot], n
+}
+
+// reaches reports whether target is among the given dependencies or, transitively, theirs.
+func (sv *supervisor) reaches(after []sup.ChildID, target sup.ChildID) bool {
+	seen := map[sup.ChildID]bool{}
+	for queue := slices.Clone(after); len(queue) > 0; queue = queue[1:] {
+		if queue[0] == target {
+			return true
+		}
+		for _, spec := range sv.specsOf(queue[0]) {
+			for _, id := range spec.After {
+				if !seen[id] {
+					seen[id], queue = true, append(queue, id)
+				}
+			}
+		}
+	}
+	return false
+}
+
+// portUser returns the first child in the tree of sv that has one of the ports, or nil.
+func (s *State) portUser(sv *supervisor, ports map[int]bool) (user *sup.ChildSpec) {
+	for c := range sv.children.All() {
+		switch {
+		case c.Why == WhyTerminate:
+		case c.IsSupervisor() && c.Phase == Running:
+			user = s.portUser(s.subtree(c), ports)
+		default:
+			user = walkSpecs(c.Spec, func(c *sup.ChildSpec) bool { return ports[c.Port] })
+		}
+		if user != nil {
+			break
+		}
+	}
+	return user
+}
+
+// walkSpecs visits spec and its descendants until visit returns true, and returns that spec.
+func walkSpecs(spec *sup.ChildSpec, visit func(*sup.ChildSpec) bool) *sup.ChildSpec {
+	if visit(spec) {
+		return spec
+	}
+	for i := 0; spec.Supervisor != nil && i < len(spec.Supervisor.Children); i++ {
+		if found := walkSpecs(&spec.Supervisor.Children[i], visit); found != nil {
+			return found
+		}
+	}
+	return nil
+}
