@@ -28,9 +28,13 @@ func (c *command) raftRecover() *cobra.Command {
 		Example: "  supnode raft recover /var/lib/supnode --lost n2,n3\n  supnode raft recover /var/lib/supnode --from backup",
 		Args:    takes("DATA_DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(lost) > 0 && o.From != "" || len(lost) == 0 && o.From == "" && !o.Salvage {
+			if len(lost) > 0 && o.From != "" || len(lost) == 0 && o.From == "" && !o.Salvage && o.Before == 0 {
 				return usagef("specify either --lost with all other servers, or --from with a backup; usage: %s", cmd.UseLine())
 			}
+			if cmd.Flags().Changed("before") && (o.Before == 0 || o.From != "") {
+				return usagef("--before takes the index of a log entry and cannot be combined with --from")
+			}
+			o.Warn = func(message string) { fmt.Fprintf(c.Err, "Warning: %s\n", message) }
 			for _, l := range lost {
 				o.Lost = append(o.Lost, supervisor.NodeName(l))
 			}
@@ -50,6 +54,9 @@ func (c *command) raftRecover() *cobra.Command {
 			}
 			defer r.Close()
 			c.printRecoveryPlan(r, o.From)
+			if o.Before != 0 {
+				fmt.Fprintf(c.Out, "Entry %d and all later entries will be discarded.\n", o.Before)
+			}
 			if o.Salvage {
 				fmt.Fprint(c.Out, "Supervisors will be rebuilt from their specs and checkpoints. All nodes must run this version.\n")
 			}
@@ -82,6 +89,7 @@ func (c *command) raftRecover() *cobra.Command {
 	cmd.Flags().StringVar(&name, "node", "", "node name, when restoring to an empty data_dir")
 	cmd.Flags().Uint64Var(&o.AboveToken, "above-token", 0, "make all future fencing tokens exceed this `token`")
 	cmd.Flags().BoolVar(&o.Salvage, "salvage", false, "rebuild an invalid state from its specs and checkpoints")
+	cmd.Flags().Uint64Var(&o.Before, "before", 0, "discard the log entry with this `index`, which cannot be applied, and all later ones")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
 	return cmd
 }

@@ -42,17 +42,22 @@ type RecoveryOptions struct {
 	// Salvage rebuilds a state that violates an invariant from its specs and checkpoints, and upgrades it
 	// to the latest version. On a single server it needs neither Lost nor From.
 	Salvage bool
+	// Before, if set, is the index of a log entry that cannot be applied. That entry and all later ones
+	// are discarded. On a single server it needs no Lost. It cannot be combined with From.
+	Before uint64
+	// Warn, if set, is called from another goroutine while the replay of an entry stalls.
+	Warn func(message string)
 }
 
 // Recovery is a prepared recovery. Nothing changes until Commit is called.
 type Recovery struct {
 	Node        sup.NodeName
-	Term, Index uint64         // of the newest recovered entry
-	Time        time.Time      // when it was written
+	Term, Index uint64         // of the newest entry in the log or backup
+	Time        time.Time      // when the newest recovered entry was written
 	Lost        []sup.NodeName // servers that must never restart with their old data
 	Cluster     string         // the new cluster's UUID
 	Settled     time.Duration  // delay between the first start and the start of children
-	Losses      []string       // what Salvage could not keep
+	Losses      []string       // what Salvage could not keep, and the requests that Before discards
 
 	disk    identity.Options
 	id      *identity.Identity // nil for a new directory until Commit
@@ -61,6 +66,7 @@ type Recovery struct {
 	lost    error // fatal error of the state machine or store
 	voted   uint64
 	salvage bool
+	before  uint64
 	gen     uint64 // highest generation that may have been used
 }
 
@@ -75,6 +81,9 @@ const (
 
 // PrepareRecovery reads and validates the source of a recovery. The caller must close the result.
 func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err error) {
+	if o.Before != 0 && o.From != "" {
+		return nil, errors.New("--before applies to the log in the data_dir and cannot be combined with --from")
+	}
 	empty, err := identity.Empty(o.Dir)
 	if err != nil {
 		return nil, err
@@ -87,7 +96,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	}
 	r := &Recovery{Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node, disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1}}
 	r.fsm = fsm.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
-	r.salvage = o.Salvage
+	r.salvage, r.before = o.Salvage, o.Before
 	defer func() {
 		if err != nil {
 			r.Close()
@@ -99,7 +108,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 		}
 		r.Node, r.gen = r.id.Name(), r.id.Gen()
 	}
-	read := r.readDisk
+	read := func() ([]peers.Server, error) { return r.readDisk(ctx, o.Warn) }
 	if o.From != "" {
 		read = func() ([]peers.Server, error) { return r.readBackup(o.From, o.Backup) }
 	} else if !r.id.HadRaft() {
@@ -146,19 +155,6 @@ func (r *Recovery) restore(snapshot io.ReadCloser) error {
 	return r.fsm.Restore(snapshot)
 }
 
-// replay applies an entry. Apply may panic on an invalid state, which a salvage tolerates.
-func (r *Recovery) replay(entry *raft.Log) (err error) {
-	defer func() {
-		if p := recover(); p != nil && r.salvage {
-			r.Losses = append(r.Losses, fmt.Sprintf("entry %d was not fully applied: %v", entry.Index, p))
-		} else if p != nil {
-			err = fmt.Errorf("cannot apply entry %d: %v; --salvage skips such entries", entry.Index, p)
-		}
-	}()
-	r.fsm.Apply(entry)
-	return nil
-}
-
 func (r *Recovery) checkOrSalvage() (err error) {
 	if r.salvage {
 		losses, err := r.fsm.Salvage()
@@ -193,9 +189,9 @@ func joinNames(names []sup.NodeName) string {
 	return strings.Join(all, ",")
 }
 
-// readDisk replays the snapshot and the whole log, including uncommitted entries. It returns the
-// servers that the operator must declare lost.
-func (r *Recovery) readDisk() ([]peers.Server, error) {
+// readDisk replays the snapshot and the log, including uncommitted entries. It returns the servers
+// that the operator must declare lost.
+func (r *Recovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Server, error) {
 	st, err := r.open(r.id.RaftDir())
 	if err != nil {
 		return nil, err
@@ -227,25 +223,11 @@ func (r *Recovery) readDisk() ([]peers.Server, error) {
 		}
 		r.Term, r.Index, conf = meta.Term, meta.Index, meta.Configuration
 	}
-	last, err := st.Log().LastIndex()
-	if err != nil {
+	replay := recovery.Replay{FSM: r.fsm, Before: r.before, Salvage: r.salvage, Warn: warn, Term: r.Term, Index: r.Index, Servers: conf}
+	if err := replay.Run(ctx, st.Log()); err != nil {
 		return nil, err
 	}
-	for index := r.Index + 1; index <= last; index++ {
-		var entry raft.Log
-		if err := st.Log().GetLog(index, &entry); err != nil {
-			return nil, fmt.Errorf("read entry %d of the log: %w", index, err)
-		}
-		switch entry.Type {
-		case raft.LogCommand:
-			if err := r.replay(&entry); err != nil {
-				return nil, err
-			}
-		case raft.LogConfiguration:
-			conf = raft.DecodeConfiguration(entry.Data)
-		}
-		r.Term, r.Index = entry.Term, entry.Index
-	}
+	r.Term, r.Index, r.Losses, conf = replay.Term, replay.Index, replay.Losses, replay.Servers
 	if r.voted, err = st.Stable().GetUint64([]byte("CurrentTerm")); err != nil {
 		return nil, err
 	}

@@ -46,6 +46,7 @@ func newApplier(f *fsm.FSM, u *logUsage, d *digester) *applier {
 			}
 		}
 	})
+	a.done.Go(func() { WatchStalls(f, StallInterval, a.quit, a.logStall) })
 	return a
 }
 
@@ -75,6 +76,7 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 	}
 	a.usage.add(logs)
 	a.work <- func() {
+		defer a.logPanic()
 		for i, result := range a.applyAndSample(logs) {
 			later[i].result = result
 			close(later[i].ready)
