@@ -69,6 +69,7 @@ func (c *command) startChild() *cobra.Command {
 					fmt.Fprintf(c.Err, "warning: --%s has no effect, as %s describes the child\n", name, args[1])
 				}
 				request.Body = m.body()
+				c.warnAboutChild(request.Body)
 				return m.place(c.show(cmd.Context(), request, c.printChild))
 			}
 			if dash != 1 || len(args) < 2 || f.spec["id"] == nil {
@@ -80,6 +81,7 @@ func (c *command) startChild() *cobra.Command {
 				return err
 			}
 			request.Body = body
+			c.warnAboutChild(body)
 			return c.show(cmd.Context(), request, c.printChild)
 		},
 	}
@@ -87,6 +89,17 @@ func (c *command) startChild() *cobra.Command {
 	choose(cmd, &wait, "wait", "", "return when the child has started (default) or when the request is committed: started or committed", "started", "committed")
 	cmd.Flags().StringVar(&list, "args", "", "JSON array appended to the args of a simple_one_for_one template ([] for none)")
 	return cmd
+}
+
+// warnAboutChild prints the warnings of a child spec. The cluster reports any errors in it.
+func (c *command) warnAboutChild(body []byte) {
+	var spec supervisor.ChildSpec
+	if json.Unmarshal(body, &spec) != nil {
+		return
+	}
+	for _, w := range spec.WithDefaults().Warnings() {
+		fmt.Fprintln(c.Err, "warning:", w)
+	}
 }
 
 // describing returns the child spec flags that were set.

@@ -26,7 +26,7 @@ func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error
 // carry them (S39).
 func (n *Node) warn(s sup.Spec) {
 	for _, w := range s.WarningsAt(time.Now()) {
-		n.log.Warn("manifest setting has no effect", "supervisor", s.Name, "warning", w)
+		n.log.Warn("manifest may not work as intended", "supervisor", s.Name, "warning", w)
 	}
 }
 

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +20,19 @@ func (a AutoShutdown) Stops(left bool) bool {
 // Warnings describes valid settings that probably do not have the intended effect (S39).
 func (s Spec) Warnings() []string { return s.warnings("") }
 
+// Warnings describes problems with the command of a child that is added to a running supervisor,
+// or with the manifest of a sub-supervisor.
+func (c ChildSpec) Warnings() []string {
+	if c.Supervisor != nil {
+		return c.Supervisor.warnings(string(c.ID) + "/")
+	}
+	return c.commandWarnings(string(c.ID))
+}
+
+func (c ChildSpec) commandWarnings(name string) []string {
+	return slices.DeleteFunc([]string{c.shellSyntaxWarning(name), c.handoffWarning(name)}, func(w string) bool { return w == "" })
+}
+
 func (s Spec) warnings(at string) (warnings []string) {
 	const shown = 5
 	var ids []string
@@ -30,9 +44,7 @@ func (s Spec) warnings(at string) (warnings []string) {
 		if c.Schedule == nil && c.hasNormalExit() && (c.Restart == Permanent || c.Restart == "") {
 			warnings = append(warnings, fmt.Sprintf("normal_exit does not prevent restarts of %q because it is permanent; set restart: transient", at+string(c.ID)))
 		}
-		if why := c.shellSyntaxWarning(at + string(c.ID)); why != "" {
-			warnings = append(warnings, why)
-		}
+		warnings = append(warnings, c.commandWarnings(at+string(c.ID))...)
 		if c.Significant && s.AutoShutdown.Stops(false) && (c.Restart == Permanent || c.Restart == "") {
 			warnings = append(warnings, fmt.Sprintf("exits of significant child %q will not trigger auto_shutdown because it is permanent; "+
 				"set restart: transient or temporary", at+string(c.ID)))
@@ -45,9 +57,7 @@ func (s Spec) warnings(at string) (warnings []string) {
 		}
 	}
 	if s.ChildTemplate != nil {
-		if why := s.ChildTemplate.shellSyntaxWarning(at + "child_template"); why != "" {
-			warnings = append(warnings, why)
-		}
+		warnings = append(warnings, s.ChildTemplate.commandWarnings(at+"child_template")...)
 	}
 	if s.ChildTemplate != nil && s.ChildTemplate.Significant {
 		warnings = append(warnings, at+"child_template: significant has no effect: simple_one_for_one has no auto_shutdown")
