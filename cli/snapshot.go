@@ -16,6 +16,7 @@ import (
 
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -151,7 +152,7 @@ func replaceFile(path string, write func(*os.File) error) error {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return fmt.Errorf("cannot replace %s: %w", path, errors.Unwrap(err))
 	}
-	return nil
+	return durable.Sync(path)
 }
 
 // writeBackup writes data to path and returns where to print the summary. Regular files are replaced

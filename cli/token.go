@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
 	"github.com/supnode/supnode/internal/daemon"
+	"github.com/supnode/supnode/internal/durable"
 )
 
 // tokenPrefix makes leaked tokens recognizable.
@@ -102,7 +103,7 @@ func addLine(file, line string) (err error) {
 	if len(before) == 0 {
 		err = daemon.ShareWithService(file)
 	}
-	return errors.Join(err, f.Sync())
+	return errors.Join(err, durable.Sync(file))
 }
 
 // validateTokens reports the errors in the text of a tokens file.

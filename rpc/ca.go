@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/supnode/supnode/internal/durable"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -191,7 +192,10 @@ func (ca *CA) Renew(name sup.NodeName) (path string, until time.Time, err error)
 			return path, until, fmt.Errorf("renew %s: %w", name, err)
 		}
 	}
-	return path, t.NotAfter, os.Rename(next, path)
+	if err := os.Rename(next, path); err != nil {
+		return path, until, err
+	}
+	return path, t.NotAfter, durable.Sync(path)
 }
 
 func caTemplate(valid time.Duration) (*x509.Certificate, error) {
@@ -257,5 +261,8 @@ func writeNew(path string, mode fs.FileMode, blocks ...*pem.Block) error {
 	for _, b := range blocks {
 		err = errors.Join(err, pem.Encode(f, b))
 	}
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close(), durable.Sync(path)); err != nil {
+		return errors.Join(err, os.Remove(path)) // a partial file would block the next attempt
+	}
+	return nil
 }
