@@ -7,6 +7,10 @@ description: |
   OTP-style supervision for a whole cluster.
   Three or five supnode processes keep a set of commands running, and never two copies of one.
 homepage: https://github.com/supnode/supnode
+# The install script needs useradd, and the unit reloads the node with kill.
+overrides:
+  deb: {depends: [passwd, procps], recommends: [ca-certificates]}
+  rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill], recommends: [ca-certificates]}
 scripts:
   postinstall: packaging/installed
   preremove: packaging/removing
