@@ -56,7 +56,7 @@ func Run(ctx context.Context, o Options) error {
 
 func newLogger(l config.Log, out io.Writer) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
-		Name: "supnode", Level: hclog.LevelFromString(l.Level), JSONFormat: l.JSON, Output: out,
+		Name: "supnode", Level: hclog.LevelFromString(l.Level), JSONFormat: l.JSON, Output: withPriorities(out, os.Stderr),
 		TimeFn: func() time.Time { return time.Now().UTC() }, TimeFormat: "2006-01-02T15:04:05.000Z",
 	})
 }
