@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/internal/fileperm"
 )
 
@@ -33,7 +34,7 @@ func ShareWithService(paths ...string) error {
 		for at := realPath(path); strings.HasPrefix(at, serviceConfigDir+"/"); at, access = filepath.Dir(at), 0o050 {
 			info, err := os.Stat(at)
 			if err == nil {
-				err = errors.Join(os.Chown(at, -1, gid), os.Chmod(at, info.Mode()&^0o070|access))
+				err = errors.Join(os.Chown(at, -1, gid), os.Chmod(at, info.Mode()&^0o070|access), durable.Sync(at))
 			}
 			if err != nil {
 				return fmt.Errorf("make %s readable by the supnode service: %w", path, err)
