@@ -52,6 +52,12 @@ func (c *command) printTop(ans httpclient.Answer) error {
 	if err := table(c.Out, rows); err != nil {
 		return err
 	}
+	for _, u := range usage.Commands {
+		if u.OutsideLimits > 0 {
+			fmt.Fprintf(c.Err, "warning: the limits of %s/%s do not cover %d of its %d processes, which have left its cgroup\n",
+				u.Supervisor, u.Child, u.OutsideLimits, u.Processes)
+		}
+	}
 	total := 0
 	for _, n := range usage.Nodes {
 		total += n.Commands

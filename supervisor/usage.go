@@ -77,10 +77,11 @@ type CommandUsage struct {
 	Node        NodeName `json:"node"`
 	Incarnation uint64   `json:"incarnation"`
 	UsageSample
-	CPUSeconds float64       `json:"cpu_seconds" doc:"CPU time used by this incarnation."`
-	Processes  int           `json:"processes"`
-	Status     string        `json:"status,omitempty" doc:"The last STATUS sent through sd_notify. Requires the operator role."`
-	History    []UsageSample `json:"history,omitempty" doc:"Up to 120 samples of this incarnation, oldest first."`
+	CPUSeconds    float64       `json:"cpu_seconds" doc:"CPU time used by this incarnation."`
+	Processes     int           `json:"processes"`
+	Status        string        `json:"status,omitempty" doc:"The last STATUS sent through sd_notify. Requires the operator role."`
+	OutsideLimits int           `json:"outside_limits,omitempty" since:"4" doc:"Processes that have left the command's cgroup, so that its limits do not cover them."`
+	History       []UsageSample `json:"history,omitempty" doc:"Up to 120 samples of this incarnation, oldest first."`
 }
 
 // NodeUsage is the total usage of the matching commands on a node.

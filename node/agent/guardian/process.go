@@ -39,6 +39,7 @@ type task struct {
 	mark     mark.Command
 	conns    int           // open connections from Dial
 	drainBy  agent.Instant // until when they delay the stop signal
+	escaped  bool          // a process was seen outside the cgroup that enforces its limits
 	probed   []probed      // probes that have ended
 	isReady  bool          // READY=1 arrived or ready.after elapsed
 

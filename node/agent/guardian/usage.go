@@ -13,6 +13,7 @@ type CommandSnapshot struct {
 	Status    string        // the last sd_notify STATUS
 	Age       time.Duration // of the oldest process
 	Processes []ProcessSnapshot
+	Escaped   int // processes that have left the cgroup that enforces the command's limits
 }
 
 // ProcessSnapshot is the resource usage of one process.

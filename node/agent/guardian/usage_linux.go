@@ -40,7 +40,33 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 		r.mu.Lock()
 		status := c.notify.status
 		r.mu.Unlock()
-		commands = append(commands, CommandSnapshot{Key: c.spawn.Key, Inc: c.spawn.Inc, Status: status, Age: age, Processes: list})
+		commands = append(commands, CommandSnapshot{Key: c.spawn.Key, Inc: c.spawn.Inc, Status: status, Age: age, Processes: list,
+			Escaped: r.countEscaped(c, list)})
 	}
 	return commands
+}
+
+// countEscaped counts the processes that a command's limits do not cover, and warns about the first.
+func (r *Runner) countEscaped(c *task, processes []ProcessSnapshot) (n int) {
+	if c.cgroup == nil { // set before the task was tracked
+		return 0
+	}
+	for _, p := range processes {
+		to := c.cgroup.Escaped(p.PID)
+		if to == "" {
+			continue
+		}
+		if s, found := proc.ReadStat(p.PID); !found || s.Exiting() || s.Start != p.Start {
+			continue
+		}
+		n++
+		r.mu.Lock()
+		warned := c.escaped
+		c.escaped = true
+		r.mu.Unlock()
+		if !warned {
+			r.config.Logger.Warn("limits no longer cover a process that left the command's cgroup", "child", c.spawn.Key.String(), "pid", p.PID, "cgroup", to)
+		}
+	}
+	return n
 }

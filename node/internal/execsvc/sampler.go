@@ -143,6 +143,7 @@ func (s *sampler) query(node sup.NodeName, q sup.UsageQuery) sup.Usage {
 		u := sup.CommandUsage{
 			Supervisor: k.Supervisor, Child: k.Child, Node: node, Incarnation: c.last.Inc.Token(),
 			UsageSample: c.current.sample(), CPUSeconds: c.cpu.Seconds(), Processes: len(c.last.Processes), Status: c.last.Status,
+			OutsideLimits: c.last.Escaped,
 		}
 		if q.History && q.Child != "" {
 			for _, p := range c.history {

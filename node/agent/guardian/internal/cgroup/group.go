@@ -45,6 +45,16 @@ func (c *Group) FD() int {
 	return c.fd
 }
 
+// Escaped returns the cgroup of a process if it is outside c, and otherwise "".
+func (c *Group) Escaped(pid int) string {
+	path := pathOf(pid)
+	own := filepath.Join("/", filepath.Base(filepath.Dir(c.dir)), filepath.Base(c.dir))
+	if strings.Contains(path+"/", own+"/") {
+		return ""
+	}
+	return path
+}
+
 func (c *Group) limit() error {
 	type setting struct {
 		file, value string
