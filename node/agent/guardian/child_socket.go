@@ -126,7 +126,8 @@ func (r *Runner) openChildSocket(c *task, runs *wire.Spawn) *childSocket {
 		return nil
 	}
 	log := r.config.Logger.With("child", c.spawn.Key.String())
-	d, err := openChildSocket(r.record.SocketDir(), runs, func(pid int) bool { return r.owner(pid) == c }, log)
+	dir, _ := r.record.MakeSocketDir() // openChildSocket reports a failure
+	d, err := openChildSocket(dir, runs, func(pid int) bool { return r.owner(pid) == c }, log)
 	if err != nil {
 		log.Warn("starting command without "+envChildSocket, "error", err)
 		return nil

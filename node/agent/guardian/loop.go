@@ -179,6 +179,7 @@ func (r *Runner) prepare(c *task) {
 			}
 			if p.err == nil {
 				p.childSocket = r.openChildSocket(c, &p.ready)
+				r.enableNotify(&p.ready, p.program)
 			}
 		}
 		select {
@@ -345,7 +346,7 @@ func (r *Runner) onStarted(s wire.Started) {
 	case s.Refused:
 		r.finish(c, c.notStarted())
 	case s.Errno != 0:
-		r.finish(c, c.initFailed(cannotStart(syscall.Errno(s.Errno), c.ready.Path, c.ready.Dir)))
+		r.finish(c, c.initFailed(startFailure(s, c.ready)))
 	default:
 		c.phase, c.began = runs, time.Now()
 		r.track(c, s.PID, s.Mark)

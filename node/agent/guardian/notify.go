@@ -31,12 +31,21 @@ type notifyState struct {
 	timer    *time.Timer
 }
 
-// enableNotify requests a notify socket. Its name is abstract, so it works after chroot and setuid.
-func enableNotify(s *wire.Spawn, watchdog time.Duration) {
-	s.NotifySocket = "@supnode/" + rand.Text()
+// enableNotify requests a notify socket if the program needs one. Its name is a path if possible,
+// because some clients, such as those of Puma and Sidekiq, do not support abstract names.
+func (r *Runner) enableNotify(s *wire.Spawn, p Program) {
+	if p.Watchdog == 0 && (p.Ready == nil || !p.Ready.Notify) {
+		return
+	}
+	dir, err := r.record.MakeSocketDir()
+	if err != nil {
+		r.config.Logger.Warn("starting command with an abstract "+envNotifySocket, "child", s.Key.String(), "error", err)
+		dir = "@supnode"
+	}
+	s.NotifySocket = dir + "/" + rand.Text()
 	setenv(s, envNotifySocket, s.NotifySocket)
-	if watchdog > 0 {
-		setenv(s, "WATCHDOG_USEC", fmt.Sprint(watchdog.Microseconds()))
+	if p.Watchdog > 0 {
+		setenv(s, "WATCHDOG_USEC", fmt.Sprint(p.Watchdog.Std().Microseconds()))
 	}
 }
 

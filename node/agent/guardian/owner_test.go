@@ -22,7 +22,7 @@ func (r *rig) perl(p Program, script string, change ...func(*agent.Spawn)) agent
 	if _, err := exec.LookPath("perl"); err != nil {
 		r.t.Skip("perl is not installed")
 	}
-	p.Command, p.Args = "perl", []string{"-e", `use Socket; use POSIX; ($to = $ENV{NOTIFY_SOCKET}) =~ s/^@/\0/;
+	p.Command, p.Args = "perl", []string{"-e", `use Socket; use POSIX; $to = $ENV{NOTIFY_SOCKET};
 		sub notify { socket N, AF_UNIX, SOCK_DGRAM, 0; send(N, shift, 0, pack("S", AF_UNIX) . $to) or die $! }
 		` + script}
 	r.index++

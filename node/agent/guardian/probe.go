@@ -190,7 +190,7 @@ func (r *Runner) onProbeStarted(p *probe, s wire.Started) {
 		r.stopProbes(p.task)
 		return
 	}
-	r.finishProbe(p, cannotStart(syscall.Errno(s.Errno), p.task.probeOrder().Path, p.task.probeOrder().Dir))
+	r.finishProbe(p, startFailure(s, *p.task.probeOrder()))
 }
 
 // onProbeExit handles a probe's exit. The result is ignored if its command has exited too.

@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"fmt"
 	"syscall"
 	"time"
 
@@ -93,6 +94,14 @@ func (c *task) initFailed(detail string) agent.Ended {
 	e := c.ended(sup.ExitError, detail)
 	e.InitFailed, e.Unfit = true, c.phase < runs
 	return e
+}
+
+// startFailure explains why the guardian could not start a command or probe.
+func startFailure(s wire.Started, of wire.Spawn) string {
+	if s.Setup != "" {
+		return fmt.Sprintf("%s cannot be started: %s", of.Path, s.Setup)
+	}
+	return cannotStart(syscall.Errno(s.Errno), of.Path, of.Dir)
 }
 
 // leaseOver is the exit detail of a command killed by lease expiry.

@@ -211,9 +211,6 @@ func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, w 
 	if ready := p.ready(a); ready != nil {
 		w, err = newReadiness(*ready, &runs, c)
 	}
-	if p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify {
-		enableNotify(&runs, p.Watchdog.Std())
-	}
 	return runs, probeSpawn, w, err
 }
 

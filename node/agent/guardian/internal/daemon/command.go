@@ -109,7 +109,11 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 		w.markPool.Put(m)
 		errno := unix.EINVAL
 		errors.As(err, &errno)
-		w.report(wire.Report{Started: &wire.Started{ID: s.ID, Errno: int(errno)}})
+		failed := &wire.Started{ID: s.ID, Errno: int(errno)}
+		if !errors.Is(errno, err) { // a wrapped error names its operation
+			failed.Setup = err.Error()
+		}
+		w.report(wire.Report{Started: failed})
 		return
 	}
 	c := &command{id: s.ID, session: s.Session, pid: pid, key: s.Key, inc: s.Inc, mark: m, start: start, of: of, notify: notify}

@@ -5,6 +5,7 @@ package daemon
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"strconv"
 	"syscall"
@@ -54,7 +55,7 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 		Sys:   attributes,
 	})
 	if err == nil && attributes.Ptrace {
-		limitFiles(pid, uint64(s.OpenFiles))
+		err = limitFiles(pid, uint64(s.OpenFiles))
 	}
 	return pid, err
 }
@@ -71,13 +72,25 @@ func openIdlePipe() (int, error) {
 }
 
 // limitFiles sets RLIMIT_NOFILE of a traced child, which is stopped at exec, and detaches. The
-// limit cannot be inherited because Go resets it in every child.
-func limitFiles(pid int, most uint64) {
+// limit cannot be inherited because Go resets it in every child. If it cannot be set, the child is
+// killed and reaped before it has run.
+func limitFiles(pid int, most uint64) error {
 	var info unix.Siginfo
 	for errors.Is(unix.Waitid(unix.P_PID, pid, &info, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
 	}
-	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: most, Max: most}, nil) // lowering is always allowed
-	_ = unix.PtraceDetach(pid)                                                         // fails if the child was killed
+	err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: most, Max: most}, nil)
+	if err == nil {
+		_ = unix.PtraceDetach(pid) // fails if the child was killed
+		return nil
+	}
+	if unix.Kill(pid, unix.SIGKILL) != nil {
+		_, _, _ = unix.Syscall(unix.SYS_PTRACE, unix.PTRACE_KILL, uintptr(pid), 0) // needs no CAP_KILL
+	}
+	for {
+		if _, failed := unix.Wait4(pid, nil, 0, nil); !errors.Is(failed, unix.EINTR) {
+			return fmt.Errorf("cannot set limits.open_files: %w; for a command of another user or group, supnode needs CAP_SYS_RESOURCE", err)
+		}
+	}
 }
 
 // oomScore is the guardian's oom_score_adj. Commands must not inherit it: the kernel should kill a

@@ -3,6 +3,7 @@
 package daemon
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -61,6 +62,7 @@ func merge(n *wire.Notification, message string) (mainPID int) {
 // notifySocket is the NOTIFY_SOCKET of a command.
 type notifySocket struct {
 	fd      int
+	path    string // empty if the name is abstract
 	user    *wire.User
 	mainPID int                // announced by MAINPID, but not a child of the guardian yet
 	pending *wire.Notification // queued and still open to merges, which bounds the queue
@@ -75,24 +77,32 @@ func (w *reaper) openNotifySocket(s *wire.Spawn) (*notifySocket, error) {
 	if err != nil {
 		return nil, err
 	}
+	socket := &notifySocket{fd: fd, user: s.User}
 	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSCRED, 1)
 	if err == nil {
 		err = unix.Bind(fd, &unix.SockaddrUnix{Name: s.NotifySocket})
+	}
+	if err == nil && s.NotifySocket[0] != '@' {
+		socket.path = s.NotifySocket
+		err = unix.Chmod(socket.path, 0o666) // the command may change its user; mayNotify checks every sender
 	}
 	if err == nil {
 		err = unix.EpollCtl(w.notifyPoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
 	}
 	if err != nil {
-		unix.Close(fd)
-		return nil, err
+		w.closeNotifySocket(socket)
+		return nil, fmt.Errorf("create NOTIFY_SOCKET %s: %w", s.NotifySocket, err)
 	}
-	return &notifySocket{fd: fd, user: s.User}, nil
+	return socket, nil
 }
 
 func (w *reaper) closeNotifySocket(s *notifySocket) {
 	if s != nil {
 		delete(w.notifiers, s.fd)
 		unix.Close(s.fd)
+		if s.path != "" {
+			_ = unix.Unlink(s.path)
+		}
 	}
 }
 

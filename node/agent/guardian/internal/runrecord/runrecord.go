@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,7 +61,7 @@ func Write(dataDir, nodeID string) (*Record, error) {
 	var failed error
 	for _, dir := range Dirs() {
 		n.Path = filepath.Join(dir, name)
-		err := os.MkdirAll(dir, 0o755)
+		err := makePublicDir(dir)
 		if err == nil && !ownedHere(dir) {
 			err = fmt.Errorf("%s is owned by another user", dir)
 		}
@@ -75,8 +76,31 @@ func Write(dataDir, nodeID string) (*Record, error) {
 	return nil, failed
 }
 
-// SocketDir returns the directory of the node's child sockets.
+// SocketDir returns the directory of the node's child sockets and notify sockets.
 func (n *Record) SocketDir() string { return filepath.Join(filepath.Dir(n.Path), n.NodeID) }
+
+// MakeSocketDir creates SocketDir, which commands of any user can enter. It fails if n is nil.
+func (n *Record) MakeSocketDir() (string, error) {
+	if n == nil {
+		return "", errors.New("no directory for sockets is writable")
+	}
+	return n.SocketDir(), makePublicDir(n.SocketDir())
+}
+
+// makePublicDir is like os.MkdirAll with mode 0755, regardless of the umask.
+func makePublicDir(dir string) error {
+	err := os.Mkdir(dir, 0o755)
+	if errors.Is(err, os.ErrNotExist) && makePublicDir(filepath.Dir(dir)) == nil {
+		err = os.Mkdir(dir, 0o755)
+	}
+	switch {
+	case errors.Is(err, os.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return os.Chmod(dir, 0o755)
+}
 
 // Remove deletes the record and the child sockets. It does nothing if n is nil.
 func (n *Record) Remove() {
@@ -98,7 +122,7 @@ func Stale(dataDir string) (list []*Record) {
 			if n == nil || n.DataDir != resolved {
 				continue
 			}
-			if s, there := proc.ReadStat(n.PID); !there || s.Start != n.Start || s.Exiting() {
+			if n.exited() {
 				list = append(list, n)
 			}
 		}
@@ -106,13 +130,52 @@ func Stale(dataDir string) (list []*Record) {
 	return list
 }
 
+func (n *Record) exited() bool {
+	s, there := proc.ReadStat(n.PID)
+	return !there || s.Start != n.Start || s.Exiting()
+}
+
+// ExitedNodes returns the IDs of the nodes that have a record but no supnode process. Root also
+// gets those of the service's user, who alone shares the first of Dirs with it.
+func ExitedNodes() (ids []string) {
+	running := map[string]bool{} // a moved data directory leaves a second record
+	for i, dir := range Dirs() {
+		paths, _ := filepath.Glob(filepath.Join(dir, "*.json"))
+		for _, path := range paths {
+			if !ownedHere(path) && (i > 0 || os.Geteuid() != 0) {
+				continue
+			}
+			if n := parse(path); n != nil {
+				running[n.NodeID] = running[n.NodeID] || !n.exited()
+			}
+		}
+	}
+	for id, alive := range running {
+		if !alive {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // Read returns nil unless path is a valid record owned by this user or root.
 func Read(path string) *Record {
-	info, err := os.Lstat(path)
-	if err != nil || !info.Mode().IsRegular() || info.Size() > maxSize || !ownedHere(path) {
+	if !ownedHere(path) {
 		return nil
 	}
-	text, err := os.ReadFile(path)
+	return parse(path)
+}
+
+func parse(path string) *Record {
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	text, err := io.ReadAll(io.LimitReader(file, maxSize))
 	n := &Record{Path: path}
 	if err != nil || json.Unmarshal(text, n) != nil || n.NodeID == "" || !strings.HasSuffix(filepath.Base(path), "-"+n.NodeID+".json") {
 		return nil // a corrupt ID could make remove delete another directory

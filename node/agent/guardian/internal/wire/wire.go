@@ -98,6 +98,7 @@ type Started struct {
 	Errno   int          `cbor:"3,keyasint,omitempty"` // why it could not be started
 	Refused bool         `cbor:"4,keyasint,omitempty"` // the lease was over, or is another session's
 	Mark    mark.Command `cbor:"5,keyasint,omitempty"`
+	Setup   string       `cbor:"6,keyasint,omitempty"` // describes Errno if it does not come from fork or exec
 }
 
 // Exit reports that a command and all its descendants are dead.
