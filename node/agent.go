@@ -83,6 +83,9 @@ func (n *Node) startAgent() error {
 	if !n.cfg.Exec.Enabled {
 		return nil
 	}
+	if socket := n.port.Socket(); socket != nil && n.cfg.HoldPort != nil {
+		n.cfg.HoldPort(socket)
+	}
 	exec, err := guardian.Start(guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,

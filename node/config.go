@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -74,6 +75,10 @@ type Config struct {
 	// Waits, if set, is called by Start with the reason a server's first start is waiting, and
 	// again when the reason changes. It must not block.
 	Waits func(why string)
+
+	// HoldPort, if set, is called with the listening socket before any command starts. A caller that
+	// keeps a duplicate open delays fast failover until it closes the duplicate.
+	HoldPort func(syscall.Conn)
 
 	// Clock replaces the clock in tests. The default is CLOCK_BOOTTIME, which advances during
 	// suspend.

@@ -45,6 +45,7 @@ func Run(ctx context.Context, o Options) error {
 	defer reapOrphans()()
 	manager := &service{log: log}
 	manager.extendTimeout(startTimeout)
+	manager.releasePort()
 	reload, end := startReloader(o.ConfigFile, o.Config, log, signals, manager)
 	defer end()
 	err := o.runNode(ctx, log, signals, reload)
@@ -91,6 +92,7 @@ func (o Options) runNode(ctx context.Context, log hclog.Logger, signals <-chan o
 	manager := reload.manager
 	defer manager.startWatchdog(ctx)()
 	cfg.Node.Logger, cfg.Node.Version, cfg.Node.Behaviors, cfg.Node.Selectors = log, o.Version, o.Behaviors, o.Selectors
+	cfg.Node.HoldPort = func(port syscall.Conn) { storePort(port, log) }
 	cfg.Node.Waits = func(why string) {
 		server.Handle(gate.waiting(why))
 		manager.status("waiting: " + why)

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -62,6 +63,16 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 	return len(seen), nil
 }
 
+// Sweep is like [KillLeftovers] for all nodes on this host whose supnode process has exited without
+// cleaning up. It needs no data directory and does not affect running nodes.
+func Sweep(ctx context.Context) (killed int, err error) {
+	for _, id := range runrecord.ExitedNodes() {
+		n, failed := KillLeftovers(ctx, id)
+		killed, err = killed+n, errors.Join(err, failed)
+	}
+	return killed, err
+}
+
 // belongs reports whether a process was started by one of the nodes. Their guardians are gone, so
 // ancestry cannot tell. The cgroup and the environment only add processes that lack the node mark,
 // such as those of the first release.
@@ -78,6 +89,25 @@ func belongs(pid int, nodes []string) bool {
 	env, _ := os.ReadFile(proc.Path(pid, "environ"))
 	for _, node := range nodes {
 		if strings.Contains("\x00"+string(env), "\x00"+envNodeID+"="+node+"\x00") {
+			return true
+		}
+	}
+	// "su -" can reset all of the above. The timer slack does not name a node, but a process that has
+	// lost its guardian is a leftover in any case.
+	return !marked && mark.HasCommandSlack(pid) && lostGuardian(pid)
+}
+
+// maxAncestors bounds the steps of lostGuardian.
+const maxAncestors = 256
+
+// lostGuardian reports whether it is certain that no guardian is among the ancestors of a process.
+func lostGuardian(pid int) bool {
+	for range maxAncestors {
+		s, there := proc.ReadStat(pid)
+		if !there || string(proc.ReadFile(pid, "comm", make([]byte, 32))) == wire.ProcessName+"\n" {
+			return false
+		}
+		if pid = s.Parent; pid == 0 {
 			return true
 		}
 	}

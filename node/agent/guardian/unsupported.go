@@ -45,6 +45,9 @@ func RunIfGuardian() {}
 // KillLeftovers does nothing.
 func KillLeftovers(context.Context, string, ...string) (killed int, err error) { return 0, nil }
 
+// Sweep does nothing.
+func Sweep(context.Context) (killed int, err error) { return 0, nil }
+
 // FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }
 

@@ -95,6 +95,8 @@ const (
 	Probe Command = 1
 	// defaultSlack is the kernel's default timer slack in nanoseconds.
 	defaultSlack = 50_000
+	// Multiples of roundSlack are not used as marks, because a person might configure such a slack.
+	roundSlack = 100
 )
 
 // Inherit makes the calling thread's next child carry the mark.
@@ -116,6 +118,17 @@ func ReadCommand(pid int, hard uint64) Command {
 	if m := toCommandMark(hard - limit.Cur); m != 0 && limit.Max == hard {
 		return m
 	}
+	return inSlack(pid)
+}
+
+// HasCommandSlack reports whether a process has a timer slack that only a guardian would choose. A
+// slack that this process shares came from elsewhere, such as a supnode outside its container.
+func HasCommandSlack(pid int) bool {
+	m := inSlack(pid)
+	return m%roundSlack != 0 && m != inSlack(os.Getpid())
+}
+
+func inSlack(pid int) Command {
 	text, _ := os.ReadFile(proc.Path(pid, "timerslack_ns"))
 	slack, _ := strconv.ParseUint(string(bytes.TrimSpace(text)), 10, 64)
 	return toCommandMark(slack - defaultSlack)
@@ -137,6 +150,9 @@ type Pool struct {
 func (p *Pool) Get() Command {
 	if len(p.free) == 0 {
 		p.last += 2
+		if p.last%roundSlack == 0 {
+			p.last += 2
+		}
 		return p.last
 	}
 	m := p.free[0]

@@ -1,0 +1,122 @@
+//go:build linux
+
+package guardian
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
+	"golang.org/x/sys/unix"
+)
+
+func TestNotifySocketIsPathUntilExit(t *testing.T) {
+	r := newRig(t)
+	out := filepath.Join(r.dir, "path")
+	script := `test -S "$NOTIFY_SOCKET" && printf %s "$NOTIFY_SOCKET" > ` + out
+	e := r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", script}, Ready: &sup.Ready{Notify: true}}))
+	path, err := os.ReadFile(out)
+	if err != nil {
+		t.Fatalf("NOTIFY_SOCKET is not the path of a socket: %+v", e)
+	}
+	if _, err := os.Stat(string(path)); err == nil {
+		t.Errorf("%s outlived its command", path)
+	}
+}
+
+// Root lacks CAP_SYS_RESOURCE in most containers.
+func TestOpenFileLimitThatCannotBeSetFailsStart(t *testing.T) {
+	runtime.LockOSThread() // the thread ends with the test, and the guardian inherits its bounding set
+	if os.Geteuid() != 0 || unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) != nil {
+		t.Skip("needs root with CAP_SETPCAP")
+	}
+	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
+	e := r.waitEnd(r.start(Program{Command: "/bin/true", Limits: &sup.Limits{OpenFiles: 100}}))
+	if !e.InitFailed || !strings.Contains(e.Detail, "open_files") || !strings.Contains(e.Detail, "CAP_SYS_RESOURCE") {
+		t.Errorf("%+v", e)
+	}
+	if e := r.waitEnd(r.start(Program{Command: "/bin/true"})); e.Reason != sup.ExitNormal {
+		t.Errorf("the next command: %+v", e)
+	}
+}
+
+func TestProcessOutsideLimitsIsReported(t *testing.T) {
+	dir := machine.TempCgroup(t)
+	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
+	r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error) {
+		return r.cgroups.Create("limited", sup.Limits{})
+	}
+	p, ticks := ticker(r.dir, "tick")
+	r.waitStarted(r.start(p))
+	pid := waitTicks(t, ticks)
+	for escaped, to := range []string{"limited-2", "guardian-1"} {
+		procs := filepath.Join(dir, "supnode-"+r.nodeID, to, "cgroup.procs")
+		if err := os.WriteFile(procs, []byte(strconv.Itoa(pid)), 0); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Snapshot(); len(got) != 1 || got[0].Escaped != escaped {
+			t.Errorf("in %s: got %+v, want %d escaped", to, got, escaped)
+		}
+	}
+}
+
+func TestSweepKillsOnlyProcessesOfExitedNodes(t *testing.T) {
+	exited, running := startDaemonNode(t), startDaemonNode(t)
+	exited.killBoth()
+	// Hide the records of other tests' nodes.
+	own := t.TempDir()
+	for _, dir := range runrecord.Dirs() {
+		for _, id := range []string{exited.nodeID, running.nodeID} {
+			paths, _ := filepath.Glob(filepath.Join(dir, "*-"+id+".json"))
+			for _, path := range paths {
+				if err := exec.Command("mv", path, own).Run(); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	defer func(dirs func() []string) { runrecord.Dirs = dirs }(runrecord.Dirs)
+	runrecord.Dirs = func() []string { return []string{own} }
+
+	if killed, err := Sweep(t.Context()); killed == 0 || err != nil || alive(exited.pid) || !alive(running.pid) {
+		t.Errorf("killed %d, error %v; the exited node's process is alive: %t, the running node's: %t",
+			killed, err, alive(exited.pid), alive(running.pid))
+	}
+}
+
+// On Debian 12, "su -" clears the environment, resets the limits and leaves the cgroup.
+func TestLeftoverWithOnlyItsTimerSlackIsKilled(t *testing.T) {
+	probe := exec.Command("sh", "-c", "cat /proc/$PPID/timerslack_ns && command -v prlimit")
+	if probe.Run() != nil {
+		t.Skip("needs prlimit and CAP_SYS_NICE")
+	}
+	su := []string{"env", "-u", envNodeID, "prlimit", "--locks=1000"}
+	exited, running := startDaemonNode(t, su...), startDaemonNode(t, su...)
+	exited.killBoth()
+	if _, err := KillLeftovers(t.Context(), exited.nodeID); err != nil || alive(exited.pid) || !alive(running.pid) {
+		t.Errorf("error %v; the exited node's process is alive: %t, the running node's: %t", err, alive(exited.pid), alive(running.pid))
+		_ = unix.Kill(exited.pid, unix.SIGKILL)
+	}
+}
+
+// tickingNode is a node process with one command, of which pid is a detached process.
+type tickingNode struct {
+	*nodeProcess
+	pid int
+}
+
+func startDaemonNode(t *testing.T, wrapper ...string) tickingNode {
+	p, ticks := ticker(t.TempDir(), "daemon")
+	words := slices.Concat(wrapper, []string{p.Command}, p.Args)
+	p.Command, p.Args = words[0], words[1:]
+	return tickingNode{startNodeProcess(t, nodeConfig{Programs: []Program{p}}), waitTicks(t, ticks)}
+}
