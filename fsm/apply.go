@@ -27,7 +27,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
 		tx.applied.Changed = make([]sup.Key, 0, n)
 	}
-	tx.requests.expire(tx.clock, MaxKeys)
+	tx.expireRequests()
 	tx.expireDeliveries()
 	tx.expireStaged()
 	for i := range e.Commands {
@@ -48,7 +48,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	}
 	tx.enforceRetention()
 	tx.nextIncomplete() // drops supervisors that have stopped
-	tx.requests.expire(tx.clock, MaxKeys)
+	tx.expireRequests()
 	tx.applied.LastEvent = tx.history.newest
 	return tx.applied
 }

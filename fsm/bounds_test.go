@@ -87,7 +87,7 @@ func TestKeysAreBounded(t *testing.T) {
 		q.keep(&request{Key: fmt.Sprintf("o%d", i), Own: true, Born: int64(2 * i), Outcome: &Outcome{}})
 		q.keep(&request{Key: fmt.Sprintf("c%d", i), Born: int64(2*i + 1), Outcome: &Outcome{}})
 	}
-	q.expire(0, 15)
+	q.expire(0, 15, 0)
 	if q.len() != 15 || q.pending.Len() != 10 {
 		t.Fatalf("%d are kept, %d of them pending", q.len(), q.pending.Len())
 	}
@@ -96,7 +96,7 @@ func TestKeysAreBounded(t *testing.T) {
 			t.Errorf("%s is forgotten", k)
 		}
 	}
-	q.expire(0, 5)
+	q.expire(0, 5, 0)
 	if q.len() != 10 {
 		t.Errorf("pending requests are forgotten: %d are left", q.len())
 	}
@@ -116,7 +116,7 @@ func TestRepliesAreBounded(t *testing.T) {
 			t.Errorf("reply %d: %d bytes, %d not kept", i, len(o.Reply), o.Unkept)
 		}
 	}
-	q.expire(0, 2)
+	q.expire(0, 2, 0)
 	if q.len() != 2 || q.replies != 20 || q.replying.Len() != 2 {
 		t.Errorf("%d requests, %d replies of %d bytes are left", q.len(), q.replying.Len(), q.replies)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,6 +32,15 @@ func (s *State) knownResult(r *Request) (Result, bool) {
 		return Result{Status: Pending}, true
 	}
 	return resultOf(known.Outcome), true
+}
+
+// expireRequests forgets the outcomes that are too old or too many.
+func (tx *txn) expireRequests() {
+	protected := 0
+	if tx.has(feature.RetainedResults) {
+		protected = maxProtectedKeys
+	}
+	tx.requests.expire(tx.clock, MaxKeys, protected)
 }
 
 // settle records an immediate result. A busy or stale request had no effect, so its key is

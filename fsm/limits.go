@@ -19,7 +19,7 @@ const (
 	MaxStaged       = 16        // requests whose parts are staged
 	MaxKey          = 255       // bytes of a request's key
 	MaxReply        = 64 << 10  // bytes of a call's reply kept for retries
-	MaxReplies      = 64 << 20  // bytes of all answers that are kept; beyond it the oldest go
+	MaxReplies      = 64 << 20  // bytes of all replies that are kept
 	MaxCheckpoint   = 64 << 10  // bytes of a child's checkpoint
 	MaxCheckpoints  = 64 << 20  // bytes of all checkpoints of a supervisor
 	MaxNames        = 10_000    // global names of children

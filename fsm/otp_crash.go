@@ -45,19 +45,18 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 // the supervisor must stop, or room is the cluster time of the delayed restart.
 func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 	rec := tx.edit(sv)
-	in := rec.intensity()
-	window, own, waits := sv.window(c)
-	stamps, ok := in.Count(window, tx.clock)
-	if !ok && waits {
-		stamps, room = in.Delay(window, tx.clock)
+	w := tx.windowOf(sv, c)
+	stamps, ok := w.Count(w.stamps, tx.clock)
+	if !ok && w.waits {
+		stamps, room = w.Delay(w.stamps, tx.clock)
 		ok = true
-		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &in.MaxRestarts, Within: &in.Within,
+		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &w.MaxRestarts, Within: &w.Within,
 			Reason: tx.text("the restart is delayed until the restart window allows it")})
 	}
 	if tx.has(feature.SortedWindows) && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock
 		stamps = slices.Sorted(slices.Values(stamps))
 	}
-	if own {
+	if w.own {
 		tx.editChild(sv, c).Window = &Window{Stamps: stamps}
 	} else {
 		rec.Stamps = stamps
@@ -65,24 +64,43 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 	return room, ok
 }
 
-// window returns the restart window for a child's crash. Independent children under exceeded: wait
-// have their own; others share the supervisor's. waits is false if exceeding the limit stops the
-// supervisor.
-func (sv *supervisor) window(c *Child) (stamps []int64, own, waits bool) {
+// hasIsolatedRestarts reports whether c has a restart window of its own, and waits when that is
+// full, whatever its supervisor's restart_intensity.exceeded says. Its crashes never stop its siblings.
+func (s *State) hasIsolatedRestarts(c *Child) bool {
+	return s.has(feature.IsolatedRestarts) && c.OnDemand
+}
+
+// restartWindow is the limit that applies to a child's crash.
+type restartWindow struct {
+	sup.Intensity
+	stamps []int64
+	own    bool // it is the child's rather than the supervisor's
+	waits  bool // exceeding it delays the restart instead of stopping the supervisor
+}
+
+// windowOf returns the restart window for a child's crash. Independent children that wait have their
+// own; others share the supervisor's.
+func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	rec := sv.record
-	waits = rec.intensity().Waits() && !rec.starting() && !c.IsSupervisor()
-	if _, alone := rec.Spec.Strategy.Reach(c.Order); !alone || !waits {
-		return rec.Stamps, false, waits
+	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}
+	_, alone := rec.Spec.Strategy.Reach(c.Order)
+	isolated := alone && s.hasIsolatedRestarts(c)
+	w.waits = isolated || w.Waits() && !rec.starting() && !c.IsSupervisor()
+	if isolated {
+		w.MaxRestarts = max(w.MaxRestarts, 1) // a window without room would never allow a restart
 	}
-	if c.Window != nil {
-		stamps = c.Window.Stamps
+	if alone && w.waits {
+		w.own, w.stamps = true, nil
+		if c.Window != nil {
+			w.stamps = c.Window.Stamps
+		}
 	}
-	return stamps, true, true
+	return w
 }
 
 // restartsNow reports whether the restart window has room for a crash of a child.
 func (s *State) restartsNow(sv *supervisor, c *Child) bool {
-	stamps, _, _ := sv.window(c)
-	_, ok := sv.record.intensity().Count(stamps, s.clock)
+	w := s.windowOf(sv, c)
+	_, ok := w.Count(w.stamps, s.clock)
 	return ok
 }

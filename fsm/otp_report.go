@@ -41,6 +41,10 @@ func (tx *txn) report(r *Report) Result {
 		if !reason.Valid() {
 			reason = sup.ExitError
 		}
+		if r.Kind == ReportEnded && r.Unfit && tx.has(feature.StateRefusal) && sv.waitsForFitNode(c) {
+			tx.awaitFitNode(sv, c, r.Detail) // it read its state after init
+			break
+		}
 		if r.Kind == ReportMoved && c.Phase != Stopping {
 			tx.stopSlot(sv, c, WhyMove) // the report has overtaken the Move, or the Move was lost with its leader
 			c = sv.children.Get(c.Key.Child)
@@ -148,21 +152,37 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 		}
 		c.Avoid, c.LastExit = avoid, exit
 		return
-	case unfit && tx.has(feature.UnfitNodes) && c.Phase == Placed && sv.exitActionOf(c, sup.ExitError, true) == exitCrash:
-		p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
-		c = tx.free(sv, c, sup.ExitError, detail)
-		if tx.failRolloutOnExit(sv, c, exitCrash, p) {
-			return
-		}
-		c = tx.queueRestart(sv, c, avoid...)
-		tx.applyBackoff(c, c.Spec.Backoff)
-		if c.Spec.Backoff == nil {
-			c.NotBefore = tx.clock + unfitWait
-		}
-		tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
+	case unfit && tx.has(feature.UnfitNodes) && c.Phase == Placed && (sv.exitActionOf(c, sup.ExitError, true) == exitCrash ||
+		tx.has(feature.StateRefusal) && sv.waitsForFitNode(c)):
+		tx.awaitFitNode(sv, c, detail)
 		return
 	}
 	tx.startFailed(sv, c, tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), detail)
+}
+
+// awaitFitNode frees the slot of a child that its node cannot run, and retries it later.
+func (tx *txn) awaitFitNode(sv *supervisor, c *Child, detail string) {
+	p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
+	c = tx.free(sv, c, sup.ExitError, detail)
+	if tx.failRolloutOnExit(sv, c, exitCrash, p) {
+		return
+	}
+	c = tx.queueRestart(sv, c, avoid...)
+	tx.applyBackoff(c, c.Spec.Backoff)
+	if c.Spec.Backoff == nil {
+		c.NotBefore = tx.clock + unfitWait
+	}
+	tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
+}
+
+// waitsForFitNode reports whether an independent child whose node cannot read its state is retried
+// without counting a crash. That includes temporary children, whose removal would delete the state.
+func (sv *supervisor) waitsForFitNode(c *Child) bool {
+	if c.Kept == nil || c.Phase == Stopping || sv.record.Spec.Strategy.InOrder() {
+		return false
+	}
+	f := sv.exitActionOf(c, sup.ExitError, true)
+	return f == exitCrash || f == exitRemove
 }
 
 // startFailed frees a slot whose start failed with p.

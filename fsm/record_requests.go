@@ -5,6 +5,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// Limits that keep the results of clients' requests from being evicted before keyLife.
+const (
+	maxMessageKeys     = MaxKeys - 3*MaxPending    // messages are refused beyond it; the rest is for other requests
+	maxProtectedKeys   = MaxKeys - 3*MaxPending/2  // leaves room for pending requests and the keys of nodes
+	maxAdmittedReplies = MaxReplies - 128*MaxReply // leaves room for the replies of messages in progress
+)
+
 // request is the immutable record of a client request, stored under its key (S36).
 type request struct {
 	Key     string   `cbor:"1,keyasint"`
@@ -103,7 +110,8 @@ func (q *requests) forgetReplies(limit int) {
 }
 
 // expire forgets outcomes that are too old at cluster time now, and the oldest ones beyond limit.
-func (q *requests) expire(now int64, limit int) {
+// While clients have no more than protected outcomes, only those of nodes are evicted.
+func (q *requests) expire(now int64, limit, protected int) {
 	for r := q.own.First(); r != nil && now-r.Born > ownKeyLife; r = q.own.First() {
 		q.own.Delete(r.Key)
 	}
@@ -114,7 +122,7 @@ func (q *requests) expire(now int64, limit int) {
 	for q.len() > limit {
 		own, client := q.own.First(), q.client.First()
 		switch {
-		case own != nil && (client == nil || own.Born <= client.Born):
+		case own != nil && (client == nil || own.Born <= client.Born || q.client.Len() <= protected):
 			q.own.Delete(own.Key)
 		case client != nil:
 			q.forget(client.Key)

@@ -1,6 +1,11 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"fmt"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // Nodes deliver messages to actors; the state only ensures that a message with an idempotency key
 // is delivered once (S36). A node delivers after its Deliver has committed. If it is lost before
@@ -11,7 +16,25 @@ func (tx *txn) deliver(key string, c *Deliver) Result {
 	if key == "" || c.Claim == 0 {
 		return stale() // the outcome could not be reported
 	}
+	// Operations without a recipient are an operator's, whom message traffic must not lock out.
+	if tx.has(feature.RetainedResults) && c.Key != (sup.Key{}) {
+		if p := tx.requests.noRoomForMessage(); p != nil {
+			return refused(p)
+		}
+	}
 	return Result{Status: Pending}
+}
+
+// noRoomForMessage returns a problem if the result of another message could displace an earlier one.
+func (q *requests) noRoomForMessage() *sup.Problem {
+	const remedy = "results expire after 24 hours, so try again later or send the message without an idempotency key"
+	switch {
+	case q.client.Len()+q.delivering.Len() > maxMessageKeys:
+		return busy(fmt.Sprintf("the results of %d idempotency keys are stored; %s", maxMessageKeys, remedy), maxMessageKeys)
+	case q.replies >= maxAdmittedReplies:
+		return busy(fmt.Sprintf("%d bytes of replies are stored under idempotency keys; %s", maxAdmittedReplies, remedy), maxAdmittedReplies)
+	}
+	return nil
 }
 
 // completeDelivery records the outcome of a delivery.
@@ -26,6 +49,9 @@ func (tx *txn) completeDelivery(c *Delivered) Result {
 		return Result{Status: OK}
 	}
 	o := c.Outcome.Kept()
+	if tx.has(feature.RetainedResults) && tx.requests.replies+len(o.Reply) > MaxReplies {
+		o.Reply, o.Unkept = nil, len(o.Reply) // rather than an earlier reply
+	}
 	tx.complete(c.Request, &o)
 	return Result{Status: OK}
 }

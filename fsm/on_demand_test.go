@@ -1,0 +1,101 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// newAccounts returns a supervisor whose children alice and bob run on demand.
+func newAccounts(t *testing.T, version int, options string) *player {
+	p := newPlayer(t, version)
+	p.run("nodes n1 n2 | start app strategy=simple_one_for_one " + options)
+	for _, id := range []sup.ChildID{"alice", "bob"} {
+		p.ask(Command{Activate: &Activate{Key: key("app", id), Create: true}})
+	}
+	p.run("finish")
+	return p
+}
+
+func (p *player) status(id sup.ChildID) sup.Status {
+	if c := p.s.Child(key("app", id)); c != nil {
+		return c.Status(p.s.Clock())
+	}
+	return "removed"
+}
+
+func TestOnDemandChildHasItsOwnRestartWindow(t *testing.T) {
+	for _, limit := range []string{"max=0/5s", "max=1/5s"} {
+		for version, want := range map[int]string{3: "removed removed", 4: "backoff running"} {
+			p := newAccounts(t, version, "template=:permanent "+limit)
+			p.run("ended app/alice error | finish")
+			if p.status("alice") == sup.StatusRunning {
+				p.run("ended app/alice error | finish")
+			}
+			p.want(fmt.Sprint(limit, " at version ", version), fmt.Sprint(p.status("alice"), " ", p.status("bob")), want)
+		}
+	}
+}
+
+func TestChildWaitsForNodeThatCanReadItsState(t *testing.T) {
+	alice := key("app", "alice")
+	refuse := func(p *player, kind ReportKind) {
+		p.apply(Command{Report: &Report{Key: alice, Inc: p.s.Child(alice).Inc, Kind: kind, Reason: sup.ExitError, Detail: "newer", Unfit: true}})
+	}
+	for _, restart := range []string{"permanent", "temporary"} {
+		for _, kind := range []ReportKind{ReportInitFailed, ReportEnded} {
+			p := newAccounts(t, 4, "max=0/5s template=:"+restart)
+			p.run("keep app/alice 7")
+			if kind == ReportInitFailed {
+				p.run("restart app/alice | ended app/alice shutdown | leader")
+				refuse(p, kind) // the other node is tried at once
+				p.run("leader")
+			}
+			refuse(p, kind)
+			p.want(fmt.Sprint(restart, " ", kind), p.status("alice"), "backoff")
+			p.want("last exit", p.s.Child(alice).LastExit.Detail, "newer")
+			p.want("counted restarts", p.s.Supervisor("app").TotalRestarts, "0")
+			p.wantCheckpoints("app/alice=7")
+		}
+	}
+}
+
+func TestFullRequestTableRefusesMessagesAndKeepsResults(t *testing.T) {
+	p := newAccounts(t, 4, "template=:permanent")
+	claim := func(k string, to sup.Key) Command {
+		return Command{Request: &Request{Key: k, Hash: []byte{1}}, Deliver: &Deliver{Key: to, Node: "n1", Claim: 1}}
+	}
+	index := p.s.Index()
+	apply := func(c Command) Result { // without the checks of p, which would copy every reply
+		index++
+		return p.s.Apply(index, Entry{Commands: []Command{c}}).Results[0]
+	}
+	const count = MaxReplies/MaxReply + 1
+	for i := range count {
+		apply(claim(fmt.Sprint(i), key("app", "alice")))
+	}
+	reply := make([]byte, MaxReply)
+	for i := range count {
+		apply(Command{Delivered: &Delivered{Request: fmt.Sprint(i), Claim: 1, Outcome: &Outcome{Reply: reply}}})
+	}
+	if r := apply(claim("0", key("app", "alice"))); r.Outcome == nil || len(r.Outcome.Reply) != MaxReply {
+		t.Error("the first reply was evicted")
+	}
+	if r := apply(claim("new", key("app", "alice"))); r.Problem == nil || r.Problem.Code != sup.CodeBusy || p.s.requests.get("new") != nil {
+		t.Errorf("a new message: got %+v, want busy and an unused key", r)
+	}
+	if r := apply(claim("operator", sup.Key{})); r.Status != Pending {
+		t.Errorf("an operator's request: got %+v", r)
+	}
+}
+
+func TestKeysOfNodesDoNotEvictKeysOfClients(t *testing.T) {
+	q := newRequests()
+	for i := range 20 {
+		q.keep(&request{Key: fmt.Sprint(i), Own: i >= 5, Born: int64(i), Outcome: &Outcome{}})
+	}
+	if q.expire(0, 10, 5); q.client.Len() != 5 || q.len() != 10 {
+		t.Errorf("%d outcomes are left, %d of them clients'", q.len(), q.client.Len())
+	}
+}
