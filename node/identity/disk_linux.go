@@ -20,7 +20,7 @@ func fileSystem(path string) string {
 	if st.Fsid.Val[1] != 0 {
 		return fmt.Sprintf("%08x%08x", uint32(st.Fsid.Val[0]), uint32(st.Fsid.Val[1]))
 	}
-	switch st.Type {
+	switch uint32(st.Type) { // signed on 32-bit hosts
 	case unix.XFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.NFS_SUPER_MAGIC:
 		if h, _, err := unix.NameToHandleAt(unix.AT_FDCWD, path, 0); err == nil {
 			return fmt.Sprintf("%d:%x", h.Type(), h.Bytes())
