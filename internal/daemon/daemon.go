@@ -41,7 +41,10 @@ func Run(ctx context.Context, o Options) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
-	log := newLogger(o.Config.Log, o.LogOutput)
+	queue := &logQueue{out: o.LogOutput}
+	defer queue.flush()
+	log := newLogger(o.Config.Log, queue)
+	queue.dropped = func(lines int) { log.Error("the log was blocked; lines were dropped", "lines", lines) }
 	defer reapOrphans()()
 	manager := &service{log: log}
 	manager.extendTimeout(startTimeout)
