@@ -159,7 +159,7 @@ func (l *faultyLink) deliver(send func(reply bool) error) error {
 }
 
 func (l *faultyLink) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if req.PrevLogEntry == 0 && len(req.Entries) == 0 {
+	if isHeartbeat(req) {
 		return l.transport.AppendEntries(id, addr, req, resp)
 	}
 	sent := *req // Raft reuses req

@@ -127,7 +127,7 @@ func (r *Replica) Start(o Options) error {
 		return err
 	}
 	r.applier = newApplier(r.FSM, r.usage, r.digester)
-	retrying := &retryingTransport{transport: r.trans, log: rlog}
+	retrying := &retryingTransport{transport: newQuietTransport(r.trans, r.Timeout), log: rlog}
 	if o.wrap != nil {
 		retrying.transport = o.wrap(r.trans)
 	}

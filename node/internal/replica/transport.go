@@ -34,7 +34,7 @@ type retryingTransport struct {
 
 // AppendEntries implements raft.Transport.
 func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if req.PrevLogEntry == 0 && len(req.Entries) == 0 { // Raft must see heartbeats fail
+	if isHeartbeat(req) { // Raft must see heartbeats fail
 		return t.transport.AppendEntries(id, addr, req, resp)
 	}
 	return t.appendWithRetry(id, addr, req, resp)
