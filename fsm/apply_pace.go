@@ -7,8 +7,8 @@ import (
 
 // Turns, rollouts and dependencies are evaluated once per entry, after its commands. The decision
 // to stop another replica thus sees every crash that the entry reports, and the scan of the
-// children is shared by the whole batch. Lease renewals produce an entry every heartbeat, so
-// min_healthy_time needs no timer.
+// children is shared by the whole batch. The leader proposes an entry every heartbeat
+// meanwhile (NeedsTicks), so min_healthy_time needs no timer.
 
 // trackPacing registers a supervisor for pace if necessary.
 func (tx *txn) trackPacing(sv *supervisor) {

@@ -9,10 +9,13 @@ import (
 var (
 	descSnapshotInvalid = describe("raft_snapshot_invalid", "1 if the last snapshot would not load and was discarded, so the Raft log keeps growing.")
 	descCorruptions     = describe("raft_corruptions_total", "Damaged log entries and snapshots found on this server's disk while it was running.")
+	descWriting         = describe("raft_write_pending_seconds", "Age of the oldest write to the Raft log that has not reached the disk.")
 	descDiverged        = describe("raft_diverged_peers", "Other servers whose replicated state differs from this server's.")
 )
 
 func (s *server) collectIntegrity(to chan<- prometheus.Metric) {
+	writing, _ := s.replica.Store.Writing()
+	to <- prometheus.MustNewConstMetric(descWriting, prometheus.GaugeValue, writing.Seconds())
 	to <- prometheus.MustNewConstMetric(descSnapshotInvalid, prometheus.GaugeValue, boolValue(s.replica.Store.SnapshotError() != nil))
 	to <- prometheus.MustNewConstMetric(descCorruptions, prometheus.CounterValue, float64(s.replica.Corruptions()))
 	to <- prometheus.MustNewConstMetric(descDiverged, prometheus.GaugeValue, float64(len(s.members.Divergence().From)))

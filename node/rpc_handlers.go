@@ -42,6 +42,7 @@ func (n *Node) registerHandlers() {
 	checkpointRPC.serve(n, n.authorizeCheckpoints)
 	peers.Handle(n.port, methodRead, n.serveRead)
 	serveElection(n, election.MethodLead, (*election.Manager).HandleLead)
+	serveElection(n, election.MethodWrite, (*election.Manager).HandleWrite)
 	serveElection(n, election.MethodGone, (*election.Manager).HandleGone)
 	peers.Handle(n.port, preflight.Method, func(ctx context.Context, from sup.NodeName, q preflight.Request) (any, error) {
 		if err := n.authorize(ctx, from, sup.RoleOperator); err != nil {
@@ -108,6 +109,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	}
 	r.Log, r.Applied, r.Timeout = s.replica.Raft.LastIndex(), s.replica.FSM.Index(), s.replica.Timeout
 	r.Digests = s.replica.Digests()
+	r.Writing, _ = s.replica.Store.Writing()
 	if !r.New {
 		r.LeaseTTL = time.Duration(n.peers.Lease().TTL)
 	}

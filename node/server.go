@@ -188,7 +188,7 @@ func (s *server) shutdown() {
 	s.cancel()
 	ended := s.replica.Stop()
 	s.tasks.Wait()
-	if ended { // otherwise a hung write would block Close forever
+	if writing, _ := s.replica.Store.Writing(); ended && writing < s.node.peers.Stall() { // otherwise a hung write would block Close forever
 		s.replica.Store.Close()
 	}
 }

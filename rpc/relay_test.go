@@ -110,7 +110,7 @@ func TestRaftDialUsesStandbyConnectionsFirst(t *testing.T) {
 	layer.Preconnect(t.Context(), []string{"n2"})
 	layer.Preconnect(t.Context(), []string{"n2"})
 	known = false // new connections fail from now on
-	for i, want := range []bool{true, true, false} {
+	for i, want := range []bool{true, true, true, false} {
 		if _, err := layer.Dial("n2", time.Second); (err == nil) != want {
 			t.Errorf("dial %d: %v", i+1, err)
 		}

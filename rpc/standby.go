@@ -7,8 +7,8 @@ import (
 )
 
 // standbyConns is the number of idle connections kept to each server. A new leader needs one for
-// heartbeats and one for log entries.
-const standbyConns = 2
+// heartbeats, one for log entries and one for confirmation rounds.
+const standbyConns = 3
 
 // Preconnect opens idle connections to the given servers for later use by Dial, and closes those to
 // other servers. Followers otherwise first connect during an election, where a handshake can take

@@ -119,6 +119,7 @@ tests:
     input_series:
       - {series: 'supnode_raft_diverged_peers{job="a", instance="n1"}', values: 0x10 1x20}
       - {series: 'supnode_raft_snapshot_invalid{job="a", instance="n1"}', values: 0x10 1x20}
+      - {series: 'supnode_raft_write_pending_seconds{job="a", instance="n1"}', values: 0.01x10 60x20}
       - {series: 'supnode_raft_corruptions_total{job="a", instance="n1"}', values: 0x10 1x20}
     alert_rule_test:
       - {eval_time: 4m, alertname: SupnodeReplicasDiverged}
@@ -137,6 +138,14 @@ tests:
             exp_annotations:
               summary: "n1 cannot take a valid snapshot"
               description: "The Raft log is growing and backups fail. See Invalid state in docs/operations.md."
+      - {eval_time: 4m, alertname: SupnodeDiskStalled}
+      - eval_time: 12m
+        alertname: SupnodeDiskStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "The disk of n1 has stopped completing writes"
+              description: "Running children are unaffected. Without a majority of working disks, nothing starts or restarts and no leader can be elected."
       - {eval_time: 4m, alertname: SupnodeDiskCorruption}
       - eval_time: 7m
         alertname: SupnodeDiskCorruption

@@ -104,7 +104,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The lease of {{ $labels.instance }} expired and its children were stopped"
-          description: "Check the host's load, the leader's disk and the network. Compare supnode_lease_remaining_seconds with supnode_commit_seconds, and consider a longer lease_ttl."
+          description: "Check the load of the host and the servers, and the network. Watch supnode_lease_margin_seconds, and consider a longer lease_ttl."
 
       - alert: SupnodeSlowCommits
         expr: histogram_quantile(0.99, sum by (job, le) (rate(supnode_commit_seconds_bucket[5m]))) > 0.3
@@ -112,7 +112,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "99th percentile commit latency of {{ $labels.job }} is {{ $value | humanizeDuration }}"
-          description: "Slow commits delay lease renewals. Check the servers' disks and the network between them."
+          description: "Slow commits delay requests, restarts and failovers. Check the servers' disks and the network between them."
 
       - alert: SupnodeChildHangs
         expr: supnode_actors_hanging > 0
@@ -150,6 +150,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot take a valid snapshot"
           description: "The Raft log is growing and backups fail. See Invalid state in docs/operations.md."
+
+      - alert: SupnodeDiskStalled
+        expr: supnode_raft_write_pending_seconds > 5
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has stopped completing writes"
+          description: "Running children are unaffected. Without a majority of working disks, nothing starts or restarts and no leader can be elected."
 
       - alert: SupnodeDiskCorruption
         expr: increase(supnode_raft_corruptions_total[1h]) > 0

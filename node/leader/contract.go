@@ -30,7 +30,14 @@ type (
 		Command fsm.Command // with Request set
 	}
 	// ReadAsked requests a linearizable read (R1). The machine responds with ReadReady.
-	ReadAsked struct{ ID uint64 }
+	ReadAsked struct {
+		ID uint64
+		// Committed is the index of the last committed command when the read arrived. If it is zero, the
+		// read is a barrier and waits for a new entry.
+		Committed uint64
+	}
+	// Confirmed reports that a Confirm has succeeded, and with it all earlier ones.
+	Confirmed struct{ Round uint64 }
 	// Committed reports that a proposal was applied locally. Proposals are reported in order.
 	Committed struct {
 		Proposal uint64
@@ -67,6 +74,7 @@ func (StreamDown) leaderEvent() {}
 func (Received) leaderEvent()   {}
 func (Asked) leaderEvent()      {}
 func (ReadAsked) leaderEvent()  {}
+func (Confirmed) leaderEvent()  {}
 func (Committed) leaderEvent()  {}
 func (Failed) leaderEvent()     {}
 func (Probed) leaderEvent()     {}
@@ -85,6 +93,8 @@ type (
 		Entry    fsm.Entry
 		Version  int // state version, which limits the entry's format
 	}
+	// Confirm begins a confirmation round with Renewals.Begin (L8). Confirmed follows if it succeeds.
+	Confirm struct{ Round uint64 }
 	// Send sends a frame to an agent. The frame is dropped if the stream has closed.
 	Send struct {
 		Stream uint64
@@ -146,6 +156,7 @@ type (
 )
 
 func (Propose) leaderAction()     {}
+func (Confirm) leaderAction()     {}
 func (Send) leaderAction()        {}
 func (CloseStream) leaderAction() {}
 func (Answer) leaderAction()      {}

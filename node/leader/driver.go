@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
@@ -49,6 +50,8 @@ type Options struct {
 	Transfer func(ctx context.Context) error
 	// Propose appends an encoded entry to the log, in the order of the calls, without waiting for the log to take it.
 	Propose func(entry []byte) Future
+	// Voters may be nil, in which case entries confirm all renewals and reads.
+	Voters Voters
 	// Probe dials addr and reports whether the connection was refused. An accepted connection is
 	// held until the peer closes it or ctx ends. No other result counts as a refusal (P2). The
 	// Crash is the guardian's report of why the node exited.
@@ -79,6 +82,7 @@ type Driver struct {
 	cancel context.CancelFunc
 
 	entries   chan Propose   // proposed, not yet handed to the log; MaxInFlight have room
+	ticks     chan Propose   // for overdue renewals
 	futures   chan pending   // handed to the log
 	committed chan pending   // the Machine's committed entries, until they are applied
 	applied   chan Committed // read before the input queue, because orders and replies wait for them
@@ -96,13 +100,15 @@ type Driver struct {
 	rang    <-chan struct{}
 	unwake  func()
 
-	mu     sync.Mutex // guards closed, tasks' growth, lanes and leases
+	mu     sync.Mutex // guards closed, tasks' growth, and the fields from lanes on
 	closed bool
 	tasks  sync.WaitGroup
 
 	selecting chan struct{}      // one taken by each custom selector that has not returned
 	lanes     map[uint64]*outbox // of all streams
 	leases    map[sup.NodeName]Instant
+	queries   map[raft.ServerID]int // running, by voter
+	confirmed Confirmed             // not yet passed to the Machine
 	running   bool
 }
 
@@ -118,23 +124,25 @@ type input struct {
 type pending struct {
 	proposal uint64 // 0 = the driver's own
 	future   Future
-	riding   []renewal
+	renewals Batch
 }
 
 // NewDriver returns the driver for a term whose Establish entry is applied.
 func NewDriver(o Options) *Driver {
 	life, cancel := context.WithCancel(context.Background())
 	o.Machine.ChecksStarts = o.CheckStarts != nil
+	o.Machine.Rounds = o.Voters != nil
 	o.Machine.Renewals = NewRenewals()
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{
 		o: o, log: o.Logger, life: life, cancel: cancel, selecting: make(chan struct{}, maxSelectors),
 		in: make(chan input, maxInputs), wake: make(chan struct{}, 1),
-		entries: make(chan Propose, MaxInFlight), futures: make(chan pending, MaxInFlight),
+		entries: make(chan Propose, MaxInFlight), ticks: make(chan Propose), futures: make(chan pending, MaxInFlight),
 		committed: make(chan pending, MaxInFlight), applied: make(chan Committed, MaxInFlight),
 		renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
 		streams: map[uint64]*outbox{}, asks: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
 		probes: map[sup.NodeName]context.CancelFunc{}, unwake: func() {}, leases: map[sup.NodeName]Instant{},
+		queries: map[raft.ServerID]int{},
 	}
 }
 
@@ -146,6 +154,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		return err
 	}
 	d.task(d.propose)
+	d.task(d.confirmOverdue)
 	d.task(d.await)
 	d.task(d.awaitApplied)
 	err := d.loop(ctx)
@@ -217,6 +226,7 @@ func (d *Driver) loop(ctx context.Context) error {
 		case <-d.wake:
 		}
 		inputs := min(len(d.in), maxTurn) // counted first, so that Failed follows earlier results
+		turn = d.takeConfirmed(turn)
 		for range len(d.applied) {
 			turn = append(turn, <-d.applied)
 		}
@@ -265,6 +275,8 @@ func (d *Driver) execute(a Action) error {
 	switch a := a.(type) {
 	case Propose:
 		d.entries <- a
+	case Confirm:
+		d.confirm(a)
 	case Send:
 		d.send(a)
 	case CloseStream:
@@ -338,39 +350,55 @@ func (d *Driver) put(in input) bool {
 	}
 }
 
-// propose encodes entries and appends them in order. If renewals are due and the state machine has
-// no entry ready, it proposes a Tick (F2).
+// propose encodes entries and appends them in order.
 func (d *Driver) propose() {
-	var late <-chan struct{}
-	release := func() {}
-	defer func() { release() }()
 	for {
-		p := Propose{Version: 1, Entry: fsm.Entry{Commands: []fsm.Command{{Tick: &fsm.Tick{}}}}}
+		var p Propose
 		select {
 		case <-d.life.Done():
 			return
 		case p = <-d.entries:
+		case p = <-d.ticks:
+		}
+		p.Entry.Wall = d.o.Wall()
+		renewals := d.renewals.Attach(&p.Entry)
+		b, err := fsm.Encode(p.Entry, p.Version)
+		if err != nil {
+			d.put(input{ev: Failed{Proposal: p.Proposal, Why: err.Error()}})
+			return
+		}
+		select {
+		case d.futures <- pending{p.Proposal, d.o.Propose(b), renewals}:
+		case <-d.life.Done():
+			return
+		}
+	}
+}
+
+// confirmOverdue confirms the renewals that a busy Machine leaves waiting (F2).
+func (d *Driver) confirmOverdue() {
+	var late <-chan struct{}
+	release := func() {}
+	defer func() { release() }()
+	for {
+		select {
+		case <-d.life.Done():
+			return
 		case <-d.asked:
 			release()
 			late, release = d.o.Clock.After(d.renewals.Due())
 			continue
 		case <-late:
 			late = nil
-			if at := d.renewals.Due(); at > d.o.Clock.Now() {
-				continue
+		}
+		switch a := d.renewals.Overdue(d.o.Clock.Now()).(type) {
+		case Confirm:
+			d.confirm(a)
+		case Propose:
+			select {
+			case d.ticks <- a:
+			case <-d.life.Done():
 			}
-		}
-		p.Entry.Wall, p.Entry.Term = d.o.Wall(), d.o.Machine.Term
-		b, err := fsm.Encode(p.Entry, p.Version)
-		if err != nil {
-			d.put(input{ev: Failed{Proposal: p.Proposal, Why: err.Error()}})
-			return
-		}
-		riding := d.renewals.Ride()
-		select {
-		case d.futures <- pending{p.Proposal, d.o.Propose(b), riding}:
-		case <-d.life.Done():
-			return
 		}
 	}
 }
@@ -383,12 +411,10 @@ func (d *Driver) await() {
 			return
 		case p := <-d.futures:
 			term, err := p.future.Committed(d.life)
+			d.grant(d.renewals.Settle(p.renewals, term, err, d.o.Clock.Now()))
 			if err != nil {
 				d.put(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
 				return
-			}
-			if term == d.o.Machine.Term { // else another leader may have declared them dead meanwhile
-				d.grant(d.renewals.Commit(p.riding, d.o.Clock.Now()))
 			}
 			if p.proposal != 0 {
 				d.committed <- p

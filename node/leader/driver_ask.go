@@ -51,8 +51,19 @@ func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // ReadIndex returns the index up to which a state must be applied to answer a read that begins now (R1). The error is
 // ErrOver, ctx's, or a *supervisor.Problem when too many reads wait.
 func (d *Driver) ReadIndex(ctx context.Context) (uint64, error) {
+	if d.o.Voters == nil {
+		return d.Barrier(ctx)
+	}
+	return d.readIndex(ctx, d.o.Voters.Committed())
+}
+
+// Barrier is like ReadIndex, but waits for a new entry. Every change of the servers that was proposed
+// earlier is then committed.
+func (d *Driver) Barrier(ctx context.Context) (uint64, error) { return d.readIndex(ctx, 0) }
+
+func (d *Driver) readIndex(ctx context.Context, committed uint64) (uint64, error) {
 	reply := make(chan uint64, 1)
-	index, err := ask(ctx, d, input{ev: ReadAsked{ID: d.serial.Add(1)}, index: reply}, reply)
+	index, err := ask(ctx, d, input{ev: ReadAsked{ID: d.serial.Add(1), Committed: committed}, index: reply}, reply)
 	if err == nil && index == 0 {
 		return 0, &sup.Problem{Code: sup.CodeBusy, Bound: MaxReads, Detail: "the leader has too many reads waiting; try again later"}
 	}

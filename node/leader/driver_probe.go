@@ -21,12 +21,7 @@ func (d *Driver) probe(p Probe) {
 				d.put(input{ev: Probed{Node: p.Node, Session: p.Session, Refused: true, Crash: x}})
 				return
 			}
-			rang, release := d.o.Clock.After(again)
-			select {
-			case <-rang:
-			case <-ctx.Done():
-			}
-			release()
+			d.sleepUntil(again)
 		}
 	})
 }

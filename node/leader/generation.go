@@ -39,7 +39,9 @@ func (m *Machine) demandGeneration(h *lease.Hello) {
 	}
 	if want > m.gen.wanted {
 		m.gen.wanted = want
-		m.revokeAllFastPaths()
+		if !m.mutant(BumpKeepsFastPath) {
+			m.revokeAllFastPaths()
+		}
 		m.queues.own = append(m.queues.own, newItem(fsm.Command{Bump: &fsm.Bump{Gen: want}}, 0))
 	}
 }
@@ -121,7 +123,9 @@ type ttlReduction struct {
 
 func (m *Machine) noteTTLReduction() {
 	if r, ttl := m.st.Retiring(), m.st.Lease().TTL; r != m.lowering.retiring || ttl != m.lowering.ttl {
-		m.revokeAllFastPaths() // no more grants with the previous TTL
+		if !m.mutant(TTLChangeKeepsFastPath) {
+			m.revokeAllFastPaths() // no more grants with the previous TTL
+		}
 		m.lowering = ttlReduction{retiring: r, ttl: ttl, since: m.now}
 	}
 }

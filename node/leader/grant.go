@@ -6,7 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// renewal is a lease request that waits for a later entry to commit (L1).
+// renewal is a lease request that waits for a later confirmation (L1).
 type renewal struct {
 	stream  uint64
 	node    sup.NodeName
@@ -18,20 +18,20 @@ type renewal struct {
 // grants batches renewals. A stream's newest renewal replaces its previous one.
 type grants struct {
 	waiting []renewal
-	tickAt  Instant // when an entry is to be proposed for them
+	tickAt  Instant // when their confirmation is to begin
 }
 
 func newGrants() grants { return grants{tickAt: never} }
 
-// due returns when the queued renewals must be proposed.
+// due returns when the confirmation of the queued renewals must begin.
 func (g *grants) due(inFlight int) Instant {
 	if len(g.waiting) == 0 || inFlight >= MaxInFlight {
-		return never // a commit makes room
+		return never // a confirmation makes room
 	}
 	return g.tickAt
 }
 
-// renew queues a renewal for at most H. It is proposed immediately if it is the session's first in
+// renew queues a renewal for at most H. It is confirmed immediately if it is the session's first in
 // this term, if less than half the lease remains, or if it will be refused.
 func (m *Machine) renew(s *stream, r *lease.Renew) {
 	v, urgent := m.current(s.node), true
@@ -65,8 +65,8 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 	m.grants.tickAt = min(m.grants.tickAt, at)
 }
 
-// urgentAt returns when to commit an urgent renewal. A large cluster batches even those briefly:
-// overload makes all renewals urgent, and a commit for each would add to it.
+// urgentAt returns when to confirm an urgent renewal. A large cluster batches even those briefly:
+// overload makes all renewals urgent, and a round for each would add to it.
 func (m *Machine) urgentAt(n *fsm.Node) Instant { return m.now + m.stagger(n)/20 }
 
 // renewFirst queues a renewal sent ahead of its stream's Hello, which may be large. Renewals for
@@ -96,14 +96,14 @@ func queueRenewal(waiting []renewal, w renewal) []renewal {
 	return append(waiting, w)
 }
 
-// attachRenewals attaches the queued renewals to the next entry, whose commit grants them.
+// attachRenewals hands the queued renewals to the next round or entry.
 func (g *grants) attachRenewals() []renewal {
 	w := g.waiting
 	g.waiting, g.tickAt = nil, never
 	return w
 }
 
-// answerRenewals grants the renewals attached to a committed entry (L1). The session must be live
+// answerRenewals grants confirmed renewals (L1). The session must be live
 // in the applied state, with no NodeDown proposed (L4).
 func (m *Machine) answerRenewals(rs []renewal) {
 	l := m.st.Lease()

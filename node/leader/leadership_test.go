@@ -251,10 +251,15 @@ type driverRig struct {
 }
 
 func begin(t *testing.T, delay time.Duration, agents ...sup.NodeName) *driverRig {
+	return beginWith(t, delay, nil, agents...)
+}
+
+// beginWith uses confirmation rounds unless voters is nil.
+func beginWith(t *testing.T, delay time.Duration, voters Voters, agents ...sup.NodeName) *driverRig {
 	r := &driverRig{t: t, log: newFakeLog(delay), ended: make(chan error, 1), refuse: map[string]chan struct{}{"127.0.0.1:1": make(chan struct{})}}
 	r.Driver = NewDriver(Options{
 		Machine: Config{Name: "n1", Term: 1}, Clock: clock.NewTimed(), Wall: func() int64 { return time.Now().UnixNano() },
-		View: r.log.View, Propose: r.log.Propose, Logger: hclog.NewNullLogger(),
+		View: r.log.View, Propose: r.log.Propose, Voters: voters, Logger: hclog.NewNullLogger(),
 		Probe: func(ctx context.Context, addr string) (bool, *sup.Crash) {
 			r.mu.Lock()
 			r.probing++

@@ -46,8 +46,8 @@ func (m *Machine) propose() {
 }
 
 // buildEntry builds the next entry from queued commands, their predicted placements and the placements
-// of pending slots. Renewals and reads are attached; if only they are due, the entry is a Tick (L1,
-// R1).
+// of pending slots. Renewals and reads that need an entry are attached (L1, R1). If only they or
+// the clock are due, the entry is a Tick.
 func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	var items []*item
 	var size int
@@ -69,12 +69,17 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	p := &proposal{items: items, part: part != nil}
 	m.plan(p, &e, size)
 	if len(e.Commands)+len(e.Placements)+len(e.Unplaced) == 0 {
-		if len(m.reads) == 0 && m.now < m.grants.tickAt {
+		if len(m.reads) == 0 && m.now < m.tickAt() {
 			return nil, e
 		}
 		e.Commands = []fsm.Command{{Tick: &fsm.Tick{}}}
+	} else {
+		m.confirms.lastChange = m.now
 	}
-	p.renewals = m.grants.attachRenewals()
+	m.confirms.lastEntry = m.now
+	if !m.usesRounds() {
+		p.renewals = m.grants.attachRenewals()
+	}
 	p.reads, m.reads = m.reads, nil
 	return p, e
 }

@@ -54,6 +54,8 @@ type Config struct {
 	Servers []sup.NodeName
 	// ChecksStarts is set if the driver executes CheckStarts.
 	ChecksStarts bool
+	// Rounds is set if the driver executes Confirm.
+	Rounds bool
 	// Mutant disables one clause of the protocol in the simulation. It is empty in production.
 	Mutant Mutant
 }
@@ -81,6 +83,7 @@ type Machine struct {
 	queues    queues
 	grants    grants
 	reads     []uint64 // reads that wait for an entry proposed after them (R1)
+	confirms  confirmations
 	placer    placer
 	moves     moves
 	handover  handover
@@ -118,6 +121,8 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	for n := range st.Nodes() {
 		m.know(n)
 	}
+	m.confirms.lastEntry, m.confirms.lastChange = now, now
+	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.approveLiveSessions()
 	m.shutdown.repeatAt = never
 	m.holdMoves()
@@ -157,6 +162,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 		m.begun = true
 		m.probeSilent()
 	}
+	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.noteGeneration()
 	m.noteTTLReduction()
 	for _, ev := range evs {
@@ -169,6 +175,8 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 		m.moveChildren()
 		m.sendChecks()
 		m.repeatShutdown()
+		m.beginRound()
+		m.answerReads()
 		m.propose()
 		m.sendOrders()
 		m.setWake()
@@ -187,11 +195,9 @@ func (m *Machine) handle(ev Event) {
 	case Asked:
 		m.queueRequest(ev)
 	case ReadAsked:
-		if m.mutant(ReadWithoutIndex) {
-			m.do(ReadReady{ID: ev.ID, Index: m.st.Index()})
-			return
-		}
-		m.reads = append(m.reads, ev.ID)
+		m.read(ev)
+	case Confirmed:
+		m.confirmed(ev)
 	case Committed:
 		m.committed(ev)
 	case Failed:
@@ -231,7 +237,7 @@ func (m *Machine) timers() {
 
 // setWake asks for a Tick when the next thing is due.
 func (m *Machine) setWake() {
-	at := min(m.grants.due(len(m.log.open)), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
+	at := min(m.renewalsDue(), m.tickAt(), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
 		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.wake {
 		m.wake = at

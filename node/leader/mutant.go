@@ -24,5 +24,27 @@ const (
 	OrphanWaitsForRunning Mutant = "orphan_waits_for_running" // K10: an orphan waits for an unplaced replacement
 )
 
+// The mutants of the fast path and of confirmation rounds.
+const (
+	GrantAfterFailure         Mutant = "grant_after_failure"          // L1: a failed proposal grants its renewals
+	GrantInOtherTerm          Mutant = "grant_in_other_term"          // F2: so does one that commits in a later term
+	AttachToEarlierEntry      Mutant = "attach_to_earlier_entry"      // L1: an entry grants renewals that arrived after it
+	TermOmitted               Mutant = "term_omitted"                 // L4: an entry takes effect in a later term
+	TTLChangeKeepsFastPath    Mutant = "ttl_change_keeps_fast_path"   // F2: grants keep the previous TTL
+	DownKeepsFastPath         Mutant = "down_keeps_fast_path"         // L4: approval is never revoked
+	BumpKeepsFastPath         Mutant = "bump_keeps_fast_path"         // F2: grants go on while a Bump is proposed
+	FastGrantsNotCounted      Mutant = "fast_grants_not_counted"      // L2: only the Machine's grants extend a session
+	FastPathWaitsForMachine   Mutant = "fast_path_waits_for_machine"  // F2: overdue renewals are not confirmed
+	RoundWithoutMajority      Mutant = "round_without_majority"       // L8: one answer too few is enough
+	RoundIgnoresTerms         Mutant = "round_ignores_terms"          // L8: a voter with a later term confirms
+	RoundIgnoresOwnTerm       Mutant = "round_ignores_own_term"       // L8: so does the leader itself
+	RoundCountsEarlierAnswers Mutant = "round_counts_earlier_answers" // L8: an answer counts for a later round
+	RoundCountsNonvoters      Mutant = "round_counts_nonvoters"       // L8: a nonvoter confirms
+	RoundsBeforeUpgrade       Mutant = "rounds_before_upgrade"        // L8: older servers are asked for their term
+	RenewalsWaitForDisk       Mutant = "renewals_wait_for_disk"       // L8: entries confirm renewals
+	ReadBeforeApply           Mutant = "read_before_apply"            // R1: a read ignores the commit index
+	NoTicks                   Mutant = "no_ticks"                     // L9: cluster time stops in an idle cluster
+)
+
 // mutant reports whether mutant x is enabled.
 func (m *Machine) mutant(x Mutant) bool { return m.cfg.Mutant == x }

@@ -4,20 +4,30 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Renewals grants lease renewals concurrently with the Machine, so that a busy machine or a slow
 // Apply cannot delay a lease (F2). The Machine approves a session when its term begins or when it
-// grants it a lease, and revokes that before it proposes to end the session (L4). In between, the
-// commit of any entry proposed after a renewal arrived grants that renewal (L1). Renewals is safe for
-// concurrent use and deterministic.
+// grants it a lease, and revokes that before it proposes to end the session (L4). In between, a
+// confirmation that began after a renewal arrived grants that renewal (L1). A confirmation is a round
+// (Begin, Answer) or, in older clusters, a committed entry (Attach, Settle).
+//
+// Renewals is safe for concurrent use and deterministic. It makes every decision about these grants,
+// so that the simulation and the Driver differ only in their timers and I/O.
 type Renewals struct {
 	mu       sync.Mutex // guards what follows
+	term     uint64
+	mutant   Mutant
+	byRounds bool // rounds confirm renewals, and entries do not
 	approved map[sup.Session]*fastPathSession
 	waiting  []renewal
-	due      Instant // when an entry has to go to the log for them, should the Machine have proposed none
+	due      Instant // when their confirmation must begin, should the Machine have begun none
+	rounds   rounds
 }
 
 // fastPathSession is a session that the Machine has approved for fast-path renewals, with the grants made
@@ -33,7 +43,16 @@ type fastPathSession struct {
 }
 
 // NewRenewals returns the Renewals for one term.
-func NewRenewals() *Renewals { return &Renewals{approved: map[sup.Session]*fastPathSession{}} }
+func NewRenewals() *Renewals {
+	return &Renewals{approved: map[sup.Session]*fastPathSession{}, rounds: rounds{answered: map[raft.ServerID]uint64{}}}
+}
+
+// configure is called by the Machine before it approves a session or asks for a confirmation.
+func (r *Renewals) configure(cfg *Config, byRounds bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.term, r.mutant, r.byRounds = cfg.Term, cfg.Mutant, byRounds
+}
 
 // Ask queues a renewal, which the Machine also receives. It reports whether Due has changed.
 func (r *Renewals) Ask(stream uint64, q *lease.Renew, now Instant) (sooner bool) {
@@ -60,8 +79,7 @@ func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Ins
 	return sooner, !sooner && v.terms.Stagger > 0 && q.Left >= v.terms.TTL/2
 }
 
-// Due returns when an entry must be proposed for the queued renewals if the Machine has proposed
-// none.
+// Due returns when the queued renewals become overdue.
 func (r *Renewals) Due() Instant {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,12 +89,63 @@ func (r *Renewals) Due() Instant {
 	return r.due
 }
 
-// Ride attaches the queued renewals to an entry that is about to be proposed.
+// Overdue returns the action that confirms the queued renewals if the Machine has not done so in
+// time, or nil.
+func (r *Renewals) Overdue(now Instant) Action {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case len(r.waiting) == 0 || now < r.due || r.mutant == FastPathWaitsForMachine:
+		return nil
+	case r.byRounds:
+		return Confirm{}
+	}
+	return Propose{Version: 1, Entry: fsm.Entry{Commands: []fsm.Command{{Tick: &fsm.Tick{}}}}}
+}
+
+// Batch holds the renewals that wait for one entry.
+type Batch struct{ renewals []renewal }
+
+// Attach prepares an entry that is about to be proposed, and returns the renewals that wait for it.
+// The entry gets the leader's term, so that it has no effect if Raft appends it in a later one.
+func (r *Renewals) Attach(e *fsm.Entry) Batch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mutant != TermOmitted {
+		e.Term = r.term
+	}
+	if r.byRounds { // the disk may be slow
+		return Batch{}
+	}
+	return Batch{r.take()}
+}
+
+// Settle grants a batch if its entry has committed in the leader's term. term and err are the results
+// of Future.Committed.
+func (r *Renewals) Settle(b Batch, term uint64, err error, now Instant) []Granted {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case err != nil && r.mutant != GrantAfterFailure:
+		return nil
+	case err == nil && term != r.term && r.mutant != GrantInOtherTerm: // another leader may have led meanwhile
+		return nil
+	case r.mutant == AttachToEarlierEntry:
+		b.renewals = append(b.renewals, r.take()...)
+	}
+	return r.grant(b.renewals, now)
+}
+
+// Ride removes the queued renewals and returns them for Commit.
 func (r *Renewals) Ride() (riding []renewal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	riding, r.waiting = r.waiting, nil
-	return riding
+	return r.take()
+}
+
+func (r *Renewals) take() (queued []renewal) {
+	queued, r.waiting = r.waiting, nil
+	return queued
 }
 
 // Granted is a grant for the agent of a node.
@@ -86,12 +155,16 @@ type Granted struct {
 	Until Instant // when the lease is over at the latest
 }
 
-// Commit grants the renewals attached to an entry that committed in this term.
+// Commit grants renewals that a later entry has confirmed.
 func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	grants = slices.Grow(grants, len(riding))
-	for _, q := range riding {
+	return r.grant(riding, now)
+}
+
+func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
+	grants = slices.Grow(grants, len(confirmed))
+	for _, q := range confirmed {
 		v := r.approved[q.session]
 		if v == nil {
 			continue // its session may be over (L4)
@@ -148,7 +221,10 @@ func (m *Machine) catchUp(v *member) { m.granted(v, false) }
 func (m *Machine) recall(v *member) { m.granted(v, true) }
 
 func (m *Machine) granted(v *member, recall bool) {
-	was := m.renewals.collectGrants(v.session, recall)
+	was := m.renewals.collectGrants(v.session, recall && !m.mutant(DownKeepsFastPath))
+	if m.mutant(FastGrantsNotCounted) {
+		return
+	}
 	v.expiry, v.lease, v.heard = max(v.expiry, was.expiry), max(v.lease, was.lease), max(v.heard, was.heard)
 }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -50,6 +51,26 @@ func (p *latency) pending() (oldest time.Duration, ended uint64) {
 // Writing returns the age of the oldest pending log write, or 0, and the number of completed
 // writes.
 func (s *Store) Writing() (oldest time.Duration, ended uint64) { return s.log.latency.pending() }
+
+// CheckWrite returns nil once a test write has reached the disk.
+func (s *Store) CheckWrite(ctx context.Context) error {
+	select {
+	case s.checking <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	done := make(chan error, 1)
+	go func() { // ends when the disk responds
+		done <- s.log.SetUint64([]byte("TestWrite"), 1)
+		<-s.checking
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 // SlowestWrite returns the duration of the slowest recent or pending write.
 func (s *Store) SlowestWrite() time.Duration {

@@ -54,11 +54,13 @@ type Options struct {
 
 // Store is an open store.
 type Store struct {
-	dir    string
-	log    *guardedLog
-	recent *recentLog
-	snaps  *snapshots
-	lost   Position
+	dir      string
+	log      *guardedLog
+	recent   *recentLog
+	snaps    *snapshots
+	lost     Position
+	term     savedTerm
+	checking chan struct{} // held during CheckWrite's write
 }
 
 // Open opens or creates the store in o.Dir and verifies its contents.
@@ -95,7 +97,7 @@ func Open(o Options) (*Store, error) {
 	guarded := &guardedLog{inner: log, latch: latch, verify: o.Verify, latency: &latency{open: map[*write]struct{}{}}}
 	snaps := &snapshots{inner: files, latch: latch, dir: o.Dir, verify: o.VerifySnapshot}
 	snaps.newest.Store(&newest)
-	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost}, nil
+	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost, checking: make(chan struct{}, 1)}, nil
 }
 
 // verify checks the log and the snapshots, and drops superseded entries. It returns the position of

@@ -2,28 +2,65 @@ package store
 
 import (
 	"runtime"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
 
+// termKey is where Raft saves its current term.
+const termKey = "CurrentTerm"
+
 // Terms returns a stable store that, once started is closed, exits the calling goroutine when a
 // term cannot be saved. Raft would panic and crash the embedding program; Options.Fatal has already
 // been called.
-func (s *Store) Terms(started <-chan struct{}) raft.StableStore { return terms{s.log, started} }
+func (s *Store) Terms(started <-chan struct{}) raft.StableStore {
+	return terms{s.log, started, &s.term}
+}
+
+// Term returns the highest term that Raft has saved through Terms, or an error once the store has
+// failed. It does not wait for the disk. Raft saves its term at startup and before it votes.
+func (s *Store) Term() (uint64, error) { return s.term.highest.Load(), s.log.latch.open() }
+
+type savedTerm struct {
+	writing sync.Mutex // Raft saves terms from several goroutines
+	highest atomic.Uint64
+}
 
 type terms struct {
 	raft.StableStore
 	started <-chan struct{} // before that, raft.NewRaft returns the error
+	saved   *savedTerm
 }
 
 func (t terms) SetUint64(key []byte, value uint64) error {
-	err := t.StableStore.SetUint64(key, value)
+	err := t.set(key, value)
 	if err != nil {
 		select {
 		case <-t.started:
 			runtime.Goexit()
 		default:
 		}
+	}
+	return err
+}
+
+// set skips a term that is already saved, so that a heartbeat does not wait for a stalled disk.
+func (t terms) set(key []byte, value uint64) error {
+	if string(key) != termKey {
+		return t.StableStore.SetUint64(key, value)
+	}
+	if value <= t.saved.highest.Load() {
+		return nil
+	}
+	t.saved.writing.Lock()
+	defer t.saved.writing.Unlock()
+	if value <= t.saved.highest.Load() {
+		return nil
+	}
+	err := t.StableStore.SetUint64(key, value)
+	if err == nil {
+		t.saved.highest.Store(value)
 	}
 	return err
 }

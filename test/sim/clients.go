@@ -312,7 +312,11 @@ func (k *clientRequest) send() {
 		}
 		id := w.id()
 		l.asks[id] = k
-		l.event(leader.ReadAsked{ID: id})
+		committed := l.committedCommand()
+		if k.epoch == w.raft.epoch && k.try == 1 { // a follower may have shown it already
+			k.floor = max(k.floor, committed)
+		}
+		l.event(leader.ReadAsked{ID: id, Committed: committed})
 	})
 }
 

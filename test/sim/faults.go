@@ -118,6 +118,8 @@ func (w *World) injectFault(k faultKind) bool {
 		w.operate(fsm.Command{Rebalance: &fsm.Rebalance{Max: 1 + w.rng.IntN(8)}}, nil)
 	case faultHang:
 		return w.raft.hang()
+	case faultFreeze:
+		return w.freezeDisks(w.length(ttl))
 	case faultServers:
 		return w.changeServers()
 	case faultDisk:
@@ -280,6 +282,7 @@ func (w *World) heal() {
 	w.plan.Answers, w.plan.Asks, w.plan.Spike, w.plan.AtCommit = 0, 0, 0, 0
 	w.plan.Delay, w.plan.Commit, w.plan.Lag, w.plan.Busy = 2*millisecond, 4*millisecond, 20*millisecond, millisecond
 	for _, h := range w.hosts {
+		h.disk.frozen = 0
 		if h.gone {
 			h.kill(-1)
 			continue

@@ -104,6 +104,9 @@ func (h *host) kill(back int64) {
 	if p.lead != nil {
 		p.lead.die()
 	}
+	if p.former != nil {
+		p.former.die()
+	}
 	if p.rep != nil {
 		w.raft.leave(p.rep)
 	}
@@ -193,6 +196,7 @@ type process struct {
 	runner    *runner
 	rep       *replica    // of a voter
 	lead      *leadership // while it believes that it leads
+	former    *leadership // its previous leadership, whose driver may still run
 	backlog   []delivery  // deliveries received while paused
 	draining  bool
 	leaving   bool  // it is leaving, and may stop children on its own

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/leader"
@@ -14,6 +15,8 @@ type leadership struct {
 	w        *World
 	p        *process
 	term     uint64
+	epoch    int         // of the log
+	frozenAt int64       // true time since which its disk has been frozen, at most
 	tail     []*proposal // the uncommitted end of its log
 	deposed  bool        // according to Raft
 	hangs    bool        // its disk blocks writes, but heartbeats continue
@@ -21,6 +24,8 @@ type leadership struct {
 	barrier  *proposal
 	shell    *leader.Machine // from the barrier on
 	renewals *leader.Renewals
+	grants   grantLedger
+	queries  map[raft.ServerID]int // running term requests, by voter
 	streams  map[uint64]*stream
 	asks     map[uint64]*clientRequest // requests not yet answered
 	parts    map[uint64]bool           // the requests that carry part of a manifest
@@ -37,11 +42,15 @@ func (l *leadership) begin() {
 	if l.over {
 		return
 	}
+	if f := l.p.former; f != nil && !f.over { // the node runs one driver at a time
+		l.p.post(millisecond, tagRaft, sourceRaft, l.begin)
+		return
+	}
 	st := l.p.rep.state
 	if st.Cluster() == "" && l.delayBootstrap() {
 		return
 	}
-	e := fsm.Entry{Clock: st.Clock(), Commands: []fsm.Command{{Establish: &fsm.Establish{Term: l.term, Leader: l.p.h.name}}}}
+	e := fsm.Entry{Term: l.term, Clock: st.Clock(), Commands: []fsm.Command{{Establish: &fsm.Establish{Term: l.term, Leader: l.p.h.name}}}}
 	if st.Cluster() == "" {
 		boot := fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: l.w.plan.Settings, Version: l.w.version()}}
 		e.Commands = append([]fsm.Command{boot}, e.Commands...)
@@ -65,7 +74,7 @@ func (l *leadership) applied(e logEntry, a fsm.Applied) {
 	switch {
 	case e.by != nil && e.by == l.barrier:
 		l.p.post(w.upTo(2*millisecond), tagRaft, sourceRaft, l.establish)
-	case e.by != nil && e.by.by == l && l.shell != nil:
+	case e.by != nil && e.by.by == l && e.by.number != 0 && l.shell != nil:
 		l.post(w.upTo(500*microsecond), leader.Committed{Proposal: e.by.number, Applied: a})
 	}
 }
@@ -77,9 +86,10 @@ func (l *leadership) establish() {
 	}
 	w := l.w
 	l.streams, l.asks, l.parts, l.waits, l.choosing = map[uint64]*stream{}, map[uint64]*clientRequest{}, map[uint64]bool{}, map[string][]*clientRequest{}, map[sup.Name]bool{}
-	l.renewals = leader.NewRenewals()
+	l.renewals, l.grants, l.queries = leader.NewRenewals(), newGrantLedger(), map[raft.ServerID]int{}
+	l.grants.ttl = l.p.rep.state.Lease().TTL
 	l.shell = leader.New(leader.Config{
-		Renewals: l.renewals, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
+		Renewals: l.renewals, Rounds: !w.plan.ByEntries, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
 		Name: l.p.h.name, Term: l.term, Draw: w.rng.Uint64, MaxTTL: w.plan.longestTTL(), Mutant: leader.Mutant(w.mutant.leader()),
 		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most, MinStagger: w.plan.Stagger,
 	}, l.p.h.local(), l.p.rep.state)
@@ -120,6 +130,7 @@ func (l *leadership) turn() {
 			r.Frame.Hello.Settings = l.p.rep.state.Settings() // the operator keeps the config files in sync with the cluster settings
 		}
 	}
+	l.grants.ttl = l.p.rep.state.Lease().TTL
 	acts := l.shell.StepAll(evs, l.p.h.local(), l.p.rep.state)
 	if l.w.tracing() {
 		for _, ev := range evs {
@@ -139,14 +150,17 @@ func (l *leadership) turn() {
 func (l *leadership) do(act leader.Action) {
 	w := l.w
 	if w.tracing() {
-		if _, wake := act.(leader.Wake); !wake {
+		if _, wake := act.(leader.Wake); !wake && act != nil {
 			w.tracef("%s leader -> %s", l.p.h.name, show(act))
 		}
 	}
 	switch act := act.(type) {
 	case leader.Propose:
-		w.raft.append(l, &proposal{data: w.encode(act.Entry, act.Version), by: l, number: act.Proposal, committed: l.attachRenewals()})
+		l.propose(act)
+	case leader.Confirm:
+		l.confirm(act)
 	case leader.Send:
+		l.checkGrant(act.Frame.Grant)
 		if len(act.Frame.Spawns) > lease.MaxBatch || len(act.Frame.Stops) > lease.MaxBatch || len(act.Frame.Acks) > lease.MaxBatch {
 			w.fail("bound", "%s sends too much in a frame", l.p.h.name)
 		}
@@ -319,32 +333,6 @@ func (l *leadership) up(s *stream) {
 func (l *leadership) down(s *stream) {
 	delete(l.streams, s.id)
 	l.event(leader.StreamDown{Stream: s.id})
-}
-
-// attachRenewals attaches queued renewals to an entry, and returns a function that grants them on commit
-// (F2).
-func (l *leadership) attachRenewals() (committed func()) {
-	riding := l.renewals.Ride()
-	return func() {
-		if l.over {
-			return
-		}
-		for _, g := range l.renewals.Commit(riding, l.p.h.local()) {
-			if s := l.streams[g.Stream]; s != nil {
-				s.order(g.Frame)
-			}
-		}
-	}
-}
-
-func (l *leadership) received(stream uint64, f lease.FromAgent) {
-	if f.Renew != nil && l.renewals != nil {
-		l.renewals.Ask(stream, f.Renew, l.p.h.local())
-		if l.w.mutant.is("grant_beside_before_commit") {
-			l.attachRenewals()()
-		}
-	}
-	l.event(leader.Received{Stream: stream, Frame: f})
 }
 
 // dial is a probe under way (P2).

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func (m *mutation) is(name string) bool { return slices.Contains(m.names, name) 
 func (m *mutation) agent() string { return m.among(AgentMutants) }
 
 // leader is the leader machine's mutant, if there is one.
-func (m *mutation) leader() string { return m.among(LeaderMutants) }
+func (m *mutation) leader() string { return cmp.Or(m.among(LeaderMutants), m.among(RenewalMutants)) }
 
 func (m *mutation) among(known []string) string {
 	for _, n := range m.names {
@@ -53,7 +54,7 @@ var (
 		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
-		"grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants"}
+		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}

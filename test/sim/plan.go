@@ -18,37 +18,40 @@ type Plan struct {
 
 	Every [faultKinds]int64 // mean time between two faults of a kind; 0 = never
 
-	GoShare   int       // percent of children that live inside the process; 100: hosts have no guardian
-	Crash     int64     // mean run time before a child exits on its own; 0 = never
-	InitFails int       // percent of inits that fail
-	Stubborn  int       // percent of children that ignore a stop until they are killed
-	SlowKill  bool      // killing takes up to 300 ms instead of a few
-	Delay     int64     // of a frame, at most
-	Spike     int       // percent of frames that take up to ten times as long
-	Answers   int64     // maximum extra delay of frames from a leader
-	Asks      int64     // maximum extra delay of frames from an agent
-	Commit    int64     // how long a commit takes, at most
-	Stale     int       // percent of frames that come a second time, later, on whatever stream is up then
-	AtCommit  int       // percent of commits around which the leader changes
-	Jitter    int64     // of timers, at most
-	Skew      bool      // clocks run at the extremes of ρ
-	Lag       int64     // of a follower's apply, at most
-	Busy      int64     // how long a leader's events wait for its driver, at most
-	Long      int64     // approximate duration of a pause or cut; 0 = random
-	Edge      bool      // partitions cut off hosts without a replica only
-	Belief    int64     // maximum time until a deposed leader notices
-	Rules     rules     // of supervision that the clients use
-	Clocks    clockPlan // adds scheduled children
-	Keep      keepPlan
-	Lineage   lineagePlan
-	Rollouts  rolloutPlan
-	Relay     bool  // servers relay streams
-	CutLinks  bool  // single links of the leader fail
-	Shutdown  bool  // the cluster is shut down once, and restarted when the faults end
-	Deadly    bool  // one Go child crashes the nodes that run it
-	Mixed     bool  // the cluster starts at the previous version and is upgraded
-	Most      int   // maximum children per entry; 0 = no limit
-	Stagger   int64 // as in a large cluster, whose agents send digests and retry slowly
+	GoShare     int       // percent of children that live inside the process; 100: hosts have no guardian
+	Crash       int64     // mean run time before a child exits on its own; 0 = never
+	InitFails   int       // percent of inits that fail
+	Stubborn    int       // percent of children that ignore a stop until they are killed
+	SlowKill    bool      // killing takes up to 300 ms instead of a few
+	Delay       int64     // of a frame, at most
+	Spike       int       // percent of frames that take up to ten times as long
+	Answers     int64     // maximum extra delay of frames from a leader
+	Asks        int64     // maximum extra delay of frames from an agent
+	Commit      int64     // how long a commit takes, at most
+	Stale       int       // percent of frames that come a second time, later, on whatever stream is up then
+	AtCommit    int       // percent of commits around which the leader changes
+	Jitter      int64     // of timers, at most
+	Skew        bool      // clocks run at the extremes of ρ
+	Lag         int64     // of a follower's apply, at most
+	Busy        int64     // how long a leader's events wait for its driver, at most
+	Long        int64     // approximate duration of a pause or cut; 0 = random
+	Edge        bool      // partitions cut off hosts without a replica only
+	Belief      int64     // maximum time until a deposed leader notices
+	Rules       rules     // of supervision that the clients use
+	Clocks      clockPlan // adds scheduled children
+	Keep        keepPlan
+	Lineage     lineagePlan
+	Rollouts    rolloutPlan
+	Relay       bool  // servers relay streams
+	CutLinks    bool  // single links of the leader fail
+	Shutdown    bool  // the cluster is shut down once, and restarted when the faults end
+	Deadly      bool  // one Go child crashes the nodes that run it
+	Mixed       bool  // the cluster starts at the previous version and is upgraded
+	Most        int   // maximum children per entry; 0 = no limit
+	KeepsLeases bool  // no fault of the plan may cost a lease
+	ByEntries   bool  // entries confirm renewals and reads, as before state version 4
+	Dropped     int   // percent of renewals that reach only the fast path
+	Stagger     int64 // as in a large cluster, whose agents send digests and retry slowly
 }
 
 // commands reports whether the hosts run commands, and so have guardians.
@@ -88,6 +91,7 @@ const (
 	faultDisk                           // a server loses its disk, and is replaced
 	faultRecover                        // all servers but one are lost, or a backup is restored
 	faultInstall                        // a node is upgraded in a cluster that started at the previous version
+	faultFreeze                         // the disks of some or all servers block writes for a while
 	faultKinds
 )
 
@@ -96,7 +100,7 @@ const (
 const firstOperation = faultDrain
 
 var faultNames = [faultKinds]string{"break", "pause", "pause_both", "pause_guardian", "kill", "kill_both", "kill_guardian",
-	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install"}
+	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze"}
 
 func (p Plan) String() string {
 	var b strings.Builder
@@ -114,6 +118,9 @@ func (p Plan) String() string {
 	}
 	if p.Mixed {
 		b.WriteString(" mixed")
+	}
+	if p.Dropped > 0 {
+		fmt.Fprintf(&b, " dropped=%d%%", p.Dropped)
 	}
 	if p.Most > 0 {
 		fmt.Fprintf(&b, " most=%d", p.Most)
@@ -236,4 +243,4 @@ func (p *Plan) drawMost(seed uint64) {
 }
 
 // usual is the percentage of seeds that have each kind of fault.
-var usual = [faultKinds]int{30, 40, 6, 15, 40, 15, 20, 15, 35, 25, 30, 8, 7, 12, 20, 15, 8, 10, 20, 20, 5, 100}
+var usual = [faultKinds]int{30, 40, 6, 15, 40, 15, 20, 15, 35, 25, 30, 8, 7, 12, 20, 15, 8, 10, 20, 20, 5, 100, 20}

@@ -37,6 +37,7 @@ type logEntry struct {
 	index uint64
 	data  []byte // nil: Raft's own
 	by    *proposal
+	term  uint64 // in which it was appended
 }
 
 // proposal is an entry in a leader's log that is not known to be committed.
@@ -45,8 +46,9 @@ type proposal struct {
 	by     *leadership
 	number uint64 // the leader machine's
 	ready  int64  // true time at which a majority has it, if there is one
-	// committed, if not nil, runs at the commit, before the entry is applied.
-	committed func()
+	term   uint64 // in which Raft appended it
+	// settled, if not nil, receives Raft's answer, which comes before the entry is applied.
+	settled func(term uint64, err error)
 }
 
 // backup is a real snapshot of the state.
@@ -85,6 +87,7 @@ func (r *raftLog) watch() {
 	if r.lastLeader != nil && !r.lastLeader.deposed && r.majority(r.lastLeader.p) {
 		r.good = w.now
 		r.replicate(r.lastLeader.p.h)
+		r.leaveFrozenDisk(r.lastLeader)
 		for _, h := range w.hosts { // a server that has lost contact with the leader requests votes
 			if h.disk.runs && !r.follows(h) && r.wins(h.proc) {
 				r.elect(h.proc)
@@ -138,6 +141,9 @@ func (r *raftLog) depose(l *leadership) {
 		return
 	}
 	l.deposed = true
+	for _, p := range l.tail {
+		r.reject(p)
+	}
 	if len(l.tail) > 0 {
 		r.tails = append(r.tails, l.tail)
 		if len(r.tails) > maxTails {
@@ -158,13 +164,17 @@ func (r *raftLog) elect(p *process) {
 	if r.lastLeader != nil {
 		r.depose(r.lastLeader)
 	}
-	if p.lead != nil {
-		p.lead.onDeposed()
+	if p.former != nil {
+		p.former.onDeposed()
+	}
+	if p.former = p.lead; p.former != nil { // its driver may go on for a moment
+		p.post(w.upTo(min(w.plan.Belief, 100*millisecond)), tagRaft, sourceRaft, p.former.onDeposed)
 	}
 	r.mayLead(p.h)
 	r.term++
+	r.saveTerm(p.h)
 	w.stats.Elections++
-	l := &leadership{w: w, p: p, term: r.term}
+	l := &leadership{w: w, p: p, term: r.term, epoch: r.epoch, frozenAt: w.now}
 	if n := len(r.tails); n > 0 && w.percent(80) {
 		if t := r.tails[w.rng.IntN(n)]; len(t) > 0 {
 			l.tail = append(l.tail, t[:w.rng.IntN(len(t)+1)]...)
@@ -181,16 +191,29 @@ func (r *raftLog) elect(p *process) {
 
 // append adds a proposal to a leader's log. A deposed leader's proposals are not replicated.
 func (r *raftLog) append(l *leadership, p *proposal) {
+	if l == l.p.former && l.p.lead != nil { // Raft leads again, unknown to the driver
+		l = l.p.lead
+	}
 	if l.deposed || l.p.dead {
+		r.reject(p)
 		return
 	}
 	w := r.w
+	p.term = l.term
 	p.ready = w.now + w.between(500*microsecond, w.plan.Commit)
 	if w.percent(w.plan.Spike) {
 		p.ready += w.upTo(50 * millisecond)
 	}
 	l.tail = append(l.tail, p)
 	w.at(p.ready, tagRaft, func() { r.pump(l) })
+}
+
+// reject tells a leader that a proposal has an unknown outcome.
+func (r *raftLog) reject(p *proposal) {
+	if settled := p.settled; settled != nil {
+		p.settled = nil
+		p.by.p.post(r.w.upTo(r.w.plan.Belief), tagRaft, sourceRaft, func() { settled(0, errLost) })
+	}
 }
 
 // hang blocks the leader's disk permanently. Heartbeats continue, so the leader must transfer
@@ -245,8 +268,8 @@ func (r *raftLog) commit(p *proposal) {
 		}
 	}
 	r.tails = keep
-	if l := p.by; p.committed != nil && l == r.lastLeader && !l.deposed {
-		l.p.post(100*microsecond, tagRaft, sourceRaft, p.committed)
+	if p.settled != nil {
+		p.by.p.post(100*microsecond+w.upTo(w.plan.Busy), tagRaft, sourceRaft, func() { p.settled(p.term, nil) })
 	}
 	r.push(p)
 	if (w.percent(w.plan.AtCommit) || w.losesLeaderAt(p.data)) && !w.calm {
@@ -260,7 +283,7 @@ func (r *raftLog) push(p *proposal) {
 	if r.w.percent(2) {
 		r.index += uint64(r.w.rng.IntN(5))
 	}
-	r.entries = append(r.entries, logEntry{r.index, p.data, p})
+	r.entries = append(r.entries, logEntry{r.index, p.data, p, p.term})
 	r.w.stats.Commits++
 	if r.lastLeader != nil {
 		r.replicate(r.lastLeader.p.h)
@@ -284,6 +307,9 @@ func (r *raftLog) restore(b backup) {
 			h.kill(w.between(100*millisecond, 600*millisecond))
 		} else if h.disk.runs && p != nil && p.lead != nil {
 			p.lead.onDeposed()
+		}
+		if p := h.proc; p != nil && p.former != nil {
+			p.former.onDeposed()
 		}
 	}
 	index := r.index

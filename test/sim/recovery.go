@@ -98,7 +98,9 @@ func (r *raftLog) stateOnDisk(d *disk) backup {
 			if err != nil {
 				r.w.fail("codec", "%v", err)
 			}
-			st.Apply(e.index, r.w.mutant.entry(st, entry))
+			if !e.lapsed(entry) {
+				st.Apply(e.index, r.w.mutant.entry(st, entry))
+			}
 		}
 	}
 	b.index, b.gen, b.data = st.Index(), st.Gen(), image(r.w, st)

@@ -118,8 +118,11 @@ func (w *World) cutLeaderLinks() {
 	})
 }
 
-// checkLapse fails the history if a node loses its lease although single links are the only faults.
+// checkLapse fails the history if a node loses its lease although the plan promises otherwise.
 func (w *World) checkLapse(h *host) {
+	if w.plan.KeepsLeases {
+		w.fail("L8", "%s lost its lease although all hosts and links work", h.name)
+	}
 	if w.plan.CutLinks && w.plan.Every == [faultKinds]int64{} {
 		w.fail("A8", "%s lost its lease although it could reach a server of the majority", h.name)
 	}

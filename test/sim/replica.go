@@ -133,6 +133,12 @@ func (rep *replica) apply(e logEntry) {
 	if err != nil {
 		w.fail("codec", "%v", err)
 	}
+	if e.lapsed(entry) {
+		return
+	}
+	if l := e.by.by; l != nil && l.term != e.term {
+		w.fail("L4", "an entry of the leader of term %d takes effect in term %d", l.term, e.term)
+	}
 	entry = w.mutant.entry(rep.state, entry)
 	if w.mutant.is("own_clock") {
 		entry.Wall += rep.p.h.local()
@@ -167,6 +173,10 @@ func (rep *replica) apply(e logEntry) {
 		rep.p.lead.applied(e, a)
 	}
 }
+
+// lapsed reports whether Raft appended an entry in another term than its leader's, so that fsm.FSM
+// skips it.
+func (e logEntry) lapsed(entry fsm.Entry) bool { return entry.Term != 0 && entry.Term != e.term }
 
 // recordEffects records an entry's effects the first time that any replica applies it.
 func (w *World) recordEffects(st *fsm.State, e fsm.Entry, a fsm.Applied) {

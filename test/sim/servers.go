@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
 )
@@ -13,12 +14,14 @@ import (
 // disk is a server's Raft storage. Commits are global, but elections follow Raft's rules, using
 // each disk's log and configuration.
 type disk struct {
-	id    raft.ServerID // the node and its data_dir: an emptied one is another server (B0)
-	runs  bool          // Raft is running on it
-	epoch int           // of the log
-	has   int           // entries of it
-	conf  []raft.Server // the newest configuration in them; nil = there is no log
-	slow  int64         // true time until which it lags
+	id     raft.ServerID // the node and its data_dir: an emptied one is another server (B0)
+	runs   bool          // Raft is running on it
+	epoch  int           // of the log
+	has    int           // entries of it
+	conf   []raft.Server // the newest configuration in them; nil = there is no log
+	term   uint64        // the highest saved
+	frozen int64         // true time until which writes block
+	slow   int64         // true time until which it lags
 }
 
 // votesFor reports whether a candidate is a known voter with an up-to-date log.
@@ -76,7 +79,8 @@ func (r *raftLog) tryBootstrap() bool {
 // replicate replicates committed entries to all servers that the leader reaches.
 func (r *raftLog) replicate(from *host) {
 	for _, s := range r.conf {
-		if h := r.at(from, s.ID); h != nil && h.disk.slow <= r.w.now {
+		if h := r.at(from, s.ID); h != nil && h.disk.slow <= r.w.now && h.writes() {
+			h.disk.term = r.term
 			h.disk.epoch, h.disk.has, h.disk.conf = r.epoch, len(r.entries), r.conf
 		}
 	}
@@ -97,9 +101,9 @@ func (r *raftLog) majority(p *process) bool {
 
 // commits reports whether a majority of the servers are reachable from a leader and not lagging.
 func (r *raftLog) commits(p *process) bool {
-	return r.majority(p) && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool {
+	return r.majority(p) && p.h.writes() && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool {
 		h := r.at(p.h, id)
-		return h != nil && h.disk.slow <= r.w.now
+		return h != nil && h.disk.slow <= r.w.now && h.writes()
 	})
 }
 
@@ -112,12 +116,12 @@ func (r *raftLog) follows(h *host) bool {
 
 // wins reports whether a majority of the servers that a process knows would elect it.
 func (r *raftLog) wins(p *process) bool {
-	if p == nil || p.dead || !p.h.up() || !p.h.disk.runs || p.rep == nil || !votes(p.h.disk.conf, p.h.disk.id) {
+	if p == nil || p.dead || !p.h.up() || !p.h.disk.runs || !p.h.writes() || p.rep == nil || !votes(p.h.disk.conf, p.h.disk.id) {
 		return false
 	}
 	return quorumOf(p.h.disk.conf, func(id raft.ServerID) bool {
 		h := r.at(p.h, id)
-		return h != nil && !r.follows(h) && h.disk.votesFor(&p.h.disk)
+		return h != nil && h.writes() && !r.follows(h) && h.disk.votesFor(&p.h.disk)
 	})
 }
 
@@ -205,6 +209,7 @@ func (r *raftLog) reconfigure(l *leadership, conf []raft.Server) {
 		}
 	}
 	r.push(&proposal{})
+	l.event(leader.ReadAsked{ID: w.id()}) // a barrier
 	n, since, epoch := len(r.entries), w.now, r.epoch
 	w.after(second, tagWatch, func() {
 		if r.epoch == epoch && len(r.entries) == n && w.struck < since {

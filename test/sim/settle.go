@@ -19,7 +19,7 @@ func (w *World) settle() {
 	began := w.now
 	limit := began + w.convergenceBound(l)
 	quiet := int64(0) // when the cluster converged
-	var spawns int
+	var spawns, commits int
 	w.every(50*millisecond, tagWatch, func() bool {
 		why := w.unsettled()
 		switch {
@@ -32,11 +32,15 @@ func (w *World) settle() {
 				w.fail("I4", "%.1fs after the last fault: %s%s", float64(w.now-began)/1e9, why, w.open())
 			}
 		case quiet == 0:
-			quiet, spawns = w.now, w.stats.Spawns
+			quiet, spawns, commits = w.now, w.stats.Spawns, w.stats.Commits
 		case w.stats.Spawns != spawns:
 			quiet, spawns = w.now, w.stats.Spawns
 			if w.now > limit {
 				w.fail("I4", "children are still starting %.1fs after the last fault", float64(w.now-began)/1e9)
+			}
+		case w.stats.Commits == commits:
+			if w.now-quiet > 6*second {
+				w.fail("L9", "cluster time has stopped in an idle cluster")
 			}
 		case w.now-quiet >= l.Wait()+l.TTL && w.now-began >= 2*l.Wait():
 			w.done = true

@@ -122,7 +122,7 @@ func TestShare(t *testing.T) {
 		what string
 		n    int
 	}{
-		{"acknowledged requests", stats.Acked}, {"reads", stats.Reads}, {"spawns", stats.Spawns}, {"moves", stats.Moves},
+		{"confirmation rounds", stats.Rounds}, {"acknowledged requests", stats.Acked}, {"reads", stats.Reads}, {"spawns", stats.Spawns}, {"moves", stats.Moves},
 		{"nodes declared down", stats.NodeDowns}, {"fences", stats.Fenced}, {"lapses seen by guardians", stats.Lapses},
 		{"exits", stats.Exits}, {"elections", stats.Elections}, {"counted restarts", stats.Counted}, {"intensities exceeded", stats.Exceeded},
 		{"restarts of groups", stats.Groups}, {"operations that spanned a leader change", stats.Resumed}, {"changes", stats.Changes},

@@ -35,6 +35,7 @@ type Stats struct {
 	Counted, Exceeded, Shutdowns, Changes             int // counted restarts, intensities exceeded, auto-shutdowns, manifests applied
 	Bound, Chosen                                     int // starts of children with max_per_node, with a custom selector
 	Levels                                            int // runs in subtrees that were checked when another child started or stopped
+	Rounds                                            int // confirmation rounds
 	Relayed                                           int // streams opened through a relay
 	Panics                                            int // node crashes caused by a child (S46)
 	Joins, Recoveries, Upgrades                       int // server promotions, recoveries, upgrades
@@ -70,6 +71,7 @@ func (s *Stats) add(t Stats) {
 	s.Exits += t.Exits
 	s.Restores += t.Restores
 	s.Refused += t.Refused
+	s.Rounds += t.Rounds
 	s.Relayed += t.Relayed
 	s.Runs += t.Runs
 	s.NightlyRuns += t.NightlyRuns
@@ -189,6 +191,7 @@ func newWorld(seed uint64, o Options) *World {
 	w.plan.drawMost(seed)
 	w.plan.drawRelay(seed)
 	w.plan.drawVersion(seed)
+	w.plan.drawRenewals(seed)
 	if o.Tune != nil {
 		o.Tune(&w.plan)
 	}

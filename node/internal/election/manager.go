@@ -46,6 +46,7 @@ type Manager struct {
 
 	lead             atomic.Pointer[Leadership]
 	suspects         chan sup.NodeName
+	lastStallWarning time.Time // owned by the log watch
 	lastFastElection time.Time // owned by watchSuspects
 }
 
@@ -71,13 +72,13 @@ type Leadership struct {
 // Leadership returns the current leadership, or nil if this server is not the leader.
 func (m *Manager) Leadership() *Leadership { return m.lead.Load() }
 
-// Barrier reports whether this server is the leader and has applied every acknowledged write (R1).
+// Barrier reports whether this server is the leader and has applied a new entry.
 func (m *Manager) Barrier(ctx context.Context) bool {
 	lead := m.Leadership()
 	if lead == nil {
 		return false
 	}
-	index, err := lead.Driver.ReadIndex(ctx)
+	index, err := lead.Driver.Barrier(ctx)
 	return err == nil && m.replica.FSM.WaitIndex(ctx, index) == nil
 }
 
@@ -233,6 +234,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 		Wall:     func() int64 { return time.Now().UnixNano() },
 		View:     m.replica.FSM.View,
 		Propose:  m.replica.Propose,
+		Voters:   m.replica,
 		Probe:    m.peers.Port.Inquire,
 		HandOver: m.Transfer, CatchUp: m.awaitServers, CheckStarts: m.cfg.CheckStarts,
 		Logger: m.log.Named("leader"), Selectors: m.cfg.Selectors,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -28,6 +29,8 @@ type LeadRequest struct {
 	Begin bool `cbor:"6,keyasint,omitempty"` // start the election
 	// LogTerm is the term of entry Log. A follower's entry at that index may be from an older term.
 	LogTerm uint64 `cbor:"7,keyasint,omitempty" since:"2,optional"`
+	// Disks asks the follower to check that it and a majority of the voters can write.
+	Disks bool `cbor:"8,keyasint,omitempty" since:"4,optional"`
 }
 
 // LeadReply describes a follower's progress.
@@ -44,6 +47,11 @@ func (m *Manager) HandleLead(ctx context.Context, req LeadRequest) (LeadReply, e
 	r := m.catchUpWith(ctx, req)
 	if !m.follows(GoneRequest{Leader: req.Leader, Term: req.Term}) {
 		return r, fmt.Errorf("it does not follow %s in term %d", req.Leader, req.Term)
+	}
+	if req.Disks {
+		if err := m.checkDisks(ctx); err != nil {
+			return r, err
+		}
 	}
 	if !req.Begin {
 		return r, nil
@@ -112,8 +120,8 @@ func (m *Manager) leadRequest(o offer, begin bool) LeadRequest {
 	return r
 }
 
-// handOver transfers leadership to the first candidate that answers within a heartbeat interval
-// with a complete log and a fast disk. Proposals pause for at most T_stall/2; if the election
+// handOver transfers leadership to the first candidate that answers promptly with a complete log,
+// a fast disk and a majority of working disks. Proposals pause for at most T_stall/2; if the election
 // fails, this server remains leader. It bypasses the local Raft, which may be blocked on the disk.
 func (m *Manager) handOver(ctx context.Context, o offer) error {
 	next, err := m.pickCandidate(ctx, o)
@@ -152,7 +160,8 @@ func (m *Manager) transferStalled(ctx context.Context, why string, lagging bool)
 		return false
 	}
 	err := m.handOver(ctx, offer{candidates: m.OtherVoters(), allowLag: lagging})
-	if err != nil {
+	if err != nil && time.Since(m.lastStallWarning) > maxIdle {
+		m.lastStallWarning = time.Now()
 		m.log.Warn("leadership transfer failed; remaining leader", "reason", why, "error", err)
 	}
 	return err == nil
@@ -165,9 +174,12 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 		return peers.Server{}, errors.New("there is no other server")
 	}
 	limit := time.Duration(m.peers.Lease().H) + 2*m.peers.Port.RoundTrip()
+	req := m.leadRequest(o, false)
+	if req.Disks = feature.ConfirmationRounds.In(m.replica.Version()); req.Disks {
+		limit += m.peers.Stall()/2 + 2*m.peers.Port.RoundTrip()
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	req := m.leadRequest(o, false)
 	type answer struct {
 		server peers.Server
 		reason error

@@ -58,6 +58,9 @@ func updateHealth(info sup.ServerInfo, s probeResult, had, has uint64, at time.T
 		info.Behind = has - s.Log
 		info.Why = fmt.Sprintf("its log is %s behind", textutil.Count(info.Behind, "entry", "entries"))
 	}
+	if s.Writing >= HealthInterval {
+		info.Why = strings.TrimSuffix(fmt.Sprintf("its disk has been stalled for %s, and %s", s.Writing.Round(time.Second), info.Why), ", and ")
+	}
 	return info
 }
 
@@ -126,6 +129,7 @@ func (m *Manager) probe(ctx context.Context, info sup.ServerInfo) (s probeResult
 	id := raft.ServerID(info.ID)
 	if id == m.peers.ID() {
 		s.Log, s.Program = m.replica.Raft.LastIndex(), m.version
+		s.Writing, _ = m.replica.Store.Writing()
 		return s
 	}
 	err := m.peers.Call(ctx, peers.Server{Name: info.Name, Addr: info.Addr}, peers.MethodWho, peers.WhoRequest{Node: m.peers.Name}, &s.WhoReply)
@@ -142,19 +146,21 @@ func (m *Manager) probe(ctx context.Context, info sup.ServerInfo) (s probeResult
 
 // Summary describes the health of the servers in one line.
 func (m *Manager) Summary() string {
-	var down []string
+	var down, notes []string
 	all := m.Servers()
 	for _, s := range all {
 		if s.Since.IsZero() {
 			down = append(down, fmt.Sprintf("%s: %s", s.Name, notProbed))
 		} else if !s.Up {
 			down = append(down, fmt.Sprintf("%s at %s is down since %s: %s", s.Name, s.Addr, s.Since.Format(time.RFC3339), s.Why))
+		} else if s.Why != "" {
+			notes = append(notes, fmt.Sprintf("%s: %s", s.Name, s.Why))
 		}
 	}
-	if len(down) == 0 {
+	if len(down)+len(notes) == 0 {
 		return fmt.Sprintf("%d, all up", len(all))
 	}
-	return fmt.Sprintf("%d of %d up: %s", len(all)-len(down), len(all), strings.Join(down, "; "))
+	return fmt.Sprintf("%d of %d up: %s", len(all)-len(down), len(all), strings.Join(append(down, notes...), "; "))
 }
 
 // OnePerName omits servers that are being replaced by a later entry with the same name.

@@ -58,6 +58,8 @@ type WhoReply struct {
 	Ancestors []string `cbor:"71,keyasint,omitempty" since:"3"`
 	// Wall is the wall clock in Unix nanoseconds.
 	Wall int64 `cbor:"170,keyasint,omitempty" since:"3"`
+	// Writing is the age of the server's oldest pending disk write.
+	Writing time.Duration `cbor:"16,keyasint,omitempty" since:"4"`
 }
 
 // Who asks s for its view of the cluster.

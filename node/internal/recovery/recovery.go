@@ -143,6 +143,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		if t.id.HadRaft() {
 			err := t.errSuperseded(successor)
 			if s := t.node.Replica(); s != nil {
+				s.Withdraw() // the write may block
 				err = errors.Join(err, replica.Save(s.Store.Stable(), supersededKey, successor))
 			}
 			t.life.Fatal(err)

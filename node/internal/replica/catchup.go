@@ -19,7 +19,7 @@ import (
 //     deleted then (issue 697).
 //   - A local snapshot that finishes after an install makes it forget the newer one (issue 248).
 
-// followerTransport adjusts incoming requests before Raft sees them. Heartbeats bypass it.
+// followerTransport adjusts incoming requests before Raft sees them.
 type followerTransport struct {
 	transport
 	r        *Replica
@@ -37,6 +37,15 @@ func newFollowerTransport(inner transport, r *Replica) *followerTransport {
 
 // Consumer implements raft.Transport.
 func (t *followerTransport) Consumer() <-chan raft.RPC { return t.requests }
+
+// SetHeartbeatHandler implements raft.Transport.
+func (t *followerTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.transport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if !t.r.answerTermQuery(rpc) {
+			handle(rpc)
+		}
+	})
+}
 
 // Close implements raft.WithClose.
 func (t *followerTransport) Close() error {
@@ -61,6 +70,9 @@ func (t *followerTransport) start() {
 }
 
 func (t *followerTransport) handle(rpc raft.RPC) {
+	if t.r.answerTermQuery(rpc) { // it arrived before the heartbeat handler was set
+		return
+	}
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		rpc.Command = skipCompacted(*req, t.r.Store.Snapshot())

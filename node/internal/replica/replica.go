@@ -53,6 +53,7 @@ type Replica struct {
 	corruptions atomic.Uint64
 	lastDamaged atomic.Uint64 // index
 
+	withdrawn     atomic.Bool
 	leaderChanged atomic.Pointer[time.Time]
 }
 
@@ -111,7 +112,7 @@ func (r *Replica) Start(o Options) error {
 	r.layer = layer
 	rlog := newDedupLogger(r.log.Named("raft"))
 	r.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: 3, Timeout: max(IOTimeout, 5*r.Timeout), Logger: rlog,
+		Stream: layer, MaxPool: 4, Timeout: max(IOTimeout, 5*r.Timeout), Logger: rlog,
 		// In hashicorp/raft v1.8.0, a pipeline that sees a newer term can deadlock its replication
 		// goroutine, which then ignores Shutdown.
 		MaxRPCsInFlight: 1,
@@ -230,8 +231,7 @@ func (r *Replica) TermOf(index uint64) uint64 {
 
 // TimeoutNow tells a server to start an election immediately.
 func (r *Replica) TimeoutNow(ctx context.Context, to raft.ServerID) error {
-	me := []byte(r.id)
-	now := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: me, Addr: me}}
+	now := &raft.TimeoutNowRequest{RPCHeader: r.header()}
 	done := make(chan error, 1)
 	go func() { // returns within the transport's timeout
 		done <- r.trans.TimeoutNow(to, raft.ServerAddress(to), now, &raft.TimeoutNowResponse{})

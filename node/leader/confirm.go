@@ -1,0 +1,106 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+)
+
+const (
+	// idleTick is the longest time between two entries, in ns.
+	idleTick = 5e9
+	// idleDivisor relates the time between Ticks to the time since the last other entry. A leader
+	// change loses the cluster time since the last entry, which is thus a small part of any timer.
+	idleDivisor = 4
+)
+
+// confirmations holds the Machine's renewals and reads while they wait for rounds (L8).
+type confirmations struct {
+	last    uint64
+	open    []confirmation // oldest first
+	waiting []ReadAsked    // for the next round
+	applies []ReadAsked    // confirmed, until their commit index is applied
+
+	lastEntry, lastChange Instant // when an entry was last proposed, and one other than a Tick
+}
+
+type confirmation struct {
+	id       uint64
+	renewals []renewal
+	reads    []ReadAsked
+}
+
+// usesRounds reports whether rounds confirm the leadership. Otherwise committed entries do.
+func (m *Machine) usesRounds() bool {
+	return m.cfg.Rounds && (feature.ConfirmationRounds.In(m.st.Version()) || m.mutant(RoundsBeforeUpgrade)) && !m.mutant(RenewalsWaitForDisk)
+}
+
+// read queues a linearizable read (R1).
+func (m *Machine) read(ev ReadAsked) {
+	switch {
+	case m.mutant(ReadWithoutIndex):
+		m.do(ReadReady{ID: ev.ID, Index: m.st.Index()})
+	case ev.Committed != 0 && m.usesRounds():
+		m.confirms.waiting = append(m.confirms.waiting, ev)
+	default:
+		m.reads = append(m.reads, ev.ID)
+	}
+}
+
+// beginRound asks for a round if reads wait or renewals are due.
+func (m *Machine) beginRound() {
+	c := &m.confirms
+	if !m.usesRounds() || len(c.open) >= MaxInFlight || len(c.waiting) == 0 && m.now < m.grants.tickAt {
+		return
+	}
+	c.last++
+	c.open = append(c.open, confirmation{id: c.last, renewals: m.grants.attachRenewals(), reads: c.waiting})
+	c.waiting = nil
+	m.do(Confirm{Round: c.last})
+}
+
+// confirmed answers the renewals that waited for a round.
+func (m *Machine) confirmed(ev Confirmed) {
+	c := &m.confirms
+	for len(c.open) > 0 && c.open[0].id <= ev.Round {
+		m.answerRenewals(c.open[0].renewals)
+		c.applies = append(c.applies, c.open[0].reads...)
+		c.open = slices.Delete(c.open, 0, 1)
+	}
+}
+
+// answerReads answers confirmed reads. A follower may have applied, and shown to a client, any entry
+// that was committed when the read arrived.
+func (m *Machine) answerReads() {
+	m.confirms.applies = slices.DeleteFunc(m.confirms.applies, func(r ReadAsked) bool {
+		applied := r.Committed <= m.st.Index() || m.mutant(ReadBeforeApply)
+		if applied {
+			m.do(ReadReady{ID: r.ID, Index: m.st.Index()})
+		}
+		return applied
+	})
+}
+
+// renewalsDue returns when the queued renewals need a round or an entry.
+func (m *Machine) renewalsDue() Instant {
+	if m.usesRounds() {
+		return m.grants.due(len(m.confirms.open))
+	}
+	return m.grants.due(len(m.log.open))
+}
+
+// tickAt returns when to propose a Tick if there is nothing else to propose. With rounds, Ticks only
+// advance cluster time (L9).
+func (m *Machine) tickAt() Instant {
+	if !m.usesRounds() {
+		return m.renewalsDue()
+	}
+	if len(m.log.open) > 0 || m.mutant(NoTicks) {
+		return never
+	}
+	c, h := &m.confirms, m.st.Lease().H
+	if m.st.NeedsTicks() {
+		return c.lastEntry + h
+	}
+	return c.lastEntry + max(h, min((c.lastEntry-c.lastChange)/idleDivisor, idleTick))
+}

@@ -1,0 +1,140 @@
+package leader
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
+)
+
+var threeVoters = []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4", Suffrage: raft.Nonvoter}}
+
+func withRounds(c *Config) { c.Rounds = true }
+
+func TestL8RoundNeedsMajorityOfLaterAnswers(t *testing.T) {
+	w := three(t, withRounds)
+	r := w.m.renewals
+	begin := func(seq, ownTerm uint64) []raft.ServerID {
+		r.Ask(7, &lease.Renew{Session: w.session["n2"], Seq: seq}, w.now)
+		ask, o := r.Begin(Confirm{Round: seq}, Quorum{Servers: threeVoters, Self: "n1", Term: ownTerm}, w.now)
+		w.want(len(o.Grants) == 0, "granted by the leader's own answer")
+		return ask
+	}
+	w.want(len(begin(1, 1)) == 2, "not exactly the other voters are asked")
+	first := r.Awaits("n2")
+	begin(2, 1)
+	w.want(len(r.Answer("n4", first, 1, w.now).Grants) == 0, "a nonvoter confirmed")
+	w.want(len(r.Answer("n3", first, 2, w.now).Grants) == 0, "a voter with a later term confirmed")
+	o := r.Answer("n2", first, 0, w.now)
+	w.want(len(o.Grants) == 1 && o.Grants[0].Frame.Grant.Seq == 1 && o.Confirmed.Round == 1, "the first answer led to %+v", o)
+	begin(3, 1)
+	o = r.Answer("n3", r.Awaits("n3"), 1, w.now)
+	w.want(len(o.Grants) == 2 && o.Confirmed.Round == 3, "a later round must confirm the earlier one: %+v", o)
+	w.want(len(begin(4, 2)) == 0 && r.Awaits("n2") == 0, "a leader that has saved a later term began a round")
+	for i := range uint64(3 * maxRounds) {
+		begin(5+i, 1)
+	}
+	w.want(len(r.rounds.open) == maxRounds, "%d rounds are open", len(r.rounds.open))
+}
+
+func TestR1ReadWaitsForRoundAndCommitIndex(t *testing.T) {
+	w := three(t, withRounds)
+	w.ask(start("a", nil))
+	acts := w.step(ReadAsked{ID: 1, Committed: w.index}, ReadAsked{ID: 2, Committed: w.index + 1})
+	w.want(len(of[Confirm](acts)) == 1 && len(of[Propose](acts))+len(of[ReadReady](acts)) == 0, "two reads led to %+v", acts)
+	ready := of[ReadReady](w.step(Confirmed{Round: 1}))
+	w.want(len(ready) == 1 && ready[0].ID == 1, "after the round: %+v", ready)
+	ready = of[ReadReady](w.commit())
+	w.want(len(ready) == 1 && ready[0] == ReadReady{ID: 2, Index: w.index}, "after the entry: %+v", ready)
+	w.want(len(of[Propose](w.step(ReadAsked{ID: 3}))) == 1, "a barrier needs an entry")
+}
+
+func TestL9TicksSlowDownWhileNothingChanges(t *testing.T) {
+	w := newWorld(t)
+	w.lead(withRounds)
+	count := func(d int64) int {
+		before := len(w.entries)
+		w.run(d)
+		return len(w.entries) - before
+	}
+	w.want(count(2*second) == 4, "Ticks do not follow H at first")
+	count(30 * second)
+	w.want(count(60*second) == 12, "Ticks do not follow 5 s when idle")
+	w.ask(start("a", nil))
+	w.want(count(2*second) == 5, "Ticks do not follow H after a change")
+	w.advance(60 * second)
+	w.want(len(w.log) == 1, "%d Ticks are pending", len(w.log))
+}
+
+// fakeVoters has one voter that never answers.
+type fakeVoters struct {
+	term    atomic.Uint64 // of the other one; 0 = unreachable
+	pending atomic.Int64
+}
+
+func (v *fakeVoters) Quorum() (Quorum, error) {
+	return Quorum{Servers: threeVoters, Self: "n1", Term: 1}, nil
+}
+
+func (v *fakeVoters) Term(quit <-chan struct{}, voter raft.ServerID) (uint64, error) {
+	if voter == "n3" {
+		v.pending.Add(1)
+		<-quit
+	} else if term := v.term.Load(); term > 0 {
+		return term, nil
+	}
+	return 0, errors.New("no answer")
+}
+
+func (v *fakeVoters) Committed() uint64 { return 1 }
+
+func TestL8DriverGrantsAndReadsWhileLogHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		voters := &fakeVoters{}
+		voters.term.Store(1)
+		r := beginWith(t, time.Millisecond, voters)
+		a := r.agent("n2")
+		time.Sleep(2 * time.Second)
+		r.log.mu.Lock()
+		r.log.hangs = true
+		r.log.mu.Unlock()
+		grants := func(during func()) int64 {
+			before := a.grants.Load()
+			during()
+			return a.grants.Load() - before
+		}
+		if n := grants(func() { time.Sleep(time.Minute) }); n < 59 {
+			t.Errorf("%d grants in a minute without a commit", n)
+		}
+		if _, err := r.ReadIndex(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if n := grants(func() { r.log.apply(3 * time.Second) }); n < 2 {
+			t.Errorf("%d grants while the machine was blocked", n)
+		}
+		for _, term := range []uint64{0, 2} {
+			voters.term.Store(term)
+			synctest.Wait()
+			if n := grants(func() { time.Sleep(time.Second) }); n != 0 {
+				t.Errorf("%d grants while the other voter reported term %d", n, term)
+			}
+		}
+		if n := voters.pending.Load(); n != maxQueries {
+			t.Errorf("%d requests to the silent voter", n)
+		}
+		if err := r.over(); err != nil {
+			t.Error(err)
+		}
+		r.log.View(func(s *fsm.State) {
+			if !s.Node("n2").Live() || len(r.log.held) != 1 || r.log.held[0].entry.Term != 1 {
+				t.Errorf("the log holds %d entries, want one Tick of term 1", len(r.log.held))
+			}
+		})
+	})
+}
