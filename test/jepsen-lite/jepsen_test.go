@@ -80,6 +80,11 @@ func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 		faults = append(faults, nemesis.Named(n))
 	}
 	o := setting(t, failover, proxied)
+	if o.Disks = faults[0].Disks; o.Disks {
+		if err := cluster.CheckDisks(); err != nil {
+			t.Skip(err)
+		}
+	}
 	if faults[0].Released {
 		o.Released = programs.Released
 	}
@@ -130,6 +135,12 @@ func TestNetworkFaultsStopNoChild(t *testing.T) {
 	long(t)
 	t.Parallel()
 	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way")
+}
+
+func TestDiskStalls(t *testing.T) {
+	long(t)
+	t.Parallel()
+	runFaults(t, "off", true, "stall-disks", "stall-disk-leader", "stall-disk-follower", "stall-disk-isolate-leader", "stall-disks-isolate-follower")
 }
 
 // Kills, with refused connections as proof of death, and with leases alone.

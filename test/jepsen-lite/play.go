@@ -42,7 +42,7 @@ func play(ctx context.Context, o options) (ok bool, err error) {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, r.programs.Remove()) }()
-	if err := r.findReleased(); err != nil {
+	if err := errors.Join(r.findReleased(), r.checkDisks()); err != nil {
 		return false, err
 	}
 	r.page.Began = time.Now()
@@ -101,6 +101,24 @@ func (r *runner) findReleased() (err error) {
 		}
 	}
 	return err
+}
+
+func needsDisks(f nemesis.Fault) bool { return f.Disks }
+
+// checkDisks skips the disk faults if this machine cannot inject them, unless they were requested by
+// name.
+func (r *runner) checkDisks() error {
+	if !slices.ContainsFunc(r.faults, needsDisks) {
+		return nil
+	}
+	err := cluster.CheckDisks()
+	if err == nil || !r.all {
+		return err
+	}
+	r.screen.printf("skipping disk stalls: %v", err)
+	r.page.Unplayed = append(r.page.Unplayed, "stall")
+	r.faults = slices.DeleteFunc(r.faults, needsDisks)
+	return nil
 }
 
 // runTimed injects faults for the requested time, alternating between clusters with direct and
@@ -197,7 +215,8 @@ func (r *runner) cluster(ctx context.Context, failover string, links, released b
 		detail += ", starting from the last release"
 	}
 	title, o := r.nextCluster(failover, detail)
-	if o.Proxied = links; released {
+	o.Proxied, o.Disks = links, links && slices.ContainsFunc(r.faults, needsDisks)
+	if released {
 		o.Released = r.programs.Released
 	}
 	res := rounds.Block(context.WithoutCancel(ctx), o, r.keep, faults)

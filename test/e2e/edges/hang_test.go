@@ -1,55 +1,51 @@
 package edges
 
 import (
+	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
-// The ioctls that freeze and thaw a file system. Writes block while it is frozen.
-const (
-	fifreeze = 0xC0045877
-	fithaw   = 0xC0045878
-)
-
-// freezable makes dir a file system that can be frozen.
-func freezable(t *testing.T, dir string) {
+// startOnDisks starts a cluster whose data directories can be frozen.
+func startOnDisks(t *testing.T) (*testCluster, map[string]*machine.Disk) {
 	t.Helper()
-	image := filepath.Join(t.TempDir(), "disk")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []string{"truncate -s 100M " + image, "mkfs.ext4 -q " + image, "mount -o loop " + image + " " + dir} {
-		if out, err := exec.Command("/bin/sh", "-c", c).CombinedOutput(); err != nil {
-			t.Skipf("a disk that hangs needs root, mkfs.ext4 and a loop device: %s: %v: %s", c, err, out)
+	disks := map[string]*machine.Disk{}
+	w := startCluster(t, func(name, text string) string {
+		disk, err := machine.MountDisk(strings.TrimSpace(strings.SplitAfter(strings.SplitAfter(text, "data_dir: ")[1], "\n")[0]))
+		if errors.Is(err, machine.ErrNoDisk) {
+			t.Skip(err)
+		} else if err != nil {
+			t.Fatal(err)
 		}
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
+		t.Cleanup(func() {
+			if err := disk.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+		disks[name] = disk
+		return text
 	})
+	return w, disks
 }
 
-func freeze(t *testing.T, dir string, how uint) {
+// freeze blocks writes until thaw is called or the test ends.
+func freeze(t *testing.T, disk *machine.Disk) (thaw func()) {
 	t.Helper()
-	d, err := os.Open(dir)
-	if err != nil {
+	if err := disk.Freeze(); err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	if err := unix.IoctlSetInt(int(d.Fd()), how, 0); err != nil {
-		t.Fatal(err)
+	thaw = func() {
+		if err := disk.Thaw(); err != nil {
+			t.Error(err)
+		}
 	}
+	t.Cleanup(thaw)
+	return thaw
 }
 
 // outlast keeps querying the cluster for two lease periods.
@@ -66,32 +62,18 @@ func (w *testCluster) outlast(t *testing.T, through string) {
 // its disk recovers.
 func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	t.Parallel()
-	var disk string
-	w := startCluster(t, func(name, text string) string {
-		if name == "n1" {
-			disk = strings.TrimSpace(strings.SplitAfter(strings.SplitAfter(text, "data_dir: ")[1], "\n")[0])
-			freezable(t, disk)
-		}
-		return text
-	})
+	w, disks := startOnDisks(t)
 	if status, _, output := supnode(t, "raft", "transfer-leadership", "n1", "--addr", w.url("n2", "")); status != 0 {
 		t.Fatal(output)
 	}
 	unharmed := w.undisturbed(t)
-	freeze(t, disk, fifreeze)
-	frozen := true
-	thaw := func() {
-		if frozen {
-			frozen = false
-			freeze(t, disk, fithaw)
-		}
-	}
-	defer thaw()
+	thaw := freeze(t, disks["n1"])
+	await.True(t, "another server to lead", func() bool {
+		leader, err := w.Leader(within(t))
+		return err == nil && leader != "n1"
+	})
 	w.outlast(t, "n2")
 	unharmed()
-	if leader, err := w.Leader(within(t)); err != nil || leader == "n1" {
-		t.Errorf("%q leads, %v", leader, err)
-	}
 	if a := ask(t, "POST", w.url("n1", "/v1/supervisors"), `{"name": "meanwhile"}`); a.status != 201 {
 		t.Errorf("a request through the server whose disk hangs: %d %s", a.status, a.body)
 	}
@@ -107,6 +89,32 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 		a, err := try(t.Context(), "GET", w.url("n1", "/v1/supervisors/meanwhile?consistency=stale"), "")
 		return err == nil && a.status == 200
 	})
+	unharmed()
+}
+
+// Leases and linearizable reads need no disk, and every server reports the stall.
+func TestStallOfAllDisksStopsNoChild(t *testing.T) {
+	t.Parallel()
+	w, disks := startOnDisks(t)
+	unharmed := w.undisturbed(t)
+	var thaws []func()
+	for _, disk := range disks {
+		thaws = append(thaws, freeze(t, disk))
+	}
+	for name := range disks {
+		await.True(t, name+" to report the stall", func() bool {
+			a, err := try(t.Context(), "GET", w.url(name, "/v1/status"), "")
+			return err == nil && strings.Contains(a.body, "its disk has been stalled for ")
+		})
+	}
+	w.outlast(t, "n2")
+	unharmed()
+	for _, thaw := range thaws {
+		thaw()
+	}
+	if a := ask(t, "POST", w.url("n1", "/v1/supervisors"), `{"name": "afterwards"}`); a.status != 201 {
+		t.Errorf("a request after the stall: %d %s", a.status, a.body)
+	}
 	unharmed()
 }
 

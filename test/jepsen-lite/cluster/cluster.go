@@ -76,7 +76,10 @@ func New(cfg Config) (*Cluster, error) {
 		}
 	}
 	for _, n := range c.nodes {
-		if err := errors.Join(os.MkdirAll(n.Temp, 0o755), n.write()); err != nil {
+		if cfg.Disks {
+			err = n.mountDisk()
+		}
+		if err := errors.Join(err, os.MkdirAll(n.Temp, 0o755), n.write()); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
@@ -117,9 +120,13 @@ func (c *Cluster) Stop(ctx context.Context) error {
 }
 
 // Close kills the remaining nodes, closes the links and waits for them. It keeps the cluster's
-// files.
+// files, except those on its own disks.
 func (c *Cluster) Close() error {
+	var unmounted error
 	for _, n := range c.nodes {
+		if n.disk != nil { // first, because a process that waits for a disk cannot be killed
+			unmounted, n.disk = errors.Join(unmounted, n.disk.Close()), nil
+		}
 		if n.Running() {
 			n.Kill()
 		}
@@ -136,7 +143,7 @@ func (c *Cluster) Close() error {
 			proc.Kill()
 		}
 	}
-	return err
+	return errors.Join(err, unmounted)
 }
 
 // Left lists processes, ports and temporary files that outlived the nodes, after a short grace

@@ -20,6 +20,7 @@ type Config struct {
 	Timing          history.Timing
 	FastFailover    string        // loopback | refused | off
 	Proxied         bool          // the nodes reach each other through link proxies only
+	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
 	Allow           []string      // programs that children may run
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info

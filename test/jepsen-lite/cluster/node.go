@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Node is a cluster member, whose process can be stopped and restarted.
@@ -26,6 +27,7 @@ type Node struct {
 	Binary     string // the supnode to run; empty = the cluster's
 
 	cluster *Cluster
+	disk    *machine.Disk // nil without Config.Disks
 
 	mu      sync.Mutex // guards all below
 	process *process   // the latest; nil = never started

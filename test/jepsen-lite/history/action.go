@@ -18,6 +18,8 @@ const (
 	Joined          = "join"           // links of the node
 	Exited          = "exit"           // supnode exited unexpectedly; Detail says how
 	Reaped          = "exit (ordered)" // supnode ended after a kill or a TERM
+	DiskStalled     = "stall disk"     // writes to its data_dir block
+	DiskResumed     = "resume disk"    //
 	Emptied         = "lose disk"      // its data_dir was removed
 	Joins           = "add server"     // by an operator, as those below
 	Leaves          = "remove server"  //

@@ -35,6 +35,7 @@ type Fault struct {
 	Name     string
 	About    string        // a one-line description
 	Links    bool          // it works on the links: the cluster must be proxied
+	Disks    bool          // it stalls disks: the cluster must have its own, and Links is set too
 	Pause    bool          // it causes stale writes, which the register must refuse
 	Takeover bool          // a quorum is left: what ran on the victims runs elsewhere before the repair
 	Calm     bool          // harmless: every child must keep running

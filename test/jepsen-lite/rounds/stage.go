@@ -30,6 +30,7 @@ type Options struct {
 	Timing        history.Timing
 	FastFailover  string
 	Proxied       bool
+	Disks         bool          // see cluster.Config
 	Quiet         time.Duration // length of the stability check; 0 = Timing.Quiet
 	LogLevel      string
 	Log           func(format string, args ...any)
@@ -95,7 +96,7 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 	}
 	nodes := cmp.Or(o.Nodes, 3)
 	s.Cluster, err = cluster.New(cluster.Config{Binary: o.Binary, Dir: o.Dir, Nodes: nodes, Spare: maxNodes - nodes, Timing: o.Timing, FastFailover: o.FastFailover,
-		Proxied: o.Proxied, Allow: []string{o.Child}, LogLevel: o.LogLevel, Log: o.Log})
+		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, LogLevel: o.LogLevel, Log: o.Log})
 	if err != nil {
 		return nil, errors.Join(err, s.Register.Close())
 	}
