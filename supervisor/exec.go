@@ -32,11 +32,11 @@ const MaxEnvFiles = 16
 // Field tags drive documentation and parsing: doc is the description, want names the expected value
 // in type errors, and text accepts a number as a string.
 type ExecArgs struct {
-	Command      string            `json:"command" doc:"Absolute path of the program, or a name to look up in PATH. The node's exec.allow must permit it."`
+	Command      string            `json:"command" doc:"Absolute path of the program, a path in the bundle, or a name to look up in PATH. Outside the bundle, the node's exec.allow must permit it."`
 	Args         []string          `json:"args,omitempty" doc:"Command arguments."`
 	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment."`
 	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of an environment file, or a list of paths, read on the node at each start. Later settings override earlier ones." want:"the path of a file, or a list of paths"`
-	Dir          string            `json:"dir,omitempty" doc:"Absolute path of the working directory. Default: /."`
+	Dir          string            `json:"dir,omitempty" doc:"Working directory: an absolute path or a path in the bundle. Default: the bundle, or /."`
 	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH,SIGTSTP,SIGTTIN,SIGTTOU,SIGALRM,SIGPWR,SIGRTMIN+3" doc:"Signal that requests a graceful stop. Default: SIGTERM."`
 	Liveness     *Liveness         `json:"liveness,omitempty" doc:"Liveness probe. Default: none."`
 	Limits       *Limits           `json:"limits,omitempty" doc:"Resource limits for the command and its descendants."`
@@ -48,6 +48,8 @@ type ExecArgs struct {
 	NormalExit   []int             `json:"normal_exit,omitempty" doc:"Exit statuses that count as a normal exit. Default: 0." since:"2"`
 	Group        string            `json:"group,omitempty" doc:"Name or ID of the group to run as. Default: the user's primary group." text:"any" since:"3"`
 	Watchdog     Duration          `json:"watchdog,omitempty" doc:"Abort the command unless it sends WATCHDOG=1 to NOTIFY_SOCKET this often, like systemd's WatchdogSec. Default: disabled." since:"3"`
+	Bundle       Digest            `json:"bundle,omitempty" doc:"Files to run the command from: a sha256:… digest or, with the supnode command, the path of a directory, tar or zip archive, or file." want:"a path or a sha256:… digest" since:"4"`
+	Writable     bool              `json:"writable,omitempty" doc:"Give each start its own writable copy of the bundle." since:"4"`
 }
 
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
@@ -94,6 +96,7 @@ func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
 	if !ok {
 		return a
 	}
+	o.relative = o.given("bundle")
 	o.fill("exec", &a)
 	for i, raw := range args[1:] {
 		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
@@ -123,13 +126,13 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		o.wrong("command", nul)
 	case a.Command == "" && !o.bad["command"]:
 		o.wrong("command", `exec needs a command, such as "/bin/sleep"`)
-	case strings.Contains(a.Command, "/") && !path.IsAbs(a.Command):
+	case strings.Contains(a.Command, "/") && !path.IsAbs(a.Command) && !o.relative:
 		o.wrong("command", "%q is a relative path; use an absolute path or a name to look up in PATH", a.Command)
 	}
 	switch {
 	case strings.Contains(a.Dir, "\x00"):
 		o.wrong("dir", nul)
-	case a.Dir != "" && !path.IsAbs(a.Dir):
+	case a.Dir != "" && !path.IsAbs(a.Dir) && !o.relative:
 		o.wrong("dir", "%q is a relative path; use an absolute path", a.Dir)
 	}
 	if strings.ContainsAny(a.User, ": \t\n\x00") {
@@ -145,6 +148,7 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		}
 	}
 	v.execEnv(o, a)
+	v.execBundle(o, a)
 	if s := a.StopSignal; s != "" && !slices.Contains(StopSignals, s) {
 		o.wrong("stop_signal", "%s", s.invalidReason())
 	}

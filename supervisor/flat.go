@@ -28,6 +28,8 @@ type FlatCommand struct {
 	NormalExit   json.RawMessage `json:"normal_exit,omitempty"`
 	Group        json.RawMessage `json:"group,omitempty"`
 	Watchdog     json.RawMessage `json:"watchdog,omitempty"`
+	Bundle       json.RawMessage `json:"bundle,omitempty"`
+	Writable     json.RawMessage `json:"writable,omitempty"`
 }
 
 // nested converts a flat command to the behavior and args form.

@@ -16,6 +16,8 @@ type object struct {
 	at     string
 	fields map[string]json.RawMessage
 	bad    map[string]bool // fields with a type error
+
+	relative bool // paths may be relative to a bundle
 }
 
 // object parses raw as a JSON object, and reports the message want if it is another type.

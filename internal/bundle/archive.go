@@ -1,0 +1,128 @@
+package bundle
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/zstd"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	bufferSize = 128 << 10
+	// maxWindow bounds the memory of the zstd decoder. It covers compression levels up to 20.
+	maxWindow = 32 << 20
+)
+
+// Verify reads an archive to its end and describes its contents. Unless want is empty, the bundle
+// must have that digest.
+func Verify(archive io.Reader, want sup.Digest) (Summary, error) {
+	s, err := summarize(walkTar(archive), nil)
+	if err != nil {
+		return s, err
+	}
+	return s, s.check(want)
+}
+
+// walkTar reads a tar archive that may be compressed.
+func walkTar(archive io.Reader) walker {
+	return func(visit visitor) error {
+		raw := &boundedReader{r: archive}
+		// The decoders do not distinguish malformed data from a failure of their source.
+		explain := func(err error) error {
+			switch {
+			case err == nil || err == io.EOF || errors.Is(err, ErrTooLarge):
+				return err
+			case raw.err != nil:
+				return raw.err
+			case errors.Is(err, io.ErrUnexpectedEOF):
+				return invalidf("the archive is truncated")
+			}
+			return invalidf("the archive is damaged or is not a tar file (%s)", err)
+		}
+		plain, err := decompress(bufio.NewReaderSize(raw, bufferSize))
+		if err != nil {
+			return explain(err)
+		}
+		defer plain.Close()
+		stream := &boundedReader{r: plain}
+		entries := tar.NewReader(stream)
+		content := readerFunc(func(p []byte) (int, error) {
+			n, err := entries.Read(p)
+			return n, explain(err)
+		})
+		for {
+			h, err := entries.Next()
+			switch {
+			case err == io.EOF && stream.ended: // package tar does not require the end marker
+				return explain(io.ErrUnexpectedEOF)
+			case err == io.EOF:
+				_, err = io.Copy(io.Discard, stream) // verifies the checksum of the compression
+				return explain(err)
+			case err != nil:
+				return explain(err)
+			}
+			if err := visit(h, content); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func decompress(r *bufio.Reader) (io.ReadCloser, error) {
+	switch magic, _ := r.Peek(4); {
+	case bytes.Equal(magic, []byte("\x28\xb5\x2f\xfd")):
+		d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+		if err != nil {
+			return nil, err
+		}
+		return d.IOReadCloser(), nil
+	case bytes.HasPrefix(magic, []byte("\x1f\x8b")):
+		return gzip.NewReader(r)
+	}
+	return io.NopCloser(r), nil
+}
+
+// boundedReader fails after maxArchive bytes and remembers how its source ended.
+type boundedReader struct {
+	r     io.Reader
+	n     int64
+	ended bool  // a read found no more data
+	err   error // a failure of r
+}
+
+func (b *boundedReader) Read(p []byte) (n int, err error) {
+	n, err = b.r.Read(p)
+	if b.n += int64(n); b.n > maxArchive {
+		err = fmt.Errorf("%w: the archive exceeds %d bytes", ErrTooLarge, int64(maxArchive))
+	}
+	if err == io.EOF {
+		b.ended = n == 0
+	} else if err != nil {
+		b.err = err
+	}
+	return n, err
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// Metered returns a reader that calls after with the size of each read, and fails if after does.
+func Metered(r io.Reader, after func(n int) error) io.Reader {
+	return readerFunc(func(p []byte) (int, error) {
+		n, err := r.Read(p)
+		if err == nil || err == io.EOF {
+			if err := after(n); err != nil {
+				return n, err
+			}
+		}
+		return n, err
+	})
+}

@@ -1,0 +1,285 @@
+package bundle
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// writeTree creates files. A name that ends in * is executable, and content that begins with ->
+// makes a link.
+func writeTree(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range files {
+		name, executable := strings.CutSuffix(name, "*")
+		path, mode := filepath.Join(dir, name), fs.FileMode(0o600)
+		if executable {
+			mode = 0o700
+		}
+		err := os.MkdirAll(filepath.Dir(path), 0o755)
+		if target, link := strings.CutPrefix(content, "->"); link {
+			err = errors.Join(err, os.Symlink(target, path))
+		} else {
+			err = errors.Join(err, os.WriteFile(path, []byte(content), mode))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// tarOf returns an archive in which each file holds its own name.
+func tarOf(headers ...tar.Header) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, h := range headers {
+		if h.Typeflag == 0 {
+			h.Typeflag, h.Size = tar.TypeReg, int64(len(h.Name))
+		}
+		must(0, w.WriteHeader(&h))
+		if h.Size > MaxSize {
+			return b.Bytes()
+		}
+		must(io.WriteString(w, h.Name[:h.Size]))
+	}
+	must(0, w.Close())
+	return b.Bytes()
+}
+
+func packed(s *Source) []byte {
+	var b bytes.Buffer
+	must(0, s.Pack(&b, nil))
+	return b.Bytes()
+}
+
+func TestDigestCoversOnlyContents(t *testing.T) {
+	base := must(Open(writeTree(t, map[string]string{"a*": "a", "d/b": "d/b", "l": "->/bin/sh"})))
+	// Digests are stored in specs, so their definition can never change.
+	if want := "sha256:1ccc849d3b5668b2c7266666006b9668bff09a5f1ce08e836c475915f88bda25"; string(base.Digest) != want || base.Size != 4 || base.Entries != 4 {
+		t.Errorf("got %+v, want digest %s", base.Summary, want)
+	}
+	var zipped bytes.Buffer
+	z := zip.NewWriter(&zipped)
+	for name, mode := range map[string]fs.FileMode{"a": 0o755, "d/b": 0o644, "l": fs.ModeSymlink} {
+		h := &zip.FileHeader{Name: name}
+		h.SetMode(mode)
+		must(io.WriteString(must(z.CreateHeader(h)), strings.Replace(name, "l", "/bin/sh", 1)))
+	}
+	must(0, z.Close())
+	archives := writeTree(t, map[string]string{"x.zip": zipped.String(), "x.jar": zipped.String(), "x.tar.zst": string(packed(base)), "x.tar": string(tarOf(
+		tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "/bin/sh"}, tar.Header{Name: "d/b", Uid: 7}, tar.Header{Name: "a", Mode: 0o4711},
+	))})
+	for _, name := range []string{"x.zip", "x.tar", "x.tar.zst"} {
+		if got := must(Open(filepath.Join(archives, name))); got.Summary != base.Summary {
+			t.Errorf("%s: got %+v, want %+v", name, got.Summary, base.Summary)
+		}
+	}
+	if jar := must(Open(filepath.Join(archives, "x.jar"))); jar.Entries != 1 {
+		t.Errorf("a JAR has %d entries", jar.Entries)
+	}
+	for _, files := range []map[string]string{
+		{"a": "a", "d/b": "d/b", "l": "->/bin/sh"}, {"a*": "A", "d/b": "d/b", "l": "->/bin/sh"},
+		{"a*": "a", "d/c": "d/b", "l": "->/bin/sh"}, {"a*": "a", "d/b": "d/b", "l": "/bin/sh"},
+	} {
+		if must(Open(writeTree(t, files))).Digest == base.Digest {
+			t.Errorf("%v has the same digest", files)
+		}
+	}
+}
+
+func TestPackingIgnoresFiles(t *testing.T) {
+	want := must(Open(writeTree(t, map[string]string{"app": "", "log/keep": ""})))
+	files := map[string]string{"app": "", "log/keep": "", "log/old": "", ".git/HEAD": "", "log/.DS_Store": "", ".env": ""}
+	if _, err := Open(writeTree(t, files)); err == nil || !strings.Contains(err.Error(), `"!.env"`) {
+		t.Errorf(".env was not refused: %v", err)
+	}
+	files[IgnoreFile] = "# comment\n.env\nlog\n!log/keep\n"
+	if got := must(Open(writeTree(t, files))); got.Summary != want.Summary {
+		t.Errorf("got %+v, want %+v", got.Summary, want.Summary)
+	}
+	files[IgnoreFile] += "!.env\n"
+	if got := must(Open(writeTree(t, files))); got.Entries != want.Entries+1 {
+		t.Errorf("got %d entries with .env", got.Entries)
+	}
+}
+
+func TestPackDetectsChanges(t *testing.T) {
+	dir := writeTree(t, map[string]string{"a": "1"})
+	source := must(Open(dir))
+	must(0, os.WriteFile(filepath.Join(dir, "a"), []byte("2"), 0o600))
+	if err := source.Pack(io.Discard, nil); err == nil || !strings.Contains(err.Error(), "changed") {
+		t.Errorf("got %v", err)
+	}
+}
+
+var badArchives = map[string][]byte{
+	"leaves the tree": tarOf(tar.Header{Name: "a/../../x"}),
+	`"/x" leaves`:     tarOf(tar.Header{Name: "/x"}),
+	`"../x" leaves`:   tarOf(tar.Header{Name: "a", Typeflag: tar.TypeLink, Linkname: "../x"}),
+	"as a directory":  tarOf(tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: ".."}, tar.Header{Name: "l/x"}),
+	"twice":           tarOf(tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../x"}, tar.Header{Name: "./l"}),
+	"earlier file":    tarOf(tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../x"}, tar.Header{Name: "h", Typeflag: tar.TypeLink, Linkname: "l"}),
+	"device":          tarOf(tar.Header{Name: "null", Typeflag: tar.TypeChar}),
+	"too long":        tarOf(tar.Header{Name: strings.Repeat("x", 256)}),
+	"too large":       tarOf(tar.Header{Name: "big", Typeflag: tar.TypeReg, Size: MaxSize + 1}),
+	"empty":           tarOf(),
+	"not a tar file":  bytes.Repeat([]byte("text"), 500),
+}
+
+func TestBadArchivesChangeNothing(t *testing.T) {
+	dir := t.TempDir()
+	store := must(OpenStore(dir))
+	for want, archive := range badArchives {
+		_, err := store.Put(bytes.NewReader(archive), "")
+		if !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	source := must(Open(writeTree(t, map[string]string{"a": "a", "b": "b"})))
+	for _, archive := range [][]byte{packed(source), tarOf(tar.Header{Name: "a"}, tar.Header{Name: "b"})} {
+		for n := range len(archive) {
+			if _, err := Verify(bytes.NewReader(archive[:n]), ""); !errors.Is(err, ErrInvalid) {
+				t.Fatalf("the first %d of %d bytes: %v", n, len(archive), err)
+			}
+		}
+		interrupted := io.MultiReader(bytes.NewReader(archive[:len(archive)/2]), iotest.ErrReader(io.ErrClosedPipe))
+		if _, err := store.Put(interrupted, ""); !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("interrupted: %v", err)
+		}
+		if _, err := store.Put(bytes.NewReader(archive), "sha256:other"); !errors.Is(err, ErrInvalid) {
+			t.Errorf("wrong digest: %v", err)
+		}
+	}
+	if left := must(os.ReadDir(dir)); len(left) > 0 {
+		t.Errorf("the store contains %v", left)
+	}
+}
+
+func TestFullDiskIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	store, cache := must(OpenStore(dir)), must(OpenCache(t.TempDir()))
+	archive := append(tarOf(tar.Header{Name: "a"}), make([]byte, 2*syncStep)...)
+	free, actual := int64(MinFree+1), diskSpace
+	defer func() { diskSpace = actual }()
+	diskSpace = func(string) (int64, int64, error) { free--; return free, 100 * MinFree, nil } // fills during the write
+	if _, err := store.Put(bytes.NewReader(archive), ""); !errors.Is(err, ErrNoSpace) || len(must(os.ReadDir(dir))) > 0 {
+		t.Errorf("store: %v", err)
+	}
+	if err := cache.Add(bytes.NewReader(archive), Summary{}, time.Now()); !errors.Is(err, ErrNoSpace) {
+		t.Errorf("cache: %v", err)
+	}
+}
+
+func TestStoreSparesOfferedArchives(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), StoreDir)
+	d := must(must(OpenStore(dir)).Put(bytes.NewReader(tarOf(tar.Header{Name: "a"})), "")).Digest
+	store := must(OpenStore(dir))
+	read := time.Now()
+	if !store.Offer(d) || store.Remove(d, read) != nil || !store.Has(d) {
+		t.Fatal("an archive was removed although it was offered later")
+	}
+	if store.Remove(d, time.Now().Add(time.Second)) != nil || store.Has(d) {
+		t.Fatal("the archive was not removed")
+	}
+}
+
+func TestCacheLifecycle(t *testing.T) {
+	actual := bootIDFile
+	defer func() { bootIDFile = actual }()
+	bootIDFile = filepath.Join(writeTree(t, map[string]string{"id": "1"}), "id")
+	source := must(Open(writeTree(t, map[string]string{"bin/app*": "x", "python": "->/usr/bin/python3"})))
+	root, modified, d := t.TempDir(), time.Unix(1e9, 0), source.Digest
+	must(0, must(OpenCache(root)).Add(bytes.NewReader(packed(source)), source.Summary, modified))
+	cache := must(OpenCache(root))
+	dir, ok := cache.Dir(d)
+	if !ok || must(Open(dir)).Digest != d {
+		t.Fatal("the tree differs from its source")
+	}
+	copied, remove, err := cache.Copy(t.Context(), d, -1, -1)
+	must(0, err)
+	for dir, mode := range map[string]fs.FileMode{dir: 0o555, copied: 0o755} {
+		if info := must(os.Stat(filepath.Join(dir, "bin/app"))); info.Mode() != mode || !info.ModTime().Equal(modified) {
+			t.Errorf("%s: mode %s, modified %s", dir, info.Mode(), info.ModTime())
+		}
+	}
+	must(0, errors.Join(os.Chmod(filepath.Join(copied, "bin"), 0o500), remove()))
+	release, later := cache.Use(d), time.Now().Add(time.Hour)
+	if must(0, cache.Remove(d, later)); len(cache.Digests()) != 1 {
+		t.Error("a tree in use was removed")
+	}
+	release()
+	if must(0, cache.Remove(d, later)); len(must(os.ReadDir(root))) != 1 {
+		t.Error("an unused tree remains")
+	}
+	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, modified))
+	must(0, os.WriteFile(bootIDFile, []byte("2"), 0o600))
+	if _, ok := must(OpenCache(root)).Dir(d); ok {
+		t.Error("an unsynced tree survived a restart of the host")
+	}
+}
+
+func TestCheckPlatform(t *testing.T) {
+	pad := strings.Repeat("\x00", 14)
+	dir := writeTree(t, map[string]string{
+		"linux/arm64": "\x7fELF" + pad + "\xb7\x00", "macOS": "\xcf\xfa\xed\xfe" + pad + pad, "Windows": "MZ\x90\x00" + pad + pad, "script": "#!/bin/sh" + pad,
+	})
+	for _, name := range []string{"linux/arm64", "macOS", "Windows"} {
+		if err := CheckPlatform(filepath.Join(dir, name), "amd64"); err == nil || !strings.Contains(err.Error(), "built for "+name) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if err := errors.Join(CheckPlatform(dir+"/linux/arm64", "arm64"), CheckPlatform(dir+"/script", "amd64")); err != nil {
+		t.Error(err)
+	}
+}
+
+// FuzzUnpack checks that an archive writes only below its directory and that the tree has the
+// archive's digest.
+func FuzzUnpack(f *testing.F) {
+	for _, archive := range badArchives {
+		f.Add(archive)
+	}
+	f.Add(tarOf(tar.Header{Name: "d/a", Mode: 0o6755}, tar.Header{Name: "h", Typeflag: tar.TypeLink, Linkname: "d/a"},
+		tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../x"}))
+	f.Fuzz(func(t *testing.T, archive []byte) {
+		if s, err := Verify(bytes.NewReader(archive), ""); err == nil && s.Size > 1<<20 {
+			t.Skip("sparse or highly compressed")
+		}
+		outer := t.TempDir()
+		dir := must(os.MkdirTemp(outer, ""))
+		summary, err := Unpack(bytes.NewReader(archive), dir, time.Now())
+		if entries := must(os.ReadDir(outer)); len(entries) != 1 {
+			t.Fatalf("wrote outside the tree: %v", entries)
+		}
+		if err != nil {
+			return
+		}
+		plain := func(name string, d fs.DirEntry) (bool, error) {
+			if mode := must(d.Info()).Mode(); mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 {
+				t.Errorf("%s has mode %s", name, mode)
+			}
+			return true, nil
+		}
+		if got := must(summarize(walkTree(dir, plain), nil)); got != summary {
+			t.Fatalf("the tree is %+v, but the archive is %+v", got, summary)
+		}
+	})
+}

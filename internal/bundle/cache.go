@@ -1,0 +1,209 @@
+package bundle
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// bootIDFile is replaced in tests.
+var bootIDFile = "/proc/sys/kernel/random/boot_id"
+
+// Cache holds unpacked trees, each in a directory named by its digest. It is safe for concurrent
+// use.
+//
+// Syncing thousands of files would be slow and would delay the Raft log. Trees are therefore not
+// synced, and they are discarded when the host restarts.
+type Cache struct {
+	dir string
+
+	mu    sync.Mutex // guards trees and orders changes of the directory
+	trees map[sup.Digest]*tree
+}
+
+type tree struct {
+	users int
+	used  time.Time
+}
+
+// OpenCache opens the cache in dir, creating the directory if necessary. No command may be running
+// from it.
+func OpenCache(dir string) (_ *Cache, err error) {
+	if err := makeShared(dir); err != nil {
+		return nil, err
+	}
+	c := &Cache{trees: map[sup.Digest]*tree{}}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return nil, err
+	}
+	if c.dir, err = filepath.EvalSymlinks(dir); err != nil {
+		return nil, err
+	}
+	if err := CheckExec(c.dir); err != nil {
+		return nil, err
+	}
+	digests, err := scanDir(c.dir)
+	if err != nil {
+		return nil, err
+	}
+	marker := filepath.Join(c.dir, "boot_id")
+	boot, _ := os.ReadFile(bootIDFile) // without one, trees are never reused
+	previous, _ := os.ReadFile(marker)
+	for _, d := range digests {
+		if len(boot) > 0 && bytes.Equal(boot, previous) {
+			c.trees[d] = &tree{used: time.Now()}
+		} else if err := removeAll(c.path(d)); err != nil {
+			return nil, err
+		}
+	}
+	return c, os.WriteFile(marker, boot, 0o600)
+}
+
+// makeShared creates a directory and its parents so that every user can enter them, whatever the
+// umask.
+func makeShared(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err := makeShared(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755))
+}
+
+// CheckExec returns an error if programs in dir could not be executed.
+func CheckExec(dir string) error {
+	f, err := os.CreateTemp(dir, tempPrefix)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	if err := errors.Join(f.Chmod(0o700), f.Close()); err != nil {
+		return err
+	}
+	if unix.Access(f.Name(), unix.X_OK) != nil {
+		return fmt.Errorf("%s is mounted with noexec; choose a directory on another file system", dir)
+	}
+	return nil
+}
+
+func (c *Cache) path(d sup.Digest) string { return filepath.Join(c.dir, d.Hex()) }
+
+// lookup returns nil if the tree is missing. It requires c.mu.
+func (c *Cache) lookup(d sup.Digest) *tree {
+	if t := c.trees[d]; t != nil {
+		if _, err := os.Stat(c.path(d)); err == nil { // an operator may have cleared the cache
+			return t
+		}
+	}
+	return nil
+}
+
+// Dir returns the directory of a tree, without symbolic links, and whether it exists.
+func (c *Cache) Dir(d sup.Digest) (dir string, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.path(d), c.lookup(d) != nil
+}
+
+// Use protects a tree from Remove until release is called. It returns nil if the tree is missing.
+func (c *Cache) Use(d sup.Digest) (release func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.lookup(d)
+	if t == nil {
+		return nil
+	}
+	t.users++
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		t.users, t.used = t.users-1, time.Now()
+	}
+}
+
+// Add unpacks the archive of a bundle. The tree appears atomically, after it has been verified.
+func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time) error {
+	temp, err := c.tempDir(want)
+	if err != nil {
+		return err
+	}
+	defer removeAll(temp) // a no-op after the rename
+	got, err := Unpack(archive, temp, modified)
+	if err != nil {
+		return err
+	}
+	if err := got.check(want.Digest); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lookup(want.Digest) != nil {
+		return nil
+	}
+	if err := os.Rename(temp, c.path(want.Digest)); err != nil {
+		return err
+	}
+	if c.trees[want.Digest] == nil {
+		c.trees[want.Digest] = &tree{}
+	}
+	c.trees[want.Digest].used = time.Now()
+	return nil
+}
+
+// tempDir creates a private directory, if the disk has room for the contents.
+func (c *Cache) tempDir(contents Summary) (string, error) {
+	const blockSize = 4096
+	if err := makeShared(c.dir); err != nil {
+		return "", err
+	}
+	if err := checkSpace(c.dir, contents.Size+blockSize*int64(contents.Entries)); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(c.dir, tempPrefix)
+}
+
+// Copy makes a writable copy of a tree that is in use. An ID of -1 selects this process's.
+func (c *Cache) Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir string, remove func() error, err error) {
+	if dir, err = c.tempDir(Summary{}); err != nil {
+		return "", nil, err
+	}
+	if err := copyTree(ctx, c.path(d), dir, uid, gid); err != nil {
+		return "", nil, errors.Join(err, removeAll(dir))
+	}
+	return dir, func() error { return removeAll(dir) }, nil
+}
+
+// Digests lists the trees.
+func (c *Cache) Digests() []sup.Digest {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Sorted(maps.Keys(c.trees))
+}
+
+// Remove deletes a tree, unless it is in use or was added or used since the given time.
+func (c *Cache) Remove(d sup.Digest, since time.Time) error {
+	temp := filepath.Join(c.dir, tempPrefix+rand.Text())
+	c.mu.Lock()
+	if t := c.trees[d]; t == nil || t.users > 0 || !t.used.Before(since) {
+		c.mu.Unlock()
+		return nil
+	}
+	delete(c.trees, d)
+	err := os.Rename(c.path(d), temp)
+	c.mu.Unlock()
+	return errors.Join(err, removeAll(temp))
+}

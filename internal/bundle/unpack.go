@@ -1,0 +1,107 @@
+package bundle
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Unpack extracts an archive into an empty directory. Files are read-only and have the given
+// modification time. After an error, the caller must remove the directory.
+func Unpack(archive io.Reader, dir string, modified time.Time) (Summary, error) {
+	return extract(walkTar(archive), dir, &extractor{modified: modified, mask: 0o555, uid: -1, gid: -1})
+}
+
+// copyTree copies an unpacked tree into an empty directory, as writable files of the given owner.
+// An ID of -1 is left unchanged.
+func copyTree(ctx context.Context, from, to string, uid, gid int) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	all := func(string, fs.DirEntry) (bool, error) { return ctx.Err() == nil, ctx.Err() }
+	_, err = extract(walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, uid: uid, gid: gid})
+	return err
+}
+
+// extractor writes entries below root.
+type extractor struct {
+	modified time.Time
+	mask     int64 // permissions that files may have
+	uid, gid int
+
+	root       *os.Root
+	parent     *os.Root // the directory of the previous file, which saves resolving each path
+	parentName string
+	dirs       []string
+	links      []*tar.Header
+	buffer     []byte
+}
+
+func extract(walk walker, dir string, x *extractor) (s Summary, err error) {
+	if x.root, err = os.OpenRoot(dir); err != nil {
+		return s, err
+	}
+	defer x.root.Close()
+	if x.parent, err = x.root.OpenRoot("."); err != nil {
+		return s, err
+	}
+	defer func() { x.parent.Close() }()
+	x.parentName, x.dirs, x.buffer = ".", []string{"."}, make([]byte, bufferSize)
+	if s, err = summarize(walk, x.add); err != nil {
+		return s, err
+	}
+	for _, h := range x.links { // last, so that nothing is written through one
+		if err := x.root.Symlink(h.Linkname, h.Name); err != nil {
+			return s, err
+		}
+	}
+	for i := len(x.dirs) - 1; i >= 0; i-- { // the root is last, so the new owner cannot interfere
+		name := x.dirs[i]
+		err := errors.Join(x.root.Chmod(name, 0o755), x.root.Chtimes(name, x.modified, x.modified), x.root.Lchown(name, x.uid, x.gid))
+		if err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+func (x *extractor) add(h *tar.Header, content io.Reader) error {
+	switch h.Typeflag {
+	case tar.TypeDir:
+		x.dirs = append(x.dirs, h.Name)
+		return x.root.Mkdir(h.Name, 0o700)
+	case tar.TypeSymlink:
+		x.links = append(x.links, h)
+		return nil
+	case tar.TypeLink:
+		return x.root.Link(h.Linkname, h.Name)
+	}
+	if dir := path.Dir(h.Name); dir != x.parentName {
+		parent, err := x.root.OpenRoot(dir)
+		if err != nil {
+			return err
+		}
+		x.parent.Close()
+		x.parent, x.parentName = parent, dir
+	}
+	f, err := x.parent.OpenFile(path.Base(h.Name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err = io.CopyBuffer(&syncWriter{file: f}, content, x.buffer); err == nil {
+		at := unix.NsecToTimeval(x.modified.UnixNano())
+		err = errors.Join(f.Chmod(fs.FileMode(h.Mode&x.mask)), unix.Futimes(int(f.Fd()), []unix.Timeval{at, at}))
+	}
+	if err == nil && x.uid >= 0 {
+		err = f.Chown(x.uid, x.gid)
+	}
+	return errors.Join(err, f.Close())
+}

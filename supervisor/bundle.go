@@ -1,0 +1,114 @@
+package supervisor
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Digest identifies a bundle by its contents: DigestPrefix followed by 64 hexadecimal digits.
+type Digest string
+
+// DigestPrefix begins every Digest.
+const DigestPrefix = "sha256:"
+
+// Valid reports whether d is well formed.
+func (d Digest) Valid() bool {
+	hex, ok := strings.CutPrefix(string(d), DigestPrefix)
+	return ok && len(hex) == 64 && strings.Trim(hex, "0123456789abcdef") == ""
+}
+
+// Hex returns the digest without its prefix.
+func (d Digest) Hex() string { return strings.TrimPrefix(string(d), DigestPrefix) }
+
+// Short abbreviates the digest for messages.
+func (d Digest) Short() string { return string(d[:min(len(d), len(DigestPrefix)+12)]) }
+
+// BundleInfo describes an uploaded bundle (docs/bundles.md).
+type BundleInfo struct {
+	Digest     Digest     `json:"digest" doc:"The value for a command's bundle field."`
+	Size       int64      `json:"size" doc:"Total size of the files, in bytes."`
+	Entries    int        `json:"entries" doc:"Number of files, directories and links."`
+	UploadedAt time.Time  `json:"uploaded_at" doc:"Time of the first upload, which is also the modification time of the files."`
+	Users      []string   `json:"users,omitempty" doc:"Up to 100 children, replica sets and templates that use the bundle."`
+	Servers    []NodeName `json:"servers,omitempty" doc:"Servers that are reachable and have the bundle."`
+	Unpacked   int        `json:"unpacked,omitempty" doc:"Number of nodes that have reported unpacking the bundle."`
+}
+
+// Bundles returns the bundles that the command needs.
+func (a ExecArgs) Bundles() (digests []Digest) {
+	if a.Bundle != "" {
+		digests = append(digests, a.Bundle)
+	}
+	return digests
+}
+
+// Bundles returns the bundles that the child, or any spec nested in it, refers to.
+func (c ChildSpec) Bundles() []Digest {
+	var list bundleList
+	list.addChild(&c)
+	return list.sorted()
+}
+
+// Bundles returns the bundles that the manifest refers to, including those of templates and of
+// replica sets without replicas.
+func (s Spec) Bundles() []Digest {
+	var list bundleList
+	list.addSpec(&s)
+	return list.sorted()
+}
+
+type bundleList struct {
+	digests []Digest
+	parsed  json.RawMessage // the last command, which replicas repeat
+}
+
+func (l *bundleList) sorted() []Digest {
+	slices.Sort(l.digests)
+	return slices.Compact(l.digests)
+}
+
+func (l *bundleList) addSpec(s *Spec) {
+	for i := range s.Children {
+		l.addChild(&s.Children[i])
+	}
+	if s.ChildTemplate != nil {
+		l.addChild(s.ChildTemplate)
+	}
+	for i := range s.EmptySets {
+		l.addChild(&s.EmptySets[i].Spec)
+		var subtree Spec
+		if raw := s.EmptySets[i].Subtree; mayHoldDigest(raw) && json.Unmarshal(raw, &subtree) == nil {
+			l.addSpec(&subtree)
+		}
+	}
+}
+
+func (l *bundleList) addChild(c *ChildSpec) {
+	switch {
+	case c.Supervisor != nil:
+		l.addSpec(c.Supervisor)
+	case c.FlatCommand != nil:
+		l.addChild(new(c.nested()))
+	case c.Behavior == ExecBehavior && len(c.Args) > 0 && mayHoldDigest(c.Args[0]) && !bytes.Equal(c.Args[0], l.parsed):
+		a, _ := ParseExecArgs(c.Args[:1])
+		l.digests, l.parsed = append(l.digests, a.Bundles()...), c.Args[0]
+	}
+}
+
+// mayHoldDigest avoids parsing most commands. JSON can hide any character in an escape.
+func mayHoldDigest(raw []byte) bool {
+	return bytes.Contains(raw, []byte(DigestPrefix)) || bytes.Contains(raw, []byte(`\u00`))
+}
+
+func (v *validator) execBundle(o *object, a *ExecArgs) {
+	switch {
+	case o.bad["bundle"]:
+	case o.given("bundle") && !a.Bundle.Valid():
+		o.wrong("bundle", "%.100q is not a digest; only the supnode command resolves paths, so run `supnode bundles put` and use the sha256:… that it prints", string(a.Bundle))
+	case a.Writable && a.Bundle == "":
+		o.wrong("writable", "writable requires bundle")
+	}
+}
