@@ -75,8 +75,16 @@ func (tx *txn) request(key string, c *Command) Result {
 	if key != "" && tx.staged.Get(key) != nil {
 		tx.staged.Delete(key)
 	}
+	bundles, p := tx.namedBundles(c)
+	if p != nil {
+		return refused(p)
+	}
 	kind, payload := c.kind()
-	return kind.apply(tx, c.Request, payload)
+	res := kind.apply(tx, c.Request, payload)
+	if res.Status != Refused {
+		tx.touchBundles(bundles)
+	}
+	return res
 }
 
 // executeOnce executes a client request once (S36). It is marked pending before anything can complete it.

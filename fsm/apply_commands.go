@@ -28,6 +28,8 @@ var commandKinds = byPayload(
 	systemCommand((*txn).advanceSchedule),
 	systemCommand((*txn).expireRun),
 	systemCommand(func(tx *txn, _ *CarryOn) Result { return tx.continueBatch() }),
+	systemCommand((*txn).listBundle),
+	systemCommand((*txn).unlistBundles),
 	newCommandKind((*txn).stage),
 
 	clientCommand((*txn).startSupervisor, func(c *StartSupervisor) summary {

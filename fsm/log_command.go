@@ -83,6 +83,9 @@ type Command struct {
 	AdvanceSchedule *AdvanceSchedule `cbor:"170,keyasint,omitempty" since:"3"`
 	ExpireRun       *ExpireRun       `cbor:"171,keyasint,omitempty" since:"3"`
 	ControlSchedule *ControlSchedule `json:"schedules" cbor:"172,keyasint,omitempty" since:"3"`
+
+	ListBundle    *ListBundle    `json:"bundle" cbor:"200,keyasint,omitempty" since:"4"`
+	UnlistBundles *UnlistBundles `cbor:"201,keyasint,omitempty" since:"4"`
 }
 
 // Request identifies a client request. Each key takes effect once (S36).

@@ -41,6 +41,7 @@ type State struct {
 	servers     []Server    // Raft's configuration; if nil, nodes report their own roles
 	former      []Former    // clusters out of which this one was recovered
 	once        []sup.Name  // manifests created once, sorted
+	bundles     []*Bundle   // sorted by digest; replaced, never modified
 	names       nametable.Table
 	orphans     orphans
 	requests    requests

@@ -49,6 +49,7 @@ const (
 
 // The features of version 4.
 const (
+	Bundles            Feature = 4 // the state lists uploaded bundles, and specs may name only those
 	ConfirmationRounds Feature = 4 // renewals and reads need no log entry, and a transfer tests the disks
 	GroupRerunsIdle    Feature = 4 // a group restart reruns a finished child even if an apply to it is reverted
 	IsolatedRestarts   Feature = 4 // some children always have a restart window of their own
