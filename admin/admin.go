@@ -78,6 +78,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.raftRoutes()
 	a.serverRoutes()
 	a.snapshotRoutes()
+	a.bundleRoutes()
 	a.supervisorRoutes()
 	a.applyRoutes()
 	a.historyRoutes()

@@ -82,7 +82,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			case slices.Contains(forAdmins, method+" "+path):
 				needs = Admin
 			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"),
-				path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
+				path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
 				needs = Operator
 			case path == "/v1/manifests/parse":
 				needs = Viewer
@@ -93,7 +93,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 				t.Errorf("%s %s is documented to need %q, want %q", method, path, op.Role, needs)
 			}
 			// These names do not exist, so permitted requests change nothing.
-			asked := strings.NewReplacer("{sup}", "none", "{child}", "none", "{node}", "none", "{server}", "none", "{name}", "none").Replace(path)
+			asked := strings.NewReplacer("{sup}", "none", "{child}", "none", "{node}", "none", "{server}", "none", "{name}", "none", "{digest}", "none").Replace(path)
 			if strings.HasSuffix(path, "transfer-leadership") {
 				asked += "?to=none"
 			}

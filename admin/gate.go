@@ -91,6 +91,9 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // admit validates the parameters and buffers the body, if the operation takes one.
 func (g *gate) admit(w http.ResponseWriter, r *http.Request, to route, held *reservation) *sup.Problem {
+	if to.streamed {
+		return to.check(r)
+	}
 	if to.raw {
 		if p := readOctets(w, r, held); p != nil {
 			return p

@@ -18,12 +18,13 @@ import (
 // route holds an operation's required role and accepted input. Unknown parameters are rejected
 // rather than ignored: ?limt=10 would list everything.
 type route struct {
-	role  Role
-	query []string // accepted parameters, sorted
-	text  []string // parameters that may be empty
-	keyed bool     // it takes an Idempotency-Key
-	own   bool     // it reads only local state
-	raw   bool     // its body is bytes
+	role     Role
+	query    []string // accepted parameters, sorted
+	text     []string // parameters that may be empty
+	keyed    bool     // it takes an Idempotency-Key
+	own      bool     // it reads only local state
+	raw      bool     // its body is bytes
+	streamed bool     // its handler reads the body
 
 	schema  *huma.Schema // request body schema, or nil
 	schemas huma.Registry

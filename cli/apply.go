@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -28,9 +30,11 @@ type applied struct {
 	Warnings   []string          `json:"warnings,omitempty"`
 	ETag       string            `json:"etag,omitempty"`
 	Schedules  []schedulePreview `json:"schedules,omitempty"`
+	Uploads    []string          `json:"uploads,omitempty"` // in a dry run
 
 	manifest manifest
 	ifMatch  string
+	sources  []*bundle.Source
 }
 
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
@@ -84,6 +88,9 @@ func (c *command) apply() *cobra.Command {
 				}
 			}
 			if err := refusals(files); dryRun {
+				for i := range files {
+					err = errors.Join(err, c.printUploads(cmd.Context(), &files[i]))
+				}
 				if c.output == "table" {
 					c.printPreviews(files)
 				}
@@ -94,10 +101,17 @@ func (c *command) apply() *cobra.Command {
 			} else if err != nil {
 				return err
 			}
+			for _, f := range files {
+				if err := c.upload(cmd.Context(), f.sources); err != nil {
+					return err
+				}
+			}
 			for i := range files {
 				told := files[i].Warnings
 				stopProgress := c.showProgress(cmd.Context(), files[i].Supervisor)
+				stopDistribution := c.showDistribution(cmd.Context(), files[i].sources)
 				err := files[i].ask(cmd.Context(), cl, false)
+				stopDistribution()
 				if stopProgress(); err != nil {
 					return c.stoppedAt(files, i, err)
 				}
@@ -196,7 +210,11 @@ func (c *command) readAll(names []string, config string) ([]applied, error) {
 			return usagef("%s and %s both define supervisor %s", first, name, sup)
 		}
 		of[sup] = name
-		files = append(files, applied{Supervisor: sup, File: name, manifest: m})
+		m, sources, err := m.resolved()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		files = append(files, applied{Supervisor: sup, File: name, manifest: m, sources: sources})
 		return nil
 	}
 	for _, name := range names {
@@ -254,6 +272,9 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 		return err
 	}
 	f.Changes, f.Refused, f.Warnings, f.ETag = list.Changes, list.Refused, list.Warnings, list.ETag
+	for _, s := range f.sources { // the upload follows the dry run
+		f.Warnings = slices.DeleteFunc(f.Warnings, func(w string) bool { return w == fsm.NotUploaded(s.Digest) })
+	}
 	f.Schedules = list.Schedules
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 // Every field of a command can be set with flags.
 func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	t.Parallel()
+	const digest = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	lines := map[string][]string{
 		"env":            {"--env=A=b=c", "--env=D="},
 		"env_file":       {"--env-file=/a b", "--env-file=/c"},
@@ -31,6 +32,8 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"stdin_open":     {"--stdin-open"},
 		"group":          {"--group=www"},
 		"watchdog":       {"--watchdog=30s"},
+		"bundle":         {"--bundle=" + digest},
+		"writable":       {"--writable"},
 		"stop_signal_to": {"--stop-signal-to=main"},
 		"normal_exit":    {"--normal-exit=0,3", "--normal-exit=5"},
 	}
@@ -40,7 +43,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Limits:   &supervisor.Limits{Memory: 256 << 20, CPUs: 0.5, PIDs: 7, OpenFiles: 99},
 		Ready:    &supervisor.Ready{TCP: "127.0.0.1:80", Interval: 2e9, Timeout: 3e9},
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
-		Group: "www", Watchdog: 30e9,
+		Group: "www", Watchdog: 30e9, Bundle: digest, Writable: true,
 	}
 	cmd := &cobra.Command{}
 	f := describeChild(cmd)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,8 +17,10 @@ import (
 // manifest is a supervisor spec with its source file, so that errors can cite line and column.
 type manifest struct {
 	file *yamlfile.File
-	// For a manifest embedded in a node config file: its path there and its content.
-	at   string
+	dir  string // base of relative paths
+	// For a manifest embedded in a node config file: its path there.
+	at string
+	// part replaces the file's content if the manifest is embedded or its paths are resolved.
 	part json.RawMessage
 }
 
@@ -28,7 +31,7 @@ func (m manifest) supervisors(file string) (all []manifest, err error) {
 		return nil, usagef("%s has no `supervisors` section", file)
 	}
 	for i, part := range config.Supervisors {
-		all = append(all, manifest{file: m.file, at: fmt.Sprintf("supervisors[%d]", i), part: part})
+		all = append(all, manifest{file: m.file, dir: m.dir, at: fmt.Sprintf("supervisors[%d]", i), part: part})
 	}
 	return all, nil
 }
@@ -40,7 +43,7 @@ func (c *command) readManifest(name string) (manifest, error) {
 		return manifest{}, err
 	}
 	f, err := yamlfile.Parse(name, src)
-	return manifest{file: f}, err
+	return manifest{file: f, dir: filepath.Dir(name)}, err
 }
 
 // readManifests reads every document of a file.
@@ -51,7 +54,7 @@ func (c *command) readManifests(name string) (all []manifest, err error) {
 	}
 	files, err := yamlfile.ParseAll(name, src)
 	for _, f := range files {
-		all = append(all, manifest{file: f})
+		all = append(all, manifest{file: f, dir: filepath.Dir(name)})
 	}
 	return all, err
 }

@@ -75,6 +75,10 @@ func (c *command) raftRecover() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(c.Out, "%s is the only server of the new cluster %s. Start it with its existing config file.\n", r.Node, r.Cluster)
+			if missing := r.MissingBundles(); len(missing) > 0 {
+				fmt.Fprintf(c.Out, "These bundles are missing. Copy them from another server before you empty its data_dir, or upload them again:\n  %s\n",
+					strings.Join(missing, "\n  "))
+			}
 			if kept != "" {
 				fmt.Fprintf(c.Out, "The previous log was moved to %s; delete it once the cluster is healthy.\n", kept)
 			}

@@ -28,6 +28,7 @@ func (c *command) run() *cobra.Command {
 			"--restart transient or temporary, NAME can be reused once the command has finished.\n\n" +
 			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
+			"  supnode run api --bundle ./dist -- ./api --verbose\n" +
 			"  supnode run backup --cron '30 2 * * *' --time-zone Europe/Berlin -- /opt/bin/backup\n" +
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -52,6 +53,9 @@ func (c *command) run() *cobra.Command {
 				return c.runScheduled(cmd.Context(), f, args[0], args[1:])
 			}
 			body, err := f.manifest(args[0], args[1:], waits)
+			if err == nil {
+				body, err = c.withUploads(cmd.Context(), body, ".")
+			}
 			if err != nil {
 				return err
 			}

@@ -144,6 +144,9 @@ func shortScheduleFlags(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 func (c *command) runScheduled(ctx context.Context, f *childFlags, name string, command []string) error {
 	f.spec["id"] = soleChild
 	child, err := f.body(command)
+	if err == nil {
+		child, err = c.withUploads(ctx, child, ".")
+	}
 	if err != nil {
 		return err
 	}

@@ -21,12 +21,13 @@ import (
 )
 
 func (c *command) snapshot() *cobra.Command {
+	var noBundles bool
 	save := &cobra.Command{
 		Use: "save FILE", Short: "Back up the cluster state to a file", Args: takes("FILE"),
 		Long: "Back up the cluster state, including every acknowledged write. The backup is verified before\n" +
 			"it replaces an existing file. It may contain secrets, so only its owner can read it.\n" +
 			"If FILE is -, the backup goes to standard output and the summary to standard error.\n" +
-			"Requires the admin role.",
+			"The backup contains the bundles, unless --no-bundles is given. Requires the admin role.",
 		Example: "  supnode snapshot save backup\n  supnode snapshot save - | gzip > backup.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cl, err := c.cluster()
@@ -44,7 +45,13 @@ func (c *command) snapshot() *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			summary, err := c.writeBackup(args[0], data.Bytes())
+			summary, err := c.writeBackup(args[0], func(w io.Writer) error {
+				if len(saved.listed) > 0 && !noBundles {
+					return c.writeWithBundles(cmd.Context(), cl, w, data.Bytes(), &saved)
+				}
+				_, err := w.Write(data.Bytes())
+				return err
+			})
 			if err != nil {
 				return err
 			}
@@ -64,13 +71,14 @@ func (c *command) snapshot() *cobra.Command {
 				defer f.Close()
 				from = f
 			}
-			is, err := readBackup(from)
+			is, err := inspectBackup(from)
 			if err != nil {
 				return fmt.Errorf("invalid backup %s: %w", args[0], err)
 			}
 			return c.printBackup(c.Out, is)
 		},
 	}
+	save.Flags().BoolVar(&noBundles, "no-bundles", false, "leave out the contents of bundles")
 	c.addClientFlags(save)
 	c.addOutputFlag(inspect)
 	return group("snapshot", "Create and inspect backups", save, inspect)
@@ -87,9 +95,12 @@ type backup struct {
 	Children    int                   `json:"children"`
 	Servers     []supervisor.NodeName `json:"servers"`
 	Agents      int                   `json:"agents"`
+	Bundles     int                   `json:"bundles,omitempty"` // whose contents it includes
+
+	listed []supervisor.Digest
 }
 
-// readBackup verifies and summarizes a backup.
+// readBackup verifies and summarizes the snapshot of a backup.
 func readBackup(r io.Reader) (b backup, err error) {
 	counted := &io.LimitedReader{R: r, N: math.MaxInt64}
 	s, err := fsm.Restore(counted)
@@ -103,6 +114,9 @@ func readBackup(r io.Reader) (b backup, err error) {
 	for sv := range s.Supervisors() {
 		b.Supervisors++
 		b.Children += s.CountChildren(sv.Name)
+	}
+	for _, listed := range s.Bundles() {
+		b.listed = append(b.listed, listed.Digest)
 	}
 	for n := range s.Nodes() {
 		if n.Voter {
@@ -129,6 +143,7 @@ func (c *command) printBackup(out io.Writer, b backup) error {
 	return pairs(out, [][2]string{
 		{"cluster", b.Cluster}, {"time", b.Time.Format(time.RFC3339)}, {"version", fmt.Sprint(b.Version)}, {"index", fmt.Sprint(b.Index)}, {"size", b.Size.String()},
 		{"supervisors", fmt.Sprint(b.Supervisors)}, {"children", fmt.Sprint(b.Children)}, {"servers", strings.Join(servers, ", ")}, {"agents", fmt.Sprint(b.Agents)},
+		{"bundles", when(len(b.listed) > 0, fmt.Sprintf("%d of %d included", b.Bundles, len(b.listed)))},
 	})
 }
 
@@ -155,19 +170,19 @@ func replaceFile(path string, write func(*os.File) error) error {
 	return durable.Sync(path)
 }
 
-// writeBackup writes data to path and returns where to print the summary. Regular files are replaced
+// writeBackup writes a backup to path and returns where to print the summary. Regular files are replaced
 // atomically; standard output, pipes and devices are written in place.
-func (c *command) writeBackup(path string, data []byte) (summary io.Writer, err error) {
+func (c *command) writeBackup(path string, write func(io.Writer) error) (summary io.Writer, err error) {
 	if path == "-" || path == "/dev/stdout" || path == "/dev/fd/1" || path == "/proc/self/fd/1" {
-		_, err := eventline.ForLog(c.Out).Write(data) // escaped only on a terminal
-		return c.Err, err
+		return c.Err, write(eventline.ForLog(c.Out)) // escaped only on a terminal
 	}
 	info, err := os.Stat(path)
 	if err == nil && !info.IsDir() && (!info.Mode().IsRegular() || path == "/dev/stderr" || strings.HasPrefix(path, "/dev/fd/")) {
-		return c.Out, os.WriteFile(path, data, 0o600)
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
+		if err != nil {
+			return c.Out, err
+		}
+		return c.Out, errors.Join(write(f), f.Close())
 	}
-	return c.Out, replaceFile(path, func(f *os.File) error {
-		_, err := f.Write(data)
-		return err
-	})
+	return c.Out, replaceFile(path, func(f *os.File) error { return write(f) })
 }

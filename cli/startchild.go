@@ -68,7 +68,9 @@ func (c *command) startChild() *cobra.Command {
 				for _, name := range describing(cmd) {
 					fmt.Fprintf(c.Err, "warning: --%s has no effect, as %s describes the child\n", name, args[1])
 				}
-				request.Body = m.body()
+				if request.Body, err = c.withUploads(cmd.Context(), m.body(), m.dir); err != nil {
+					return err
+				}
 				c.warnAboutChild(request.Body)
 				return m.place(c.show(cmd.Context(), request, c.printChild))
 			}
@@ -80,8 +82,10 @@ func (c *command) startChild() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			request.Body = body
-			c.warnAboutChild(body)
+			if request.Body, err = c.withUploads(cmd.Context(), body, "."); err != nil {
+				return err
+			}
+			c.warnAboutChild(request.Body)
 			return c.show(cmd.Context(), request, c.printChild)
 		},
 	}
@@ -140,7 +144,7 @@ func absoluteCommand(command string) string {
 // warnRelativePaths warns about relative file arguments that the command will not find.
 func (c *command) warnRelativePaths(f *childFlags, args []string) {
 	here, err := os.Getwd()
-	if err != nil || f.exec["dir"] != nil {
+	if err != nil || f.exec["dir"] != nil || f.exec["bundle"] != nil {
 		return
 	}
 	for _, word := range args {
@@ -156,7 +160,10 @@ func (f *childFlags) body(command []string) ([]byte, error) {
 	if f.pin != "" && f.selector != "" {
 		return nil, usagef("--node cannot be combined with --selector")
 	}
-	f.exec["command"], f.exec["args"] = absoluteCommand(command[0]), command[1:]
+	f.exec["command"], f.exec["args"] = command[0], command[1:]
+	if f.exec["bundle"] == nil {
+		f.exec["command"] = absoluteCommand(command[0])
+	}
 	f.spec["args"] = []any{f.exec}
 	if f.spec["behavior"] == nil {
 		f.spec["behavior"] = supervisor.ExecBehavior

@@ -63,6 +63,7 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		{"nodes", c.describeAbsentNodes(ctx, s.Leader != "")},
 		{"version", s.Version},
 		{"clocks", s.Clocks},
+		{"bundles", strings.Join(s.Bundles, "\n")},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 	}
 	for _, text := range s.Apart {

@@ -39,6 +39,9 @@ func (c *command) sup() *cobra.Command {
 			if err == nil {
 				name, err = m.name(args[0])
 			}
+			if err == nil {
+				m.part, err = c.withUploads(cmd.Context(), m.body(), m.dir)
+			}
 			if err != nil {
 				return err
 			}

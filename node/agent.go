@@ -89,7 +89,7 @@ func (n *Node) startAgent() error {
 	exec, err := guardian.Start(guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
-		Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
+		Bundles: n.guardianBundles(), Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
 	}, n.agent.Sink)
 	if err != nil {
 		return fmt.Errorf("start the guardian: %w", err)

@@ -116,6 +116,7 @@ type ExecConfig struct {
 	DenyEnv   []string // globs matching environment variables that children may not set
 	Logs      guardian.LogConfig
 	Cgroup    string // auto | off | the directory of a cgroup v2 for commands with limits; default auto
+	Uploads   string // directory for the unpacked bundles; if empty, commands cannot use uploaded files
 }
 
 // FieldError describes an invalid Config field. Field is its path in the config file.

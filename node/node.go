@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/internal/bootstrap"
+	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/checkpoint"
 	"github.com/supnode/supnode/node/internal/delivery"
 	"github.com/supnode/supnode/node/internal/execsvc"
@@ -61,6 +62,7 @@ type Node struct {
 	checkpoints *checkpoint.Batcher
 	commands    *execsvc.Service
 	preflight   *preflight.Checker
+	bundles     *bundles.Service
 	metrics     *metrics
 	waiters     notify.Waiters
 	events      notify.Events
@@ -127,6 +129,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.initNetworking()
+	if err := n.openBundles(); err != nil {
+		return nil, err
+	}
 	n.tasks.Go(func() { n.peers.WatchLatency(run, n.log) })
 	n.registerBootstrapHandlers()
 	s, err := n.startServer(ctx)
@@ -141,6 +146,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.startAgent(); err != nil {
 		return nil, err
 	}
+	n.registerBundleHandlers()
 	if s != nil {
 		s.run()
 	}
@@ -155,6 +161,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.recovery.Run(run) })
 	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
 	n.tasks.Go(func() { n.checkpoints.Run(run) })
+	n.tasks.Go(func() { n.bundles.Run(run) })
 	go n.awaitShutdown()
 	return n, nil
 }
@@ -234,6 +241,9 @@ func (n *Node) shutdown() {
 	}
 	if n.agent != nil {
 		n.agent.Close()
+	}
+	if n.bundles != nil {
+		n.bundles.Close()
 	}
 	if n.courier != nil {
 		n.courier.Close()

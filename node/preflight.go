@@ -8,25 +8,37 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// preflightApply returns a problem if applying a manifest to a running supervisor is certain to
-// fail. Retries are not checked, so they get the recorded outcome.
+// preflightApply waits for the nodes to unpack a manifest's bundles. It returns a problem if applying
+// the manifest to a running supervisor is certain to fail. Retries are not checked, so they get the
+// recorded outcome.
 func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Problem {
 	apply := cmd.ApplyManifest
 	if cmd.Rollback != nil { // if it cannot be resolved, Apply refuses it
 		s.replica.FSM.View(func(state *fsm.State) { apply, _ = state.ResolveRollback(cmd.Rollback) })
 	}
+	if start := cmd.StartSupervisor; start != nil {
+		apply = &fsm.ApplyManifest{Spec: start.Spec}
+	}
 	if apply == nil {
 		return nil
 	}
 	var starts []fsm.Start
+	running, hasBundles := false, len(apply.Spec.Bundles()) > 0
 	s.replica.FSM.View(func(state *fsm.State) {
 		h := state.Supervisor(apply.Spec.Name)
-		if _, _, asked := state.Outcome(cmd.Request.Key); asked || h == nil || h.Status != sup.StatusRunning {
+		running = h != nil && h.Status == sup.StatusRunning
+		if _, _, asked := state.Outcome(cmd.Request.Key); asked || !running && !hasBundles || running && cmd.StartSupervisor != nil {
 			return
 		}
 		changes, _ := state.Changes(&apply.Spec)
 		starts = state.Starts(&apply.Spec, changes, preflight.MaxChildren)
 	})
+	if hasBundles {
+		s.bundles.Prefetch(ctx, starts)
+	}
+	if !running { // creating stops nothing
+		return nil
+	}
 	f := s.node.preflight.Check(ctx, starts)
 	if f.Problem != nil {
 		f.Problem.Detail += "; nothing was changed"
@@ -37,7 +49,14 @@ func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Probl
 // preflightDryRun adds the preflight results to the answer of a dry run.
 func (s *server) preflightDryRun(ctx context.Context, q Query, a *Answer) {
 	var starts []fsm.Start
-	s.replica.FSM.View(func(state *fsm.State) { starts = state.Starts(q.Manifest, a.Changes, preflight.MaxChildren) })
+	s.replica.FSM.View(func(state *fsm.State) {
+		starts = state.Starts(q.Manifest, a.Changes, preflight.MaxChildren)
+		for _, d := range q.Manifest.Bundles() {
+			if state.Bundle(d) == nil { // only a warning, since the upload may follow
+				a.Apart = append(a.Apart, fsm.NotUploaded(d))
+			}
+		}
+	})
 	f := s.node.preflight.Check(ctx, starts)
 	if f.Problem != nil && len(a.Changes) > 0 && a.Changes[0].Action == sup.ChangeCreate { // creating stops nothing, so only warn
 		f.Problem, f.Warnings = nil, append([]string{f.Problem.Detail}, f.Warnings...)

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/recovery"
@@ -68,6 +69,9 @@ type Recovery struct {
 	salvage bool
 	before  uint64
 	gen     uint64 // highest generation that may have been used
+
+	backup     *bundle.BackupReader // nil unless a backup is restored
+	backupFile io.Closer
 }
 
 // maxGeneration keeps fencing tokens below 2^53, so that they are exact as JSON numbers.
@@ -266,7 +270,11 @@ func (r *Recovery) readBackup(file string, content io.Reader) (others []peers.Se
 			return nil, err
 		}
 	}
-	if err := r.restore(from); err != nil {
+	r.backupFile = from
+	if r.backup, err = bundle.NewBackupReader(from); err == nil {
+		err = r.restore(io.NopCloser(r.backup.Snapshot))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot restore %s: %w", file, err)
 	}
 	r.fsm.View(func(state *fsm.State) {
@@ -293,6 +301,9 @@ func (r *Recovery) Commit(now time.Time) (kept string, err error) {
 		if r.id, err = identity.Open(context.Background(), r.disk); err != nil { // which does not wait
 			return "", err
 		}
+	}
+	if err := r.restoreBundles(); err != nil {
+		return "", err
 	}
 	dir := r.id.RaftDir()
 	next := dir + nextSuffix
@@ -362,6 +373,9 @@ func (r *Recovery) snapshot(st *store.Store, index, term uint64, conf raft.Confi
 
 // Close unlocks the directory.
 func (r *Recovery) Close() error {
+	if r.backupFile != nil {
+		r.backupFile.Close()
+	}
 	if r.id == nil {
 		return nil
 	}

@@ -65,6 +65,7 @@ var _ sup.ScheduleCluster = (*Node)(nil)
 func (s *server) whileLeader(ctx context.Context, lead *election.Leadership) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.time.Run(ctx, lead.Driver.SetTime) })
+	wg.Go(func() { s.bundles.Collect(ctx) })
 	s.members.Lead(ctx, lead)
 	wg.Wait()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/agreedtime"
 	"github.com/supnode/supnode/node/internal/bootstrap"
+	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/election"
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -24,6 +25,7 @@ type server struct {
 	election *election.Manager
 	members  *membership.Manager
 	time     *agreedtime.Sampler
+	bundles  *bundles.Leader
 
 	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
 	applies atomic.Uint64 // number of applied entries
@@ -55,6 +57,8 @@ func (n *Node) openServer() (*server, error) {
 	})
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
+	s.bundles = bundles.NewLeader(n.bundles, bundleCluster{s})
+	s.members.Blocks = s.bundles.Blocks
 	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil

@@ -34,6 +34,7 @@ func (n *Node) Status() Status {
 		s.Peers = server.members.Servers()
 		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
 		s.Apart = server.configDrift()
+		s.Bundles = n.bundles.Problems()
 		if feature.ClockReports.In(server.replica.Version()) { // older servers do not report their clocks
 			s.Clocks = server.time.Problem()
 		}

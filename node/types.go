@@ -97,9 +97,10 @@ type Status struct {
 	Servers      []Server     `json:"servers"`
 	Version      string       `json:"version"`
 	// Peers is the health of all servers as seen by this one. It is empty on agents.
-	Peers  []sup.ServerInfo `json:"peers"`
-	Apart  []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
-	Clocks string           `json:"clocks,omitempty" doc:"On the leader, why there is no agreed time. No schedule fires meanwhile." since:"3"`
+	Peers   []sup.ServerInfo `json:"peers"`
+	Apart   []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
+	Clocks  string           `json:"clocks,omitempty" doc:"On the leader, why there is no agreed time. No schedule fires meanwhile." since:"3"`
+	Bundles []string         `json:"bundles,omitempty" doc:"On a server, why it lacks bundles that the cluster lists." since:"4"`
 }
 
 // Server is a Raft voter.

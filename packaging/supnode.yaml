@@ -23,3 +23,4 @@ admin:
 exec:
   enabled: true
   allow: []                     # programs that may run, such as [/usr/local/bin/*, /opt/app/**]
+  # uploads: /var/cache/supnode # lets operators upload and run any program

@@ -69,6 +69,7 @@ type execBlock struct {
 	DenyEnv   []string `yaml:"deny_env" doc:"Globs of variables that children may not set in env or env_file, such as BASH_ENV and LD_*, which can make an allowed command run other code."`
 	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
 	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/exec.md."`
+	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/bundles.md."`
 }
 
 type logsPart struct {

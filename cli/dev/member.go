@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/supnode/supnode/internal/bundle"
 )
 
 // adminOffset is how far a node's admin port lies above its node port.
@@ -65,6 +67,9 @@ func writeConfig(m member, all []member, shell string, found func(from, to membe
 	fmt.Fprintf(&b, "admin:\n  listen: %s\n", m.admin)
 	if runsCommands {
 		fmt.Fprintf(&b, "exec:\n  enabled: true           # run commands as the user who started this\n  allow: [%s]\n", strings.Join(allowed(shell), ", "))
+		if bundle.CheckExec(filepath.Dir(m.config)) == nil {
+			fmt.Fprintf(&b, "  uploads: ./uploads      # run bundles from here\n")
+		}
 	}
 	return os.WriteFile(m.config, []byte(b.String()), 0o600)
 }

@@ -23,10 +23,11 @@ type Writer struct {
 
 // New returns a Writer. It uses color if out is a terminal and NO_COLOR is not set.
 func New(out io.Writer) *Writer {
-	return &Writer{out: out, colour: os.Getenv("NO_COLOR") == "" && terminal(out), day: time.Now().UTC().Format(time.DateOnly)}
+	return &Writer{out: out, colour: os.Getenv("NO_COLOR") == "" && IsTerminal(out), day: time.Now().UTC().Format(time.DateOnly)}
 }
 
-func terminal(out io.Writer) bool {
+// IsTerminal reports whether out is a terminal.
+func IsTerminal(out io.Writer) bool {
 	f, ok := out.(*os.File)
 	if !ok {
 		return false

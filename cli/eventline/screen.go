@@ -39,7 +39,7 @@ func ForJSON(out io.Writer) *Screen {
 }
 
 func screen(out io.Writer, escape func(rune, []byte) string) *Screen {
-	if !terminal(out) {
+	if !IsTerminal(out) {
 		escape = nil
 	}
 	return &Screen{out: out, escape: escape}

@@ -2,6 +2,7 @@ package httpclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -115,6 +116,8 @@ type Request struct {
 	Key     string // idempotency key of a write; generated if empty
 	Light   bool   // generate a key only if there is another address to fail over to
 	IfMatch string // etag on which an apply is conditional
+
+	stream io.Reader // a body of raw bytes, in place of Body
 }
 
 // Answer is a successful response.
@@ -323,12 +326,14 @@ func (c *Client) request(ctx context.Context, addr string, r Request) (*http.Req
 	if len(query) > 0 {
 		u += "?" + query.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, r.Method, u, bytes.NewReader(r.Body))
+	req, err := http.NewRequestWithContext(ctx, r.Method, u, cmp.Or(r.stream, io.Reader(bytes.NewReader(r.Body))))
 	if err != nil {
 		return nil, fmt.Errorf("request to %s: %w", addr, err)
 	}
 	if r.Body != nil {
 		req.Header.Set("Content-Type", "application/json")
+	} else if r.stream != nil {
+		req.Header.Set("Content-Type", "application/octet-stream")
 	}
 	if r.Key != "" && r.Method != http.MethodGet {
 		req.Header.Set("Idempotency-Key", r.Key)

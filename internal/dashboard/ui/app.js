@@ -4,6 +4,7 @@
 // route, and signal aborts when the user leaves the view.
 
 import { can, token } from "./api.js";
+import { bundlesView } from "./bundles.js";
 import { childView } from "./child.js";
 import { childrenView } from "./children.js";
 import { button, icon, notFound, pageHeader } from "./components.js";
@@ -31,6 +32,7 @@ const tabs = [
   { label: "Children", href: link.children(),
     views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView } },
   { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
+  { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => store.usesBundles },
   { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
   { label: "Events", href: link.events(), views: { events: eventsView } },
   { label: "Servers", href: link.servers(), views: { servers: serversView } },

@@ -12,6 +12,7 @@ export const link = {
   child: (supervisor, id) => to("child", supervisor, id),
   node: (name) => to("node", name),
   schedules: () => to("schedules"),
+  bundles: () => to("bundles"),
   usage: () => to("usage"),
   events: () => to("events"),
   servers: () => to("servers"),

@@ -23,6 +23,7 @@ export function reset(connection = "connecting") {
     supervisors: new Map(),
     children: new Map(), // by SUP/ID, in start order
     schedules: new Map(), // by SUP/ID
+    usesBundles: false,
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
     events: [],
     memos: new Map(),

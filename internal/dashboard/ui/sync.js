@@ -49,6 +49,7 @@ async function refresh(progress) {
   const schedules = [...children.values()].some((c) => c.schedule) ? await getAll("schedules") : [];
   Object.assign(store, {
     nodes: byName(nodes), supervisors: byName(supervisors), children, schedules: new Map(schedules.map((s) => [eventKey(s), s])),
+    usesBundles: [...children.values()].some((c) => c.args?.[0]?.bundle),
   });
   await loadLastFailures();
   if (store.loaded && !progress.backfilled) {

@@ -1,6 +1,7 @@
 package guardian
 
 import (
+	"context"
 	"net"
 	"os"
 	"syscall"
@@ -36,11 +37,24 @@ type Config struct {
 	Executable string       // the guardian's binary; default this program
 	Logger     hclog.Logger // default none
 
+	// Bundles is nil if commands cannot use uploaded files.
+	Bundles Bundles
+
 	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
 	// commands get no child socket.
 	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
 
 	ping time.Duration // default pingInterval
+}
+
+// Bundles provides the unpacked trees of bundles.
+type Bundles interface {
+	// Acquire fetches and unpacks a bundle if necessary, and keeps its tree until release is called.
+	Acquire(context.Context, sup.Digest) (release func(), err error)
+	// Dir returns the directory of a tree, without symbolic links, and whether it exists.
+	Dir(sup.Digest) (dir string, ok bool)
+	// Copy makes a writable copy of an acquired tree. An ID of -1 selects this process's.
+	Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir string, remove func() error, err error)
 }
 
 // Isolation selects how commands are contained.

@@ -153,11 +153,15 @@ func (r *Runner) current(s sup.Session) bool {
 // prepare resolves a command in the background, because file system access may block.
 func (r *Runner) prepare(c *task) {
 	switch {
+	case c.phase == over: // it was stopped while it waited for its bundles
+		return
 	case c.refusal != "":
 		r.finish(c, c.initFailed(c.refusal))
 		return
 	case !r.current(c.spawn.Session):
 		r.finish(c, c.notStarted())
+		return
+	case r.awaitBundles(c):
 		return
 	}
 	if c.spawn.InitTimeout > 0 {
@@ -168,8 +172,12 @@ func (r *Runner) prepare(c *task) {
 	}
 	r.work.Go(func() {
 		p := preparedTask{task: c, killed: r.oomCounter.killed(time.Second)}
+		config := r.config
 		if p.program, p.err = ParseProgram(c.spawn.Args); p.err == nil {
-			if p.ready, p.probeSpawn, p.readiness, p.err = p.program.order(r.config, c.spawn); p.err == nil {
+			p.program, config, p.err = c.bundles.locate(p.program, config)
+		}
+		if p.err == nil {
+			if p.ready, p.probeSpawn, p.readiness, p.err = p.program.order(config, c.spawn); p.err == nil {
 				p.cgroup, p.err = r.confine(p.program.Limits, c.spawn.Inc)
 			}
 			if p.err == nil {

@@ -52,6 +52,7 @@ type task struct {
 	slow        *time.Timer // fires at init_timeout
 	late        *time.Timer // fires at the next step of a stop
 	program     Program
+	bundles     *taskBundles       // nil = it has none
 	cgroup      *cgroup.Group      // nil = it has no limits
 	status      syscall.WaitStatus // set in phase clearing
 	fenced      bool               // set in phase clearing
@@ -241,6 +242,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	}
 	r.stopProbes(c)
 	c.readiness.close()
+	c.bundles.release()
 	_ = c.childSocket.Close()
 	if g := c.cgroup; g != nil && c.phase != clearing { // the cgroup has no live processes
 		r.work.Go(func() { g.End(r.quit) })

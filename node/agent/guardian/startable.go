@@ -55,9 +55,17 @@ func (r *Runner) startable(args []json.RawMessage) error {
 	if err != nil {
 		return err
 	}
-	runs, _, err := p.prepare(r.config, agent.Spawn{})
+	bundles, known := p.unpackedBundles(r.config)
+	if !known {
+		return nil
+	}
+	p, config, err := bundles.locate(p, r.config)
+	if err != nil {
+		return err
+	}
+	runs, _, err := p.prepare(config, agent.Spawn{})
 	if err == nil && p.Ready != nil {
-		_, err = probeSpawnOf(runs, "ready", p.Ready.Command, r.config.Allow)
+		_, err = probeSpawnOf(runs, "ready", p.Ready.Command, config.Allow)
 	}
 	return err
 }

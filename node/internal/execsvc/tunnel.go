@@ -139,6 +139,12 @@ func (s *Service) serveTunnels() {
 	})
 }
 
+// IssueTicket lets another service of this node accept one tunnel from owner.
+func (s *Service) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error) {
+	reply, err := s.tunnels.issue(owner, s.peers.Port.Timeout(ticketTTL), serve, func() {})
+	return reply.Ticket, err
+}
+
 // dialCommand connects to a local command.
 func (s *Service) dialCommand(ctx context.Context, q connectRequest) (net.Conn, error) {
 	runner := s.runner.Load()

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +162,7 @@ func (m *Manager) remove(ctx context.Context, name sup.NodeName) error {
 	slices.Reverse(entries) // remove a pending replacement first
 	for _, s := range entries {
 		if s.Suffrage == raft.Voter {
-			switch why := voters.MayRemove(m.checkLogs(ctx), s.ID); {
+			switch why := cmp.Or(voters.MayRemove(m.checkLogs(ctx), s.ID), m.Blocks(ctx, voters.Move{Remove: s.ID})); {
 			case m.replica.Raft.State() != raft.Leader: // the check failed because leadership was lost
 				return m.router.NotLeader()
 			case why != "":

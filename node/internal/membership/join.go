@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -40,6 +41,9 @@ func (m *Manager) AdvanceJoins(ctx context.Context) {
 	}
 	err := m.Exclusive(ctx, func() error {
 		step, waits := voters.Next(m.checkLogs(ctx))
+		if why := m.Blocks(ctx, step); why != "" {
+			waits[cmp.Or(step.Vote, step.Remove)], step = why, voters.Move{}
+		}
 		m.joinWaits.Store(&waits)
 		switch {
 		case step.Vote != "":

@@ -40,6 +40,9 @@ type Router interface {
 
 // Manager is the membership component of one server.
 type Manager struct {
+	// Blocks returns the reason that a change must wait, or "". It must be set before Run.
+	Blocks func(context.Context, voters.Move) string
+
 	peers    *peers.Client
 	replica  *replica.Replica
 	election *election.Manager

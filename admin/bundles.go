@@ -1,0 +1,140 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// uploadIdleTimeout ends an upload whose client sends nothing.
+const uploadIdleTimeout = 30 * time.Second
+
+// bundleStore is the optional part of a Backend that stores bundles.
+type bundleStore interface {
+	Bundles(context.Context) ([]sup.BundleInfo, error)
+	OpenBundle(context.Context, sup.Digest) (*os.File, error)
+	PutBundle(context.Context, io.Reader, sup.Digest) (sup.BundleInfo, error)
+	RenewBundle(context.Context, sup.Digest) (sup.BundleInfo, error)
+}
+
+type bundleList struct {
+	Bundles []sup.BundleInfo `json:"bundles"`
+}
+
+type oneBundle struct {
+	Patience
+	Digest sup.Digest `path:"digest" pattern:"^sha256:[0-9a-f]{64}$"`
+}
+
+type uploadBundle struct {
+	Patience
+	Digest sup.Digest `query:"digest" pattern:"^sha256:[0-9a-f]{64}$" doc:"Reject the archive unless the bundle has this digest."`
+
+	body    io.Reader
+	control *http.ResponseController
+}
+
+// Resolve implements huma.Resolver. The body is streamed, so huma must not read it.
+func (u *uploadBundle) Resolve(c huma.Context) []error {
+	r, w := humago.Unwrap(c)
+	u.body, u.control = r.Body, http.NewResponseController(w)
+	return nil
+}
+
+// Read reads the body with an idle timeout.
+func (u *uploadBundle) Read(p []byte) (int, error) {
+	_ = u.control.SetReadDeadline(time.Now().Add(uploadIdleTimeout)) // test writers have no deadlines
+	n, err := u.body.Read(p)
+	switch {
+	case err == io.EOF:
+		_ = u.control.SetReadDeadline(time.Time{}) // it would cancel the replication
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		err = invalidAt("body", "the upload stalled for %s", uploadIdleTimeout)
+	case err != nil:
+		err = invalidAt("body", "the upload was interrupted: %s", err)
+	}
+	return n, err
+}
+
+// withBundles adapts an operation on the bundle store.
+func withBundles[I interface {
+	apply(context.Context) (context.Context, error)
+}, O any](a *api, handle func(context.Context, bundleStore, I) (*O, error)) func(context.Context, I) (*O, error) {
+	return func(ctx context.Context, in I) (*O, error) {
+		ctx, err := in.apply(ctx)
+		if err != nil {
+			return nil, err
+		}
+		store, err := capability[bundleStore](a)
+		if err != nil {
+			return nil, err
+		}
+		return handle(ctx, store, in)
+	}
+}
+
+func (a *api) bundleRoutes() {
+	const all, one = "/v1/bundles", "/v1/bundles/{digest}"
+	type info = struct{ Body sup.BundleInfo }
+	tags, storing := []string{"bundles"}, []sup.Code{sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeOlderNodes, sup.CodeQuotaExceeded, sup.CodeNodeUnreachable}
+	archive := map[string]*huma.MediaType{octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}}
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: all, OperationID: "list-bundles", Summary: "List bundles", Tags: tags, Responses: refuses(asking, sup.CodeOlderNodes),
+	}, withBundles(a, func(ctx context.Context, store bundleStore, _ *struct{ Patience }) (*struct{ Body bundleList }, error) {
+		list, err := store.Bundles(ctx)
+		return &struct{ Body bundleList }{bundleList{append([]sup.BundleInfo{}, list...)}}, err
+	}))
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: all, OperationID: "upload-bundle", Summary: "Upload a bundle", Tags: tags, Responses: refuses(storing),
+		Description: "The body is a tar archive, optionally compressed with zstd or gzip, with up to 4 GiB of files. Returns once " +
+			"a majority of the servers has stored it. Uploading the same contents again returns the same digest.",
+	}, withBundles(a, func(ctx context.Context, store bundleStore, in *uploadBundle) (*info, error) {
+		stored, err := store.PutBundle(ctx, in, in.Digest)
+		return &info{stored}, err
+	}))
+	a.huma.OpenAPI().Paths[all].Post.RequestBody = &huma.RequestBody{Required: true, Content: archive}
+	upload := a.routes["POST "+all]
+	upload.streamed = true
+	a.routes["POST "+all] = upload
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: one + "/renew", OperationID: "renew-bundle", Summary: "Renew a bundle without uploading it", Tags: tags,
+		Description: "Checks that a majority of the servers has the bundle, and keeps it for another hour even if nothing uses it. " +
+			"After not_retained or node_unreachable, upload it instead.",
+		Responses: refuses(storing, sup.CodeNotRetained),
+	}, withBundles(a, func(ctx context.Context, store bundleStore, in *oneBundle) (*info, error) {
+		stored, err := store.RenewBundle(ctx, in.Digest)
+		return &info{stored}, err
+	}))
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: one, OperationID: "download-bundle", Summary: "Download a bundle's archive", Tags: tags,
+		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained),
+	}, withBundles(a, a.downloadBundle))
+	a.huma.OpenAPI().Paths[one].Get.Responses["200"] = &huma.Response{Description: "OK", Content: archive}
+}
+
+func (a *api) downloadBundle(ctx context.Context, store bundleStore, in *oneBundle) (*huma.StreamResponse, error) {
+	f, err := store.OpenBundle(ctx, in.Digest)
+	if err != nil {
+		return nil, err
+	}
+	return &huma.StreamResponse{Body: func(c huma.Context) {
+		defer f.Close()
+		_, w := humago.Unwrap(c)
+		w.Header().Set("Content-Type", octets)
+		if info, err := f.Stat(); err == nil {
+			w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10))
+		}
+		if _, err := io.Copy(&deadlineWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience}, f); err != nil {
+			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
+		}
+	}}, nil
+}

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// inspectBackup verifies and summarizes a backup, including its bundles.
+func inspectBackup(r io.Reader) (b backup, err error) {
+	parts, err := bundle.NewBackupReader(r)
+	if err != nil {
+		return b, err
+	}
+	if b, err = readBackup(parts.Snapshot); err != nil {
+		return b, err
+	}
+	err = parts.Bundles(func(d supervisor.Digest, archive io.Reader) error {
+		b.Bundles++
+		_, err := bundle.Verify(bundle.Metered(archive, func(n int) error { b.Size += supervisor.Size(n); return nil }), d)
+		return err
+	})
+	return b, err
+}
+
+// writeWithBundles writes a backup of a snapshot and the bundles that it lists, and adds them to
+// the summary.
+func (c *command) writeWithBundles(ctx context.Context, cl *httpclient.Client, to io.Writer, snapshot []byte, b *backup) error {
+	spool, err := os.CreateTemp("", "supnode-bundle-") // a download may have to be repeated
+	if err != nil {
+		return err
+	}
+	defer spool.Close()
+	if err := os.Remove(spool.Name()); err != nil {
+		return err
+	}
+	w, err := bundle.NewBackupWriter(to, snapshot)
+	if err != nil {
+		return err
+	}
+	for _, d := range b.listed {
+		var copied *io.OffsetWriter
+		err := cl.DownloadBundle(ctx, string(d), func(archive io.Reader) error {
+			copied = io.NewOffsetWriter(spool, 0)
+			_, err := bundle.Verify(io.TeeReader(archive, copied), d)
+			return err
+		})
+		if failedWith(err, supervisor.CodeNotRetained) { // one lost bundle must not prevent every backup
+			fmt.Fprintf(c.Err, "warning: the backup lacks a bundle: %s\n", eventline.Printable(err.Error()))
+			continue
+		} else if err != nil {
+			return fmt.Errorf("download bundle %s: %w", d.Short(), err)
+		}
+		size, err := copied.Seek(0, io.SeekCurrent)
+		if err = errors.Join(err, w.Add(d, size, io.NewSectionReader(spool, 0, size))); err != nil {
+			return err
+		}
+		b.Bundles, b.Size = b.Bundles+1, b.Size+supervisor.Size(size)
+	}
+	return w.Close()
+}

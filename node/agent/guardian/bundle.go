@@ -1,0 +1,202 @@
+//go:build linux
+
+package guardian
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/node/agent/guardian/internal/account"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var errNoUploads = errors.New("this node does not run uploaded files; set exec.uploads in its config file")
+
+// taskBundles holds the bundles of an incarnation until it exits.
+type taskBundles struct {
+	cancel context.CancelFunc // releases them
+	dir    string             // the tree of the command's bundle, or its writable copy
+	err    error
+}
+
+// awaitBundles reports whether a task must wait for its bundles. If so, it is prepared again when
+// they are ready, so that init_timeout does not include a download.
+func (r *Runner) awaitBundles(c *task) bool {
+	if c.bundles != nil || len(sup.ChildSpec{Behavior: sup.ExecBehavior, Args: c.spawn.Args}.Bundles()) == 0 {
+		return false
+	}
+	p, err := ParseProgram(c.spawn.Args)
+	if err != nil {
+		return false // prepare reports it
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	held := &taskBundles{cancel: cancel}
+	c.bundles = held
+	r.work.Go(func() {
+		var release func()
+		held.dir, release, held.err = p.acquire(ctx, r.config)
+		defer release()
+		r.mu.Lock()
+		r.fresh = append(r.fresh, c)
+		r.wakeLoop()
+		r.mu.Unlock()
+		<-ctx.Done()
+	})
+	return true
+}
+
+// acquire unpacks the program's bundles. The caller must call release, even after an error.
+func (p Program) acquire(ctx context.Context, c Config) (dir string, release func(), err error) {
+	var releases []func()
+	release = func() {
+		for _, f := range releases {
+			f()
+		}
+	}
+	if c.Bundles == nil {
+		return "", release, errNoUploads
+	}
+	for _, d := range sup.ExecArgs(p).Bundles() {
+		f, err := c.Bundles.Acquire(ctx, d)
+		if err != nil {
+			return "", release, err
+		}
+		releases = append(releases, f)
+	}
+	if !p.Writable {
+		dir, _ = c.Bundles.Dir(p.Bundle)
+		return dir, release, nil
+	}
+	who, _, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
+	if err != nil {
+		return "", release, err
+	}
+	uid, gid := -1, -1
+	if who != nil {
+		uid, gid = int(who.UID), int(who.GID)
+	}
+	dir, remove, err := c.Bundles.Copy(ctx, p.Bundle, uid, gid)
+	if err != nil {
+		return "", release, fmt.Errorf("cannot copy bundle %s: %w", p.Bundle.Short(), err)
+	}
+	releases = append(releases, func() {
+		if err := remove(); err != nil {
+			c.Logger.Warn("cannot remove the writable copy of a bundle", "dir", dir, "error", err)
+		}
+	})
+	return dir, release, nil
+}
+
+func (b *taskBundles) release() {
+	if b != nil {
+		b.cancel()
+	}
+}
+
+// locate adapts a program and its configuration to the acquired bundles, which may be nil.
+func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
+	switch {
+	case b == nil:
+		return p, c, nil
+	case b.err != nil || p.Bundle == "":
+		return p, c, b.err
+	}
+	p = p.expand(strings.NewReplacer("${BUNDLE_DIR}", b.dir, "${ARCH}", runtime.GOARCH))
+	p.Env["BUNDLE_DIR"] = cmp.Or(p.Env["BUNDLE_DIR"], b.dir)
+	if !filepath.IsAbs(p.Dir) && !strings.HasPrefix(p.Dir, "${") {
+		p.Dir = filepath.Join(b.dir, p.Dir)
+	}
+	for _, program := range p.programs() {
+		if strings.Contains(*program, "/") && !filepath.IsAbs(*program) && !strings.HasPrefix(*program, "${") {
+			*program = filepath.Join(b.dir, *program)
+		}
+		if err := b.check(p, *program); err != nil {
+			return p, c, err
+		}
+	}
+	quoted := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(b.dir)
+	c.Allow = append(slices.Clone(c.Allow), quoted+"/**")
+	return p, c, nil
+}
+
+// check explains the problems of a program that must be fixed in the bundle, not on the node.
+func (b *taskBundles) check(p Program, program string) error {
+	name, inside := strings.CutPrefix(program, b.dir+"/")
+	info, err := os.Lstat(filepath.Join(b.dir, name))
+	switch {
+	case !inside && err == nil && !strings.Contains(program, "/") && p.Env["PATH"] == "" && len(p.EnvFile) == 0:
+		if _, err := lookUp(program, os.Environ()); err != nil {
+			return fmt.Errorf("command %q is not in PATH; write ./%[1]s for the file in the bundle", program)
+		}
+	case !inside:
+	case errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("bundle %s has no file ./%s", p.Bundle.Short(), name)
+	case err == nil && info.Mode().IsRegular() && info.Mode()&0o111 == 0:
+		return fmt.Errorf("./%s in bundle %s is not executable; chmod +x it and upload the bundle again", name, p.Bundle.Short())
+	default:
+		if err := bundle.CheckPlatform(program, runtime.GOARCH); err != nil {
+			return fmt.Errorf("cannot run ./%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// unpackedBundles is the counterpart of acquire for a preflight check. ok is false if a bundle has
+// not been unpacked, so that nothing is known about the program.
+func (p Program) unpackedBundles(c Config) (b *taskBundles, ok bool) {
+	digests := sup.ExecArgs(p).Bundles()
+	switch {
+	case len(digests) == 0:
+		return nil, true
+	case c.Bundles == nil:
+		return &taskBundles{err: errNoUploads}, true
+	}
+	dir, _ := c.Bundles.Dir(p.Bundle)
+	return &taskBundles{dir: dir}, !slices.ContainsFunc(digests, func(d sup.Digest) bool { _, ok := c.Bundles.Dir(d); return !ok })
+}
+
+// expand returns a copy of p with variables replaced in its command, dir, args, env and probe
+// commands. The copy's Env is not nil.
+func (p Program) expand(variables *strings.Replacer) Program {
+	all := func(words []string) []string {
+		words = slices.Clone(words)
+		for i := range words {
+			words[i] = variables.Replace(words[i])
+		}
+		return words
+	}
+	env := make(map[string]string, len(p.Env))
+	for name, value := range p.Env {
+		env[name] = variables.Replace(value)
+	}
+	p.Command, p.Dir, p.Args, p.Env = variables.Replace(p.Command), variables.Replace(p.Dir), all(p.Args), env
+	if p.Ready != nil {
+		p.Ready = new(*p.Ready)
+		p.Ready.Command = all(p.Ready.Command)
+	}
+	if p.Liveness != nil {
+		p.Liveness = new(*p.Liveness)
+		p.Liveness.Command = all(p.Liveness.Command)
+	}
+	return p
+}
+
+// programs returns the command and the programs of its probes.
+func (p *Program) programs() []*string {
+	programs := []*string{&p.Command}
+	if p.Ready != nil && len(p.Ready.Command) > 0 {
+		programs = append(programs, &p.Ready.Command[0])
+	}
+	if p.Liveness != nil && len(p.Liveness.Command) > 0 {
+		programs = append(programs, &p.Liveness.Command[0])
+	}
+	return programs
+}

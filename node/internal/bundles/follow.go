@@ -1,0 +1,209 @@
+package bundles
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Methods that the leader calls.
+const (
+	methodSync = "bundle.sync" // syncRequest → syncReply
+	methodHeld = "bundle.held" // []Digest → heldReply
+)
+
+const (
+	// syncWait is how long methodSync waits before it reports progress.
+	syncWait = time.Second
+	// retryDelay is the pause before a failed background task is repeated.
+	retryDelay = 10 * time.Second
+)
+
+// PlanRequest asks the leader which bundles a node needs.
+type PlanRequest struct {
+	Node     sup.NodeName `cbor:"1,keyasint,omitempty"`
+	Unpacked []sup.Digest `cbor:"2,keyasint,omitempty"` // the node's trees
+	Only     sup.Digest   `cbor:"3,keyasint,omitempty"` // if set, only this bundle is looked up
+	Server   bool         `cbor:"4,keyasint,omitempty"` // the node needs every archive
+	// Linearizable is set only when it matters, because such a read costs a commit.
+	Linearizable bool `cbor:"5,keyasint,omitempty"`
+}
+
+// Plan tells a node which bundles to fetch and to keep.
+type Plan struct {
+	Bundles []*fsm.Bundle  `cbor:"1,keyasint,omitempty"` // those that the node needs, sorted by digest
+	Unpack  []sup.Digest   `cbor:"2,keyasint,omitempty"` // trees that the node may have to run
+	Keep    []sup.Digest   `cbor:"3,keyasint,omitempty"` // current and previous trees
+	Sources []peers.Server `cbor:"4,keyasint,omitempty"` // where to fetch, in order
+}
+
+func (p *Plan) bundle(d sup.Digest) *fsm.Bundle {
+	if i, found := slices.BinarySearchFunc(p.Bundles, d, func(b *fsm.Bundle, d sup.Digest) int { return cmp.Compare(b.Digest, d) }); found {
+		return p.Bundles[i]
+	}
+	return nil
+}
+
+type syncRequest struct {
+	Bundle  fsm.Bundle     `cbor:"1,keyasint"`
+	Unpack  bool           `cbor:"2,keyasint,omitempty"`
+	Sources []peers.Server `cbor:"3,keyasint,omitempty"`
+}
+
+type syncReply struct {
+	Done     bool   `cbor:"1,keyasint,omitempty"`
+	Failure  string `cbor:"2,keyasint,omitempty"`
+	Progress int64  `cbor:"3,keyasint,omitempty"` // changes while the node works on any bundle
+}
+
+type heldReply struct {
+	Server  raft.ServerID `cbor:"1,keyasint"`
+	Digests []sup.Digest  `cbor:"2,keyasint,omitempty"`
+}
+
+func (s *Service) serveSync(ctx context.Context, from sup.NodeName, q syncRequest) (any, error) {
+	if !s.node.IsServer(from) || !q.Bundle.Digest.Valid() {
+		return nil, fmt.Errorf("node %s is not a server known to node %s, or sent an invalid digest", from, s.peers.Name)
+	}
+	return s.sync(ctx, q), nil
+}
+
+// sync starts a task for the leader and waits briefly for it.
+func (s *Service) sync(ctx context.Context, q syncRequest) syncReply {
+	t := task{q.Bundle.Digest, q.Unpack}
+	switch {
+	case t.unpack && s.cache == nil:
+		return syncReply{Failure: "exec.uploads is not set"}
+	case s.isDone(t):
+		return syncReply{Done: true}
+	}
+	j := s.start(t, &Plan{Bundles: []*fsm.Bundle{&q.Bundle}, Sources: q.Sources})
+	select {
+	case <-j.done:
+		if j.err != nil {
+			return syncReply{Failure: fsm.KeptText(j.err.Error())}
+		}
+		return syncReply{Done: true}
+	case <-ctx.Done():
+	case <-time.After(syncWait):
+	}
+	return syncReply{Progress: s.progress.Load()}
+}
+
+// held returns those of the bundles that this node has. The leader relies on the answer, so they
+// count as offered.
+func (s *Service) held(digests []sup.Digest) heldReply {
+	digests = slices.Clone(digests[:min(len(digests), fsm.MaxBundles)])
+	return heldReply{s.peers.ID(), slices.DeleteFunc(digests, func(d sup.Digest) bool { return !s.store.Offer(d) })}
+}
+
+// Run keeps the node's archives and trees in line with the leader's plan until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	tick := time.NewTicker(min(planInterval, s.grace))
+	defer tick.Stop()
+	unverified := s.store.OfferedBefore(time.Now())
+	for {
+		if listed, _ := s.node.ListedBundles(); len(listed) > 0 || s.cache != nil || len(s.store.OfferedBefore(time.Now())) > 0 {
+			if err := s.follow(ctx); err != nil && ctx.Err() == nil {
+				s.log.Debug("cannot update bundles", "error", err)
+			}
+		}
+		if len(unverified) > 0 { // one at a time, to spread the load after a start
+			s.verify(unverified[0])
+			unverified = unverified[1:]
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// verify discards an archive that was damaged on disk, so that it is fetched again.
+func (s *Service) verify(d sup.Digest) {
+	_ = s.readArchive(d, func(archive io.Reader) error { // it logs damage
+		_, err := bundle.Verify(archive, d)
+		return err
+	})
+}
+
+func (s *Service) follow(ctx context.Context) error {
+	q := PlanRequest{Node: s.peers.Name}
+	listed, isServer := s.node.ListedBundles()
+	if q.Server = isServer; s.cache != nil {
+		q.Unpacked = s.cache.Digests()
+	}
+	// The leader lists a bundle within the grace period after it was offered. An archive that was
+	// offered before the cutoff and is unlisted after now will therefore not be listed.
+	cutoff := time.Now().Add(-s.grace)
+	local := Plan{Bundles: listed}
+	expired := slices.DeleteFunc(s.store.OfferedBefore(cutoff), func(d sup.Digest) bool {
+		return local.bundle(d) != nil || !isServer && slices.Contains(q.Unpacked, d)
+	})
+	q.Linearizable = isServer && len(expired) > 0
+	plan, err := s.node.BundlePlan(ctx, q)
+	if err != nil {
+		return err
+	}
+	for _, b := range plan.Bundles {
+		if isServer && !s.store.Has(b.Digest) {
+			s.retry(task{digest: b.Digest}, &plan)
+		}
+	}
+	for _, d := range plan.Unpack {
+		if t := (task{d, true}); s.cache != nil && !s.isDone(t) {
+			s.retry(t, &plan)
+		}
+	}
+	for _, d := range q.Unpacked {
+		if !slices.Contains(plan.Keep, d) {
+			err = errors.Join(err, s.cache.Remove(d, cutoff))
+		}
+	}
+	for _, d := range expired {
+		if plan.bundle(d) == nil {
+			err = errors.Join(err, s.store.Remove(d, cutoff))
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.failures, func(t task, _ failure) bool { return plan.bundle(t.digest) == nil })
+	return err
+}
+
+// retry starts a task unless it has failed recently.
+func (s *Service) retry(t task, plan *Plan) {
+	s.mu.Lock()
+	last := s.failures[t]
+	s.mu.Unlock()
+	if time.Since(last.at) >= retryDelay {
+		s.start(t, plan)
+	}
+}
+
+// Problems explains why this server lacks listed bundles.
+func (s *Service) Problems() (problems []string) {
+	listed, _ := s.node.ListedBundles()
+	for _, b := range listed {
+		s.mu.Lock()
+		last := s.failures[task{digest: b.Digest}]
+		s.mu.Unlock()
+		if last.err != nil && len(problems) < maxReasons && !s.store.Has(b.Digest) {
+			problems = append(problems, last.err.Error())
+		}
+	}
+	return problems
+}

@@ -1,0 +1,176 @@
+// Package bundles replicates bundles among the servers and distributes them to the nodes that run
+// commands (docs/protocol.md, Bundles).
+//
+// All transfers are pulls. The leader asks nodes to fetch a bundle when a request waits for it.
+// Otherwise each node polls the leader for its plan, fetches what it lacks and deletes the rest.
+package bundles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// maxTransfers bounds the concurrent fetches and unpacks of a node.
+	maxTransfers = 4
+	// maxUploads bounds the concurrent uploads to a node.
+	maxUploads = 8
+	// idleTimeout ends a transfer that makes no progress.
+	idleTimeout = 15 * time.Second
+	// stallTimeout is how long the leader waits for a node that makes no progress.
+	stallTimeout = 30 * time.Second
+	// planInterval is how often a node polls the leader.
+	planInterval = 3 * time.Second
+)
+
+// DefaultGrace is how long unused bundles, archives and trees are kept.
+const DefaultGrace = time.Hour
+
+// Node is the service's view of the local node.
+type Node interface {
+	// BundlePlan and ListBundle call the methods of the current Leader.
+	BundlePlan(context.Context, PlanRequest) (Plan, error)
+	ListBundle(context.Context, ListRequest) (sup.BundleInfo, error)
+	// ListedBundles reads the local replica. isServer is false if there is none.
+	ListedBundles() (listed []*fsm.Bundle, isServer bool)
+	IsServer(sup.NodeName) bool
+	// LeaseIsLate reports whether a renewal of the node's lease is overdue.
+	LeaseIsLate() bool
+	// IssueTicket returns a ticket with which owner can open one tunnel to serve.
+	IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error)
+}
+
+// Config configures a Service.
+type Config struct {
+	StoreDir string
+	CacheDir string        // empty if the node does not run uploaded files
+	Grace    time.Duration // see DefaultGrace
+}
+
+// Service is the bundle service of one node.
+type Service struct {
+	node  Node
+	peers *peers.Client
+	log   hclog.Logger
+	grace time.Duration
+	store *bundle.Store
+	cache *bundle.Cache // nil without exec.uploads
+
+	ctx       context.Context // canceled by Close
+	cancel    context.CancelFunc
+	work      sync.WaitGroup
+	transfers chan struct{} // semaphore
+	uploads   chan struct{} // semaphore
+	progress  atomic.Int64  // bytes fetched or unpacked so far
+
+	mu       sync.Mutex // guards the fields below, and orders work.Go before Close
+	jobs     map[task]*job
+	failures map[task]failure // of the last attempt
+}
+
+// New opens the node's store and cache.
+func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err error) {
+	s := &Service{
+		node: n, peers: p, log: log, grace: c.Grace, jobs: map[task]*job{}, failures: map[task]failure{},
+		transfers: make(chan struct{}, maxTransfers), uploads: make(chan struct{}, maxUploads),
+	}
+	if s.store, err = bundle.OpenStore(c.StoreDir); err != nil {
+		return nil, fmt.Errorf("open the bundle store: %w", err)
+	}
+	if c.CacheDir != "" {
+		if s.cache, err = bundle.OpenCache(c.CacheDir); err != nil {
+			return nil, fmt.Errorf("exec.uploads: %w", err)
+		}
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s, nil
+}
+
+// Serve registers the RPC handlers.
+func (s *Service) Serve() {
+	peers.Handle(s.peers.Port, methodOpen, s.serveOpen)
+	peers.Handle(s.peers.Port, methodSync, s.serveSync)
+	peers.Handle(s.peers.Port, methodHeld, func(_ context.Context, _ sup.NodeName, digests []sup.Digest) (any, error) {
+		return s.held(digests), nil
+	})
+}
+
+// Close cancels all transfers and waits for them.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.work.Wait()
+}
+
+// Upload stores an archive and returns once the bundle is listed. Unless want is empty, the archive
+// must have that digest.
+func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest) (sup.BundleInfo, error) {
+	select {
+	case s.uploads <- struct{}{}:
+		defer func() { <-s.uploads }()
+	default:
+		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeBusy, Bound: maxUploads, Detail: "this node is already receiving too many bundles; try again"}
+	}
+	got, err := s.store.Put(s.paced(archive), want)
+	switch {
+	case errors.Is(err, bundle.ErrInvalid):
+		return sup.BundleInfo{}, sup.InvalidSpec([]sup.FieldError{{Location: "body", Message: err.Error()}})
+	case errors.Is(err, bundle.ErrTooLarge):
+		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: bundle.MaxSize, Detail: err.Error()}
+	case errors.Is(err, bundle.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
+		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeQuotaExceeded, Node: s.peers.Name, Bound: bundle.MinFree,
+			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space", s.peers.Name, err)}
+	case err != nil:
+		return sup.BundleInfo{}, err
+	}
+	uploader := &peers.Server{Name: s.peers.Name, Addr: s.peers.Port.Advertise()}
+	return s.node.ListBundle(ctx, ListRequest{Bundle: fsm.ListBundle(got), Uploader: uploader})
+}
+
+// Open opens the archive of a listed bundle, fetching it if necessary.
+func (s *Service) Open(ctx context.Context, d sup.Digest) (*os.File, error) {
+	if !s.store.Offer(d) {
+		if err := s.await(ctx, task{digest: d}); err != nil {
+			return nil, &sup.Problem{Code: sup.CodeNotRetained, Detail: err.Error()}
+		}
+	}
+	return s.store.Open(d)
+}
+
+// Acquire implements guardian.Bundles.
+func (s *Service) Acquire(ctx context.Context, d sup.Digest) (release func(), err error) {
+	if release = s.cache.Use(d); release != nil {
+		return release, nil
+	}
+	if err := s.await(ctx, task{digest: d, unpack: true}); err != nil {
+		return nil, err
+	}
+	if release = s.cache.Use(d); release == nil {
+		return nil, fmt.Errorf("bundle %s was removed from exec.uploads", d.Short())
+	}
+	return release, nil
+}
+
+// Dir implements guardian.Bundles.
+func (s *Service) Dir(d sup.Digest) (string, bool) { return s.cache.Dir(d) }
+
+// Copy implements guardian.Bundles.
+func (s *Service) Copy(ctx context.Context, d sup.Digest, uid, gid int) (string, func() error, error) {
+	return s.cache.Copy(ctx, d, uid, gid)
+}
