@@ -9,10 +9,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,8 +29,12 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// forwardRetry is the pause before a failed connection attempt is repeated.
-const forwardRetry = 100 * time.Millisecond
+const (
+	// forwardRetry is the pause before a failed connection attempt is repeated.
+	forwardRetry = 100 * time.Millisecond
+	// forwardFailover is how long a connection waits for one address before it also tries the next.
+	forwardFailover = time.Second
+)
 
 func (c *command) forward() *cobra.Command {
 	f := &forwarder{c: c}
@@ -47,6 +55,7 @@ func (c *command) forward() *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&f.wait, "timeout", 10*time.Second, "how long a connection waits for the command to run and listen")
+	cmd.Flags().DurationVar(&f.drain, "drain-timeout", 4*time.Second, "how long open connections may continue after SIGTERM or SIGINT")
 	c.addClientFlags(cmd)
 	return cmd
 }
@@ -85,14 +94,17 @@ func listenAt(text string) (string, error) {
 type forwarder struct {
 	c       *command
 	cluster *httpclient.Client
-	carrier *mux.Client[struct{}]
+	entries []*httpclient.Client // one per address
+	carrier *mux.Client[*httpclient.Client]
 	target  string
 	path    []string // of the child or global name
 	port    string   // empty for the port in the spec
 	wait    time.Duration
+	drain   time.Duration
+
+	preferred atomic.Int32 // index of the entry that last worked
 
 	mu         sync.Mutex
-	switchedAt time.Time // last change of node
 	reportedAt time.Time // last error printed
 }
 
@@ -100,6 +112,9 @@ type forwarder struct {
 func (f *forwarder) run(ctx context.Context, listen string) (err error) {
 	if f.wait <= 0 || f.wait > admin.MaxTimeout {
 		return usagef("--timeout %s: must be positive and at most %s", f.wait, admin.MaxTimeout)
+	}
+	if f.drain < 0 {
+		return usagef("--drain-timeout %s: must not be negative", f.drain)
 	}
 	if f.cluster, err = f.c.cluster(); err != nil {
 		return err
@@ -113,7 +128,10 @@ func (f *forwarder) run(ctx context.Context, listen string) (err error) {
 		return fmt.Errorf("listen for connections: %w", err)
 	}
 	defer l.Close()
-	if err := f.checkTarget(ctx); err != nil {
+	stop, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	context.AfterFunc(stop, cancel) // a second signal ends the process
+	if err := f.checkTarget(stop); err != nil {
 		return err
 	}
 	if f.c.output == "json" {
@@ -124,11 +142,7 @@ func (f *forwarder) run(ctx context.Context, listen string) (err error) {
 	if err != nil {
 		return err
 	}
-	f.carrier = mux.NewClient(ctx, func(ctx context.Context, _ struct{}) (io.ReadWriteCloser, error) {
-		return f.upgrade(ctx, mux.Protocol)
-	})
-	defer f.carrier.Close()
-	f.serve(ctx, l)
+	f.serve(stop, l.(*net.TCPListener))
 	return nil
 }
 
@@ -166,104 +180,93 @@ func (f *forwarder) checkTarget(ctx context.Context) error {
 	return nil
 }
 
-// serve accepts connections. Beyond its limits they wait in the listen queue.
-func (f *forwarder) serve(ctx context.Context, l net.Listener) {
-	var conns sync.WaitGroup
-	defer conns.Wait()
-	defer context.AfterFunc(ctx, func() { l.Close() })()
-	open := make(chan struct{}, min(mux.MaxStreams, rpc.MaxFiles()/10*9))
-	pending := make(chan struct{}, mux.MaxPending)
-	for ctx.Err() == nil {
-		conn, err := l.Accept()
-		if err != nil {
-			f.report(ctx, "cannot accept a connection", err)
-			wait(ctx, forwardRetry)
-			continue
-		}
-		open <- struct{}{}
-		conns.Go(func() {
-			defer func() { <-open }()
-			deadline := time.Now().Add(f.wait)
-			pending <- struct{}{}
-			upstream, err := f.connect(ctx, deadline)
-			<-pending
-			if err != nil {
-				f.report(ctx, "cannot connect to "+f.target, err)
-				mux.Reset(conn)
-				return
-			}
-			upstream(ctx, conn)
-		})
-	}
-}
-
-// connect retries until the target accepts a connection or the deadline passes.
-func (f *forwarder) connect(ctx context.Context, deadline time.Time) (mux.Upstream, error) {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+// serve accepts connections until stop is done, and then lets the open ones finish.
+func (f *forwarder) serve(stop context.Context, l *net.TCPListener) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	defer cancel()
-	last := fmt.Errorf("no response within %s", f.wait)
-	for ; ctx.Err() == nil; wait(ctx, forwardRetry) {
-		upstream, err := f.dial(ctx)
-		if err == nil {
-			return upstream, nil
-		}
-		switch problemCode(err) {
-		case supervisor.CodeForbidden, supervisor.CodeUnauthorized, supervisor.CodeInvalidSpec, supervisor.CodeOlderNodes:
-			return nil, err
-		case "": // the client fails over by itself
-		default:
-			f.switchNode() // this one may be cut off, full or shutting down
-		}
-		if ctx.Err() == nil {
-			last = err
-		}
+	defer context.AfterFunc(stop, func() {
+		wait(ctx, f.drain)
+		cancel()
+	})()
+	f.entries = f.cluster.PerAddress()
+	f.carrier = mux.NewClient(ctx, func(ctx context.Context, entry *httpclient.Client) (io.ReadWriteCloser, error) {
+		return f.upgrade(ctx, entry, mux.Protocol)
+	})
+	defer f.carrier.Close()
+	listener := mux.Listener{
+		Open:    make(chan struct{}, min(mux.MaxStreams, rpc.MaxFiles()/10*9)),
+		Timeout: f.wait,
+		Connect: func(ctx context.Context, _ net.Conn) (mux.Upstream, error) { return f.connect(ctx) },
+		Report:  f.report,
 	}
-	return nil, last
+	listener.Serve(ctx, stop, l)
+	f.carrier.Flush(ctx)
 }
 
-func (f *forwarder) dial(ctx context.Context) (mux.Upstream, error) {
-	stream, err := f.carrier.Open(ctx, struct{}{})
+// connect returns the first connection that any entry establishes before ctx is done.
+func (f *forwarder) connect(ctx context.Context) (mux.Upstream, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var failure atomic.Pointer[error] // the latest, but a node's refusal says more than a network error
+	first := int(f.preferred.Load())
+	winner, upstream := mux.Race(ctx, len(f.entries), forwardFailover, func(ctx context.Context, i int, next func()) mux.Upstream {
+		for ; ctx.Err() == nil; wait(ctx, forwardRetry) {
+			upstream, err := f.dial(ctx, f.entries[(first+i)%len(f.entries)])
+			if err == nil {
+				return upstream
+			}
+			if last := failure.Load(); ctx.Err() == nil && (last == nil || problemCode(err) != "" || problemCode(*last) == "") {
+				failure.Store(&err)
+			}
+			switch problemCode(err) {
+			case supervisor.CodeForbidden, supervisor.CodeUnauthorized, supervisor.CodeInvalidSpec, supervisor.CodeOlderNodes:
+				cancel()
+			default:
+				next() // this node may be down, cut off, full or shutting down
+			}
+		}
+		return nil
+	})
+	if upstream != nil {
+		f.preferred.CompareAndSwap(int32(first), int32((first+winner)%len(f.entries)))
+		return upstream, nil
+	}
+	if err := failure.Load(); err != nil {
+		return nil, *err
+	}
+	return nil, fmt.Errorf("no response within %s", f.wait)
+}
+
+func (f *forwarder) dial(ctx context.Context, entry *httpclient.Client) (mux.Upstream, error) {
+	stream, err := f.carrier.Open(ctx, entry, nil)
 	if p, ok := errors.AsType[*httpclient.Problem](err); !ok || p.Code != "invalid_spec" && p.Code != "older_nodes" {
 		return func(ctx context.Context, conn net.Conn) { mux.Pipe(ctx, conn, stream) }, err
 	}
 	// An older node needs one tunnel per connection.
-	through, err := f.upgrade(ctx, admin.TunnelProtocol)
+	through, err := f.upgrade(ctx, entry, admin.TunnelProtocol)
 	return func(ctx context.Context, conn net.Conn) {
 		defer context.AfterFunc(ctx, func() { through.Close() })()
 		_ = tunnel.Carry(conn, through) // both peers see a failure as a reset
 	}, err
 }
 
-func (f *forwarder) upgrade(ctx context.Context, protocol string) (io.ReadWriteCloser, error) {
+func (f *forwarder) upgrade(ctx context.Context, entry *httpclient.Client, protocol string) (io.ReadWriteCloser, error) {
 	query := url.Values{"timeout": {(f.wait / 2).String()}}
 	if f.port != "" {
 		query.Set("port", f.port)
 	}
 	path := slices.Concat(f.path, []string{"connect"})
-	return f.cluster.Connect(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Query: query, Light: true}, protocol)
+	return entry.Connect(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Query: query, Light: true}, protocol)
 }
 
-// switchNode sends new connections through the next address, if there is one.
-func (f *forwarder) switchNode() {
-	if f.oncePerSecond(&f.switchedAt) && f.cluster.PreferNext() {
-		f.carrier.Reconnect(struct{}{})
-	}
-}
-
-func (f *forwarder) report(ctx context.Context, what string, err error) {
-	if ctx.Err() == nil && f.oncePerSecond(&f.reportedAt) {
-		fmt.Fprintf(f.c.Err, "supnode: %s: %s\n", what, eventline.Printable(err.Error()))
-	}
-}
-
-func (f *forwarder) oncePerSecond(last *time.Time) bool {
+// report prints at most one error per second.
+func (f *forwarder) report(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(*last) < time.Second {
-		return false
+	if time.Since(f.reportedAt) >= time.Second {
+		f.reportedAt = time.Now()
+		fmt.Fprintf(f.c.Err, "supnode: cannot connect to %s: %s\n", f.target, eventline.Printable(err.Error()))
 	}
-	*last = time.Now()
-	return true
 }
 
 // problemCode returns the code with which a node refused a request or a connection, if it did.

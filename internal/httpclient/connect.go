@@ -16,6 +16,16 @@ func (c *Client) Connect(ctx context.Context, r Request, protocol string) (conn 
 	return conn, err
 }
 
+// PerAddress returns a client for each address, beginning with the preferred one.
+func (c *Client) PerAddress() (clients []*Client) {
+	first := int(c.preferred.Load())
+	for i := range c.addrs {
+		clients = append(clients, &Client{addrs: []string{c.addrs[(first+i)%len(c.addrs)]}, token: c.token, http: c.http,
+			silence: c.silence, healthInterval: c.healthInterval, Timeout: c.Timeout})
+	}
+	return clients
+}
+
 func (c *Client) connect(ctx context.Context, addr string, r Request, protocol string) (io.ReadWriteCloser, error) {
 	ctx, release := c.whileAlive(ctx, addr)
 	defer release()

@@ -3,20 +3,16 @@ package mux
 import (
 	"context"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/libp2p/go-yamux/v5"
 )
 
-const (
-	// idleTimeout is how long an unused carrier stays open.
-	idleTimeout = 30 * time.Second
-	// idleCheck is how often a carrier is checked for use. It is also the timeout of one that Reconnect
-	// has replaced, because every carrier counts towards the server's limit.
-	idleCheck = time.Second
-)
+// idleTimeout is how long an unused carrier at least stays open.
+const idleTimeout = 30 * time.Second
 
 // A Client opens streams to targets identified by K. It connects one carrier per target on demand.
 type Client[K comparable] struct {
@@ -31,9 +27,11 @@ type Client[K comparable] struct {
 
 type carrier struct {
 	ready   chan struct{} // closed when session or err is set
-	session *yamux.Session
+	session *session
 	err     error
-	usedAt  time.Time // guarded by Client.mu
+	// open counts the connections. yamux forgets a stream after both FINs, although it may hold data.
+	open atomic.Int64
+	used bool // since the last idle check; guarded by Client.mu
 }
 
 // NewClient returns a client whose carriers last until ctx is canceled or Close is called. connect
@@ -43,8 +41,9 @@ func NewClient[K comparable](ctx context.Context, connect func(context.Context, 
 	return &Client[K]{connect: connect, ctx: ctx, cancel: cancel, carriers: map[K]*carrier{}}
 }
 
-// Open returns a connection to the target. The error is a *Refusal if the server refused it.
-func (c *Client[K]) Open(ctx context.Context, target K) (net.Conn, error) {
+// Open returns a connection to the target. request is nil unless the server expects one. The error
+// is a *Refusal if the server refused the connection.
+func (c *Client[K]) Open(ctx context.Context, target K, request any) (net.Conn, error) {
 	cr := c.carrier(target)
 	select {
 	case <-cr.ready:
@@ -62,14 +61,21 @@ func (c *Client[K]) Open(ctx context.Context, target K) (net.Conn, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	if err = readStatus(s); !stop() {
+	if request != nil {
+		err = writeMessage(s, request)
+	}
+	if err == nil {
+		err = readStatus(stream{Stream: s})
+	}
+	if !stop() {
 		err = ctx.Err()
 	}
 	if err != nil {
 		_ = s.Reset()
 		return nil, err
 	}
-	return stream{s}, nil
+	cr.open.Add(1)
+	return stream{s, sync.OnceFunc(func() { cr.open.Add(-1) })}, nil
 }
 
 // Ready reports whether the target has a carrier. If not, one is connected in the background.
@@ -83,11 +89,20 @@ func (c *Client[K]) Ready(target K) bool {
 	}
 }
 
-// Reconnect makes the next Open for the target use a new carrier. Open connections are unaffected.
-func (c *Client[K]) Reconnect(target K) {
+// Flush waits until the servers have received everything that was written, or ctx is done.
+func (c *Client[K]) Flush(ctx context.Context) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.carriers, target)
+	carriers := slices.Collect(maps.Values(c.carriers))
+	c.mu.Unlock()
+	for _, cr := range carriers {
+		select {
+		case <-cr.ready:
+			if cr.err == nil {
+				cr.session.flush(ctx)
+			}
+		default:
+		}
+	}
 }
 
 // Close closes all carriers. It must not be called concurrently with Open.
@@ -105,7 +120,7 @@ func (c *Client[K]) carrier(target K) *carrier {
 		c.carriers[target] = cr
 		c.owners.Go(func() { c.run(target, cr) })
 	}
-	cr.usedAt = time.Now()
+	cr.used = true
 	return cr
 }
 
@@ -122,15 +137,16 @@ func (c *Client[K]) run(target K, cr *carrier) {
 	defer c.detach(target, cr)
 	var conn io.ReadWriteCloser
 	if conn, cr.err = c.connect(c.ctx, target); cr.err == nil {
-		defer conn.Close()
-		cr.session, cr.err = yamux.Client(carrierConn{conn}, config(), nil)
+		cr.session, cr.err = newSession(conn, true)
 	}
-	close(cr.ready)
 	if cr.err != nil {
+		c.detach(target, cr) // before waiters retry
+		close(cr.ready)
 		return
 	}
-	defer cr.session.Close()
-	tick := time.NewTicker(idleCheck)
+	close(cr.ready)
+	defer cr.session.close()
+	tick := time.NewTicker(idleTimeout)
 	defer tick.Stop()
 	for idle := false; !idle; {
 		select {
@@ -142,20 +158,18 @@ func (c *Client[K]) run(target K, cr *carrier) {
 			idle = c.detachIfIdle(target, cr)
 		}
 	}
+	cr.session.flush(c.ctx)
 }
 
 // detachIfIdle reports whether a carrier can be closed. If so, Open no longer finds it.
 func (c *Client[K]) detachIfIdle(target K, cr *carrier) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch unused := time.Since(cr.usedAt); {
-	case cr.session.NumStreams() > 0:
-		cr.usedAt = time.Now()
-	case c.carriers[target] != cr:
-		return unused >= idleCheck
-	case unused >= idleTimeout:
+	busy := cr.open.Load() > 0
+	idle := !busy && !cr.used
+	cr.used = busy
+	if idle && c.carriers[target] == cr {
 		delete(c.carriers, target)
-		return true
 	}
-	return false
+	return idle
 }

@@ -3,15 +3,14 @@
 //
 // The carrier runs yamux. The client opens a stream for each connection. The server connects to its
 // target and sends a status: a two-byte length, followed by a JSON [Refusal] unless the length is
-// zero. The client sends nothing before the status, so it can safely retry elsewhere.
+// zero. The client sends no data before the status, so it can safely retry elsewhere. On a carrier
+// with several targets, a stream begins with a request that is encoded like the status.
 package mux
 
 import (
 	"encoding/binary"
 	"encoding/json"
 	"io"
-	"net"
-	"time"
 
 	"github.com/libp2p/go-yamux/v5"
 )
@@ -29,18 +28,6 @@ const (
 	maxDetail = 4096
 )
 
-func config() *yamux.Config {
-	c := yamux.DefaultConfig()
-	c.LogOutput = io.Discard
-	c.AcceptBacklog = MaxPending
-	c.MaxIncomingStreams = MaxStreams
-	c.MaxMessageSize = maxFrame
-	c.MaxStreamWindowSize = 4 << 20
-	// A silent peer is detected within the sum of these two.
-	c.KeepAliveInterval, c.ConnectionWriteTimeout = 2*time.Second, 6*time.Second
-	return c
-}
-
 // A Refusal is the server's reason for not establishing a connection.
 type Refusal struct {
 	Code   string `json:"code"`
@@ -50,42 +37,66 @@ type Refusal struct {
 func (r *Refusal) Error() string { return r.Detail }
 
 func writeStatus(w io.Writer, r *Refusal) error {
-	var body []byte
-	if r != nil {
-		body, _ = json.Marshal(Refusal{r.Code, r.Detail[:min(len(r.Detail), maxDetail)]}) // strings always encode
+	if r == nil {
+		return writeMessage(w, nil)
 	}
-	_, err := w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
-	return err
+	return writeMessage(w, Refusal{r.Code, r.Detail[:min(len(r.Detail), maxDetail)]})
 }
 
 func readStatus(r io.Reader) error {
-	var length uint16
-	if err := binary.Read(r, binary.BigEndian, &length); err != nil || length == 0 {
-		return err
-	}
-	body := make([]byte, length)
-	if _, err := io.ReadFull(r, body); err != nil {
-		return err
-	}
 	refusal := new(Refusal)
-	if err := json.Unmarshal(body, refusal); err != nil {
+	if present, err := readMessage(r, refusal); err != nil || !present {
 		return err
 	}
 	return refusal
 }
 
+// writeMessage sends v, whose encoding must be shorter than 64 KiB.
+func writeMessage(w io.Writer, v any) (err error) {
+	var body []byte
+	if v != nil {
+		if body, err = json.Marshal(v); err != nil {
+			return err
+		}
+	}
+	_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
+	return err
+}
+
+func readMessage(r io.Reader, v any) (present bool, err error) {
+	var length uint16
+	if err := binary.Read(r, binary.BigEndian, &length); err != nil || length == 0 {
+		return false, err
+	}
+	body := make([]byte, length)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return false, err
+	}
+	return true, json.Unmarshal(body, v)
+}
+
 // stream gives a yamux stream the methods of a TCP connection.
-type stream struct{ *yamux.Stream }
+type stream struct {
+	*yamux.Stream
+	release func() // called by Close; may be nil
+}
+
+// Read drops the error that yamux returns with buffered data when it cannot send a window update.
+// The data may be complete although the carrier has closed.
+func (s stream) Read(b []byte) (int, error) {
+	n, err := s.Stream.Read(b)
+	if n > 0 {
+		err = nil
+	}
+	return n, err
+}
 
 // SetLinger resets the stream. Callers use it only to abort a connection.
 func (s stream) SetLinger(int) error { return s.Reset() }
 
-// carrierConn adapts the body of an upgraded HTTP response to yamux, which needs no more of a
-// net.Conn than this. The keepalive replaces the write deadline.
-type carrierConn struct{ io.ReadWriteCloser }
-
-func (carrierConn) LocalAddr() net.Addr              { return nil }
-func (carrierConn) RemoteAddr() net.Addr             { return nil }
-func (carrierConn) SetDeadline(time.Time) error      { return nil }
-func (carrierConn) SetReadDeadline(time.Time) error  { return nil }
-func (carrierConn) SetWriteDeadline(time.Time) error { return nil }
+func (s stream) Close() error {
+	if s.release != nil {
+		defer s.release()
+	}
+	return s.Stream.Close()
+}

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 )
@@ -35,7 +34,7 @@ func must[T any](v T, err error) T {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, target: must(net.Listen("tcp", "127.0.0.1:0")), carriers: make(chan net.Conn, 8)}
-	dial := func(context.Context) (Upstream, *Refusal) {
+	dial := func(context.Context, func(any) error) (Upstream, *Refusal) {
 		if refusal := r.refusal.Load(); refusal != nil {
 			return nil, refusal
 		}
@@ -58,7 +57,7 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) open() (client stream, server net.Conn) {
-	client = must(r.Open(r.t.Context(), "")).(stream)
+	client = must(r.Open(r.t.Context(), "", nil)).(stream)
 	server = must(r.target.Accept())
 	r.t.Cleanup(func() { server.Close() })
 	return client, server
@@ -114,33 +113,20 @@ func TestFailureIsNotReportedAsEOF(t *testing.T) {
 	}
 }
 
-func TestRefusalAndReconnectLeaveConnectionsOpen(t *testing.T) {
+func TestRefusalLeavesConnectionsOpen(t *testing.T) {
 	r := newRig(t)
 	client, server := r.open()
 	want := Refusal{"busy", "too many connections"}
 	r.refusal.Store(&want)
-	r.Reconnect("")
 	for range 2 * MaxPending {
-		_, err := r.Open(t.Context(), "")
+		_, err := r.Open(t.Context(), "", nil)
 		if got, ok := errors.AsType[*Refusal](err); !ok || *got != want {
 			t.Fatalf("got %v, want %v", err, want)
 		}
 	}
 	exchange(t, client, server)
-	if n := len(r.carriers); n != 2 {
-		t.Errorf("used %d carriers, want 2", n)
-	}
-}
-
-func TestReplacedCarrierClosesAfterItsLastConnection(t *testing.T) {
-	r := newRig(t)
-	client, server := r.open()
-	r.Reconnect("")
-	exchange(t, client, server)
-	select {
-	case <-client.Session().CloseChan():
-	case <-time.After(idleTimeout / 2):
-		t.Error("the replaced carrier is still open")
+	if n := len(r.carriers); n != 1 {
+		t.Errorf("used %d carriers, want 1", n)
 	}
 }
 

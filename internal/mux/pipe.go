@@ -2,7 +2,6 @@ package mux
 
 import (
 	"context"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -15,11 +14,11 @@ const resetDelay = 100 * time.Millisecond
 
 // Pipe copies between a and b until both directions end, then closes both. A half-close is passed
 // on. A failure or the cancellation of ctx resets both, so that neither peer mistakes a truncated
-// stream for a complete one.
+// stream for a complete one. A direction that arrived in full is delivered even if its carrier
+// then closes.
 func Pipe(ctx context.Context, a, b net.Conn) {
 	var failed atomic.Bool
-	done := make(chan error, 2)
-	pass := func(to, from net.Conn) {
+	pass := func(to, from net.Conn, done chan<- error) {
 		err := copyConn(to, from)
 		if err != nil {
 			failed.Store(true)
@@ -30,33 +29,50 @@ func Pipe(ctx context.Context, a, b net.Conn) {
 	}
 	var copiers sync.WaitGroup
 	defer copiers.Wait()
-	copiers.Go(func() { pass(a, b) })
-	copiers.Go(func() { pass(b, a) })
+	fromA, fromB := make(chan error, 1), make(chan error, 1)
+	copiers.Go(func() { pass(b, a, fromA) })
+	copiers.Go(func() { pass(a, b, fromB) })
+	var lost <-chan struct{} // a stream that has reached EOF no longer reports a failure to its reader
 	for range 2 {
+		var err error
 		select {
-		case err := <-done:
-			if err == nil {
-				continue
-			}
-			time.Sleep(resetDelay)
+		case err = <-fromA:
+			lost = carrierClosed(a)
+		case err = <-fromB:
+			lost = carrierClosed(b)
+		case <-lost:
+			closeAfterEOF(a)
+			closeAfterEOF(b)
+			return
 		case <-ctx.Done():
-		case <-carrierClosed(a):
-		case <-carrierClosed(b):
+			err = ctx.Err()
 		}
-		Reset(a)
-		Reset(b)
-		return
+		if err != nil {
+			if ctx.Err() == nil {
+				time.Sleep(resetDelay)
+			}
+			Reset(a)
+			Reset(b)
+			return
+		}
 	}
 	a.Close()
 	b.Close()
 }
 
-// carrierClosed reveals a failure that a half-closed stream no longer reports to its reader.
 func carrierClosed(c net.Conn) <-chan struct{} {
 	if s, ok := c.(stream); ok {
 		return s.Session().CloseChan()
 	}
 	return nil
+}
+
+// closeAfterEOF lets the peer of c read what was sent, and makes its writes fail.
+func closeAfterEOF(c net.Conn) {
+	if s, ok := c.(stream); ok {
+		_ = s.Reset() // yamux keeps data that preceded a FIN, and would silently discard writes
+	}
+	c.Close()
 }
 
 // Reset closes c so that its peer sees an error instead of EOF.
@@ -65,38 +81,4 @@ func Reset(c net.Conn) {
 		_ = l.SetLinger(0)
 	}
 	c.Close()
-}
-
-type bulkBuffer [maxFrame - 12]byte // a frame without its header
-
-var bulkBuffers = sync.Pool{New: func() any { return new(bulkBuffer) }}
-
-// copyConn is io.Copy with a large buffer only while data arrives in bulk, so that idle
-// connections stay small.
-func copyConn(to io.Writer, from io.Reader) error {
-	step := func(buf []byte) (int, error) {
-		n, err := from.Read(buf)
-		if n > 0 {
-			if _, err := to.Write(buf[:n]); err != nil {
-				return n, err
-			}
-		}
-		return n, err
-	}
-	small := make([]byte, 2048)
-	for {
-		n, err := step(small)
-		if n == len(small) {
-			bulk := bulkBuffers.Get().(*bulkBuffer)
-			for err == nil && n >= len(small) {
-				n, err = step(bulk[:])
-			}
-			bulkBuffers.Put(bulk)
-		}
-		if err == io.EOF {
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
 }

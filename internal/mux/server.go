@@ -4,44 +4,55 @@ import (
 	"context"
 	"net"
 	"sync"
-
-	"github.com/libp2p/go-yamux/v5"
+	"time"
 )
+
+// requestTimeout bounds the wait for the request of a stream.
+const requestTimeout = time.Minute
 
 // An Upstream is an established connection to the target. Calling it forwards client to the target
 // until both directions end or ctx is canceled, and closes both connections.
 type Upstream func(ctx context.Context, client net.Conn)
 
-// Serve calls dial for each stream that the client opens, until ctx is canceled or the carrier
-// fails. It then resets the remaining connections and closes the carrier.
-func Serve(ctx context.Context, carrier net.Conn, dial func(context.Context) (Upstream, *Refusal)) error {
-	defer carrier.Close()
-	session, err := yamux.Server(carrier, config(), nil)
+// A Dialer connects a stream to its target. If the client sends a request, read decodes it.
+type Dialer func(ctx context.Context, read func(request any) error) (Upstream, *Refusal)
+
+// Serve calls dial for each stream that the client opens. When ctx is canceled, it resets the
+// remaining connections and closes the carrier. When the carrier fails, it returns once the data
+// that arrived in full has been delivered.
+func Serve(ctx context.Context, carrier net.Conn, dial Dialer) error {
+	session, err := newSession(carrier, false)
 	if err != nil {
 		return err
 	}
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
+	dialing, cancel := context.WithCancel(ctx)
 	defer cancel()
 	handlers.Go(func() {
-		<-ctx.Done()
-		session.Close()
+		<-dialing.Done()
+		session.close()
 	})
 	pending := make(chan struct{}, MaxPending)
 	for {
 		pending <- struct{}{}
-		s, err := session.AcceptStream()
+		accepted, err := session.AcceptStream()
 		if err != nil {
 			return err
 		}
+		s := stream{Stream: accepted}
 		handlers.Go(func() {
 			defer s.Close()
-			upstream, refusal := dial(ctx)
+			upstream, refusal := dial(dialing, func(request any) error {
+				// A read deadline would make yamux lose a window update.
+				defer time.AfterFunc(requestTimeout, func() { _ = s.Reset() }).Stop()
+				_, err := readMessage(s, request)
+				return err
+			})
 			<-pending
 			_ = writeStatus(s, refusal) // upstream notices a failed stream
 			if refusal == nil {
-				upstream(ctx, stream{s})
+				upstream(ctx, s)
 			}
 		})
 	}

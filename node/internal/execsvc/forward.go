@@ -21,8 +21,8 @@ import (
 const methodForward = "forward"
 
 const (
-	// failoverTimeout bounds an attempt when there are other replicas to try.
-	failoverTimeout = 2 * time.Second
+	// failoverTimeout bounds an attempt when there are replicas on other nodes to try.
+	failoverTimeout = time.Second
 	// drainTimeout is how long a graceful shutdown waits for forwarded connections.
 	drainTimeout = 2 * time.Second
 )
@@ -32,12 +32,16 @@ func maxForwarded() int { return min(mux.MaxStreams, rpc.MaxFiles()/20*11) }
 
 // Forward serves a carrier of package mux, balancing its connections over the endpoints of t.
 func (s *Service) Forward(ctx context.Context, t Target, carrier net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer s.tunnels.track(cancel)()
 	remote := mux.NewClient(ctx, func(ctx context.Context, e endpoint) (io.ReadWriteCloser, error) {
 		return s.openTunnel(ctx, methodForward, e)
 	})
 	defer remote.Close()
 	r := newResolver(s.cluster, s.peers.Port.Timeout, t, remote.Ready)
-	s.serveCarrier(ctx, carrier, func(ctx context.Context) (mux.Upstream, error) {
+	defer remote.Flush(ctx)
+	s.serveCarrier(ctx, carrier, func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
 		return firstEndpoint(ctx, r, func(ctx context.Context, e endpoint) (mux.Upstream, error) {
 			if e.node == s.peers.Name {
 				return piped(s.dialCommand(ctx, e.connectRequest))
@@ -52,9 +56,10 @@ func firstEndpoint[T any](ctx context.Context, r *resolver, dial func(context.Co
 	endpoints, err := r.endpoints(ctx)
 	for len(endpoints) > 0 {
 		e := endpoints[0]
-		timeout := failoverTimeout
-		if endpoints = endpoints[1:]; len(endpoints) == 0 {
-			timeout = callTimeout
+		endpoints = endpoints[1:]
+		timeout := callTimeout
+		if slices.ContainsFunc(endpoints, func(other endpoint) bool { return other.node != e.node }) {
+			timeout = failoverTimeout
 		}
 		attempt, cancel := context.WithTimeout(ctx, r.timeout(timeout))
 		result, err = dial(attempt, e)
@@ -74,7 +79,7 @@ func firstEndpoint[T any](ctx context.Context, r *resolver, dial func(context.Co
 }
 
 func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], e endpoint) (mux.Upstream, error) {
-	conn, err := remote.Open(ctx, e)
+	conn, err := remote.Open(ctx, e, nil)
 	refusal, refused := errors.AsType[*mux.Refusal](err)
 	switch {
 	case refused:
@@ -93,9 +98,11 @@ func piped(conn net.Conn, err error) (mux.Upstream, error) {
 }
 
 // serveCarrier serves a carrier within the node's limit on forwarded connections.
-func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(context.Context) (mux.Upstream, error)) {
-	defer s.tunnels.track(carrier)()
-	s.logTunnelError(mux.Serve(ctx, carrier, func(ctx context.Context) (mux.Upstream, *mux.Refusal) {
+func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(ctx context.Context, read func(any) error) (mux.Upstream, error)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer s.tunnels.track(cancel)()
+	s.logTunnelError(mux.Serve(ctx, carrier, func(ctx context.Context, read func(any) error) (mux.Upstream, *mux.Refusal) {
 		if s.draining.Load() {
 			return nil, refusalOf(s.life.ClosingErr())
 		}
@@ -105,7 +112,7 @@ func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(
 			return nil, &mux.Refusal{Code: string(sup.CodeBusy),
 				Detail: fmt.Sprintf("node %s has reached its limit of %d forwarded connections", s.peers.Name, cap(s.forwarded))}
 		}
-		upstream, err := dial(ctx)
+		upstream, err := dial(ctx, read)
 		if err != nil {
 			<-s.forwarded
 			return nil, refusalOf(err)

@@ -23,7 +23,7 @@ func TestCarriersShareTheConnectionLimit(t *testing.T) {
 	client := mux.NewClient(t.Context(), func(ctx context.Context, target string) (io.ReadWriteCloser, error) {
 		near, far := net.Pipe()
 		servers.Go(func() {
-			s.serveCarrier(ctx, far, func(context.Context) (mux.Upstream, error) {
+			s.serveCarrier(ctx, far, func(context.Context, func(any) error) (mux.Upstream, error) {
 				if target == "down" {
 					return nil, &sup.Problem{Code: sup.CodeNotListening}
 				}
@@ -35,7 +35,7 @@ func TestCarriersShareTheConnectionLimit(t *testing.T) {
 	defer client.Close()
 	open := func(target string, want sup.Code) net.Conn {
 		t.Helper()
-		conn, err := client.Open(t.Context(), target)
+		conn, err := client.Open(t.Context(), target, nil)
 		if r, refused := errors.AsType[*mux.Refusal](err); !(err == nil && want == "" || refused && sup.Code(r.Code) == want) {
 			t.Fatalf("connect to %s: got %#v, want code %q", target, err, want)
 		}

@@ -40,12 +40,12 @@ type connectReply struct {
 type tunnels struct {
 	mu      sync.Mutex        // guards all
 	waiting map[string]ticket // tickets whose tunnel has not arrived
-	clients map[net.Conn]bool // clients being served
+	clients map[*func()]bool  // aborts the clients being served
 	closed  bool
 }
 
 func newTunnels() *tunnels {
-	return &tunnels{waiting: map[string]ticket{}, clients: map[net.Conn]bool{}}
+	return &tunnels{waiting: map[string]ticket{}, clients: map[*func()]bool{}}
 }
 
 type ticket struct {
@@ -93,8 +93,8 @@ func (t *tunnels) close() {
 		pending.expiry.Stop()
 		pending.cancel()
 	}
-	for client := range t.clients {
-		client.Close()
+	for abort := range t.clients {
+		(*abort)()
 	}
 	clear(t.waiting)
 }
@@ -106,17 +106,18 @@ func (t *tunnels) active() bool {
 	return len(t.clients) > 0
 }
 
-// track registers client until untrack is called. After shutdown it closes client.
-func (t *tunnels) track(client net.Conn) (untrack func()) {
+// track registers a client until untrack is called. abort is called at or after shutdown.
+func (t *tunnels) track(abort func()) (untrack func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.clients[client] = true; t.closed {
-		client.Close()
+	t.clients[&abort] = true
+	if t.closed {
+		abort()
 	}
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		delete(t.clients, client)
+		delete(t.clients, &abort)
 	}
 }
 
@@ -129,7 +130,9 @@ func (s *Service) serveTunnels() {
 		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.logTunnelError(tunnel.Carry(conn, through)) }, func() { conn.Close() })
 	})
 	handle(s, methodForward, func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
-		dial := func(ctx context.Context) (mux.Upstream, error) { return piped(s.dialCommand(ctx, q)) }
+		dial := func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
+			return piped(s.dialCommand(ctx, q))
+		}
 		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
 	})
 	s.peers.Port.OnTunnel(func(from sup.NodeName, text string, through net.Conn) {
@@ -225,7 +228,7 @@ func timeoutProblem(ctx context.Context, err error) error {
 func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
 	defer t.conn.Close()
-	defer t.service.tunnels.track(client)()
+	defer t.service.tunnels.track(func() { client.Close() })()
 	defer context.AfterFunc(ctx, func() { client.Close() })()
 	if t.local {
 		t.service.logTunnelError(tunnel.Carry(t.conn, client))
