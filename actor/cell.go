@@ -67,6 +67,7 @@ type cellExtra struct {
 	callees  []*slot // targets of the calls in progress
 	idle     *idleTimer
 	restored []byte // the checkpoint at startup
+	secrets  map[string][]byte
 
 	reservations    map[*reservation]struct{}
 	drainCtx        Context // for handlers that start during the drain
@@ -76,7 +77,7 @@ type cellExtra struct {
 
 // unused reports whether m can be discarded after init.
 func (m *cellExtra) unused() bool {
-	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.background+len(m.owned)+len(m.callees) == 0
+	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.background+len(m.owned)+len(m.callees) == 0
 }
 
 // extra returns c.more, allocating it if necessary. mu is held.
@@ -305,7 +306,7 @@ func (c *cell) serve(ctx *Context, e *envelope) {
 
 // panicked crashes the incarnation and reports the panic to the caller.
 func (c *cell) panicked(v any, typ string) {
-	value, stack := clipped(fmt.Sprint(v)), stackOfPanic()
+	value, stack := clipped(c.mask(fmt.Sprint(v))), stackOfPanic()
 	k := c.serving.Swap(nil)
 	c.waiting.Store(nil)
 	c.stopSelf(Error, fmt.Sprintf("panic at %s: %s\n%s", typ, value, stack))

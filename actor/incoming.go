@@ -161,7 +161,7 @@ func (d Delivered) Wait(ctx context.Context) (json.RawMessage, error) {
 func (c *cell) outgoing(form form, typ string, reply any, err error) (any, error) {
 	node, key := c.slot.sys.o.Node, c.slot.key
 	if err != nil {
-		failed := &HandlerError{node, key, typ, text(err), err}
+		failed := &HandlerError{node, key, typ, c.mask(text(err)), err}
 		if form == asWire {
 			return nil, failed.remote()
 		}

@@ -125,6 +125,7 @@ func (c *cell) finish() {
 		o.end()
 	}
 	exit.Key, exit.Incarnation = c.slot.key, c.inc
+	exit.Detail = c.mask(exit.Detail)
 	if rest != nil {
 		rest.releaseCredits()
 		c.slot.sys.dropAll(rest.s)

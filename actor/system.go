@@ -88,8 +88,9 @@ type Spec struct {
 	Incarnation Incarnation
 	Behavior    string
 	Args        Args
-	State       []byte        // checkpoint to restore, or nil
-	InitTimeout time.Duration // 0 = none
+	State       []byte            // checkpoint to restore, or nil
+	Secrets     map[string][]byte // see Context.Secret
+	InitTimeout time.Duration     // 0 = none
 	// ShutdownTimeout applies when the actor stops itself, rounded up to 100 ms. 0 means
 	// DefaultTerminate, and a negative value means no timeout.
 	ShutdownTimeout time.Duration
@@ -198,8 +199,8 @@ func (s *System) Spawn(sp Spec) error {
 	if c.slot == nil {
 		c.slot = &slot{sys: s, key: sp.Key}
 	}
-	if sp.State != nil {
-		c.more = &cellExtra{restored: sp.State}
+	if sp.State != nil || sp.Secrets != nil {
+		c.more = &cellExtra{restored: sp.State, secrets: sp.Secrets}
 	}
 	s.cells.add(c)
 	go c.begin(b, sp.Args, sp.InitTimeout)

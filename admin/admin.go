@@ -88,6 +88,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.checkpointRoutes()
 	a.scheduleRoutes()
 	a.nameRoutes()
+	a.secretRoutes()
 	a.connectRoutes()
 	a.messageRoutes()
 	a.namedMessageRoutes()

@@ -17,7 +17,7 @@ var (
 	asking   = []sup.Code{sup.CodeNoLeader}
 	changing = []sup.Code{sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused, sup.CodeQuotaExceeded, sup.CodeOlderNodes}
 	stopped  = []sup.Code{sup.CodeSupervisorStopped, sup.CodeMaxRestartsExceeded}
-	placing  = []sup.Code{sup.CodeBehaviorNotFound, sup.CodeSelectorNotRegistered, sup.CodeNoAvailableNode, sup.CodeInitFailed}
+	placing  = []sup.Code{sup.CodeBehaviorNotFound, sup.CodeSelectorNotRegistered, sup.CodeNoAvailableNode, sup.CodeInitFailed, sup.CodeSecretNotFound}
 )
 
 // refuses describes an operation's error responses: the given codes and those common to all.

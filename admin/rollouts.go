@@ -65,7 +65,7 @@ func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ 
 	}
 	restart := &fsm.RollingRestart{Supervisor: in.Supervisor}
 	if in.Body != nil {
-		restart.Set, restart.Healthy = in.Body.Set, in.Body.MinHealthyTime
+		restart.Set, restart.Secret, restart.Healthy = in.Body.Set, in.Body.Secret, in.Body.MinHealthyTime
 	}
 	done, err := a.node.Do(ctx, fsm.Command{RollingRestart: restart}, in.IdempotencyKey)
 	if err != nil {

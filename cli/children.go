@@ -242,6 +242,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"on disconnect", onDisconnect(ch)},
 		{"requires", tags(ch.Require)},
 		{"names", strings.Join(ch.Names, " ")},
+		{"secrets", tags(ch.Secrets)},
 		{"replica of", string(ch.ReplicaOf)},
 		{"port", when(ch.Port != 0, fmt.Sprint(ch.Port))},
 		{"after", joinIDs(ch.After)},

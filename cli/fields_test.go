@@ -36,6 +36,7 @@ var childSamples = map[string]sample{
 	"schedule":         {`{"cron":"30 2 1 1 *","time_zone":"Asia/Tokyo","missed":"skip","overlap":"wait","timeout":"7s","retries":2}`, "(Asia/Tokyo), missed skip"},
 	"port":             {`8123`, "8123"},
 	"names":            {`["db"]`, "db"},
+	"secrets":          {`{"PASSWORD":"shop-db"}`, "PASSWORD=shop-db"},
 }
 
 // Every child field set by a manifest or flag must appear in responses, table output and the
@@ -45,6 +46,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	s := startServer(t, "")
 	s.Ready(s.admin)
 	s.run(0, "sup", "start", "--watch", "0", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
+	s.putSecret("shop-db", "hunter2")
 	for i := range reflect.TypeFor[supervisor.ChildSpec]().NumField() {
 		f := reflect.TypeFor[supervisor.ChildSpec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")

@@ -69,6 +69,8 @@ func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.R
 	switch err := cmp.Or(err, r.decodeErr); {
 	case err != nil:
 		return err
+	case o.Secret != "" && (info.Total == 0 || c.output == "json"): // its users may be scheduled or stopped
+		return nil
 	case info.Total == 0:
 		return fmt.Errorf("%s has no running children", sup)
 	case info.Done == 0:

@@ -91,7 +91,7 @@ func (c *command) supervisorOrChild(verb, short string) *cobra.Command {
 // purging its data are separate steps.
 var aliases = map[string][]string{
 	"list": {"ls"}, "ps": {"ls"}, "show": {"describe", "inspect"},
-	"terminate": {"rm", "remove", "delete"}, "remove": {"rm", "delete"}, "delete": {"rm", "remove"},
+	"terminate": {"rm", "remove", "delete"}, "remove": {"rm", "delete"}, "delete": {"rm", "remove"}, "rm": {"remove", "delete"},
 	"sup": {"supervisor", "supervisors"}, "children": {"child"}, "nodes": {"node"}, "servers": {"server"},
 }
 

@@ -82,6 +82,15 @@ var commandKinds = byPayload(
 		}
 		return summary{role: sup.RoleOperator, reason: "put_name", key: c.Key}
 	}),
+	clientCommand(immediate((*txn).putSecret), func(*PutSecret) summary {
+		return summary{role: sup.RoleOperator, reason: "put_secret"}
+	}),
+	clientCommand(immediate((*txn).revertSecret), func(*RevertSecret) summary {
+		return summary{role: sup.RoleOperator, reason: "revert_secret"}
+	}),
+	clientCommand(immediate((*txn).deleteSecret), func(*DeleteSecret) summary {
+		return summary{role: sup.RoleOperator, reason: "delete_secret"}
+	}),
 
 	// Waking and passivating are part of running and messaging actors, which every node may do.
 	clientCommand((*txn).activate, func(c *Activate) summary {

@@ -86,6 +86,10 @@ type Command struct {
 
 	ListBundle    *ListBundle    `json:"bundle" cbor:"200,keyasint,omitempty" since:"4"`
 	UnlistBundles *UnlistBundles `cbor:"201,keyasint,omitempty" since:"4"`
+
+	PutSecret    *PutSecret    `json:"secrets put" cbor:"210,keyasint,omitempty" since:"4"`
+	RevertSecret *RevertSecret `json:"secrets revert" cbor:"211,keyasint,omitempty" since:"4"`
+	DeleteSecret *DeleteSecret `json:"secrets rm" cbor:"212,keyasint,omitempty" since:"4"`
 }
 
 // Request identifies a client request. Each key takes effect once (S36).

@@ -92,6 +92,8 @@ type RollingRestart struct {
 	Set sup.ChildID `cbor:"2,keyasint,omitempty"`
 	// Healthy raises every child's min_healthy_time for this restart.
 	Healthy sup.Duration `cbor:"3,keyasint,omitempty"`
+	// Secret limits the restart to the users of a secret.
+	Secret string `json:"secret" cbor:"210,keyasint,omitempty" since:"4"`
 }
 
 // Scale asks for a new count of a replica set. The leader turns it into a conditional apply before

@@ -66,6 +66,9 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	if p := cmp.Or(sv.checkAfter(c.Spec), tx.checkSiblings(sv, c.Spec)); p != nil {
 		return refused(p)
 	}
+	if p := tx.checkSecrets(c.Spec.SecretNames()); p != nil {
+		return refused(p)
+	}
 	if p := mayKeep(rec, c.Spec); p != nil {
 		return refused(p)
 	}

@@ -26,6 +26,9 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 	if wrong := spec.ArgsBeyond(); wrong != nil {
 		return refused(sup.InvalidSpec(wrong))
 	}
+	if p := tx.checkSecrets(spec.SecretNames()); p != nil {
+		return refused(p)
+	}
 	tx.markEdited(rec.Name)
 	tx.await(sv, tx.addChild(sv, spec), key, false)
 	return Result{Status: Pending}

@@ -151,6 +151,9 @@ const childOverhead = 384
 
 func childSize(c *sup.ChildSpec) int64 {
 	n := childOverhead + len(c.ID) + len(c.ReplicaOf) + len(c.Behavior)
+	for variable, name := range c.Secrets { // any order: it is a sum
+		n += len(variable) + len(name)
+	}
 	for _, name := range c.Names {
 		n += len(name)
 	}

@@ -29,6 +29,8 @@ type Rollout struct {
 	Subtrees int `cbor:"17,keyasint,omitempty"`
 	// Key is the idempotency key of a restart, by which its caller cancels it.
 	Key string `cbor:"18,keyasint,omitempty"`
+	// Secret limits a restart to the users of a secret.
+	Secret string `cbor:"210,keyasint,omitempty" since:"4"`
 }
 
 // StepState is the progress of one child in a rollout.

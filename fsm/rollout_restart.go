@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -13,11 +14,14 @@ func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Res
 			Detail: fmt.Sprintf("supervisor %q has no replica set %q", ask.Supervisor, ask.Set),
 		})
 	}
-	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Healthy: ask.Healthy, Stepping: true, Key: key}
+	if ask.Secret != "" && tx.Secret(ask.Secret) == nil && key != "" { // a nested restart must begin
+		return refused(SecretNotFound(ask.Secret))
+	}
+	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Secret: ask.Secret, Healthy: ask.Healthy, Stepping: true, Key: key}
 	for c := range sv.children.All() {
-		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && tx.restartable(c) {
+		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && tx.restartable(c) && tx.usesSecret(c, ask.Secret) {
 			tx.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
-			r.Total += tx.countRestartable(c)
+			r.Total += tx.countRestartable(c, ask.Secret)
 		}
 	}
 	tx.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: keys(key)}
@@ -30,16 +34,33 @@ func (s *State) restartable(c *Child) bool {
 	return c.Schedule == nil && c.Started() && !c.isDown() && !s.lacksNode(c) && c.Why != WhyTerminate && c.Why != WhyHalt && !c.Spec.IsJob()
 }
 
-func (s *State) countRestartable(c *Child) (n int) {
+func (s *State) countRestartable(c *Child, secret string) (n int) {
 	if !s.canRollInside(c) {
 		return 1
 	}
 	for c := range s.subtree(c).children.All() {
-		if s.restartable(c) {
-			n += s.countRestartable(c)
+		if s.restartable(c) && s.usesSecret(c, secret) {
+			n += s.countRestartable(c, secret)
 		}
 	}
 	return n
+}
+
+// usesSecret reports whether c or one of its current descendants names a secret. The empty name
+// matches every child.
+func (s *State) usesSecret(c *Child, name string) bool {
+	if name == "" {
+		return true
+	}
+	if !c.IsSupervisor() || c.Phase != Running {
+		return slices.Contains(c.Spec.SecretNames(), name)
+	}
+	for c := range s.subtree(c).children.All() {
+		if s.usesSecret(c, name) {
+			return true
+		}
+	}
+	return false
 }
 
 func (tx *txn) skipRestart(sv *supervisor, c *Child) {

@@ -130,7 +130,7 @@ func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	tx.setStepState(sv, c, StepNested)
 	tx.editRollout(sv).Subtrees++
 	if sv.record.restarting() {
-		tx.beginRestart(sub, "", &RollingRestart{Healthy: sv.record.Rollout.Healthy})
+		tx.beginRestart(sub, "", &RollingRestart{Healthy: sv.record.Rollout.Healthy, Secret: sv.record.Rollout.Secret})
 		return true
 	}
 	tx.edit(sub).Partial = true

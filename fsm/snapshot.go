@@ -37,6 +37,8 @@ const (
 	frameRetained frameKind = 81
 	frameDetached frameKind = 82
 	frameShelved  frameKind = 83
+
+	frameSecret frameKind = 210 // before frameEvents; since version 4
 )
 
 // snapshotHeader holds the parts of a state that are not records.
@@ -73,6 +75,7 @@ type Image struct {
 	supervisors []imageSupervisor
 	requests    []*request
 	staged      []*staged
+	secrets     []*Secret
 	trees       []treeImage
 	events      []chunk
 }
@@ -107,6 +110,7 @@ func (s *State) Capture() *Image {
 	}
 	m.requests = slices.Concat(s.requests.pending.CopyRows(), s.requests.delivering.CopyRows(), s.requests.own.CopyRows(), s.requests.client.CopyRows())
 	m.staged = s.staged.CopyRows()
+	m.secrets = s.secrets.CopyRows()
 	for t := range s.trees.All() {
 		m.trees = append(m.trees, t.capture())
 	}
@@ -135,6 +139,7 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	for i := range m.trees {
 		m.trees[i].write(f)
 	}
+	writeFrames(f, frameSecret, m.secrets)
 	for i := range m.events {
 		f.frame(frameEvents, &m.events[i])
 	}

@@ -163,6 +163,12 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		tx.staged.Add(g)
 	case frameTree, frameRetained, frameDetached, frameShelved:
 		return b.addToTree(kind, body)
+	case frameSecret:
+		secret := new(Secret)
+		if err := decMode.Unmarshal(body, secret); err != nil {
+			return err
+		}
+		tx.storeSecret(secret)
 	case frameEvents:
 		var c chunk
 		if err := decMode.Unmarshal(body, &c); err != nil {

@@ -57,6 +57,9 @@ type State struct {
 	trees     ordered.Map[sup.Name, tree] // by top-level supervisor
 	evictable int64                       // bytes that count towards retained_bytes
 
+	secrets     ordered.Map[string, Secret]
+	secretBytes int // counts towards MaxSecretBytes
+
 	rev uint64 // number of transactions so far; not replicated
 	// scratch is the *txn that Apply reuses. It is untyped so that readers cannot call its methods.
 	scratch any
@@ -73,6 +76,7 @@ func New() *State {
 		supervisors: ordered.NewMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
 		trees:       ordered.NewMap(func(t *tree) sup.Name { return t.Name }),
 		requests:    newRequests(),
+		secrets:     ordered.NewMap(func(x *Secret) string { return x.Name }),
 		staged:      ordered.NewMap(func(g *staged) string { return g.Key }),
 	}
 }

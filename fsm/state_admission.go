@@ -39,6 +39,9 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
 		return p
 	}
+	if p := s.checkSecrets(spec.SecretNames()); p != nil {
+		return p
+	}
 	return s.mayHave(spec.Name, spec)
 }
 
@@ -61,6 +64,9 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 		return s.quota(rec.Name, "", "supervisors", MaxSupervisors)
 	}
 	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {
+		return p
+	}
+	if p := s.checkSecrets(spec.SecretNames()); p != nil {
 		return p
 	}
 	return s.mayHave(rec.Name, spec)

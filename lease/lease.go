@@ -146,6 +146,8 @@ type Spawn struct {
 	State []byte `cbor:"10,keyasint,omitempty" since:"2,optional"`
 	// Keep exempts the command from fencing (on_disconnect: keep).
 	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
+	// Secrets are sent nowhere else, and the agent keeps them only in memory.
+	Secrets []Secret `cbor:"210,keyasint,omitempty" since:"4"`
 }
 
 // Stop orders an incarnation to stop gracefully. It is killed after the timeout (S14).

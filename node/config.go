@@ -56,6 +56,8 @@ type Config struct {
 	Admin string // optional admin API address, advertised to other nodes
 	Exec  ExecConfig
 
+	Secrets SecretsConfig
+
 	// Behaviors holds the Go behaviors that this node can run. Register them before Start.
 	Behaviors *actor.Registry
 	// EncodeMessages encodes messages between local actors as if they were remote. It is meant for

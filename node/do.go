@@ -123,6 +123,9 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if p := request.CheckTemplate(req.Command, s.replica.FSM.View); p != nil {
 		return Outcome{}, p
 	}
+	if p := s.prepareSecrets(ctx, &req.Command); p != nil {
+		return Outcome{}, p
+	}
 	if p := s.preflightApply(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/supnode/supnode/node/internal/preflight"
 	"github.com/supnode/supnode/node/internal/recovery"
 	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/node/internal/secretkeys"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -52,6 +53,7 @@ type Node struct {
 	crash   *os.File         // crash output of the Go runtime; may be nil
 	exec    *guardian.Runner // nil if exec is disabled
 	logs    *guardian.Logs
+	keys    *secretkeys.Keys
 
 	life        *lifetime.Lifetime
 	peers       *peers.Client
@@ -110,6 +112,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			n.shutdown()
 		}
 	}()
+	if n.keys, err = secretkeys.Open(cfg.Secrets.KeyFile, n.log); err != nil {
+		return nil, err
+	}
 	if n.clock = cfg.Clock; n.clock == nil {
 		if n.boot, err = clock.Boot(); err != nil {
 			return nil, err
@@ -154,6 +159,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
 	n.tasks.Go(func() { n.logs.Keep(run) })
+	n.tasks.Go(func() { n.keys.Run(run) })
 	n.tasks.Go(func() { n.commands.SampleUsage(run) })
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })

@@ -149,6 +149,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	case QueryCheckpoint:
 		kept, p := state.Checkpoint(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
 		return Answer{Checkpoint: kept}, orNil(p)
+	case QuerySecrets:
+		return s.querySecrets(state, q, limit)
 	case QuerySchedules:
 		return s.querySchedules(state, q)
 	case QueryHistory, QueryManifest:

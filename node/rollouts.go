@@ -11,7 +11,7 @@ var _ sup.RolloutCluster = (*Node)(nil)
 
 // RollingRestart implements supervisor.RolloutCluster.
 func (n *Node) RollingRestart(ctx context.Context, s sup.Name, o sup.RestartOptions) (sup.RolloutInfo, error) {
-	restart := &fsm.RollingRestart{Supervisor: s, Set: o.Set, Healthy: o.MinHealthyTime}
+	restart := &fsm.RollingRestart{Supervisor: s, Set: o.Set, Secret: o.Secret, Healthy: o.MinHealthyTime}
 	done, err := n.Do(ctx, fsm.Command{RollingRestart: restart}, idempotencyKey(ctx))
 	if done.Rollout == nil {
 		return sup.RolloutInfo{}, err

@@ -98,6 +98,7 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r := peers.WhoReply{Reads: format.Version, Cluster: n.id.Cluster(), Program: n.cfg.Version, Raft: n.peers.ID()}
 	r.Wall, r.Ancestors = time.Now().UnixNano(), n.recovery.Ancestors()
+	r.SecretKeys = n.keys.IDs()
 	s := n.server()
 	if s == nil {
 		r.New = n.bootstrap.StartedEmpty()

@@ -54,6 +54,7 @@ func (n *Node) openServer() (*server, error) {
 		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
 		BeforeBootstrap: n.recovery.AwaitForeignLeases,
 		WhileLeader:     s.whileLeader,
+		Decrypt:         n.keys.Decrypt,
 	})
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)

@@ -22,6 +22,8 @@ func (p *Problem) Unwrap() error {
 		return &NodeNotFoundError{Node: p.Node}
 	case CodeNameNotFound:
 		return &NameNotFoundError{Name: p.Name}
+	case CodeSecretNotFound:
+		return &SecretNotFoundError{Name: p.Name}
 	case CodeDuplicateSupervisor:
 		return &DuplicateSupervisorError{Supervisor: p.Supervisor}
 	case CodeDuplicateChild:

@@ -8,6 +8,7 @@ import (
 // RestartOptions configures a rolling restart.
 type RestartOptions struct {
 	Set            ChildID  `json:"set,omitempty" doc:"Restart only this replica set."`
+	Secret         string   `json:"secret,omitempty" doc:"Restart only the children that use this secret."`
 	MinHealthyTime Duration `json:"min_healthy_time,omitempty" doc:"Raises each child's update.min_healthy_time for this restart."`
 }
 

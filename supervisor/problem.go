@@ -14,6 +14,7 @@ const (
 	CodeChildNotFound         Code = "child_not_found"
 	CodeNodeNotFound          Code = "node_not_found"
 	CodeNameNotFound          Code = "name_not_found"
+	CodeSecretNotFound        Code = "secret_not_found"
 	CodeDuplicateSupervisor   Code = "duplicate_supervisor"
 	CodeDuplicateChild        Code = "duplicate_child"
 	CodeNameTaken             Code = "name_taken"
@@ -76,7 +77,7 @@ type Problem struct {
 	Within      Duration     `json:"within,omitempty" cbor:"11,keyasint,omitempty"`
 	Errors      []FieldError `json:"errors,omitempty" cbor:"12,keyasint,omitempty"`
 	Bound       int64        `json:"bound,omitempty" cbor:"13,keyasint,omitempty"`
-	Name        string       `json:"name,omitempty" cbor:"14,keyasint,omitempty"`     // a global name
+	Name        string       `json:"name,omitempty" cbor:"14,keyasint,omitempty"`     // a global name or a secret's
 	Selector    string       `json:"selector,omitempty" cbor:"15,keyasint,omitempty"` // a custom selector
 	// Failure is set for messages from a typed client.
 	Failure *MessageFailure `json:"failure,omitempty" cbor:"150,keyasint,omitempty" since:"3,optional"`

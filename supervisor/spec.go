@@ -123,6 +123,7 @@ type ChildSpec struct {
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2"`
+	Secrets         map[string]string `json:"secrets,omitempty" doc:"Secrets to deliver, as VARIABLE: SECRET. A command gets environment variables; a behavior calls Context.Secret." cbor:"210,keyasint,omitempty" since:"4"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node." cbor:"120,keyasint,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" doc:"With on_disconnect: keep, start a replacement once the node has been down this long. Two copies may then run. Default: never." cbor:"121,keyasint,omitempty" since:"3"`
 	After           []ChildID         `json:"after,omitempty" doc:"Earlier siblings that must be available before this child starts or is updated. Requires one_for_one." cbor:"101,keyasint,omitempty" since:"3"`

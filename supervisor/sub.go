@@ -76,6 +76,9 @@ func (v *validator) sub(at string, c ChildSpec) {
 	if len(c.Require) > 0 {
 		v.add(at+"require", notAllowed+"set it on its children")
 	}
+	if len(c.Secrets) > 0 {
+		v.add(at+"secrets", notAllowed+"set it on its children")
+	}
 	if len(c.Names) > 0 {
 		v.add(at+"names", notAllowed+"set it on its children")
 	}

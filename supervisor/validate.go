@@ -234,6 +234,7 @@ func (v *validator) worker(at string, c ChildSpec) {
 	}
 	v.selector(at+"selector", c.Selector)
 	v.names(at, c)
+	v.secrets(at, c)
 	v.backoff(at+"backoff", c)
 	v.constraints(at, c)
 	v.disconnect(at, c)

@@ -117,6 +117,7 @@ type ChildInfo struct {
 	Update          *Update           `json:"update,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" since:"3"`
 	Names           []string          `json:"names,omitempty" since:"2"`
+	Secrets         map[string]string `json:"secrets,omitempty" since:"4"`
 	Schedule        *Schedule         `json:"schedule,omitempty" since:"3"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" since:"3"`
@@ -139,6 +140,7 @@ func (c ChildSpec) Shown() ChildInfo {
 	i.ID, i.Restart, i.Significant = c.ID, cmp.Or(c.Restart, Permanent), c.Significant
 	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, c.After, c.Update, c.Port
 	i.Behavior, i.Selector, i.Schedule = c.Behavior, c.Selector, c.Schedule
+	i.Secrets = c.Secrets
 	i.Backoff, i.Require, i.MaxPerNode, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Names
 	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
 	if c.Args != nil {

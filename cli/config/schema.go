@@ -9,6 +9,7 @@ type schema struct {
 	RPC         rpcBlock     `yaml:"rpc" doc:"The node port, which carries Raft and other traffic between nodes."`
 	Admin       adminBlock   `yaml:"admin" doc:"The HTTP API, dashboard and metrics."`
 	Exec        execBlock    `yaml:"exec" doc:"Running commands as children."`
+	Secrets     secretsBlock `yaml:"secrets" doc:"Encryption of secrets on the servers."`
 	Log         logBlock     `yaml:"log" doc:"The node's own log, written to stderr."`
 	Supervisors []sup.Spec   `yaml:"supervisors" doc:"Manifests to create once in the cluster's lifetime; a stopped supervisor is not recreated. Apply later edits with supnode apply --config."`
 }

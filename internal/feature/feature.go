@@ -54,6 +54,7 @@ const (
 	GroupRerunsIdle    Feature = 4 // a group restart reruns a finished child even if an apply to it is reverted
 	IsolatedRestarts   Feature = 4 // some children always have a restart window of their own
 	RetainedResults    Feature = 4 // a full request table refuses messages instead of evicting results
+	Secrets            Feature = 4 // the state holds secrets, and specs may name only those
 	SiblingChecks      Feature = 4 // start_child rejects a child that conflicts with the others in its tree
 	StateRefusal       Feature = 4 // a child waits for a node that can read its state, whenever it finds out
 )

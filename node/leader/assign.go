@@ -239,7 +239,7 @@ func (m *Machine) sendTo(v *member) {
 		c := m.st.Child(o.key)
 		if o.stop {
 			f.Stops = append(f.Stops, lease.Stop{Session: v.session, Key: o.key, Inc: o.inc, Timeout: int64(c.StopTimeout())})
-		} else {
+		} else if secrets, ok := m.secretsOf(c); ok { // otherwise it is repeated like a lost order
 			if f.Spawns == nil {
 				f.Spawns = make([]lease.Spawn, 0, min(len(v.fresh)-i, lease.MaxBatch))
 			}
@@ -254,6 +254,7 @@ func (m *Machine) sendTo(v *member) {
 				Keep:    c.Spec.SurvivesDisconnect(),
 				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
 				Attempt: attemptOf(c),
+				Secrets: secrets,
 				Trial:   c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})
 			size += sizeOf(&f.Spawns[len(f.Spawns)-1])

@@ -36,6 +36,8 @@ type Config struct {
 	Draw func() uint64
 	// HasSelector reports whether a custom selector is registered. If nil, none is.
 	HasSelector func(name string) bool
+	// Decrypt returns the current value of an encrypted secret, if this server has its key. It may be nil.
+	Decrypt func(*fsm.Secret) (value []byte, ok bool)
 	// MaxTTL is the largest lease TTL that the cluster may ever have used, in ns; 0 means the
 	// current TTL. It determines how long a restored state is held, because leases granted after
 	// the backup may have had a different TTL.

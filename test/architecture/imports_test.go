@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"node/internal/membership"},
 	{"node/internal/bootstrap", "node/internal/election", "node/internal/locator", "node/internal/recovery", "node/internal/routing"},
 	{"node/internal/bundles", "node/internal/checkpoint", "node/internal/delivery", "node/internal/execsvc", "node/internal/monitor", "node/internal/preflight", "node/internal/replica"},
-	{"node/internal/agreedtime", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request"},
+	{"node/internal/agreedtime", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request", "node/internal/secretkeys"},
 	{"node/childlog"},
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/agent/guardian/internal/daemon"},

@@ -24,7 +24,7 @@ const patience = 12 * time.Minute
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
-	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "deployments.md"} {
+	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "secrets.md", "deployments.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			runPage(t, filepath.Join("..", "..", "docs", page), bin)

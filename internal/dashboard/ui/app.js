@@ -21,6 +21,7 @@ import { overviewView } from "./overview.js";
 import { currentRoute, link } from "./routes.js";
 import { schedulesView } from "./schedules.js";
 import { openSearch } from "./search.js";
+import { secretsView } from "./secrets.js";
 import { serversView } from "./servers.js";
 import { store, subscribe } from "./store.js";
 import { supervisorView } from "./supervisor.js";
@@ -34,6 +35,7 @@ const tabs = [
   { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
   { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => store.usesBundles },
   { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
+  { label: "Secrets", href: link.secrets(), views: { secrets: secretsView }, visible: () => can("list-secrets") && store.cluster.version >= 4 },
   { label: "Events", href: link.events(), views: { events: eventsView } },
   { label: "Servers", href: link.servers(), views: { servers: serversView } },
 ];

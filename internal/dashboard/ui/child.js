@@ -90,6 +90,7 @@ const spec = (c) => section("Spec", "",
   facts(
     ["Behavior", c.behavior], ["Restart", c.restart], ["Selector", typeof c.selector === "string" ? c.selector : prettyJSON(c.selector)],
     ["Replica of", c.replica_of], ["Port", c.port], ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
+    ["Secrets", Object.entries(c.secrets ?? {}).map(([variable, name]) => `${variable}: ${name}`).join(", ")],
     ["On disconnect", c.on_disconnect], ["Replace after", c.replace_after], ["Shutdown timeout", c.shutdown_timeout],
     ["PID", c.pid], ["Incarnation", c.incarnation], ["Restarts", number(c.restart_count)]),
   c.args.length > 0 && h("pre", { tabindex: 0 }, sanitize(c.args.map((arg) => prettyJSON(arg)).join("\n"))));

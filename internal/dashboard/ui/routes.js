@@ -14,6 +14,7 @@ export const link = {
   schedules: () => to("schedules"),
   bundles: () => to("bundles"),
   usage: () => to("usage"),
+  secrets: () => to("secrets"),
   events: () => to("events"),
   servers: () => to("servers"),
   editor: (name, revision) => to("apply", name, revision),

@@ -59,7 +59,7 @@ func (r *Runner) System() *actor.System { return r.system }
 // Spawn implements agent.Runner.
 func (r *Runner) Spawn(sp agent.Spawn) {
 	err := r.system.Spawn(actor.Spec{
-		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args, State: sp.State,
+		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args, State: sp.State, Secrets: sp.SecretVariables(),
 		InitTimeout: time.Duration(sp.InitTimeout), ShutdownTimeout: time.Duration(sp.ShutdownTimeout),
 	})
 	if err != nil {

@@ -183,7 +183,7 @@ func (r *Runner) prepare(c *task) {
 			if p.err == nil {
 				log := logstore.OpenWriter(r.logs, c.spawn.Key)
 				log.Begin(c.spawn.Inc)
-				p.output, p.err = newOutput(log)
+				p.output, p.err = newOutput(log, c.spawn.Mask())
 			}
 			if p.err == nil {
 				p.childSocket = r.openChildSocket(c, &p.ready)
@@ -205,7 +205,7 @@ func (r *Runner) onPrepared(p preparedTask) {
 		p.discard()
 	case p.err != nil:
 		p.discard()
-		r.finish(c, c.initFailed(p.err.Error()))
+		r.finish(c, c.initFailed(c.spawn.Mask().Apply(p.err.Error())))
 	default:
 		c.phase, c.ready, c.program, c.probeSpawn, c.cgroup, c.output = waiting, p.ready, p.program, p.probeSpawn, p.cgroup, p.output
 		c.readiness, c.childSocket, c.killed = p.readiness, p.childSocket, p.killed

@@ -62,7 +62,7 @@ func (r *Runner) onNotified(c *task, n *wire.Notification) {
 	r.mu.Lock()
 	c.isReady = c.isReady || n.Ready && c.starting() && c.readiness.spec.Notify
 	if n.Status != nil {
-		s.status = *n.Status
+		s.status = c.spawn.Mask().Apply(*n.Status)
 	}
 	r.mu.Unlock()
 	if n.Errno != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/secret"
 	"golang.org/x/sys/unix"
 )
 
@@ -36,7 +37,7 @@ type outputLog interface {
 	Release()
 }
 
-func newOutput(log outputLog) (*output, error) {
+func newOutput(log outputLog, mask secret.Mask) (*output, error) {
 	var ends [2]int
 	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
 		log.Release()
@@ -48,7 +49,7 @@ func newOutput(log outputLog) (*output, error) {
 		log.Release()
 		return nil, os.NewSyscallError("fcntl", err)
 	}
-	return &output{read: os.NewFile(uintptr(ends[0]), "output"), write: ends[1], log: log, ended: make(chan struct{})}, nil
+	return &output{read: os.NewFile(uintptr(ends[0]), "output"), write: ends[1], log: log, tail: outputTail{mask: mask}, ended: make(chan struct{})}, nil
 }
 
 // closeWriteEnd closes this process's copy of the pipe's write end.
@@ -114,25 +115,36 @@ func (o *output) pump() {
 	})
 }
 
-// outputTail keeps the last fsm.MaxWords bytes of output.
-type outputTail struct{ text []byte }
+// outputTail keeps the last fsm.MaxWords bytes of output, and before them enough to recognize a
+// secret that the limit cuts.
+type outputTail struct {
+	text []byte
+	mask secret.Mask
+}
+
+// masked returns at most fsm.MaxWords bytes, without secrets.
+func (w *outputTail) masked() string {
+	text := w.mask.From(w.text, max(0, len(w.text)-fsm.MaxWords))
+	return string(text[max(0, len(text)-fsm.MaxWords):])
+}
 
 func (w *outputTail) add(p []byte) {
-	w.text = append(w.text, p[max(0, len(p)-fsm.MaxWords):]...)
-	if over := len(w.text) - fsm.MaxWords; over > 0 {
+	keep := fsm.MaxWords + w.mask.Longest()
+	w.text = append(w.text, p[max(0, len(p)-keep):]...)
+	if over := len(w.text) - keep; over > 0 {
 		w.text = append(w.text[:0], w.text[over:]...)
 	}
 }
 
 // String returns the output on one line.
 func (w *outputTail) String() string {
-	return strings.ToValidUTF8(strings.Join(strings.FieldsFunc(string(w.text), func(r rune) bool { return r == '\n' || r == '\r' }), "; "), "\uFFFD")
+	return strings.ToValidUTF8(strings.Join(strings.FieldsFunc(w.masked(), func(r rune) bool { return r == '\n' || r == '\r' }), "; "), "\uFFFD")
 }
 
 // lines returns the output without a truncated first line, unless that is the only one.
 func (w *outputTail) lines() string {
-	text := strings.ReplaceAll(strings.ToValidUTF8(string(w.text), "\uFFFD"), "\r\n", "\n")
-	if _, rest, more := strings.Cut(text, "\n"); len(w.text) == fsm.MaxWords && more && rest != "" {
+	text := strings.ReplaceAll(strings.ToValidUTF8(w.masked(), "\uFFFD"), "\r\n", "\n")
+	if _, rest, more := strings.Cut(text, "\n"); len(w.text) >= fsm.MaxWords && more && rest != "" {
 		text = rest
 	}
 	return strings.TrimRight(text, "\r\n")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	"github.com/supnode/supnode/test/await"
@@ -67,7 +68,7 @@ func (*refill) Release() {}
 
 func TestEndlessOutputDoesNotDelayExit(t *testing.T) {
 	log := &refill{}
-	o, err := newOutput(log)
+	o, err := newOutput(log, secret.Mask{})
 	if err != nil {
 		t.Fatal(err)
 	}

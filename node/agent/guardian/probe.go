@@ -134,7 +134,7 @@ func (r *Runner) beginProbe(c *task) {
 			} else {
 				err = probeHTTP(ctx, dial, l.HTTP)
 			}
-			r.ended(p, probeFailure(err, l.Timeout.Std()))
+			r.ended(p, c.spawn.Mask().Apply(probeFailure(err, l.Timeout.Std())))
 		})
 	}
 }
@@ -158,7 +158,7 @@ func (r *Runner) endProbe(p *probe) {
 // runProbe asks the guardian to run a command probe.
 func (r *Runner) runProbe(p *probe) {
 	var err error
-	if p.output, err = newOutput(noLog{io.Discard}); err != nil {
+	if p.output, err = newOutput(noLog{io.Discard}, p.task.spawn.Mask()); err != nil {
 		r.ended(p, err.Error())
 		return
 	}

@@ -231,6 +231,9 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, 
 	if err := p.denied(c.DenyEnv, files); err != nil {
 		return runs, probeSpawn, err
 	}
+	if p, err = p.withSecrets(a.Secrets, c.DenyEnv); err != nil {
+		return runs, probeSpawn, err
+	}
 	who, theirs, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
 	if err != nil {
 		return runs, probeSpawn, err

@@ -60,6 +60,8 @@ type WhoReply struct {
 	Wall int64 `cbor:"170,keyasint,omitempty" since:"3"`
 	// Writing is the age of the server's oldest pending disk write.
 	Writing time.Duration `cbor:"16,keyasint,omitempty" since:"4"`
+	// SecretKeys are the IDs of the keys in secrets.key_file.
+	SecretKeys []string `cbor:"210,keyasint,omitempty" since:"4"`
 }
 
 // Who asks s for its view of the cluster.

@@ -72,6 +72,12 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		if d := cmd.RollingRestart.Healthy; d < 0 || d > sup.MaxMinHealthyTime {
 			errs = []sup.FieldError{{Location: "min_healthy_time", Message: fmt.Sprintf("%s is not between 0s and %s", d, sup.MaxMinHealthyTime)}}
 		}
+	case cmd.PutSecret != nil:
+		if why := sup.WrongSecretName(cmd.PutSecret.Name); why != "" {
+			errs = []sup.FieldError{{Location: "name", Message: why}}
+		} else if n := len(cmd.PutSecret.Value); n == 0 || n > sup.MaxSecret {
+			errs = []sup.FieldError{{Location: "value", Message: fmt.Sprintf("a secret must have 1 to %d bytes, not %d", sup.MaxSecret, n)}}
+		}
 	case cmd.SetName != nil:
 		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
 			errs = []sup.FieldError{{Location: "name", Message: why}}

@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+type secretList struct {
+	Secrets []sup.SecretInfo `json:"secrets"`
+	Next    string           `json:"next,omitempty" doc:"Pass as after to get the next page. Omitted on the last page."`
+}
+
+type changeSecret struct {
+	Writing
+	OneName
+}
+
+type putSecret struct {
+	Writing
+	OneName
+	RawBody []byte `contentType:"application/octet-stream"`
+}
+
+// secretRoutes registers the operations on secrets. None of them returns a value.
+func (a *api) secretRoutes() {
+	path, tags := "/v1/secrets/{name}", []string{"secrets"}
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/secrets", OperationID: "list-secrets", Summary: "List secrets and their users", Tags: tags,
+		Responses: refuses(asking, sup.CodeOlderNodes),
+	}, func(ctx context.Context, in *struct {
+		Reading
+		Limit int    `query:"limit" minimum:"1" maximum:"200" default:"200"`
+		After string `query:"after" doc:"The next value from the previous page."`
+	}) (*read[secretList], error) {
+		q := node.SecretsQuery("")
+		q.Limit, q.After = in.Limit, in.After
+		ans, err := a.read(ctx, in.Reading, q)
+		if err != nil {
+			return nil, err
+		}
+		return answered(ans, secretList{append([]sup.SecretInfo{}, ans.Secrets...), ans.Next}), nil
+	})
+	register(a, huma.Operation{
+		Method: http.MethodPut, Path: path, OperationID: "put-secret", Summary: "Create a secret or replace its value", Tags: tags,
+		Description: fmt.Sprintf("The body is the value, 1 to %d bytes. Children get it at their next start. To restart them, "+
+			"restart each of the returned supervisors with the option secret.", sup.MaxSecret),
+		Responses: refuses(changing, sup.CodeConflict),
+	}, func(ctx context.Context, in *putSecret) (*struct{ Body sup.SecretInfo }, error) {
+		put := &fsm.PutSecret{Name: in.Name, Value: append([]byte{}, in.RawBody...)} // huma reuses the buffer
+		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{PutSecret: put})
+	})
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/revert", OperationID: "revert-secret", Summary: "Undo the last put of a secret", Tags: tags,
+		Responses: refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict),
+	}, func(ctx context.Context, in *changeSecret) (*struct{ Body sup.SecretInfo }, error) {
+		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{RevertSecret: &fsm.RevertSecret{Name: in.Name}})
+	})
+	register(a, huma.Operation{
+		Method: http.MethodDelete, Path: path, OperationID: "delete-secret", Summary: "Delete a secret", Tags: tags,
+		Description: "Fails with conflict while a running supervisor or a queued request names the secret.",
+		Responses:   refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
+	}, func(ctx context.Context, in *changeSecret) (*struct{}, error) {
+		ctx, err := in.apply(ctx)
+		if err == nil {
+			_, err = a.node.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: in.Name}}, in.IdempotencyKey)
+		}
+		return nil, err
+	})
+}
+
+// changeSecret submits a command and describes the secret afterwards, if it still can.
+func (a *api) changeSecret(ctx context.Context, w Writing, name string, cmd fsm.Command) (*struct{ Body sup.SecretInfo }, error) {
+	ctx, err := w.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	done, err := a.node.Do(ctx, cmd, w.IdempotencyKey)
+	if err != nil {
+		return nil, err
+	}
+	info := sup.SecretInfo{Name: name}
+	if now, ok := a.after(ctx, done, node.SecretsQuery(name)); ok {
+		info = now.Secrets[0]
+	}
+	return &struct{ Body sup.SecretInfo }{info}, nil
+}

@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+	"golang.org/x/term"
+)
+
+// secrets returns the commands that manage secrets.
+func (c *command) secrets() *cobra.Command {
+	var o rotation
+	put := &cobra.Command{
+		Use: "put NAME", Short: "Create a secret or replace its value",
+		Long: "Store standard input as the value of a secret, or prompt for it on a terminal. Children get the\n" +
+			"value at their next start; --restart restarts them a few at a time.",
+		Example: "  supnode secrets put shop-db\n  supnode secrets put shop-tls-key --restart < key.pem",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 { // do not repeat what is probably the value
+				return usagef("expected only a name; the value is read from standard input, which keeps it out of the shell's history")
+			}
+			return takes("NAME")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if why := supervisor.WrongSecretName(args[0]); why != "" {
+				return usagef("%s", why)
+			}
+			value, err := c.readSecret(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return c.changeSecret(cmd.Context(), o, "stored", func(cl *api.Client, ctx context.Context) (supervisor.SecretInfo, error) {
+				return cl.PutSecret(ctx, args[0], value)
+			})
+		},
+	}
+	revert := &cobra.Command{
+		Use: "revert NAME", Short: "Undo the last put of a secret", Args: takes("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.changeSecret(cmd.Context(), o, "reverted", with((*api.Client).RevertSecret, args[0]))
+		},
+	}
+	for _, cmd := range []*cobra.Command{put, revert} {
+		cmd.Flags().BoolVar(&o.restart, "restart", false, "restart the children that use the secret")
+		addWatchFlag(cmd, &o.watch)
+	}
+	list := &cobra.Command{
+		Use: "list", Short: "List secrets and their users, without values", Args: takes(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return displayList(cmd.Context(), c, (*api.Client).Secrets, "secrets", c.printSecrets)
+		},
+	}
+	remove := &cobra.Command{
+		Use: "rm NAME", Short: "Permanently delete a secret that is not in use", Args: takes("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return display(cmd.Context(), c, action((*api.Client).DeleteSecret, args[0]), c.printsLine("secret %s deleted", args[0]))
+		},
+	}
+	c.addClientFlags(put, list, revert, remove)
+	return group("secrets", "Manage passwords and keys for children", put, list, revert, remove)
+}
+
+// rotation says how a new value reaches running children.
+type rotation struct {
+	restart bool
+	watch   time.Duration
+}
+
+// readSecret reads a value from standard input, without echo if that is a terminal.
+func (c *command) readSecret(ctx context.Context, name string) (value []byte, err error) {
+	if f, ok := c.In.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		fmt.Fprintf(c.Err, "Value of %s (one line): ", name)
+		value, err = readHidden(ctx, int(f.Fd()))
+		fmt.Fprintln(c.Err)
+	} else {
+		value, err = io.ReadAll(io.LimitReader(c.In, supervisor.MaxSecret+1))
+	}
+	switch {
+	case err != nil:
+		return nil, usagef("read the value: %w", err)
+	case len(value) == 0:
+		return nil, usagef("the value is empty; secret %s was not changed", name)
+	case len(value) > supervisor.MaxSecret:
+		return nil, usagef("the value exceeds %s; secret %s was not changed", supervisor.Size(supervisor.MaxSecret), name)
+	}
+	return value, nil
+}
+
+// readHidden reads a line from a terminal. It turns the echo back on even if it is interrupted.
+func readHidden(ctx context.Context, fd int) ([]byte, error) {
+	state, err := term.GetState(fd)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	var value []byte
+	done := make(chan error, 1)
+	go func() { // after an interrupt, it ends with the process
+		var err error
+		value, err = term.ReadPassword(fd)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		return nil, errors.Join(errors.New("interrupted"), term.Restore(fd, state))
+	}
+}
+
+// changeSecret performs a put or revert and, if asked to, restarts the secret's users.
+func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op operation[supervisor.SecretInfo]) error {
+	r, err := send(ctx, c, op)
+	if err = cmp.Or(err, r.decodeErr); err != nil {
+		return err
+	}
+	s := r.value
+	if s.Version == 0 {
+		return fmt.Errorf("secret %s was %s, but its users could not be read and were not restarted; see supnode secrets list", s.Name, verb)
+	}
+	if s.Key == "" {
+		fmt.Fprintln(c.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
+	}
+	pending := when(len(s.Users) > 0 && !o.restart, fmt.Sprintf("; it takes effect at the next start of %s", summarizeUsers(s.Users)))
+	if err := c.printAnswer(r.pages[0], c.printsLine("secret %s %s (version %d)%s", s.Name, verb, s.Version, pending)); err != nil || !o.restart {
+		return err
+	}
+	for i, name := range s.Supervisors {
+		restart := supervisor.RestartOptions{Secret: s.Name, MinHealthyTime: supervisor.Of(max(o.watch, 0))}
+		if err := c.rollingRestart(ctx, string(name), restart); err != nil {
+			rest := s.Supervisors[i+1:]
+			return fmt.Errorf("%w%s%s", err, when(len(rest) > 0, fmt.Sprintf("\nnot restarted: %s", summarizeUsers(rest))),
+				when(s.Previous != 0, "\nthe new value remains; to undo it, run: supnode secrets revert "+s.Name+" --restart"))
+		}
+	}
+	return nil
+}
+
+// summarizeUsers lists the first few users.
+func summarizeUsers[T ~string](users []T) string {
+	const shown = 3
+	var words []string
+	for _, u := range users[:min(len(users), shown)] {
+		words = append(words, string(u))
+	}
+	return strings.Join(words, ", ") + when(len(users) > shown, " and others")
+}
+
+func (c *command) printSecrets(secrets []supervisor.SecretInfo) error {
+	rows := [][]string{{"NAME", "VERSION", "UPDATED", "KEY", "USERS"}}
+	for _, s := range secrets {
+		key := orElse(s.Key, "unencrypted") + when(s.KeyMissing, " (missing)")
+		rows = append(rows, []string{s.Name, strconv.FormatUint(s.Version, 10), s.UpdatedAt.Format(time.RFC3339), key, summarizeUsers(s.Users)})
+	}
+	return table(c.Out, rows)
+}

@@ -1,0 +1,53 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var scenarioSecrets = []string{"s1", "s2"}
+
+var _ = addFeature(combinedFeature{
+	childOptions: []func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
+		c.Secrets = nil
+		if name := oneOf(g, scenarioSecrets...); g.s.Secret(name) != nil || g.oneIn(20) {
+			c.Secrets = map[string]string{"PASSWORD": name}
+		}
+	}},
+	actions: []action{
+		{4, func(g *scenario) *Command {
+			put := &PutSecret{Name: oneOf(g, scenarioSecrets...), Value: fmt.Append(nil, g.s.index), KeyID: oneOf(g, "", "k1")}
+			return g.request(Command{PutSecret: put})
+		}},
+		{1, func(g *scenario) *Command {
+			return g.request(Command{RevertSecret: &RevertSecret{Name: oneOf(g, scenarioSecrets...)}})
+		}},
+		{3, func(g *scenario) *Command {
+			return g.request(Command{DeleteSecret: &DeleteSecret{Name: oneOf(g, scenarioSecrets...)}})
+		}},
+		{2, func(g *scenario) *Command {
+			return g.request(Command{RollingRestart: &RollingRestart{Supervisor: appName, Secret: oneOf(g, scenarioSecrets...)}})
+		}},
+	},
+	invariant: namedSecretsExist,
+})
+
+// namedSecretsExist checks that no child can be started without its secrets.
+func namedSecretsExist(g *scenario, _ Entry) func(Applied) {
+	return func(Applied) {
+		for _, c := range g.slots(anyChild) {
+			if slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool { return g.s.Secret(name) == nil }) {
+				g.Fatalf("%s names a deleted secret: %v", c.Key, c.Spec.SecretNames())
+			}
+		}
+		size := 0
+		for secret := range g.s.Secrets() {
+			size += secret.size()
+		}
+		if size != g.s.secretBytes {
+			g.Fatalf("the secrets have %d bytes, but %d are counted", size, g.s.secretBytes)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func (tx *txn) putSecret(c *PutSecret) Result {
+	next, old := &Secret{Name: c.Name, Puts: 1, UpdatedAt: tx.wall}, tx.secrets.Get(c.Name)
+	switch {
+	case old != nil:
+		next.Puts = old.Puts + 1
+		if old.Current.KeyID != "" || c.KeyID == "" { // otherwise the state would keep a plain value
+			next.Previous = new(old.Current)
+		}
+	case tx.secrets.Len() >= MaxSecrets:
+		return refused(tx.quota("", "", "secrets", MaxSecrets))
+	}
+	next.Current = SecretVersion{Number: next.Puts, Value: c.Value, KeyID: c.KeyID}
+	if tx.secretBytes+next.size()-old.size() > MaxSecretBytes {
+		return refused(tx.quota("", "", "bytes of secrets", MaxSecretBytes))
+	}
+	tx.storeSecret(next)
+	return done("", "")
+}
+
+func (tx *txn) revertSecret(c *RevertSecret) Result {
+	old := tx.secrets.Get(c.Name)
+	switch {
+	case old == nil:
+		return refused(SecretNotFound(c.Name))
+	case old.Previous == nil:
+		return refused(conflict(sup.Key{}, "secret %q has no previous value; only the last put can be reverted", c.Name))
+	}
+	tx.storeSecret(&Secret{Name: c.Name, Current: *old.Previous, Puts: old.Puts, UpdatedAt: tx.wall})
+	return done("", "")
+}
+
+func (tx *txn) deleteSecret(c *DeleteSecret) Result {
+	old := tx.secrets.Get(c.Name)
+	if old == nil {
+		return refused(&sup.Problem{Code: sup.CodeSecretNotFound, Name: c.Name, Detail: fmt.Sprintf("secret %q does not exist", c.Name)})
+	}
+	for user := range tx.secretUsers() {
+		if user.secret == c.Name {
+			return refused(conflict(sup.Key{Supervisor: user.Supervisor},
+				"secret %q is used by %s; remove it from the manifest or stop the supervisor first", c.Name, user.Key))
+		}
+	}
+	tx.secretBytes -= old.size()
+	tx.secrets.Delete(c.Name)
+	return done("", "")
+}
+
+func (tx *txn) storeSecret(next *Secret) {
+	old := tx.secrets.Get(next.Name)
+	tx.secretBytes += next.size() - old.size()
+	if old == nil {
+		tx.secrets.Add(next)
+	} else {
+		tx.secrets.Set(next)
+	}
+}

@@ -1,0 +1,54 @@
+package fsm
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// Limits on the secrets of a cluster.
+const (
+	MaxSecrets     = 10_000
+	MaxSecretBytes = 64 << 20 // current and previous values
+)
+
+// PutSecret stores a new value of a secret. A client sends the plain value, which the leader
+// encrypts before it proposes the command, if the servers have a key.
+type PutSecret struct {
+	Name  string          `cbor:"1,keyasint"`
+	Value sup.SecretValue `cbor:"2,keyasint"`
+	KeyID string          `cbor:"3,keyasint,omitempty"` // set by the leader
+}
+
+// RevertSecret undoes the last PutSecret.
+type RevertSecret struct {
+	Name string `cbor:"1,keyasint"`
+}
+
+// DeleteSecret deletes a secret that no supervisor names.
+type DeleteSecret struct {
+	Name string `cbor:"1,keyasint"`
+}
+
+// Secret is the record of a secret. It is immutable.
+type Secret struct {
+	Name      string         `cbor:"1,keyasint"`
+	Current   SecretVersion  `cbor:"2,keyasint"`
+	Previous  *SecretVersion `cbor:"3,keyasint,omitempty"`
+	Puts      uint64         `cbor:"4,keyasint"` // the highest version so far
+	UpdatedAt int64          `cbor:"5,keyasint"` // wall time, Unix ns
+}
+
+// SecretVersion is one value of a secret.
+type SecretVersion struct {
+	Number uint64          `cbor:"1,keyasint"`
+	Value  sup.SecretValue `cbor:"2,keyasint"` // ciphertext if KeyID is set
+	KeyID  string          `cbor:"3,keyasint,omitempty"`
+}
+
+// size returns the bytes that count towards MaxSecretBytes. s may be nil.
+func (s *Secret) size() int {
+	switch {
+	case s == nil:
+		return 0
+	case s.Previous == nil:
+		return len(s.Current.Value)
+	}
+	return len(s.Current.Value) + len(s.Previous.Value)
+}

@@ -1,0 +1,149 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Secret returns the record of a secret, or nil.
+func (s *State) Secret(name string) *Secret { return s.secrets.Get(name) }
+
+// Secrets yields the secrets in creation order.
+func (s *State) Secrets() iter.Seq[*Secret] { return s.secrets.All() }
+
+// SecretKeys returns the sorted IDs of the keys that encrypt current values.
+func (s *State) SecretKeys() (ids []string) {
+	for secret := range s.secrets.All() {
+		if id := secret.Current.KeyID; id != "" && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// RequestHash returns the hash that is stored under an idempotency key, or nil.
+func (s *State) RequestHash(key string) []byte {
+	if r := s.requests.get(key); r != nil {
+		return r.Hash
+	}
+	return nil
+}
+
+// SecretNotFound returns the problem for a secret that does not exist.
+func SecretNotFound(name string) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeSecretNotFound, Name: name,
+		Detail: fmt.Sprintf("secret %q does not exist; create it with `supnode secrets put %s`", name, name)}
+}
+
+// checkSecrets refuses a manifest or child that names a missing secret.
+func (s *State) checkSecrets(names []string) *sup.Problem {
+	if !s.has(feature.Secrets) {
+		return nil
+	}
+	for _, name := range names {
+		if s.secrets.Get(name) == nil {
+			return SecretNotFound(name)
+		}
+	}
+	return nil
+}
+
+// secretUser is a child, replica set or template that names a secret.
+type secretUser struct {
+	sup.Key
+	secret string
+}
+
+// templateUser stands for a template and its children in a secretUser.
+const templateUser sup.ChildID = "*"
+
+// secretUsers yields every mention of a secret by a spec that a live supervisor may yet start.
+// Users can repeat.
+func (s *State) secretUsers() iter.Seq[secretUser] {
+	return func(yield func(secretUser) bool) {
+		w := secretWalk{yield: yield}
+		for sv := range s.supervisors.All() {
+			if sv.record.Status != sup.StatusStopped && !w.done {
+				w.supervisor(sv)
+			}
+		}
+	}
+}
+
+type secretWalk struct {
+	yield func(secretUser) bool
+	done  bool
+}
+
+func (w *secretWalk) supervisor(sv *supervisor) {
+	rec, n := sv.record, sv.record.Name
+	w.spec(n, rec.Spec)
+	for c := range sv.children.All() {
+		specs := []*sup.ChildSpec{c.Spec, c.LatestSpec(), nil, nil, nil}
+		if c.Swap != nil {
+			specs[2] = c.Swap.Old
+		}
+		if c.Step != nil {
+			specs[3] = c.Step.Subtree
+		}
+		if c.Step != nil && c.Step.Previous != nil {
+			specs[4] = c.Step.Previous.Old
+		}
+		for _, spec := range slices.Compact(specs) {
+			if spec != nil && rec.simple() {
+				w.child(n, templateUser, spec)
+			} else if spec != nil {
+				w.child(n, spec.ManifestID(), spec)
+			}
+		}
+	}
+	if op := rec.Op; op != nil {
+		w.spec(n, op.Next)
+		w.spec(n, &sup.Spec{Children: op.Rest})
+	}
+	for _, q := range rec.Queue {
+		switch start := q.StartChild; {
+		case q.ApplyManifest != nil:
+			w.spec(n, &q.ApplyManifest.Spec)
+		case start != nil && start.Spec != nil:
+			w.child(n, start.Spec.ID, start.Spec)
+		case start != nil && rec.simple():
+			w.child(n, templateUser, new(rec.next(start.Args)))
+		}
+	}
+}
+
+// spec visits a manifest, which may be nil.
+func (w *secretWalk) spec(n sup.Name, spec *sup.Spec) {
+	if spec == nil {
+		return
+	}
+	for i := range spec.Children {
+		w.child(n, spec.Children[i].ManifestID(), &spec.Children[i])
+	}
+	if spec.ChildTemplate != nil {
+		w.child(n, templateUser, spec.ChildTemplate)
+	}
+	for i, set := range spec.EmptySets {
+		w.names(sup.Key{Supervisor: n, Child: set.Spec.ID}, sup.Spec{EmptySets: spec.EmptySets[i : i+1]}.SecretNames())
+	}
+}
+
+func (w *secretWalk) child(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
+	if c.Supervisor != nil {
+		w.spec(n.Sub(c.ID), c.Supervisor)
+		return
+	}
+	w.names(sup.Key{Supervisor: n, Child: id}, c.SecretNames())
+}
+
+func (w *secretWalk) names(user sup.Key, names []string) {
+	for _, name := range names {
+		w.done = w.done || !w.yield(secretUser{user, name})
+	}
+}

@@ -1,0 +1,60 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxSecretUsers bounds SecretInfo.Users.
+const maxSecretUsers = 100
+
+// SecretInfo describes one secret.
+func (s *State) SecretInfo(name string) (sup.SecretInfo, *sup.Problem) {
+	secret := s.secrets.Get(name)
+	if secret == nil {
+		return sup.SecretInfo{}, SecretNotFound(name)
+	}
+	return s.describeSecrets([]*Secret{secret})[0], nil
+}
+
+// SecretInfos describes up to limit secrets whose names follow after, sorted by name.
+func (s *State) SecretInfos(after string, limit int) (list []sup.SecretInfo, more bool) {
+	rest := slices.DeleteFunc(slices.Collect(s.secrets.All()), func(x *Secret) bool { return x.Name <= after })
+	slices.SortFunc(rest, func(a, b *Secret) int { return cmp.Compare(a.Name, b.Name) })
+	list = s.describeSecrets(rest[:min(len(rest), limit)])
+	for i := range list {
+		list[i].Supervisors = nil
+	}
+	return list, len(rest) > limit
+}
+
+func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
+	list, byName := make([]sup.SecretInfo, len(secrets)), map[string]*sup.SecretInfo{}
+	if len(secrets) == 0 {
+		return list
+	}
+	for i, x := range secrets {
+		list[i] = sup.SecretInfo{Name: x.Name, Version: x.Current.Number, Key: x.Current.KeyID, UpdatedAt: time.Unix(0, x.UpdatedAt).UTC()}
+		if x.Previous != nil {
+			list[i].Previous = x.Previous.Number
+		}
+		byName[x.Name] = &list[i]
+	}
+	seen := map[secretUser]bool{}
+	for user := range s.secretUsers() {
+		info := byName[user.secret]
+		if info == nil {
+			continue
+		}
+		if len(info.Users) < maxSecretUsers && !seen[user] {
+			seen[user], info.Users = true, append(info.Users, user.Key.String())
+		}
+		if tree := (secretUser{sup.Key{Supervisor: topLevel(user.Supervisor)}, user.secret}); !seen[tree] {
+			seen[tree], info.Supervisors = true, append(info.Supervisors, tree.Supervisor)
+		}
+	}
+	return list
+}

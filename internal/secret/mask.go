@@ -1,0 +1,57 @@
+package secret
+
+import "bytes"
+
+// Redacted takes the place of a value.
+const Redacted = "[redacted]"
+
+// Mask hides exact occurrences of values. The zero value hides nothing.
+type Mask struct {
+	values  [][]byte
+	longest int
+}
+
+// Add hides a value. Surrounding white space need not match, because programs often trim it.
+func (m *Mask) Add(value []byte) {
+	if value = bytes.TrimSpace(value); len(value) > 0 {
+		m.values, m.longest = append(m.values, value), max(m.longest, len(value))
+	}
+}
+
+// Longest returns the length of the longest value.
+func (m Mask) Longest() int { return m.longest }
+
+// Apply returns text with the values hidden.
+func (m Mask) Apply(text string) string {
+	if len(m.values) == 0 {
+		return text
+	}
+	return string(m.From([]byte(text), 0))
+}
+
+// From returns text[start:] with the values hidden, including one that begins before start.
+// Overlapping and adjacent values are replaced together.
+func (m Mask) From(text []byte, start int) (masked []byte) {
+	hidden := make([]bool, len(text))
+	for _, value := range m.values {
+		for at, end := max(0, start-len(value)), 0; ; at++ {
+			i := bytes.Index(text[at:], value)
+			if i < 0 {
+				break
+			}
+			at += i
+			for end = max(end, at); end < at+len(value); end++ {
+				hidden[end] = true
+			}
+		}
+	}
+	for i := start; i < len(text); i++ {
+		switch {
+		case !hidden[i]:
+			masked = append(masked, text[i])
+		case i == start || !hidden[i-1]:
+			masked = append(masked, Redacted...)
+		}
+	}
+	return masked
+}

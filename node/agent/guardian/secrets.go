@@ -1,0 +1,32 @@
+//go:build linux
+
+package guardian
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/supnode/supnode/lease"
+)
+
+// withSecrets returns p with the child's secrets among its variables.
+func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error) {
+	if len(secrets) == 0 {
+		return p, nil
+	}
+	env := map[string]string{}
+	maps.Copy(env, p.Env)
+	for _, s := range secrets {
+		for _, name := range s.Variables {
+			if glob := deny.Forbids(name); glob != "" {
+				return p, fmt.Errorf("secrets sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", name, glob)
+			}
+			if env[name] = strings.TrimSuffix(string(s.Value), "\n"); strings.Contains(env[name], "\x00") {
+				return p, fmt.Errorf("secret %q contains a NUL byte, which the variable %s cannot hold; deliver it with files", s.Name, name)
+			}
+		}
+	}
+	p.Env = env
+	return p, nil
+}

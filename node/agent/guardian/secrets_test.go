@@ -1,0 +1,54 @@
+//go:build linux
+
+package guardian
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// runWithSecret runs a program whose variable PASSWORD is the secret db, and returns its exit.
+func (r *rig) runWithSecret(p Program, value string) agent.Ended {
+	r.t.Helper()
+	r.index++
+	s := spawnOf(r.session, fmt.Sprintf("c%d", r.index), r.index, p)
+	s.Secrets = []lease.Secret{{Name: "db", Variables: []string{"PASSWORD"}, Value: []byte(value)}}
+	r.Spawn(s)
+	return r.waitEnd(s)
+}
+
+func script(text string) Program { return Program{Command: "/bin/sh", Args: []string{"-c", text}} }
+
+func TestSecretsAreVariablesAndAreMasked(t *testing.T) {
+	r := newRig(t)
+	if e := r.runWithSecret(script(`echo "${#PASSWORD} <$PASSWORD>"; exit 1`), "hunter2\n"); e.Output != "7 <[redacted]>" {
+		t.Errorf("the output is %q", e.Output)
+	}
+	long := strings.Repeat("s3cr3t-", fsm.MaxWords) // the limit on output cuts it
+	if e := r.runWithSecret(script(`echo "$PASSWORD $PASSWORD end"; exit 1`), long); e.Output != "[redacted] end" {
+		t.Errorf("the output is %q", e.Output)
+	}
+	probed := script("exec sleep 1000")
+	probed.Liveness = &sup.Liveness{
+		Command: []string{"/bin/sh", "-c", `echo "no $PASSWORD"; exit 1`}, Interval: sup.Duration(60e9), Timeout: sup.Duration(30e9), Failures: 1,
+	}
+	if e := r.runWithSecret(probed, "hunter2"); !strings.HasSuffix(e.Detail, "no [redacted]") {
+		t.Errorf("the probe's detail is %q", e.Detail)
+	}
+	if e := r.runWithSecret(script("true"), "hunter2\x00"); !e.InitFailed || !strings.Contains(e.Detail, "NUL byte") {
+		t.Errorf("a binary secret: %+v", e)
+	}
+}
+
+func TestSecretsObeyDenyEnv(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.DenyEnv = Deny{"PASS*"} })
+	if e := r.runWithSecret(script("true"), "hunter2"); !e.InitFailed || !strings.Contains(e.Detail, "exec.deny_env: PASS*") {
+		t.Errorf("got %+v", e)
+	}
+}

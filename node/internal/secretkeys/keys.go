@@ -1,0 +1,140 @@
+// Package secretkeys holds the keys of secrets.key_file and decides which of them the leader uses.
+package secretkeys
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/secret"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Keys follows secrets.key_file.
+type Keys struct {
+	ring atomic.Pointer[secret.Keyring]
+	file *reload.Files // nil without a key file
+}
+
+// Open reads the key file. If path is empty, there are no keys.
+func Open(path string, log hclog.Logger) (*Keys, error) {
+	k := new(Keys)
+	k.ring.Store(new(secret.Keyring))
+	if path == "" {
+		return k, nil
+	}
+	k.file = &reload.Files{Name: "secrets.key_file", Paths: []string{path}, Log: log, Read: func() error {
+		ring, err := secret.ReadKeyring(path)
+		if err == nil {
+			k.ring.Store(&ring)
+		}
+		return err
+	}}
+	if err := k.file.Open(); err != nil {
+		return nil, fmt.Errorf("secrets.key_file: %w", err)
+	}
+	return k, nil
+}
+
+// Run reloads the key file when it changes, until ctx is done.
+func (k *Keys) Run(ctx context.Context) {
+	if k.file != nil {
+		k.file.Run(ctx)
+	}
+}
+
+// IDs returns the IDs of the keys, in the order of the file.
+func (k *Keys) IDs() []string { return k.ring.Load().IDs() }
+
+// Lacks reports whether a value is encrypted with a key that this node does not have.
+func (k *Keys) Lacks(id string) bool { return id != "" && k.ring.Load().Get(id) == nil }
+
+// Decrypt returns the current value of an encrypted secret.
+func (k *Keys) Decrypt(s *fsm.Secret) ([]byte, bool) {
+	key := k.ring.Load().Get(s.Current.KeyID)
+	if key == nil {
+		return nil, false
+	}
+	value, err := key.Decrypt(s.Name, s.Current.Value)
+	return value, err == nil
+}
+
+// Voter is another voter's answer to the question which keys it has.
+type Voter struct {
+	Name     sup.NodeName
+	Answered bool
+	Keys     []string
+}
+
+// Missing returns the IDs in needed that are not in have.
+func Missing(needed, have []string) []string {
+	return slices.DeleteFunc(slices.Clone(needed), func(id string) bool { return slices.Contains(have, id) })
+}
+
+// Encrypt returns a PutSecret command as it may enter the log: with its value encrypted and its
+// idempotency hash keyed, unless no server has a key. inUse lists the keys of the stored secrets,
+// and storedHash is the hash of an earlier attempt of the request, if any.
+func (k *Keys) Encrypt(cmd fsm.Command, others []Voter, inUse []string, storedHash []byte) (fsm.Command, *sup.Problem) {
+	ring := *k.ring.Load()
+	id, p := choose(ring.IDs(), others, inUse)
+	if p != nil {
+		return fsm.Command{}, p
+	}
+	put, request := *cmd.PutSecret, *cmd.Request
+	if put.KeyID = id; id != "" {
+		key := ring.Get(id)
+		put.Value, request.Hash = key.Encrypt(put.Name, put.Value), key.Hash(request.Hash)
+	}
+	// The first attempt may have used another key, or none.
+	sameRequest := func(key *secret.Key) bool { return bytes.Equal(key.Hash(cmd.Request.Hash), storedHash) }
+	if slices.ContainsFunc(ring, sameRequest) || bytes.Equal(cmd.Request.Hash, storedHash) {
+		request.Hash = storedHash
+	}
+	return fsm.Command{Request: &request, PutSecret: &put}, nil
+}
+
+// choose returns the first of the leader's keys that every voter has, or "" if none has any. A voter
+// that does not answer must not block a rotation; a key in use is then the one that it most likely has.
+func choose(own []string, others []Voter, inUse []string) (string, *sup.Problem) {
+	shared, anyKey, silent := slices.Clone(own), len(own) > 0, false
+	described := []string{fmt.Sprintf("the leader has %v", own)}
+	for _, v := range others {
+		if !v.Answered {
+			silent, described = true, append(described, fmt.Sprintf("%s did not answer", v.Name))
+			continue
+		}
+		shared, anyKey = Missing(shared, Missing(shared, v.Keys)), anyKey || len(v.Keys) > 0
+		described = append(described, fmt.Sprintf("%s has %v", v.Name, v.Keys))
+	}
+	proven := slices.IndexFunc(shared, func(id string) bool { return slices.Contains(inUse, id) })
+	switch {
+	case silent && proven >= 0:
+		return shared[proven], nil
+	case len(shared) > 0:
+		return shared[0], nil
+	case !anyKey && (!silent || len(inUse) == 0):
+		return "", nil
+	}
+	return "", &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
+		"cannot encrypt the secret, because the servers have no key in common (%s); give every server the same secrets.key_file",
+		strings.Join(described, ", "))}
+}
+
+// Successor returns the voter that lacks the fewest keys in use, if it lacks fewer than this node.
+// Otherwise it returns "", so that leadership does not circulate when a key is lost.
+func (k *Keys) Successor(others []Voter, inUse []string) (best sup.NodeName) {
+	fewest := len(Missing(inUse, k.IDs()))
+	for _, v := range others {
+		if n := len(Missing(inUse, v.Keys)); n < fewest {
+			best, fewest = v.Name, n
+		}
+	}
+	return best
+}

@@ -1,0 +1,186 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/secretkeys"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// QuerySecrets reads the names and users of secrets, but never their values; see SecretsQuery.
+const QuerySecrets QueryKind = "secrets"
+
+// SecretsQuery returns the query for one secret, or for a page of all if name is empty.
+func SecretsQuery(name string) Query { return Query{Kind: QuerySecrets, Secret: &name} }
+
+// SecretsConfig configures the storage of secrets.
+type SecretsConfig struct {
+	// KeyFile holds the keys that encrypt values, one per line in base64. Every server needs the same
+	// file. If it is empty, values are stored unencrypted.
+	KeyFile string
+}
+
+// PutSecret creates a secret or replaces its value. Children get the new value at their next start;
+// see supervisor.RestartOptions.Secret.
+func (n *Node) PutSecret(ctx context.Context, name string, value []byte) (sup.SecretInfo, error) {
+	return n.changeSecret(ctx, name, fsm.Command{PutSecret: &fsm.PutSecret{Name: name, Value: value}})
+}
+
+// RevertSecret undoes the last PutSecret.
+func (n *Node) RevertSecret(ctx context.Context, name string) (sup.SecretInfo, error) {
+	return n.changeSecret(ctx, name, fsm.Command{RevertSecret: &fsm.RevertSecret{Name: name}})
+}
+
+func (n *Node) changeSecret(ctx context.Context, name string, cmd fsm.Command) (sup.SecretInfo, error) {
+	if _, err := n.Do(ctx, cmd, idempotencyKey(ctx)); err != nil {
+		return sup.SecretInfo{}, err
+	}
+	a, err := n.Read(ctx, SecretsQuery(name))
+	if err != nil { // the change has succeeded
+		return sup.SecretInfo{Name: name}, nil
+	}
+	return a.Secrets[0], nil
+}
+
+// DeleteSecret deletes a secret. If a supervisor names it, the error is a *supervisor.ConflictError.
+func (n *Node) DeleteSecret(ctx context.Context, name string) error {
+	_, err := n.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}, idempotencyKey(ctx))
+	return err
+}
+
+// Secrets describes all secrets, sorted by name.
+func (n *Node) Secrets(ctx context.Context) (all []sup.SecretInfo, err error) {
+	for q := SecretsQuery(""); ; {
+		a, err := n.Read(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		if all, q.After = append(all, a.Secrets...), a.Next; a.Next == "" {
+			return all, nil
+		}
+	}
+}
+
+// maxSecretsPage bounds a page of secrets, each of which can list many users.
+const maxSecretsPage = 200
+
+func (s *server) querySecrets(state *fsm.State, q Query, limit int) (a Answer, err error) {
+	if q.Secret != nil && *q.Secret != "" {
+		info, p := state.SecretInfo(*q.Secret)
+		if p != nil {
+			return a, p
+		}
+		a.Secrets = []sup.SecretInfo{info}
+	} else if list, more := state.SecretInfos(q.After, min(limit, maxSecretsPage)); more {
+		a.Secrets, a.Next = list, list[len(list)-1].Name
+	} else {
+		a.Secrets = list
+	}
+	for i := range a.Secrets {
+		a.Secrets[i].KeyMissing = s.node.keys.Lacks(a.Secrets[i].Key)
+	}
+	return a, nil
+}
+
+// prepareSecrets encrypts the value of a put. It refuses other commands that need a key that the
+// leader lacks, since they would stop children that cannot start again.
+func (s *server) prepareSecrets(ctx context.Context, cmd *fsm.Command) (p *sup.Problem) {
+	if cmd.PutSecret == nil {
+		s.replica.FSM.View(func(state *fsm.State) { p = s.checkSecretKeys(state, cmd) })
+		return p
+	}
+	var inUse []string
+	var storedHash []byte
+	others := s.votersKeys(ctx)
+	s.replica.FSM.View(func(state *fsm.State) { inUse, storedHash = state.SecretKeys(), state.RequestHash(cmd.Request.Key) })
+	*cmd, p = s.node.keys.Encrypt(*cmd, others, inUse, storedHash)
+	return p
+}
+
+func (s *server) checkSecretKeys(state *fsm.State, cmd *fsm.Command) *sup.Problem {
+	var names []string
+	switch {
+	case state.RequestHash(cmd.Request.Key) != nil: // a retry gets the recorded outcome
+	case cmd.RevertSecret != nil:
+		if x := state.Secret(cmd.RevertSecret.Name); x != nil && x.Previous != nil && s.node.keys.Lacks(x.Previous.KeyID) {
+			return s.keyMissing("the previous value of secret "+x.Name, x.Previous.KeyID)
+		}
+	case cmd.RollingRestart != nil:
+		names = []string{cmd.RollingRestart.Secret}
+	case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
+		names = cmd.StartChild.Spec.SecretNames()
+	case cmd.StartSupervisor != nil:
+		names = cmd.StartSupervisor.Spec.SecretNames()
+	case cmd.ApplyManifest != nil:
+		names = cmd.ApplyManifest.Spec.SecretNames()
+	case cmd.Rollback != nil:
+		if apply, p := state.ResolveRollback(cmd.Rollback); p == nil {
+			names = apply.Spec.SecretNames()
+		}
+	}
+	for _, name := range names {
+		if x := state.Secret(name); x != nil && s.node.keys.Lacks(x.Current.KeyID) {
+			return s.keyMissing("secret "+name, x.Current.KeyID)
+		}
+	}
+	return nil
+}
+
+func (s *server) keyMissing(what, id string) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
+		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again", what, id, s.node.cfg.Name)}
+}
+
+// votersKeys asks the other voters which keys they have.
+func (s *server) votersKeys(ctx context.Context) []secretkeys.Voter {
+	others := s.election.OtherVoters()
+	voters := make([]secretkeys.Voter, len(others))
+	var wg sync.WaitGroup
+	for i, other := range others {
+		wg.Go(func() {
+			who, err := s.node.peers.Who(ctx, other)
+			voters[i] = secretkeys.Voter{Name: other.Name, Answered: err == nil, Keys: who.SecretKeys}
+		})
+	}
+	wg.Wait()
+	return voters
+}
+
+// secretKeysInUse returns the IDs of the keys that current values need.
+func (s *server) secretKeysInUse() (ids []string) {
+	s.replica.FSM.View(func(state *fsm.State) { ids = state.SecretKeys() })
+	return ids
+}
+
+// keyCheckInterval is how often the leader checks that it has the keys in use.
+const keyCheckInterval = time.Second
+
+// yieldWithoutKeys transfers leadership while this server lacks a key that another voter has.
+func (s *server) yieldWithoutKeys(ctx context.Context) {
+	tick := time.NewTicker(keyCheckInterval)
+	defer tick.Stop()
+	var logged []string
+	for {
+		inUse := s.secretKeysInUse()
+		missing := secretkeys.Missing(inUse, s.node.keys.IDs())
+		if len(missing) > 0 {
+			if !slices.Equal(missing, logged) {
+				s.node.log.Error("secrets.key_file lacks keys; children that need them cannot start while this server leads", "keys", missing)
+			}
+			if next := s.node.keys.Successor(s.votersKeys(ctx), inUse); next != "" {
+				_ = s.election.Transfer(ctx, next) // retried at the next tick
+			}
+		}
+		logged = missing
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}

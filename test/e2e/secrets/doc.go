@@ -1,0 +1,2 @@
+// Package secrets tests the delivery and encryption of secrets, files and bundles on whole clusters.
+package secrets
