@@ -248,6 +248,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"after", joinIDs(ch.After)},
 		{"update", updatePolicy(ch.Update)},
 		{"max per node", when(ch.MaxPerNode != 0, fmt.Sprint(ch.MaxPerNode))},
+		{"reserve", describeReserve(ch.Reserve)},
 		{"significant", when(ch.Significant, "yes")},
 		{"shutdown timeout", ch.ShutdownTimeout.String()},
 		{"init timeout", when(ch.InitTimeout != 0, ch.InitTimeout.String())},

@@ -41,15 +41,19 @@ func describeHealth(h *supervisor.Health) string {
 	return string(h.Status) + when(len(causes) > 0, " ("+strings.Join(causes, ", ")+")")
 }
 
-// describeAbsentNodes names the nodes that accept no children, such as agents that are down. It
-// leaves reporting an unreachable leader to describeWorkloads.
-func (c *command) describeAbsentNodes(ctx context.Context, hasLeader bool) string {
+// describeNodes names the nodes that accept no children, such as agents that are down, and warns
+// about reserved memory. It leaves reporting an unreachable leader to describeWorkloads.
+func (c *command) describeNodes(ctx context.Context, hasLeader bool) string {
 	if !hasLeader {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.timeout))
 	defer cancel()
 	nodes, _ := fetch(ctx, c, (*api.Client).Nodes)
+	return strings.TrimSpace(absentNodes(nodes) + "\n" + strings.Join(memoryWarnings(nodes), "\n"))
+}
+
+func absentNodes(nodes []supervisor.NodeInfo) string {
 	var absent []string
 	up, left := 0, 0
 	for _, n := range nodes {

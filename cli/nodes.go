@@ -30,6 +30,12 @@ func (c *command) nodes() *cobra.Command {
 				for _, n := range l.Nodes {
 					rows = append(rows, []string{string(n.Name), n.Status, n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr, tags(n.Tags)})
 				}
+				if slices.ContainsFunc(l.Nodes, reservesMemory) {
+					rows[0] = append(rows[0], "RESERVED", "FREE")
+					for i, n := range l.Nodes {
+						rows[i+1] = append(rows[i+1], memoryColumns(n)...)
+					}
+				}
 				return table(c.Out, rows)
 			})
 		},
@@ -49,6 +55,7 @@ func (c *command) nodes() *cobra.Command {
 					{"role", n.Role},
 					{"addr", n.Addr},
 					{"children", fmt.Sprint(n.ChildCount)},
+					{"memory", describeMemory(n)},
 					{"lease", lease(n)},
 					{"incarnation", fmt.Sprint(n.Incarnation)},
 					{"tags", tags(n.Tags)},

@@ -60,7 +60,7 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		{"leader", leader},
 		{"log", log},
 		{"servers", strings.Join(servers, between)},
-		{"nodes", c.describeAbsentNodes(ctx, s.Leader != "")},
+		{"nodes", c.describeNodes(ctx, s.Leader != "")},
 		{"version", s.Version},
 		{"clocks", s.Clocks},
 		{"bundles", strings.Join(s.Bundles, "\n")},

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -111,6 +112,7 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 	if m == nil || m.node.Status != MemberDraining {
 		return nil
 	}
+	var nonePlanned Planned
 	for c := range m.slots.all() {
 		if len(stay) >= limit {
 			break
@@ -120,7 +122,7 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 		}
 		why := s.Moves(c).Stays
 		if why == "" {
-			why = s.unplaceableReason(c)
+			why = cmp.Or(s.unplaceableReason(c), s.memoryObstacle(c, &nonePlanned))
 		}
 		if why == "" {
 			why = s.moveObstacle(c)

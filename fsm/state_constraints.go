@@ -132,6 +132,7 @@ var constraints = []constraint{
 			return Crowded(c, s.CountOf(c.Key.Supervisor, n)+planned.CountOf(c.Key.Supervisor, n))
 		},
 	},
+	memoryConstraint,
 }
 
 // Crowded explains why max_per_node excludes a node that runs the given number of a child's
@@ -146,6 +147,10 @@ func Crowded(c *Child, others int) string {
 // Planned tallies the placements that a leader has proposed and not yet applied. The zero value is empty.
 type Planned struct {
 	siblings map[supervisorOnNode]int
+	memory   map[sup.NodeName]sup.Size
+
+	reserved   map[sup.NodeName]sup.Size // see reservedIn
+	reservedAt uint64
 }
 
 type supervisorOnNode struct {
@@ -156,7 +161,10 @@ type supervisorOnNode struct {
 // Add counts a placement of c on n if delta is 1, and takes it back if delta is -1.
 func (p *Planned) Add(c *Child, n sup.NodeName, delta int) {
 	if p.siblings == nil {
-		p.siblings = map[supervisorOnNode]int{}
+		p.siblings, p.memory = map[supervisorOnNode]int{}, map[sup.NodeName]sup.Size{}
+	}
+	if c.Spec.Reserve != nil {
+		p.memory[n] += sup.Size(delta) * c.Spec.Reserve.Memory
 	}
 	at := supervisorOnNode{c.Key.Supervisor, n}
 	p.siblings[at] += delta

@@ -50,6 +50,7 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 		}
 		starts = append(starts, s.overflow(m, func(k sup.Key) bool { return started[k] })...)
 	}
+	starts = append(s.memoryShortage(spec, changes, func(k sup.Key) bool { return started[k] }), starts...)
 	return starts[:min(len(starts), limit)]
 }
 

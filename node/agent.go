@@ -1,15 +1,18 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/crash"
@@ -60,21 +63,24 @@ func (n *Node) recordCrash() (previous *sup.Crash) {
 	return previous
 }
 
-// startAgent creates the agent and, if exec is enabled, starts the guardian.
-func (n *Node) startAgent() error {
-	var tags []fsm.Tag
-	for k, v := range n.cfg.Tags {
+// tags returns the node's sorted tags, including its capacity if it runs commands.
+func (c *Config) tags() (tags []fsm.Tag) {
+	for k, v := range c.Tags {
 		tags = append(tags, fsm.Tag{Key: k, Value: v})
 	}
-	slices.SortFunc(tags, func(a, b fsm.Tag) int {
-		if a.Key < b.Key {
-			return -1
-		}
-		return 1
-	})
+	if c.Exec.Enabled {
+		memory := cmp.Or(int64(c.Capacity.Memory), hostmem.Limit()&^(1<<20-1)) // in whole MiB
+		tags = append(tags, fsm.Tag{Key: fsm.CapacityTag, Value: strconv.FormatInt(memory, 10)})
+	}
+	slices.SortFunc(tags, func(a, b fsm.Tag) int { return cmp.Compare(a.Key, b.Key) })
+	return tags
+}
+
+// startAgent creates the agent and, if exec is enabled, starts the guardian.
+func (n *Node) startAgent() error {
 	n.agent = agent.NewDriver(agent.Options{
 		Agent: agent.Config{
-			Node: n.cfg.Name, ID: n.id.ID(), Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: tags,
+			Node: n.cfg.Name, ID: n.id.ID(), Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: n.cfg.tags(),
 			Level: format.Version, Settings: n.cfg.settings(), Lease: n.peers.Lease(), Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
 		},
 		Clock: n.clock, Connector: n.router, Remember: n.remember, Exit: n.cfg.Exit, Logger: n.log.Named("agent"),

@@ -44,6 +44,7 @@ type Config struct {
 	Name            sup.NodeName
 	DataDir         string
 	Tags            map[string]string
+	Capacity        sup.Reserve   // the total that commands can reserve; default: the memory of the host or cgroup
 	ShutdownTimeout time.Duration // bounds Leave; default 30s
 
 	Servers           []Server      // the Raft voters: 1, 3 or 5

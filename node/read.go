@@ -203,15 +203,16 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		a.Count = &c
 	case QueryNodes:
 		a.Nodes = []sup.NodeInfo{}
+		reserved := state.Reserved()
 		for m := range state.Nodes() {
-			a.Nodes = append(a.Nodes, s.nodeInfo(state, m, leader))
+			a.Nodes = append(a.Nodes, s.nodeInfo(state, m, leader, reserved[m.Name]))
 		}
 	case QueryNode:
 		m := state.Node(q.Node)
 		if m == nil {
 			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: fmt.Sprintf("node %q not found", q.Node)}
 		}
-		info := s.nodeInfo(state, m, leader)
+		info := s.nodeInfo(state, m, leader, state.Reserved()[m.Name])
 		info.Staying = state.Staying(m.Name, maxStaying)
 		a.Node = &info
 	case QueryChanges:
@@ -271,9 +272,9 @@ func (n *Node) uptime(i sup.Info) sup.Info {
 	return i
 }
 
-func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName) sup.NodeInfo {
+func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName, reserved sup.Size) sup.NodeInfo {
 	info := sup.NodeInfo{
-		Name: m.Name, Addr: m.Addr, Status: string(m.Status), Role: "agent", Tags: map[string]string{},
+		Name: m.Name, Addr: m.Addr, Status: string(m.Status), Role: "agent", Tags: m.ConfiguredTags(),
 		Behaviors: slices.Clone(m.Behaviors), ChildCount: state.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
 		Drained: m.Drained, Admin: m.Admin, Orphans: listOrphans(state, m.Name),
 	}
@@ -284,8 +285,8 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName) su
 	if info.Behaviors == nil {
 		info.Behaviors = []string{}
 	}
-	for _, t := range m.Tags {
-		info.Tags[t.Key] = t.Value
+	if capacity := m.Capacity(); capacity > 0 {
+		info.Memory = &sup.NodeMemory{CapacityBytes: int64(capacity), ReservedBytes: int64(reserved)}
 	}
 	switch {
 	case m.Name == leader:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
@@ -34,6 +35,12 @@ func (v *validation) node() {
 		if why := sup.BadTag(k, v.Tags[k]); why != "" {
 			v.wrong("node.tags", "%s", why)
 		}
+	}
+	if _, ok := v.Tags[fsm.CapacityTag]; ok {
+		v.wrong("node.tags", "the tag %s is reserved; set node.capacity.memory instead", fsm.CapacityTag)
+	}
+	if v.Capacity.Memory < 0 || v.Capacity.Memory > sup.MaxReserve {
+		v.wrong("node.capacity.memory", "must be between 0 and %s", sup.MaxReserve)
 	}
 	if v.ShutdownTimeout < 0 {
 		v.wrong("node.shutdown_timeout", "%s is negative", v.ShutdownTimeout)

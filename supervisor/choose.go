@@ -16,6 +16,8 @@ type Candidate struct {
 	Sharing int
 	// Replicas is the number of replicas of the same set on the node. Only spread uses it.
 	Replicas int
+	// FreeMemory breaks ties. It is set for a child that reserves memory.
+	FreeMemory Size
 }
 
 // Spread returns, in order, the candidates whose tag value has the fewest children. Untagged nodes
@@ -51,7 +53,7 @@ func Choose(sel Selector, eligible []Candidate, home, cursor NodeName, draw uint
 		return leastLoaded(eligible), true
 	case SelectSpread:
 		return slices.MinFunc(eligible, func(a, b Candidate) int {
-			return cmp.Or(a.Replicas-b.Replicas, a.Children-b.Children)
+			return cmp.Or(a.Replicas-b.Replicas, a.Children-b.Children, cmp.Compare(b.FreeMemory, a.FreeMemory))
 		}).Name, true
 	case SelectRoundRobin:
 		i := sort.Search(len(eligible), func(i int) bool { return eligible[i].Name > cursor })
@@ -85,7 +87,7 @@ func among(eligible []Candidate, n NodeName) bool {
 func leastLoaded(eligible []Candidate) NodeName {
 	best := eligible[0]
 	for _, c := range eligible[1:] {
-		if c.Children < best.Children {
+		if c.Children < best.Children || c.Children == best.Children && c.FreeMemory > best.FreeMemory {
 			best = c
 		}
 	}

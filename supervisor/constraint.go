@@ -44,6 +44,7 @@ func (v *validator) constraints(at string, c ChildSpec) {
 			v.add(at+"require", "%s", why)
 		}
 	}
+	v.reserve(at, c)
 	if c.MaxPerNode < 0 || c.MaxPerNode > MaxPerNodeTop {
 		v.add(at+"max_per_node", "%d is not between 1 and %d", c.MaxPerNode, MaxPerNodeTop)
 	}

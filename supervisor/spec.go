@@ -130,6 +130,7 @@ type ChildSpec struct {
 	Update          *Update           `json:"update,omitempty" doc:"Pace of rollouts, drains and rebalancing. Requires one_for_one." cbor:"102,keyasint,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" doc:"Port of a command; replica i gets port+i-1. Sets PORT and expands ${PORT} in args, env and probes." cbor:"103,keyasint,omitempty" since:"3"`
 	Schedule        *Schedule         `json:"schedule,omitempty" doc:"Runs the command at set times instead of continuously." cbor:"170,keyasint,omitempty" since:"3"`
+	Reserve         *Reserve          `json:"reserve,omitempty" doc:"Resources that a node must have free for the command. Default: none." cbor:"249,keyasint,omitempty" since:"4"`
 	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-"`
 	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty"`
 

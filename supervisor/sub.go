@@ -88,6 +88,9 @@ func (v *validator) sub(at string, c ChildSpec) {
 			break
 		}
 	}
+	if c.Reserve != nil {
+		v.add(at+"reserve", notAllowed+"set it on its children")
+	}
 	if c.MaxPerNode != 0 {
 		v.add(at+"max_per_node", notAllowed+"set it on its children")
 	}

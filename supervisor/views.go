@@ -112,6 +112,7 @@ type ChildInfo struct {
 	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
 	Require         map[string]string `json:"require,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty"`
+	Reserve         *Reserve          `json:"reserve,omitempty" since:"4"`
 	ReplicaOf       ChildID           `json:"replica_of,omitempty" doc:"ID of the replica set that the child belongs to." since:"3"`
 	After           []ChildID         `json:"after,omitempty" since:"3"`
 	Update          *Update           `json:"update,omitempty" since:"3"`
@@ -140,8 +141,8 @@ func (c ChildSpec) Shown() ChildInfo {
 	i.ID, i.Restart, i.Significant = c.ID, cmp.Or(c.Restart, Permanent), c.Significant
 	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, c.After, c.Update, c.Port
 	i.Behavior, i.Selector, i.Schedule = c.Behavior, c.Selector, c.Schedule
+	i.Backoff, i.Require, i.MaxPerNode, i.Reserve, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Reserve, c.Names
 	i.Secrets = c.Secrets
-	i.Backoff, i.Require, i.MaxPerNode, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Names
 	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
 	if c.Args != nil {
 		i.Args = c.Args
@@ -273,6 +274,7 @@ type NodeInfo struct {
 	ChildCount     int               `json:"child_count" doc:"Number of children on the node."`
 	LeaseExpiresIn *Duration         `json:"lease_expires_in" doc:"Remaining lease time according to the leader, or null if unknown."`
 	Drained        bool              `json:"drained,omitempty" doc:"The node was drained by an operator. This persists across node restarts."`
+	Memory         *NodeMemory       `json:"memory,omitempty" doc:"Omitted for a node that runs no commands." since:"4"`
 	// Staying lists the first 100 children that cannot be moved off a draining node. It is set only
 	// when a single node is requested.
 	Staying     []Staying  `json:"staying,omitempty"`

@@ -33,7 +33,7 @@ func (l *loader) node() {
 		l.badName("node.name", n)
 	}
 	n.Name, n.DataDir, n.Tags = sup.NodeName(in.Name), l.abs("node.data_dir", in.DataDir), in.Tags
-	n.ShutdownTimeout = time.Duration(in.ShutdownTimeout)
+	n.ShutdownTimeout, n.Capacity.Memory = time.Duration(in.ShutdownTimeout), in.Capacity.Memory
 	for _, k := range slices.Sorted(maps.Keys(in.Tags)) {
 		if why := sup.BadTag(k, in.Tags[k]); why != "" {
 			l.errorf("node.tags."+k, "%s", why)

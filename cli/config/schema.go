@@ -18,7 +18,12 @@ type nodeBlock struct {
 	Name            string            `yaml:"name" doc:"Unique, stable name: 1 to 63 characters from a-z, 0-9 and -."`
 	DataDir         string            `yaml:"data_dir" doc:"Data directory. It is created with mode 0700 and locked while the node runs."`
 	Tags            map[string]string `yaml:"tags" doc:"TAG: VALUE pairs for selectors and placement constraints."`
+	Capacity        capacityBlock     `yaml:"capacity" doc:"Resources that commands can reserve on this node."`
 	ShutdownTimeout duration          `yaml:"shutdown_timeout" default:"30s" doc:"Time allowed for moving children to other nodes after SIGTERM. Remaining children are then stopped."`
+}
+
+type capacityBlock struct {
+	Memory sup.Size `yaml:"memory" doc:"Memory that commands can reserve in total. Default: that of the host, or the limit of the node's cgroup."`
 }
 
 type clusterBlock struct {

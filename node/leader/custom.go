@@ -110,11 +110,7 @@ func (m *Machine) askSelector(t target, eligible []sup.Candidate) {
 }
 
 func selectorNode(n *fsm.Node, children int) sup.SelectorNode {
-	tags := make(map[string]string, len(n.Tags))
-	for _, t := range n.Tags {
-		tags[t.Key] = t.Value
-	}
-	return sup.SelectorNode{Name: n.Name, Tags: tags, Children: children, Behaviors: slices.Clone(n.Behaviors)}
+	return sup.SelectorNode{Name: n.Name, Tags: n.ConfiguredTags(), Children: children, Behaviors: slices.Clone(n.Behaviors)}
 }
 
 // selected hears an answer.

@@ -158,6 +158,10 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 					d.waits++
 					continue
 				}
+				if !w.claimMemory(c) {
+					d.waits++
+					continue
+				}
 				if m.begin(c).Force = force; paced && !m.mutant(StopBeforeTurn) {
 					continue // only the commit grants the turn; a new leader would otherwise spend it again
 				}
@@ -313,6 +317,7 @@ func (m *Machine) endMove(k sup.Key) {
 		delete(mv.busy, k.Supervisor)
 	}
 	m.releaseLane(o)
+	m.placer.releaseClaim(k)
 	mv.lookAt = m.now
 }
 

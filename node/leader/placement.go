@@ -59,6 +59,7 @@ func (w *entryPlan) place(t target) {
 	if pl.placing[key] != nil {
 		return
 	}
+	pl.releaseClaim(key)
 	from := w.choiceFor(t)
 	eligible, problem, words := w.withCapacity(t, from.eligible), from.problem, from.words
 	if len(eligible) == 0 && len(from.eligible) > 0 { // in-flight placements fill the nodes; retry once they commit
@@ -129,7 +130,7 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 	if m.cfg.Draw != nil && (t.sel.Kind == sup.SelectRandom || t.sel.Fallback == sup.SelectRandom) {
 		draw = m.cfg.Draw()
 	}
-	return sup.Choose(t.sel, eligible, t.home, cursor, draw)
+	return sup.Choose(t.sel, m.withFreeMemory(t.child, eligible), t.home, cursor, draw)
 }
 
 // withCapacity leaves out the nodes that the placements under way will fill.

@@ -21,6 +21,7 @@ type placer struct {
 	selectorCalls selectorCalls
 
 	room    fsm.Planned       // the room that the slots in placing will take
+	claims  map[sup.Key]claim // the room that moving children will take; also in room
 	crowded bool              // a child waits for in-flight placements to commit
 	full    map[sup.Name]bool // a child found no room among these supervisors' children; see fsm.Child.NeedsRoom
 }
@@ -29,6 +30,7 @@ func newPlacer() placer {
 	return placer{
 		placing: map[sup.Key]*fsm.Child{}, planned: map[sup.NodeName]int{}, cursors: map[sup.Name]sup.NodeName{},
 		told: map[sup.Key]string{}, againAt: never, selectorCalls: newSelectorCalls(), full: map[sup.Name]bool{},
+		claims: map[sup.Key]claim{},
 	}
 }
 

@@ -89,7 +89,7 @@ function runList(all, c) {
 const spec = (c) => section("Spec", "",
   facts(
     ["Behavior", c.behavior], ["Restart", c.restart], ["Selector", typeof c.selector === "string" ? c.selector : prettyJSON(c.selector)],
-    ["Replica of", c.replica_of], ["Port", c.port], ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
+    ["Replica of", c.replica_of], ["Port", c.port], ["Reserved memory", c.reserve?.memory], ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
     ["Secrets", Object.entries(c.secrets ?? {}).map(([variable, name]) => `${variable}: ${name}`).join(", ")],
     ["On disconnect", c.on_disconnect], ["Replace after", c.replace_after], ["Shutdown timeout", c.shutdown_timeout],
     ["PID", c.pid], ["Incarnation", c.incarnation], ["Restarts", number(c.restart_count)]),

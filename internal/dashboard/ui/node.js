@@ -3,7 +3,7 @@ import { get } from "./api.js";
 import { badge, childLink, facts, notFound, pageHeader, section } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
-import { childCount, parseDuration, preciseDuration, since } from "./format.js";
+import { bytes, childCount, parseDuration, preciseDuration, since } from "./format.js";
 import { isStale, nodeStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { store } from "./store.js";
@@ -20,7 +20,7 @@ export function nodeView([name], signal) {
     render() {
       const n = store.nodes.get(name);
       if (!n) return notFound(`Node ${name}`);
-      const { lease_expires_in: lease, staying } = fromLeader.value ?? {};
+      const { lease_expires_in: lease, memory, staying } = fromLeader.value ?? {};
       return [
         pageHeader("Node", name, nodeActions(n)),
         h("p", { class: "status-line" }, badge(nodeStatusOf(n)), !isStale() && ` ${since(n.since)}`),
@@ -28,6 +28,7 @@ export function nodeView([name], signal) {
           ["Role", n.role === "agent" ? "agent" : `server${isStale() || n.status === "down" ? "" : ` (${n.role})`}`],
           ["Children", childCount(n.child_count)],
           ["Usage", usage()],
+          ["Memory", memory && `${bytes(memory.reserved_bytes)} reserved, ${bytes(Math.max(0, memory.capacity_bytes - memory.reserved_bytes))} free`],
           ["Address", n.addr],
           ["Lease", lease && `${preciseDuration(parseDuration(lease))} remaining`],
           ["Tags", Object.entries(n.tags).map(([k, v]) => h("code", { key: k }, `${k}=${v}`))],

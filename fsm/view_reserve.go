@@ -1,0 +1,67 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// memoryShortage returns the first child of a manifest whose new or larger reservation does not
+// fit, if any. It packs the most constrained and the largest children first.
+func (s *State) memoryShortage(spec *sup.Spec, changes []sup.Change, starts func(sup.Key) bool) []Start {
+	var adding []Start
+	var leaving []*Child
+	for m := range levels(spec) {
+		for _, next := range m.Children {
+			if next.Reserve == nil {
+				continue
+			}
+			k := sup.Key{Supervisor: m.Name, Child: next.ID}
+			c := s.Child(k)
+			if !starts(k) || c != nil && c.Spec.Reserve != nil && c.Spec.Reserve.Memory >= next.Reserve.Memory {
+				continue
+			}
+			next.Selector, next.MaxPerNode = cmp.Or(next.Selector, m.Selector), 0
+			adding, leaving = append(adding, s.start(k, next)), append(leaving, c)
+		}
+	}
+	if len(adding) == 0 {
+		return nil
+	}
+	for _, ch := range changes {
+		if ch.Action == sup.ChangeStop {
+			leaving = append(leaving, s.Child(changedKey(spec.Name, ch)))
+		}
+	}
+	reserved := s.Reserved()
+	for _, c := range leaving {
+		if c != nil && c.Spec.Reserve != nil {
+			reserved[s.chargedTo(c)] -= c.Spec.Reserve.Memory
+		}
+	}
+	free := func(n *Node) sup.Size { return n.Capacity() - reserved[n.Name] }
+	slices.SortStableFunc(adding, func(a, b Start) int {
+		return cmp.Or(len(a.Nodes)-len(b.Nodes), cmp.Compare(b.Spec.Reserve.Memory, a.Spec.Reserve.Memory))
+	})
+	for _, st := range adding {
+		if len(st.Nodes) == 0 {
+			continue // Starts reports it anyway
+		}
+		need := st.Spec.Reserve.Memory
+		if n := slices.MaxFunc(st.Nodes, func(a, b *Node) int { return cmp.Compare(free(a), free(b)) }); need <= free(n) {
+			if st.Spec.Schedule == nil && !st.Spec.IsJob() {
+				reserved[n.Name] += need
+			}
+			continue
+		}
+		for _, n := range st.Nodes {
+			why := fmt.Sprintf("reserve.memory is %s, and %s of %s would be free", need, max(free(n), 0), n.Capacity())
+			st.Why = append(st.Why, sup.NodeReason{Node: n.Name, Reason: why})
+		}
+		st.Nodes, st.Waits = nil, false
+		return []Start{st}
+	}
+	return nil
+}
