@@ -66,6 +66,8 @@ type departure struct {
 	waits int              // children that stop, or can't be moved yet
 	jobs  int              // those of waits that are jobs or scheduled runs
 	told  uint64           // stream on which the stop-in-place order was sent, or 0
+	// needed has the dependencies of the children that have yet to move off a leaving node.
+	needed map[sup.Key]bool
 }
 
 func newMoves() moves {
@@ -152,6 +154,10 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 					m.begin(c).Unfit = true
 				}
 			case goes:
+				if d.needed[sup.Key{Supervisor: k.Supervisor, Child: c.Spec.ManifestID()}] && (v.forceAt == 0 || m.now < v.forceAt) {
+					d.waits++
+					continue
+				}
 				free, paced := m.st.MoveTurns(c)
 				force := paced && (v.forceAt != 0 && m.now >= v.forceAt || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
@@ -194,6 +200,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	d.next, d.rest = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-unthrottledScanSize)*scanDelayPerChild
 	d.todo, d.stays, d.waits, d.jobs = [lanes][]sup.Key{}, 0, 0, 0
+	d.needed = m.neededByMoves(v)
 	for c := range m.st.On(v.name) {
 		switch {
 		case m.isMoving(c):
@@ -207,6 +214,38 @@ func (m *Machine) listMoves(v *member, d *departure, all bool) {
 			d.todo[laneOf(c)] = append(d.todo[laneOf(c)], c.Key)
 		}
 	}
+}
+
+// neededByMoves returns the dependencies of the children that a leaving node has yet to hand over.
+// They move last, so that those children can finish their requests.
+func (m *Machine) neededByMoves(v *member) (needed map[sup.Key]bool) {
+	if !v.leaving && !m.st.Node(v.name).Leaving() {
+		return nil
+	}
+	needed, w := map[sup.Key]bool{}, &entryPlan{m: m, classes: map[class]*choice{}}
+	for c := range m.st.On(v.name) {
+		if len(c.Spec.After) == 0 || c.Spec.IsJob() {
+			continue
+		}
+		if verdict := m.decideMove(w, c, true); verdict == stays || verdict == unfit {
+			continue
+		}
+		for _, id := range c.Spec.After {
+			needed[sup.Key{Supervisor: c.Key.Supervisor, Child: id}] = true
+		}
+	}
+	return needed
+}
+
+// awaitsExits reports whether a child that is moving off a node still runs there. Such a move may
+// have given up its lane.
+func (m *Machine) awaitsExits(n sup.NodeName) bool {
+	for k, o := range m.moves.open { // any order: one is enough
+		if c := m.st.Child(k); o.from == n && c != nil && c.Inc == o.inc {
+			return true
+		}
+	}
+	return false
 }
 
 // isMoving reports whether a child is being moved off its node. A completed move onto that node
@@ -330,6 +369,8 @@ func (m *Machine) moved(k sup.Key) {
 	c := m.st.Child(k)
 	if c == nil || c.Phase == fsm.Running && c.Inc != o.inc || c.Phase == fsm.Unplaced && (!c.Wants || c.PendingReason != "" || c.NotBefore > 0) {
 		m.endMove(k)
+	} else if o.late && c.Inc != o.inc {
+		m.moves.lookAt = m.now // see awaitsExits
 	}
 }
 
@@ -376,7 +417,7 @@ func (m *Machine) stopInPlace(v *member, d *departure) {
 			return
 		}
 	}
-	if d.jobs > 0 && m.awaitsJobs(v) {
+	if m.awaitsExits(v.name) || d.jobs > 0 && m.awaitsJobs(v) {
 		return
 	}
 	if m.ordersShutdown() {

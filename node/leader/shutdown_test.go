@@ -94,3 +94,32 @@ func TestOrderedChildrenDoNotMoveToResigningLeader(t *testing.T) {
 		w.want(len(stops) == 1 && stops[0].InPlace && stops[0].Key.Child == "web", "%s: got stops %+v, want web in place", name, stops)
 	}
 }
+
+func TestLeaveStopsDependencyAfterSlowMove(t *testing.T) {
+	preferred := &sup.Selector{Kind: sup.SelectNode, Node: "n2", Fallback: sup.SelectLeastLoaded}
+	for name, db := range map[string]*sup.Selector{"pinned": {Kind: sup.SelectNode, Node: "n2"}, "movable": preferred} {
+		w := commanders(t)
+		w.m.cfg.OrderedShutdown = true
+		s := sup.Spec{Name: "app", Children: []sup.ChildSpec{
+			{ID: "db", Behavior: "job", Selector: db},
+			{ID: "web", Behavior: "job", Selector: preferred, After: []sup.ChildID{"db"}},
+		}}
+		w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s.WithDefaults()}})
+		for _, id := range []string{"db", "web"} {
+			w.settle()
+			w.report(key("app", id), fsm.ReportRunning, "")
+		}
+		stopsDB := func() bool {
+			w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Within: 30 * second}})
+			w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
+			w.run(second)
+			return slices.ContainsFunc(w.stops(w.seen(), "n2"), func(s lease.Stop) bool { return s.Key.Child == "db" })
+		}
+		for range 3 {
+			w.want(!stopsDB(), "%s: db was stopped while web was still running", name)
+		}
+		w.want(w.st.Child(key("app", "web")).Phase == fsm.Stopping, "%s: web is not moving", name)
+		w.report(key("app", "web"), fsm.ReportMoved, sup.ExitShutdown)
+		w.want(stopsDB(), "%s: db was not stopped after web had exited", name)
+	}
+}
