@@ -46,4 +46,5 @@ func (tx *txn) paceSupervisor(sv *supervisor) {
 	if sv.hasGatedStarts() {
 		tx.gateStarts(sv)
 	}
+	tx.takeOverStalled(sv)
 }

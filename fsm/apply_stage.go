@@ -111,7 +111,8 @@ func (s *State) withStaged(c *Command) *Command {
 	if start := c.StartSupervisor; start != nil {
 		w.StartSupervisor = &StartSupervisor{Spec: spec, Home: start.Home, Once: start.Once}
 	} else {
-		w.ApplyManifest = &ApplyManifest{Spec: spec, Home: c.ApplyManifest.Home, IfMatch: c.ApplyManifest.IfMatch}
+		a := c.ApplyManifest
+		w.ApplyManifest = &ApplyManifest{Spec: spec, Home: a.Home, IfMatch: a.IfMatch, Scaled: a.Scaled, Force: a.Force}
 	}
 	return &w
 }

@@ -56,6 +56,9 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 		// A start that fails discards the checkpoints that it saved, and restores the shelved ones.
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.Get(k) == nil })
 	}
+	for _, set := range g.scaledSets(e) {
+		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return belongsToSet(k, set) })
+	}
 	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
 	return func(Applied) {
 		now, after := g.s.trees.Get(appName), storedCheckpoints(g.s)

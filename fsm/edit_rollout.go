@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -17,6 +18,17 @@ func (tx *txn) countProgress(sv *supervisor) {
 	for ; sv != nil && sv.record.rolling(); sv, _ = tx.rolloutParent(sv) {
 		r := tx.editRollout(sv)
 		r.Done = min(r.Done+1, r.Total)
+	}
+}
+
+// uncountProgress takes back the count of a child that is reverted.
+func (tx *txn) uncountProgress(sv *supervisor) {
+	for ; sv != nil && sv.record.rolling(); sv, _ = tx.rolloutParent(sv) {
+		r := tx.editRollout(sv)
+		r.Done = max(r.Done-1, 0)
+		if !tx.has(feature.PartialApplies) {
+			return
+		}
 	}
 }
 

@@ -68,7 +68,7 @@ func TestRollbackDoesNotWaitForDisconnectedReplica(t *testing.T) {
 	away := p.s.Child(key("app", "web.2"))
 	p.apply(Command{NodeDown: &NodeDown{Node: away.Node, Session: away.Session}})
 	for _, version := range []string{"v2", "v1"} {
-		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, children, version)}})
+		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, children, version), Force: true}})
 		p.want("web.1", p.s.Child(key("app", "web.1")).Status(p.s.clock), "stopping")
 		p.run("ended app/web.1 shutdown | leader | running app/web.1 | reboot")
 		p.want("replicas", p.versions("app"), "["+version+" v1:disconnected]")

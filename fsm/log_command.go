@@ -362,6 +362,10 @@ type ApplyManifest struct {
 	IfMatch string `json:"If-Match" cbor:"80,keyasint,omitempty" since:"3"`
 	// Scale is set in a request whose Spec the leader has yet to derive from the current state.
 	Scale *Scale `json:"scale" cbor:"100,keyasint,omitempty" since:"3"`
+	// Scaled is the replica set whose count is the only change. Such an apply records no revision.
+	Scaled *sup.Key `cbor:"220,keyasint,omitempty" since:"4"`
+	// Force lets the rollout stop the last replica that serves (S52).
+	Force bool `json:"force" cbor:"221,keyasint,omitempty" since:"4"`
 }
 
 // Placement proposes a node for a slot. Apply ignores it unless the slot awaits placement, Session

@@ -74,7 +74,8 @@ type PurgeSupervisor struct {
 type Rollback struct {
 	Name     sup.Name `cbor:"1,keyasint"`
 	Revision uint64   `cbor:"2,keyasint"`
-	IfMatch  string   `cbor:"3,keyasint,omitempty"` // as in ApplyManifest
+	IfMatch  string   `cbor:"3,keyasint,omitempty"`                          // as in ApplyManifest
+	Force    bool     `json:"force" cbor:"221,keyasint,omitempty" since:"4"` // as in ApplyManifest
 }
 
 // CancelRollout ends a supervisor's running rollout and reverts its unfinished turns (S55).
@@ -94,6 +95,7 @@ type RollingRestart struct {
 	Healthy sup.Duration `cbor:"3,keyasint,omitempty"`
 	// Secret limits the restart to the users of a secret.
 	Secret string `json:"secret" cbor:"210,keyasint,omitempty" since:"4"`
+	Force  bool   `json:"force" cbor:"221,keyasint,omitempty" since:"4"` // as in ApplyManifest
 }
 
 // Scale asks for a new count of a replica set. The leader turns it into a conditional apply before
@@ -101,6 +103,7 @@ type RollingRestart struct {
 type Scale struct {
 	Set   sup.Key `cbor:"1,keyasint"`
 	Count int     `cbor:"2,keyasint"`
+	Force bool    `json:"force" cbor:"221,keyasint,omitempty" since:"4"` // as in ApplyManifest
 }
 
 // AdvanceSchedule moves a schedule's cursor and may begin a run. It is stale unless the schedule is

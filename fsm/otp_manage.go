@@ -103,7 +103,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 	case c.Why == WhyTerminate:
 		return refused(tx.terminated(k))
 	case tx.has(feature.RestartFeedback) && c.Phase == Running:
-		if p := tx.checkPlaceable(sv, c, c.Spec, "now"); p != nil {
+		if p := tx.checkPlaceable(sv, c, c.Spec, "now"); p != nil && !(tx.has(feature.DrainedRestarts) && tx.fitsInPlace(c, c.Spec)) {
 			return refused(p)
 		}
 	}

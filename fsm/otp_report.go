@@ -89,7 +89,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	tx.countRunning(sv, c, 1)
 	tx.answerStartWaiters(sv, c, nil)
-	if c.Part == PartStarts && c.Turn == nil {
+	if c.Part == PartStarts && (c.Turn == nil || c.Step == nil && tx.has(feature.PartialApplies)) { // otherwise its step counts it
 		tx.countProgress(sv)
 	}
 	tx.finishPart(sv, c, nil)

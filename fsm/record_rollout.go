@@ -31,6 +31,8 @@ type Rollout struct {
 	Key string `cbor:"18,keyasint,omitempty"`
 	// Secret limits a restart to the users of a secret.
 	Secret string `cbor:"210,keyasint,omitempty" since:"4"`
+	// Force lets the rollout stop the last replica that serves (S52).
+	Force bool `cbor:"221,keyasint,omitempty" since:"4"`
 }
 
 // StepState is the progress of one child in a rollout.
@@ -148,7 +150,8 @@ type stepIndex struct {
 
 // needsPacing reports whether a supervisor has work that paceSupervisor may advance.
 func (sv *supervisor) needsPacing() bool {
-	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts()
+	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts() ||
+		len(sv.record.Queue) > 0 && sv.inRollingUpdate()
 }
 
 // hasGatedStarts reports whether an unplaced child may have to wait for its dependencies.

@@ -35,6 +35,8 @@ type Supervisor struct {
 	Rollout *Rollout `cbor:"100,keyasint,omitempty" since:"3"`
 	// Partial is set on a sub-supervisor from the start of a nested apply until one succeeds.
 	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
+	// Mixed is set from the failure of an apply that has changed children until another succeeds.
+	Mixed bool `cbor:"220,keyasint,omitempty" since:"4"`
 
 	rev uint64 // the transaction that made this copy and may still modify it
 }
@@ -87,6 +89,8 @@ type Op struct {
 	Early  bool `cbor:"21,keyasint,omitempty" since:"2"`
 	// Rest are the initial children of an OpStarting that CarryOn has yet to add.
 	Rest []sup.ChildSpec `cbor:"22,keyasint,omitempty" since:"2"`
+	// Scaled is ApplyManifest.Scaled.
+	Scaled *sup.Key `cbor:"220,keyasint,omitempty" since:"4"`
 }
 
 // addFailure counts a child that failed to start. The first problem is the one that is reported.

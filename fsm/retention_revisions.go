@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -84,6 +85,26 @@ func (tx *txn) treeApplied(n sup.Name, succeeded bool) {
 	if t := tx.editTree(n); t != nil {
 		tx.finishManifest(t, succeeded)
 	}
+}
+
+// treeScaled notes the end of an apply that scales a set. It is no release: its manifest may contain
+// part of a failed one, and only the checkpoints of the removed replicas are obsolete.
+func (tx *txn) treeScaled(n sup.Name, set sup.Key, succeeded bool) {
+	t := tx.editTree(n)
+	if t == nil {
+		return
+	}
+	tx.finishManifest(t, false)
+	if succeeded && t.detached.orphanBytes > 0 {
+		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && belongsToSet(d.Key, set) })
+	}
+}
+
+// belongsToSet reports whether k is a replica of a set or a descendant of one.
+func belongsToSet(k, set sup.Key) bool {
+	rest, ok := strings.CutPrefix(k.String(), set.String()+".")
+	number, _, _ := strings.Cut(rest, "/")
+	return ok && strings.Trim(number, "0123456789") == ""
 }
 
 // finishManifest ends a start or an apply. Only success deletes the checkpoints of omitted children.

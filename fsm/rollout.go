@@ -27,7 +27,7 @@ func (tx *txn) beginRollout(sv *supervisor, r Rollout) {
 
 // beginApplyRollout records the rollout of the apply that has just become sv's operation. It
 // takes over the children in parts that are replaced in turns, and removes them from parts.
-func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec) {
+func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec, force bool) {
 	op := sv.record.Op
 	var heirs []sup.ChildID
 	for _, id := range addedChildren(op.Changes) {
@@ -36,7 +36,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 		}
 	}
 	op.Changes = tx.withSubtreeChanges(sv, op.Next, op.Changes, subtrees)
-	r := Rollout{Kind: sup.RolloutApply, Stepping: op.Singly || len(subtrees) > 0}
+	r := Rollout{Kind: sup.RolloutApply, Stepping: op.Singly || len(subtrees) > 0, Force: force}
 	for _, ch := range op.Changes {
 		if ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart || ch.Action == sup.ChangeStop {
 			r.Total++

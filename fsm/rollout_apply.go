@@ -59,8 +59,13 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	}
 	tx.treeApplying(sv, c.Spec)
 	if len(changes) == 0 {
-		if !sv.record.applying() { // otherwise the unfinished apply of the same manifest decides
+		switch {
+		case sv.record.applying(): // the unfinished apply of the same manifest decides
+		case c.Scaled != nil:
+			tx.treeScaled(sv.record.Name, *c.Scaled, true)
+		default:
 			tx.treeApplied(sv.record.Name, true)
+			tx.edit(sv).Mixed = false
 			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
 				tx.edit(sv).Rollout = nil // the failed rollout has been superseded
 			}
@@ -80,6 +85,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	}
 	next, waits, subtrees := c.Spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, &c.Spec, changes)
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
+	op.Scaled = c.Scaled
 	tx.edit(sv).Op = op
 	for c := range sv.children.All() {
 		if c.Part == PartStarts { // left by the apply that this one takes over
@@ -94,7 +100,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		tx.retryPlacement(waits)
 	}
 	if tx.has(feature.Rollouts) {
-		tx.beginApplyRollout(sv, parts, subtrees)
+		tx.beginApplyRollout(sv, parts, subtrees, c.Force)
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
@@ -286,7 +292,13 @@ func (tx *txn) finishApply(sv *supervisor) {
 	tx.finishRollout(sv, op.Problem)
 	rec.Op = nil
 	tx.markEdited(rec.Name)
-	tx.treeApplied(rec.Name, op.Problem == nil)
+	if op.Scaled != nil {
+		tx.treeScaled(rec.Name, *op.Scaled, op.Problem == nil)
+	} else {
+		tx.treeApplied(rec.Name, op.Problem == nil)
+		changed := rec.Rollout != nil && rec.Rollout.Done > 0 && rec.Name.Depth() == 1 && tx.has(feature.PartialApplies)
+		rec.Mixed = op.Problem != nil && (rec.Mixed || changed)
+	}
 	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
 	if op.Problem != nil {
 		what := tx.missed(op.Missed)
@@ -324,7 +336,7 @@ func (s *State) ResolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 	if p != nil {
 		return nil, p
 	}
-	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch}, nil
+	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch, Force: c.Force}, nil
 }
 
 func (tx *txn) rollback(key string, c *Rollback) Result {

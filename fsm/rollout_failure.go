@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -22,8 +23,7 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 		}
 		if c.Step.Previous != nil {
 			if c.inStep(StepDone) {
-				r := tx.editRollout(sv)
-				r.Done = max(r.Done-1, 0)
+				tx.uncountProgress(sv)
 			}
 			tx.awaitStartInApply(sv, c)
 			c.Swap = c.Step.Previous
@@ -83,6 +83,9 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 		}
 		c = tx.editChild(sv, c)
 		c.Step = nil
+		if step.State == StepActive && c.Part == 0 && c.Phase != Unplaced && sv.record.applying() && tx.has(feature.PartialApplies) {
+			tx.countProgress(sv) // it has started with its new spec, and keeps it
+		}
 		switch {
 		case step.Previous != nil && (c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""):
 			tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later

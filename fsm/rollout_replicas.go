@@ -66,34 +66,6 @@ func (sv *supervisor) freeTurns(c *Child) int {
 	return free
 }
 
-// awaitedSibling returns a replica that must recover before the running replica c may stop,
-// because c is the last available one (S52). It returns nil if c may stop.
-func (s *State) awaitedSibling(sv *supervisor, c *Child) (awaited *Child) {
-	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
-	if !s.available(c, 0) || policy.Parallel(len(members)) >= len(members) {
-		return nil
-	}
-	healthy := policy.Healthy()
-	if !s.available(c, healthy) {
-		healthy = 0 // any running sibling is as good as c
-	}
-	for id := range members { // any order: the result is the first in start order
-		switch other := sv.children.Get(id); {
-		case id == c.Key.Child, other.isDown(), s.lacksNode(other), s.unreachable(other):
-		case s.available(other, healthy):
-			return nil
-		case awaited == nil || other.Order < awaited.Order:
-			awaited = other
-		}
-	}
-	return awaited
-}
-
-// pacesMoves reports whether a move of c takes a turn.
-func (sv *supervisor) pacesMoves(c *Child) bool {
-	return c.Spec.ReplicaOf != "" && !sv.record.Spec.Strategy.InOrder()
-}
-
 // MoveTurns returns how many running replicas of c's set, c included, may begin to move now.
 // paced is false if a move of c needs no turn.
 func (s *State) MoveTurns(c *Child) (free int, paced bool) {
@@ -102,11 +74,18 @@ func (s *State) MoveTurns(c *Child) (free int, paced bool) {
 		return 0, false
 	case c.Phase != Running: // moving it disrupts nothing
 		return sup.MaxCount, true
-	case sv.freeTurns(c) <= 0 || s.awaitedSibling(sv, c) != nil:
+	case sv.freeTurns(c) <= 0 || s.holdsMove(sv, c):
 		return 0, true
 	default:
 		return sv.freeTurns(c), true
 	}
+}
+
+// holdsMove reports whether c is the last replica that serves. A leaving node stops it in any case,
+// so it does not wait for a sibling that is not going to start.
+func (s *State) holdsMove(sv *supervisor, c *Child) bool {
+	sibling := s.awaitedSibling(sv, c)
+	return sibling != nil && (s.outlook(sibling) != outlookAbsent || c.Node == "" || !s.Node(c.Node).Leaving())
 }
 
 // ReplicasByNode counts the placed replicas of the set with the given key.

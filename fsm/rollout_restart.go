@@ -17,7 +17,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Res
 	if ask.Secret != "" && tx.Secret(ask.Secret) == nil && key != "" { // a nested restart must begin
 		return refused(SecretNotFound(ask.Secret))
 	}
-	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Secret: ask.Secret, Healthy: ask.Healthy, Stepping: true, Key: key}
+	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Secret: ask.Secret, Healthy: ask.Healthy, Stepping: true, Key: key, Force: ask.Force}
 	for c := range sv.children.All() {
 		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && tx.restartable(c) && tx.usesSecret(c, ask.Secret) {
 			tx.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}

@@ -130,12 +130,13 @@ func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	tx.setStepState(sv, c, StepNested)
 	tx.editRollout(sv).Subtrees++
 	if sv.record.restarting() {
-		tx.beginRestart(sub, "", &RollingRestart{Healthy: sv.record.Rollout.Healthy, Secret: sv.record.Rollout.Secret})
+		r := sv.record.Rollout
+		tx.beginRestart(sub, "", &RollingRestart{Healthy: r.Healthy, Secret: r.Secret, Force: r.Force})
 		return true
 	}
 	tx.edit(sub).Partial = true
 	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
-	res := tx.beginApply(sub, "", &ApplyManifest{Spec: *m})
+	res := tx.beginApply(sub, "", &ApplyManifest{Spec: *m, Force: sv.record.Rollout.Force})
 	if res.Status != Pending {
 		tx.finishSubtree(sub, res.Problem)
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -39,20 +40,24 @@ func (p *player) versions(n sup.Name) (list []string) {
 }
 
 // TestRolloutRules starts v1 on three nodes and plays a script. Besides the commands of TestRules it
-// has "deploy VERSION", "roll", "cancel", and the assertions "= VERSIONS" and "rollout STATUS".
+// has "deploy VERSION", "force VERSION", "scale COUNT", "shrink COUNT" (by an apply), "roll" and "cancel", and the
+// assertions "= VERSIONS", "rollout STATUS", "done N", "mixed BOOL", "history LENGTH" and "refused TEXT".
 func TestRolloutRules(t *testing.T) {
 	const (
-		web      = `{"id": "web", "command": "/$V", "count": 3`
-		set      = web + `}`
-		slow     = web + `, "update": {"min_healthy_time": "10s"}}`
-		pair     = `{"id": "web", "command": "/$V", "count": 2, "backoff": {}}`
-		keep     = web + `, "on_disconnect": "keep"}`
-		perNode  = web + `, "max_per_node": 1}`
-		migrated = `{"id": "job", "command": "/$V", "restart": "transient", "ready": {"exit": true}},` + web + `, "after": ["job"]}`
-		withDB   = `{"id": "db", "command": "/db"},` + web + `, "after": ["db"]}`
-		nested   = `{"id": "tier", "supervisor": {"children": [` + set + `]}}`
-		stopped  = " | ended app/web.1 shutdown | leader"
-		replaced = stopped + " | running app/web.1"
+		web         = `{"id": "web", "command": "/$V", "count": 3`
+		set         = web + `}`
+		slow        = web + `, "update": {"min_healthy_time": "10s"}}`
+		pair        = `{"id": "web", "command": "/$V", "count": 2, "backoff": {}}`
+		keep        = web + `, "on_disconnect": "keep"}`
+		keepPair    = `{"id": "web", "command": "/$V", "count": 2, "on_disconnect": "keep"}`
+		pairPerNode = `{"id": "web", "command": "/$V", "count": 2, "max_per_node": 1}`
+		pinned      = `{"id": "db", "command": "/$V", "selector": {"node": "n1"}}`
+		perNode     = web + `, "max_per_node": 1}`
+		migrated    = `{"id": "job", "command": "/$V", "restart": "transient", "ready": {"exit": true}},` + web + `, "after": ["job"]}`
+		withDB      = `{"id": "db", "command": "/db"},` + web + `, "after": ["db"]}`
+		nested      = `{"id": "tier", "supervisor": {"children": [` + set + `]}}`
+		stopped     = " | ended app/web.1 shutdown | leader"
+		replaced    = stopped + " | running app/web.1"
 	)
 	for name, c := range map[string]struct{ children, script string }{
 		"S51 min_healthy_time": {slow, "deploy v2 | finish | advance 9s | = v2 v1 v1 | advance 1s | = v2 v1:stopping v1"},
@@ -67,6 +72,35 @@ func TestRolloutRules(t *testing.T) {
 			" | release n1 | finish | = v1 v1 v1"},
 		"S52 last replica stays": {pair, "ended app/web.1 error | move app/web.2 | = v1:backoff v1" +
 			" | advance 1s | finish | move app/web.2 | = v1 v1:stopping"},
+		"S52 disconnected sibling": {keepPair, "down n2 | move app/web.1 | deploy v2 | finish | = v1 v1:disconnected" +
+			" | register n2 resumes=y | = v1 v1:stopping | finish | = v2 v2 | rollout succeeded"},
+		"S52 stopped sibling": {pair, "halt app/web.2 | finish | move app/web.1 | roll | = v1 v1:stopped | rollout failed" +
+			" | leave n1 paced=y | move app/web.1 | = v1:stopping v1:stopped"},
+		"S52 pending sibling": {pairPerNode, "drain n3 | down n2 | finish | deploy v2 | finish | = v1 v1:pending | rollout failed" +
+			" | force v2 | finish | = v2 v2:pending | rollout succeeded"},
+		"S52 scaling keeps a failing replica": {pair, "ended app/web.1 error | scale 1 | refused web.1 is failing" +
+			" | shrink 1 | = v1:backoff v1 | rollout failed | scale 0 | finish | = "},
+		"S52 scaling waits for a restart": {set, "restart app/web.1 | scale 1 | = v1:stopping v1 v1 | finish | = v1 | rollout succeeded"},
+		"S52 cancel": {web + `, "update": {"max_parallel": 2, "min_healthy_time": "10s"}}`,
+			"deploy v2 | finish | ended app/web.3 error | cancel | = v2:stopping v2 v1:backoff"},
+		"S55 takeover": {keep, "down n3 | deploy v2 | finish | = v2 v2 v1:disconnected | deploy v3 | finish | = v3 v3 v1:disconnected" +
+			" | register n3 resumes=y | finish | = v3 v3 v3 | rollout succeeded | history 2 | mixed false"},
+		"S55 forced takeover": {keepPair, "down n2 | deploy v2 | finish | force v2 | finish | = v2 v1:disconnected"},
+		"S55 takeover when stalled": {keep, "down n3 | deploy v2 | deploy v3 | = v1:stopping v1 v1:disconnected" +
+			" | finish | = v3 v3 v1:disconnected"},
+		"S55 takeover of a start":   {keep, "deploy v2" + stopped + " | down n1 | deploy v3 | finish | = v2:disconnected v3 v3"},
+		"S55 takeover of a restart": {keep, "down n3 | roll | finish | deploy v2 | finish | = v2 v2 v1:disconnected"},
+		"S54 begun replicas count": {set, "deploy v2" + replaced + " | ended app/web.2 shutdown | leader | ended app/web.1 error" +
+			" | finish | = v1 v2 v1 | rollout failed | done 1 | mixed true"},
+		"scaling after a failure": {slow, "deploy v2 | finish | advance 10s | cancel | finish | = v2 v1 v1 | scale 4 | finish" +
+			" | = v2 v1 v1 v1 | scale 4 | history 1 | mixed true | deploy v1 | finish | advance 10s | finish | advance 10s | finish | = v1 v1 v1 | mixed false"},
+		"scaling a subtree after a failure": {nested, "deploy v2 | ended app/tier/web.1 shutdown | leader | running app/tier/web.1" +
+			" | cancel | finish | scale 4 | finish | = v2 v1 v1 v1 | history 1"},
+		"S28 pinned child on a drained node": {pinned, "drain n1 | ended app/db error | finish | = v1 | restart app/db | = v1:stopping" +
+			" | finish | deploy v2 | finish | = v2 | down n1 | finish | = v2:pending | nodes n1 | finish | = v2"},
+		"S28 pinned child in a subtree": {`{"id": "tier", "supervisor": {"children": [` + pinned + `]}}`,
+			"drain n1 | restart app/tier | finish | = v1"},
+		"S28 replica that stayed":   {perNode, "drain n2 | ended app/web.2 error | leader | finish | = v1 v1 v1"},
 		"S53 failing replica first": {pair, "ended app/web.2 error | deploy v2 | = v1 v2:restarting"},
 		"S53 restart skips stopped": {set, "halt app/web.1 | finish | roll | finish | = v1:stopped v1 v1 | rollout succeeded"},
 		"S53 pending replica":       {perNode, "down n3 | deploy v2 | finish | = v2 v2 v2:pending | rollout succeeded"},
@@ -94,10 +128,32 @@ func TestRolloutRules(t *testing.T) {
 			if c.children == migrated {
 				start += "leader | = v1:starting v1:starting v1:starting v1:starting | ended app/job normal | "
 			}
+			var refusal *sup.Problem
 			for order := range strings.SplitSeq(start+"finish | advance 1m | "+c.script, " | ") {
 				switch verb, rest, _ := strings.Cut(order, " "); verb {
 				case "deploy":
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, c.children, rest)}})
+				case "force":
+					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, c.children, rest), Force: true}})
+				case "shrink":
+					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.Replace(pair, "2", rest, 1), "v1")}})
+				case "scale":
+					scale := &Scale{Set: key("app", "web")}
+					if scale.Count, _ = strconv.Atoi(rest); c.children == nested {
+						scale.Set.Supervisor = "app/tier"
+					}
+					var apply *ApplyManifest
+					if apply, refusal = resolveScale(p.s, scale); refusal == nil {
+						p.ask(Command{ApplyManifest: apply})
+					}
+				case "refused":
+					p.want(fmt.Sprint("refusal ", refusal), refusal != nil && strings.Contains(refusal.Detail, rest), "true")
+				case "history":
+					p.want("revisions", len(p.revisions("app")), rest)
+				case "done":
+					p.want("done", p.s.Supervisor("app").Rollout.Done, rest)
+				case "mixed":
+					p.want("mixed", p.s.Supervisor("app").Mixed, rest)
 				case "roll":
 					p.ask(Command{RollingRestart: &RollingRestart{Supervisor: "app"}})
 				case "cancel":

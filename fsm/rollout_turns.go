@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -15,6 +16,7 @@ type rolloutScan struct {
 	suspended  int                    // turns of disconnected children
 	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
 	added      []*sup.ChildSpec       // new dependencies that have not been started
+	survivor   *Child                 // see awaitedSibling
 }
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
@@ -45,10 +47,23 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 // offerTurns begins the turn of each queued child that the limits allow.
 func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 	for _, c := range queued {
-		if r.sv.record.hasSteps() && r.mayBegin(c) && tx.beginTurn(r.sv, c) {
-			r.active++
+		if !r.sv.record.hasSteps() || !r.mayBegin(c) {
+			continue
+		}
+		switch sibling := r.awaitedSibling(c); {
+		case sibling == nil:
+			if tx.beginTurn(r.sv, c) {
+				r.active++
+			}
+		case tx.has(feature.LastReplica) && tx.needsOperator(sibling):
+			tx.failRollout(r.sv, tx.lastReplicaProblem(c, sibling))
 		}
 	}
+}
+
+// needsOperator reports whether a rollout would wait in vain for a replica to serve.
+func (s *State) needsOperator(c *Child) bool {
+	return !c.inStep(StepQueued) && s.outlook(c) >= outlookFailing
 }
 
 // targetSpecs returns the children of the manifest that is being applied in turns, if any.
@@ -157,7 +172,7 @@ func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.Chi
 	return ready, added, p
 }
 
-// mayBegin applies the limits of S49 and S51 to S53 to a queued child.
+// mayBegin applies the limits of S49, S51 and S53 to a queued child.
 func (r *rolloutScan) mayBegin(c *Child) bool {
 	s, sv := r.s, r.sv
 	if sv.record.Spec.Strategy.InOrder() {
@@ -175,17 +190,28 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 	case c.Spec.ReplicaOf == "":
 		return true
 	}
-	return sv.freeTurns(c) > 0 && (sv.scalesDown(c) || s.awaitedSibling(sv, c) == nil)
+	return sv.freeTurns(c) > 0
+}
+
+// awaitedSibling is State.awaitedSibling for a queued child. The replicas that a set loses all wait
+// for the same sibling, which is looked up once.
+func (r *rolloutScan) awaitedSibling(c *Child) *Child {
+	switch {
+	case r.sv.record.Rollout.Force:
+		return nil
+	case !r.sv.scalesDown(c):
+		return r.s.awaitedSibling(r.sv, c)
+	case !r.s.has(feature.LastReplica) || !r.s.serves(c):
+		return nil
+	case r.survivor == nil || r.survivor.Spec.ReplicaOf != c.Spec.ReplicaOf:
+		r.survivor = r.s.awaitedSibling(r.sv, c)
+	}
+	return r.survivor
 }
 
 // atOverallLimit reports whether the supervisor's limit on turns (S49) holds back the queued child c.
 func (r *rolloutScan) atOverallLimit(c *Child) bool {
 	return r.active >= max(r.sv.maxConcurrent(), c.Step.Update.Parallel(0))
-}
-
-// scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
-func (sv *supervisor) scalesDown(c *Child) bool {
-	return sv.inRollingUpdate() && sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(c.Spec.ReplicaOf+".1") != nil)
 }
 
 // stepTarget returns the spec that is to run in the place of a child, or nil if it is removed.
@@ -242,17 +268,6 @@ func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
 	c.Swap.Heir, step.Previous = step.Heir, c.Swap
 	tx.replaceInTurn(sv, tx.cancelStart(sv, c))
 	return true
-}
-
-// fitsInPlace reports whether a replica that max_per_node keeps on a drained node can be replaced
-// there. Otherwise a service with one replica per host could not be updated during a drain.
-func (s *State) fitsInPlace(c *Child, next *sup.ChildSpec) bool {
-	if c.Node == "" || next.ReplicaOf == "" || next.MaxPerNode == 0 || s.Node(c.Node).Leaving() {
-		return false
-	}
-	n, successor := *s.Node(c.Node), *c
-	n.Status, successor.Spec = MemberUp, next
-	return s.Ineligible(&successor, &n) == ""
 }
 
 // inheritTurn passes the turn and step of a removed child to the child that takes its place.

@@ -147,10 +147,8 @@ func (s *State) moveObstacle(c *Child) string {
 	if c.Unmovable {
 		return "no other node can start its command; check the program, user, dir and exec.allow there"
 	}
-	if sv := s.supervisors.Get(c.Key.Supervisor); sv.pacesMoves(c) {
-		if other := s.awaitedSibling(sv, c); other != nil && other.Turn == nil && other.Phase != Running && other.crashedLast() {
-			return fmt.Sprintf("it is the last available replica, and %s is failing", other.Key.Child)
-		}
+	if other := s.awaitedSibling(s.supervisors.Get(c.Key.Supervisor), c); other != nil && s.outlook(other) != outlookRecovering {
+		return fmt.Sprintf("it is the last available replica, and %s; `supnode restart %s` moves it anyway", s.describeSibling(other), c.Key)
 	}
 	return ""
 }

@@ -30,19 +30,19 @@ type constraint struct {
 // constraints lists the placement rules. The first one that excludes a node gives the reason.
 var constraints = []constraint{
 	{ // node status
-		class: func(_ *State, c *Child) string {
+		class: func(s *State, c *Child) string {
 			if c.Phase == Unplaced && c.Turn != nil && c.Turn.InPlace {
-				return string(c.Turn.Node)
+				return string(s.drainedHome(c) + " " + c.Turn.Node)
 			}
-			return ""
+			return string(s.drainedHome(c))
 		},
-		excludes: func(_ *State, c *Child, n *Node) string {
+		excludes: func(s *State, c *Child, n *Node) string {
 			switch {
 			case n.Status == MemberDown:
 				return "down"
 			case n.Status == MemberLeft:
 				return "left"
-			case n.Status == MemberDraining && !c.startsInPlace(n):
+			case n.Status == MemberDraining && !c.startsInPlace(n) && s.drainedHome(c) != n.Name: // see Ineligible
 				return "draining"
 			}
 			return ""
@@ -188,6 +188,9 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 		if why := rule.excludes(s, c, n); why != "" {
 			return why
 		}
+	}
+	if n.Status == MemberDraining && !c.startsInPlace(n) && s.fitsUndrained(c) { // a drained node is the last resort
+		return "draining"
 	}
 	return ""
 }

@@ -55,7 +55,7 @@ func (s *State) unreachable(c *Child) bool {
 
 // available reports whether a child has been ready for the given time.
 func (s *State) available(c *Child, healthy sup.Duration) bool {
-	return c.Phase == Running && s.clock-c.Since >= int64(healthy) && !s.unreachable(c)
+	return s.serves(c) && s.clock-c.Since >= int64(healthy)
 }
 
 // lacksNode reports whether a child, or a descendant of a starting sub-supervisor, has no eligible

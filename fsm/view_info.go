@@ -84,7 +84,7 @@ func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.Chi
 }
 
 // Obstacle returns the worker that blocks a supervisor's operation, at any depth: one that is
-// stopping, or else one whose init hangs (S14a). It returns nil if there is none.
+// stopping, or else one whose init hangs (S14a) or whose node a rollout waits for. It returns nil if there is none.
 func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	sv := s.supervisors.Get(n)
 	if sv == nil || sv.record.Op == nil || sv.occupied == sv.active && !sv.record.awaitsRollout() {
@@ -96,7 +96,7 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	}
 	for _, c := range sv.unsettledFrom(max(from, 1) - 1) {
 		switch {
-		case c == nil:
+		case c == nil, c.Disconnected() && sv.record.rolling(): // the others are replaced meanwhile
 		case c.inStep(StepNested) && hangs == nil:
 			hangs = s.Within(c)
 		case c.Phase == Stopping:
@@ -106,6 +106,9 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 				hangs = x
 			}
 		}
+	}
+	if hangs == nil {
+		return s.awaitedNode(sv)
 	}
 	return hangs
 }
@@ -187,6 +190,12 @@ func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 			break
 		}
 	}
+	if c := s.awaitedNode(sv); c != nil {
+		i.Waiting = s.describeSibling(c)
+		if held := s.HeldReplica(sv.record.Name); held != nil {
+			i.Waiting += fmt.Sprintf(", and no other replica would serve without %s", held.Key.Child)
+		}
+	}
 	return i
 }
 
@@ -246,6 +255,7 @@ func (sv *supervisor) info(now, wall int64) sup.Info {
 	i := rec.Spec.Shown()
 	i.Name, i.Status, i.Reason, i.Selector = rec.Name, rec.Status, rec.Reason, &sel
 	i.ChildCount, i.ChildrenByNode = sv.children.Len(), maps.Clone(sv.onNode)
+	i.MixedVersions = rec.Mixed && rec.Status != sup.StatusStopped
 	i.TotalRestarts, i.NodeFailureRestarts, i.CreatedIndex = rec.TotalRestarts, rec.NodeFailureRestarts, rec.Created
 	i.RestartsInWindow, i.RestartsAt = len(window), restartsAt(window, now, wall)
 	if rec.StartedAt != 0 {

@@ -68,6 +68,9 @@ func (s *State) start(k sup.Key, spec sup.ChildSpec) Start {
 	now := s.Child(k)
 	st := Start{Key: k, Spec: &spec, Waits: now != nil && (now.Wants || now.Due || now.Disconnected())}
 	c := &Child{Key: k, Spec: &spec}
+	if now != nil {
+		c.LastNode = now.LastNode
+	}
 	for _, m := range s.members {
 		if why := s.Ineligible(c, m.node); why != "" {
 			st.Why = append(st.Why, sup.NodeReason{Node: m.node.Name, Reason: why})

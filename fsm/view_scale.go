@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -36,7 +37,31 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 			}
 		}
 	}
-	return &ApplyManifest{Spec: s.currentSpec(s.supervisors.Get(top)), Home: s.Home(top), IfMatch: s.ETag(top)}, nil
+	if p := s.checkScaleDown(c); p != nil {
+		return nil, p
+	}
+	apply := &ApplyManifest{Spec: s.currentSpec(s.supervisors.Get(top)), Home: s.Home(top), IfMatch: s.ETag(top), Force: c.Force}
+	if s.has(feature.PartialApplies) {
+		apply.Scaled = new(c.Set)
+	}
+	return apply, nil
+}
+
+// checkScaleDown refuses a scale whose rollout would fail at once, because it would keep only
+// replicas that do not serve.
+func (s *State) checkScaleDown(c *Scale) *sup.Problem {
+	sv, replicas := s.supervisors.Get(c.Set.Supervisor), s.Replicas(c.Set)
+	removed := func(r *Child) bool { return replicaNumber(r.Spec) > c.Count }
+	i := slices.IndexFunc(replicas, func(r *Child) bool { return removed(r) && s.serves(r) })
+	if c.Force || i < 0 || !sv.pacesMoves(replicas[i]) {
+		return nil
+	}
+	last := replicas[i]
+	sibling := s.bestReplica(last, last.Spec.Update, slices.Values(slices.DeleteFunc(replicas, removed)))
+	if sibling == nil || !s.needsOperator(sibling) {
+		return nil
+	}
+	return c.conflict("%s", s.lastReplicaProblem(last, sibling).Detail)
 }
 
 func (c *Scale) conflict(format string, args ...any) *sup.Problem {
@@ -47,8 +72,12 @@ func (c *Scale) conflict(format string, args ...any) *sup.Problem {
 }
 
 // Edit returns the prepared manifest current with the new count.
-func (c *Scale) Edit(current sup.Spec) (sup.Spec, *sup.Problem) {
-	m, err := current.Collapsed()
+func (c *Scale) Edit(current sup.Spec) (sup.Spec, *sup.Problem) { return c.Resize(current, nil) }
+
+// Resize is like Edit. If the replicas differ, each keeps its spec, and new ones get the one that
+// Uniform chooses.
+func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem) {
+	m, err := Uniform(current, last).Collapsed()
 	if err != nil {
 		return m, c.conflict("%s", err)
 	}
@@ -72,19 +101,34 @@ func (c *Scale) Edit(current sup.Spec) (sup.Spec, *sup.Problem) {
 	}
 	set.Count = &c.Count
 	m, wrong := m.Prepared()
-	// Collapsing fills the gaps in other sets and drops names given to replicas. Undo both.
-	names := make(map[sup.ChildID][]string, len(current.Children))
-	for _, child := range current.Children {
-		names[child.ID] = child.Names
+	if wrong != nil {
+		return m, sup.InvalidSpec(wrong)
 	}
-	children := m.Children[:0]
-	for _, child := range m.Children {
-		var exists bool
-		child.Names, exists = names[child.ID]
-		if exists || string(child.ReplicaOf) == path[0] {
-			children = append(children, child)
+	return keepExisting(m, &current, path), nil
+}
+
+// keepExisting returns the manifest resized with the specs that its children have in current. It
+// adds no children except to the set at path, although collapsing fills the gaps in other sets.
+func keepExisting(resized sup.Spec, current *sup.Spec, path []string) sup.Spec {
+	existing := make(map[sup.ChildID]*sup.ChildSpec, len(current.Children))
+	for i := range current.Children {
+		existing[current.Children[i].ID] = &current.Children[i]
+	}
+	children := make([]sup.ChildSpec, 0, len(resized.Children))
+	for _, child := range resized.Children {
+		switch was := existing[child.ID]; {
+		case was == nil && string(child.ReplicaOf) != path[0]:
+			continue
+		case was == nil:
+		case len(path) > 1 && string(child.ID) == path[0]:
+			child.Supervisor = new(keepExisting(*child.Supervisor, was.Supervisor, path[1:]))
+		default:
+			after := child.After // without the dependencies that no longer exist
+			child = *was
+			child.After = after
 		}
+		children = append(children, child)
 	}
-	m.Children = children
-	return m, sup.InvalidSpec(wrong)
+	resized.Children = children
+	return resized
 }

@@ -93,11 +93,11 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 	}
 	c.start("a1")
 	c.ready()
-	if m := c.member(ctx, "n1", "a1"); m.Status != "draining" || m.ChildCount != 0 {
+	await.True(t, "the pinned child runs on a1", func() bool { return c.on(ctx)["a1"] == 1 })
+	if m := c.member(ctx, "n1", "a1"); m.Status != "draining" || m.ChildCount != 1 {
 		t.Errorf("started again: %+v", m)
 	}
 	c.do(ctx, "n1", undrain("a1"))
-	await.True(t, "the pinned child runs on a1", func() bool { return c.on(ctx)["a1"] == 1 })
 	dry, err := c.nodes["n2"].Read(ctx, node.Query{Kind: node.QueryRebalance, Limit: 1})
 	if err != nil || len(dry.Moves) != 1 || dry.Moves[0].To != "a1" {
 		t.Errorf("dry: %+v, %v", dry.Moves, err)

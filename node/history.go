@@ -80,5 +80,8 @@ func queryHistory(state *fsm.State, q Query) (Answer, error) {
 		return Answer{Revisions: list}, orNil(p)
 	}
 	m, p := state.Manifest(q.Supervisor, *q.Revision)
+	if *q.Revision == 0 && p == nil {
+		m = fsm.Uniform(m, state.LastRevision(q.Supervisor))
+	}
 	return Answer{Manifest: new(m.Clone()), ETag: state.ETag(q.Supervisor)}, orNil(p)
 }

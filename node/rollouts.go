@@ -11,7 +11,7 @@ var _ sup.RolloutCluster = (*Node)(nil)
 
 // RollingRestart implements supervisor.RolloutCluster.
 func (n *Node) RollingRestart(ctx context.Context, s sup.Name, o sup.RestartOptions) (sup.RolloutInfo, error) {
-	restart := &fsm.RollingRestart{Supervisor: s, Set: o.Set, Secret: o.Secret, Healthy: o.MinHealthyTime}
+	restart := &fsm.RollingRestart{Supervisor: s, Set: o.Set, Secret: o.Secret, Healthy: o.MinHealthyTime, Force: o.Force}
 	done, err := n.Do(ctx, fsm.Command{RollingRestart: restart}, idempotencyKey(ctx))
 	if done.Rollout == nil {
 		return sup.RolloutInfo{}, err
@@ -39,13 +39,15 @@ func (s *server) resolveScale(cmd *fsm.Command) (p *sup.Problem) {
 	}
 	scale := cmd.ApplyManifest.Scale
 	var apply *fsm.ApplyManifest
+	var last *sup.Spec
 	s.replica.FSM.View(func(state *fsm.State) {
 		if _, _, known := state.Outcome(cmd.Request.Key); !known {
 			apply, p = state.ScaleBase(scale)
+			last = state.LastRevision(cmd.ApplyManifest.Spec.Name)
 		}
 	})
 	if apply != nil {
-		apply.Spec, p = scale.Edit(apply.Spec)
+		apply.Spec, p = scale.Resize(apply.Spec, last)
 		cmd.ApplyManifest = apply
 	}
 	return p

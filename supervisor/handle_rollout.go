@@ -10,6 +10,7 @@ type RestartOptions struct {
 	Set            ChildID  `json:"set,omitempty" doc:"Restart only this replica set."`
 	Secret         string   `json:"secret,omitempty" doc:"Restart only the children that use this secret."`
 	MinHealthyTime Duration `json:"min_healthy_time,omitempty" doc:"Raises each child's update.min_healthy_time for this restart."`
+	Force          bool     `json:"force,omitempty" doc:"Restart a replica even if no other replica of its set serves."`
 }
 
 // RolloutCluster is a Cluster that restarts and scales replica sets. *node.Node implements it. See

@@ -51,9 +51,13 @@ const (
 const (
 	Bundles            Feature = 4 // the state lists uploaded bundles, and specs may name only those
 	ConfirmationRounds Feature = 4 // renewals and reads need no log entry, and a transfer tests the disks
+	DrainedRestarts    Feature = 4 // a child that no other node can run restarts on its drained node
 	GroupRerunsIdle    Feature = 4 // a group restart reruns a finished child even if an apply to it is reverted
 	IsolatedRestarts   Feature = 4 // some children always have a restart window of their own
+	LastReplica        Feature = 4 // no planned stop takes away the last replica that serves
+	PartialApplies     Feature = 4 // a failed apply counts all that it changed, and scaling records no revision
 	RetainedResults    Feature = 4 // a full request table refuses messages instead of evicting results
+	RolloutTakeover    Feature = 4 // an apply cancels a rollout that waits only for lost nodes
 	Secrets            Feature = 4 // the state holds secrets, and specs may name only those
 	SiblingChecks      Feature = 4 // start_child rejects a child that conflicts with the others in its tree
 	StateRefusal       Feature = 4 // a child waits for a node that can read its state, whenever it finds out

@@ -163,7 +163,7 @@ func (c *Cluster) eligibleAs(ch, of *Child, n *Node) bool {
 			others++
 		}
 	}
-	up := n.Status() == "up" || n.Life == "up" && !n.Leaving && ch.reserves(n) && ch.turn.inPlace
+	up := n.Status() == "up" || n.Life == "up" && !n.Leaving && (ch.reserves(n) && ch.turn.inPlace || ch.staysOn(n))
 	return !ch.isSup() && (ch.ends == 0 || c.mayRisk(n)) && up && slices.Contains(n.Behaviors, ch.Spec.Behavior) && (ch.pin() == "" || ch.pin() == n.Name) &&
 		(len(ch.Spec.Require) == 0 || ch.Spec.Require["zone"] == n.Zone) && (ch.Spec.MaxPerNode == 0 || others < ch.Spec.MaxPerNode)
 }

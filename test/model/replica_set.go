@@ -31,25 +31,51 @@ func (ch *Child) hasFreeTurn() bool {
 	})
 }
 
-// isLastAvailable reports whether ch must wait for a sibling to recover (S52).
-func (ch *Child) isLastAvailable() (awaits bool) {
+// awaitedSiblings returns the replicas of which one must serve before ch may stop (S52).
+func (ch *Child) awaitedSiblings() (awaited []*Child) {
 	for _, x := range ch.sup.Children {
 		switch {
-		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf, x.rests(), x.lacksNode(), x.lost:
-		case x.available():
-			return false
-		default:
-			awaits = true
+		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf, !ch.available(), ch.sup.inOrder():
+		case ch.isScaledAway() && ch.sup.listed(x.Spec.ID) == nil:
+		case x.available() && x.part != begins:
+			return nil
+		case !x.isScaledAway():
+			awaited = append(awaited, x)
 		}
 	}
-	return awaits && ch.available()
+	return awaited
+}
+
+// isScaledAway reports whether the apply in progress lowers the count of ch's set to exclude it.
+func (ch *Child) isScaledAway() bool {
+	s := ch.sup
+	return (ch.in(stepQueued) || ch.in(stepActive)) && s.singly() && s.change.next != nil && s.listed(ch.Spec.ID) == nil &&
+		(ch.step.successor == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
+}
+
+// mayStart reports whether a replica is on its way to a node, or has one.
+func (ch *Child) mayStart() bool { return ch.lost && !ch.owed || !ch.rests() && !ch.lacksNode() }
+
+// mayRecover reports whether a rollout waits for a replica instead of failing.
+func (ch *Child) mayRecover() bool {
+	crashed := ch.turn == nil && ch.State != Running && (ch.Exit == sup.ExitError || ch.Exit == sup.ExitKilled)
+	return ch.in(stepQueued) || ch.lost && !ch.owed || ch.mayStart() && !crashed
+}
+
+// holdsMove reports whether ch is the last replica that serves, and waiting could help.
+func (ch *Child) holdsMove() bool {
+	awaited := ch.awaitedSiblings()
+	if n := ch.sup.c.Node(ch.Node); n != nil && n.Leaving {
+		return slices.ContainsFunc(awaited, (*Child).mayStart)
+	}
+	return awaited != nil
 }
 
 // takeMoveTurn reports whether a child may move now.
 func (ch *Child) takeMoveTurn() bool {
 	switch {
 	case ch.Spec.ReplicaOf == "" || ch.sup.inOrder():
-	case ch.State == Running && (!ch.hasFreeTurn() || ch.isLastAvailable()):
+	case ch.State == Running && (!ch.hasFreeTurn() || ch.holdsMove()):
 		return false
 	case ch.turn == nil:
 		ch.turn = &turn{set: ch.Spec.ReplicaOf}
@@ -59,4 +85,30 @@ func (ch *Child) takeMoveTurn() bool {
 
 func (ch *Child) reserves(n *Node) bool {
 	return (!ch.held() || ch.owed) && ch.turn != nil && ch.turn.node == n.Name
+}
+
+// fitsInPlace reports whether only a drain keeps ch's node from running it with the given spec.
+func (ch *Child) fitsInPlace(spec sup.ChildSpec) bool {
+	if ch.lost {
+		return false
+	}
+	as, undrained := *ch, *ch.sup.c.Node(ch.Node)
+	as.Spec, undrained.Drained = spec, false
+	return ch.sup.c.eligibleAs(&as, ch, &undrained)
+}
+
+// staysOn reports whether a child restarts on the drained node n for lack of another (S28).
+func (ch *Child) staysOn(n *Node) bool {
+	c := ch.sup.c
+	ranThere := ch.LastNode == n.Name || ch.LastNode == "" && ch.pin() == n.Name && ch.sup.byParent()
+	return ranThere && !ch.held() && !slices.ContainsFunc(c.Nodes, func(x *Node) bool { return x.Status() == "up" && c.Eligible(ch, x) })
+}
+
+// setClaims reports whether id is that of a set, or lies within the range of a set's replicas. The
+// sets of a story have fewer than ten.
+func (s *Sup) setClaims(id sup.ChildID) bool {
+	return slices.ContainsFunc(s.Children, func(x *Child) bool {
+		set := x.Spec.ReplicaOf
+		return set != "" && (id == set || id > set+".0" && id <= x.Spec.ID)
+	})
 }

@@ -107,7 +107,7 @@ func (c *Cluster) StartChild(key string, name sup.Name, spec sup.ChildSpec) Answ
 		switch {
 		case s.simple():
 			c.end(key, sup.CodeWrongStrategy)
-		case s.child(spec.ID) != nil:
+		case s.child(spec.ID) != nil, s.setClaims(spec.ID):
 			c.end(key, sup.CodeDuplicateChild)
 		default:
 			s.begin(key, spec)
@@ -201,7 +201,8 @@ func (c *Cluster) RestartChild(key string, k sup.Key) Answer {
 		}
 		as := *ch
 		as.ends = 0 // a long run has reset them
-		if ch.State == Running && !ch.isSup() && !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return c.eligibleAs(&as, ch, n) }) {
+		if ch.State == Running && !ch.isSup() && !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return c.eligibleAs(&as, ch, n) }) &&
+			!ch.fitsInPlace(ch.Spec) {
 			c.end(key, sup.CodeNoAvailableNode)
 			return
 		}

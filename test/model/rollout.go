@@ -117,7 +117,11 @@ func (s *Sup) pace() (again bool) {
 	}
 	s.change.stepping = s.anyIn(stepQueued) || s.anyIn(stepActive) || s.anyIn(stepNested)
 	for _, ch := range append(failing, running...) { // S53
-		if s.stepping() && s.mayBegin(ch, active) && s.beginTurn(ch) {
+		switch awaited := ch.awaitedSiblings(); {
+		case !s.stepping() || !s.mayBegin(ch, active), slices.ContainsFunc(awaited, (*Child).mayRecover):
+		case awaited != nil:
+			s.failRollout(sup.CodeConflict)
+		case s.beginTurn(ch):
 			active, again = active+1, true
 		}
 	}
@@ -135,8 +139,7 @@ func (s *Sup) mayBegin(ch *Child, active int) bool {
 	case ch.Spec.ReplicaOf == "":
 		return true
 	}
-	scalesDown := s.listed(ch.Spec.ID) == nil && (ch.step.successor == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
-	return ch.hasFreeTurn() && (scalesDown || !ch.isLastAvailable())
+	return ch.hasFreeTurn()
 }
 
 // beginTurn stops a child for its successor, unless no node could run that (S58).
@@ -158,9 +161,7 @@ func (s *Sup) beginTurn(ch *Child) bool {
 			if n.Leaving && t.set != "" {
 				return false
 			}
-			undrained := *n
-			undrained.Drained, as.ends = false, ch.ends
-			t.inPlace = next.ReplicaOf != "" && next.MaxPerNode > 0 && s.c.eligibleAs(&as, ch, &undrained)
+			t.inPlace = ch.fitsInPlace(*next)
 		}
 		if !t.inPlace {
 			s.failRollout(sup.CodeNoAvailableNode)
@@ -282,7 +283,7 @@ func (s *Sup) cancel() {
 		for _, ch := range levels[i].Children {
 			if ch.in(stepNested) {
 				levels = append(levels, ch.own)
-			} else if ch.in(stepActive) && ch.State == Running && ch.step.previous != nil && !ch.step.urgent && !ch.isLastAvailable() {
+			} else if ch.in(stepActive) && ch.State == Running && ch.step.previous != nil && !ch.step.urgent && ch.awaitedSiblings() == nil {
 				ch.part, ch.was = begins, ch.step.previous
 			}
 		}

@@ -24,8 +24,10 @@ type HangDetector struct {
 // or in a canceled init (S14a).
 func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *sup.Problem {
 	c := blockingChild(s, cmd)
-	if p := waitsForNode(s, c); p != nil {
-		return p
+	if c != nil && (c.Phase == fsm.Stopping || cmd.ApplyManifest != nil || cmd.Rollback != nil || cmd.RollingRestart != nil) {
+		if p := waitsForNode(s, c); p != nil {
+			return p
+		}
 	}
 	if c == nil || c.Phase != fsm.Stopping && !(c.Phase == fsm.Placed && c.Hanging) {
 		*d = HangDetector{}
@@ -52,10 +54,10 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 	return &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Detail: text}
 }
 
-// waitsForNode returns a stop_pending problem if c cannot be stopped because its node is down (K7),
+// waitsForNode returns a stop_pending problem if c holds up a request because its node is down (K7),
 // unless its replace_after is about to expire.
 func waitsForNode(s *fsm.State, c *fsm.Child) *sup.Problem {
-	if c == nil || !c.Disconnected() || c.Phase != fsm.Stopping {
+	if !c.Disconnected() {
 		return nil
 	}
 	when := "the node reconnects"
@@ -65,9 +67,13 @@ func waitsForNode(s *fsm.State, c *fsm.Child) *sup.Problem {
 		}
 		when += " or replace_after expires"
 	}
-	return &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node,
+	p := &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node,
 		Detail: fmt.Sprintf("child %s may still be running on node %s, which is down; the request is committed and "+
 			"continues when %s. If the host is dead, run `supnode nodes release %s`", c.Key, c.Node, when, c.Node)}
+	if held := s.HeldReplica(c.Key.Supervisor); held != nil {
+		p.Detail += fmt.Sprintf(". Until then %s is left running, because no other replica would serve (--force accepts the outage)", held.Key)
+	}
+	return p
 }
 
 // Target returns the key that cmd acts on. For a template child, the generated ID is available only

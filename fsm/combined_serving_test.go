@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{
+	actions: []action{
+		onChild(3, isReplica, func(g *scenario, c *Child) *Command {
+			apply, p := resolveScale(g.s, &Scale{Set: replicaSet(c), Count: g.rng.IntN(4), Force: g.s.has(feature.LastReplica) && g.oneIn(6)})
+			if p != nil {
+				return nil
+			}
+			return g.request(Command{ApplyManifest: apply})
+		}),
+	},
+	invariant: lastReplicaServes,
+})
+
+func isReplica(c *Child) bool { return c.Spec.ReplicaOf != "" }
+
+func replicaSet(c *Child) sup.Key {
+	return sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ReplicaOf}
+}
+
+// resolveScale does what the leader does with a request to scale.
+func resolveScale(s *State, scale *Scale) (*ApplyManifest, *sup.Problem) {
+	apply, p := s.ScaleBase(scale)
+	if p == nil {
+		apply.Spec, p = scale.Resize(apply.Spec, s.LastRevision(apply.Spec.Name))
+	}
+	return apply, p
+}
+
+// scaledSets returns the sets that are being scaled, or may be during e.
+func (g *scenario) scaledSets(e Entry) (sets []sup.Key) {
+	add := func(apply *ApplyManifest) {
+		if apply != nil && apply.Scaled != nil {
+			sets = append(sets, *apply.Scaled)
+		}
+	}
+	rec := g.s.Supervisor(appName)
+	if rec.Op != nil {
+		add(&ApplyManifest{Scaled: rec.Op.Scaled})
+	}
+	for _, q := range rec.Queue {
+		add(q.ApplyManifest)
+	}
+	for _, c := range e.Commands {
+		add(c.ApplyManifest)
+	}
+	return sets
+}
+
+// lastReplicaServes checks that no rollout, cancellation, scaling or move leaves a set without a
+// replica that serves, whatever keeps the others from serving (S52).
+func lastReplicaServes(g *scenario, e Entry) func(Applied) {
+	if !g.s.has(feature.LastReplica) || len(e.Commands) > 1 { // a second command may be a fault after the stop
+		return nil
+	}
+	serving := g.slots(func(c *Child) bool { return isReplica(c) && g.s.serves(c) && !c.Spec.IsJob() && c.Schedule == nil })
+	requested := keySet{}
+	for _, c := range serving {
+		restarts := func(q Queued) bool { return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil }
+		requested[c.Key] = slices.ContainsFunc(g.s.Supervisor(c.Key.Supervisor).Queue, restarts) ||
+			slices.ContainsFunc(e.Commands, func(x Command) bool { return stopsWithoutTurn(x, c) || x.Move != nil && x.Move.Force })
+	}
+	return func(Applied) {
+		for _, was := range serving {
+			c, sv := g.s.Child(was.Key), g.s.supervisors.Get(was.Key.Supervisor)
+			if c == nil || c.Inc != was.Inc || c.Phase != Stopping || c.Turn == nil || requested[c.Key] ||
+				c.Why != WhyChange && c.Why != WhyRestart && c.Why != WhyMove || sv.record.Spec.Strategy.InOrder() ||
+				c.inStep(StepActive) && sv.record.Rollout.Force {
+				continue
+			}
+			set := g.s.Replicas(replicaSet(c))
+			if slices.ContainsFunc(set, g.s.serves) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
+				continue
+			}
+			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()
+			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
+				removed := sv.targetSpecs() != nil && sv.named(x.Key.Child) == nil && x.Step != nil && (x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
+				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x))
+			})
+			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)))
+			if c.Step != nil {
+				limit = max(limit, c.Step.Update.Parallel(len(set)))
+			}
+			if len(siblings) > 0 && (limit < len(set) || sv.scalesDown(c)) {
+				g.Fatalf("%s was the last replica that served, and was stopped; its sibling is %s", c.Key, compact(siblings[0]))
+			}
+		}
+	}
+}

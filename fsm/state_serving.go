@@ -1,0 +1,185 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// No planned stop takes away the last replica of a set that serves (S52). Rollouts, cancellations,
+// scaling, drains, leaves and rebalances all ask awaitedSibling.
+
+// serves reports whether clients can use a child now.
+func (s *State) serves(c *Child) bool { return c.Phase == Running && !s.unreachable(c) }
+
+// outlook is the prospect that a replica will serve, from best to worst.
+type outlook uint8
+
+const (
+	outlookRecovering   outlook = iota // it is stopping, starting or about to be replaced
+	outlookDisconnected                // it waits for its node
+	outlookFailing                     // it crashed, and nothing is replacing it
+	outlookAbsent                      // it is stopped, has exited or has no eligible node
+)
+
+func (s *State) outlook(c *Child) outlook {
+	switch {
+	case c.Disconnected() && c.Spec.ReplaceAfter == nil:
+		return outlookDisconnected
+	case s.unreachable(c):
+	case c.isDown(), s.lacksNode(c):
+		return outlookAbsent
+	case c.Turn == nil && c.Phase != Running && c.crashedLast():
+		return outlookFailing
+	}
+	return outlookRecovering
+}
+
+// awaitedSibling returns a replica that must serve before c may stop, because c is the last one
+// that does. It returns nil if c may stop.
+func (s *State) awaitedSibling(sv *supervisor, c *Child) *Child {
+	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
+	switch {
+	case !s.serves(c) || !sv.pacesMoves(c):
+		return nil
+	case sv.scalesDown(c) && s.has(feature.LastReplica):
+		remains := func(id sup.ChildID) bool { return sv.named(id) != nil }
+		return s.bestReplica(c, policy, sv.firstReplicas(c.Spec.ReplicaOf, remains))
+	case policy.Parallel(len(members)) >= len(members):
+		return nil
+	}
+	return s.bestReplica(c, policy, func(yield func(*Child) bool) {
+		for id := range members { // any order: bestReplica breaks ties by start order
+			other := sv.children.Get(id)
+			removed := sv.scalesDown(other) && s.has(feature.LastReplica)
+			if (!removed || s.serves(other)) && !yield(other) {
+				return
+			}
+		}
+	})
+}
+
+// bestReplica returns the sibling with the best outlook, or nil if one can stand in for c or if
+// there is none.
+func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Child]) (best *Child) {
+	healthy := policy.Healthy()
+	if !s.available(c, healthy) {
+		healthy = 0 // any running sibling is as good as c
+	}
+	strict := s.has(feature.LastReplica) && c.Schedule == nil && !c.Spec.IsJob()
+	for other := range siblings {
+		reverting := strict && other.Part == PartStarts // a cancellation is about to stop it
+		switch o := s.outlook(other); {
+		case other.Key == c.Key, other.passive(), !strict && (o == outlookAbsent || s.unreachable(other)):
+		case s.available(other, healthy) && !reverting:
+			return nil
+		case best == nil, o < s.outlook(best), o == s.outlook(best) && other.Order < best.Order:
+			best = other
+		}
+	}
+	return best
+}
+
+// firstReplicas yields the existing replicas of a set by number, for as long as remains accepts
+// their IDs.
+func (sv *supervisor) firstReplicas(set sup.ChildID, remains func(sup.ChildID) bool) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		for n := 1; remains(replicaID(set, n)); n++ {
+			if c := sv.children.Get(replicaID(set, n)); c != nil && c.Spec.ReplicaOf == set && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+func replicaID(set sup.ChildID, n int) sup.ChildID { return set + "." + sup.ChildID(strconv.Itoa(n)) }
+
+func replicaNumber(c *sup.ChildSpec) int {
+	_, n := splitReplicaID(c.ID)
+	return n
+}
+
+// scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
+func (sv *supervisor) scalesDown(c *Child) bool {
+	return (c.inStep(StepQueued) || c.inStep(StepActive)) && sv.inRollingUpdate() && sv.record.Op.Next != nil &&
+		sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(replicaID(c.Spec.ReplicaOf, 1)) != nil)
+}
+
+// pacesMoves reports whether a move of c takes a turn.
+func (sv *supervisor) pacesMoves(c *Child) bool {
+	return c.Spec.ReplicaOf != "" && !sv.record.Spec.Strategy.InOrder()
+}
+
+// describeSibling says why an awaited sibling does not serve.
+func (s *State) describeSibling(c *Child) string {
+	switch {
+	case c.Disconnected():
+		return fmt.Sprintf("%s is on node %s, which is down", c.Key.Child, c.Node)
+	case s.outlook(c) == outlookFailing:
+		return fmt.Sprintf("%s is failing", c.Key.Child)
+	case s.lacksNode(c):
+		return fmt.Sprintf("%s has no eligible node", c.Key.Child)
+	case s.serves(c):
+		return fmt.Sprintf("%s has not reached min_healthy_time", c.Key.Child)
+	}
+	return fmt.Sprintf("%s is %s", c.Key.Child, c.Status(s.clock))
+}
+
+// lastReplicaProblem refuses to stop c, whose sibling does not serve.
+func (s *State) lastReplicaProblem(c, sibling *Child) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeConflict, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Detail: fmt.Sprintf(
+		"%s was left running because %s and no other replica would serve (--force accepts the outage)",
+		c.Key, s.describeSibling(sibling))}
+}
+
+// HeldReplica returns a replica that a rollout leaves running because its sibling is on a lost
+// node, or nil.
+func (s *State) HeldReplica(n sup.Name) *Child {
+	sv := s.supervisors.Get(n)
+	lost := s.awaitedNode(sv)
+	if lost == nil {
+		return nil
+	}
+	replicas := s.Replicas(sup.Key{Supervisor: n, Child: lost.Spec.ReplicaOf})
+	i := slices.IndexFunc(replicas, func(c *Child) bool { return c.inStep(StepQueued) && s.serves(c) })
+	if i < 0 || s.awaitedSibling(sv, replicas[i]) == nil {
+		return nil
+	}
+	return replicas[i]
+}
+
+// awaitedNode returns a disconnected child if the rollout of sv waits for nothing but lost nodes.
+func (s *State) awaitedNode(sv *supervisor) *Child {
+	if !sv.record.rolling() || sv.record.Spec.Strategy.InOrder() {
+		return nil
+	}
+	inProgress := func(c *Child) bool { return c.Part != 0 || c.inStep(StepActive) || c.inStep(StepNested) }
+	for _, c := range sv.unsettledFrom(0) {
+		if c != nil && inProgress(c) && !c.Disconnected() {
+			return nil
+		}
+	}
+	var lost []*Child
+	queued := map[sup.ChildID]bool{}
+	for c := range sv.children.All() {
+		switch {
+		case c.Disconnected() && inProgress(c):
+			return c
+		case c.Disconnected():
+			lost = append(lost, c)
+		}
+		if c.inStep(StepQueued) {
+			queued[c.Spec.ManifestID()] = true
+		}
+	}
+	for _, c := range lost {
+		if queued[c.Spec.ManifestID()] {
+			return c
+		}
+	}
+	return nil
+}

@@ -1,0 +1,45 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// LastRevision returns the last successful manifest of a top-level supervisor, or nil. The caller
+// must not modify it.
+func (s *State) LastRevision(n sup.Name) *sup.Spec { return s.trees.Get(n).manifest() }
+
+// Uniform returns the expanded manifest current with one spec for all replicas of each set, which
+// can differ after a failed rollout. It prefers a replica that is as in the revision last, which
+// may be nil, and otherwise takes the last one, since rollouts begin with the first.
+func Uniform(current sup.Spec, last *sup.Spec) sup.Spec {
+	released := map[sup.ChildID]*sup.ChildSpec{}
+	for i := 0; last != nil && i < len(last.Children); i++ {
+		released[last.Children[i].ID] = &last.Children[i]
+	}
+	current.Children = slices.Clone(current.Children)
+	models, proven := map[sup.ChildID]sup.ChildSpec{}, map[sup.ChildID]bool{}
+	for i := range current.Children {
+		c, was := &current.Children[i], released[current.Children[i].ID]
+		switch {
+		case c.Supervisor != nil && was != nil:
+			c.Supervisor = new(Uniform(*c.Supervisor, was.Supervisor))
+		case c.Supervisor != nil:
+			c.Supervisor = new(Uniform(*c.Supervisor, nil))
+		}
+		if set := c.ReplicaOf; set != "" && !proven[set] {
+			models[set], proven[set] = *c, was != nil && len(was.RestartFields(*c)) == 0
+		}
+	}
+	for i, c := range current.Children {
+		if model, ok := models[c.ReplicaOf]; ok {
+			if model.Port != 0 {
+				model.Port += replicaNumber(&c) - replicaNumber(&model)
+			}
+			model.ID, model.Names = c.ID, c.Names
+			current.Children[i] = model
+		}
+	}
+	return current
+}
