@@ -17,6 +17,7 @@ type applyManifest struct {
 	Conditional
 	Supervisor sup.Name `path:"sup"`
 	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
+	Force      bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
 	Body       sup.Spec
 }
 
@@ -30,7 +31,7 @@ type changeList struct {
 
 func (a *api) applyRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeStopPending, sup.CodeDuplicateSupervisor, sup.CodeETagMismatch),
+		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeStopPending, sup.CodeDuplicateSupervisor, sup.CodeETagMismatch, sup.CodeConflict),
 		Summary: "Apply a manifest", Tags: []string{"supervisors"},
 		Description: "Creates the supervisor or updates it to match the manifest: starts new children, restarts " +
 			"changed ones and deletes those that the manifest omits. The manifest's order becomes the start " +
@@ -63,7 +64,8 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if in.DryRun {
 		return a.dryRun(ctx, &spec, in.etag())
 	}
-	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag()}}, in.IdempotencyKey)
+	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force}
+	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 
@@ -44,6 +45,7 @@ type rollback struct {
 	Conditional
 	Supervisor sup.Name `path:"sup"`
 	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
+	Force      bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
 	Body       rollbackTarget
 }
 
@@ -89,15 +91,15 @@ func (a *api) historyRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path + "/manifest", OperationID: "export-manifest", Tags: tags,
 		Summary: "Export a manifest",
-		Description: "The current specs include direct children that were added individually. Exporting them fails " +
-			"with conflict while the replicas of a set differ.",
+		Description: "The current specs include direct children that were added individually. If the replicas of " +
+			"a set differ, the set has the spec of one that matches the last revision.",
 		Responses: refuses(asking, missing, stopped, sup.CodeNotRetained, sup.CodeConflict), Metadata: map[string]any{needs: Operator},
 	}, a.exportManifest)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/rollback", OperationID: "rollback-supervisor", Tags: tags,
 		Summary:     "Apply an earlier revision",
-		Description: "Behaves like an apply of that revision's manifest, and records a new revision.",
-		Responses:   refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeETagMismatch),
+		Description: "Behaves like an apply of that revision's manifest, and records a new revision. Warns of each count that it changes.",
+		Responses:   refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeETagMismatch, sup.CodeConflict),
 	}, a.rollback)
 }
 
@@ -131,14 +133,39 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 	if err != nil {
 		return nil, err
 	}
+	target, counts, err := a.rollbackTarget(ctx, in.Supervisor, in.Body.Revision)
 	if in.DryRun {
-		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: in.Supervisor, Revision: &in.Body.Revision})
 		if err != nil {
 			return nil, err
 		}
-		return a.dryRun(ctx, ans.Manifest, in.etag())
+		plan, err := a.dryRun(ctx, target, in.etag())
+		if err == nil {
+			plan.Body.Warnings = append(counts, plan.Body.Warnings...)
+		}
+		return plan, err
 	}
-	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag()}
+	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeNoLeader { // do not wait for one twice
+		return nil, err
+	}
+	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
+	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force}
 	done, err := a.node.Do(ctx, fsm.Command{Rollback: cmd}, in.IdempotencyKey)
-	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...)}}, err
+	if err == nil && target != nil {
+		counts = append(counts, a.drift(ctx, target)...)
+	}
+	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...), Warnings: counts}}, err
+}
+
+// rollbackTarget returns a revision, and a warning for each count that applying it would change.
+// Scaling records no revision, so such a change is easily overlooked.
+func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (*sup.Spec, []string, error) {
+	target, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: n, Revision: &revision})
+	if err != nil {
+		return nil, nil, err
+	}
+	current, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: n, Revision: new(uint64)})
+	if err != nil { // it is stopping, or its children were not retained
+		return target.Manifest, nil, nil
+	}
+	return target.Manifest, countChanges(n, current.Manifest, target.Manifest), nil
 }

@@ -25,6 +25,7 @@ type scaleSet struct {
 	Writing
 	Supervisor sup.Name    `path:"sup"`
 	Set        sup.ChildID `path:"set" doc:"ID of the child with a count in the manifest."`
+	Force      bool        `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
 	Body       scaleTarget
 }
 
@@ -42,7 +43,7 @@ func (a *api) rolloutRoutes() {
 		Summary: "Restart children a few at a time",
 		Description: "Responds when all restarted children are available, or at the first failure. The restart " +
 			"continues if the client disconnects. Stopped, exited and unplaceable children are skipped.",
-		Responses: refuses(changing, missing, rolling, stopped, placing),
+		Responses: refuses(changing, missing, rolling, stopped, placing, sup.CodeConflict),
 	}, a.rollingRestart)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/cancel", OperationID: "cancel-rollout", Tags: tags,
@@ -53,7 +54,7 @@ func (a *api) rolloutRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/sets/{set}/scale", OperationID: "scale-set", Tags: tags,
 		Summary:     "Change the count of a replica set",
-		Description: "Applies the current manifest with the new count. Fails with conflict during a rollout.",
+		Description: "Applies the current manifest with the new count. Records no revision. Fails with conflict during a rollout, or if no remaining replica would serve.",
 		Responses:   refuses(changing, missing, rolling, stopped, placing, sup.CodeConflict, sup.CodeETagMismatch),
 	}, a.scaleSet)
 }
@@ -66,6 +67,7 @@ func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ 
 	restart := &fsm.RollingRestart{Supervisor: in.Supervisor}
 	if in.Body != nil {
 		restart.Set, restart.Secret, restart.Healthy = in.Body.Set, in.Body.Secret, in.Body.MinHealthyTime
+		restart.Force = in.Body.Force
 	}
 	done, err := a.node.Do(ctx, fsm.Command{RollingRestart: restart}, in.IdempotencyKey)
 	if err != nil {
@@ -88,7 +90,7 @@ func (a *api) scaleSet(ctx context.Context, in *scaleSet) (*struct{ Body changeL
 	if err != nil {
 		return nil, err
 	}
-	scale := fsm.Scale{Set: sup.Key{Supervisor: in.Supervisor, Child: in.Set}, Count: in.Body.Count}
+	scale := fsm.Scale{Set: sup.Key{Supervisor: in.Supervisor, Child: in.Set}, Count: in.Body.Count, Force: in.Force}
 	done, err := a.node.Do(ctx, scale.Command(), in.IdempotencyKey)
 	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...)}}, err
 }

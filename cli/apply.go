@@ -35,12 +35,13 @@ type applied struct {
 	manifest manifest
 	ifMatch  string
 	sources  []*bundle.Source
+	force    bool
 }
 
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
 
 func (c *command) apply() *cobra.Command {
-	var dryRun bool
+	var dryRun, force bool
 	var watch time.Duration
 	var config, ifMatch string
 	cmd := &cobra.Command{
@@ -108,12 +109,13 @@ func (c *command) apply() *cobra.Command {
 			}
 			for i := range files {
 				told := files[i].Warnings
+				files[i].force = force
 				stopProgress := c.showProgress(cmd.Context(), files[i].Supervisor)
 				stopDistribution := c.showDistribution(cmd.Context(), files[i].sources)
 				err := files[i].ask(cmd.Context(), cl, false)
 				stopDistribution()
 				if stopProgress(); err != nil {
-					return c.stoppedAt(files, i, err)
+					return c.stoppedAt(files, i, markPending(files[i].Supervisor, err))
 				}
 				c.warn(&files[i], told)
 				but := ""
@@ -131,6 +133,7 @@ func (c *command) apply() *cobra.Command {
 		},
 	}
 	addWatchFlag(cmd, &watch)
+	addForceFlag(cmd, &force)
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
@@ -159,16 +162,24 @@ func (c *command) watchApplied(ctx context.Context, files []applied, d time.Dura
 		if err := json.Unmarshal(f.Changes, &changes); err != nil {
 			return fmt.Errorf("decode response: %w", err)
 		}
-		started := map[supervisor.Name][]supervisor.ChildID{}
-		for _, ch := range changes {
-			if ch.Action == supervisor.ChangeStart || ch.Action == supervisor.ChangeRestart {
-				k, _ := supervisor.Name(f.Supervisor).Sub(ch.Child).Parent()
-				started[k.Supervisor] = append(started[k.Supervisor], k.Child)
-			}
+		all = append(all, c.watchStarted(ctx, f.Supervisor, changes, min(d, max(time.Until(end), 1))))
+	}
+	return errors.Join(all...)
+}
+
+// watchStarted reports the children that exit within d, among those that an apply to top started.
+func (c *command) watchStarted(ctx context.Context, top string, changes []supervisor.Change, d time.Duration) error {
+	started := map[supervisor.Name][]supervisor.ChildID{}
+	for _, ch := range changes {
+		if ch.Action == supervisor.ChangeStart || ch.Action == supervisor.ChangeRestart {
+			k, _ := supervisor.Name(top).Sub(ch.Child).Parent()
+			started[k.Supervisor] = append(started[k.Supervisor], k.Child)
 		}
-		for _, sup := range slices.Sorted(maps.Keys(started)) {
-			all = append(all, c.watch(ctx, string(sup), started[sup], min(d, max(time.Until(end), 1))))
-		}
+	}
+	var all []error
+	end := time.Now().Add(d)
+	for _, sup := range slices.Sorted(maps.Keys(started)) {
+		all = append(all, c.watch(ctx, string(sup), started[sup], min(d, max(time.Until(end), 1))))
 	}
 	return errors.Join(all...)
 }
@@ -250,6 +261,9 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 	query := url.Values{}
 	if dryRun {
 		query.Set("dry_run", "true")
+	}
+	if f.force {
+		query.Set("force", "true")
 	}
 	ans, err := cl.Do(ctx, httpclient.Request{
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),

@@ -19,7 +19,29 @@ const (
 	exitDone    = 0
 	exitRefused = 1 // the request failed, the cluster was unreachable, or the node failed
 	exitUsage   = 2 // usage error or invalid file
+	exitPending = 3 // an apply, rollback or scale has not finished, and may still succeed
 )
+
+// pendingError is the error of a rollout that the cluster may still carry out.
+type pendingError struct {
+	error
+	supervisor string
+}
+
+func (e pendingError) Unwrap() error { return e.error }
+
+func (e pendingError) Error() string {
+	return fmt.Sprintf("%v; to learn the outcome, run `supnode wait %s`", e.error, e.supervisor)
+}
+
+// markPending distinguishes a rollout of sup that outlives the request from one that has failed.
+func markPending(sup string, err error) error {
+	p, ok := errors.AsType[*httpclient.Problem](err)
+	if ok && p.MayCommit || failedWith(err, supervisor.CodeStopPending, supervisor.CodeOutcomeUnknown) {
+		return pendingError{err, sup}
+	}
+	return err
+}
 
 // usageError is a mistake on the command line.
 type usageError struct{ err error }
@@ -41,6 +63,8 @@ func exitStatus(err error) int {
 		return exitDone
 	case errors.As(err, &usage) || errors.As(err, &file):
 		return exitUsage
+	case errors.As(err, &pendingError{}):
+		return exitPending
 	}
 	return exitRefused
 }

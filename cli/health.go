@@ -98,8 +98,10 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) string 
 			continue
 		}
 		ready, desired, stopped = ready+h.Ready, desired+h.Desired, stopped+h.Stopped
-		if h.Status != supervisor.HealthHealthy && h.Status != supervisor.HealthStopped {
-			unhealthy = append(unhealthy, fmt.Sprintf("\n%s: %s%s", s.Name, describeHealth(h), when(h.Desired > 0, ", "+readyCount(h)+" ready")))
+		trouble := rolloutTrouble(s)
+		if h.Status != supervisor.HealthHealthy && h.Status != supervisor.HealthStopped || trouble != "" {
+			unhealthy = append(unhealthy, fmt.Sprintf("\n%s: %s", s.Name, describeHealth(h))+
+				when(h.Desired > 0, ", "+readyCount(h)+" ready")+when(trouble != "", "; "+trouble))
 		}
 	}
 	if more := len(unhealthy) - maxUnhealthy; more > 0 {

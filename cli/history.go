@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	api "github.com/supnode/supnode/client"
@@ -81,6 +82,9 @@ func (c *command) supExport() *cobra.Command {
 				r.Query.Set("revision", fmt.Sprint(revision))
 			}
 			return c.show(cmd.Context(), r, func(ans httpclient.Answer) error {
+				if revision == 0 {
+					c.warnIfMixed(cmd.Context(), args[0])
+				}
 				text, err := yamlfile.FromJSON(ans.Body)
 				if err == nil {
 					_, err = fmt.Fprintf(c.Out, "# etag: %s\n%s", strings.Trim(ans.Header.Get("ETag"), `"`), text)
@@ -94,11 +98,12 @@ func (c *command) supExport() *cobra.Command {
 }
 
 func (c *command) supRollback() *cobra.Command {
-	var dryRun bool
+	var dryRun, force bool
+	var watch time.Duration
 	cmd := &cobra.Command{
 		Use: "rollback SUP REVISION", Short: "Apply an earlier revision of a manifest", Args: takes("SUP", "REVISION"),
 		Long: "Apply a revision listed by sup history. Like any apply, this removes children that the\n" +
-			"revision does not declare. Checkpoints are not rolled back.",
+			"revision does not declare, and restores its counts. Checkpoints are not rolled back.",
 		Example: "  supnode sup history shop\n  supnode sup rollback shop 3 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			revision, err := strconv.ParseUint(args[1], 10, 64)
@@ -107,13 +112,18 @@ func (c *command) supRollback() *cobra.Command {
 			}
 			r := supRequest(http.MethodPost, args[0], "rollback")
 			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), url.Values{"dry_run": {fmt.Sprint(dryRun)}}
+			if force {
+				r.Query.Set("force", "true")
+			}
 			cl, err := c.cluster()
 			if err != nil {
 				return err
 			}
 			stopProgress := c.showProgress(cmd.Context(), args[0])
 			ans, err := cl.Do(cmd.Context(), r)
-			stopProgress()
+			if stopProgress(); !dryRun {
+				err = markPending(args[0], err)
+			}
 			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}
 			if err == nil {
 				err = ans.Into(&result[0])
@@ -123,12 +133,17 @@ func (c *command) supRollback() *cobra.Command {
 			}
 			c.warn(&result[0], nil)
 			err = c.printAnswer(ans, func(httpclient.Answer) error { return c.printChanges(result, dryRun) })
-			if !dryRun && c.output == "table" {
+			if dryRun || err != nil {
+				return errors.Join(err, refusals(result))
+			}
+			if c.output == "table" {
 				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
 			}
-			return errors.Join(err, refusals(result))
+			return c.watchApplied(cmd.Context(), result, watch)
 		},
 	}
+	addWatchFlag(cmd, &watch)
+	addForceFlag(cmd, &force)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	return cmd
 }

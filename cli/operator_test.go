@@ -52,7 +52,7 @@ children:
 	s.prints(0, "wait shop/app")
 
 	s.prints(0, "scale shop/app/web 3")
-	s.prints(0, "sup history shop", "start app/web.3")
+	s.prints(0, "sup rollback shop 1 --dry-run", "count of shop/app/web from 3 to 2", "count of shop/job from 1 to 2")
 	s.prints(0, "stop shop/app/web")
 	s.prints(1, "wait shop/app", "all children of shop/app are stopped")
 	s.prints(0, "wait shop", "3 stopped")

@@ -37,7 +37,40 @@ func describeRollout(r *supervisor.RolloutInfo) string {
 	return fmt.Sprintf("%s %s: %d of %d done", r.Kind, r.Status, r.Done, r.Total) +
 		when(r.Skipped > 0, fmt.Sprintf(", %d skipped", r.Skipped)) +
 		when(len(r.Current) > 0, "; now "+joinIDs(r.Current)) +
+		when(r.Waiting != "", "; waiting: "+r.Waiting) +
 		when(r.Code != "", "; "+string(r.Code)) + when(r.Failed != "", " at "+string(r.Failed))
+}
+
+// rolloutTrouble names what a rollout has left unfinished, or returns "".
+func rolloutTrouble(s supervisor.Info) string {
+	var notes []string
+	switch r := s.Rollout; {
+	case r == nil || s.Status == supervisor.StatusStopped:
+	case r.Status == supervisor.RolloutRunning:
+		return when(r.Waiting != "", fmt.Sprintf("%s waiting: %s", r.Kind, r.Waiting))
+	case r.Status == supervisor.RolloutFailed, r.Status == supervisor.RolloutCancelled && r.Kind == supervisor.RolloutApply:
+		notes = append(notes, fmt.Sprintf("%s %s", r.Kind, r.Status))
+	}
+	if s.MixedVersions {
+		notes = append(notes, "mixed versions")
+	}
+	return strings.Join(notes, ", ")
+}
+
+// describeCondition formats the health of a supervisor and any trouble with its rollout.
+func describeCondition(s supervisor.Info) string {
+	trouble := rolloutTrouble(s)
+	return describeHealth(s.Health) + when(trouble != "", "; "+trouble)
+}
+
+// mixedRemedy explains Info.MixedVersions.
+const mixedRemedy = "an apply has changed only some children; apply a manifest or roll back"
+
+// warnIfMixed warns that an export does not describe every replica.
+func (c *command) warnIfMixed(ctx context.Context, sup string) {
+	if s, err := fetch(ctx, c, with((*api.Client).Supervisor, supervisor.Name(sup))); err == nil && s.MixedVersions {
+		fmt.Fprintf(c.Err, "warning: an apply has changed only some children of %s; a set whose replicas differ is shown with its earlier spec\n", sup)
+	}
 }
 
 // describeValues formats old and new values for a table cell.

@@ -10,26 +10,33 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
+func addForceFlag(cmd *cobra.Command, force *bool) {
+	cmd.Flags().BoolVar(force, "force", false, "stop a replica even if no other replica of its set serves")
+}
+
 func (c *command) restartAll() *cobra.Command {
 	var watch time.Duration
+	var force bool
 	cmd := &cobra.Command{
 		Use: "restart SUP", Short: "Restart a supervisor's children, a few at a time", Args: takes("SUP"),
 		Long: "Restart children in start order, for example after their program or env_file changed. SUP may\n" +
 			"also be a replica set, as SUP/ID. The pace is that of an apply. Each child must stay up for\n" +
 			"--watch; otherwise the rest are not restarted. Interrupting the command cancels the restart.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o := supervisor.RestartOptions{MinHealthyTime: supervisor.Of(max(watch, 0))}
+			o := supervisor.RestartOptions{MinHealthyTime: supervisor.Of(max(watch, 0)), Force: force}
 			err := c.rollingRestart(cmd.Context(), args[0], o)
 			switch k, nested := supervisor.Name(args[0]).Parent(); {
-			case failedWith(err, supervisor.CodeOlderNodes, "not_found"):
+			case !force && failedWith(err, supervisor.CodeOlderNodes, "not_found"):
 				return c.restartFromClient(cmd.Context(), args[0], watch)
 			case nested && failedWith(err, supervisor.CodeSupervisorNotFound):
 				o.Set = k.Child
@@ -39,6 +46,7 @@ func (c *command) restartAll() *cobra.Command {
 		},
 	}
 	addWatchFlag(cmd, &watch)
+	addForceFlag(cmd, &force)
 	return cmd
 }
 
@@ -94,10 +102,13 @@ func (c *command) cancelRollout() *cobra.Command {
 }
 
 func (c *command) scale() *cobra.Command {
+	var watch time.Duration
+	var force bool
 	cmd := &cobra.Command{
 		Use: "scale SUP SET COUNT", Short: "Change the number of replicas",
 		Long: "Add or remove the highest-numbered replicas of a set, written as SUP SET or SUP/SET. SUP alone\n" +
-			"means its only set. The next apply sets the count from its manifest again.",
+			"means its only set. The next apply or rollback sets the count from its manifest again.\n" +
+			"Scaling down is refused if the remaining replicas are failing while a removed one serves.",
 		Example: "  supnode scale shop/web 6",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -122,11 +133,33 @@ func (c *command) scale() *cobra.Command {
 					return err
 				}
 			}
-			return display(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (any, error) {
-				return cl.Scale(ctx, childKey(sup, set), count)
-			}, c.printsLine("%s/%s: scaled to %d", sup, set, count))
+			r := httpclient.Request{
+				Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "sets", set, "scale"},
+				Body: fmt.Appendf(nil, `{"count":%d}`, count),
+			}
+			if force {
+				r.Query = url.Values{"force": {"true"}}
+			}
+			cl, err := c.cluster()
+			if err != nil {
+				return err
+			}
+			top, _, _ := strings.Cut(sup, "/")
+			stopProgress := c.showProgress(cmd.Context(), top)
+			ans, err := cl.Do(cmd.Context(), r)
+			stopProgress()
+			var list struct{ Changes []supervisor.Change }
+			if err == nil {
+				err = cmp.Or(ans.Into(&list), c.printAnswer(ans, c.printsLine("%s/%s: scaled to %d", sup, set, count)))
+			}
+			if err != nil {
+				return markPending(top, err)
+			}
+			return c.watchStarted(cmd.Context(), top, list.Changes, watch)
 		},
 	}
+	addWatchFlag(cmd, &watch)
+	addForceFlag(cmd, &force)
 	c.addClientFlags(cmd)
 	return cmd
 }

@@ -102,3 +102,46 @@ children:
 	s.prints(0, "scale pool 1", "pool/main")
 	s.prints(1, "nodes drain n1 --wait", "cannot move", "pool/main.1")
 }
+
+func TestFailedRolloutIsReportedAndBlocksNothing(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	s.Ready(s.admin)
+	manifest := func(version string) string {
+		return s.write(version+".yaml", fmt.Sprintf(`name: shop
+restart_intensity: {exceeded: wait}
+children:
+  - id: web
+    count: 2
+    command: /bin/sh
+    args: [-c, 'test $V$SUPNODE_CHILD != v2web.2 && test $SUPNODE_CHILD != web.4 && exec sleep 1000']
+    env: {V: %s}
+    ready: {after: 300ms}
+`, version))
+	}
+	s.prints(0, "apply --watch 0 "+manifest("v1"))
+	s.prints(1, "apply "+manifest("v2"), "web.2")
+	s.prints(0, "status", "shop: ", "apply failed, mixed versions")
+	s.prints(0, "sup list", "apply failed, mixed versions")
+	s.prints(0, "sup export shop", "V: v1")
+
+	s.prints(0, "scale shop/web 3 --watch 0")
+	s.prints(0, "children show shop/web.1 -o json", `"v2"`)
+	s.prints(0, "children show shop/web.3 -o json", `"v1"`)
+	s.prints(1, "scale shop/web 4", "web.4")
+	s.prints(0, "scale shop/web 3")
+	s.prints(0, "status", "mixed versions")
+	s.prints(1, "wait shop")
+	if history := s.run(0, "sup", "history", "shop"); strings.Count(history, "\n") != 2 {
+		t.Errorf("scaling recorded a revision:\n%s", history)
+	}
+
+	s.prints(0, "sup rollback shop 1 --watch 0", "count of shop/web from 3 to 2")
+	s.prints(0, "wait shop", "is ready")
+
+	s.prints(0, "stop shop/web.1")
+	s.prints(1, "scale shop/web 1", "web.1 is stopped", "--force")
+	s.prints(1, "sup restart shop", "web.1 is stopped", "--force")
+	s.prints(0, "sup restart shop --force --watch 0", "1 restarted")
+	s.prints(0, "scale shop/web 1 --force")
+}

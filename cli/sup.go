@@ -83,7 +83,7 @@ func (c *command) printSupervisors(all []supervisor.Info) error {
 	rows := [][]string{{"NAME", "STATUS", "STRATEGY", "CHILDREN", "RESTARTS", "UPTIME", "READY", "HEALTH"}}
 	for _, s := range all {
 		rows = append(rows, []string{string(s.Name), state(s), string(s.Strategy), fmt.Sprint(s.ChildCount),
-			fmt.Sprint(s.TotalRestarts), uptime(s), readyCount(s.Health), describeHealth(s.Health)})
+			fmt.Sprint(s.TotalRestarts), uptime(s), readyCount(s.Health), describeCondition(s)})
 	}
 	return table(c.Out, rows)
 }
@@ -153,6 +153,7 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"health", describeHealth(s.Health)},
 		{"ready", readyCount(s.Health)},
 		{"rollout", describeRollout(s.Rollout)},
+		{"mixed versions", when(s.MixedVersions, mixedRemedy)},
 		{"strategy", string(s.Strategy)},
 		{"selector", selector(s.Selector)},
 		{"spread over", s.Spread},

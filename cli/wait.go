@@ -23,11 +23,8 @@ const maxOutage = time.Minute
 func pollUntil[T any](
 	ctx context.Context, c *command, timeout time.Duration, op operation[T], check func(T) (waiting string, err error),
 ) (result[T], error) {
-	if timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %s", timeout))
-		defer cancel()
-	}
+	ctx, cancel := withTimeout(ctx, timeout)
+	defer cancel()
 	var reached time.Time
 	for shown := "no response"; ; wait(ctx, watchEvery) {
 		r, err := send(ctx, c, op)
@@ -50,13 +47,22 @@ func pollUntil[T any](
 	}
 }
 
+// withTimeout limits ctx unless timeout is 0.
+func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout <= 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %s", timeout))
+}
+
 func (c *command) waitReady() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "wait SUP", Short: "Wait until a supervisor's rollout is over and its children are ready", Args: takes("SUP"),
 		Long: "Wait until no rollout is running and all children in the supervisor's tree are ready, except\n" +
 			"those that were stopped or have finished. The exit status is 1 if the last rollout failed or\n" +
-			"was cancelled, if the supervisor or all its children are stopped, or after --timeout.\n\n" +
+			"was cancelled, if one has left mixed versions, if the supervisor or all its children are\n" +
+			"stopped, or after --timeout.\n\n" +
 			"With SUP/ID, only that replica set or child must be ready.",
 		Example: "  supnode wait shop --timeout 5m",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,10 +72,17 @@ func (c *command) waitReady() *cobra.Command {
 			if err := checkPath(args[0]); err != nil {
 				return err
 			}
+			ctx, cancel := withTimeout(cmd.Context(), timeout)
+			defer cancel()
+			if top, _, nested := strings.Cut(args[0], "/"); nested { // its rollout may not have reached the subtree yet
+				if _, err := pollUntil(ctx, c, 0, with((*api.Client).Supervisor, supervisor.Name(top)), rolloutUnfinished); err != nil {
+					return err
+				}
+			}
 			name := supervisor.Name(args[0])
-			r, err := pollUntil(cmd.Context(), c, timeout, with((*api.Client).Supervisor, name), notReady)
+			r, err := pollUntil(ctx, c, 0, with((*api.Client).Supervisor, name), notReady)
 			if k, nested := name.Parent(); nested && failedWith(err, supervisor.CodeSupervisorNotFound) {
-				return c.waitForSet(cmd.Context(), k, timeout)
+				return c.waitForSet(ctx, k)
 			}
 			if err != nil {
 				return err
@@ -86,10 +99,10 @@ func (c *command) waitReady() *cobra.Command {
 
 // waitForSet waits for a replica set or a child. It also waits for the supervisor's rollout, which
 // may not have reached the set yet.
-func (c *command) waitForSet(ctx context.Context, k supervisor.Key, timeout time.Duration) error {
+func (c *command) waitForSet(ctx context.Context, k supervisor.Key) error {
 	var members []supervisor.ChildInfo
 	var raw []json.RawMessage
-	_, err := pollUntil(ctx, c, timeout, with((*api.Client).Supervisor, k.Supervisor), func(s supervisor.Info) (string, error) {
+	_, err := pollUntil(ctx, c, 0, with((*api.Client).Supervisor, k.Supervisor), func(s supervisor.Info) (string, error) {
 		s.Health = &supervisor.Health{} // other children do not matter
 		waiting, err := notReady(s)
 		if waiting != "" && s.Status == supervisor.StatusRunning || err != nil {
@@ -144,14 +157,25 @@ func notReady(s supervisor.Info) (string, error) {
 		return "", fmt.Errorf("%s is %s", s.Name, state(s))
 	case s.Health == nil:
 		return "", fmt.Errorf("cannot wait for %s: the leader runs an older version that does not report readiness", s.Name)
-	case r != nil && r.Status == supervisor.RolloutRunning:
-		return fmt.Sprintf("%s: %s", s.Name, describeRollout(r)), nil
-	case r != nil && r.Status != supervisor.RolloutSucceeded:
-		return "", fmt.Errorf("%s: %s", s.Name, describeRollout(r))
+	case r != nil && r.Status != supervisor.RolloutSucceeded, s.MixedVersions:
+		return rolloutUnfinished(s)
 	case s.Health.Status == supervisor.HealthStopped:
 		return "", fmt.Errorf("all children of %s are stopped", s.Name)
 	case s.Status != supervisor.StatusRunning || s.Health.Ready < s.Health.Desired:
 		return fmt.Sprintf("%s: %d of %d ready", s.Name, s.Health.Ready, s.Health.Desired), nil
+	}
+	return "", nil
+}
+
+func rolloutUnfinished(s supervisor.Info) (string, error) {
+	switch r := s.Rollout; {
+	case s.Status == supervisor.StatusStopped:
+	case r != nil && r.Status == supervisor.RolloutRunning:
+		return fmt.Sprintf("%s: %s", s.Name, describeRollout(r)), nil
+	case r != nil && r.Status != supervisor.RolloutSucceeded:
+		return "", fmt.Errorf("%s: %s", s.Name, describeRollout(r))
+	case s.MixedVersions:
+		return "", fmt.Errorf("%s has mixed versions: %s", s.Name, mixedRemedy)
 	}
 	return "", nil
 }

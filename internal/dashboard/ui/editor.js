@@ -101,7 +101,7 @@ class Editor {
     const target = store.supervisors.get(plan?.manifest.name ?? this.name);
     return [
       header,
-      target?.rollout?.status === "running" && rolloutPanel(target),
+      (target?.rollout?.status === "running" || target?.mixed_versions) && rolloutPanel(target),
       target?.status === "stopped" && h("p", { class: "warning" },
         `${target.name} is stopped. Applying may discard its checkpoints; to keep them, resume it first.`),
       h("div", { class: "editor" },

@@ -144,6 +144,10 @@ function* supervisorProblems() {
     const common = { key: `supervisor ${s.name}`, href: link.supervisor(s.name) };
     if (hasFailed(s)) {
       yield { ...common, level: "error", title: `Supervisor ${s.name} failed`, detail: describeFailure(s), since: store.lastFailures.get(s.name)?.child?.last_exit.at };
+    } else if (s.rollout?.waiting) {
+      yield { ...common, level: "warn", title: `The rollout of ${s.name} is waiting`, detail: `${s.rollout.waiting}.`, since: s.rollout.started_at };
+    } else if (s.mixed_versions && !["running", "failed"].includes(s.rollout?.status)) {
+      yield { ...common, level: "warn", title: `${s.name} has mixed versions`, detail: "An apply has changed only some children. Apply a manifest or roll back." };
     } else if (s.status !== "stopped" && s.rollout?.status === "failed" && isTopLevel(s)) {
       yield { ...common, level: "warn", title: `The last rollout of ${s.name} failed`, detail: `${s.rollout.done} of ${childCount(s.rollout.total)} updated.`, since: s.rollout.ended_at };
     }

@@ -67,6 +67,7 @@ function supervisorList() {
     all.length === 0 && empty("No supervisors are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
     h("ul", { class: "sups" }, all.slice(0, limit).map((s) => h("li", { key: s.name, style: { "--depth": String(s.name.split("/").length - 1) } },
       strategyIcon(s.strategy), supervisorLink(s.name), s.rollout?.status === "running" && muted("rolling out"),
+      s.mixed_versions && s.rollout?.status !== "running" && muted("mixed versions"),
       badge(supervisorStatusOf(s)), intensityMeter(s)))),
     moreLink(all, link.children()));
 }

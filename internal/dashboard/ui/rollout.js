@@ -11,7 +11,7 @@ import { table } from "./table.js";
 const levels = { running: "busy", succeeded: "ok", failed: "error", cancelled: "warn" };
 
 /** Shows a supervisor's current or last rollout, if any. */
-export function rolloutPanel({ name, status, rollout: r }) {
+export function rolloutPanel({ name, status, rollout: r, mixed_versions: mixed }) {
   if (!r || status === "stopped" || isStale()) return "";
   const running = r.status === "running";
   const label = `${r.kind === "restart" ? "Rolling restart" : "Rollout"} ${running ? "in progress" : r.status}`;
@@ -25,7 +25,10 @@ export function rolloutPanel({ name, status, rollout: r }) {
     h("p", { class: "muted" }, `${number(r.done)} of ${childCount(r.total)} updated.`,
       r.skipped > 0 && ` ${number(r.skipped)} skipped.`,
       r.current?.length > 0 && ` Replacing ${r.current.join(", ")}.`,
-      r.failed_child && [" ", pathLink(`${name}/${r.failed_child}`), ` failed (${humanize(r.code)}).`]));
+      r.waiting && ` Waiting: ${r.waiting}.`,
+      r.failed_child && [" ", pathLink(`${name}/${r.failed_child}`),
+        r.code === "conflict" ? " was left running because no other replica would serve." : ` failed (${humanize(r.code)}).`]),
+    mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."));
 }
 
 const pathLink = (path) => childLink(path.slice(0, path.lastIndexOf("/")), path.slice(path.lastIndexOf("/") + 1));
