@@ -17,10 +17,10 @@ type phase uint32
 const (
 	starting phase = iota // its init has not returned
 	running
-	draining    // asked to stop; accepted messages are still handled (drain.go)
-	interrupted // still draining, but the context of earlier handlers is canceled
-	stopping    // messages are rejected; Terminate runs next
-	killed      // no more callbacks run
+	draining     // asked to stop; accepted messages are still handled (drain.go)
+	drainingRest // still draining, but no longer waiting for casts in transit
+	stopping     // messages are rejected; Terminate runs next
+	killed       // no more callbacks run
 	over
 )
 
@@ -51,7 +51,7 @@ type envelope struct {
 
 // cellExtra holds the state that most idle cells do not need.
 type cellExtra struct {
-	done     [over - interrupted]chan struct{} // closed by each phase from interrupted on; created lazily
+	done     [over - draining]chan struct{} // closed by each phase from draining on; created lazily
 	exit     Exit
 	cause    error
 	deadline time.Time   // init deadline
@@ -69,10 +69,8 @@ type cellExtra struct {
 	restored []byte // the checkpoint at startup
 	secrets  map[string][]byte
 
-	reservations    map[*reservation]struct{}
-	drainCtx        Context // for handlers that start during the drain
-	drainTimers     []*time.Timer
-	deferredInDrain int // unanswered calls that were deferred during the drain
+	reservations map[*reservation]struct{}
+	drainTimers  []*time.Timer
 }
 
 // unused reports whether m can be discarded after init.
@@ -251,16 +249,16 @@ func (c *cell) handle(batch []envelope) (done int) {
 		if e.call != nil {
 			c.serve(ctx, e)
 		} else if err := c.server.HandleCast(ctx, e.Message); err != nil {
-			c.castFailed(ctx, e, err)
+			c.castFailed(e, err)
 		}
 		done++
 	}
 	return done
 }
 
-func (c *cell) castFailed(ctx *Context, e *envelope, err error) {
-	if c.is(interrupted) && ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		c.slot.sys.lost.Add(1) // the stop interrupted it; the rest of the mailbox is still handled
+func (c *cell) castFailed(e *envelope, err error) {
+	if errors.Is(err, context.Canceled) && c.drainExpired() {
+		c.slot.sys.lost.Add(1) // the stop interrupted it, which is not a crash
 		return
 	}
 	if errors.Is(err, ErrUnhandled) {
@@ -337,7 +335,7 @@ func (c *cell) stopSelf(r Reason, detail string) {
 			detail = "Stop was called during init"
 		}
 	case running:
-	case draining, interrupted, stopping:
+	case draining, drainingRest, stopping:
 		c.advance(stopping)
 		if r == Error && c.more.exit.Reason != Error { // a failure during shutdown
 			c.more.exit.Reason, c.more.exit.Detail = r, detail
@@ -396,7 +394,7 @@ func (c *cell) stop(timeout time.Duration) {
 	case starting:
 		c.end(stopping, Shutdown, "", context.Canceled)
 	case running:
-		c.beginDrain()
+		c.end(draining, Shutdown, "", context.Canceled)
 	case killed, over:
 		return
 	}
@@ -466,8 +464,8 @@ func (c *cell) advance(p phase) {
 		return
 	}
 	c.phase.Store(uint32(p))
-	for q := interrupted; q <= min(p, killed); q++ {
-		closeOnce(&c.more.done[q-interrupted])
+	for q := draining; q <= min(p, killed); q++ {
+		closeOnce(&c.more.done[q-draining])
 	}
 	if p >= stopping {
 		for _, t := range c.more.drainTimers {
@@ -513,7 +511,7 @@ func closeOnce(ch *chan struct{}) {
 func (c *cell) done(until phase) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ch := &c.extra().done[until-interrupted]
+	ch := &c.extra().done[until-draining]
 	if *ch == nil {
 		*ch = make(chan struct{})
 	}

@@ -1,14 +1,15 @@
 package actor
 
 import (
-	"encoding"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/supnode/supnode/actor/internal/stored"
 )
 
 // MaxCheckpoint is the maximum size of a checkpoint, in bytes of JSON.
@@ -25,22 +26,38 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 // that this incarnation was killed or replaced. After other cluster errors, the checkpoint may or
 // may not have been committed.
 func (c *Context) Checkpoint(state any) error {
+	b, err := encodeState(state)
+	if err != nil {
+		return err
+	}
 	s := c.cell.slot.sys
+	if s.o.Keep == nil {
+		return ErrNotKept
+	}
+	return c.cell.commit(func(ctx context.Context, seq uint64) error { return s.o.Keep(ctx, c.cell.slot.key, c.cell.inc, seq, b) })
+}
+
+func encodeState(state any) ([]byte, error) {
 	b, err := json.Marshal(state)
-	ctx := backgroundContext{c.cell, killed}
 	switch {
 	case err != nil:
-		return fmt.Errorf("cannot encode the checkpoint as JSON: %w", err)
+		return nil, fmt.Errorf("cannot encode the checkpoint as JSON: %w", err)
 	case string(b) == "{}" && hasOnlyUnexportedState(reflect.ValueOf(state)):
-		return fmt.Errorf("cannot checkpoint %T: it has only unexported fields; export them or implement json.Marshaler", state)
-	case len(b) > MaxCheckpoint:
-		return fmt.Errorf("the checkpoint has %d bytes and the limit is %d; keep large state in an external store", len(b), MaxCheckpoint)
-	case s.o.Keep == nil:
-		return ErrNotKept
-	case ctx.Err() != nil:
+		return nil, fmt.Errorf("cannot checkpoint %T: it has only unexported fields; export them or implement json.Marshaler", state)
+	}
+	if b = stored.Wrap(state, b); len(b) > MaxCheckpoint {
+		return nil, fmt.Errorf("the checkpoint has %d bytes and the limit is %d; keep large state in an external store", len(b), MaxCheckpoint)
+	}
+	return b, nil
+}
+
+// commit runs a write to the checkpoint store, unless the incarnation was killed.
+func (c *cell) commit(write func(ctx context.Context, seq uint64) error) error {
+	ctx := backgroundContext{c, killed}
+	if ctx.Err() != nil {
 		return ErrStale
 	}
-	err = s.o.Keep(ctx, c.cell.slot.key, c.cell.inc, s.kept.Add(1), b)
+	err := write(ctx, c.slot.sys.kept.Add(1))
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("checkpoint: %w: %w", ErrOutcomeUnknown, err)
 	}
@@ -64,9 +81,10 @@ func hasOnlyUnexportedState(v reflect.Value) bool {
 // Restored decodes the child's checkpoint into the value that state points to, and reports whether
 // there was one. Call it in init, or in the function passed to [Func].
 //
-// It panics, failing the start, if the checkpoint cannot be decoded or none of its keys matches a
-// field of the struct, so that an incompatible upgrade does not silently reset the state. If only
-// some keys match, the others are logged. Implement json.Unmarshaler to migrate old checkpoints.
+// If the checkpoint has a newer state version, cannot be decoded, or has keys that state would drop,
+// Restored panics and the incarnation exits without running Terminate. The child then waits for a
+// node whose program can read the checkpoint, so that a rolling upgrade cannot erase data. See
+// [VersionedState], [MigratingState] and [DroppingState] for changing the type on purpose.
 func (c *Context) Restored(state any) bool {
 	c.cell.mu.Lock()
 	var b []byte
@@ -77,35 +95,42 @@ func (c *Context) Restored(state any) bool {
 	if b == nil {
 		return false
 	}
-	if err := json.Unmarshal(b, state); err != nil {
-		panic(fmt.Sprintf("actor: cannot decode the checkpoint of %s into %T: %v", c.cell.slot.key, state, err))
-	}
-	switch unknown, total := unknownKeys(b, reflect.TypeOf(state)); len(unknown) {
-	case 0:
-	case total:
-		panic(fmt.Sprintf("actor: cannot decode the checkpoint of %s into %T: no field matches %s; add json tags for renamed fields, or delete the checkpoint",
-			c.cell.slot.key, state, clipped(strings.Join(unknown, ", "))))
-	default:
-		c.Logger().Warn("ignoring unknown keys in checkpoint", "keys", clipped(strings.Join(unknown, ", ")))
+	if err := stored.Decode(b, state); err != nil {
+		panic(c.cell.refuse(fmt.Sprintf("cannot decode the checkpoint of %s into %T: %s", c.cell.slot.key, state, clipped(err.Error()))))
 	}
 	return true
 }
 
-// unknownKeys returns the keys of a JSON object that decoding into t ignores, and the number of keys.
-func unknownKeys(object []byte, t reflect.Type) (unknown []string, total int) {
-	for ; t.Kind() == reflect.Pointer; t = t.Elem() {
-		if t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
-			return nil, 0
-		}
+// VersionedState is a state type that declares the version of its encoding, which is saved with each
+// checkpoint. A program never restores a higher version than its own. Other types have version 0.
+// Raise the version when the meaning of a key changes.
+type VersionedState interface {
+	StateVersion() int
+}
+
+// MigratingState is a state type that converts the checkpoints of lower versions. [Context.Restored]
+// calls MigrateState instead of decoding old itself.
+type MigratingState interface {
+	VersionedState
+	MigrateState(from int, old json.RawMessage) error
+}
+
+// DroppingState is a state type that lists the JSON keys, at any depth, that it has removed on purpose.
+type DroppingState interface {
+	DroppedKeys() []string
+}
+
+// refuse kills an incarnation whose program does not understand its stored data, so that it cannot
+// overwrite them. It returns the detail of the exit.
+func (c *cell) refuse(why string) string {
+	detail := why + "; the child waits for a node whose program can read it"
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if phase(c.phase.Load()) < killed {
+		c.end(killed, Error, detail, context.Canceled)
+		c.more.exit.Unfit = true
 	}
-	var keys map[string]json.RawMessage
-	if t.Kind() != reflect.Struct || json.Unmarshal(object, &keys) != nil {
-		return nil, 0
-	}
-	fields := jsonFields(t)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(keys)), func(key string) bool {
-		return slices.ContainsFunc(fields, func(name string) bool { return strings.EqualFold(name, key) })
-	}), len(keys)
+	return detail
 }
 
 // jsonFields returns the keys that encoding/json uses for struct t, which is embedded in outer.

@@ -1,7 +1,7 @@
 package actor_test
 
 import (
-	"log/slog"
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -14,10 +14,6 @@ type hidden struct{ n int }
 type exported struct {
 	N int `json:"n,omitempty"`
 }
-
-type migrating struct{}
-
-func (*migrating) UnmarshalJSON([]byte) error { return nil }
 
 func TestCheckpointRejectsStateThatWouldBeLost(t *testing.T) {
 	type mixed struct {
@@ -37,31 +33,26 @@ func TestCheckpointRejectsStateThatWouldBeLost(t *testing.T) {
 	}
 }
 
-func TestRestoredChecksKeys(t *testing.T) {
-	for _, c := range []struct {
-		checkpoint string
-		into       any
-		want       string // in the error or the log
-	}{
-		{`{"old":1}`, &exported{}, "no field matches old"},
-		{`{"old":1}`, new(*exported), "no field matches old"},
-		{`{"n":1}`, &hidden{}, "no field matches n"},
-		{`{"n":1,"old":1}`, &exported{}, "keys=old"},
-		{`{"N":1}`, &struct{ exported }{}, ""},
-		{`{}`, &exported{}, ""},
-		{`{"old":1}`, &migrating{}, ""},
-		{`{"old":1}`, &map[string]int{}, ""},
-	} {
-		var out strings.Builder
-		r := newRig(t, func(o *actor.Options) { o.Logger = slog.New(slog.NewTextHandler(&out, nil)) })
-		spec := r.spec("w", 1)
-		spec.State = []byte(c.checkpoint)
-		wantErr(t, r.s.Spawn(spec), nil)
-		if _, err := r.run(r.s.Ref("s", "w"), func(ctx *actor.Context, _ *state) (int, error) { ctx.Restored(c.into); return 0, nil }); err != nil {
-			out.WriteString(err.Error())
-		}
-		if got := out.String(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%s into %T: got %q, want %q", c.checkpoint, c.into, got, c.want)
+// Terminate could overwrite the checkpoint with what little was understood.
+func TestUnreadableCheckpointEndsIncarnationWithoutTerminate(t *testing.T) {
+	for behavior, inInit := range map[string]bool{"early": true, "late": false} {
+		r := newRig(t, withStore)
+		early := actor.New("early", func(c *actor.Context, _ struct{}) (*exported, error) {
+			defer func() {
+				recover()
+				wantErr(t, c.Checkpoint(1), actor.ErrStale)
+			}()
+			c.Restored(&exported{})
+			return nil, nil
+		})
+		actor.OnTerminate(early, func(*actor.Context, *exported, actor.Reason) { t.Error("Terminate ran") })
+		r.registry.Register(early, actor.Func("late", func(ctx context.Context, _ struct{}) error {
+			actor.From(ctx).Restored(&exported{})
+			return nil
+		}))
+		wantErr(t, r.s.Spawn(actor.Spec{Key: key("w"), Incarnation: 1, Behavior: behavior, State: []byte(`{"n":1,"new":1}`)}), nil)
+		if e := r.exit("w", 1); !e.Unfit || e.InitFailed != inInit || e.Reason != actor.Error || !strings.Contains(e.Detail, "no field matches new") {
+			t.Errorf("%s: %#v", behavior, e)
 		}
 	}
 }

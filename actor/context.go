@@ -12,19 +12,16 @@ import (
 // makes. It is canceled at the init timeout and when the incarnation crashes, is killed or loses
 // its node's lease.
 //
-// In a graceful stop, the running handler gets up to a second before its Context is canceled. The
-// queued messages are then handled with a Context that lasts for three quarters of the shutdown
-// timeout. The Context passed to Terminate lasts for the whole timeout.
+// In a graceful stop, the running handler and the queued messages have three quarters of the shutdown
+// timeout before their Context is canceled; see [Context.Stopping]. The Context passed to Terminate
+// lasts for the whole timeout.
 type Context struct {
 	cell *cell
 }
 
 // until returns the phase that cancels c. It is derived from c's address to keep cells small.
 func (c *Context) until() phase {
-	switch c {
-	case &c.cell.ctx:
-		return interrupted
-	case &c.cell.more.drainCtx:
+	if c == &c.cell.ctx {
 		return stopping
 	}
 	return killed
@@ -70,13 +67,42 @@ func (c *Context) Stop(err error) {
 	c.cell.stopSelf(Normal, "")
 }
 
+// Stopping returns a channel that is closed as soon as the incarnation begins to stop. A handler that
+// waits indefinitely should return then, so that the rest of the mailbox can be handled.
+func (c *Context) Stopping() <-chan struct{} { return c.cell.done(draining) }
+
+// CallerDeadline returns the time at which the caller of the running call handler stops waiting. It
+// reports false in other callbacks, after [Later], and if the call has no timeout. c itself is not
+// canceled at that time, so that a handler is not cut off halfway unless it chooses to be:
+//
+//	if deadline, ok := c.CallerDeadline(); ok {
+//		ctx, cancel = context.WithDeadline(c, deadline)
+//	}
+func (c *Context) CallerDeadline() (deadline time.Time, ok bool) {
+	c.cell.mu.Lock() // a kill would complete and recycle the call
+	defer c.cell.mu.Unlock()
+	k, limit := c.cell.serving.Load(), c.cell.slot.sys.o.CallTimeout
+	switch {
+	case k == nil:
+		return time.Time{}, false
+	case !k.deadline.IsZero():
+		return k.deadline, true
+	case k.by != nil || limit <= 0:
+		return time.Time{}, false
+	case k.expires.Load() == 0: // the caller is about to start its timer
+		return time.Now().Add(limit), true
+	}
+	return epoch.Add(time.Duration(k.expires.Load())), true
+}
+
 // Done implements context.Context.
 func (c *Context) Done() <-chan struct{} { return c.cell.done(c.until()) }
 
 // Err implements context.Context.
 func (c *Context) Err() error { return c.cell.err(c.until()) }
 
-// Deadline implements context.Context. Only init has a deadline.
+// Deadline implements context.Context. Only init has a deadline; see also
+// [Context.CallerDeadline].
 func (c *Context) Deadline() (time.Time, bool) { return c.cell.initDeadline() }
 
 // Value implements context.Context.

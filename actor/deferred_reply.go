@@ -8,7 +8,6 @@ type deferredReply struct {
 	form    form
 	typ     string
 	callers *chain
-	inDrain bool // counted in deferredInDrain; guarded by cell.mu
 }
 
 // Later defers the reply to the current call. The handler's return values are ignored, and the
@@ -43,9 +42,6 @@ func (c *cell) postpone() *deferredReply {
 		m.deferred = map[*deferredReply]struct{}{}
 	}
 	m.deferred[l] = struct{}{}
-	if l.inDrain = c.ending(); l.inDrain {
-		m.deferredInDrain++
-	}
 	return l
 }
 
@@ -57,10 +53,6 @@ func (l *deferredReply) answer(reply any, err error) {
 	c.waiting.CompareAndSwap(l.callers, nil) // the handler may still be running
 	c.mu.Lock()
 	delete(c.more.deferred, l)
-	if l.inDrain {
-		l.inDrain = false
-		c.more.deferredInDrain--
-	}
 	c.resumeDrain()
 	c.mu.Unlock()
 	reply, err = c.outgoing(l.form, l.typ, reply, err)

@@ -1,34 +1,24 @@
 package actor
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // A graceful stop first drains the mailbox. The actor rejects new messages, except casts from its
 // own handlers and casts already in transit, and handles those it has accepted. The last quarter
 // of the shutdown timeout is reserved for Terminate.
 
 const (
-	// maxInterruptDelay limits how long a stop waits before it cancels the handler that was already
-	// running, and how long it waits for other nodes to release their reservations.
-	maxInterruptDelay = time.Second
+	// maxTransitWait limits how long a stop waits for other nodes to release their reservations.
+	maxTransitWait = time.Second
 	// maxDrain limits the drain if there is no shutdown timeout, since an actor that keeps casting
 	// to itself never empties its mailbox.
 	maxDrain = time.Minute
 )
 
-// beginDrain starts the graceful stop of a running incarnation. mu is held.
-func (c *cell) beginDrain() {
-	c.extra().drainCtx.cell = c
-	c.end(draining, Shutdown, "", context.Canceled)
-}
-
 // limitDrain sets the deadlines of the drain for a shutdown timeout. mu is held.
 func (c *cell) limitDrain(timeout time.Duration) {
-	interrupt, limit := maxInterruptDelay, maxDrain
+	transit, limit := maxTransitWait, maxDrain
 	if timeout > 0 {
-		interrupt, limit = min(interrupt, timeout/4), timeout-timeout/4
+		transit, limit = min(transit, timeout/4), timeout-timeout/4
 	}
 	advanceAfter := func(d time.Duration, p phase) *time.Timer {
 		return time.AfterFunc(d, func() {
@@ -37,19 +27,26 @@ func (c *cell) limitDrain(timeout time.Duration) {
 			c.advance(p)
 		})
 	}
-	c.more.drainTimers = append(c.more.drainTimers, advanceAfter(interrupt, interrupted), advanceAfter(limit, stopping))
+	c.more.drainTimers = append(c.more.drainTimers, advanceAfter(transit, drainingRest), advanceAfter(limit, stopping))
 }
 
 // drained reports whether an empty mailbox completes the drain. mu is held.
 func (c *cell) drained() bool {
-	return (c.is(interrupted) || c.is(draining) && len(c.more.reservations) == 0) && !c.awaitsReply()
+	return (c.is(drainingRest) || c.is(draining) && len(c.more.reservations) == 0) && !c.awaitsReply()
 }
 
 // awaitsReply reports whether the drain must wait for background work to answer a deferred call.
-// Like a handler, a call that began before the drain gets only a short time. mu is held.
+// mu is held.
 func (c *cell) awaitsReply() bool {
 	m := c.more
-	return m != nil && m.background > 0 && (m.deferredInDrain > 0 || c.is(draining) && len(m.deferred) > 0)
+	return m != nil && m.background > 0 && len(m.deferred) > 0
+}
+
+// drainExpired reports whether a graceful stop has canceled the context of the handlers.
+func (c *cell) drainExpired() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.is(stopping) && c.more.exit.Reason == Shutdown
 }
 
 // lastPhaseForBackground returns the last phase in which background work may cast to the actor.
@@ -58,7 +55,7 @@ func (c *cell) lastPhaseForBackground() phase {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.awaitsReply() {
-		return interrupted
+		return drainingRest
 	}
 	return running
 }
@@ -73,10 +70,8 @@ func (c *cell) resumeDrain() {
 // handlerContext returns the context for the next handler, or nil if no more handlers may run.
 func (c *cell) handlerContext() *Context {
 	switch phase(c.phase.Load()) {
-	case running:
+	case running, draining, drainingRest:
 		return &c.ctx
-	case draining, interrupted:
-		return &c.more.drainCtx
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func TestStopDrainsMailboxAndLeavesTimeForTerminate(t *testing.T) {
 	}
 }
 
-func TestStopInterruptsBlockedHandlerAndStillDrains(t *testing.T) {
+func TestHandlerThatWatchesStoppingLetsTheDrainContinue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, withStore)
 		w, followedUp := r.spawn("w", 1), false
@@ -60,7 +60,7 @@ func TestStopInterruptsBlockedHandlerAndStillDrains(t *testing.T) {
 				wantErr(t, c.Checkpoint(2), nil)
 				return nil
 			})
-			<-c.Done()
+			<-c.Stopping()
 			wantErr(t, c.Checkpoint(1), nil)
 			return c.Err()
 		})
@@ -71,8 +71,62 @@ func TestStopInterruptsBlockedHandlerAndStillDrains(t *testing.T) {
 		began := time.Now()
 		r.s.Stop(key("w"), 1, time.Minute)
 		want(t, "exit", r.exit("w", 1).Reason, actor.Shutdown)
-		want(t, "duration", time.Since(began), time.Second)
+		want(t, "duration", time.Since(began), 0)
 		want(t, "follow-up handled", followedUp, true)
+	})
+}
+
+func TestWorkInProgressGetsTheShutdownTimeout(t *testing.T) {
+	for _, deferred := range []bool{false, true} {
+		for takes, result := range map[time.Duration]error{14 * time.Second: nil, time.Hour: context.Canceled} {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				w := r.spawn("w", 1)
+				work := func(ctx context.Context) error {
+					r.s.Stop(key("w"), 1, 20*time.Second)
+					select {
+					case <-time.After(takes):
+					case <-ctx.Done():
+					}
+					return ctx.Err()
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				_, err := do.Call(ctx, w, doing{func(c *actor.Context, _ *state) (int, error) {
+					if !deferred {
+						return 0, work(c)
+					}
+					answer := actor.Later[int](c)
+					c.Go(func(ctx context.Context) error { answer(0, work(ctx)); return nil })
+					return 0, nil
+				}})
+				wantErr(t, err, result)
+				want(t, "exit", r.exit("w", 1).Reason, actor.Shutdown)
+			})
+		}
+	}
+}
+
+func TestHandlerSeesCallerDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		w := r.spawn("w", 1)
+		left := doing{func(c *actor.Context, _ *state) (int, error) {
+			deadline, _ := c.CallerDeadline()
+			return int(time.Until(deadline) / time.Second), nil
+		}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for ctx, seconds := range map[context.Context]int{ctx: 60, t.Context(): 5} {
+			got, _ := do.Call(ctx, w, left)
+			want(t, "seconds left", got, seconds)
+		}
+		r.cast(w, func(c *actor.Context) error {
+			_, ok := c.CallerDeadline()
+			want(t, "a cast has a deadline", ok, false)
+			return nil
+		})
+		synctest.Wait()
 	})
 }
 

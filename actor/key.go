@@ -36,6 +36,7 @@ type Exit struct {
 	Reason      Reason
 	Detail      string // the error, or the panic and its stack
 	InitFailed  bool   // init did not succeed
+	Unfit       bool   // this program cannot read the child's stored data, but another may
 }
 
 func (e Exit) String() string {

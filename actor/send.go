@@ -11,7 +11,7 @@ func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, from sende
 	c, last := sl.cell.Load(), running
 	switch {
 	case from.handler.occupies(sl):
-		c, last = from.handler, interrupted // a handler may queue follow-up work during the drain
+		c, last = from.handler, drainingRest // a handler may queue follow-up work during the drain
 	case c != nil:
 	case from.background.occupies(sl):
 		c, last = from.background, from.background.lastPhaseForBackground()

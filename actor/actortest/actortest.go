@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/internal/stored"
 )
 
 // The identity of the actor under test.
@@ -84,7 +85,7 @@ func Resume(t testing.TB, b actor.Behavior, state any, args ...any) *Actor {
 	if err != nil {
 		t.Fatalf("cannot encode the state as JSON: %s", err)
 	}
-	return started(t, b)(begin(t, b, actor.Options{}, raw, args))
+	return started(t, b)(begin(t, b, actor.Options{}, stored.Wrap(state, raw), args))
 }
 
 // Init is like Start, but returns the error if init fails.
@@ -193,7 +194,8 @@ func (a *Actor) Kept(state any) bool {
 	if a.kept == nil {
 		return false
 	}
-	if err := json.Unmarshal(a.kept, state); err != nil {
+	encoded, _ := stored.Unwrap(a.kept)
+	if err := json.Unmarshal(encoded, state); err != nil {
 		a.t.Fatalf("cannot decode the checkpoint into %T: %s", state, err)
 	}
 	return true

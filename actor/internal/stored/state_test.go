@@ -1,0 +1,87 @@
+package stored
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+type item struct {
+	N int `json:"n,omitempty"`
+}
+
+type order struct {
+	item
+	List []item
+	ByID map[string]item
+}
+
+type hidden struct{ n int }
+
+// cents migrates in UnmarshalJSON.
+type cents struct{ Cents int }
+
+func (c *cents) UnmarshalJSON(b []byte) error {
+	var both struct{ Euros, Cents int }
+	err := json.Unmarshal(b, &both)
+	c.Cents = both.Cents + 100*both.Euros
+	return err
+}
+
+type slim struct{ N int }
+
+func (slim) DroppedKeys() []string { return []string{"old"} }
+
+type second struct{ N int }
+
+func (*second) StateVersion() int { return 2 }
+
+func (s *second) MigrateState(from int, old json.RawMessage) error {
+	if from != 1 {
+		return errors.New("too old")
+	}
+	return json.Unmarshal(old, &s.N)
+}
+
+func TestDecodeNeverLosesData(t *testing.T) {
+	for _, c := range []struct {
+		checkpoint string
+		into       any
+		want       string // the value, or a part of the error
+	}{
+		{`{"n":1,"old":1}`, &item{}, "no field matches old"},
+		{`{"n":1,"enabled":false}`, new(*item), "no field matches enabled"},
+		{`{"n":1}`, &hidden{n: 0}, "no field matches n"},
+		{`{"List":[{"n":1},{"tax":2}]}`, &order{}, "no field matches tax"},
+		{`{"byid":{"a":{"n":1,"tax":{"rate":2}}}}`, &order{}, "no field matches tax"},
+		{`{"Cents":1,"Currency":"EUR"}`, &cents{}, "no field matches Currency"},
+		{`{"n":"one"}`, &item{}, "cannot unmarshal string"},
+		{`{"N":0,"List":[{"n":0}],"empty":[],"none":null}`, &order{}, "&{{0} [{0}] map[]}"},
+		{`{"Euros":2}`, &cents{}, "&{200}"},
+		{`{"Euros":0}`, &cents{}, "&{0}"},
+		{`{"old":1, "$version":3}`, &map[string]int{}, "&map[$version:3 old:1]"},
+		{`{"N":1,"old":1}`, &slim{}, "&{1}"},
+		{`{"N":1,"old":1,"new":1}`, &slim{}, "no field matches new"},
+		{`{"$version":2,"$state":{"N":1}}`, &slim{}, "state version 2, and this program reads up to version 0"},
+		{`{"$version":3,"$state":{"N":1}}`, &second{}, "state version 3"},
+		{`{"$version":2,"$state":{"N":1,"new":1}}`, &second{}, "no field matches new"},
+		{`{"$version":1,"$state":5}`, &second{}, "&{5}"},
+		{`{"N":1}`, new(*second), "migrate state version 0 to 2: too old"},
+		{`{}`, item{}, "non-pointer"},
+	} {
+		err := Decode([]byte(c.checkpoint), c.into)
+		if got := fmt.Sprint(c.into); err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s into %T: got %s, %v; want %s", c.checkpoint, c.into, got, err, c.want)
+		}
+	}
+}
+
+func TestVersionIsSavedWithAnyReceiver(t *testing.T) {
+	for _, state := range []any{second{}, &second{}, new(&second{})} {
+		if encoded, version := Unwrap(Wrap(state, []byte("7"))); version != 2 || string(encoded) != "7" {
+			t.Errorf("%T: got version %d of %s", state, version, encoded)
+		}
+	}
+}
