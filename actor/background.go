@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Go runs f in a goroutine that belongs to this incarnation. If f panics or returns an error, the
@@ -90,7 +92,11 @@ func (b backgroundContext) Value(key any) any {
 
 // From returns the Context of the actor that ctx derives from, or nil if there is none.
 func From(ctx context.Context) *Context {
-	switch c := ctx.Value(contextKey{}).(type) {
+	v := ctx.Value(contextKey{})
+	if keyed, ok := v.(*reqctx.Keyed); ok {
+		v = keyed.Sender
+	}
+	switch c := v.(type) {
 	case *Context:
 		return c
 	case *cell:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Context is passed to init and to every handler, and is valid for the life of the incarnation.
@@ -29,7 +31,7 @@ func (c *Context) until() phase {
 
 // contextKey finds the actor that a context derives from: a *Context in a callback, or a *cell in a
 // background goroutine. They share one key because every message pays for the lookup.
-type contextKey struct{}
+type contextKey = reqctx.SenderKey
 
 // Self returns a ref to this child. Use PinnedTo(c.Incarnation()) to address only this incarnation.
 // Casts that the actor sends to itself during init are handled after init returns.

@@ -193,6 +193,9 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 		from.beginCall(sl)
 		defer from.endCall(sl)
 	}
+	if s.sendsOnce(caller) {
+		return callOnce[R](ctx, sl, inc, caller, m)
+	}
 	for {
 		v, err := s.call(ctx, sl, inc, from, m)
 		if err == errElsewhere {
@@ -249,6 +252,10 @@ func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 		if m, err = m.roundTrip(); err != nil {
 			return s.notSent(sl, m, err)
 		}
+	}
+	if s.sendsOnce(from) {
+		_, err := s.sendOnce(ctx, sl, inc, from, m)
+		return err
 	}
 	return s.cast(ctx, sl, inc, from, m)
 }

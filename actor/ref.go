@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/actor/ref"
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Ref addresses a child on any node, across restarts and moves. A pinned ref addresses a single
@@ -28,14 +29,19 @@ func (sl *slot) ref(inc Incarnation) Ref { return ref.At(sl.key, inc, sl) }
 
 // sender is the actor that sends a message. It is zero outside actors.
 type sender struct {
-	handler    *cell // set if a callback sends
-	background *cell // set if a background goroutine sends
+	handler    *cell         // set if a callback sends
+	background *cell         // set if a background goroutine sends
+	keyed      *reqctx.Keyed // set if the context has an idempotency key
 }
 
 // resolve returns the System and slot that r is sent through, and the sender.
 func resolve(ctx context.Context, r *Ref) (*System, *slot, sender, error) {
 	var from sender
-	switch c := ctx.Value(contextKey{}).(type) {
+	v := ctx.Value(contextKey{})
+	if keyed, ok := v.(*reqctx.Keyed); ok {
+		from.keyed, v = keyed, keyed.Sender
+	}
+	switch c := v.(type) {
 	case *Context:
 		from.handler = c.cell
 	case *cell:

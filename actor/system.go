@@ -38,6 +38,9 @@ type Options struct {
 	// Keep durably stores a checkpoint. The highest seq wins. It returns ErrStale if the
 	// incarnation has been replaced. If nil, checkpoints are unsupported.
 	Keep func(ctx context.Context, k Key, inc Incarnation, seq uint64, state []byte) error
+	// SendOnce sends a wire-encoded message whose context has an idempotency key, and returns the reply
+	// to a call. If nil, such messages are sent like others.
+	SendOnce func(ctx context.Context, key string, to Key, in Incoming, cast bool) (reply []byte, err error)
 	// Cluster backs Context.Cluster. It may be nil.
 	Cluster Cluster
 	// External marks the System of a client. Its refs use its Router even inside actors of another

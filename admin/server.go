@@ -42,8 +42,11 @@ type Server struct {
 }
 
 // Listen opens a TCP address, or none if addr is empty. If cert and key are set, the server uses
-// TLS. Call Handle and Serve to start serving.
+// TLS. Call Handle and Serve to start serving. logger may be nil.
 func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
+	if logger == nil {
+		logger = hclog.NewNullLogger()
+	}
 	var l net.Listener
 	var err error
 	if addr != "" {

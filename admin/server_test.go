@@ -246,3 +246,11 @@ func TestIdleConnectionDoesNotBlockShutdown(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestListenWithoutLogger(t *testing.T) {
+	s, err := Listen("127.0.0.1:0", "", "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Abandon()
+}

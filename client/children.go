@@ -35,13 +35,15 @@ func (c *Client) StartChildArgs(ctx context.Context, n supervisor.Name, args []j
 
 // GetOrStartChild implements [supervisor.Handle.GetOrStart].
 func (c *Client) GetOrStartChild(ctx context.Context, k supervisor.Key, args []json.RawMessage) error {
-	if reqctx.IdempotencyKey(ctx) == "" { // a read is cheaper than recording a key
+	if reqctx.IdempotencyKey(ctx) == "" { // a read needs no operator role and no commit
 		child, err := c.Child(ctx, k)
 		if child.Status == supervisor.StatusRunning || err != nil && httpclient.Passing(err) {
 			return err
 		}
 	}
-	return c.do(ctx, post(childPath(k, "activate")...).with(argsBody{args}))
+	r := post(childPath(k, "activate")...).with(argsBody{args})
+	r.repeatable = true
+	return c.do(ctx, r)
 }
 
 // TerminateChild implements [supervisor.Handle.TerminateChild].

@@ -14,9 +14,10 @@
 // # Failover
 //
 // If a node is unreachable or has no leader, the client tries the other addresses, and keeps
-// retrying for [Config.RetryFor]. Every write and message carries an idempotency key, so retries
-// never execute it twice. Recording that key costs two Raft commits per message; programs that need
-// high message rates should embed a node instead.
+// retrying for [Config.RetryFor]. Every change carries an idempotency key, so retries never execute it
+// twice. A message has a key only if the caller supplies one with [WithIdempotencyKey], which costs two
+// Raft commits. Without a key it is resent only if no node can have delivered it, and otherwise fails
+// with actor.ErrOutcomeUnknown.
 package client
 
 import (
@@ -119,12 +120,13 @@ func transient(err error) bool { return httpclient.Passing(err) && !httpclient.U
 
 // request is an API request with a path relative to /v1.
 type request struct {
-	method  string
-	path    []string
-	query   url.Values
-	body    any // []byte is sent as is, anything else as JSON
-	ifMatch string
-	message bool // outcome_unknown is the recorded result, so a retry cannot change it
+	method     string
+	path       []string
+	query      url.Values
+	body       any // []byte is sent as is, anything else as JSON
+	ifMatch    string
+	message    bool // outcome_unknown is the recorded result, so a retry cannot change it
+	repeatable bool // executing it twice is harmless, so it needs no key
 }
 
 func get(path ...string) request  { return request{method: http.MethodGet, path: path} }
@@ -161,6 +163,10 @@ func (r request) encode(key string) (req httpclient.Request, err error) {
 		return req, supervisor.InvalidSpec([]supervisor.FieldError{{Location: "name", Message: "names and IDs must not be empty"}})
 	}
 	req = httpclient.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch}
+	req.Unkeyed, req.Repeatable = r.message || r.repeatable, r.repeatable
+	if key == "" && !req.Unkeyed {
+		req.Key = rand.Text()
+	}
 	switch body := r.body.(type) {
 	case nil:
 	case []byte:
@@ -194,9 +200,9 @@ func contextError(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// send performs r, with failover and retries under one idempotency key.
+// send performs r, with failover and the retries that cannot execute it twice.
 func (c *Client) send(ctx context.Context, r request) (answer httpclient.Answer, err error) {
-	req, err := r.encode(cmp.Or(reqctx.IdempotencyKey(ctx), rand.Text()))
+	req, err := r.encode(reqctx.IdempotencyKey(ctx))
 	if err != nil {
 		return answer, err
 	}
@@ -219,7 +225,7 @@ func (c *Client) send(ctx context.Context, r request) (answer httpclient.Answer,
 		firstFailure = cmp.Or(firstFailure, time.Now())
 		uncertain = uncertain || r.method != http.MethodGet && httpclient.MayCommit(err)
 		retry := unsettled() || !r.message && errors.As(err, new(*supervisor.OutcomeUnknownError))
-		return !retry || time.Since(firstFailure) >= c.retryFor, nil
+		return !retry || !req.MayRepeat(err) || time.Since(firstFailure) >= c.retryFor, nil
 	})
 	switch {
 	case err == nil || !unsettled():

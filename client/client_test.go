@@ -114,6 +114,30 @@ func TestErrorsTellWhetherAMessageMayHaveArrived(t *testing.T) {
 	}
 }
 
+func TestMessageWithoutKeyIsResentOnlyIfItWasNotDelivered(t *testing.T) {
+	deposit := actor.DefineCast[int]("deposit")
+	for name, first := range map[string]struct {
+		handler http.HandlerFunc
+		want    error
+	}{
+		"no leader":    {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"code": "no_leader"}`, 503) }, nil},
+		"broken":       {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, actor.ErrOutcomeUnknown},
+		"failed proxy": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad gateway", 502) }, actor.ErrOutcomeUnknown},
+	} {
+		keys := make(chan string, 100)
+		c := connect(t, client.Config{}, first.handler, func(_ http.ResponseWriter, r *http.Request) { keys <- r.Header.Get("Idempotency-Key") })
+		if err := deposit.Cast(t.Context(), c.Ref("app", "a"), 1); !errors.Is(err, first.want) || (len(keys) == 1) != (err == nil) {
+			t.Errorf("%s: got %v after %d deliveries, want %v", name, err, len(keys), first.want)
+		}
+		if err := deposit.Cast(t.Context(), c.Ref("app", "a"), 1); err != nil {
+			t.Fatalf("%s: the next message did not avoid the node: %v", name, err)
+		}
+		if key := <-keys; key != "" {
+			t.Errorf("%s: the client made up the key %q", name, key)
+		}
+	}
+}
+
 func TestSubscriptionResumesAfterBrokenStreams(t *testing.T) {
 	oneEvent := func(w http.ResponseWriter, r *http.Request) {
 		since, err := strconv.Atoi(r.URL.Query().Get("since"))
@@ -140,7 +164,7 @@ func TestBusyNodeDoesNotHideAnEarlierAttempt(t *testing.T) {
 			http.Error(w, `{"code": "busy"}`, http.StatusTooManyRequests)
 		})
 	deposit := actor.DefineCall[int, int]("deposit")
-	_, err := deposit.Call(t.Context(), c.Ref("app", "a"), 1)
+	_, err := deposit.Call(client.WithIdempotencyKey(t.Context(), "k"), c.Ref("app", "a"), 1)
 	if none, ok := errors.AsType[*actor.NoAnswerError](err); !ok || !none.Begun || errors.Is(err, actor.ErrBusy) {
 		t.Errorf("after a broken attempt: got %v, want an unknown outcome", err)
 	}

@@ -8,11 +8,9 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/msgrelay"
 	"github.com/supnode/supnode/supervisor"
 )
-
-// maxCallTimeout is the longest call that the HTTP API allows.
-const maxCallTimeout = 10 * time.Minute
 
 // Ref returns a ref whose messages are sent through this client.
 func (c *Client) Ref(n supervisor.Name, id supervisor.ChildID) supervisor.Ref {
@@ -41,8 +39,7 @@ func (r router) Cast(ctx context.Context, to actor.Ref, m actor.Message) error {
 }
 
 func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []actor.Hop, reply any) error {
-	deadline, _ := ctx.Deadline() // the System adds the default
-	req, err := messageRequest(to, "call", m, min(max(time.Until(deadline), time.Millisecond), maxCallTimeout))
+	req, err := messageRequest(to, "call", m, msgrelay.Timeout(ctx))
 	if err != nil {
 		return err
 	}
@@ -66,56 +63,9 @@ func messageRequest(to actor.Ref, verb string, m actor.Message, timeout time.Dur
 	return r.with(message{m.Type(), value, to.Incarnation(), supervisor.Of(timeout)}), nil
 }
 
-// sentinelOf maps the problems that carry no MessageFailure.
-var sentinelOf = map[supervisor.Code]error{
-	supervisor.CodeBusy:               actor.ErrBusy,
-	supervisor.CodeCallTimeout:        actor.ErrTimeout,
-	supervisor.CodeChildNotFound:      actor.ErrGone,
-	supervisor.CodeNoLeader:           actor.ErrNoNode,
-	supervisor.CodeNotAnActor:         actor.ErrNotActor,
-	supervisor.CodeOutcomeUnknown:     actor.ErrOutcomeUnknown,
-	supervisor.CodeSupervisorNotFound: actor.ErrGone,
-}
-
-// actorError converts a failed request to the error that a node would return.
 func actorError(k actor.Key, typ string, err error) error {
-	p, ok := errors.AsType[*supervisor.Problem](err)
-	switch {
-	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrClosed):
-		return err
-	case !ok:
-		return matching(err, actor.ErrNoNode)
-	case p.Code == supervisor.CodePayloadTooLarge:
-		return &actor.MessageError{Node: "client", Key: k, Type: typ, Err: err}
-	case p.Failure == nil:
-		return matching(err, sentinelOf[p.Code])
-	}
-	f := p.Failure
-	cause := actor.ErrorFromNames(f.Errors)
-	switch f.Kind {
-	case supervisor.FailedHandler:
-		return &actor.HandlerError{Node: string(f.Node), Key: k, Type: typ, Text: f.Message, Err: cause}
-	case supervisor.FailedPanic:
-		return &actor.PanicError{Key: k, Type: typ, Value: f.Message}
-	case supervisor.FailedRequest, supervisor.FailedReply:
-		return &actor.MessageError{
-			Node: string(f.Node), Key: k, Type: typ, Answer: f.Kind == supervisor.FailedReply, Err: matching(errors.New(f.Message), cause),
-		}
-	}
-	return matching(err, cause)
-}
-
-// matching returns an error with the text of err that also matches sentinel, which may be nil.
-func matching(err, sentinel error) error {
-	if sentinel == nil {
+	if errors.Is(err, ErrClosed) {
 		return err
 	}
-	return matchingError{err, sentinel}
+	return msgrelay.Error("client", k, typ, err)
 }
-
-type matchingError struct {
-	error
-	sentinel error
-}
-
-func (e matchingError) Unwrap() []error { return []error{e.sentinel, e.error} }

@@ -57,6 +57,9 @@ func (a *Answer) Discreet() {
 	for i := range a.Children {
 		a.Children[i].LastExit = a.Children[i].LastExit.Discreet()
 	}
+	if a.Place != nil && a.Place.Failure != "" {
+		a.Place.Failure = sup.ForOperators
+	}
 	if a.Child != nil {
 		a.Child.LastExit = a.Child.LastExit.Discreet()
 	}

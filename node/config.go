@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -176,31 +177,33 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// exitProcess is the default Config.Exit. If the logger blocks, it writes to stderr directly,
-// unless that would block too.
+// exitProcess is the default Config.Exit. The logger may discard, buffer or block, so the reason is also
+// written to stderr, unless that would block too.
 func exitProcess(log hclog.Logger) func(why string) {
 	return func(why string) {
-		time.AfterFunc(exitGrace, func() {
+		exit := sync.OnceFunc(func() {
 			if n, _ := unix.Poll([]unix.PollFd{{Fd: 2, Events: unix.POLLOUT}}, 0); n == 1 {
 				_, _ = unix.Write(2, []byte("supnode: terminating the process: "+why+"\n"))
 			}
 			os.Exit(70)
 		})
+		time.AfterFunc(exitGrace, exit)
 		log.Error("terminating the process", "reason", why)
-		os.Exit(70)
+		exit()
 	}
 }
 
-// Validate returns the joined *FieldError of every invalid field, or nil.
+// Validate returns the joined *FieldError of every invalid field, or nil. Like Start, it accepts
+// unset fields that have a default.
 func (c Config) Validate() error {
 	var errs []error
-	for _, wrong := range c.Wrong() {
+	for _, wrong := range c.WithDefaults().Wrong() {
 		errs = append(errs, wrong)
 	}
 	return errors.Join(errs...)
 }
 
-// Wrong returns an error for each invalid field.
+// Wrong returns an error for each invalid field. It does not apply defaults.
 func (c Config) Wrong() []*FieldError {
 	v := validation{Config: c}
 	v.node()

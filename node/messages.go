@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/msgrelay"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/internal/delivery"
 	"github.com/supnode/supnode/node/internal/locator"
@@ -25,21 +26,28 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 	if timeout <= 0 {
 		timeout = actor.DefaultCallTimeout
 	}
-	send := func(ctx context.Context) (json.RawMessage, error) { return n.call(ctx, k, in, timeout) }
 	if key == "" {
-		return send(ctx)
+		reply, _, err := n.call(ctx, k, in, timeout)
+		return reply, err
+	}
+	send := func(ctx context.Context) (json.RawMessage, error) {
+		reply, noEffect, err := n.call(ctx, k, in, timeout)
+		if noEffect {
+			err = delivery.NoEffect(err)
+		}
+		return reply, err
 	}
 	return n.deliveries.Once(ctx, delivery.NewMessage(k, in, false, timeout), key, send)
 }
 
-func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (json.RawMessage, error) {
+func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (reply json.RawMessage, noEffect bool, err error) {
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
+	reply, err = n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
 	if err != nil && ctx.Err() != nil {
-		return nil, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was canceled before child %s answered: it may have been handled and is not retried", in.Type, k))
+		return nil, false, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was canceled before child %s answered: it may have been handled and is not retried", in.Type, k))
 	}
-	return reply, messageError(k, in, err, timeout)
+	return reply, courier.HadNoEffect(err), messageError(k, in, err, timeout)
 }
 
 // CastChild queues a JSON-encoded message for an actor on any node. If key is set, all casts with
@@ -48,7 +56,12 @@ func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key 
 	if key == "" {
 		return n.cast(ctx, k, in)
 	}
-	send := func(ctx context.Context) (json.RawMessage, error) { return nil, n.cast(ctx, k, in) }
+	send := func(ctx context.Context) (json.RawMessage, error) {
+		if err := n.cast(ctx, k, in); err != nil {
+			return nil, delivery.NoEffect(err)
+		}
+		return nil, nil
+	}
 	_, err := n.deliveries.Once(ctx, delivery.NewMessage(k, in, true, 0), key, send)
 	return err
 }
@@ -61,6 +74,27 @@ func (n *Node) cast(ctx context.Context, k sup.Key, in actor.Incoming) error {
 		return ctx.Err()
 	}
 	return messageError(k, in, err, 0)
+}
+
+// sendOnce implements actor.Options.SendOnce, with the same record and errors as a client's message.
+func (n *Node) sendOnce(ctx context.Context, key string, to actor.Key, in actor.Incoming, cast bool) (reply []byte, err error) {
+	if cast {
+		err = n.CastChild(ctx, sup.KeyOf(to), in, key)
+	} else {
+		reply, err = n.CallChild(ctx, sup.KeyOf(to), in, msgrelay.Timeout(ctx), key)
+	}
+	if errors.As(err, new(*sup.OutcomeUnknownError)) && ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return reply, msgrelay.Error(string(n.cfg.Name), to, in.Type, err)
+}
+
+// drainDeliveries gives the results of messages with an idempotency key time to be recorded. Without a
+// leader they cannot be.
+func (n *Node) drainDeliveries(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(n.peers.Lease().TTL))
+	defer cancel()
+	n.deliveries.Drain(ctx)
 }
 
 // messageError converts the result of a send. Typed clients also get the structured failure.
@@ -108,11 +142,13 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) *su
 	case errors.As(err, &wrong):
 	case errors.Is(err, actor.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		p.Code, p.Detail = sup.CodeCallTimeout, fmt.Sprintf("child %s did not answer %s within %s; it may still handle the call", k, typ, timeout)
-		if errors.Is(err, actor.ErrTimeout) && err != actor.ErrTimeout {
+		if errors.Is(err, actor.ErrTimeout) && err.Error() != actor.ErrTimeout.Error() {
 			p.Detail = fmt.Sprintf("child %s did not answer %s within %s: %s", k, typ, timeout, strings.TrimPrefix(err.Error(), actor.ErrTimeout.Error()+": "))
 		}
 	case errors.Is(err, actor.ErrOutcomeUnknown):
 		p.Code, p.Detail = sup.CodeOutcomeUnknown, fmt.Sprintf("child %s stopped or lost its node while handling %s (%s); the message is not retried", k, typ, err)
+	case errors.Is(err, actor.ErrClosed): // a client may try another node
+		return sup.ShuttingDown("")
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, actor.ErrBusy):
@@ -181,7 +217,9 @@ type Place struct {
 	Assigned uint64 `json:"assigned,omitempty" since:"3"`
 	// OnDemand means that a message activates the child if it is passive.
 	OnDemand bool `json:"on_demand,omitempty" since:"3"`
+	// Failure is the cause of the last exit, if it was a failure and the child is not running.
+	Failure string `json:"failure,omitempty" since:"4"`
 }
 
-// String returns the status, with the reason if the child is pending.
+// String returns the status, with the reason if the child is pending or has failed.
 func (p Place) String() string { return locator.Place(p).String() }

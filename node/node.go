@@ -202,7 +202,7 @@ func (n *Node) Close() error {
 
 // Leave moves the node's children to other nodes and then stops it, within ShutdownTimeout and ctx.
 // Children that cannot be moved stop in their supervisors' stop order and are listed in the
-// node_left event. A server waits for other leaving nodes that need it for their quorum. On a
+// node_left event. Calls that the node relays finish first. A server waits for other leaving nodes that need it for their quorum. On a
 // stopped node, Leave is equivalent to Close.
 func (n *Node) Leave(ctx context.Context) error {
 	if n.life.IsClosing() {
@@ -217,6 +217,8 @@ func (n *Node) Leave(ctx context.Context) error {
 		s.election.Resign(ctx)
 	}
 	_, err := n.agent.Leave(ctx)
+	n.courier.Drain(ctx)
+	n.drainDeliveries(ctx)
 	if s := n.server(); s != nil {
 		s.sustainQuorum(ctx)
 	}

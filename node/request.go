@@ -16,8 +16,9 @@ const MaxRequest = request.MaxSize
 // maxAsker bounds the length of a requester's name, in bytes.
 const maxAsker = 128
 
-// WithIdempotencyKey attaches an idempotency key to ctx. Retries with the same key take effect
-// once, on any node and across restarts of the caller. Use each key for only one request.
+// WithIdempotencyKey attaches an idempotency key to ctx. Retries of a change, call or cast with the
+// same key take effect once, on any node or client and across restarts of the caller. Use each key for
+// only one request.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 	return reqctx.WithIdempotencyKey(ctx, key)
 }

@@ -1,9 +1,11 @@
 package supnodetest
 
 import (
+	"context"
+	"net"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
+	"sync"
 
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/client"
@@ -13,32 +15,66 @@ import (
 // adminServer serves a node's HTTP API on a loopback address that survives restarts of the node.
 type adminServer struct {
 	*httptest.Server
-	handler atomic.Pointer[http.Handler] // nil while the node is down
+
+	mu      sync.Mutex        // guards what follows
+	handler http.Handler      // nil while the node is down
+	active  map[net.Conn]bool // connections with a request in progress
+}
+
+type connKey struct{}
+
+func newAdminServer() *adminServer {
+	s := &adminServer{active: map[net.Conn]bool{}}
+	s.Server = httptest.NewUnstartedServer(s)
+	s.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
+	s.Start()
+	return s
 }
 
 func (s *adminServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h := s.handler.Load()
-	if h == nil {
-		panic(http.ErrAbortHandler)
+	conn := r.Context().Value(connKey{}).(net.Conn)
+	s.mu.Lock()
+	h := s.handler
+	if h != nil {
+		s.active[conn] = true
 	}
-	(*h).ServeHTTP(w, r)
+	s.mu.Unlock()
+	if h == nil { // like a refused connection, this tells a client that nothing happened
+		http.Error(w, `{"code": "no_leader", "detail": "the node is down"}`, http.StatusServiceUnavailable)
+		return
+	}
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.active, conn)
+	}()
+	h.ServeHTTP(w, r)
+}
+
+// serve sets the handler. A nil handler breaks the requests in progress.
+func (s *adminServer) serve(h http.Handler) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.handler = h; h == nil {
+		for conn := range s.active {
+			conn.Close()
+		}
+	}
 }
 
 func (s *adminServer) disconnect() {
 	if s != nil {
-		s.handler.Store(nil)
-		s.CloseClientConnections()
+		s.serve(nil)
 	}
 }
 
-// AdminURL returns the address of a node's HTTP API, which listens on loopback. Kill breaks its
-// connections; CutOff and Pause do not affect them.
+// AdminURL returns the address of a node's HTTP API, which listens on loopback. Kill breaks the
+// requests in progress, and later ones fail with no_leader. CutOff and Pause do not affect the API.
 func (c *Cluster) AdminURL(name supervisor.NodeName) string {
 	c.t.Helper()
 	c.config(name)
 	if c.admins[name] == nil {
-		s := &adminServer{}
-		s.Server = httptest.NewServer(s)
+		s := newAdminServer()
 		c.admins[name] = s
 		c.t.Cleanup(func() {
 			s.disconnect()
@@ -57,7 +93,7 @@ func (c *Cluster) serveAdmin(name supervisor.NodeName) {
 		if err != nil {
 			c.t.Fatalf("serve the HTTP API of %s: %v", name, err)
 		}
-		s.handler.Store(new(http.Handler(api)))
+		s.serve(api)
 	}
 }
 

@@ -116,8 +116,17 @@ type Request struct {
 	Key     string // idempotency key of a write; generated if empty
 	Light   bool   // generate a key only if there is another address to fail over to
 	IfMatch string // etag on which an apply is conditional
+	// Unkeyed sends a write without generating a key. It fails over only while no node can have acted
+	// on it, unless it is Repeatable.
+	Unkeyed    bool
+	Repeatable bool // executing it twice is harmless
 
 	stream io.Reader // a body of raw bytes, in place of Body
+}
+
+// MayRepeat reports whether sending r again after err cannot execute it twice.
+func (r Request) MayRepeat(err error) bool {
+	return !r.Unkeyed || r.Key != "" || r.Repeatable || !MayCommit(err)
 }
 
 // Answer is a successful response.
@@ -143,17 +152,20 @@ func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
 			return Answer{}, err
 		}
 	}
-	if r.Method != http.MethodGet && r.Key == "" && (!r.Light || len(c.addrs) > 1) {
+	if r.Method != http.MethodGet && r.Key == "" && !r.Unkeyed && (!r.Light || len(c.addrs) > 1) {
 		r.Key = rand.Text()
 	}
 	var ans Answer
-	next := func(err error) bool { return Passing(err) || r.Key != "" && unknown(err) }
+	next := func(err error) bool { return r.MayRepeat(err) && (Passing(err) || r.Key != "" && unknown(err)) }
 	uncertain := false
 	err := c.failover(ctx, next, func(addr string) (err error) {
 		ans, err = c.ask(ctx, addr, r)
 		uncertain = uncertain || MayCommit(err)
 		return err
 	})
+	if err != nil && ctx.Err() == nil && Passing(err) && !r.MayRepeat(err) {
+		c.PreferNext() // the node is broken, although this request could not leave it
+	}
 	if p := (*Problem)(nil); errors.As(err, &p) && (p.Code == "no_leader" || p.Code == "busy") && r.Method != http.MethodGet {
 		p.MayCommit = uncertain // each node knows only about its own attempt
 	}
@@ -245,13 +257,15 @@ func Passing(err error) bool {
 func (c *Client) whileAlive(ctx context.Context, addr string) (alive context.Context, release func()) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	watched := make(chan struct{})
-	go func() {
+	watch := time.AfterFunc(c.healthInterval, func() { // most requests need no goroutine
 		defer close(watched)
 		giveUp(c.untilDead(ctx, addr))
-	}()
+	})
 	return ctx, func() {
 		giveUp(nil)
-		<-watched
+		if !watch.Stop() {
+			<-watched
+		}
 	}
 }
 
@@ -285,13 +299,13 @@ func (c *Client) untilDead(ctx context.Context, addr string) error {
 	next := time.NewTicker(c.healthInterval)
 	defer next.Stop()
 	for {
+		if !c.healthy(ctx, addr) && ctx.Err() == nil {
+			return errors.New("the node accepts connections but does not respond, even to /healthz")
+		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-next.C:
-		}
-		if !c.healthy(ctx, addr) && ctx.Err() == nil {
-			return errors.New("the node accepts connections but does not respond, even to /healthz")
 		}
 	}
 }

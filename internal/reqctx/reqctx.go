@@ -4,20 +4,33 @@ package reqctx
 
 import "context"
 
-type (
-	idempotencyKey struct{}
-	atOnceKey      struct{}
-)
+type atOnceKey struct{}
+
+// SenderKey is the context key under which package actor finds the actor that sends a message. An
+// idempotency key shares it, as a [*Keyed], so that a message costs only one lookup.
+type SenderKey struct{}
+
+// Keyed is an idempotency key, with the value of [SenderKey] that it hides.
+type Keyed struct {
+	Key    string
+	Sender any
+}
 
 // WithIdempotencyKey attaches an idempotency key to ctx.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
-	return context.WithValue(ctx, idempotencyKey{}, key)
+	sender := ctx.Value(SenderKey{})
+	if outer, ok := sender.(*Keyed); ok {
+		sender = outer.Sender
+	}
+	return context.WithValue(ctx, SenderKey{}, &Keyed{key, sender})
 }
 
 // IdempotencyKey returns the key attached to ctx, or "".
 func IdempotencyKey(ctx context.Context) string {
-	key, _ := ctx.Value(idempotencyKey{}).(string)
-	return key
+	if k, ok := ctx.Value(SenderKey{}).(*Keyed); ok {
+		return k.Key
+	}
+	return ""
 }
 
 // WithAtOnce marks stops requested with ctx as immediate.

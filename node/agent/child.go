@@ -194,7 +194,7 @@ func (m *Machine) ended(ev Ended) {
 		kind = fsm.ReportInitFailed
 	}
 	m.reports.add(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
-		Unfit: ev.Unfit && kind == fsm.ReportInitFailed, Unleased: c.keep && !m.live()}, c.keep)
+		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.live()}, c.keep)
 }
 
 // hangs reports a hanging child, unless it is being stopped in place or was fenced.

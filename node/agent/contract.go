@@ -38,7 +38,7 @@ type (
 		Detail     string
 		Output     string // last output of a command that exited on its own
 		InitFailed bool
-		Unfit      bool // with InitFailed: the node could not start it at all
+		Unfit      bool // the node could not start it at all, or cannot read its state
 	}
 	// Hanging reports that a stopped incarnation's code has not returned (S14). Ended follows if it
 	// does.

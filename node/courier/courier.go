@@ -65,6 +65,10 @@ type Courier struct {
 	tasks  sync.WaitGroup
 	served atomic.Int64 // incoming calls in progress
 
+	refusing    atomic.Bool     // set by Drain
+	finding     context.Context // ends with Drain; calls wait for their child only until then
+	stopFinding context.CancelFunc
+
 	received, lost atomic.Uint64
 	latest         atomic.Pointer[route] // most recently used route
 
@@ -88,6 +92,7 @@ func New(c Config) *Courier {
 	}
 	r := &Courier{node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, peers: map[target]*peerConn{}, routes: map[ref.Place]*route{}, receivers: map[sup.NodeName]*receiver{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.finding, r.stopFinding = context.WithCancel(context.Background())
 	return r
 }
 

@@ -99,9 +99,14 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 		return nil, err
 	}
 	defer release()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.finding, cancel)()
 	for {
 		at, found, err := c.dir.Find(ctx, to.Key(), not, woken)
 		switch {
+		case c.refusing.Load():
+			return nil, actor.ErrClosed
 		case err != nil:
 			return nil, err
 		case !found:

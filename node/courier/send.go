@@ -23,6 +23,7 @@ type message struct {
 
 	of     actor.Message // the message to encode
 	buffer *[]byte       // backs value.wire; nil if value is already encoded
+	sent   bool          // the last attempt of a call may have reached a node
 	wait   *pendingCall  // reusable state of the previous attempt, or nil
 }
 
@@ -59,7 +60,7 @@ func (m *message) write(l *peerConn) (err error) {
 func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error {
 	buffer := buffers.Get().(*[]byte)
 	_, inc := to.Aim()
-	if r := c.known(&to); r != nil && r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
+	if r := c.known(&to); r != nil && !c.refusing.Load() && r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
 		value, err := m.Append((*buffer)[:0])
 		*buffer = value
 		if err == nil && r.peerConn.castFast(r, m.Type(), inc, value) {
@@ -102,6 +103,9 @@ func valueOf(in actor.Incoming) value {
 func (c *Courier) cast(ctx context.Context, m *message) (err error) {
 	var not actor.Incarnation
 	for {
+		if c.refusing.Load() {
+			return actor.ErrClosed
+		}
 		r, previous := c.current(&m.to, not), err
 		if r == nil {
 			switch r, err = c.ask(ctx, m.to, not); {
@@ -172,9 +176,12 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 		} else if !notHere(err) {
 			return nil, err
 		}
-		a, err := c.deliver(ctx, &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: valueOf(in)})
+		m := &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: valueOf(in)}
+		a, err := c.deliver(ctx, m)
 		switch {
 		case errors.Is(err, actor.ErrHere):
+		case err != nil && !m.sent:
+			return nil, neverSent{err}
 		case in.Wire != nil:
 			return a.wire, err
 		default:
@@ -183,11 +190,28 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 	}
 }
 
+// neverSent marks the error of a call that never left this node.
+type neverSent struct{ error }
+
+func (e neverSent) Unwrap() error { return e.error }
+
+// HadNoEffect reports whether an error of CallJSON proves that no handler saw the call.
+func HadNoEffect(err error) bool {
+	if errors.As(err, new(*actor.HandlerError)) {
+		return false
+	}
+	none, ok := errors.AsType[*actor.NoAnswerError](err)
+	return ok && !none.Begun || errors.As(err, new(neverSent))
+}
+
 // deliver locates the child and sends the call, retrying until a node accepts it. It returns
 // ErrHere if the child runs locally.
 func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error) {
 	var not actor.Incarnation // known to have exited
 	for {
+		if m.sent = false; c.refusing.Load() {
+			return a, actor.ErrClosed
+		}
 		r := c.current(&m.to, not)
 		if r == nil {
 			if _, has := ctx.Deadline(); !has && !m.deadline.IsZero() { // only the slow path needs a timer
@@ -209,6 +233,7 @@ func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error)
 			return a, err
 		}
 		a, err = r.peerConn.call(ctx, r, m)
+		m.sent = !errors.Is(err, errUnsent)
 		switch {
 		case errors.Is(err, errUnsent):
 			if pause(ctx, retryEvery) != nil {

@@ -44,11 +44,11 @@ var layers = [][]string{
 	{"lease"},
 	{"fsm"},
 	{"client"},
-	{"internal/httpclient", "internal/yamlfile"},
+	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
 	{"internal/bundle"},
 	{"actor"},
 	{"supervisor"},
-	{"actor/ref", "format", "internal"},
+	{"actor/ref", "actor/internal", "format", "internal"},
 }
 
 // level returns the layer of a package. The longest matching prefix wins.

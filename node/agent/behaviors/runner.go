@@ -24,7 +24,8 @@ type Config struct {
 	Keep func(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error
 	// Cluster is the node API that behaviors can use.
 	Cluster actor.Cluster
-	// Observe, Passivate and ActorLogger are optional; see actor.Options.
+	// SendOnce, Observe, Passivate and ActorLogger are optional; see actor.Options.
+	SendOnce    func(ctx context.Context, key string, to actor.Key, in actor.Incoming, cast bool) ([]byte, error)
 	Observe     func(child actor.Key, up func(actor.Incarnation), down func(actor.Exit)) (cancel func())
 	Passivate   func(context.Context, actor.Key, actor.Incarnation) error
 	ActorLogger *slog.Logger
@@ -48,7 +49,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
 	r.system = actor.NewSystem(actor.Options{
 		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
-		Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger,
+		SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger,
 	})
 	return r
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/wire"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -67,6 +68,16 @@ func (s *Service) start(f func()) error {
 		f()
 	})
 	return nil
+}
+
+// Drain refuses new deliveries, and waits until the running ones are recorded or ctx is done.
+func (s *Service) Drain(ctx context.Context) {
+	_ = poll.Until(ctx, func() (bool, error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.closed = true
+		return s.count == 0, nil
+	})
 }
 
 // Close cancels running deliveries. The cluster marks their outcomes unknown when the node's
@@ -133,6 +144,12 @@ type result struct {
 // Sender sends a message and returns the child's reply.
 type Sender func(context.Context) (json.RawMessage, error)
 
+// NoEffect marks an error of a Sender after which nothing has happened. It is not recorded, so the
+// key can be used again.
+func NoEffect(err error) error { return noEffect{err} }
+
+type noEffect struct{ error }
+
 // Once calls send at most once per key in the whole cluster. Retries on any node wait for that
 // delivery and get its result.
 func (s *Service) Once(ctx context.Context, m Message, key string, send Sender) (json.RawMessage, error) {
@@ -177,11 +194,15 @@ func (s *Service) deliver(life, client context.Context, claim fsm.Command, send 
 		return
 	}
 	reply, err := send(life)
+	refusal, harmless := err.(noEffect)
+	if harmless {
+		err = refusal.error
+	}
 	switch {
 	case life.Err() != nil:
 		answer(nil, request.OutcomeUnknown(claim.Deliver.Key, sup.ShuttingDown("").Detail))
 		return
-	case unsent(err):
+	case harmless || unsent(err):
 		answer(nil, err)
 		s.record(life, d, func() {})
 		return

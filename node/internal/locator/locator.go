@@ -296,6 +296,7 @@ func (l *Locator) activate(ctx context.Context, k actor.Key) (uint64, error) {
 // poll is Find on a node without a replica.
 func (l *Locator) poll(ctx context.Context, k actor.Key, not actor.Incarnation, woken <-chan struct{}) (courier.Place, bool, error) {
 	stale := false // ask the leader first, so that "not found" is reliable
+	var last Place // the query that meets the deadline returns nothing
 	for pause := minPoll; ; pause = min(2*pause, maxPoll) {
 		p, err := l.read(ctx, k, stale)
 		if err != nil && stale { // the server may be lagging
@@ -312,13 +313,15 @@ func (l *Locator) poll(ctx context.Context, k actor.Key, not actor.Incarnation, 
 		case err == nil && p.runs() && actor.Incarnation(p.Incarnation) > not:
 			return l.route(p), true, nil
 		}
-		stale = true
+		if stale = true; err == nil {
+			last = p
+		}
 		select {
 		case <-time.After(pause):
 		case <-woken:
 			return courier.Place{}, false, nil
 		case <-ctx.Done():
-			return courier.Place{}, false, waitError(ctx, p)
+			return courier.Place{}, false, waitError(ctx, last)
 		case <-l.life.Closing():
 			return courier.Place{}, false, actor.ErrClosed
 		}

@@ -3,6 +3,7 @@ package locator
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -17,6 +18,7 @@ type Place struct {
 	Incarnation uint64 // zero unless the child is running
 	Assigned    uint64 // the incarnation that is starting or stopping
 	OnDemand    bool
+	Failure     string // first line of the last exit, if it was a failure and the child is not running
 }
 
 func (p Place) runs() bool { return p.Incarnation != 0 }
@@ -24,6 +26,9 @@ func (p Place) runs() bool { return p.Incarnation != 0 }
 func (p Place) String() string {
 	if p.Reason != "" && p.Status == sup.StatusPending {
 		return fmt.Sprintf("%s (%s)", p.Status, p.Reason)
+	}
+	if p.Failure != "" {
+		return fmt.Sprintf("%s (last exit: %s)", p.Status, p.Failure)
 	}
 	return string(p.Status)
 }
@@ -44,6 +49,9 @@ func Lookup(s *fsm.State, k sup.Key) (Place, error) {
 			Detail: fmt.Sprintf("child %s is a command (behavior %s) and cannot receive messages", k, sup.ExecBehavior)}
 	}
 	p := Place{Status: c.Status(s.Clock()), Reason: c.PendingReason, OnDemand: c.OnDemand}
+	if e := c.LastExit; e != nil && e.Reason == sup.ExitError && c.Phase != fsm.Running {
+		p.Failure, _, _ = strings.Cut(e.Detail, "\n")
+	}
 	if c.Phase != fsm.Unplaced {
 		if p.Node = c.Node; c.Phase == fsm.Running {
 			p.Incarnation = c.Inc.Token()
