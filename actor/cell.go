@@ -68,6 +68,7 @@ type cellExtra struct {
 	idle     *idleTimer
 	restored []byte // the checkpoint at startup
 	secrets  map[string][]byte
+	alarms   *alarms
 
 	reservations map[*reservation]struct{}
 	drainTimers  []*time.Timer
@@ -75,7 +76,7 @@ type cellExtra struct {
 
 // unused reports whether m can be discarded after init.
 func (m *cellExtra) unused() bool {
-	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.background+len(m.owned)+len(m.callees) == 0
+	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.alarms == nil && m.background+len(m.owned)+len(m.callees) == 0
 }
 
 // extra returns c.more, allocating it if necessary. mu is held.
@@ -245,6 +246,11 @@ func (c *cell) handle(batch []envelope) (done int) {
 				done++
 				continue
 			}
+			if e.def == alarmDue.def {
+				c.alarms().ring(ctx)
+				done++
+				continue
+			}
 		}
 		if e.call != nil {
 			c.serve(ctx, e)
@@ -257,15 +263,21 @@ func (c *cell) handle(batch []envelope) (done int) {
 }
 
 func (c *cell) castFailed(e *envelope, err error) {
-	if errors.Is(err, context.Canceled) && c.drainExpired() {
-		c.slot.sys.lost.Add(1) // the stop interrupted it, which is not a crash
-		return
-	}
 	if errors.Is(err, ErrUnhandled) {
 		c.slot.sys.unhandled(c, e.Type())
-		return
+	} else if !c.castCrashed(e.Type(), err) {
+		c.slot.sys.lost.Add(1)
 	}
-	c.stopSelf(Error, fmt.Sprintf("%s: %s", e.Type(), text(err)))
+}
+
+// castCrashed crashes the incarnation with the error of a cast handler. It reports false if a graceful
+// stop interrupted the handler, which is not a crash.
+func (c *cell) castCrashed(typ string, err error) bool {
+	if errors.Is(err, context.Canceled) && c.drainExpired() {
+		return false
+	}
+	c.stopSelf(Error, fmt.Sprintf("%s: %s", typ, text(err)))
+	return true
 }
 
 // serve answers a call.

@@ -36,7 +36,7 @@
 //
 // Run slow work with [Context.Go], and report the result with a cast to [Context.Self] or with
 // [Later]. [Context.After] and [Context.Every] schedule messages. All of these end with the
-// incarnation.
+// incarnation. [Context.SetAlarm] schedules a message that outlives it.
 //
 // Go cannot interrupt a goroutine. A killed child counts as stopped only when its handler returns,
 // so long-running handlers must watch their [Context].

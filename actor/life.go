@@ -139,6 +139,7 @@ func (c *cell) callTerminate(reason Reason) {
 			c.stopSelf(Error, fmt.Sprintf("panic in terminate: %v\n%s", v, stackOfPanic()))
 		}
 	}()
+	c.rescueTimers()
 	c.server.Terminate(&Context{cell: c}, reason)
 }
 

@@ -1,6 +1,7 @@
 package actor
 
 import (
+	"fmt"
 	"time"
 )
 
@@ -17,18 +18,22 @@ const firstMessageWait = time.Second
 // in Terminate. A later call replaces the timeout, and a d of zero or less disables it. Until its
 // first message, an incarnation stays for at least a second.
 //
-// The actor is idle while it handles no messages and has no deferred replies, event subscriptions
-// or goroutines started with Go. Timers and monitors end with the incarnation and do not
-// reactivate it. The supervisor's strategy must be one_for_one or simple_one_for_one.
+// The actor is idle while it handles no messages and has no deferred replies, event subscriptions,
+// pending [Context.After] timers or goroutines started with Go. Alarms reactivate it; Every timers and
+// monitors end with the incarnation. The supervisor's strategy must be one_for_one or simple_one_for_one.
 func (c *Context) PassivateAfter(d time.Duration) {
 	cl := c.cell
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	m := cl.extra()
+	if cl.ending() {
+		return
+	}
+	asked := m.idle != nil && m.idle.asked
 	m.idle.stop()
 	m.idle = nil
-	if d > 0 && !cl.ending() && cl.slot.sys.o.Passivate != nil {
-		m.idle = &idleTimer{cell: cl, timeout: d, since: time.Now(), unused: cl.is(starting)}
+	if d > 0 && cl.slot.sys.o.Passivate != nil {
+		m.idle = &idleTimer{cell: cl, timeout: d, since: time.Now(), unused: cl.is(starting), asked: asked}
 		m.idle.timer = time.AfterFunc(d, m.idle.fire)
 	}
 }
@@ -40,6 +45,7 @@ type idleTimer struct {
 	since   time.Time // when the mailbox last became empty
 	timer   *time.Timer
 	warned  bool
+	asked   bool // the cluster may be about to passivate the child
 	unused  bool // set in init, until the first message
 }
 
@@ -66,7 +72,7 @@ func (t *idleTimer) fire() {
 	if c.ending() || m == nil || m.idle != t {
 		return
 	}
-	if c.busy || m.background > 0 || len(m.deferred) > 0 {
+	if c.busy || m.background > 0 || len(m.deferred) > 0 || len(m.pendingTimers()) > 0 {
 		t.timer.Reset(max(t.timeout, timerRetry))
 		return
 	}
@@ -81,6 +87,7 @@ func (t *idleTimer) fire() {
 	// The cluster answers with an ordinary graceful stop, so messages that arrive meanwhile are
 	// still handled. It ignores the request while the supervisor is busy.
 	warned := t.warned
+	t.asked = true
 	c.mu.Unlock()
 	err := c.slot.sys.o.Passivate(backgroundContext{c, stopping}, c.slot.key, c.inc)
 	if err != nil && !warned && !c.ending() {
@@ -89,5 +96,34 @@ func (t *idleTimer) fire() {
 	c.mu.Lock()
 	if t.warned = err != nil; !c.ending() {
 		t.timer.Reset(max(t.timeout, passivateRetry))
+	}
+}
+
+// pendingTimers returns the timers set with After that have not been handled. mu is held.
+func (m *cellExtra) pendingTimers() (timers []*timer) {
+	for o := range m.owned {
+		if x, ok := o.(*timer); ok && x.every == 0 && x.message.def != alarmDue.def {
+			timers = append(timers, x)
+		}
+	}
+	return timers
+}
+
+// rescueTimers turns timers into alarms if they were set after passivation had been requested, by a
+// message that arrived just too late to prevent it.
+func (c *cell) rescueTimers() {
+	var changes []AlarmChange
+	c.mu.Lock()
+	if m := c.more; m.idle != nil && m.idle.asked && m.exit.Reason == Shutdown {
+		for i, x := range m.pendingTimers() {
+			changes = append(changes, SetAlarm(fmt.Sprintf("actor.after.%d.%d", c.inc, i), x.next, x.message))
+		}
+	}
+	c.mu.Unlock()
+	if len(changes) == 0 {
+		return
+	}
+	if err := c.changeAlarms(nil, changes...); err != nil {
+		c.ctx.Logger().Warn("timers were lost in passivation", "timers", len(changes), "error", err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 	"weak"
+
+	"github.com/supnode/supnode/actor/internal/stored"
 )
 
 // DefaultCallTimeout applies to calls whose context has no deadline.
@@ -38,6 +40,8 @@ type Options struct {
 	// Keep durably stores a checkpoint. The highest seq wins. It returns ErrStale if the
 	// incarnation has been replaced. If nil, checkpoints are unsupported.
 	Keep func(ctx context.Context, k Key, inc Incarnation, seq uint64, state []byte) error
+	// KeepAlarms is like Keep, but stores alarms. If nil, alarms are unsupported.
+	KeepAlarms func(context.Context, AlarmWrite) error
 	// SendOnce sends a wire-encoded message whose context has an idempotency key, and returns the reply
 	// to a call. If nil, such messages are sent like others.
 	SendOnce func(ctx context.Context, key string, to Key, in Incoming, cast bool) (reply []byte, err error)
@@ -93,6 +97,7 @@ type Spec struct {
 	Args        Args
 	State       []byte            // checkpoint to restore, or nil
 	Secrets     map[string][]byte // see Context.Secret
+	Alarms      []byte            // from the last AlarmWrite, or nil
 	InitTimeout time.Duration     // 0 = none
 	// ShutdownTimeout applies when the actor stops itself, rounded up to 100 ms. 0 means
 	// DefaultTerminate, and a negative value means no timeout.
@@ -180,6 +185,10 @@ func (s *System) Spawn(sp Spec) error {
 	if !ok {
 		return fmt.Errorf("behavior %q is not registered on this node", sp.Behavior)
 	}
+	pending, err := stored.DecodeAlarms(sp.Alarms)
+	if err != nil {
+		return fmt.Errorf("cannot decode the alarms of %s: %w", sp.Key, err)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.cells.get(sp.Key); old != nil {
@@ -204,6 +213,11 @@ func (s *System) Spawn(sp Spec) error {
 	}
 	if sp.State != nil || sp.Secrets != nil {
 		c.more = &cellExtra{restored: sp.State, secrets: sp.Secrets}
+	}
+	if len(pending) > 0 {
+		a := c.alarms()
+		a.pending = pending
+		a.arm()
 	}
 	s.cells.add(c)
 	go c.begin(b, sp.Args, sp.InitTimeout)

@@ -28,7 +28,8 @@ type timer struct {
 var timed = DefineCast[*timer]("actor.timer")
 
 // After sends the cast m to this actor after d, waiting for space if the mailbox is full. The timer
-// ends with the incarnation. cancel also withdraws a message that is already queued.
+// delays passivation, but ends with the incarnation; see [Context.SetAlarm] for one that does not.
+// cancel also withdraws a message that is already queued.
 func (c *Context) After(d time.Duration, m Message) (cancel func()) { return c.cell.sendIn(d, 0, m) }
 
 // Every sends the cast m to this actor every d, until the incarnation exits or cancel is called. A

@@ -10,8 +10,11 @@ type Checkpoint struct {
 	Inc   sup.Incarnation `cbor:"2,keyasint"`
 	Seq   uint64          `cbor:"3,keyasint,omitempty"`
 	State []byte          `cbor:"4,keyasint,omitempty"`
-	// Forget deletes the checkpoint.
+	// Forget deletes the checkpoint, including its alarms.
 	Forget bool `cbor:"5,keyasint,omitempty"`
+	// Alarms replaces the child's alarms unless it is nil. OnlyAlarms leaves the saved state unchanged.
+	Alarms     *Alarms `json:"alarms" cbor:"250,keyasint,omitempty" since:"4"`
+	OnlyAlarms bool    `json:"only_alarms" cbor:"251,keyasint,omitempty" since:"4"`
 }
 
 // CarryOn continues work that did not fit into earlier entries: freeing lost slots, then adding

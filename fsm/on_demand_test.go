@@ -99,3 +99,27 @@ func TestKeysOfNodesDoNotEvictKeysOfClients(t *testing.T) {
 		t.Errorf("%d outcomes are left, %d of them clients'", q.len(), q.client.Len())
 	}
 }
+
+func TestAlarmsAndStateAreWrittenIndependently(t *testing.T) {
+	p, alice := newAccounts(t, 4, "template=:permanent"), key("app", "alice")
+	due := func(at int64) *Alarms { return &Alarms{Due: at, Data: []byte("x")} }
+	for _, step := range []struct {
+		write Checkpoint
+		want  string
+	}{
+		{Checkpoint{Alarms: due(1), OnlyAlarms: true}, `"" true &{1 [120]}`},
+		{Checkpoint{State: []byte("a")}, `"a" false &{1 [120]}`},
+		{Checkpoint{Alarms: &Alarms{}, OnlyAlarms: true}, `"a" false <nil>`},
+		{Checkpoint{State: []byte("b"), Alarms: due(2)}, `"b" false &{2 [120]}`},
+	} {
+		step.write.Key, step.write.Inc = alice, p.s.Child(alice).Inc
+		p.apply(Command{Checkpoint: &step.write})
+		kept := p.s.Child(alice).Kept
+		p.want("checkpoint", fmt.Sprintf("%q %v %v", kept.State, kept.NoState, kept.Alarms), step.want)
+	}
+	p.ask(Command{Passivate: &Passivate{Key: alice, Inc: p.s.Child(alice).Inc}})
+	p.run("finish | stop app | finish | reboot | resume app | finish")
+	p.want("wake time after a resume", fmt.Sprint(p.s.Child(alice).WakeAt()), "2 true")
+	p.run("halt app/alice")
+	p.want("wake time after an operator's stop", fmt.Sprint(p.s.Child(alice).WakeAt()), "0 false")
+}

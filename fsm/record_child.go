@@ -197,6 +197,9 @@ type Kept struct {
 	Inc   sup.Incarnation `cbor:"1,keyasint"`
 	Seq   uint64          `cbor:"2,keyasint,omitempty"`
 	State []byte          `cbor:"3,keyasint"`
+	// Alarms is nil if there are none. NoState is set if only alarms were ever saved.
+	Alarms  *Alarms `cbor:"250,keyasint,omitempty" since:"4"`
+	NoState bool    `cbor:"251,keyasint,omitempty" since:"4"`
 }
 
 // size returns the bytes that count towards the supervisor's quota.
@@ -204,7 +207,7 @@ func (k *Kept) size() int {
 	if k == nil {
 		return 0
 	}
-	return len(k.State)
+	return len(k.State) + len(k.Alarms.Bytes())
 }
 
 // Suspect records that a child crashed its node's process (S46).

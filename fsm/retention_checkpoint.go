@@ -17,10 +17,7 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	if !tx.has(feature.Checkpoints) || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
 		return stale()
 	}
-	kept := &Kept{Inc: k.Inc, Seq: k.Seq, State: k.State}
-	if k.Forget {
-		kept = nil
-	}
+	kept := k.after(c.Kept)
 	switch {
 	case c.IsSupervisor():
 		return refused(&sup.Problem{Code: sup.CodeNotAnActor, Supervisor: k.Key.Supervisor, Child: k.Key.Child,

@@ -144,6 +144,8 @@ type Spawn struct {
 	Trial bool `cbor:"9,keyasint,omitempty" since:"2,optional"`
 	// State is the child's checkpoint (S60).
 	State []byte `cbor:"10,keyasint,omitempty" since:"2,optional"`
+	// Alarms are the actor's encoded alarms.
+	Alarms []byte `cbor:"250,keyasint,omitempty" since:"4"`
 	// Keep exempts the command from fencing (on_disconnect: keep).
 	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
 	// Secrets are sent nowhere else, and the agent keeps them only in memory.

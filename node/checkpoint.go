@@ -74,6 +74,9 @@ func (s *server) handleCheckpoints(ctx context.Context, all []fsm.Checkpoint) ([
 func (s *server) proposeCheckpoint(ctx context.Context, lead *election.Leadership, c *fsm.Checkpoint) (*sup.Problem, error) {
 	cmd := fsm.Command{Checkpoint: c}
 	if err := s.checkVersion(cmd); err != nil {
+		if p, ok := errors.AsType[*sup.Problem](err); ok {
+			return p, nil // the rest of the batch is unaffected
+		}
 		return nil, err
 	}
 	r, err := lead.Driver.Ask(ctx, cmd)
@@ -115,8 +118,19 @@ func (n *Node) runsAt(k sup.Key, inc sup.Incarnation) (at sup.NodeName) {
 
 // saveActorCheckpoint saves the checkpoint of a local actor.
 func (n *Node) saveActorCheckpoint(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error {
-	key := sup.KeyOf(k)
-	err := n.checkpoints.Save(ctx, fsm.Checkpoint{Key: key, Inc: sup.IncarnationOf(uint64(inc)), Seq: seq, State: state})
+	return n.saveForActor(ctx, fsm.Checkpoint{Key: sup.KeyOf(k), Inc: sup.IncarnationOf(uint64(inc)), Seq: seq, State: state})
+}
+
+// saveActorAlarms implements actor.Options.KeepAlarms.
+func (n *Node) saveActorAlarms(ctx context.Context, w actor.AlarmWrite) error {
+	return n.saveForActor(ctx, fsm.Checkpoint{
+		Key: sup.KeyOf(w.Key), Inc: sup.IncarnationOf(uint64(w.Incarnation)), Seq: w.Seq, State: w.State,
+		Alarms: &fsm.Alarms{Due: w.Due, Data: w.Alarms}, OnlyAlarms: w.State == nil,
+	})
+}
+
+func (n *Node) saveForActor(ctx context.Context, c fsm.Checkpoint) error {
+	err := n.checkpoints.Save(ctx, c)
 	var p *sup.Problem
 	if errors.As(err, &p) && (p.Code == sup.CodeStale || p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound) {
 		return fmt.Errorf("%w: %s", actor.ErrStale, p.Detail)

@@ -148,6 +148,9 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		return a, err
 	case QueryCheckpoint:
 		kept, p := state.Checkpoint(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
+		if kept != nil && kept.NoState {
+			kept = nil
+		}
 		return Answer{Checkpoint: kept}, orNil(p)
 	case QuerySecrets:
 		return s.querySecrets(state, q, limit)

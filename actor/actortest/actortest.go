@@ -5,7 +5,7 @@
 //	res, err := actortest.Call(a, Process, Task{ID: "t1"})
 //	for _, m := range a.Sent() { … }
 //
-// Use testing/synctest for behaviors that depend on time.
+// Use [Actor.FireAlarm] or testing/synctest for behaviors that depend on time.
 package actortest
 
 import (
@@ -47,9 +47,16 @@ type Actor struct {
 	exit    actor.Exit
 	cluster *Cluster
 
+	// For Restart:
+	behavior actor.Behavior
+	args     []any
+	encode   bool
+	restored []byte
+
 	mu      sync.Mutex // guards what follows
 	sent    []Sent
 	kept    []byte
+	alarms  []byte
 	answer  func(Sent) (any, error)
 	watched []*watching
 }
@@ -58,13 +65,13 @@ type Actor struct {
 // fails. The actor is stopped when the test ends.
 func Start(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
-	return started(t, b)(begin(t, b, actor.Options{}, nil, args))
+	return started(t, b)(begin(t, b, actor.Options{}, saved{}, args))
 }
 
 // Far is like Start, but encodes all messages and replies as if they crossed nodes.
 func Far(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
-	return started(t, b)(begin(t, b, actor.Options{Encode: true}, nil, args))
+	return started(t, b)(begin(t, b, actor.Options{Encode: true}, saved{}, args))
 }
 
 // started fails the test if init failed.
@@ -85,27 +92,31 @@ func Resume(t testing.TB, b actor.Behavior, state any, args ...any) *Actor {
 	if err != nil {
 		t.Fatalf("cannot encode the state as JSON: %s", err)
 	}
-	return started(t, b)(begin(t, b, actor.Options{}, stored.Wrap(state, raw), args))
+	return started(t, b)(begin(t, b, actor.Options{}, saved{state: stored.Wrap(state, raw)}, args))
 }
 
 // Init is like Start, but returns the error if init fails.
 func Init(t testing.TB, b actor.Behavior, args ...any) (*Actor, error) {
 	t.Helper()
-	return begin(t, b, actor.Options{}, nil, args)
+	return begin(t, b, actor.Options{}, saved{}, args)
 }
 
-func begin(t testing.TB, b actor.Behavior, o actor.Options, state []byte, args []any) (*Actor, error) {
+// saved is what an actor starts from.
+type saved struct{ state, alarms []byte }
+
+func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []any) (*Actor, error) {
 	t.Helper()
 	a := &Actor{t: t, started: make(chan struct{}), over: make(chan struct{}), cluster: &Cluster{}}
+	a.behavior, a.args, a.encode, a.restored, a.alarms = b, args, o.Encode, from.state, from.alarms
 	registry := actor.NewRegistry()
 	registry.Register(watched{b})
 	o.Node, o.Registry, o.Watch, o.Router, o.Keep, o.CallTimeout = Node, registry, watch{a}, router{a}, a.keep, -1
-	o.Cluster, o.Monitor, o.Observe = a.cluster, a.monitor, a.observe
+	o.Cluster, o.Monitor, o.Observe, o.KeepAlarms = a.cluster, a.monitor, a.observe, a.keepAlarms
 	a.system = actor.NewSystem(o)
 	a.cluster.system = a.system
 	t.Cleanup(a.system.Close)
 	a.ref = a.system.Ref(Supervisor, Child)
-	spec := actor.Spec{Key: a.ref.Key(), Incarnation: 1, Behavior: b.Name(), State: state}
+	spec := actor.Spec{Key: a.ref.Key(), Incarnation: 1, Behavior: b.Name(), State: from.state, Alarms: from.alarms}
 	for i, v := range args {
 		raw, err := json.Marshal(v)
 		if err != nil {

@@ -243,12 +243,12 @@ func (m *Machine) sendTo(v *member) {
 			if f.Spawns == nil {
 				f.Spawns = make([]lease.Spawn, 0, min(len(v.fresh)-i, lease.MaxBatch))
 			}
-			var state []byte
+			var state, alarms []byte
 			if c.Kept != nil {
-				state = c.Kept.State
+				state, alarms = c.Kept.State, c.Kept.Alarms.Bytes()
 			}
 			f.Spawns = append(f.Spawns, lease.Spawn{
-				State:   state,
+				State: state, Alarms: alarms,
 				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs(),
 				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
 				Keep:    c.Spec.SurvivesDisconnect(),

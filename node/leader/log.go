@@ -181,6 +181,8 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		m.left(c.Left)
 	case c.Abandon != nil:
 		m.disconnects.abandoned(res, m.now)
+	case c.Activate != nil:
+		m.wakeCommitted(c.Activate, res)
 	case c.AdvanceSchedule != nil:
 		m.scheduleCommitted(c.AdvanceSchedule.Key)
 	case c.ExpireRun != nil:

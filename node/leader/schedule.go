@@ -43,12 +43,15 @@ func (m *Machine) startScheduler() {
 	for c := range m.st.Scheduled() {
 		m.scheduler.review.set(c.Key, m.now)
 	}
+	for c := range m.st.Sleeping() {
+		m.scheduler.review.set(c.Key, m.now)
+	}
 }
 
 // scheduleChanged is called for every child that an entry has changed.
 func (m *Machine) scheduleChanged(k sup.Key) {
 	s := &m.scheduler
-	if c := m.st.Child(k); c != nil && c.Schedule != nil {
+	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) {
 		s.review.set(k, m.now)
 	} else {
 		s.review.remove(k)
@@ -91,7 +94,7 @@ func (m *Machine) runSchedules() {
 		}
 		s.review.remove(k)
 		s.due.remove(k)
-		if c := m.st.Child(k); c != nil && c.Schedule != nil && !s.proposed[k] {
+		if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) && !s.proposed[k] {
 			if cmd := m.examineSchedule(c); cmd != nil {
 				s.proposed[k] = true
 				m.queues.own = append(m.queues.own, newItem(*cmd, 0))
@@ -102,6 +105,9 @@ func (m *Machine) runSchedules() {
 
 // examineSchedule returns the command that a scheduled child needs now, or sets its timers.
 func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
+	if c.Schedule == nil {
+		return m.examineAlarm(c)
+	}
 	s, st, spec := &m.scheduler, c.Schedule, c.LatestSpec().Schedule
 	if deadline := c.RunDeadline(); deadline != 0 && !m.mutant(ScheduleNeverExpires) {
 		if deadline <= m.clusterTime() {

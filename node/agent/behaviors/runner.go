@@ -20,8 +20,9 @@ type Config struct {
 	Router   actor.Router    // carries messages to other nodes; nil = none are carried
 	// Monitor watches children on other nodes; see actor.Options. It may be nil.
 	Monitor func(actor.Ref, func(actor.Exit)) (cancel func())
-	// Keep saves checkpoints; see actor.Options. It may be nil.
-	Keep func(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error
+	// Keep and KeepAlarms save checkpoints; see actor.Options. They may be nil.
+	Keep       func(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error
+	KeepAlarms func(context.Context, actor.AlarmWrite) error
 	// Cluster is the node API that behaviors can use.
 	Cluster actor.Cluster
 	// SendOnce, Observe, Passivate and ActorLogger are optional; see actor.Options.
@@ -49,7 +50,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
 	r.system = actor.NewSystem(actor.Options{
 		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
-		SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger,
+		KeepAlarms: c.KeepAlarms, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger,
 	})
 	return r
 }
@@ -60,7 +61,8 @@ func (r *Runner) System() *actor.System { return r.system }
 // Spawn implements agent.Runner.
 func (r *Runner) Spawn(sp agent.Spawn) {
 	err := r.system.Spawn(actor.Spec{
-		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args, State: sp.State, Secrets: sp.SecretVariables(),
+		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args,
+		State: sp.State, Alarms: sp.Alarms, Secrets: sp.SecretVariables(),
 		InitTimeout: time.Duration(sp.InitTimeout), ShutdownTimeout: time.Duration(sp.ShutdownTimeout),
 	})
 	if err != nil {

@@ -1,0 +1,60 @@
+package actortest
+
+import (
+	"context"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/internal/stored"
+)
+
+// Alarms returns the times of the actor's committed alarms, by name.
+func (a *Actor) Alarms() map[string]time.Time {
+	a.t.Helper()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	pending, err := stored.DecodeAlarms(a.alarms)
+	if err != nil {
+		a.t.Fatalf("cannot decode the alarms: %s", err)
+	}
+	times := map[string]time.Time{}
+	for _, alarm := range pending {
+		times[alarm.Name] = alarm.At
+	}
+	return times
+}
+
+// FireAlarm delivers a pending alarm now and waits until it is handled. It fails the test if there is
+// none with that name. Alarms also fire when they are due.
+func (a *Actor) FireAlarm(name string) {
+	a.t.Helper()
+	if !a.system.ExpireAlarm(a.ref.Key(), 1, name) {
+		a.t.Fatalf("the actor has no alarm %q", name)
+	}
+	a.settle(2)
+}
+
+// Restart stops the actor if it is running, and returns a new one that starts from its checkpoint and
+// alarms, as after a move or passivation. It fails the test if init fails.
+func (a *Actor) Restart() *Actor {
+	a.t.Helper()
+	a.Stop()
+	return started(a.t, a.behavior)(begin(a.t, a.behavior, actor.Options{Encode: a.encode}, saved{a.latestState(), a.alarms}, a.args))
+}
+
+// latestState returns the checkpoint that the next incarnation restores.
+func (a *Actor) latestState() []byte {
+	if a.kept != nil {
+		return a.kept
+	}
+	return a.restored
+}
+
+func (a *Actor) keepAlarms(_ context.Context, w actor.AlarmWrite) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.alarms = w.Alarms; w.State != nil {
+		a.kept = w.State
+	}
+	return nil
+}

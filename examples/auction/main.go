@@ -1,0 +1,51 @@
+// Auction runs timed auctions: one actor on demand per lot, which a durable alarm closes.
+//
+//	go run ./examples/auction dev
+//
+// Each node's log, such as n1.log, shows the results of the lots that closed there. The test checks the
+// results through node kills, a restart of the cluster and a rolling upgrade from an earlier build.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/supnode/supnode"
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
+)
+
+var lots = supervisor.Options{
+	Name: "lots", Strategy: supervisor.SimpleOneForOne, Selector: supervisor.RoundRobin,
+	ChildTemplate: &supervisor.ChildSpec{Behavior: "lot"},
+}
+
+func main() {
+	behaviors := actor.NewRegistry()
+	behaviors.Register(lotBehavior(func(lot string, r Result) {
+		fmt.Printf("%s goes to %s for %d euros\n", lot, r.Best.Bidder, r.Best.Euros)
+	}))
+	supnode.MainWith(supnode.Program{Behaviors: behaviors, Beside: sell})
+}
+
+// sell opens a lot for five seconds and bids on it.
+func sell(ctx context.Context, n *node.Node) error {
+	h, err := supervisor.Ensure(ctx, n, lots)
+	if err != nil {
+		return err
+	}
+	lot, err := h.GetOrStart(ctx, supervisor.ChildID("lot-of-"+n.Name()))
+	if err != nil {
+		return err
+	}
+	if _, err := Open.Call(ctx, lot, time.Now().Add(5*time.Second)); err != nil {
+		return err
+	}
+	if _, err := Place.Call(ctx, lot, Bid{"alice", 10}); !errors.Is(err, ErrClosed) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package fsm
+
+import "iter"
+
+// Alarms are the durable timers of an actor. They are part of its checkpoint, and the running
+// incarnation fires them itself. The state only needs to know when to activate a passive child.
+type Alarms struct {
+	Due  int64  `cbor:"1,keyasint,omitempty"` // wall time of the earliest alarm, Unix ms
+	Data []byte `cbor:"2,keyasint,omitempty"` // encoded by package actor; empty if there are none
+}
+
+// Bytes returns the encoded alarms. a may be nil.
+func (a *Alarms) Bytes() []byte {
+	if a == nil {
+		return nil
+	}
+	return a.Data
+}
+
+// after returns the checkpoint that results from writing k over old. old and the result may be nil.
+func (k *Checkpoint) after(old *Kept) *Kept {
+	if k.Forget {
+		return nil
+	}
+	kept := &Kept{Inc: k.Inc, Seq: k.Seq, State: k.State, Alarms: k.Alarms}
+	if old == nil {
+		old = &Kept{NoState: true}
+	}
+	if k.OnlyAlarms {
+		kept.State, kept.NoState = old.State, old.NoState
+	}
+	if k.Alarms == nil {
+		kept.Alarms = old.Alarms
+	} else if len(k.Alarms.Data) == 0 {
+		kept.Alarms = nil
+	}
+	return kept
+}
+
+// WakeAt returns the wall time, in Unix milliseconds, at which an alarm activates a passive child.
+func (c *Child) WakeAt() (at int64, ok bool) {
+	if !c.OnDemand || !c.Halted || c.Kept == nil || c.Kept.Alarms == nil {
+		return 0, false
+	}
+	return c.Kept.Alarms.Due, true
+}
+
+// Sleeping yields the passive children that have an alarm.
+func (s *State) Sleeping() iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		for sv := range s.supervisors.All() {
+			if sv.kept == 0 {
+				continue
+			}
+			for c := range sv.children.All() {
+				if _, ok := c.WakeAt(); ok && !yield(c) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package leader
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestAlarmsAreSilentUntilDueAndWakePassiveChildren(t *testing.T) {
+	const count, due = 2*maxScheduleCommands + 1, 100 * second
+	w := newWorld(t)
+	w.quick = true
+	session := w.member("n1")
+	apply := func(c fsm.Command) { w.apply(fsm.Entry{Commands: []fsm.Command{c}}) }
+	spec, _ := sup.Spec{Name: "lots", Strategy: sup.SimpleOneForOne, ChildTemplate: &sup.ChildSpec{Behavior: "job"}}.Prepared()
+	apply(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec}})
+	for i := range count + 1 {
+		k := sup.Key{Supervisor: "lots", Child: sup.ChildID(fmt.Sprint("lot-", i))}
+		w.apply(fsm.Entry{
+			Commands:   []fsm.Command{{Activate: &fsm.Activate{Key: k, Create: true}}},
+			Placements: []fsm.Placement{{Key: k, Node: "n1", Session: session}},
+		})
+		inc := w.st.Child(k).Inc
+		apply(fsm.Command{Report: &fsm.Report{Key: k, Inc: inc, Kind: fsm.ReportRunning}})
+		if i < count {
+			apply(fsm.Command{Checkpoint: &fsm.Checkpoint{Key: k, Inc: inc, Alarms: &fsm.Alarms{Due: due / millisecond, Data: []byte("x")}}})
+		}
+		apply(fsm.Command{Passivate: &fsm.Passivate{Key: k, Inc: inc}})
+		apply(fsm.Command{Report: &fsm.Report{Key: k, Inc: inc, Kind: fsm.ReportEnded, Reason: sup.ExitShutdown}})
+	}
+	w.lead()
+	w.step(TimeAgreed{Offset: -w.now, Until: w.now + 2*due})
+	w.run(due / 2) // n1 never connects, so it is declared down
+	idle := w.st.Index()
+	w.run(due/2 - second)
+	w.want(w.st.Index() == idle && w.st.WantingCount() == 0, "pending alarms wrote %d entries", w.st.Index()-idle)
+	w.run(2 * second)
+	w.want(w.st.WantingCount() == count, "%d of %d children were activated", w.st.WantingCount(), count)
+	for _, p := range of[Propose](w.seen()) {
+		w.want(len(p.Entry.Commands) <= maxScheduleCommands, "an entry has %d commands", len(p.Entry.Commands))
+	}
+}
