@@ -431,6 +431,32 @@ func Example_globalActor() {
 	// <nil>
 }
 
+// Every instance of a program runs this code, and the function runs on exactly one of them.
+func Example_singleton() {
+	attempts, done := 0, make(chan int)
+	behaviors := actor.NewRegistry()
+	behaviors.Register(actor.Func("sync", func(ctx context.Context, _ struct{}) error {
+		if attempts++; attempts < 6 {
+			return errors.New("the database is down")
+		}
+		done <- attempts
+		<-ctx.Done()
+		return nil
+	}))
+	n, stop := startNode(behaviors)
+	defer stop()
+	_, err := supervisor.Ensure(context.Background(), n, supervisor.Options{
+		Name:      "sync",
+		Intensity: &supervisor.Intensity{MaxRestarts: 3, Within: supervisor.Of(time.Second), Exceeded: supervisor.ExceededWait},
+		Children:  []supervisor.ChildSpec{{ID: "main", Behavior: "sync"}},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("succeeded at attempt", <-done)
+	// Output: succeeded at attempt 6
+}
+
 // An embedded node can serve the HTTP API from any http.Server.
 func Example_embeddedHTTP() {
 	n, stop := startNode(nil)

@@ -249,7 +249,7 @@ type Report struct {
 	// MaxWords bytes, in an Ended report.
 	PID    int    `cbor:"6,keyasint,omitempty" since:"2,optional"`
 	Output string `cbor:"7,keyasint,omitempty" since:"2,optional"`
-	// Unfit marks an InitFailed report whose node could not start the child at all.
+	// Unfit marks a report whose node could not start the child at all, or cannot read its state.
 	Unfit bool `cbor:"8,keyasint,omitempty" since:"2,optional"`
 	// Unleased marks an exit while the node had no lease. Such exits arrive in a burst, so they do
 	// not count towards the restart intensity (K6).

@@ -10,7 +10,9 @@ import (
 // newAccounts returns a supervisor whose children alice and bob run on demand.
 func newAccounts(t *testing.T, version int, options string) *player {
 	p := newPlayer(t, version)
-	p.run("nodes n1 n2 | start app strategy=simple_one_for_one " + options)
+	p.register("n1", "exec", "job")
+	p.register("n2", "exec", "job")
+	p.run("start app strategy=simple_one_for_one " + options)
 	for _, id := range []sup.ChildID{"alice", "bob"} {
 		p.ask(Command{Activate: &Activate{Key: key("app", id), Create: true}})
 	}
@@ -101,7 +103,7 @@ func TestKeysOfNodesDoNotEvictKeysOfClients(t *testing.T) {
 }
 
 func TestAlarmsAndStateAreWrittenIndependently(t *testing.T) {
-	p, alice := newAccounts(t, 4, "template=:permanent"), key("app", "alice")
+	p, alice := newAccounts(t, 4, "template=:permanent!job"), key("app", "alice")
 	due := func(at int64) *Alarms { return &Alarms{Due: at, Data: []byte("x")} }
 	for _, step := range []struct {
 		write Checkpoint

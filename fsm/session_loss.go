@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,7 +28,9 @@ func (tx *txn) nodeDown(c *NodeDown) Result {
 // then handles each supervisor in creation order (S23). x identifies the code that crashed the
 // node, if known.
 func (tx *txn) loseNode(m *member, why string, failed bool, x *sup.Crash) {
-	tx.failDeliveries(m.node.Name)
+	if why != whyLeft || !tx.has(feature.RelayAfterLeave) {
+		tx.failDeliveries(m.node.Name)
+	}
 	if failed {
 		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, MaxReason)}
 		if why == whyReregistered {

@@ -98,8 +98,8 @@ func TestChildWaitsForNodeThatUnderstandsItsState(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "no field matches Cents")
 	})
-	if stats, err := h.Stats(patient(t)); stats.TotalRestarts != 0 || err != nil {
-		t.Errorf("%d restarts were counted (error: %v)", stats.TotalRestarts, err)
+	if stats, err := h.Stats(patient(t)); stats.TotalRestarts != stats.NodeFailureRestarts || err != nil {
+		t.Errorf("refusals were counted as crashes: %+v, %v", stats, err)
 	}
 	c.Join("a1")
 	wantBalance(t, patient(t), a, 1, 8)
@@ -189,11 +189,12 @@ func TestClientCallWritesNothingToTheLog(t *testing.T) {
 		return a.Index
 	}
 	const calls = 100
+	began := time.Now()
 	a, before := c.Client().Ref("app", "a"), index()
 	for range calls {
 		wantBalance(t, patient(t), a, 0, 0)
 	}
-	if entries := index() - before; entries > calls/10 { // the leader also writes entries of its own
+	if entries := index() - before; entries > 5+uint64(time.Since(began)/(150*time.Millisecond)) { // leases need an entry per heartbeat
 		t.Errorf("%d calls wrote %d entries", calls, entries)
 	}
 }

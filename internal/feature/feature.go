@@ -56,6 +56,7 @@ const (
 	IsolatedRestarts   Feature = 4 // some children always have a restart window of their own
 	LastReplica        Feature = 4 // no planned stop takes away the last replica that serves
 	PartialApplies     Feature = 4 // a failed apply counts all that it changed, and scaling records no revision
+	RelayAfterLeave    Feature = 4 // a node that has left may still record the deliveries that it claimed
 	RetainedResults    Feature = 4 // a full request table refuses messages instead of evicting results
 	RolloutTakeover    Feature = 4 // an apply cancels a rollout that waits only for lost nodes
 	Secrets            Feature = 4 // the state holds secrets, and specs may name only those

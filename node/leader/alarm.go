@@ -22,7 +22,7 @@ func (m *Machine) examineAlarm(c *fsm.Child) *fsm.Command {
 	s := &m.scheduler
 	at, _ := c.WakeAt()
 	if at > (m.now+s.time.Offset)/millisecond || m.now >= s.time.Until {
-		s.due.set(c.Key, at)
+		s.due.set(c.Key, max(at, 0)) // the distant past does not fit into nanoseconds
 		return nil
 	}
 	return &fsm.Command{Activate: &fsm.Activate{Key: c.Key}}
