@@ -125,7 +125,8 @@ func ReadCommand(pid int, hard uint64) Command {
 // slack that this process shares came from elsewhere, such as a supnode outside its container.
 func HasCommandSlack(pid int) bool {
 	m := inSlack(pid)
-	return m%roundSlack != 0 && m != inSlack(os.Getpid())
+	const powerOfTwo = 1<<16 - defaultSlack // a person might configure that too
+	return m%roundSlack != 0 && m != powerOfTwo && m != inSlack(os.Getpid())
 }
 
 func inSlack(pid int) Command {
