@@ -45,8 +45,8 @@ func (c *command) completes(cmd *cobra.Command) {
 		case "CHILD":
 			return c.named(cmd, "children", "id", "v1", "supervisors", args[len(args)-1], "children"), cobra.ShellCompDirectiveNoFileComp
 		case "NAME":
-			if cmd.Parent().Name() == "names" { // other commands take a new name
-				return c.named(cmd, "names", "name", "v1", "names"), cobra.ShellCompDirectiveNoFileComp
+			if list := cmd.Parent().Name(); list == "names" || list == "secrets" { // other commands take a new name
+				return c.named(cmd, list, "name", "v1", list), cobra.ShellCompDirectiveNoFileComp
 			}
 		case "NODE":
 			return c.named(cmd, "nodes", "name", "v1", "nodes"), cobra.ShellCompDirectiveNoFileComp

@@ -134,6 +134,9 @@ func (f *fieldFlag) value(before any, text string) (any, error) {
 		}
 		return n, err
 	case reflect.Map:
+		if f.kind.Elem() == reflect.TypeFor[supervisor.File]() {
+			return addFileFlag(before, text)
+		}
 		key, value, ok := strings.Cut(text, "=")
 		if !ok || key == "" {
 			return nil, errors.New("NAME=VALUE")

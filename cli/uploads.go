@@ -79,6 +79,9 @@ func (u *uploads) spec(fields map[string]json.RawMessage) (err error) {
 
 // command resolves the fields of supervisor.ExecArgs.
 func (u *uploads) command(fields map[string]json.RawMessage) error {
+	if err := u.files(fields); err != nil {
+		return err
+	}
 	var path string
 	if json.Unmarshal(fields["bundle"], &path) != nil || path == "" {
 		return nil

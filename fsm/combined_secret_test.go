@@ -13,7 +13,11 @@ var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
 		c.Secrets = nil
 		if name := oneOf(g, scenarioSecrets...); g.s.Secret(name) != nil || g.oneIn(20) {
-			c.Secrets = map[string]string{"PASSWORD": name}
+			if g.oneIn(3) {
+				c.Args = sup.Args(sup.ExecArgs{Command: "v1", Files: map[string]sup.File{"key": {Secret: name}}})
+			} else {
+				c.Secrets = map[string]string{"PASSWORD": name}
+			}
 		}
 	}},
 	actions: []action{

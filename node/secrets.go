@@ -7,8 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -183,4 +186,24 @@ func (s *server) yieldWithoutKeys(ctx context.Context) {
 		case <-tick.C:
 		}
 	}
+}
+
+// lacksSecretKeys explains why a joining server must not vote yet, or returns "". A key that the
+// leader lacks too may be lost, and blocks nothing.
+func (s *server) lacksSecretKeys(ctx context.Context, joiner raft.ServerID) string {
+	if joiner == "" {
+		return ""
+	}
+	needed := slices.DeleteFunc(s.secretKeysInUse(), s.node.keys.Lacks)
+	if len(needed) == 0 {
+		return ""
+	}
+	who, err := s.node.peers.Who(ctx, s.node.peers.Server(rpc.NodeOf(joiner)))
+	if err != nil {
+		return "it has not reported its keys for secrets"
+	}
+	if missing := secretkeys.Missing(needed, who.SecretKeys); len(missing) > 0 {
+		return fmt.Sprintf("its secrets.key_file lacks the key %s", missing[0])
+	}
+	return ""
 }

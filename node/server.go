@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/replica"
+	"github.com/supnode/supnode/node/voters"
 )
 
 // server holds the components that only servers have. An agent can gain or lose them at run time.
@@ -59,7 +60,9 @@ func (n *Node) openServer() (*server, error) {
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.bundles = bundles.NewLeader(n.bundles, bundleCluster{s})
-	s.members.Blocks = s.bundles.Blocks
+	s.members.Blocks = func(ctx context.Context, m voters.Move) string {
+		return cmp.Or(s.bundles.Blocks(ctx, m), s.lacksSecretKeys(ctx, m.Vote))
+	}
 	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil

@@ -42,6 +42,11 @@ func (a ExecArgs) Bundles() (digests []Digest) {
 	if a.Bundle != "" {
 		digests = append(digests, a.Bundle)
 	}
+	for _, name := range sortedKeys(a.Files) {
+		if from := a.Files[name].From; from != "" {
+			digests = append(digests, from)
+		}
+	}
 	return digests
 }
 

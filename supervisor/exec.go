@@ -50,6 +50,7 @@ type ExecArgs struct {
 	Watchdog     Duration          `json:"watchdog,omitempty" doc:"Abort the command unless it sends WATCHDOG=1 to NOTIFY_SOCKET this often, like systemd's WatchdogSec. Default: disabled." since:"3"`
 	Bundle       Digest            `json:"bundle,omitempty" doc:"Files to run the command from: a sha256:… digest or, with the supnode command, the path of a directory, tar or zip archive, or file." want:"a path or a sha256:… digest" since:"4"`
 	Writable     bool              `json:"writable,omitempty" doc:"Give each start its own writable copy of the bundle." since:"4"`
+	Files        map[string]File   `json:"files,omitempty" doc:"Files to write to ${FILES_DIR} at each start, by name. As a flag: NAME=PATH, NAME=secret:SECRET, NAME=content:TEXT or NAME=JSON." since:"4"`
 }
 
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
@@ -96,7 +97,7 @@ func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
 	if !ok {
 		return a
 	}
-	o.relative = o.given("bundle")
+	o.roots = roots{bundle: o.given("bundle"), files: o.given("files")}
 	o.fill("exec", &a)
 	for i, raw := range args[1:] {
 		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
@@ -126,13 +127,13 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		o.wrong("command", nul)
 	case a.Command == "" && !o.bad["command"]:
 		o.wrong("command", `exec needs a command, such as "/bin/sleep"`)
-	case strings.Contains(a.Command, "/") && !path.IsAbs(a.Command) && !o.relative:
+	case strings.Contains(a.Command, "/") && !o.roots.resolve(a.Command):
 		o.wrong("command", "%q is a relative path; use an absolute path or a name to look up in PATH", a.Command)
 	}
 	switch {
 	case strings.Contains(a.Dir, "\x00"):
 		o.wrong("dir", nul)
-	case a.Dir != "" && !path.IsAbs(a.Dir) && !o.relative:
+	case a.Dir != "" && !o.roots.resolve(a.Dir):
 		o.wrong("dir", "%q is a relative path; use an absolute path", a.Dir)
 	}
 	if strings.ContainsAny(a.User, ": \t\n\x00") {

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"encoding/json"
 	"fmt"
-	"path"
 	"strconv"
 	"strings"
 )
@@ -42,7 +41,7 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 		return nil
 	}
 	l := &Liveness{Interval: DefaultProbeInterval, Timeout: DefaultProbeTimeout, Failures: DefaultProbeFailures}
-	in.relative = o.relative
+	in.roots = o.roots
 	in.fill("liveness", l)
 	if !in.given("initial_delay") {
 		l.InitialDelay = l.Interval
@@ -87,7 +86,7 @@ func (o *object) probeCommand(command []string) {
 		o.wrong("command", `a probe needs a command, such as ["/usr/bin/pg_isready", "-q"]`)
 		return
 	}
-	if strings.Contains(command[0], "/") && !path.IsAbs(command[0]) && !o.relative {
+	if strings.Contains(command[0], "/") && !o.roots.resolve(command[0]) {
 		o.wrong("command[0]", "%q is a relative path; use an absolute path or a name to look up in PATH", command[0])
 	}
 	for i, s := range command {

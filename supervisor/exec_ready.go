@@ -32,7 +32,7 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 		return nil
 	}
 	r := &Ready{}
-	in.relative = o.relative
+	in.roots = o.roots
 	in.fill("ready", r)
 	in.between("after", r.After, 1e6, maxProbeWait)
 	in.between("interval", r.Interval, minReadyInterval, maxProbeWait)

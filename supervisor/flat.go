@@ -30,6 +30,7 @@ type FlatCommand struct {
 	Watchdog     json.RawMessage `json:"watchdog,omitempty"`
 	Bundle       json.RawMessage `json:"bundle,omitempty"`
 	Writable     json.RawMessage `json:"writable,omitempty"`
+	Files        json.RawMessage `json:"files,omitempty"`
 }
 
 // nested converts a flat command to the behavior and args form.

@@ -17,7 +17,7 @@ type object struct {
 	fields map[string]json.RawMessage
 	bad    map[string]bool // fields with a type error
 
-	relative bool // paths may be relative to a bundle
+	roots roots
 }
 
 // object parses raw as a JSON object, and reports the message want if it is another type.
@@ -81,6 +81,8 @@ func (o *object) read(name string, tag reflect.StructTag, into any) {
 		*p = o.limits(raw)
 	case **Ready:
 		*p = o.ready(raw)
+	case *map[string]File:
+		*p = o.files()
 	case *[]string:
 		*p = o.list(name, want, raw)
 	case *map[string]string:
@@ -109,6 +111,7 @@ var kinds = map[reflect.Type]string{
 	reflect.TypeFor[int]():        "a whole number",
 	reflect.TypeFor[float64]():    "a number, such as 0.5",
 	reflect.TypeFor[bool]():       "true or false",
+	reflect.TypeFor[*string]():    "a string",
 	reflect.TypeFor[[]int]():      "a list of exit statuses, such as [0, 3]",
 	reflect.TypeFor[Duration]():   `a duration, such as "10s"`,
 	reflect.TypeFor[Size]():       `a size, such as "256MiB"`,

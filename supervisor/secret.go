@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -68,7 +69,8 @@ func (s Spec) SecretNames() []string {
 }
 
 type secretList struct {
-	names []string
+	names  []string
+	parsed json.RawMessage // the last command, which replicas repeat
 }
 
 func (l *secretList) sorted() []string {
@@ -96,8 +98,13 @@ func (l *secretList) addChild(c *ChildSpec) {
 	for _, name := range c.Secrets { // any order: the names are sorted later
 		l.names = append(l.names, name)
 	}
-	if c.Supervisor != nil {
+	switch {
+	case c.Supervisor != nil:
 		l.addSpec(c.Supervisor)
+	case c.FlatCommand != nil:
+		l.addChild(new(c.nested()))
+	case c.Behavior == ExecBehavior && len(c.Args) > 0 && !bytes.Equal(c.Args[0], l.parsed):
+		l.names, l.parsed = append(l.names, fileSecrets(c.Args[0])...), c.Args[0]
 	}
 }
 

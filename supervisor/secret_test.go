@@ -33,3 +33,36 @@ func TestValidateSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestValidateFiles(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"files": {"a/b": {"content": "", "mode": "644"}}, "dir": "${FILES_DIR}/a"`: "",
+		`"dir": "${FILES_DIR}/a"`:                                                      `dir: "${FILES_DIR}/a" is a relative path`,
+		`"files": ["a"]`:                                                               "files: must be an object",
+		`"files": {"../a": {"content": ""}}`:                                           `files: "../a" is not a relative path`,
+		`"files": {"/etc/a": {"content": ""}}`:                                         `files: "/etc/a" is not a relative path`,
+		`"files": {"a": {"content": ""}, "a/b/c": {"content": ""}}`:                    `files.a/b/c: is inside "a"`,
+		`"files": {"a": "text"}`:                                                       "files.a: a file must be an object",
+		`"files": {"a": {"content": "", "secret": "db"}}`:                              "files.a: set exactly one of",
+		`"files": {"a": {"from": "./a"}}`:                                              `files.a.from: "./a" is not a digest`,
+		`"files": {"a": {"secret": "a b"}}`:                                            "files.a.secret: invalid secret name",
+		`"files": {"a": {"content": "", "mode": "4755"}}`:                              `files.a.mode: "4755" is not a valid mode`,
+		`"files": {"a": {"content": "` + strings.Repeat("x", MaxFileContent+1) + `"}}`: "files: the contents add up to 16385 bytes",
+	} {
+		if got := firstError(t, fields); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%.80s: got %q, want %q", fields, got, want)
+		}
+	}
+}
+
+func TestSecretNamesIncludeFilesAndEmptySets(t *testing.T) {
+	var s Spec
+	err := json.Unmarshal([]byte(`{"name": "app", "children": [
+		{"id": "a", "command": "true", "secrets": {"A": "one"}, "files": {"k": {"\u0073ecret": "two"}}},
+		{"id": "b", "behavior": "go", "args": [{"files": {"k": {"secret": "data"}}}]},
+		{"id": "c", "count": 0, "supervisor": {"children": [{"id": "d", "command": "true", "files": {"k": {"secret": "three"}}}]}}]}`), &s)
+	s, wrong := s.Prepared()
+	if got := strings.Join(s.SecretNames(), " "); err != nil || wrong != nil || got != "one three two" {
+		t.Errorf("got %q, %v, %v", got, err, wrong)
+	}
+}

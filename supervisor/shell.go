@@ -7,6 +7,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Shell syntax has no effect in a command that is not run by a shell.
@@ -25,9 +26,17 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; write the value itself, or use {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
 	}
 	a, _ := ParseExecArgs(c.SpawnArgs())
+	var expanded []string // by the node
+	if a.Bundle != "" {
+		expanded = append(expanded, "${BUNDLE_DIR}", "x", "${ARCH}", "x")
+	}
+	if len(a.Files) > 0 {
+		expanded = append(expanded, FilesDir, "x")
+	}
+	expand := strings.NewReplacer(expanded...).Replace
 	if !slices.Contains(shells, path.Base(a.Command)) {
 		for _, text := range a.Args {
-			if found := shellVariable.FindStringSubmatch(text); found != nil {
+			if found := shellVariable.FindStringSubmatch(expand(text)); found != nil {
 				return warn(found[1], "args")
 			}
 			if shellOperator.MatchString(text) {
@@ -36,7 +45,7 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 		}
 	}
 	for _, variable := range sortedKeys(a.Env) {
-		if found := shellVariable.FindStringSubmatch(a.Env[variable]); found != nil {
+		if found := shellVariable.FindStringSubmatch(expand(a.Env[variable])); found != nil {
 			return warn(found[1], "env."+variable)
 		}
 	}

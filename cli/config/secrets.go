@@ -28,13 +28,21 @@ func (l *loader) secrets() {
 			l.warn("%s: %s", field, why)
 		}
 	}
-	if !slices.ContainsFunc(n.Servers, func(s node.Server) bool { return s.Name == n.Name }) {
+}
+
+// warnOfExposure tells a server that holds a key or accepts uploads who else gains from that.
+func (l *loader) warnOfExposure() {
+	n := l.out.Node
+	isServer := slices.ContainsFunc(n.Servers, func(s node.Server) bool { return s.Name == n.Name })
+	if !isServer || n.Secrets.KeyFile == "" && n.Exec.Uploads == "" {
 		return
 	}
 	if n.RPC.Agents != sup.RoleViewer || l.in.Admin.TokensFile == "" {
-		l.warn("%s: every agent can read all secrets by starting a child that names them; set admin.tokens_file and rpc.agents: viewer", field)
+		l.warn("agents are operators: they can read every secret and run any code on nodes with exec.uploads; " +
+			"set admin.tokens_file and rpc.agents: viewer")
 	}
 	if n.Exec.Enabled && len(n.Exec.Users) == 0 {
-		l.warn("%s: commands on this server run as supnode's user, so they can read the key and all secrets; set exec.users", field)
+		l.warn("exec.users is empty: commands on this server run as supnode's user, so whoever starts them can read " +
+			"every secret and key and control the cluster; set exec.users")
 	}
 }

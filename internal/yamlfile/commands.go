@@ -48,7 +48,7 @@ func (r *reader) texts(v *value, of reflect.Type) {
 			continue
 		}
 		switch f.Type {
-		case reflect.TypeFor[string]():
+		case reflect.TypeFor[string](), reflect.TypeFor[*string]():
 			r.typed(in.value)
 		case reflect.TypeFor[[]string](), reflect.TypeFor[map[string]string]():
 			for _, item := range in.value.items {
@@ -56,6 +56,10 @@ func (r *reader) texts(v *value, of reflect.Type) {
 			}
 			for _, f := range in.value.fields {
 				r.typed(f.value)
+			}
+		case reflect.TypeFor[map[string]supervisor.File]():
+			for _, file := range in.value.fields {
+				r.texts(file.value, f.Type.Elem())
 			}
 		default:
 			if f.Type.Kind() == reflect.Pointer {

@@ -154,10 +154,12 @@ func (b *taskBundles) check(p Program, program string) error {
 func (p Program) unpackedBundles(c Config) (b *taskBundles, ok bool) {
 	digests := sup.ExecArgs(p).Bundles()
 	switch {
+	case c.Bundles == nil && len(digests)+len(p.Files) > 0:
+		return &taskBundles{err: errNoUploads}, true
+	case p.needsFilesToResolve():
+		return nil, false
 	case len(digests) == 0:
 		return nil, true
-	case c.Bundles == nil:
-		return &taskBundles{err: errNoUploads}, true
 	}
 	dir, _ := c.Bundles.Dir(p.Bundle)
 	return &taskBundles{dir: dir}, !slices.ContainsFunc(digests, func(d sup.Digest) bool { _, ok := c.Bundles.Dir(d); return !ok })

@@ -55,6 +55,7 @@ type preparedTask struct {
 	cgroup      *cgroup.Group
 	output      *output
 	childSocket *childSocket
+	files       string // directory of the files, if any
 	killed      uint64 // the host's OOM kill count before the start
 	err         error
 }
@@ -177,6 +178,9 @@ func (r *Runner) prepare(c *task) {
 			p.program, config, p.err = c.bundles.locate(p.program, config)
 		}
 		if p.err == nil {
+			p.program, p.files, p.err = r.writeFiles(p.program, config, c.spawn)
+		}
+		if p.err == nil {
 			if p.ready, p.probeSpawn, p.readiness, p.err = p.program.order(config, c.spawn); p.err == nil {
 				p.cgroup, p.err = r.confine(p.program.Limits, c.spawn.Inc)
 			}
@@ -193,7 +197,7 @@ func (r *Runner) prepare(c *task) {
 		select {
 		case r.loop.prepared <- p:
 		case <-r.quit:
-			p.discard()
+			r.discard(p)
 		}
 	})
 }
@@ -202,20 +206,21 @@ func (r *Runner) onPrepared(p preparedTask) {
 	c := p.task
 	switch {
 	case c.phase != preparation: // it was stopped meanwhile
-		p.discard()
+		r.discard(p)
 	case p.err != nil:
-		p.discard()
+		r.discard(p)
 		r.finish(c, c.initFailed(c.spawn.Mask().Apply(p.err.Error())))
 	default:
 		c.phase, c.ready, c.program, c.probeSpawn, c.cgroup, c.output = waiting, p.ready, p.program, p.probeSpawn, p.cgroup, p.output
-		c.readiness, c.childSocket, c.killed = p.readiness, p.childSocket, p.killed
+		c.readiness, c.childSocket, c.files, c.killed = p.readiness, p.childSocket, p.files, p.killed
 		c.notify.watchdog = p.program.Watchdog.Std()
 		r.loop.queue = append(r.loop.queue, c)
 	}
 }
 
 // discard releases the resources of a task that will not start.
-func (p preparedTask) discard() {
+func (r *Runner) discard(p preparedTask) {
+	r.removeFiles(p.files)
 	if p.output != nil {
 		p.output.discard()
 	}

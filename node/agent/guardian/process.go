@@ -63,6 +63,7 @@ type task struct {
 	probeSpawn  wire.Spawn         // its liveness probe, if that is a command
 	readiness   *readiness         // nil if there is no readiness check
 	childSocket *childSocket       // nil = it has none
+	files       string             // directory of its files, if any
 	schedule    *probeSchedule     // nil unless probes are active
 	probeTimer  *time.Timer        // fires when the schedule needs attention
 	probe       *probe             // the last one
@@ -244,6 +245,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	c.readiness.close()
 	c.bundles.release()
 	_ = c.childSocket.Close()
+	r.removeFiles(c.files)
 	if g := c.cgroup; g != nil && c.phase != clearing { // the cgroup has no live processes
 		r.work.Go(func() { g.End(r.quit) })
 	}

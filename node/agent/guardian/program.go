@@ -214,8 +214,8 @@ func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, w 
 	return runs, probeSpawn, w, err
 }
 
-// prepare is the part of order that has no side effects.
-func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, err error) {
+// environ returns the environment and the user of an incarnation.
+func (p Program) environ(c Config, a agent.Spawn) (_ []string, _ *account.Credentials, err error) {
 	var files []string
 	for _, path := range p.EnvFile {
 		more, err := envfile.Read(path, func(line int, problem string) {
@@ -224,21 +224,29 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, 
 			}
 		})
 		if err != nil {
-			return runs, probeSpawn, err
+			return nil, nil, err
 		}
 		files = append(files, more...)
 	}
 	if err := p.denied(c.DenyEnv, files); err != nil {
-		return runs, probeSpawn, err
+		return nil, nil, err
 	}
 	if p, err = p.withSecrets(a.Secrets, c.DenyEnv); err != nil {
-		return runs, probeSpawn, err
+		return nil, nil, err
 	}
 	who, theirs, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
 	if err != nil {
+		return nil, nil, err
+	}
+	return p.environment(a.Spawn, string(c.Node), c.NodeID, files, account.Environ(crash.Environ(), theirs)), who, nil
+}
+
+// prepare is the part of order that has no side effects.
+func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, err error) {
+	env, who, err := p.environ(c, a)
+	if err != nil {
 		return runs, probeSpawn, err
 	}
-	env := p.environment(a.Spawn, string(c.Node), c.NodeID, files, account.Environ(crash.Environ(), theirs))
 	file, err := p.resolve(c.Allow, env)
 	if err != nil {
 		return runs, probeSpawn, err

@@ -3,7 +3,10 @@
 package guardian
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,6 +14,7 @@ import (
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
 )
 
 // runWithSecret runs a program whose variable PASSWORD is the secret db, and returns its exit.
@@ -51,4 +55,39 @@ func TestSecretsObeyDenyEnv(t *testing.T) {
 	if e := r.runWithSecret(script("true"), "hunter2"); !e.InitFailed || !strings.Contains(e.Detail, "exec.deny_env: PASS*") {
 		t.Errorf("got %+v", e)
 	}
+}
+
+func TestFilesBelongToOneIncarnation(t *testing.T) {
+	p := Program{Command: sup.FilesDir + "/run", Dir: sup.FilesDir, Files: map[string]sup.File{
+		"run":  {Content: new("#!/bin/sh\necho $FILES_DIR $(wc -c < key) $(cat conf); exit 1\n"), Mode: "700"},
+		"key":  {Secret: "db"},
+		"conf": {Content: new("${SUPNODE_NODE}:${PASSWORD}"), Expand: true},
+	}}
+	t.Run("without uploads", func(t *testing.T) {
+		if e := newRig(t).runWithSecret(p, "hunter2"); !e.Unfit || !strings.Contains(e.Detail, "exec.uploads") {
+			t.Errorf("got %+v", e)
+		}
+	})
+	r := newRig(t, func(c *Config) {
+		c.Bundles = struct{ Bundles }{} // the test uses none
+		if user := nobody(); user != nil {
+			c.Users = Users{fmt.Sprint(user.Uid)}
+		}
+	})
+	if wrong, _ := r.Startable(t.Context(), [][]json.RawMessage{sup.Args(p)}); wrong[0] != "" {
+		t.Errorf("the preflight check says: %s", wrong[0])
+	}
+	p.Command, p.Args = "/bin/sh", []string{p.Command} // /run may be mounted noexec
+	e := r.runWithSecret(p, "hunter2\n")
+	if dir, rest, _ := strings.Cut(e.Output, " "); filepath.Dir(dir) != r.record.SocketDir() || rest != "8 n1:[redacted]" {
+		t.Errorf("got %+v", e)
+	}
+	p.Files["other"] = sup.File{Content: new("${TYPO}"), Expand: true}
+	if e := r.runWithSecret(p, "hunter2"); !e.InitFailed || !strings.Contains(e.Detail, `"TYPO" is not defined`) {
+		t.Errorf("got %+v", e)
+	}
+	await.True(t, "the files are removed", func() bool {
+		left, err := os.ReadDir(r.record.SocketDir())
+		return err == nil && len(left) == 0
+	})
 }

@@ -203,3 +203,28 @@ func TestLostKeyAffectsOnlyItsUsers(t *testing.T) {
 	must(c.api.PutSecret(ctx, "db", []byte(secondValue)))
 	c.wantPassword(secondValue)
 }
+
+func TestServerWithoutTheKeyIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	c := startKeyed(t, 1, 1)
+	c.Kill("a1")
+	c.setKeys("a1", "other")
+	c.Join("a1")
+	added := make(chan error, 1)
+	go func() {
+		_, err := c.Node("n1").AddServer(t.Context(), "a1")
+		added <- err
+	}()
+	joiner := func() (info sup.ServerInfo) {
+		if peers := c.Node("n1").Status().Peers; len(peers) == 2 {
+			info = peers[1]
+		}
+		return info
+	}
+	c.Wait("the promotion waits for the key", func() bool { return strings.Contains(joiner().Why, "lacks the key") })
+	c.setKeys("a1", "other", "shared")
+	c.Wait("a1 votes", func() bool { return joiner().Role == "follower" })
+	if err := <-added; err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,80 @@
+//go:build linux
+
+package guardian
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/childfiles"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// writeFiles writes an incarnation's files beside its child socket, where a reboot or the node's next
+// start removes them, and returns the program that refers to them. The caller must remove dir, even
+// after an error.
+func (r *Runner) writeFiles(p Program, c Config, a agent.Spawn) (_ Program, dir string, err error) {
+	switch {
+	case len(p.Files) == 0:
+		return p, "", nil
+	case c.Bundles == nil:
+		return p, "", errNoUploads
+	case r.record == nil:
+		return p, "", errors.New("cannot write files: neither /run/supnode nor /dev/shm is writable on this node")
+	}
+	dir = filepath.Join(r.record.SocketDir(), socketName(&wire.Spawn{Key: a.Key, Inc: a.Inc})+".files")
+	p = p.expand(strings.NewReplacer(sup.FilesDir, dir))
+	if _, set := p.Env["FILES_DIR"]; !set {
+		p.Env["FILES_DIR"] = dir
+	}
+	c.Logger = hclog.NewNullLogger() // prepare logs the same warnings
+	env, who, err := p.environ(c, a)
+	if err != nil {
+		return p, "", err
+	}
+	from := childfiles.Sources{Secrets: map[string][]byte{}, Env: map[string]string{}, Bundle: func(d sup.Digest) fs.FS {
+		tree, _ := c.Bundles.Dir(d) // awaitBundles holds it
+		return os.DirFS(tree)
+	}}
+	for _, s := range a.Secrets {
+		from.Secrets[s.Name] = s.Value
+	}
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		from.Env[name] = value
+	}
+	uid, gid := -1, -1
+	if who != nil {
+		uid, gid = int(who.UID), int(who.GID)
+	}
+	if err := os.MkdirAll(r.record.SocketDir(), 0o755); err != nil {
+		return p, "", err
+	}
+	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)
+}
+
+// removeFiles removes an incarnation's files, if it has any, in the background: the command may have
+// added many.
+func (r *Runner) removeFiles(dir string) {
+	if dir == "" {
+		return
+	}
+	r.work.Go(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			r.config.Logger.Warn("cannot remove the files of a command", "dir", dir, "error", err)
+		}
+	})
+}
+
+// needsFilesToResolve reports whether the program can be found only after its files are written.
+func (p Program) needsFilesToResolve() bool {
+	inFiles := func(path *string) bool { return strings.Contains(*path, sup.FilesDir) }
+	return len(p.Files) > 0 && slices.ContainsFunc(append(p.programs(), &p.Dir, new(p.Env["PATH"])), inFiles)
+}

@@ -1,0 +1,153 @@
+// Package childfiles writes the files of a command (docs/secrets.md).
+package childfiles
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxEntries bounds the files, directories and links that an incarnation receives.
+const maxEntries = 1024
+
+var errTooLarge = fmt.Errorf("a command's files are limited to %s and %d entries; use bundle for more", sup.Size(sup.MaxFileBytes), maxEntries)
+
+// Sources provides the contents of files.
+type Sources struct {
+	Secrets map[string][]byte
+	Env     map[string]string
+	Bundle  func(sup.Digest) fs.FS
+}
+
+// Write creates dir and the files in it, owned by uid and gid unless those are -1. After an error,
+// the caller must remove dir.
+func Write(dir string, files map[string]sup.File, from Sources, uid, gid int) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	w := writer{Sources: from, dir: dir, room: sup.MaxFileBytes}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := w.add(name, files[name]); err != nil {
+			return fmt.Errorf("files.%s: %w", name, err)
+		}
+	}
+	// The top directory is opened last, so that its owner cannot interfere with the other steps.
+	for _, name := range slices.Backward(slices.Concat([]string{dir}, w.created)) {
+		info, err := os.Lstat(name)
+		if err == nil && info.IsDir() {
+			err = os.Chmod(name, 0o711) // each file's mode decides who may read it
+		}
+		if err := errors.Join(err, os.Lchown(name, uid, gid)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type writer struct {
+	Sources
+	dir     string
+	room    int      // bytes that may still be written
+	created []string // parents before their entries
+}
+
+func (w *writer) add(name string, f sup.File) error {
+	switch {
+	case f.Content != nil:
+		return w.file(name, f, []byte(*f.Content), 0o600)
+	case f.Secret != "":
+		value, ok := w.Secrets[f.Secret]
+		if !ok {
+			return fmt.Errorf("the leader did not send secret %q", f.Secret)
+		}
+		return w.file(name, f, value, 0o600)
+	}
+	tree := w.Bundle(f.From)
+	top, err := fs.ReadDir(tree, ".")
+	if err == nil && len(top) == 1 && top[0].Type().IsRegular() && top[0].Name() == path.Base(name) {
+		return w.copy(name, f, tree, top[0].Name(), 0o600)
+	}
+	return fs.WalkDir(tree, ".", func(entry string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := d.Info()
+		switch to := path.Join(name, entry); {
+		case err != nil:
+			return err
+		case d.IsDir():
+			return w.mkdir(to)
+		case d.Type().IsRegular():
+			return w.copy(to, f, tree, entry, 0o600|info.Mode()&0o100)
+		default:
+			target, err := fs.ReadLink(tree, entry)
+			if err != nil {
+				return err
+			}
+			return w.create(to, func(at string) error { return os.Symlink(target, at) })
+		}
+	})
+}
+
+func (w *writer) copy(name string, f sup.File, tree fs.FS, entry string, perm fs.FileMode) error {
+	source, err := tree.Open(entry)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	data, err := io.ReadAll(io.LimitReader(source, int64(w.room)+1))
+	if err != nil {
+		return err
+	}
+	return w.file(name, f, data, perm)
+}
+
+// file writes a regular file. perm applies unless f sets a mode.
+func (w *writer) file(name string, f sup.File, data []byte, perm fs.FileMode) (err error) {
+	if f.Expand && len(data) <= w.room {
+		if data, err = expand(data, w.Env, w.room, f.Secret != ""); err != nil {
+			return fmt.Errorf("cannot expand %s: %w", path.Base(name), err)
+		}
+	}
+	if w.room -= len(data); w.room < 0 {
+		return errTooLarge
+	}
+	if mode, ok := f.Perm(); ok {
+		perm = mode
+	}
+	return w.create(name, func(at string) error {
+		if err := os.WriteFile(at, data, 0o600); err != nil {
+			return err
+		}
+		return os.Chmod(at, perm)
+	})
+}
+
+func (w *writer) mkdir(name string) error {
+	if name == "." || slices.Contains(w.created, filepath.Join(w.dir, name)) {
+		return nil
+	}
+	return w.create(name, func(at string) error { return os.Mkdir(at, 0o700) })
+}
+
+// create adds one entry and its parents. No link is followed, because validation rejects a file
+// inside another one.
+func (w *writer) create(name string, write func(at string) error) error {
+	if err := w.mkdir(path.Dir(name)); err != nil {
+		return err
+	}
+	if len(w.created) == maxEntries {
+		return errTooLarge
+	}
+	at := filepath.Join(w.dir, name)
+	w.created = append(w.created, at)
+	return write(at)
+}

@@ -1,0 +1,21 @@
+package docs
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+func TestRecipes(t *testing.T) {
+	t.Parallel()
+	for _, tool := range []string{"go", "curl", "/usr/bin/python3", "/usr/bin/node", "/usr/sbin/nginx"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("%s is not installed", tool)
+		}
+	}
+	if os.Geteuid() != 0 {
+		t.Skip("needs root: in a user namespace, nginx cannot switch to its worker user")
+	}
+	runPage(t, filepath.Join("..", "..", "docs", "recipes.md"), build(t))
+}
