@@ -243,7 +243,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"requires", tags(ch.Require)},
 		{"names", strings.Join(ch.Names, " ")},
 		{"secrets", tags(ch.Secrets)},
-		{"replica of", string(ch.ReplicaOf)},
+		{"replica of", string(ch.ReplicaOf) + when(ch.PerNode, " (per node)")},
 		{"port", when(ch.Port != 0, fmt.Sprint(ch.Port))},
 		{"after", joinIDs(ch.After)},
 		{"update", updatePolicy(ch.Update)},

@@ -50,7 +50,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	for i := range reflect.TypeFor[supervisor.ChildSpec]().NumField() {
 		f := reflect.TypeFor[supervisor.ChildSpec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "supervisor" || name == "count" || name == "-" || f.Anonymous { // shown as a nested supervisor and as replicas
+		if name == "supervisor" || name == "count" || name == "per_node" || name == "-" || f.Anonymous { // shown as a nested supervisor and as replicas
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

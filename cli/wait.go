@@ -139,6 +139,7 @@ func membersNotReady(k supervisor.Key, members []supervisor.ChildInfo) (string, 
 		case ch.Status == supervisor.StatusStopped:
 			stopped++
 		case ch.Schedule != nil, ch.Status == supervisor.StatusPassive, ch.Status == supervisor.StatusExited && !failed:
+		case ch.PerNode && ch.Status == supervisor.StatusPending: // its node is down
 		case ch.Status == supervisor.StatusRunning:
 			ready++
 		default:
@@ -211,6 +212,7 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 		for ; len(moving) > 0; moving = moving[1:] {
 			k := supervisor.Key{Supervisor: moving[0].Supervisor, Child: moving[0].ID}
 			switch ch, err := cl.Child(ctx, k); {
+			case moving[0].PerNode:
 			case err != nil && httpclient.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
 				return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
 			case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:
@@ -229,6 +231,7 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 const maxStaying = 100
 
 func notEmpty(n supervisor.NodeInfo) (string, error) {
+	n.ChildCount -= n.PerNodeCount
 	switch {
 	case !n.Drained:
 		return "", fmt.Errorf("the drain of %s was undone", n.Name)

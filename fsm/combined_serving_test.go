@@ -20,7 +20,7 @@ var _ = addFeature(combinedFeature{
 	invariant: lastReplicaServes,
 })
 
-func isReplica(c *Child) bool { return c.Spec.ReplicaOf != "" }
+func isReplica(c *Child) bool { return c.Spec.ReplicaOf != "" && !c.Spec.PerNode }
 
 func replicaSet(c *Child) sup.Key {
 	return sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ReplicaOf}

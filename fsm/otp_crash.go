@@ -67,7 +67,7 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 // hasIsolatedRestarts reports whether c has a restart window of its own, and waits when that is
 // full, whatever its supervisor's restart_intensity.exceeded says. Its crashes never stop its siblings.
 func (s *State) hasIsolatedRestarts(c *Child) bool {
-	return s.has(feature.IsolatedRestarts) && c.OnDemand
+	return s.has(feature.IsolatedRestarts) && (c.OnDemand || c.Spec.PerNode)
 }
 
 // restartWindow is the limit that applies to a child's crash.

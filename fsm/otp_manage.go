@@ -145,6 +145,9 @@ func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
 		tx.leaveOut(sv, c.Key.Child)
 		return refused(tx.missing(sv, c.Key))
 	}
+	if set := child.Spec.ReplicaOf; child.Spec.PerNode {
+		return refused(conflict(c.Key, "cannot terminate %s, a member of the per-node set %q; stop it, or remove the set from the manifest", c.Key, set))
+	}
 	tx.markEdited(c.Key.Supervisor)
 	child = tx.leaveRollout(sv, child)
 	if child.Phase != Unplaced {
@@ -180,7 +183,9 @@ func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	first := !c.Started()
 	tx.drop(sv, c, p)
 	tx.deleteCheckpoints(c)
-	if n := sv.record.Name; n == topLevel(n) && !sv.record.simple() {
+	if n := sv.record.Name; c.Spec.PerNode {
+		tx.markUnsynced(sv) // its node may match again
+	} else if n == topLevel(n) && !sv.record.simple() {
 		tx.markEdited(n) // an earlier export lists the child and would run it again
 	}
 	if first {

@@ -27,7 +27,9 @@ func (tx *txn) unplaced(u Unplaceable) {
 	if p.Detail == "" { // the leader may leave the message to Apply
 		p.Detail = tx.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
 	}
-	if c.Started() && sv.mayStayPending(c) {
+	if tx.awaitsOwnNode(c.Spec) {
+		tx.excuseMember(sv, c)
+	} else if c.Started() && sv.mayStayPending(c) {
 		tx.finishPart(sv, c, nil)
 	} else if c.inStep(StepActive) && sv.record.restarting() {
 		tx.failRollout(sv, new(p))

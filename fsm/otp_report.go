@@ -70,7 +70,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 		Type: sup.EventChildStarted, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),
 	}
 	first, from := !c.Started(), c.LastNode
-	restarted := !first && c.Schedule == nil
+	restarted := !first && c.Schedule == nil && !c.isNewMember()
 	if restarted {
 		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
 	}

@@ -26,6 +26,7 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	// Adding the children brings the counter back to its old value, so no id is reused (S34).
 	next := old.NextOrder - min(old.NextOrder, uint64(len(spec.Children)))
 	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
+	tx.markUnsynced(tx.supervisors.Get(c.Name))
 	return Result{Status: Pending}
 }
 

@@ -13,14 +13,15 @@ func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
 	if tx.createdOnce(c) {
 		return stale()
 	}
-	if p := tx.mayStart(&c.Spec); p != nil {
+	spec := tx.expanded(&c.Spec)
+	if p := tx.mayStart(spec); p != nil {
 		return refused(p)
 	}
 	if sv := tx.supervisors.Get(name); sv != nil {
 		tx.forget(sv)
 	}
 	tx.treeStarting(c.Spec)
-	tx.beginStart(c.Spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
+	tx.beginStart(*spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
 	return Result{Status: Pending}
 }
 
@@ -71,7 +72,12 @@ func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 		tx.revertChild(sv, c, p)
 		return
 	}
-	tx.finishPart(sv, c, explained(p, tx.text("; the child was not added")))
+	outcome := tx.text("; the child was not added")
+	if c.Spec.PerNode {
+		outcome = tx.text("; it will be retried")
+		tx.markUnsynced(sv)
+	}
+	tx.finishPart(sv, c, explained(p, outcome))
 	tx.drop(sv, sv.children.Get(c.Key.Child), p)
 	if c.inStep(StepActive) { // a new dependency
 		tx.failRollout(sv, p)

@@ -132,6 +132,9 @@ type Waiter struct {
 // Started reports whether an init of the child has ever returned.
 func (c *Child) Started() bool { return c.LastNode != "" || c.Ran }
 
+// isNewMember reports whether c belongs to a per-node set and has never run. It may count as Started.
+func (c *Child) isNewMember() bool { return c.Spec.PerNode && c.LastNode == "" }
+
 // IsSupervisor reports whether the child is the nested supervisor Key.Supervisor/Key.Child. Such a
 // child has no node. It is Placed while its children start, and Stopping until they have all
 // stopped.
@@ -186,7 +189,7 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusBackoff
 	case c.Wants && c.PendingReason != "":
 		return sup.StatusPending
-	case c.Started() && c.Schedule == nil:
+	case c.Started() && c.Schedule == nil && !c.isNewMember():
 		return sup.StatusRestarting
 	}
 	return sup.StatusStarting

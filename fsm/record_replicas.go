@@ -78,7 +78,7 @@ func (sv *supervisor) reserved(n sup.NodeName, c *Child) (places int) {
 		return 0
 	}
 	for id := range sv.replicas.turns[n] { // any order: a count
-		if id != c.Key.Child && sv.children.Get(id).Phase == Unplaced {
+		if other := sv.children.Get(id); id != c.Key.Child && other.Phase == Unplaced && !other.Spec.PerNode {
 			places++
 		}
 	}

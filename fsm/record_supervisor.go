@@ -37,6 +37,8 @@ type Supervisor struct {
 	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
 	// Mixed is set from the failure of an apply that has changed children until another succeeds.
 	Mixed bool `cbor:"220,keyasint,omitempty" since:"4"`
+	// Unsynced is set while the members of per-node sets may not match the nodes.
+	Unsynced bool `cbor:"240,keyasint,omitempty" since:"4"`
 
 	rev uint64 // the transaction that made this copy and may still modify it
 }

@@ -134,7 +134,7 @@ func (s *State) currentSpec(sv *supervisor) sup.Spec {
 	if op := sv.record.Op; op != nil {
 		spec.Children = append(spec.Children, op.Rest...)
 	}
-	return spec
+	return unexpanded(spec)
 }
 
 // History returns the retained revisions of a top-level supervisor, oldest first.
@@ -184,5 +184,5 @@ func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	case t.Stopped.simple():
 		return *t.Stopped.Spec, nil
 	}
-	return t.retainedSpec(), nil
+	return unexpanded(t.retainedSpec()), nil
 }

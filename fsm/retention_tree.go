@@ -15,7 +15,7 @@ func (tx *txn) treeStarting(spec sup.Spec) {
 	}
 	t.Pending = &spec
 	tx.markEdited(t.Name)
-	inherited := t.inherited(&spec)
+	inherited := t.inherited(tx.expanded(&spec))
 	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {
 		t.shelved.put(d)
 	}
@@ -27,7 +27,7 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 	if t == nil || s.Supervisor(spec.Name).Status != sup.StatusStopped {
 		return nil
 	}
-	inherited := t.inherited(spec)
+	inherited := t.inherited(s.expanded(spec))
 	for d := range t.detached.All() {
 		if !inherited[d.Key] {
 			lost++

@@ -31,7 +31,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 	op := sv.record.Op
 	var heirs []sup.ChildID
 	for _, id := range addedChildren(op.Changes) {
-		if op.Singly && sv.children.Get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil {
+		if op.Singly && sv.children.Get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil && !sv.named(id).PerNode {
 			heirs = append(heirs, id)
 		}
 	}
@@ -57,7 +57,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 		}
 		c = tx.editChild(sv, c)
 		c.Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update, Subtree: subtrees[id]}
-		if parts[id] == PartGone && len(heirs) > 0 {
+		if parts[id] == PartGone && len(heirs) > 0 && !c.Spec.PerNode {
 			c.Step.Heir, heirs = heirs[0], heirs[1:]
 			sv.record.Rollout.Total-- // one replacement, listed as a stop and a start
 		}

@@ -23,11 +23,11 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 		res := tx.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
 		if res.Status == Pending {
 			sv = tx.supervisors.Get(c.Spec.Name)
-			tx.editOp(sv).Changes = c.Spec.Creation()
+			tx.editOp(sv).Changes = tx.expanded(&c.Spec).Creation()
 		}
 		return res
 	}
-	if p := tx.mayApply(sv, &c.Spec); p != nil {
+	if p := tx.mayApply(sv, tx.expanded(&c.Spec)); p != nil {
 		return refused(p)
 	}
 	if tx.revertsApply(sv, &c.Spec) {
@@ -50,12 +50,13 @@ func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
 // beginApply begins an apply. No other operation is running, except one blocked on placement, which the
 // apply takes over.
 func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
-	changes, p := tx.changes(sv, &c.Spec)
+	spec := tx.expanded(&c.Spec)
+	changes, p := tx.changes(sv, spec)
 	if p = cmp.Or(tx.checkETag(c), p); p != nil {
 		return refused(p)
 	}
 	if tx.has(feature.Rollouts) {
-		tx.adoptMembership(sv, c.Spec.Children)
+		tx.adoptMembership(sv, spec.Children)
 	}
 	tx.treeApplying(sv, c.Spec)
 	if len(changes) == 0 {
@@ -83,7 +84,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 			parts[ch.Child] = PartReplaced
 		}
 	}
-	next, waits, subtrees := c.Spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, &c.Spec, changes)
+	next, waits, subtrees := *spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, spec, changes)
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
 	op.Scaled = c.Scaled
 	tx.edit(sv).Op = op
@@ -244,6 +245,8 @@ func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
 			tx.updateSchedule(sv, c, &specs[i])
 		case c.Part == PartReplaced:
 			tx.replace(sv, c, &specs[i])
+		case c.Spec.PerNode && len(c.Spec.RestartFields(specs[i])) > 0:
+			tx.updateSkipped(sv, c, &specs[i])
 		}
 	}
 	if moved {
@@ -292,6 +295,7 @@ func (tx *txn) finishApply(sv *supervisor) {
 	tx.finishRollout(sv, op.Problem)
 	rec.Op = nil
 	tx.markEdited(rec.Name)
+	tx.markUnsynced(sv)
 	if op.Scaled != nil {
 		tx.treeScaled(rec.Name, *op.Scaled, op.Problem == nil)
 	} else {

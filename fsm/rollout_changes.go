@@ -9,6 +9,7 @@ import (
 // Changes returns the changes that applying spec would make if no operation were in progress. spec
 // must have its defaults filled in.
 func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
+	spec = s.expanded(spec)
 	sv := s.supervisors.Get(spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		if p := s.mayStart(spec); p != nil {

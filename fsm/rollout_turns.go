@@ -230,7 +230,7 @@ func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
 // beginTurn begins to replace a queued child and reports whether it now holds a turn.
 func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
 	restart, next := sv.record.restarting(), sv.stepTarget(c)
-	if restart && !tx.restartable(c) {
+	if restart && !tx.restartable(c) || tx.skipsMember(sv, c, next) {
 		tx.skipRestart(sv, c)
 		return false
 	}

@@ -62,6 +62,8 @@ func (s *State) Moves(c *Child) Mobility {
 		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}
 	case c.Schedule != nil, c.Spec.IsJob(): // it is allowed to finish
 		return Mobility{}
+	case c.Spec.PerNode:
+		return Mobility{Stays: "it has per_node"}
 	case sv.record.Spec.Strategy.InOrder():
 		down := sv.record.Op != nil && sv.record.Op.Down != 0
 		return Mobility{Now: !down && c.Phase == Placed || sv.record.Op == nil && !sv.inTransition()}
@@ -117,7 +119,7 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 		if len(stay) >= limit {
 			break
 		}
-		if c.Phase == Stopping {
+		if c.Phase == Stopping || c.Spec.PerNode {
 			continue
 		}
 		why := s.Moves(c).Stays

@@ -73,6 +73,7 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 	tx.forgot = slices.Insert(slices.Clone(tx.forgot), at, forgotten{c.Node, m.node.Session})
 	tx.members = slices.Delete(slices.Clone(tx.members), i, i+1)
 	delete(tx.byName, c.Node)
+	tx.reviewPerNodeSets(c.Node)
 	tx.noteNode(c.Node)
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 }

@@ -83,6 +83,7 @@ func (tx *txn) register(c *Register) Result {
 		tx.loseNode(m, whyReregistered, true, nil)
 	}
 	tx.reconnect(m)
+	tx.reviewPerNodeSets(c.Node)
 	tx.emit(sup.Event{Type: sup.EventNodeJoined, Node: c.Node})
 	if drained {
 		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})

@@ -201,7 +201,7 @@ func (s *State) CountOn(n sup.NodeName) int {
 // CountOf is the number of slots of one supervisor that a node holds.
 func (s *State) CountOf(of sup.Name, n sup.NodeName) int {
 	if sv := s.supervisors.Get(of); sv != nil {
-		return sv.onNode[n]
+		return sv.onNode[n] - sv.perNodeOn(n)
 	}
 	return 0
 }

@@ -45,6 +45,9 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 		}
 	}
 	for _, id := range spec.After { // checkAfter covers single children
+		if slices.ContainsFunc(sv.specsOf(id), func(c *sup.ChildSpec) bool { return c.PerNode }) {
+			return invalidField("after", "%q has per_node and cannot be a dependency", id)
+		}
 		unfit := func(c *sup.ChildSpec) bool { return c.Schedule != nil || c.Restart == sup.Temporary }
 		if sv.children.Get(id) == nil && slices.ContainsFunc(sv.specsOf(id), unfit) {
 			return invalidField("after", "the replica set %q is temporary or scheduled and cannot be a dependency", id)

@@ -31,6 +31,9 @@ type constraint struct {
 var constraints = []constraint{
 	{ // node status
 		class: func(s *State, c *Child) string {
+			if c.Spec.PerNode {
+				return "per_node"
+			}
 			if c.Phase == Unplaced && c.Turn != nil && c.Turn.InPlace {
 				return string(s.drainedHome(c) + " " + c.Turn.Node)
 			}
@@ -42,6 +45,7 @@ var constraints = []constraint{
 				return "down"
 			case n.Status == MemberLeft:
 				return "left"
+			case c.Spec.PerNode && !n.Leaving(): // a drain does not affect it
 			case n.Status == MemberDraining && !c.startsInPlace(n) && s.drainedHome(c) != n.Name: // see Ineligible
 				return "draining"
 			}
@@ -160,6 +164,9 @@ type supervisorOnNode struct {
 
 // Add counts a placement of c on n if delta is 1, and takes it back if delta is -1.
 func (p *Planned) Add(c *Child, n sup.NodeName, delta int) {
+	if c.Spec.PerNode {
+		return
+	}
 	if p.siblings == nil {
 		p.siblings, p.memory = map[supervisorOnNode]int{}, map[sup.NodeName]sup.Size{}
 	}

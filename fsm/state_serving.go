@@ -44,7 +44,7 @@ func (s *State) outlook(c *Child) outlook {
 func (s *State) awaitedSibling(sv *supervisor, c *Child) *Child {
 	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
 	switch {
-	case !s.serves(c) || !sv.pacesMoves(c):
+	case !s.serves(c) || !sv.pacesMoves(c) || c.Spec.PerNode: // each member serves only its node
 		return nil
 	case sv.scalesDown(c) && s.has(feature.LastReplica):
 		remains := func(id sup.ChildID) bool { return sv.named(id) != nil }
@@ -169,7 +169,7 @@ func (s *State) awaitedNode(sv *supervisor) *Child {
 		switch {
 		case c.Disconnected() && inProgress(c):
 			return c
-		case c.Disconnected():
+		case c.Disconnected() && !c.Spec.PerNode:
 			lost = append(lost, c)
 		}
 		if c.inStep(StepQueued) {

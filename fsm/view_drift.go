@@ -31,7 +31,7 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 
 func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []string) []string {
 	for c := range sv.children.All() {
-		if concerned[c.Key.Child] || c.Schedule != nil {
+		if concerned[c.Key.Child] || c.Schedule != nil || c.Wants && s.awaitsOwnNode(c.Spec) {
 			continue
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))

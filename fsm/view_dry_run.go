@@ -40,6 +40,7 @@ func changedKey(n sup.Name, ch sup.Change) sup.Key {
 
 // AddValues fills in the old and new values of the restarts among the result of Changes.
 func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
+	spec = s.expanded(spec)
 	restarts := map[sup.Key]*sup.Change{}
 	for i := 0; i < len(changes) && len(restarts) < maxValueChanges; i++ {
 		k := changedKey(spec.Name, changes[i])
@@ -78,6 +79,9 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 	for m := range levels(spec) {
 		for _, c := range m.Children {
+			if declaresSet(c) && len(s.membersOf(c)) == 0 {
+				warnings = append(warnings, fmt.Sprintf("%s has per_node, but no node has its behavior and required tags", m.Name.Sub(c.ID)))
+			}
 			c.Selector = cmp.Or(c.Selector, m.Selector, sup.LocalFirst)
 			if c.ID != c.ReplicaOf+".2" || c.Selector.Kind != sup.SelectLocalFirst || m.Spread != "" || c.MaxPerNode > 0 {
 				continue
@@ -98,6 +102,7 @@ func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []
 	for _, spec := range m.Children {
 		k := sup.Key{Supervisor: m.Name, Child: spec.ID}
 		switch c := s.Child(k); {
+		case spec.PerNode:
 		case !starts(k):
 			if c != nil {
 				staying[c.Node]++

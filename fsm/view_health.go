@@ -34,7 +34,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 
 func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 	for _, c := range sv.from(0) {
-		if c == nil {
+		if c == nil || c.Wants && s.awaitsOwnNode(c.Spec) {
 			continue
 		}
 		if c.Schedule != nil { // not expected to be running

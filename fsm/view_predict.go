@@ -126,7 +126,7 @@ func (s *State) prospectsOfStart(c *Command, most int) []Prospect {
 	default:
 		rec.Spec, rec.Home = &c.ApplyManifest.Spec, c.ApplyManifest.Home
 	}
-	rec.Name = rec.Spec.Name
+	rec.Name, rec.Spec = rec.Spec.Name, s.expanded(rec.Spec)
 	if sv := s.supervisors.Get(rec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 		return nil
 	}

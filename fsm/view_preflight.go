@@ -20,6 +20,7 @@ type Start struct {
 // Starts returns up to limit of the workers that applying spec would start, given the result of
 // Changes. Children that differ only in their IDs are listed once.
 func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts []Start) {
+	spec = s.expanded(spec)
 	started, example := map[sup.Key]bool{}, map[sup.Name]sup.ChildID{}
 	for _, ch := range slices.Backward(changes) {
 		k := changedKey(spec.Name, ch)
@@ -39,7 +40,7 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 			if started[parent] {
 				started[k] = true
 			}
-			if !started[k] || c.Supervisor != nil || len(starts) >= limit {
+			if !started[k] || c.Supervisor != nil || len(starts) >= limit || s.awaitsOwnNode(&c) {
 				continue
 			}
 			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector), 0 // see overflow

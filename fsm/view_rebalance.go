@@ -74,7 +74,9 @@ func (s *State) newBalance() *balance {
 		up := m.node.Status == MemberUp
 		x := &nodeLoad{node: m.node, load: m.slots.len()}
 		for c := range m.slots.all() {
-			if c.Toward != "" {
+			if c.Spec.PerNode {
+				x.load--
+			} else if c.Toward != "" {
 				x.load--
 				toward[c.Toward]++
 			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.Get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {

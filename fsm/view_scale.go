@@ -96,6 +96,9 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 		}
 		set = &set.Supervisor.Children[i]
 	}
+	if set.PerNode {
+		return m, c.conflict("it has per_node, so the nodes determine its size")
+	}
 	if set.Count == nil {
 		return m, c.conflict("it is a single child; give it a count in the manifest and apply that")
 	}

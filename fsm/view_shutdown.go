@@ -13,7 +13,7 @@ const maxOrderedStop = 1000
 func (sv *supervisor) shutsDownInOrder() bool {
 	spec := sv.record.Spec
 	return spec.Strategy.InOrder() ||
-		spec.Strategy == sup.OneForOne && spec.StopOrder != sup.StopTogether && sv.children.Len() <= maxOrderedStop
+		spec.Strategy == sup.OneForOne && spec.StopOrder != sup.StopTogether && sv.ordinaryChildren() <= maxOrderedStop
 }
 
 // HasStopOrder reports whether it is worth delaying c's move in case a shutdown has to stop other
@@ -21,7 +21,7 @@ func (sv *supervisor) shutsDownInOrder() bool {
 func (s *State) HasStopOrder(c *Child) bool {
 	sv := s.supervisors.Get(c.Key.Supervisor)
 	const poolSize = 32
-	pool := !sv.record.Spec.Strategy.InOrder() && sv.children.Len() > poolSize
+	pool := !sv.record.Spec.Strategy.InOrder() && sv.ordinaryChildren() > poolSize
 	return c.Key.Supervisor.Depth() > 1 || !pool && sv.shutsDownInOrder() && !stopTogether(c, sv.children.Last())
 }
 

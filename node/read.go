@@ -281,6 +281,9 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName, re
 		Behaviors: slices.Clone(m.Behaviors), ChildCount: state.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
 		Drained: m.Drained, Admin: m.Admin, Orphans: listOrphans(state, m.Name),
 	}
+	if m.Drained {
+		info.PerNodeCount = state.PerNodeCountOn(m.Name)
+	}
 	if m.Since != 0 {
 		at := time.Unix(0, m.Since).UTC()
 		info.Since = &at

@@ -159,7 +159,7 @@ func (v *validator) sets(at string, s Spec, ids map[ChildID]int) {
 		}
 	}
 	for _, e := range s.EmptySets {
-		if _, taken := ids[e.Spec.ID]; taken || e.Index < 0 || !e.Spec.ID.Valid() {
+		if _, taken := ids[e.Spec.ID]; taken || e.Index < 0 || e.Spec.PerNode || !e.Spec.ID.Valid() {
 			v.add(at+"children", "invalid empty replica set %q; leave EmptySets empty and set count to 0", e.Spec.ID)
 		}
 	}

@@ -144,6 +144,8 @@ func (v *validator) after(at string, c *ChildSpec, earlier map[ChildID]*ChildSpe
 		case id == c.ManifestID(): // reported by rollout
 		case dep == nil:
 			v.add(in, "%q is not an earlier child of this supervisor; list dependencies before the children that need them", id)
+		case dep.PerNode:
+			v.add(in, "%q has per_node and cannot be a dependency", id)
 		case dep.Schedule != nil:
 			v.add(in, "%q is scheduled and cannot be a dependency", id)
 		case dep.Restart == Temporary:

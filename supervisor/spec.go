@@ -132,6 +132,7 @@ type ChildSpec struct {
 	Schedule        *Schedule         `json:"schedule,omitempty" doc:"Runs the command at set times instead of continuously." cbor:"170,keyasint,omitempty" since:"3"`
 	Reserve         *Reserve          `json:"reserve,omitempty" doc:"Resources that a node must have free for the command. Default: none." cbor:"249,keyasint,omitempty" since:"4"`
 	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-"`
+	PerNode         bool              `json:"per_node,omitempty" doc:"Runs one member, named ID@NODE, on every node that has the behavior and matches require. Requires a top-level one_for_one supervisor." cbor:"240,keyasint,omitempty" since:"4"`
 	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty"`
 
 	// ReplicaOf is the ID of the replica set that the child belongs to. Prepared sets it.
@@ -154,6 +155,7 @@ type Spec struct {
 	MaxChildren   int          `json:"max_children,omitempty" doc:"Maximum number of children of a simple_one_for_one supervisor. Default: unlimited." cbor:"8,keyasint,omitempty"`
 	Spread        string       `json:"spread,omitempty" doc:"Node tag across whose values the children are spread." cbor:"12,keyasint,omitempty"`
 
-	// EmptySets holds the children with count 0. Prepared sets it.
+	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the
+	// declarations of a running supervisor's per-node sets here.
 	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional"`
 }

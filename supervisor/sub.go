@@ -91,6 +91,9 @@ func (v *validator) sub(at string, c ChildSpec) {
 	if c.Reserve != nil {
 		v.add(at+"reserve", notAllowed+"set it on its children")
 	}
+	if c.PerNode {
+		v.add(at+"per_node", notAllowed+"only workers can run on every node")
+	}
 	if c.MaxPerNode != 0 {
 		v.add(at+"max_per_node", notAllowed+"set it on its children")
 	}

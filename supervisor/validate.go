@@ -38,6 +38,7 @@ func (v *validator) spec(at string, s Spec) {
 	v.selector(at+"selector", s.Selector)
 	v.spread(at, s)
 	v.dependencies(at, s)
+	v.perNodeSets(at, s)
 	v.scheduleAllowed(at+"child_template.", s, s.ChildTemplate)
 	if in := s.Intensity; in != nil {
 		if in.MaxRestarts < 0 || in.MaxRestarts > MaxRestartsLimit {
@@ -98,6 +99,9 @@ func (c ChildSpec) Validate() []FieldError {
 	v := validator{depth: 1, copies: 1}
 	if c.Count != nil {
 		v.add("count", "start_child starts one child; set count in the supervisor's manifest and apply it")
+	}
+	if c.PerNode {
+		v.add("per_node", "start_child starts one child; set per_node in the supervisor's manifest and apply it")
 	}
 	if c.ReplicaOf != "" {
 		v.add("id", "start_child cannot add a replica to the set %q; scale the set instead", c.ReplicaOf)

@@ -69,7 +69,9 @@ func (s Spec) Shown() Info {
 	}
 	var empty []ChildID
 	for _, set := range s.EmptySets {
-		empty = append(empty, set.Spec.ID)
+		if !set.Spec.PerNode {
+			empty = append(empty, set.Spec.ID)
+		}
 	}
 	return Info{
 		Name: s.Name, Strategy: s.Strategy, Selector: s.Selector, Intensity: *s.Intensity, AutoShutdown: s.AutoShutdown,
@@ -115,6 +117,7 @@ type ChildInfo struct {
 	MaxPerNode      int               `json:"max_per_node,omitempty"`
 	Reserve         *Reserve          `json:"reserve,omitempty" since:"4"`
 	ReplicaOf       ChildID           `json:"replica_of,omitempty" doc:"ID of the replica set that the child belongs to." since:"3"`
+	PerNode         bool              `json:"per_node,omitempty" doc:"The child is the member of a per-node set on the node that its selector names." since:"4"`
 	After           []ChildID         `json:"after,omitempty" since:"3"`
 	Update          *Update           `json:"update,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" since:"3"`
@@ -144,7 +147,7 @@ func (c ChildSpec) Shown() ChildInfo {
 	i.Behavior, i.Selector, i.Schedule = c.Behavior, c.Selector, c.Schedule
 	i.Backoff, i.Require, i.MaxPerNode, i.Reserve, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Reserve, c.Names
 	i.Secrets = c.Secrets
-	i.OnDisconnect, i.ReplaceAfter = c.OnDisconnect, c.ReplaceAfter
+	i.OnDisconnect, i.ReplaceAfter, i.PerNode = c.OnDisconnect, c.ReplaceAfter, c.PerNode
 	if c.Args != nil {
 		i.Args = c.Args
 	}
@@ -273,6 +276,7 @@ type NodeInfo struct {
 	Tags           map[string]string `json:"tags"`
 	Behaviors      []string          `json:"behaviors"`
 	ChildCount     int               `json:"child_count" doc:"Number of children on the node."`
+	PerNodeCount   int               `json:"per_node_count,omitempty" doc:"On a drained node, the number of those children that stay because they have per_node." since:"4"`
 	LeaseExpiresIn *Duration         `json:"lease_expires_in" doc:"Remaining lease time according to the leader, or null if unknown."`
 	Drained        bool              `json:"drained,omitempty" doc:"The node was drained by an operator. This persists across node restarts."`
 	Memory         *NodeMemory       `json:"memory,omitempty" doc:"Omitted for a node that runs no commands." since:"4"`

@@ -242,6 +242,10 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	var reasons []sup.NodeReason
 	var nonePlanned fsm.Planned // withCapacity counts them
 	silent, live, able := false, 0, 0
+	if n := m.st.Node(k.pin); n != nil && m.candidate(m.know(n)) && m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
+		c.eligible = []sup.Candidate{{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]}}
+		return c // a per-node set has a class for each node, so a scan would be quadratic
+	}
 	for n := range m.st.Nodes() {
 		v := m.know(n)
 		if n.Live() {
@@ -249,6 +253,9 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 			if _, ok := slices.BinarySearch(n.Behaviors, behavior); ok && (k.pin == "" || k.pin == n.Name) {
 				able++
 			}
+		}
+		if t.child.Spec.PerNode && n.Name != k.pin {
+			continue
 		}
 		why := m.st.Ineligible(t.child, n)
 		if why == "" {

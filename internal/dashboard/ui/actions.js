@@ -67,7 +67,7 @@ export function childActions(c) {
         : "The child stays stopped until it is started again. Nothing is deleted, and its siblings keep running." }),
     c.status === "running" && c.behavior === "exec" && action({ ...common, op: "signal-child", label: "Signal", input: signalChoice,
       text: "The signal goes to the command's main process. If the command exits, its restart policy applies.", done: `Signal sent to ${target}` }),
-    action({ ...common, op: "terminate-child", label: "Remove", danger: true, done: `${target} removed`,
+    !c.per_node && action({ ...common, op: "terminate-child", label: "Remove", danger: true, done: `${target} removed`,
       text: "The child is stopped, and its spec, names and checkpoint are deleted. This cannot be undone." }),
   ];
 }

@@ -67,7 +67,7 @@ function crashStreak(c) {
 export function problemOf(c) {
   const exit = c.last_exit;
   if (c.hanging) return { label: "hanging", level: "error", detail: "It was stopped, but its code has not returned. It cannot be replaced until then." };
-  if (c.status === "pending") return { label: "pending", level: "error", detail: c.pending_reason, since: exit?.at };
+  if (c.status === "pending") return { label: "pending", level: c.per_node ? "warn" : "error", detail: c.pending_reason, since: exit?.at };
   if (c.status === "disconnected") {
     const next = c.replace_after ? `It is replaced after ${c.replace_after}.` : "It is not replaced until the node returns or is released.";
     return { label: "disconnected", level: "warn", detail: `It may still be running on ${c.node}. ${next}`, since: store.nodes.get(c.node)?.since };
@@ -119,8 +119,9 @@ function* nodeProblems() {
     } else if (n.status === "left" && n.role !== "agent") {
       yield { ...common, level: "warn", title: `Server ${n.name} has left`, detail: "The cluster tolerates fewer failures until it is restarted." };
     } else if (n.status === "draining") {
-      yield { ...common, level: "warn", title: `Node ${n.name} is ${n.child_count ? "draining" : "drained"}`,
-        detail: n.child_count ? `${childCount(n.child_count)} remaining.` : "It accepts no children." };
+      const remaining = n.child_count - (n.per_node_count ?? 0);
+      yield { ...common, level: "warn", title: `Node ${n.name} is ${remaining ? "draining" : "drained"}`,
+        detail: remaining ? `${childCount(remaining)} remaining.` : "It accepts no children." };
     }
   }
 }

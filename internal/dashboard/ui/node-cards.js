@@ -64,7 +64,8 @@ export class NodeCards {
 
 function cardHeader(n, children) {
   const waiting = children.filter((c) => !c.node).length;
-  const detail = { down: `down ${since(n.since)}`, draining: n.child_count ? `draining, ${childCount(n.child_count)} remaining` : "drained" };
+  const remaining = n.child_count - (n.per_node_count ?? 0);
+  const detail = { down: `down ${since(n.since)}`, draining: remaining ? `draining, ${childCount(remaining)} remaining` : "drained" };
   return [
     h("h3", {}, h("a", { href: link.node(n.name) }, n.name),
       n.name === store.status.leader && !isStale() && h("span", { class: "role" }, "leader"),

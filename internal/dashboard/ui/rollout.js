@@ -52,7 +52,7 @@ function countInput(current) {
 function setActions(supervisor, [id, replicas]) {
   const target = `${supervisor}/${id}`;
   return h("div", { class: "actions" },
-    action({ op: "scale-set", args: [supervisor, id], label: "Scale", target, done: `${target} scaled`, input: () => countInput(replicas.length),
+    !replicas[0]?.per_node && action({ op: "scale-set", args: [supervisor, id], label: "Scale", target, done: `${target} scaled`, input: () => countInput(replicas.length),
       text: "Replicas are added or removed at the highest numbers. The others keep running." }),
     replicas.length > 0 && action({ op: "restart-supervisor", args: [supervisor], label: "Restart", target, done: `${target} restarted`,
       input: () => ({ options: () => ({ body: JSON.stringify({ set: id }) }) }),
@@ -67,7 +67,7 @@ function readyReplicas([, replicas]) {
 export function replicaSets(s) {
   const sets = [...Map.groupBy(childrenOf(s.name).filter((c) => c.replica_of), (c) => c.replica_of), ...(s.empty_sets ?? []).map((id) => [id, []])];
   const columns = [
-    { title: "Set", cell: ([id]) => id },
+    { title: "Set", cell: ([id, replicas]) => (replicas[0]?.per_node ? `${id} (per node)` : id) },
     { title: "Ready", cell: readyReplicas },
     { title: "Nodes", cell: ([, replicas]) => [...new Set(replicas.flatMap((c) => c.node ?? []))].sort().join(", ") },
     { title: "Actions", numeric: true, cell: (set) => setActions(s.name, set) },

@@ -64,7 +64,7 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		errs = validateArgs(cmd.StartChild.Args)
 	case cmd.Activate != nil:
 		errs = validateArgs(cmd.Activate.Args)
-		if id := cmd.Activate.Key.Child; !id.Valid() {
+		if id := cmd.Activate.Key.Child; !id.Valid() && (cmd.Activate.Create || !id.IsMember()) {
 			errs = append(errs, sup.FieldError{Location: "id", Message: fmt.Sprintf(
 				"invalid child ID %.140q: use 1 to %d letters, digits, _, - and non-leading dots", id, sup.MaxChildID)})
 		}

@@ -1,0 +1,20 @@
+package fsm
+
+import "slices"
+
+// markUnsynced has the members of sv's per-node sets compared with the nodes once sv is idle.
+func (tx *txn) markUnsynced(sv *supervisor) {
+	if slices.ContainsFunc(sv.record.Spec.EmptySets, isPerNodeSet) {
+		tx.edit(sv).Unsynced = true
+	}
+}
+
+// excuseMember lets operations continue without a member whose node is absent.
+func (tx *txn) excuseMember(sv *supervisor, c *Child) *Child {
+	if c = tx.editChild(sv, c); !c.Started() {
+		c.Ran = true
+		tx.countInitDone(sv)
+	}
+	tx.finishPart(sv, c, nil)
+	return c
+}

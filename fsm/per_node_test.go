@@ -1,0 +1,138 @@
+package fsm
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func exporter(version string) sup.ChildSpec {
+	return sup.ChildSpec{ID: "exp", Behavior: "exec", PerNode: true, Args: []json.RawMessage{json.RawMessage(version)}}.WithDefaults()
+}
+
+// perNodeWorld has the nodes n1 to n3.
+func perNodeWorld(t *testing.T) *world {
+	w := newWorld(t)
+	for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
+		w.register(n)
+	}
+	return w
+}
+
+func (w *world) applyHost(children ...sup.ChildSpec) string {
+	key := w.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec("host", children...), Home: "n1"}})
+	w.settle()
+	return key
+}
+
+func (w *world) loseHost(n sup.NodeName) {
+	w.apply(Command{NodeDown: &NodeDown{Node: n, Session: w.s.Node(n).Session}})
+	w.settle()
+}
+
+// wantHost compares the children of the idle supervisor host, each written as ID:STATUS[:ARG].
+func (w *world) wantHost(want string) {
+	w.t.Helper()
+	var got []string
+	sv := w.s.supervisors.Get("host")
+	for c := range sv.children.All() {
+		text := fmt.Sprintf("%s:%s", c.Key.Child, c.Status(w.s.clock))
+		for _, arg := range c.Spec.Args {
+			text += ":" + string(arg)
+		}
+		got = append(got, text)
+	}
+	if got := strings.Join(got, " "); got != want || !sv.idle() {
+		w.t.Fatalf("got  %s, operation %+v\nwant %s", got, sv.record.Op, want)
+	}
+}
+
+func TestPerNodeSetFollowsNodes(t *testing.T) {
+	w := perNodeWorld(t)
+	w.register("other", "go")
+	w.loseHost("n3")
+	children := []sup.ChildSpec{child("a", sup.Permanent), exporter("1"), child("z", sup.Permanent)}
+	w.applyHost(children...)
+	w.wantHost("a:running exp@n1:running:1 exp@n2:running:1 exp@n3:pending:1 z:running")
+	if h := w.s.Health("host"); h.Status != sup.HealthHealthy {
+		t.Fatalf("the member of a down node affects health: %+v", h)
+	}
+	etag := w.s.ETag("host")
+
+	w.register("n0")
+	w.ask(Command{ForgetNode: &ForgetNode{Node: "n3"}})
+	w.ask(Command{Drain: &Drain{Node: "n2"}})
+	w.report(key("host", "exp@n2"), ReportEnded, sup.ExitError, "")
+	w.ask(Command{TerminateChild: &TerminateChild{Key: key("host", "exp@n1")}})
+	if p := w.last.Results[0].Problem; p == nil || p.Code != sup.CodeConflict {
+		t.Fatalf("terminating a member: %v", p)
+	}
+	w.settle()
+	w.reboot()
+	w.wantHost("a:running exp@n0:running:1 exp@n1:running:1 exp@n2:running:1 z:running")
+	if stay := w.s.Staying("n2", 10); len(stay) > 0 || w.s.PerNodeCountOn("n2") != 1 || w.s.CountOf("host", "n2") != 0 {
+		t.Fatalf("the member counts as an ordinary child of its node; staying: %v", stay)
+	}
+	declared := spec("host", children...)
+	export, _ := w.s.Manifest("host", 0)
+	changes, _ := w.s.Changes(&declared)
+	history, _ := w.s.History("host")
+	if len(changes)+len(export.Diff(declared)) > 0 || len(history) != 1 || w.s.ETag("host") != etag {
+		t.Fatalf("the nodes changed the manifest: changes %v, export %s, history %v", changes, compact(export), history)
+	}
+
+	w.ask(Command{StopSupervisor: &StopSupervisor{Name: "host"}})
+	w.settle()
+	w.register("n4")
+	w.register("n0", "go")
+	w.ask(Command{ResumeSupervisor: &ResumeSupervisor{Name: "host"}})
+	w.settle()
+	w.wantHost("a:running exp@n1:running:1 exp@n2:running:1 exp@n4:running:1 z:running")
+}
+
+func TestPerNodeRolloutSkipsAbsentAndBrokenMembers(t *testing.T) {
+	keep := func(version string) sup.ChildSpec {
+		c := exporter(version)
+		c.OnDisconnect = sup.DisconnectKeep
+		return c
+	}
+	w := perNodeWorld(t)
+	w.applyHost(keep("1"))
+	w.loseHost("n3")
+	for range 4 { // more than the supervisor's intensity allows
+		w.report(key("host", "exp@n2"), ReportEnded, sup.ExitError, "")
+	}
+	w.wantHost("exp@n1:running:1 exp@n2:backoff:1 exp@n3:disconnected:1")
+
+	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec("host", keep("2"))}})
+	w.report(key("host", "exp@n1"), ReportEnded, sup.ExitShutdown, "")
+	w.apply(Command{Tick: &Tick{}})
+	w.report(key("host", "exp@n1"), ReportInitFailed, "", "bad release")
+	w.settle()
+	w.wantHost("exp@n1:running:1 exp@n2:backoff:1 exp@n3:disconnected:1")
+
+	w.applyHost(keep("3"))
+	w.wantHost("exp@n1:running:3 exp@n2:running:3 exp@n3:disconnected:3")
+	if r := w.s.Supervisor("host").Rollout; r.Status != sup.RolloutSucceeded || r.Skipped != 2 || w.s.Child(key("host", "exp@n3")).Why != WhyRestart {
+		t.Fatalf("rollout %+v, %s", r, compact(w.s.Child(key("host", "exp@n3"))))
+	}
+}
+
+func TestPerNodeScheduleWaitsForItsNode(t *testing.T) {
+	c := exporter("1")
+	c.Restart, c.Schedule = "", &sup.Schedule{Cron: "@hourly"}
+	w := perNodeWorld(t)
+	w.applyHost(c)
+	w.loseHost("n3")
+	w.wantHost("exp@n1:idle:1 exp@n2:idle:1 exp@n3:idle:1")
+	lost := key("host", "exp@n3")
+	if w.s.MayAdvance(w.s.Child(lost)) || !w.s.MayAdvance(w.s.Child(key("host", "exp@n2"))) {
+		t.Fatal("only the schedule on the down node must wait")
+	}
+	if changed := w.register("n3").Changed; len(changed) != 1 || changed[0] != lost || !w.s.MayAdvance(w.s.Child(lost)) {
+		t.Fatalf("the leader is not told that the schedule continues: %v", changed)
+	}
+}

@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// skipsMember reports whether a rollout passes over the queued child c, so that one absent or
+// broken host does not block it. next is the spec that c would get.
+func (s *State) skipsMember(sv *supervisor, c *Child, next *sup.ChildSpec) bool {
+	switch {
+	case !c.Spec.PerNode, !c.Started(), c.Part != 0, next == nil:
+		return false
+	case next.OnDisconnect != c.Spec.OnDisconnect: // the spec decides when the slot is freed (K2)
+		return false
+	case s.unreachable(c):
+		return true
+	case c.Phase == Running:
+		return false
+	}
+	for id := range sv.replicas.members[c.Spec.ReplicaOf] { // any order: the result is the same
+		// Another member must put the new spec to the test.
+		if other := sv.children.Get(id); other.Step != nil && !s.unreachable(other) &&
+			(other.Phase == Running || other.inStep(StepActive) && !other.Step.Urgent) {
+			return true
+		}
+	}
+	return false
+}
+
+// updateSkipped restarts a member with the spec of the apply that skipped it, without waiting.
+func (tx *txn) updateSkipped(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+	if c.Phase == Unplaced {
+		tx.queueStart(sv, tx.setSpec(sv, tx.cancelStart(sv, c), spec))
+		return
+	}
+	if c.Phase != Stopping {
+		tx.stopSlot(sv, c, WhyRestart)
+	}
+	tx.setSpec(sv, sv.children.Get(c.Key.Child), spec)
+}
+
+// reviewPerNodeSets follows the registration or removal of a node.
+func (tx *txn) reviewPerNodeSets(n sup.NodeName) {
+	for sv := range tx.supervisors.All() {
+		for set := range sv.perNodeSets() {
+			if sv.record.Status != sup.StatusStopped {
+				tx.markUnsynced(sv)
+			}
+			if c := sv.children.Get(set.ID.MemberOn(n)); c != nil && c.Schedule != nil {
+				tx.editSlot(sv, c) // its schedule may advance again
+			}
+		}
+	}
+}
+
+// syncPerNodeSets adds and removes members to match the nodes. No operation is in progress.
+func (tx *txn) syncPerNodeSets(sv *supervisor) {
+	declared := tx.currentSpec(sv)
+	specs, wanted := tx.expanded(&declared).Children, map[sup.ChildID]bool{}
+	added := false
+	for _, spec := range specs {
+		wanted[spec.ID] = true
+		if spec.PerNode && sv.children.Get(spec.ID) == nil && sv.children.Len() < MaxChildren {
+			c := tx.newChild(sv, &spec)
+			c.Ran, added = true, true // no request awaits it, so a failed start is retried
+			tx.queueStart(sv, c)
+		}
+	}
+	for _, c := range slices.Collect(sv.children.All()) {
+		switch {
+		case wanted[c.Key.Child]:
+		case c.Why == WhyTerminate:
+			specs = append(specs, *c.Spec)
+		case c.Phase == Unplaced:
+			tx.remove(sv, c, tx.terminated(c.Key))
+		default:
+			tx.stopSlot(sv, c, WhyTerminate)
+			tx.answerStartWaiters(sv, sv.children.Get(c.Key.Child), tx.terminated(c.Key))
+			specs = append(specs, *c.Spec)
+		}
+	}
+	if added {
+		tx.reorder(sv, slices.DeleteFunc(specs, func(c sup.ChildSpec) bool { return sv.children.Get(c.ID) == nil }))
+	}
+	tx.edit(sv).Unsynced = false
+}
