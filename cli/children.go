@@ -201,7 +201,7 @@ func (c *command) printChildren(ctx context.Context, filter api.ChildFilter) err
 		rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
 		for _, ch := range all {
 			rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount),
-				string(ch.Restart), cmp.Or(ch.PendingReason, hanging(ch), lastExit(ch))})
+				string(ch.Restart), cmp.Or(ch.PendingReason, malfunction(ch), lastExit(ch))})
 		}
 		return table(c.Out, rows)
 	})
@@ -229,7 +229,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"child", string(ch.Supervisor) + "/" + string(ch.ID)},
 		{"type", string(ch.Type)},
 		{"status", string(ch.Status)},
-		{"reason", orElse(ch.PendingReason, hanging(ch))},
+		{"reason", orElse(ch.PendingReason, malfunction(ch))},
 		{"next start", retry},
 		{"node", string(ch.Node)},
 		{"pid", when(ch.PID != 0, fmt.Sprint(ch.PID))},
@@ -287,7 +287,11 @@ func args(values []json.RawMessage) string {
 	return strings.Join(text, " ")
 }
 
-func hanging(ch supervisor.ChildInfo) string {
+// malfunction describes a problem that a child's status does not show.
+func malfunction(ch supervisor.ChildInfo) string {
+	if ch.Unready != "" {
+		return "unready: " + ch.Unready
+	}
 	if !ch.Hanging {
 		return ""
 	}

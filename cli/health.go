@@ -35,6 +35,7 @@ func describeHealth(h *supervisor.Health) string {
 		}
 	}
 	add(h.Crashing, "crashing")
+	add(h.Unready, "unready")
 	add(h.Pending, "pending")
 	add(h.Disconnected, "disconnected")
 	add(h.Stopped, "stopped")

@@ -208,7 +208,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	tx.emit(e)
 	tx.recordRunTime(c)
 	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
-	c.Unmovable = false
+	c.Unmovable, c.Readiness = false, nil
 	if c.Why != WhyMove {
 		tx.setMoveTarget(c, "")
 	}

@@ -254,6 +254,8 @@ type Report struct {
 	// Unleased marks an exit while the node had no lease. Such exits arrive in a burst, so they do
 	// not count towards the restart intensity (K6).
 	Unleased bool `cbor:"120,keyasint,omitempty" since:"3,optional"`
+	// Seq numbers the Readiness reports of an incarnation, from 1.
+	Seq uint64 `cbor:"240,keyasint,omitempty" since:"4"`
 }
 
 // ReportKind is the type of a Report.
@@ -266,6 +268,7 @@ const (
 	ReportInitFailed ReportKind = 3 // init failed and the incarnation has exited (S12, S18, S31)
 	ReportHanging    ReportKind = 4 // the incarnation still runs after its stop deadline (S14)
 	ReportMoved      ReportKind = 5 // the incarnation exited for a Move, which may not be applied yet
+	ReportReadiness  ReportKind = 6 // Detail says why ready.recheck fails, or is empty if it passes again
 )
 
 // Final reports whether the incarnation has exited.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -57,6 +58,11 @@ func (tx *txn) report(r *Report) Result {
 			return stale()
 		}
 		tx.markHanging(sv, c)
+	case ReportReadiness:
+		if c.Readiness != nil && r.Seq <= c.Readiness.Seq {
+			return stale()
+		}
+		tx.setReadiness(sv, c, r)
 	default:
 		panic("fsm: report: unknown kind")
 	}
@@ -106,6 +112,28 @@ func (tx *txn) markHanging(sv *supervisor, c *Child) {
 	tx.emit(sup.Event{
 		Type: sup.EventChildHanging, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token(),
 	})
+}
+
+// setReadiness takes a command out of the rotation or puts it back. A replica that becomes unready
+// on the target version fails its rollout.
+func (tx *txn) setReadiness(sv *supervisor, c *Child, r *Report) {
+	was := c.Unready()
+	c = tx.editSlot(sv, c)
+	c.Readiness = &Readiness{Seq: r.Seq, Unready: truncate(r.Detail, MaxDetail)}
+	if c.Unready() == was {
+		return
+	}
+	e := sup.Event{Type: sup.EventChildUnready, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token()}
+	if was {
+		e.Type = sup.EventChildReady
+	}
+	tx.emit(e)
+	if why := c.Readiness.Unready; !was && (c.inStep(StepActive) || c.inStep(StepDone) && c.Spec.ReplicaOf != "") {
+		tx.failRollout(sv, &sup.Problem{
+			Code: sup.CodeInitFailed, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: why,
+			Detail: fmt.Sprintf("child %s started and then became unready: %s", c.Key, why),
+		})
+	}
 }
 
 // exited handles the exit of an incarnation and records its last output.

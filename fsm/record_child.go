@@ -70,6 +70,9 @@ type Child struct {
 	// Schedule is set if the spec has a schedule.
 	Schedule *ScheduleState `cbor:"170,keyasint,omitempty" since:"3"`
 
+	// Readiness is the incarnation's latest report about ready.recheck.
+	Readiness *Readiness `cbor:"240,keyasint,omitempty" since:"4"`
+
 	// The one-byte fields are adjacent to avoid padding.
 
 	Phase Phase `cbor:"4,keyasint"`
@@ -111,6 +114,17 @@ type Child struct {
 // future.
 type Window struct {
 	Stamps []int64 `cbor:"1,keyasint"`
+}
+
+// Readiness is the result of repeating a command's readiness probe. It is immutable.
+type Readiness struct {
+	Seq     uint64 `cbor:"1,keyasint"`
+	Unready string `cbor:"2,keyasint,omitempty"` // the last failure, or empty if the probe passes
+}
+
+// Unready reports whether the child is running but fails ready.recheck.
+func (c *Child) Unready() bool {
+	return c.Phase == Running && c.Readiness != nil && c.Readiness.Unready != ""
 }
 
 // Exit is how the last incarnation of a child ended.

@@ -51,7 +51,7 @@ func sameLimits(a, b *Child) bool {
 		p.Parallel(0) == q.Parallel(0) && p.Parallel(sup.MaxCount) == q.Parallel(sup.MaxCount)
 }
 
-// unsettled reports whether c is being replaced, starting or stopping, or is down and subject to a
+// unsettled reports whether c is being replaced, starting, unready or stopping, or is down and subject to a
 // turn or to its dependencies.
 func (c *Child) unsettled() bool {
 	if c.Turn != nil || c.Part != 0 {
@@ -60,7 +60,7 @@ func (c *Child) unsettled() bool {
 	if c.Phase == Unplaced {
 		return c.inStep(StepQueued) || c.Due || c.Wants && len(c.Spec.After) > 0
 	}
-	return c.Phase != Running
+	return c.Phase != Running || c.Unready()
 }
 
 // unsettledFrom is like from, but may omit settled children. It is safe for readers.
@@ -101,7 +101,7 @@ nextRun:
 				continue nextRun // mayBegin would refuse its running and disconnected children
 			case tx.unreachable(c):
 				disconnected = append(disconnected, c)
-			case c.Phase == Running:
+			case c.Phase == Running && !c.Unready():
 				tx.offerTurns(r, c)
 			}
 		}
@@ -111,7 +111,7 @@ nextRun:
 }
 
 // scanWatched counts the turns and stops watching settled children. It returns the queued children
-// that are reachable but not running, and whether a queued child could reuse the turn of a move.
+// that are reachable but not running or unready, and whether a queued child could reuse the turn of a move.
 func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) {
 	before := len(x.watched)
 	for id := range x.watched { // any order: the result is counted or sorted
@@ -121,7 +121,7 @@ func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) 
 		case c.Step == nil || c.inStep(StepDone):
 		case c.inStep(StepQueued):
 			moving = moving || c.Turn != nil && !c.Turn.Suspended
-			if c.Phase != Running && !r.s.unreachable(c) {
+			if (c.Phase != Running || c.Unready()) && !r.s.unreachable(c) {
 				failing = append(failing, c)
 			}
 		case c.Turn.Suspended:

@@ -163,7 +163,7 @@ func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.Chi
 			waiting[c.Spec.ManifestID()] = true
 		case r.s.unreachable(c):
 			ready[classDisconnected] = append(ready[classDisconnected], c)
-		case c.Phase == Running:
+		case c.Phase == Running && !c.Unready():
 			ready[classRunning] = append(ready[classRunning], c)
 		default:
 			ready[classFailing] = append(ready[classFailing], c)

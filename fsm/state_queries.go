@@ -53,9 +53,10 @@ func (s *State) unreachable(c *Child) bool {
 	return c.Node != "" && (s.isLost(c) || !s.Node(c.Node).Live())
 }
 
-// available reports whether a child has been ready for the given time.
+// available reports whether a child has run for the given time. It ignores ready.recheck, so that
+// an unready child holds up neither turns nor its dependents.
 func (s *State) available(c *Child, healthy sup.Duration) bool {
-	return s.serves(c) && s.clock-c.Since >= int64(healthy)
+	return c.Phase == Running && !s.unreachable(c) && s.clock-c.Since >= int64(healthy)
 }
 
 // lacksNode reports whether a child, or a descendant of a starting sub-supervisor, has no eligible

@@ -14,7 +14,7 @@ import (
 // scaling, drains, leaves and rebalances all ask awaitedSibling.
 
 // serves reports whether clients can use a child now.
-func (s *State) serves(c *Child) bool { return c.Phase == Running && !s.unreachable(c) }
+func (s *State) serves(c *Child) bool { return s.available(c, 0) && !c.Unready() }
 
 // outlook is the prospect that a replica will serve, from best to worst.
 type outlook uint8
@@ -22,7 +22,7 @@ type outlook uint8
 const (
 	outlookRecovering   outlook = iota // it is stopping, starting or about to be replaced
 	outlookDisconnected                // it waits for its node
-	outlookFailing                     // it crashed, and nothing is replacing it
+	outlookFailing                     // it crashed or is unready, and nothing is replacing it
 	outlookAbsent                      // it is stopped, has exited or has no eligible node
 )
 
@@ -33,7 +33,7 @@ func (s *State) outlook(c *Child) outlook {
 	case s.unreachable(c):
 	case c.isDown(), s.lacksNode(c):
 		return outlookAbsent
-	case c.Turn == nil && c.Phase != Running && c.crashedLast():
+	case c.Turn == nil && (c.Phase != Running && c.crashedLast() || c.Unready()):
 		return outlookFailing
 	}
 	return outlookRecovering
@@ -75,7 +75,7 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Chi
 		reverting := strict && other.Part == PartStarts // a cancellation is about to stop it
 		switch o := s.outlook(other); {
 		case other.Key == c.Key, other.passive(), !strict && (o == outlookAbsent || s.unreachable(other)):
-		case s.available(other, healthy) && !reverting:
+		case s.available(other, healthy) && s.serves(other) && !reverting:
 			return nil
 		case best == nil, o < s.outlook(best), o == s.outlook(best) && other.Order < best.Order:
 			best = other
@@ -119,6 +119,8 @@ func (s *State) describeSibling(c *Child) string {
 	switch {
 	case c.Disconnected():
 		return fmt.Sprintf("%s is on node %s, which is down", c.Key.Child, c.Node)
+	case c.Unready():
+		return fmt.Sprintf("%s is unready", c.Key.Child)
 	case s.outlook(c) == outlookFailing:
 		return fmt.Sprintf("%s is failing", c.Key.Child)
 	case s.lacksNode(c):

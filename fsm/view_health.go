@@ -60,6 +60,8 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 			continue
 		case status == sup.StatusPassive, status == sup.StatusExited && !c.lastExitFailed():
 			continue
+		case status == sup.StatusRunning && c.Unready():
+			h.Unready++
 		case status == sup.StatusRunning:
 			h.Ready++
 		case status == sup.StatusPending:

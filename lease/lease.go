@@ -168,6 +168,7 @@ type Ack struct {
 	Key  sup.Key         `cbor:"1,keyasint"`
 	Inc  sup.Incarnation `cbor:"2,keyasint"`
 	Kind fsm.ReportKind  `cbor:"3,keyasint"`
+	Seq  uint64          `cbor:"240,keyasint,omitempty" since:"4"`
 }
 
 // Farewell answers Goodbye.

@@ -17,6 +17,8 @@ type Ready struct {
 	Interval Duration `json:"interval,omitempty" doc:"Time between the starts of consecutive probes; the first runs immediately. Default: 250ms."`
 	Timeout  Duration `json:"timeout,omitempty" doc:"Timeout of each probe. Default: 1s."`
 	Exit     bool     `json:"exit,omitempty" doc:"Wait until the command exits normally, within init_timeout. Requires restart: transient." since:"3"`
+	Recheck  Duration `json:"recheck,omitempty" doc:"Repeat the probe at this interval after the start. A command that fails it keeps running but is taken out of rotation. Default: never." since:"4"`
+	Failures int      `json:"failures,omitempty" doc:"Number of consecutive failed rechecks after which the command is unready. Default: 3." since:"4"`
 }
 
 // The default and minimum readiness probe intervals. Timeout defaults to DefaultProbeTimeout.
@@ -37,6 +39,7 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	in.between("after", r.After, 1e6, maxProbeWait)
 	in.between("interval", r.Interval, minReadyInterval, maxProbeWait)
 	in.between("timeout", r.Timeout, minProbeTimeout, maxProbeWait)
+	in.between("recheck", r.Recheck, minProbeInterval, maxProbeWait)
 	if !in.exactlyOne("notify", "after", "exit", "command", "tcp", "http") {
 		return r
 	}
@@ -47,6 +50,15 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 		}
 		if !in.given("timeout") {
 			r.Timeout = DefaultProbeTimeout
+		}
+		switch {
+		case !in.given("failures") && in.given("recheck"):
+			r.Failures = DefaultProbeFailures
+		case !in.given("failures"), in.bad["failures"]:
+		case !in.given("recheck"):
+			in.wrong("failures", "applies only with recheck; init_timeout bounds the probes of the start")
+		case r.Failures < 1 || r.Failures > maxProbeFailures:
+			in.wrong("failures", "%d is not between 1 and %d", r.Failures, maxProbeFailures)
 		}
 		return r
 	}
@@ -59,6 +71,11 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	for _, name := range []string{"interval", "timeout"} {
 		if in.given(name) {
 			in.wrong(name, "applies only to command, tcp and http probes; init_timeout bounds the whole start")
+		}
+	}
+	for _, name := range []string{"recheck", "failures"} {
+		if in.given(name) {
+			in.wrong(name, "applies only to command, tcp and http probes")
 		}
 	}
 	return r

@@ -21,5 +21,6 @@ type Health struct {
 	Crashing     int          `json:"crashing" doc:"Children that are in backoff or crashed within the last minute."`
 	Pending      int          `json:"pending" doc:"Children that no node can accept."`
 	Disconnected int          `json:"disconnected" doc:"Children that may still be running on an unreachable node."`
+	Unready      int          `json:"unready,omitempty" doc:"Children that are running but fail ready.recheck." since:"4"`
 	Stopped      int          `json:"stopped" doc:"Children that an operator stopped."`
 }

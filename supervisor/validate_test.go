@@ -187,7 +187,7 @@ func TestInvalidManifests(t *testing.T) {
 		{exec(`[{"command": "a", "ready": {"after": "2s", "timeout": "1s"}}]`), "children[0].args[0].ready.timeout", "init_timeout bounds"},
 		{exec(`[{"command": "a", "ready": {"after": "30s"}}]`), "children[0].args[0].ready.after", "shorter than init_timeout (30s)"},
 		{exec(`[{"command": "a", "ready": {"after": 2}}]`), "children[0].args[0].ready.after", "must be a duration"},
-		{exec(`[{"command": "a", "ready": {"tcp": "a:1", "failures": 3}}]`), "children[0].args[0].ready.failures", "unknown field"},
+		{exec(`[{"command": "a", "ready": {"tcp": "a:1", "failures": 3}}]`), "children[0].args[0].ready.failures", "only with recheck"},
 		{exec(`[{"command": "a", "user": "app:www"}]`), "children[0].args[0].user", "the group field"},
 		{exec(`[{"command": "a", "umask": 22}]`), "children[0].args[0].umask", "in quotes"},
 		{exec(`[{"command": "a", "umask": "0x9"}]`), "children[0].args[0].umask", "octal"},

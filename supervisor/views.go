@@ -111,6 +111,7 @@ type ChildInfo struct {
 	StartedAt       *time.Time        `json:"started_at,omitempty"`
 	LastExit        *Exit             `json:"last_exit,omitempty"`
 	Hanging         bool              `json:"hanging,omitempty" doc:"The child was stopped, but its code has not returned."`
+	Unready         string            `json:"unready,omitempty" doc:"Why a running command fails ready.recheck. It is out of rotation while this is set." since:"4"`
 	Backoff         *Backoff          `json:"backoff,omitempty"`
 	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
 	Require         map[string]string `json:"require,omitempty"`
@@ -197,6 +198,8 @@ const (
 	EventNodeDraining             EventType = "node_draining"
 	EventNodeUndrained            EventType = "node_undrained"
 	EventChildHanging             EventType = "child_hanging" // stopped, but its code has not returned (S14)
+	EventChildUnready             EventType = "child_unready"
+	EventChildReady               EventType = "child_ready"
 	EventChildDisconnected        EventType = "child_disconnected"
 	EventChildReconnected         EventType = "child_reconnected"
 	EventNodeReleased             EventType = "node_released"

@@ -26,6 +26,7 @@ type child struct {
 	phase    phase
 	inited   bool    // its init has returned
 	pid      int     // a running command's main process
+	rechecks uint64  // changes of its readiness
 	shutdown int64   // its ShutdownTimeout, ns; -1 = infinity
 	killAt   Instant // kill deadline while stopping, or never
 	moving   bool    // stopped for a move that may not be committed yet
@@ -204,6 +205,18 @@ func (m *Machine) hangs(ev Hanging) {
 		return
 	}
 	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
+}
+
+// rechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
+func (m *Machine) rechecked(ev Rechecked) {
+	c := m.children[ev.Key]
+	if c == nil || c.inc != ev.Inc || c.phase != running || !m.tracks(c) {
+		return
+	}
+	c.rechecks++
+	m.reports.remove(reportID{ev.Key, ev.Inc, fsm.ReportReadiness})
+	m.reports.compact()
+	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.rechecks, Detail: fsm.KeptText(ev.Unready)})
 }
 
 // drop forgets a child of which nothing is left.

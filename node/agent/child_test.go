@@ -156,6 +156,26 @@ func TestRule_S14_HangIsReportedOnceInItsSession(t *testing.T) {
 	r.wantSentReports() // the exit supersedes it
 }
 
+func TestOnlyLatestReadinessIsRepeated(t *testing.T) {
+	r := leased(t, 1)
+	r.run("a", 10)
+	r.step(Rechecked{Key: key("a"), Inc: inc(10), Unready: "503"})
+	r.step(Rechecked{Key: key("a"), Inc: inc(10)})
+	for _, seq := range []uint64{1, 2} {
+		r.pass(h)
+		var got []fsm.Report
+		for _, reports := range sent(r.got, func(f lease.FromAgent) *[]fsm.Report { return &f.Reports }) {
+			got = append(got, *reports...)
+		}
+		if want := (fsm.Report{Key: key("a"), Inc: inc(10), Kind: fsm.ReportReadiness, Seq: 2}); len(got) != 1 || got[0] != want {
+			t.Fatalf("before ack %d: %+v", seq, got)
+		}
+		r.frame(lease.ToAgent{Acks: []lease.Ack{{Key: key("a"), Inc: inc(10), Kind: fsm.ReportReadiness, Seq: seq}}})
+	}
+	r.pass(h)
+	r.wantSentReports()
+}
+
 func TestEventsOfOtherIncarnationsAreIgnored(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)

@@ -46,6 +46,13 @@ type (
 		Key sup.Key
 		Inc sup.Incarnation
 	}
+	// Rechecked reports that a running command has become unready for the given reason, or ready again
+	// if that is empty.
+	Rechecked struct {
+		Key     sup.Key
+		Inc     sup.Incarnation
+		Unready string
+	}
 	// GuardianLapsed reports that the guardian's timer fired before a renewal reached it (A6).
 	// Session is the affected session, or zero if unknown.
 	GuardianLapsed struct{ Session sup.Session }
@@ -67,6 +74,7 @@ func (Received) agentEvent()       {}
 func (Started) agentEvent()        {}
 func (Ended) agentEvent()          {}
 func (Hanging) agentEvent()        {}
+func (Rechecked) agentEvent()      {}
 func (GuardianLapsed) agentEvent() {}
 func (GuardianLost) agentEvent()   {}
 func (Leave) agentEvent()          {}
@@ -139,7 +147,7 @@ func (Remember) agentAction() {}
 func (Wake) agentAction()     {}
 
 // Runner runs the incarnations of some behaviors. Its methods must not block. It reports Started,
-// Ended, Hanging, GuardianLapsed and GuardianLost to its sink, which never blocks and may be called
+// Ended, Hanging, Rechecked, GuardianLapsed and GuardianLost to its sink, which never blocks and may be called
 // from within a method.
 //
 // Stop and Kill ignore unknown incarnations; of two Stops, the earlier deadline applies. Calls to

@@ -151,6 +151,8 @@ func (m *Machine) handle(ev Event) {
 		m.ended(ev)
 	case Hanging:
 		m.hangs(ev)
+	case Rechecked:
+		m.rechecked(ev)
 	case GuardianLapsed:
 		if ev.Session.IsZero() || ev.Session == m.session {
 			m.lapse("the guardian's timer fired")

@@ -22,7 +22,7 @@ type report struct {
 	keep   bool // the exit of a keep command, which must survive a lapse
 }
 
-// reportID identifies a report. An incarnation sends each kind at most once.
+// reportID identifies a report. An incarnation has at most one open report of each kind.
 type reportID struct {
 	key  sup.Key
 	inc  sup.Incarnation
@@ -64,11 +64,20 @@ func (r *reports) repeat(k sup.Key, inc sup.Incarnation) bool {
 
 // ack drops an acknowledged report. Acknowledging an exit also drops the start report.
 func (r *reports) ack(a lease.Ack) {
-	r.remove(idOf(a.Key, a.Inc, a.Kind))
+	id := idOf(a.Key, a.Inc, a.Kind)
+	if x := r.open[id]; x != nil && x.Seq == a.Seq {
+		r.remove(id)
+	}
 	if a.Kind.Final() {
 		r.remove(reportID{a.Key, a.Inc, fsm.ReportRunning})
 		r.remove(reportID{a.Key, a.Inc, fsm.ReportHanging})
+		r.remove(reportID{a.Key, a.Inc, fsm.ReportReadiness})
 	}
+	r.compact()
+}
+
+// compact drops removed reports from the queue.
+func (r *reports) compact() {
 	for len(r.queue) > 0 && r.queue[0].acked {
 		r.queue[0] = nil
 		r.queue = r.queue[1:]

@@ -37,7 +37,7 @@ func (m *Machine) order(k sup.Key) {
 		return
 	}
 	stop := c.Phase == fsm.Stopping
-	if stop && m.queues.reported[reportID{k, c.Inc, fsm.ReportMoved}] != nil {
+	if stop && m.queues.reported[reportID{k, c.Inc, fsm.ReportMoved, 0}] != nil {
 		return // the agent stopped it before the commit and has reported the exit
 	}
 	if old != nil && old.inc == c.Inc && old.stop == stop && old.now == c.Now {

@@ -40,11 +40,12 @@ type reportID struct {
 	key  sup.Key
 	inc  sup.Incarnation
 	kind fsm.ReportKind
+	seq  uint64
 }
 
 func newQueues() queues { return queues{reported: map[reportID]*item{}} }
 
-func idOf(r *fsm.Report) reportID { return reportID{r.Key, r.Inc, r.Kind} }
+func idOf(r *fsm.Report) reportID { return reportID{r.Key, r.Inc, r.Kind, r.Seq} }
 
 // take dequeues the next entry's commands: the leader's, then the agents', then the clients'. While
 // clients wait, agents get at most three quarters of an entry.
@@ -135,7 +136,7 @@ func (a *acks) add(stream uint64, r *fsm.Report) {
 	if len(a.of[stream]) == 0 {
 		a.streams = append(a.streams, stream)
 	}
-	a.of[stream] = append(a.of[stream], lease.Ack{Key: r.Key, Inc: r.Inc, Kind: r.Kind})
+	a.of[stream] = append(a.of[stream], lease.Ack{Key: r.Key, Inc: r.Inc, Kind: r.Kind, Seq: r.Seq})
 }
 
 func (m *Machine) sendAcks(a *acks) {

@@ -21,6 +21,8 @@ const types = {
   child_restarted: ["ok", (e) => [childEvent("restarted")(e), e.attempt > 0 && ` (restart ${number(e.attempt)})`]],
   child_migrated: ["busy", (e) => [subject(e), " moved from ", nodeLink(e.from_node), " to ", nodeLink(e.to_node)]],
   child_hanging: ["error", childEvent("is hanging")],
+  child_unready: ["warn", childEvent("is unready")],
+  child_ready: ["ok", childEvent("is ready again")],
   child_disconnected: ["warn", childEvent("is disconnected and may still be running")],
   child_reconnected: ["ok", childEvent("reconnected")],
   run_started: ["busy", (e) => ["Run of ", subject(e), " started"]],

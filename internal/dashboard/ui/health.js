@@ -67,6 +67,7 @@ function crashStreak(c) {
 export function problemOf(c) {
   const exit = c.last_exit;
   if (c.hanging) return { label: "hanging", level: "error", detail: "It was stopped, but its code has not returned. It cannot be replaced until then." };
+  if (c.unready) return { label: "unready", level: "warn", detail: `It is out of rotation: ${c.unready}` };
   if (c.status === "pending") return { label: "pending", level: c.per_node ? "warn" : "error", detail: c.pending_reason, since: exit?.at };
   if (c.status === "disconnected") {
     const next = c.replace_after ? `It is replaced after ${c.replace_after}.` : "It is not replaced until the node returns or is released.";

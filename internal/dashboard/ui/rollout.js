@@ -61,7 +61,7 @@ function setActions(supervisor, [id, replicas]) {
 
 function readyReplicas([, replicas]) {
   if (isStale()) return "unknown";
-  return `${replicas.filter((c) => c.status === "running").length}/${replicas.length}`;
+  return `${replicas.filter((c) => c.status === "running" && !c.unready).length}/${replicas.length}`;
 }
 
 export function replicaSets(s) {

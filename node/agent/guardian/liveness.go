@@ -21,6 +21,7 @@ type probeSchedule struct {
 	due      agent.Instant // start of the next probe
 	failed   int
 	why      string // of the last failure
+	probe    *probe // the last one
 	answered bool   // a probe has succeeded
 }
 

@@ -3,16 +3,20 @@
 package guardian
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
+	"slices"
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
@@ -23,28 +27,44 @@ const probeLater = 50 * time.Millisecond
 
 // A probe is a running liveness or readiness check.
 type probe struct {
-	n       uint64             // sequence number in the schedule
-	number  uint64             // ID in guardian messages; 0 for a network probe
-	cancel  context.CancelFunc // cancels a network probe
-	output  *output
-	pid     int // guarded by Runner.mu
-	task    *task
-	exiting bool // the guardian reported its exit
+	n         uint64             // sequence number in the schedule
+	number    uint64             // ID in guardian messages; 0 for a network probe
+	cancel    context.CancelFunc // cancels a network probe
+	output    *output
+	pid       int // guarded by Runner.mu
+	task      *task
+	schedule  *probeSchedule
+	readiness bool // otherwise it checks liveness
+	exiting   bool // the guardian reported its exit
 }
 
 // probed is the result of a probe.
 type probed struct {
-	n   uint64
+	*probe
 	why string
 }
 
-// startLiveness schedules liveness probes for a command that is ready.
-func (r *Runner) startLiveness(c *task) {
-	if c.program.Liveness == nil {
-		return
+// startProbes schedules the liveness probes and rechecks of a command that is ready.
+func (r *Runner) startProbes(c *task) {
+	if l := c.program.Liveness; l != nil {
+		c.schedule = newProbeSchedule(*l, boottime.Now())
 	}
-	c.schedule = newProbeSchedule(*c.program.Liveness, boottime.Now())
-	r.advanceProbes(c)
+	c.recheck = newRecheck(c.program.Ready, boottime.Now())
+	if c.schedule != nil || c.recheck != nil {
+		r.advanceProbes(c)
+	}
+}
+
+// schedules returns the active probe schedules, the one that is due first at the front.
+func (c *task) schedules() (all []*probeSchedule) {
+	if c.schedule != nil {
+		all = append(all, c.schedule)
+	}
+	if c.recheck != nil {
+		all = append(all, c.recheck.probeSchedule)
+	}
+	slices.SortStableFunc(all, func(a, b *probeSchedule) int { return cmp.Compare(a.due, b.due) })
+	return all
 }
 
 // advanceProbes collects probe results and starts or cancels probes that are due.
@@ -54,68 +74,75 @@ func (r *Runner) advanceProbes(c *task) {
 		r.stopProbes(c)
 		return
 	}
-	v := c.schedule
 	r.mu.Lock()
 	results := c.probed
 	c.probed = nil
 	r.mu.Unlock()
 	for _, p := range results {
-		v.result(p.n, p.why)
+		p.schedule.result(p.n, p.why)
 	}
-	if v.answered && c.starting() {
+	if c.starting() && c.schedule.answered {
 		r.markReady(c)
 		return
 	}
-	for {
-		act, again := v.turn(boottime.Now())
-		if !leased { // it could not be restarted, and the cause may be a fenced dependency (K5)
-			v.failed = 0
+	schedules, next := c.schedules(), agent.Instant(math.MaxInt64)
+	runsProgram := func(v *probeSchedule) bool { return v.underway && v.spec.Command != nil }
+	for _, v := range schedules {
+		if v.spec.Command != nil && !v.underway && slices.ContainsFunc(schedules, runsProgram) {
+			continue // the guardian runs one probe per command; the other's result brings us back
 		}
-		if why := v.verdict(); why != "" {
-			c.hung, c.forced = why, why
-			r.stopProbes(c)
-			r.signal(c, unix.SIGKILL, false)
-			return
+		for {
+			act, again := v.turn(boottime.Now())
+			if v == c.schedule && !leased { // it could not be restarted, and the cause may be a fenced dependency (K5)
+				v.failed = 0
+			}
+			if why := v.verdict(); v == c.schedule && why != "" {
+				c.hung, c.forced = why, why
+				r.stopProbes(c)
+				r.signal(c, unix.SIGKILL, false)
+				return
+			}
+			if act == probeStart {
+				r.beginProbe(c, v)
+			} else if act == probeCancel {
+				r.endProbe(v.probe)
+			} else {
+				next = min(next, again)
+				break
+			}
 		}
-		switch act {
-		case probeStart:
-			r.beginProbe(c)
-			continue
-		case probeCancel:
-			r.endProbe(c.probe)
-			continue
-		}
-		r.wakeAt(c, &c.probeTimer, again)
-		return
 	}
+	if why, changed := c.recheck.change(boottime.Now()); changed {
+		r.sink(agent.Rechecked{Key: c.spawn.Key, Inc: c.spawn.Inc, Unready: why})
+	}
+	r.wakeAt(c, &c.probeTimer, next)
 }
 
 // stopProbes cancels a command's current and future probes.
 func (r *Runner) stopProbes(c *task) {
-	if c.schedule == nil {
-		return
-	}
 	if c.probeTimer != nil {
 		c.probeTimer.Stop()
 	}
-	if c.schedule.underway {
-		r.endProbe(c.probe)
+	for _, v := range c.schedules() {
+		if v.underway && v.probe != nil {
+			r.endProbe(v.probe)
+		}
 	}
-	c.schedule = nil
+	c.schedule, c.recheck = nil, nil
 }
 
-func (r *Runner) beginProbe(c *task) {
+func (r *Runner) beginProbe(c *task, v *probeSchedule) {
 	if r.probes.Load() >= wire.MaxProbes || r.guardian == nil {
 		if r.guardian != nil && time.Since(r.loop.postponed) > time.Minute {
 			r.loop.postponed = time.Now()
 			r.config.Logger.Warn("too many probes are running; postponing others", "limit", wire.MaxProbes)
 		}
-		c.schedule.postpone(boottime.Now() + int64(probeLater))
+		v.postpone(boottime.Now() + int64(probeLater))
 		return
 	}
-	p := &probe{n: c.schedule.n, task: c}
-	c.probe = p
-	if l := c.schedule.spec; l.Command != nil {
+	p := &probe{n: v.n, task: c, schedule: v, readiness: c.starting() || v != c.schedule}
+	v.probe = p
+	if l := v.spec; l.Command != nil {
 		r.runProbe(p)
 	} else {
 		ctx, cancel := context.WithTimeout(r.probing(c), time.Duration(l.Timeout))
@@ -142,7 +169,7 @@ func (r *Runner) beginProbe(c *task) {
 // ended passes a probe's result to the event loop.
 func (r *Runner) ended(p *probe, why string) {
 	s := p.task.spawn
-	r.touch(id{s.Key, s.Inc}, func(c *task) { c.probed = append(c.probed, probed{p.n, why}) })
+	r.touch(id{s.Key, s.Inc}, func(c *task) { c.probed = append(c.probed, probed{p, why}) })
 }
 
 // endProbe cancels a probe that timed out or is no longer needed.
@@ -164,7 +191,7 @@ func (r *Runner) runProbe(p *probe) {
 	}
 	r.loop.last++
 	p.number = r.loop.last
-	ask := *p.task.probeOrder()
+	ask := *p.order()
 	ask.ID, ask.Of = p.number, p.task.number
 	if err := r.guardian.spawn(&ask, p.output, p.task.cgroup); err != nil {
 		p.output.discard()
@@ -190,7 +217,7 @@ func (r *Runner) onProbeStarted(p *probe, s wire.Started) {
 		r.stopProbes(p.task)
 		return
 	}
-	r.finishProbe(p, startFailure(s, *p.task.probeOrder()))
+	r.finishProbe(p, startFailure(s, *p.order()))
 }
 
 // onProbeExit handles a probe's exit. The result is ignored if its command has exited too.

@@ -66,7 +66,7 @@ type task struct {
 	files       string             // directory of its files, if any
 	schedule    *probeSchedule     // nil unless probes are active
 	probeTimer  *time.Timer        // fires when the schedule needs attention
-	probe       *probe             // the last one
+	recheck     *recheck           // nil unless ready.recheck is active
 	hung        string             // exit detail if it was killed as unhealthy
 	asked       bool               // a stop is in progress
 	notify      notifyState
@@ -193,7 +193,7 @@ func (r *Runner) applyRequests(c *task) {
 			r.markReady(c)
 		} else if c.starting() && c.forced == "" && tooSlow {
 			r.killUnready(c)
-		} else if c.schedule != nil {
+		} else if c.schedule != nil || c.recheck != nil {
 			r.advanceProbes(c)
 		}
 		r.checkWatchdog(c)

@@ -57,12 +57,12 @@ func (w *readiness) close() {
 // starting reports whether the command is running but not yet ready.
 func (c *task) starting() bool { return c.phase >= runs && c.readiness != nil && !c.readiness.over }
 
-// probeOrder returns the spawn request of the next command probe.
-func (c *task) probeOrder() *wire.Spawn {
-	if c.starting() {
-		return &c.readiness.probeSpawn
+// order returns the spawn request of a command probe.
+func (p *probe) order() *wire.Spawn {
+	if p.readiness {
+		return &p.task.readiness.probeSpawn
 	}
-	return &c.probeSpawn
+	return &p.task.probeSpawn
 }
 
 // awaitReady starts the readiness check of a running command.
@@ -90,7 +90,7 @@ func (r *Runner) markReady(c *task) {
 		c.readiness.over = true
 	}
 	r.sink(agent.Started{Key: c.spawn.Key, Inc: c.spawn.Inc, PID: r.pidOf(c)})
-	r.startLiveness(c)
+	r.startProbes(c)
 	r.resetWatchdog(c)
 }
 

@@ -81,7 +81,7 @@ func (r *resolver) endpoints(ctx context.Context) ([]endpoint, error) {
 			err = sup.InvalidSpec([]sup.FieldError{{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)}})
 		case c.Status != sup.StatusRunning && c.Status != sup.StatusDisconnected:
 			err = notRunning(k, fmt.Sprintf("is %s", c.Status))
-		case c.Status == sup.StatusDisconnected || r.penalized(e):
+		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.penalized(e):
 			doubtful = append(doubtful, e)
 		default:
 			ready = append(ready, e)
@@ -162,7 +162,9 @@ func (r *resolver) lookup(ctx context.Context) ([]sup.ChildInfo, error) {
 	return children, err
 }
 
-func sameRun(a, b sup.ChildInfo) bool { return a.Incarnation == b.Incarnation && a.Status == b.Status }
+func sameRun(a, b sup.ChildInfo) bool {
+	return a.Incarnation == b.Incarnation && a.Status == b.Status && a.Unready == b.Unready
+}
 
 func (r *resolver) read(ctx context.Context, stale bool) ([]sup.ChildInfo, error) {
 	child, _, err := r.cluster.Child(ctx, r.target.Key, r.target.Name, stale)
