@@ -218,7 +218,7 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 	if err != nil {
 		return ans, err
 	}
-	if (ans.Child != nil || len(ans.Children) > 0) && !a.isOperator(ctx) {
+	if (ans.Child != nil || len(ans.Children) > 0 || len(ans.Schedules) == 1) && !a.isOperator(ctx) {
 		ans.Discreet()
 	}
 	return ans, reserveResponse(ctx, ans)

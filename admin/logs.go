@@ -30,6 +30,8 @@ type readLogs struct {
 	Node   sup.NodeName `query:"node" pattern:"^[a-z0-9-]{1,63}$" doc:"Read the log on this node. Defaults to the child's current or last node."`
 	Times  bool         `query:"timestamps" doc:"Prefix each line with its time, such as 2026-01-31T12:00:00.000Z, if known."`
 	After  string       `query:"after" maxLength:"1024" doc:"Resume from a record's after cursor. Overrides lines."`
+	Run    uint64       `query:"run" doc:"Return only the output of this run of a scheduled child, from the nodes of all its attempts. Following ends with the run."`
+	All    bool         `query:"all_nodes" doc:"Merge the logs of all nodes by time. Ignored with node, run or after."`
 }
 
 // logRecord is one NDJSON record of a log. Exactly one of data, note and alive is set.
@@ -50,7 +52,7 @@ func (a *api) logRoutes() {
 			"logs may contain secrets. With `Accept: application/x-ndjson`, returns records that also report " +
 			"restarts, moves and gaps, with a heartbeat at least every 5 seconds while following.",
 		Metadata:  map[string]any{needs: Operator},
-		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable),
+		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeConflict),
 	}, a.readLogs)
 	record := a.huma.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[logRecord](), true, "LogRecord")
 	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
@@ -77,7 +79,7 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 		leave()
 	}
 	log, err := a.node.Logs(ctx, node.LogQuery{Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Lines: in.Lines, After: in.After,
-		Follow: in.Follow || in.Poll, NoWait: in.Poll, Times: in.Times})
+		Follow: in.Follow || in.Poll, NoWait: in.Poll, Times: in.Times, Run: in.Run, AllNodes: in.All})
 	var first node.LogPiece
 	if err == nil {
 		first, err = log.Next(ctx)

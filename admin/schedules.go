@@ -60,7 +60,7 @@ func (a *api) scheduleRoutes() {
 		summary, description string
 	}{
 		{sup.ScheduleRun, "Run a scheduled child now", "Returns when the run has begun. Works while paused; fails with conflict during a run."},
-		{sup.SchedulePause, "Pause a schedule", "Drops a queued run. An active run continues."},
+		{sup.SchedulePause, "Pause a schedule", "Cancels a run that is queued or waiting. A running attempt continues, but is not retried."},
 		{sup.ScheduleResume, "Resume a schedule", "Times that passed during the pause do not run."},
 		{sup.ScheduleReset, "Reset a schedule to the present", "For use after clocks were ahead. Times that ran early will run again."},
 	} {
@@ -90,7 +90,11 @@ const maxPreviews = 100
 func previewSchedules(spec *sup.Spec, now time.Time) (previews []schedulePreview) {
 	for i := 0; i < len(spec.Children) && len(previews) < maxPreviews; i++ {
 		if c := &spec.Children[i]; c.Schedule != nil {
-			previews = append(previews, schedulePreview{c.ID, append([]time.Time{}, c.Schedule.Next(now, 5)...)})
+			next, delay := []time.Time{}, c.Schedule.Delay(sup.Key{Supervisor: spec.Name, Child: c.ID})
+			for _, t := range c.Schedule.Next(now, 5) {
+				next = append(next, t.Add(delay))
+			}
+			previews = append(previews, schedulePreview{c.ID, next})
 		}
 	}
 	return previews

@@ -33,7 +33,7 @@ var childSamples = map[string]sample{
 	"max_per_node":     {`77`, "77"},
 	"after":            {`["first"]`, "first"},
 	"update":           {`{"max_parallel":3,"min_healthy_time":"7s"}`, "3 at a time, available after 7s"},
-	"schedule":         {`{"cron":"30 2 1 1 *","time_zone":"Asia/Tokyo","missed":"skip","overlap":"wait","timeout":"7s","retries":2}`, "(Asia/Tokyo), missed skip"},
+	"schedule":         {`{"cron":"30 2 1 1 *","time_zone":"Asia/Tokyo","missed":"skip","overlap":"wait","timeout":"7s","retries":2,"jitter":"5s","start_deadline":"9s"}`, "(Asia/Tokyo), missed skip"},
 	"port":             {`8123`, "8123"},
 	"names":            {`["db"]`, "db"},
 	"secrets":          {`{"PASSWORD":"shop-db"}`, "PASSWORD=shop-db"},

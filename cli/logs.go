@@ -41,14 +41,23 @@ func (c *command) logs() *cobra.Command {
 				if c.logsSince, err = parseSince(since, time.Now()); err != nil {
 					return err
 				}
-				if !cmd.Flags().Changed(flag) {
-					q.Lines = maxLines
-				}
+				q.AllNodes = true
+			}
+			if (since != "" || q.Run != 0) && !cmd.Flags().Changed(flag) {
+				q.Lines = maxLines
+			}
+			if cmd.Flags().Changed("run") && (q.Run == 0 || args[1] == "") {
+				return usagef("--run needs SUP/CHILD and a number from the RUN column of supnode schedules history")
 			}
 			q.Supervisor, q.Child = args[0], args[1]
 			cl, err := c.cluster()
 			if err != nil {
 				return err
+			}
+			if q.Run != 0 {
+				if err := c.explainRun(cmd.Context(), childKey(args[0], args[1]), q.Run); err != nil {
+					return err
+				}
 			}
 			if raw || c.output == "json" {
 				return c.printLogs(cmd.Context(), cl, q)
@@ -61,7 +70,8 @@ func (c *command) logs() *cobra.Command {
 	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "follow the log across restarts and moves")
 	cmd.Flags().IntVarP(&q.Lines, "lines", "n", defaultLines, "number of lines to show from the end of the log")
 	cmd.Flags().IntVar(&q.Lines, "tail", defaultLines, "same as --lines")
-	cmd.Flags().StringVar(&since, "since", "", "only lines newer than this age (such as 1h) or RFC 3339 time")
+	cmd.Flags().StringVar(&since, "since", "", "only lines newer than this age (such as 1h) or RFC 3339 time, from all nodes")
+	cmd.Flags().Uint64Var(&q.Run, "run", 0, "only the output of this run of a scheduled job; see supnode schedules history")
 	cmd.Flags().BoolVar(&raw, "raw", false, "do not escape control characters, such as colors, on a terminal")
 	cmd.Flags().BoolVarP(&q.Timestamps, "timestamps", "t", false, "prefix each line with its time (UTC), if known")
 	cmd.Flags().StringVar(&q.Node, "node", "", "read only the log on this node")

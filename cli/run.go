@@ -39,6 +39,9 @@ func (c *command) run() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.warnRelativePaths(f, args[2:])
+			if err := f.checkTimeout(cmd); err != nil {
+				return err
+			}
 			replicated := cmd.Flags().Changed("count")
 			if waits && (replicated || f.spec["restart"] == string(supervisor.Permanent) || f.exec["ready"] != nil) {
 				return usagef("--wait cannot be combined with --count, --restart permanent or readiness checks")
@@ -67,7 +70,7 @@ func (c *command) run() *cobra.Command {
 	}
 	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")
 	cmd.Flags().IntVar(&count, "count", 0, "run this many replicas, main.1 to main.N, spread over the nodes")
-	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once, wait for it and exit with its status")
+	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once, print its output and exit with its status")
 	c.addClientFlags(cmd)
 	return cmd
 }

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"syscall"
 
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -27,6 +29,10 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if err != nil {
 		return err
 	}
+	var before decodedEvents
+	if err := cl.Get(ctx, &before, url.Values{"limit": {"1"}}, "v1", "events"); err != nil {
+		return err
+	}
 	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
 	if err == nil {
 		err = c.printWarnings(ans)
@@ -34,8 +40,16 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if err != nil {
 		return err
 	}
+	start, err := firstOutput(ctx, cl, name, before.LastID)
+	if err == nil {
+		err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: name, Child: soleChild, After: start})
+	}
+	printed := err == nil
+	if !printed && ctx.Err() == nil {
+		fmt.Fprintf(c.Err, "warning: cannot read the output: %s\n", eventline.Printable(err.Error()))
+	}
 	_, err = pollUntil(ctx, c, 0, with((*api.Client).Supervisor, supervisor.Name(name)), func(s supervisor.Info) (string, error) {
-		return when(s.Status != supervisor.StatusStopped, fmt.Sprintf("waiting for %s; for its output: supnode logs -f %[1]s", name)), nil
+		return when(s.Status != supervisor.StatusStopped, "waiting for "+name), nil
 	})
 	if err != nil {
 		return err
@@ -45,12 +59,68 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 		return fmt.Errorf("%s has stopped, but its exit status could not be read", name)
 	}
 	result := eventline.Printable(fmt.Sprintf("%s ran on %s and exited: %s", name, ch.Node, lastExit(ch)))
-	err = c.printAnswer(ans, c.printsLine("%s", result))
+	err = c.printAnswer(ans, c.reportsLine(result))
 	if ch.LastExit.Reason == supervisor.ExitNormal {
 		return err
 	}
-	failure := name + " failed" + when(ch.LastExit.Output != "", ": "+ch.LastExit.Output)
+	failure := name + " failed" + when(!printed && ch.LastExit.Output != "", ": "+ch.LastExit.Output)
 	return jobError{errors.New(eventline.Printable(failure)), jobStatus(ch.LastExit)}
+}
+
+// decodedEvents is a page of events.
+type decodedEvents struct {
+	Events []supervisor.Event
+	LastID uint64 `json:"last_id"`
+}
+
+// firstOutput returns the log position of the first start in a supervisor after the event since. The
+// log may also hold the output of earlier jobs of that name.
+func firstOutput(ctx context.Context, cl *httpclient.Client, name string, since uint64) (string, error) {
+	for {
+		var page decodedEvents
+		if err := cl.Get(ctx, &page, url.Values{"since": {fmt.Sprint(since)}}, "v1", "events"); err != nil {
+			return "", err
+		}
+		if len(page.Events) == 0 {
+			return "", errors.New("the start of the command is not among the events")
+		}
+		for _, e := range page.Events {
+			if e.Type == supervisor.EventChildStarted && string(e.Supervisor) == name {
+				return childlog.Start(e.Node, e.Incarnation), nil
+			}
+			since = e.ID
+		}
+	}
+}
+
+// printOutput follows the output of a job until it ends. With -o json it goes to stderr.
+func (c *command) printOutput(ctx context.Context, q httpclient.LogQuery) error {
+	cl, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	out := c.Out
+	if c.output == "json" {
+		out = c.Err
+	}
+	screen := eventline.ForLog(out)
+	q.Follow, q.Lines = true, maxLines
+	err = c.printLog(ctx, cl, q, func(rec httpclient.LogRecord) error {
+		if rec.Note != "" && q.Run != 0 { // other notes only describe the end of the job
+			fmt.Fprintf(c.Err, "supnode: %s\n", eventline.Printable(rec.Note))
+		}
+		_, err := screen.Write(rec.Data)
+		return err
+	})
+	return errors.Join(err, screen.Finish())
+}
+
+// reportsLine prints a result on stderr, which leaves stdout to the job.
+func (c *command) reportsLine(text string) func(httpclient.Answer) error {
+	return func(httpclient.Answer) error {
+		_, err := fmt.Fprintln(c.Err, text)
+		return err
+	}
 }
 
 // exitSignal finds the signal in an exit detail, where it may follow a cause such as an OOM kill.

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,19 +29,20 @@ func (c *command) schedules() *cobra.Command {
 	}
 	perChild := []*cobra.Command{
 		{
-			Use: "history SUP CHILD", Short: "List the last 50 runs, newest first", Args: takes("SUP", "CHILD"),
+			Use: "history SUP CHILD", Short: "List recent runs and why they failed, newest first", Args: takes("SUP", "CHILD"),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return display(cmd.Context(), c, with((*api.Client).Schedule, childKey(args[0], args[1])), c.printRuns)
 			},
 		},
-		c.scheduleAction(supervisor.ScheduleRun, "Begin a run now, even while paused", "run started"),
-		c.scheduleAction(supervisor.SchedulePause, "Stop scheduling runs; an active run continues", "paused"),
+		c.waitsForRun(c.scheduleAction(supervisor.ScheduleRun, "Begin a run now, even while paused", "run started")),
+		c.scheduleAction(supervisor.SchedulePause, "Stop scheduling runs; a running command continues", "paused"),
 		c.scheduleAction(supervisor.ScheduleResume, "Resume from now, without making up for the pause", "resumed"),
 		c.scheduleAction(supervisor.ScheduleReset, "Continue from now after clocks were ahead; may repeat times", "reset"),
 	}
 	c.forEachReplica(perChild[1:]...) // the actions
 	acceptChildPath(perChild...)
-	c.inferOnlyChild(perChild...)
+	c.inferOnlyChild(perChild[0], perChild[1], perChild[4])
+	c.forEachSchedule(perChild[2:4]...) // pause and resume
 	all := append(perChild, list)
 	c.addClientFlags(all...)
 	return group("schedules", "Manage scheduled jobs", all...)
@@ -54,6 +57,54 @@ func (c *command) scheduleAction(action supervisor.ScheduleAction, short, result
 			}, c.printsLine("%s/%s: %s", args[0], args[1], result))
 		},
 	}
+}
+
+// forEachSchedule makes commands that take SUP CHILD run for every schedule of SUP if CHILD is omitted.
+func (c *command) forEachSchedule(cmds ...*cobra.Command) {
+	for _, cmd := range cmds {
+		check, run := cmd.Args, cmd.RunE
+		whole := func(args []string) bool { return len(args) == 1 && args[0] != "" && !strings.Contains(args[0], "/") }
+		cmd.Use = cmd.Name() + " SUP [CHILD]"
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if whole(args) {
+				return nil
+			}
+			return check(cmd, args)
+		}
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			if !whole(args) {
+				return run(cmd, args)
+			}
+			all, err := fetch(cmd.Context(), c, with((*api.Client).Schedules, supervisor.Name(args[0])))
+			if err == nil && len(all) == 0 {
+				return fmt.Errorf("%s has no scheduled children", args[0])
+			}
+			for _, s := range all {
+				err = errors.Join(err, run(cmd, []string{args[0], string(s.Child)}))
+			}
+			return err
+		}
+	}
+}
+
+// describeJobs names the scheduled jobs that need attention, for supnode status.
+func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
+	if !hasLeader {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.timeout))
+	defer cancel()
+	all, _ := fetch(ctx, c, with((*api.Client).Schedules, "")) // describeWorkloads reports errors
+	var lines []string
+	for _, s := range all {
+		problem := cmp.Or(when(s.Waiting != "", "waiting: "+s.Waiting), when(s.Failure != "", "last run "+s.Failure),
+			when(s.Blocked != "", "blocked"), when(s.Overdue > 0, "overdue by "+s.Overdue.String()))
+		if problem != "" {
+			lines = append(lines, fmt.Sprintf("\n%s/%s: %s", s.Supervisor, s.Child, problem))
+		}
+	}
+	summary := fmt.Sprint(len(all), " scheduled") + when(len(lines) > 0, fmt.Sprintf(", %d with problems; see supnode schedules history SUP/CHILD", len(lines)))
+	return when(len(all) > 0, summary+strings.Join(lines[:min(len(lines), maxUnhealthy)], "")+when(len(lines) > maxUnhealthy, "\n…"))
 }
 
 func (c *command) listSchedules(ctx context.Context, sup string) error {
@@ -84,7 +135,7 @@ func (c *command) printRuns(ans httpclient.Answer) error {
 	if err := ans.Into(&s); err != nil {
 		return err
 	}
-	rows := [][]string{{"SCHEDULED", "STATUS", "ATTEMPTS", "NODE", "DURATION", "RUN"}}
+	rows := [][]string{{"SCHEDULED", "STATUS", "ATTEMPTS", "NODE", "DURATION", "CAUSE", "RUN"}}
 	for _, r := range s.Runs {
 		duration := ""
 		if r.StartedAt != nil && r.EndedAt != nil {
@@ -92,11 +143,27 @@ func (c *command) printRuns(ans httpclient.Answer) error {
 		}
 		rows = append(rows, []string{
 			wholeSeconds(&r.ScheduledAt) + when(r.Manual, " (manual)"),
-			string(r.Status) + when(r.Exit != "", " ("+r.Exit+")") + when(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)),
-			fmt.Sprint(r.Attempts), string(r.Node), duration, when(r.ID != 0, fmt.Sprint(r.ID)),
+			string(r.Status) + when(r.Exit != "", " ("+r.Exit+")") + when(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)) +
+				when(slices.ContainsFunc(r.AttemptLog, func(a supervisor.RunAttempt) bool { return a.BackgroundKilled }), " (background processes killed)"),
+			fmt.Sprint(r.Attempts), string(r.Node), duration, describeCause(r), when(r.ID != 0, fmt.Sprint(r.ID)),
 		})
 	}
+	if !slices.ContainsFunc(s.Runs, func(r supervisor.Run) bool { return describeCause(r) != "" }) {
+		for i, row := range rows {
+			rows[i] = slices.Delete(row, len(row)-2, len(row)-1)
+		}
+	}
 	return table(c.Out, rows)
+}
+
+// describeCause lists the causes of a run's attempts without repetitions, and then its own.
+func describeCause(r supervisor.Run) string {
+	var causes []string
+	for _, a := range r.AttemptLog {
+		causes = append(causes, cmp.Or(a.Detail, a.Cause))
+	}
+	causes = append(causes, r.Cause+when(r.Through != nil && r.Through.After(r.ScheduledAt), ", until "+wholeSeconds(r.Through)))
+	return strings.Join(slices.Compact(slices.DeleteFunc(causes, func(s string) bool { return s == "" })), "; ")
 }
 
 func wholeSeconds(t *time.Time) string {
@@ -129,7 +196,16 @@ func describeSchedule(s *supervisor.Schedule) string {
 		return ""
 	}
 	return s.String() + when(s.Missed != "", ", missed "+string(s.Missed)) + when(s.Overlap != "", ", overlap "+string(s.Overlap)) +
-		when(s.Timeout != 0, ", timeout "+s.Timeout.String()) + when(s.Retries != 0, fmt.Sprint(", retries ", s.Retries))
+		when(s.Timeout != 0, ", timeout "+s.Timeout.String()) + when(s.Retries != 0, fmt.Sprint(", retries ", s.Retries)) +
+		when(s.Jitter != 0, ", jitter "+s.Jitter.String()) + when(s.StartDeadline != 0, ", start deadline "+s.StartDeadline.String())
+}
+
+// checkTimeout refuses the client's --timeout where it would be mistaken for schedule.timeout.
+func (f *childFlags) checkTimeout(cmd *cobra.Command) error {
+	if f.spec["schedule"] != nil && cmd.Flags().Changed("timeout") && !cmd.Flags().Changed("schedule-timeout") {
+		return usagef("--timeout is how long to wait for a leader; to limit each run, use --schedule-timeout (infinity for no limit)")
+	}
+	return nil
 }
 
 // shortScheduleFlags turns the derived --schedule-cron into --cron, and so on. --timeout is taken.

@@ -43,10 +43,7 @@ func eventCursor(ctx context.Context, cl *httpclient.Client, since string) (uint
 	// Binary search: events up to low are too old, and those after high are wanted.
 	low, high := uint64(0), ^uint64(0)
 	for probe := low; low < high; probe = low + (high-low)/2 {
-		var page struct {
-			Events []supervisor.Event
-			LastID uint64 `json:"last_id"`
-		}
+		var page decodedEvents
 		err := cl.Get(ctx, &page, url.Values{"since": {strconv.FormatUint(probe, 10)}, "limit": {"1"}}, "v1", "events")
 		var p *httpclient.Problem
 		switch {

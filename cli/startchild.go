@@ -77,6 +77,9 @@ func (c *command) startChild() *cobra.Command {
 			if dash != 1 || len(args) < 2 || f.spec["id"] == nil {
 				return usagef("specify --id ID -- COMMAND [ARG…], or a FILE with a child spec, or --args for a simple_one_for_one supervisor")
 			}
+			if err := f.checkTimeout(cmd); err != nil {
+				return err
+			}
 			c.warnRelativePaths(f, args[2:])
 			body, err := f.body(args[1:])
 			if err != nil {

@@ -65,6 +65,7 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		{"clocks", s.Clocks},
 		{"bundles", strings.Join(s.Bundles, "\n")},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
+		{"jobs", c.describeJobs(ctx, s.Leader != "")},
 	}
 	for _, text := range s.Apart {
 		rows = append(rows, [2]string{"config file", text})

@@ -213,6 +213,7 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 			k := supervisor.Key{Supervisor: moving[0].Supervisor, Child: moving[0].ID}
 			switch ch, err := cl.Child(ctx, k); {
 			case moving[0].PerNode:
+			case ch.Schedule != nil: // its run has ended, and the next one may have to wait for this node
 			case err != nil && httpclient.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
 				return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
 			case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:

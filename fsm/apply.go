@@ -24,6 +24,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	*tx = *s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
 	tx.room = entryBudget(e.Most)
+	tx.agreed = e.Agreed
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
 		tx.applied.Changed = make([]sup.Key, 0, n)
 	}

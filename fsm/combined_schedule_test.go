@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -12,6 +13,9 @@ func (g *scenario) withSchedule(c *sup.ChildSpec) {
 	s := oneOf(g, sup.Schedule{Every: 1e9}, sup.Schedule{At: "2030-01-01T00:00:00Z"}, sup.Schedule{Cron: "@daily", TimeZone: "Asia/Tokyo"})
 	s.Missed, s.Overlap = oneOf(g, "", sup.MissedSkip), oneOf(g, "", sup.OverlapWait)
 	s.Timeout, s.Retries = oneOf[sup.Duration](g, 0, 1e9), g.rng.IntN(3)
+	if feature.RunRecords.In(g.s.version) {
+		s.Jitter, s.StartDeadline = oneOf[sup.Duration](g, 0, 0, 5e9), oneOf[sup.Duration](g, 0, 0, 2e9)
+	}
 	c.Schedule, c.Behavior, c.Restart = &s, sup.ExecBehavior, ""
 }
 
@@ -79,6 +83,8 @@ func runsAreExact(g *scenario, e Entry) func(Applied) {
 				g.Fatalf("%s is on attempt %d", c.Key, run.Attempts)
 			case same && c.Inc.Index == a.Index && run.Attempts != was.Run.Attempts+1 && !unfit:
 				g.Fatalf("a placement of %s was not counted", c.Key)
+			case feature.RunRecords.In(g.s.version) && c.Inc.Index == a.Index && c.Schedule.Paused && !run.Manual:
+				g.Fatalf("%s starts an attempt while it is paused", c.Key)
 			case same && was.Run.Attempts > 0 && !unfit && len(old.Spec.Differing(*c.Spec)) > 0:
 				g.Fatalf("the active run of %s changed its spec", c.Key)
 			case !same && !run.Manual && run.ScheduledAt != was.Queued && (run.ScheduledAt <= was.Cursor.At || !was.Armed):

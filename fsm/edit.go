@@ -26,6 +26,8 @@ type txn struct {
 	// room is the remaining budget of children to free from lost sessions or add to starting
 	// supervisors.
 	room int
+	// agreed is the entry's Agreed.
+	agreed int64
 	// countedOp is a copy that countInitDone made in this entry and may modify again.
 	countedOp *Op
 	// edits counts the changes to records.
@@ -207,6 +209,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	}
 	tx.emit(e)
 	tx.recordRunTime(c)
+	tx.recordAttemptExit(c, reason, detail)
 	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
 	c.Unmovable, c.Readiness = false, nil
 	if c.Why != WhyMove {
@@ -340,7 +343,8 @@ func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 	rec.NextOrder++
 	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, rev: tx.rev}
 	if spec.Schedule != nil {
-		c.Schedule = &ScheduleState{Revision: tx.index}
+		c.Schedule = &ScheduleState{}
+		tx.disarm(c.Schedule, gapCreated)
 		sv.scheduled++
 	}
 	sv.children.Add(c)

@@ -1,6 +1,14 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // editSchedule returns an editable copy of c whose schedule state and active run are editable too.
 func (tx *txn) editSchedule(c *Child) *Child {
@@ -21,7 +29,64 @@ func (tx *txn) noteSchedules(sv *supervisor) {
 	}
 }
 
-func (tx *txn) disarm(st *ScheduleState) { st.Armed, st.Revision = false, tx.index }
+// disarm makes the leader move the cursor to the present and record the times that it passes (T5).
+func (tx *txn) disarm(st *ScheduleState, cause string) {
+	st.Armed, st.Revision = false, tx.index
+	if !tx.has(feature.RunRecords) {
+		return
+	}
+	gap := *cmp.Or(st.Gap, &ScheduleGap{})
+	if st.Cursor.At == 0 && gap.Since == 0 {
+		gap.Since = tx.wallMilli()
+	}
+	if cause != gapChanged || gap.Cause == "" {
+		gap.Cause = cause
+	}
+	st.Gap = &gap
+}
+
+// changeTiming disarms the schedule of an editable child if its timing differs between from and to.
+func (tx *txn) changeTiming(c *Child, from, to *sup.Schedule) {
+	st := c.Schedule
+	if from.String() != to.String() {
+		tx.dropQueued(c)
+		tx.disarm(st, gapChanged)
+		if st.Gap != nil { // disarm has copied it
+			st.Gap.Former, st.Gap.Changed = cmp.Or(st.Gap.Former, from), tx.wallMilli()
+		}
+	}
+	if from.TimeZone != to.TimeZone {
+		st.Cursor.Local = 0
+	}
+}
+
+// retainedSchedules returns the scheduled children that a supervisor had before it stopped, if it is
+// now starting from a manifest.
+func (s *State) retainedSchedules(n sup.Name) map[sup.ChildID]*Child {
+	t := s.trees.Get(n)
+	if t == nil || t.Resuming || !s.has(feature.RunRecords) {
+		return nil
+	}
+	found := map[sup.ChildID]*Child{}
+	for _, c := range t.retained {
+		if c.Schedule != nil {
+			found[c.Spec.ID] = c
+		}
+	}
+	return found
+}
+
+// inheritSchedule gives a new child the cursor, pause and history of its predecessor, which may be nil.
+func (tx *txn) inheritSchedule(c, old *Child) {
+	if old == nil || c.Schedule == nil {
+		return
+	}
+	c = tx.editSchedule(c)
+	c.Schedule = old.Schedule.clone()
+	c.Schedule.Paused = c.Schedule.Paused || old.Halted
+	tx.disarm(c.Schedule, gapStopped)
+	tx.changeTiming(c, old.Spec.Schedule, c.Spec.Schedule)
+}
 
 // makeIdle replaces the start of a scheduled child, which counts as started without running.
 func (tx *txn) makeIdle(sv *supervisor, c *Child) *Child {
@@ -43,7 +108,128 @@ func (tx *txn) pause(c *Child) {
 // lost node may have run the command without reporting it.
 func (tx *txn) countAttempt(c *Child) {
 	run := tx.editSchedule(c).Schedule.Run
+	if tx.has(feature.RunRecords) { // this replaces the record of a refunded attempt
+		kept := run.AttemptLog[:min(len(run.AttemptLog), run.Attempts)]
+		run.AttemptLog = slices.Concat(kept, []AttemptRecord{{Node: c.Node, Incarnation: c.Inc.Token()}})
+	}
+	if run.Deadline != 0 && tx.agreed != 0 && tx.has(feature.RunRecords) { // deduct outages from the time that remains
+		run.Began = cmp.Or(run.Began, tx.agreed)
+		run.Deadline = min(run.Deadline, tx.clock+int64(c.Spec.Schedule.Timeout)-max(tx.agreed-run.Began, 0)*1e6)
+	}
 	run.Attempts, run.Node = run.Attempts+1, c.Node
+}
+
+// recordAttemptExit notes how the attempt of a child that is about to be freed has ended.
+func (tx *txn) recordAttemptExit(c *Child, reason sup.ExitReason, detail string) {
+	if c.Schedule == nil || !tx.has(feature.RunRecords) {
+		return
+	}
+	run := tx.editSchedule(c).Schedule.Run
+	a := run.editLastAttempt()
+	if a == nil {
+		return
+	}
+	detail, a.BackgroundKilled = strings.CutSuffix(detail, sup.BackgroundKilled)
+	a.EndedAt = tx.wallMilli()
+	switch {
+	case reason == sup.ExitNormal:
+		a.BackgroundKilled = a.BackgroundKilled || detail == sup.HintDaemonized
+		return
+	case run.Expired && reason != sup.ExitNodeDown:
+		a.Cause = "timeout"
+	default:
+		a.Cause = exitCause(c, reason, detail)
+	}
+	if detail != a.Cause && (reason == sup.ExitError || reason == sup.ExitNodeDown) {
+		a.Detail = truncate(describeLoss(detail), maxAttemptDetail)
+	}
+}
+
+// admitAttempt reports whether the waiting run of c may start its command now, and ends the run if it
+// never may (T9).
+func (tx *txn) admitAttempt(sv *supervisor, c *Child) bool {
+	if !tx.has(feature.RunRecords) {
+		return true
+	}
+	limit, _ := c.WaitLimit()
+	switch {
+	case c.Schedule.Paused && !c.Schedule.Run.Manual:
+		tx.endWait(sv, c, sup.RunCancelled, gapPaused)
+		return false
+	case tx.agreed == 0: // the leader proposes the placement again
+		return limit == 0
+	}
+	return !tx.expireWait(sv, c)
+}
+
+// expireWait ends the waiting run of c if its WaitLimit has passed.
+func (tx *txn) expireWait(sv *supervisor, c *Child) bool {
+	limit, status := c.WaitLimit()
+	if limit == 0 || tx.agreed < limit || !tx.has(feature.RunRecords) {
+		return false
+	}
+	cause := causeTimeoutWaiting
+	if status == sup.RunMissed {
+		cause = fmt.Sprint("could not start within ", c.Spec.Schedule.StartWithin())
+	}
+	tx.endWait(sv, c, status, cause)
+	return true
+}
+
+const causeTimeoutWaiting = "the timeout expired before the command could start"
+
+// endWait ends a run that waits for a node or for its next attempt.
+func (tx *txn) endWait(sv *supervisor, c *Child, status sup.RunStatus, cause string) {
+	if c.PendingReason != "" {
+		cause = truncate(cause+"; "+c.PendingReason, maxAttemptDetail)
+	}
+	c = tx.editSchedule(tx.cancelStart(sv, c))
+	run := c.Schedule.Run
+	if run.Cause = cause; status == sup.RunCancelled && run.Attempts > 0 { // an earlier attempt decides the outcome
+		run.Cause, status = "not retried because "+cause, tx.failureOf(c)
+	}
+	tx.finishRun(c, status)
+	tx.beginQueued(c)
+}
+
+// failureOf returns the status of a run whose last attempt did not succeed, and records its exit.
+func (tx *txn) failureOf(c *Child) sup.RunStatus {
+	if c.LastExit.Reason != sup.ExitError {
+		return sup.RunLost
+	}
+	detail := c.LastExit.Detail
+	if tx.has(feature.RunRecords) {
+		detail = strings.TrimSuffix(detail, sup.BackgroundKilled)
+	}
+	c.Schedule.Run.Exit = sup.BareExit(detail)
+	return sup.RunFailed
+}
+
+// beginRun is the only way for an idle child to start. Like finishRun, skipRun and dropQueued, it
+// requires a child returned by editSchedule.
+func (tx *txn) beginRun(c *Child, scheduledAt int64, manual bool) {
+	run := &RunRecord{
+		ID: sup.Incarnation{Gen: tx.gen, Index: tx.index}.Token(), Status: sup.RunActive,
+		ScheduledAt: scheduledAt, Manual: manual, StartedAt: tx.wallMilli(),
+	}
+	if timeout := c.Spec.Schedule.Timeout; timeout > 0 {
+		run.Deadline = tx.clock + int64(timeout)
+		if tx.has(feature.RunRecords) {
+			run.Began = tx.agreed
+		}
+	}
+	c.Schedule.Run = run
+	tx.emitRun(sup.EventRunStarted, c, run)
+	tx.requestPlacement(tx.supervisors.Get(c.Key.Supervisor), c)
+}
+
+// beginQueued begins the run that was waiting for the one that has just ended, if any.
+func (tx *txn) beginQueued(c *Child) {
+	if at := c.Schedule.Queued; at != 0 && tx.MayAdvance(c) {
+		c.Schedule.Queued = 0
+		tx.beginRun(c, at, false)
+	}
+	tx.dropQueued(c)
 }
 
 // cancelRun ends the active and queued runs of an unplaced child, and returns it editable.
@@ -60,7 +246,12 @@ func (tx *txn) finishRun(c *Child, status sup.RunStatus) {
 	if st.Run == nil {
 		return
 	}
-	tx.emitRun(sup.EventRunFinished, c, st.endRun(status, tx.wallMilli()))
+	run := st.endRun(status, tx.wallMilli())
+	if a := run.editLastAttempt(); a != nil && run.failed() && a.EndedAt != 0 && len(run.AttemptLog) == run.Attempts {
+		a.Output = c.LastExit.Output // the log may be lost with its node
+	}
+	st.record(run, tx.version)
+	tx.emitRun(sup.EventRunFinished, c, run)
 	if status == sup.RunSucceeded {
 		st.LastSuccess, st.DueSince = tx.wallMilli(), st.Queued
 	}
@@ -68,25 +259,29 @@ func (tx *txn) finishRun(c *Child, status sup.RunStatus) {
 	st.NextSpec, c.Suspect = nil, nil // short runs would never clear a suspicion (S46)
 }
 
-// skipRun records that the time at, unless it is 0, does not run.
-func (tx *txn) skipRun(c *Child, at int64, status sup.RunStatus) {
+// skipRun records that the time at, unless it is 0, does not run, nor any other up to through that
+// has no record of its own.
+func (tx *txn) skipRun(c *Child, at, through int64, status sup.RunStatus, cause string) {
 	if at == 0 {
 		return
 	}
 	st, run := c.Schedule, &RunRecord{Status: status, ScheduledAt: at, EndedAt: tx.wallMilli()}
+	if tx.has(feature.RunRecords) {
+		run.Cause, run.Through = cause, through
+	}
 	tx.emitRun(sup.EventRunSkipped, c, run)
-	if status == sup.RunSkipped {
+	if status == sup.RunSkipped && cause != gapPaused { // the times of a pause are not counted
 		run.Skipped = 1
-		if last := len(st.History) - 1; last >= 0 && st.History[last].Status == status {
+		if last := len(st.History) - 1; last >= 0 && st.History[last].Status == status && st.History[last].Cause == run.Cause {
 			run.ScheduledAt, run.Skipped = st.History[last].ScheduledAt, st.History[last].Skipped+1
 			st.History = st.History[:last]
 		}
 	}
-	st.record(run)
+	st.record(run, tx.version)
 }
 
 func (tx *txn) dropQueued(c *Child) {
-	tx.skipRun(c, c.Schedule.Queued, sup.RunSkipped)
+	tx.skipRun(c, c.Schedule.Queued, c.Schedule.Queued, sup.RunSkipped, causeDequeued)
 	c.Schedule.Queued = 0
 }
 

@@ -21,6 +21,9 @@ type Entry struct {
 	// Most limits the children that the entry frees from lost sessions or adds to starting
 	// supervisors. CarryOn handles the rest. Zero means no limit.
 	Most int `cbor:"7,keyasint,omitempty" since:"2"`
+	// Agreed is the wall time on which the servers agree (T1), in Unix ms. It is 0 if there is none
+	// or no schedule needs it.
+	Agreed int64 `cbor:"260,keyasint,omitempty" since:"4"`
 }
 
 // Command is a union: exactly one pointer besides Request is set. commandKinds declares how each

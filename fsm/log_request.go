@@ -125,7 +125,8 @@ type ControlSchedule struct {
 	Action sup.ScheduleAction `cbor:"2,keyasint"`
 }
 
-// ExpireRun stops a child's active run. It is stale unless the run's deadline has passed.
+// ExpireRun stops a child's active run. It is stale unless the run's deadline or WaitLimit
+// has passed.
 type ExpireRun struct {
 	Key sup.Key `cbor:"1,keyasint"`
 }

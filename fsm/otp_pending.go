@@ -109,6 +109,9 @@ func (tx *txn) place(p Placement) {
 	case m == nil || m.node.Session != p.Session || tx.Ineligible(c, m.node) != "":
 		return
 	}
+	if c.Schedule != nil && !tx.admitAttempt(sv, c) {
+		return
+	}
 	if sel := tx.Selector(c); sel.MovesCursor(p.Node) && sv.record.Cursor != p.Node {
 		tx.edit(sv).Cursor = p.Node
 	}

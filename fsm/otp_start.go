@@ -119,8 +119,10 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 		op.Rest = nil
 	}
 	tx.room -= n
+	schedules := tx.retainedSchedules(sv.record.Name)
 	for i := range now { // the records share their specs with the manifest history
 		tx.addInitialChild(sv, &now[i], len(op.Rest)+n-i)
+		tx.inheritSchedule(sv.children.Get(now[i].ID), schedules[now[i].ID])
 	}
 }
 
@@ -134,7 +136,7 @@ func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining in
 	old, c := t.retained[len(t.retained)-remaining], tx.newChild(sv, spec)
 	if old.Schedule != nil {
 		c.Schedule = old.Schedule.clone()
-		tx.disarm(c.Schedule)
+		tx.disarm(c.Schedule, gapStopped)
 	}
 	c.Own, c.OnDemand = old.Own, old.OnDemand
 	if old.Halted {

@@ -4,11 +4,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // MaxRuns bounds the history of a scheduled child.
 const MaxRuns = 50
+
+const (
+	keptFailures     = 20  // the latest failed runs, which later records do not displace
+	keptMisses       = 5   // the same for missed times
+	maxAttemptDetail = 256 // bytes
+)
 
 // ScheduleState is the replicated state of a scheduled child. It is immutable.
 type ScheduleState struct {
@@ -27,7 +34,35 @@ type ScheduleState struct {
 	LastSuccess int64          `cbor:"9,keyasint,omitempty"`
 	// DueSince is the first scheduled time that no success has followed.
 	DueSince int64 `cbor:"10,keyasint,omitempty"`
+	// Gap is set while the schedule is not armed.
+	Gap *ScheduleGap `cbor:"260,keyasint,omitempty" since:"4"`
 }
+
+// ScheduleGap tells the leader which times it passes over when it arms a schedule. It is immutable.
+type ScheduleGap struct {
+	Cause string `cbor:"1,keyasint"`
+	// Since is when the schedule was created or reset, or 0 if the gap begins at the cursor.
+	Since int64 `cbor:"2,keyasint,omitempty"`
+	// Former is the timing that was in effect until Changed, if it has changed.
+	Former  *sup.Schedule `cbor:"3,keyasint,omitempty"`
+	Changed int64         `cbor:"4,keyasint,omitempty"`
+}
+
+// The causes of a gap.
+const (
+	gapCreated  = "the schedule was being created"
+	gapChanged  = "the schedule was being changed"
+	gapPaused   = "the schedule was paused"
+	gapStopped  = "the supervisor was stopped"
+	gapRestored = "the cluster was restored; earlier times may have run after the backup was taken"
+)
+
+// Other causes of times that do not run.
+const (
+	causeOutage   = "the cluster was unavailable"
+	causeOverlap  = "the previous run had not finished"
+	causeDequeued = "dropped while waiting for the previous run"
+)
 
 // Cursor is an instant and, for cron schedules, a local date-time. A scheduled time must exceed both.
 type Cursor struct {
@@ -35,8 +70,7 @@ type Cursor struct {
 	Local int64 `cbor:"2,keyasint,omitempty"`
 }
 
-// RunRecord is a run, or a series of times that did not run. It holds no free text, which keeps the
-// history small. See supervisor.Run for the fields.
+// RunRecord is a run, or a series of times that did not run. See supervisor.Run for the fields.
 type RunRecord struct {
 	ID          uint64        `cbor:"1,keyasint,omitempty"`
 	Status      sup.RunStatus `cbor:"2,keyasint"`
@@ -52,6 +86,37 @@ type RunRecord struct {
 	// Expired.
 	Deadline int64 `cbor:"11,keyasint,omitempty"`
 	Expired  bool  `cbor:"12,keyasint,omitempty"`
+
+	Cause      string          `cbor:"260,keyasint,omitempty" since:"4"`
+	Through    int64           `cbor:"261,keyasint,omitempty" since:"4"`
+	AttemptLog []AttemptRecord `cbor:"262,keyasint,omitempty" since:"4"`
+	// Began is the agreed time at which an active run began, or 0. Unlike cluster time, the agreed
+	// time advances during an outage.
+	Began int64 `cbor:"263,keyasint,omitempty" since:"4"`
+}
+
+// AttemptRecord is one placement of a run. See supervisor.RunAttempt for the fields.
+type AttemptRecord struct {
+	Node             sup.NodeName `cbor:"1,keyasint"`
+	Incarnation      uint64       `cbor:"2,keyasint"`
+	EndedAt          int64        `cbor:"3,keyasint,omitempty"`
+	Cause            string       `cbor:"4,keyasint,omitempty"`
+	Detail           string       `cbor:"5,keyasint,omitempty"`
+	Output           string       `cbor:"6,keyasint,omitempty"`
+	BackgroundKilled bool         `cbor:"7,keyasint,omitempty"`
+}
+
+// editLastAttempt returns an editable copy of the last attempt of an editable run, or nil.
+func (r *RunRecord) editLastAttempt() *AttemptRecord {
+	if r == nil || len(r.AttemptLog) == 0 {
+		return nil
+	}
+	r.AttemptLog = slices.Clone(r.AttemptLog)
+	return &r.AttemptLog[len(r.AttemptLog)-1]
+}
+
+func (r *RunRecord) failed() bool {
+	return r.Status == sup.RunFailed || r.Status == sup.RunTimedOut || r.Status == sup.RunLost
 }
 
 // LatestSpec returns the spec that was last applied. It differs from Spec while a run of an earlier
@@ -69,6 +134,24 @@ func (c *Child) RunDeadline() int64 {
 		return 0
 	}
 	return c.Schedule.Run.Deadline
+}
+
+// WaitLimit returns the agreed time from which the waiting run of the scheduled child c may no longer
+// start an attempt, and the status with which it then ends. The time is 0 if there is no limit.
+func (c *Child) WaitLimit() (at int64, status sup.RunStatus) {
+	run, spec := c.Schedule.Run, c.Spec.Schedule
+	if run == nil || !c.Wants {
+		return 0, ""
+	}
+	if run.Began != 0 && spec.Timeout > 0 {
+		at, status = run.Began+spec.Timeout.Std().Milliseconds(), sup.RunTimedOut
+	}
+	if within := spec.StartWithin(); within > 0 && run.Attempts == 0 && !run.Manual {
+		if late := run.ScheduledAt + (spec.Delay(c.Key) + within).Milliseconds(); at == 0 || late < at {
+			return late, sup.RunMissed
+		}
+	}
+	return at, status
 }
 
 // runOutcome returns succeeded if the last attempt of the unplaced child c exited normally, which can
@@ -90,12 +173,40 @@ func (st ScheduleState) clone() *ScheduleState {
 func (st *ScheduleState) endRun(status sup.RunStatus, now int64) *RunRecord {
 	run := st.Run
 	st.Run, run.Status, run.EndedAt, run.Deadline, run.Expired = nil, status, now, 0, false
-	st.record(run)
+	run.Began = 0
 	return run
 }
 
-func (st *ScheduleState) record(run *RunRecord) {
-	st.History = slices.Concat(st.History[max(len(st.History)+1-MaxRuns, 0):], []*RunRecord{run})
+// record appends to the history. A full history loses its oldest record that is not a recent failure
+// or miss.
+func (st *ScheduleState) record(run *RunRecord, version int) {
+	st.History = slices.Concat(st.History, []*RunRecord{run})
+	oldest, failures, misses := 0, 0, 0
+	for i, r := range slices.Backward(st.History) {
+		switch {
+		case !feature.RunRecords.In(version):
+		case r.failed() && failures < keptFailures:
+			failures++
+		case r.Status == sup.RunMissed && misses < keptMisses:
+			misses++
+		default:
+			oldest = i
+		}
+	}
+	if len(st.History) > MaxRuns {
+		st.History = slices.Delete(st.History, oldest, oldest+1)
+	}
+}
+
+// historySize is the size charged for a retained history.
+func (st *ScheduleState) historySize() (size int64) {
+	for _, run := range st.History {
+		size += recordOverhead + int64(len(run.Cause))
+		for _, a := range run.AttemptLog {
+			size += recordOverhead + int64(len(a.Detail)+len(a.Output))
+		}
+	}
+	return size
 }
 
 func milliTime(ms int64) *time.Time {

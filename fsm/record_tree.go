@@ -137,7 +137,7 @@ func (t *tree) retain(children ...*Child) {
 	for _, c := range children {
 		t.retainedBytes += childSize(c.Spec)
 		if c.Schedule != nil {
-			t.retainedBytes += recordOverhead * int64(len(c.Schedule.History))
+			t.retainedBytes += c.Schedule.historySize()
 		}
 	}
 }

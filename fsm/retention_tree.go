@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -126,7 +127,13 @@ func (s *State) retainedSchedule(c *Child) *ScheduleState {
 	}
 	st := c.Schedule.clone()
 	if st.Run != nil {
-		st.endRun(sup.RunCancelled, s.wallMilli())
+		if s.has(feature.RunRecords) {
+			st.Run.Cause = "the supervisor stopped"
+		}
+		st.record(st.endRun(sup.RunCancelled, s.wallMilli()), s.version)
+	}
+	if st.Queued != 0 && s.has(feature.RunRecords) {
+		st.record(&RunRecord{Status: sup.RunSkipped, ScheduledAt: st.Queued, EndedAt: s.wallMilli(), Skipped: 1, Cause: causeDequeued}, s.version)
 	}
 	st.Queued, st.NextSpec, st.DueSince = 0, nil, 0
 	return st

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -26,16 +27,6 @@ func (s *State) Scheduled() iter.Seq[*Child] {
 	}
 }
 
-// MayAdvance reports whether Apply accepts an AdvanceSchedule for the scheduled child c. When that
-// becomes true, the child is listed in Applied.Changed.
-func (s *State) MayAdvance(c *Child) bool {
-	return !c.Schedule.Paused && s.mayBeginRuns(c) && !s.awaitsOwnNode(c.Spec)
-}
-
-func (s *State) mayBeginRuns(c *Child) bool {
-	return !s.onHold && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
-}
-
 func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
 	c := tx.Child(a.Key)
 	if c == nil || c.Schedule == nil || !tx.MayAdvance(c) {
@@ -48,13 +39,19 @@ func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
 	}
 	c = tx.editSchedule(c)
 	st := c.Schedule
-	st.Cursor, st.Revision, st.Armed = a.Cursor, tx.index, true
+	status, cause, expected := sup.RunMissed, causeOutage, true
+	if gap := st.Gap; gap != nil {
+		if cause, expected = gap.Cause, gap.Cause != gapPaused; !expected {
+			status = sup.RunSkipped
+		}
+	}
+	st.Cursor, st.Revision, st.Armed, st.Gap = a.Cursor, tx.index, true, nil
 	for _, at := range []int64{a.Due, a.Missed} {
-		if at != 0 && (st.DueSince == 0 || at < st.DueSince) {
+		if at != 0 && expected && (st.DueSince == 0 || at < st.DueSince) {
 			st.DueSince = at
 		}
 	}
-	tx.skipRun(c, a.Missed, sup.RunMissed)
+	tx.skipRun(c, a.Missed, a.Cursor.At, status, cause)
 	switch {
 	case a.Due == 0:
 	case c.isDown():
@@ -63,7 +60,7 @@ func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
 		tx.dropQueued(c)
 		st.Queued = a.Due
 	default:
-		tx.skipRun(c, a.Due, sup.RunSkipped)
+		tx.skipRun(c, a.Due, a.Due, sup.RunSkipped, causeOverlap)
 	}
 	return Result{Status: OK}
 }
@@ -103,18 +100,21 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 		res.Outcome.Run = c.Schedule.Run.ID
 	case sup.SchedulePause:
 		tx.pause(c)
+		if c.Wants && tx.has(feature.RunRecords) {
+			tx.endWait(tx.supervisors.Get(k.Supervisor), c, sup.RunCancelled, gapPaused)
+		}
 	case sup.ScheduleResume:
 		if c.Why == WhyHalt {
 			return refused(busy(fmt.Sprintf("child %s is still stopping; try again", k), 0))
 		}
 		if c.Schedule.Paused {
 			c.Schedule.Paused, c.Halted = false, false
-			tx.disarm(c.Schedule)
+			tx.disarm(c.Schedule, gapPaused)
 		}
 	case sup.ScheduleReset:
-		c.Schedule.Cursor, c.Schedule.DueSince = Cursor{}, 0
+		c.Schedule.Cursor, c.Schedule.DueSince, c.Schedule.Gap = Cursor{}, 0, nil
 		tx.dropQueued(c)
-		tx.disarm(c.Schedule)
+		tx.disarm(c.Schedule, gapChanged)
 	default:
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "action", Message: "use run, pause, resume or reset"}}))
 	}
@@ -131,13 +131,7 @@ func (tx *txn) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	c = tx.editSchedule(c)
 	st := c.Schedule
 	st.Revision = tx.index
-	if from.String() != to.String() {
-		tx.dropQueued(c)
-		tx.disarm(st)
-	}
-	if from.TimeZone != to.TimeZone {
-		st.Cursor.Local = 0
-	}
+	tx.changeTiming(c, from, to)
 	if st.Run != nil && st.Run.Attempts > 0 {
 		st.NextSpec = spec
 		return
@@ -166,9 +160,12 @@ func (tx *txn) restartSchedules() {
 	for c := range tx.Scheduled() {
 		c = tx.editSchedule(c)
 		tx.cancelStart(tx.supervisors.Get(c.Key.Supervisor), c)
+		if run := c.Schedule.Run; run != nil && tx.has(feature.RunRecords) {
+			run.Cause = gapRestored
+		}
 		tx.finishRun(c, sup.RunLost)
-		tx.skipRun(c, c.Schedule.Queued, sup.RunLost)
+		tx.skipRun(c, c.Schedule.Queued, c.Schedule.Queued, sup.RunLost, gapRestored)
 		c.Schedule.Queued = 0
-		tx.disarm(c.Schedule)
+		tx.disarm(c.Schedule, gapRestored)
 	}
 }

@@ -119,7 +119,7 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 		if len(stay) >= limit {
 			break
 		}
-		if c.Phase == Stopping || c.Spec.PerNode {
+		if c.Phase == Stopping || c.Spec.PerNode || c.Schedule != nil { // a run leaves by finishing
 			continue
 		}
 		why := s.Moves(c).Stays

@@ -229,3 +229,13 @@ func (s *State) allNames() (list []Named) {
 	}
 	return list
 }
+
+// MayAdvance reports whether Apply accepts an AdvanceSchedule for the scheduled child c. When that
+// becomes true, the child is listed in Applied.Changed.
+func (s *State) MayAdvance(c *Child) bool {
+	return !c.Schedule.Paused && s.mayBeginRuns(c) && !s.awaitsOwnNode(c.Spec)
+}
+
+func (s *State) mayBeginRuns(c *Child) bool {
+	return !s.onHold && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
+}

@@ -22,7 +22,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 		h.Status = sup.HealthFailed
 	case rec.Status == sup.StatusStopped, h.Desired == 0 && h.Stopped > 0:
 		h.Status = sup.HealthStopped
-	case h.Ready < h.Desired:
+	case h.Ready < h.Desired, h.Pending > 0:
 		h.Status = sup.HealthDegraded
 	case h.Crashing > 0:
 		h.Status = sup.HealthUnstable
@@ -38,8 +38,11 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 			continue
 		}
 		if c.Schedule != nil { // not expected to be running
-			if c.Schedule.failing() {
+			if c.Schedule.failing() || c.Status(s.clock) == sup.StatusBackoff {
 				h.Crashing++
+			}
+			if c.Status(s.clock) == sup.StatusPending {
+				h.Pending++
 			}
 			continue
 		}

@@ -23,6 +23,15 @@ func (c *Child) ScheduleInfo(clock int64, now time.Time) sup.ScheduleInfo {
 	}
 	if last := st.lastRun(); last != nil {
 		i.LastRun = new(last.info())
+		if st.failing() {
+			i.Failure = last.summary()
+		}
+	}
+	switch i.Status {
+	case sup.StatusPending:
+		i.Waiting = c.PendingReason
+	case sup.StatusBackoff:
+		i.Waiting = fmt.Sprintf("attempt %d did not succeed and will be retried", st.Run.Attempts)
 	}
 	if st.Paused {
 		return i
@@ -32,18 +41,22 @@ func (c *Child) ScheduleInfo(clock int64, now time.Time) sup.ScheduleInfo {
 		i.Blocked = invalid.Message
 		return i
 	}
-	cursor := calendar.Cursor(st.Cursor)
+	cursor, delay := calendar.Cursor(st.Cursor), i.Schedule.Delay(c.Key)
 	if !st.Armed {
 		cursor = cal.Advance(cursor, now.UnixMilli())
 	}
 	if next, ok := cal.Next(cursor); ok {
-		i.NextRun = milliTime(next.At)
+		i.NextRun = milliTime(next.At + delay.Milliseconds())
 	}
 	if handled := cal.Time(cursor); handled.Sub(now) > time.Minute {
 		i.Blocked = fmt.Sprintf("times up to %s have already been handled, so a clock is or was wrong; "+
 			"once the clocks are correct, run `supnode schedules reset %s`", handled.Format(time.RFC3339), c.Key)
 	}
-	if due := cmp.Or(milliTime(st.DueSince), i.NextRun); due != nil {
+	due := i.NextRun
+	if st.DueSince != 0 {
+		due = milliTime(st.DueSince + delay.Milliseconds())
+	}
+	if due != nil {
 		expected := due.Add(cmp.Or(i.Schedule.Timeout.Std(), defaultRunTime))
 		i.Overdue = sup.Of(max(now.Sub(expected), 0).Truncate(time.Second))
 	}
@@ -69,10 +82,10 @@ func (st *ScheduleState) failing() bool {
 // Runs returns the active run and the history, latest scheduled time first.
 func (st *ScheduleState) Runs() (runs []sup.Run) {
 	if st.Run != nil {
-		runs = append(runs, st.Run.info())
+		runs = append(runs, st.Run.details())
 	}
 	for _, run := range slices.Backward(st.History) {
-		runs = append(runs, run.info())
+		runs = append(runs, run.details())
 	}
 	slices.SortStableFunc(runs, func(a, b sup.Run) int { return b.ScheduledAt.Compare(a.ScheduledAt) })
 	return runs
@@ -82,6 +95,30 @@ func (r *RunRecord) info() sup.Run {
 	return sup.Run{
 		ID: r.ID, Status: r.Status, ScheduledAt: time.UnixMilli(r.ScheduledAt).UTC(), Manual: r.Manual,
 		StartedAt: milliTime(r.StartedAt), EndedAt: milliTime(r.EndedAt),
-		Attempts: r.Attempts, Node: r.Node, Exit: r.Exit, Skipped: r.Skipped,
+		Attempts: r.Attempts, Node: r.Node, Exit: r.Exit, Skipped: r.Skipped, Cause: r.Cause, Through: milliTime(r.Through),
 	}
+}
+
+// details is info with the attempts.
+func (r *RunRecord) details() sup.Run {
+	run := r.info()
+	for _, a := range r.AttemptLog {
+		run.AttemptLog = append(run.AttemptLog, sup.RunAttempt{
+			Node: a.Node, Incarnation: a.Incarnation, EndedAt: milliTime(a.EndedAt),
+			Cause: a.Cause, Detail: a.Detail, Output: a.Output, BackgroundKilled: a.BackgroundKilled,
+		})
+	}
+	return run
+}
+
+// summary gives the status and cause of a finished run, without any program output.
+func (r *RunRecord) summary() string {
+	cause := cmp.Or(r.Cause, r.Exit)
+	if n := len(r.AttemptLog); n > 0 {
+		cause = cmp.Or(cause, r.AttemptLog[n-1].Cause)
+	}
+	if cause == "" {
+		return string(r.Status)
+	}
+	return fmt.Sprintf("%s (%s)", r.Status, cause)
 }

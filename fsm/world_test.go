@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,6 +20,7 @@ type world struct {
 	draw    uint64
 	keys    int
 	most    int      // the Most of every entry
+	outage  int64    // how far the agreed time is ahead of cluster time; negative if there is none
 	keeps   bool     // checks that entries do not mutate records held by readers
 	log     [][]byte // encoded entries, in order
 	last    Applied
@@ -55,6 +57,12 @@ func (w *world) entry(commands ...Command) Entry { return w.entryAfter(0, comman
 func (w *world) entryAfter(ns int64, commands ...Command) Entry {
 	clock := max(w.s.clock, testClock) + ns
 	e := Entry{Clock: clock, Wall: testWall + clock, Commands: commands, Most: w.most}
+	for range w.s.Scheduled() {
+		if feature.RunRecords.In(w.s.version) && w.outage >= 0 {
+			e.Agreed = 1 + (clock-testClock+w.outage)/1e6
+		}
+		break
+	}
 	if w.placing {
 		w.propose(&e)
 	}

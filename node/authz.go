@@ -63,6 +63,13 @@ func (a *Answer) Discreet() {
 	if a.Child != nil {
 		a.Child.LastExit = a.Child.LastExit.Discreet()
 	}
+	for _, s := range a.Schedules {
+		for _, run := range s.Runs {
+			for i := range run.AttemptLog {
+				run.AttemptLog[i].Detail, run.AttemptLog[i].Output = "", ""
+			}
+		}
+	}
 }
 
 // version returns the format version of the replicated state.

@@ -131,15 +131,22 @@ func (s *server) scheduleInfo(c *fsm.Child, clock int64) sup.ScheduleInfo {
 }
 
 // maxScheduleSeries bounds the series of each metric that is labelled by child.
-const maxScheduleSeries = 1000
+const (
+	maxScheduleSeries = 1000
+	seriesLimit       = "Leader only; at most 1,000 schedules, those with problems first."
+)
 
 var (
 	descSchedules = describe("schedules",
 		"Schedules by state: enabled, paused, or blocked by a wrong clock or a missing time zone. Leader only.", "state")
 	descOverdue = describe("schedule_overdue_seconds",
-		"How late a schedule's next success is. Leader only; the 1,000 most overdue schedules.", "supervisor", "child")
+		"How late a schedule's next success is. "+seriesLimit, "supervisor", "child")
 	descLastSuccess = describe("schedule_last_success_timestamp_seconds",
-		"End of the last successful run, or 0. Leader only; the 1,000 most overdue schedules.", "supervisor", "child")
+		"End of the last successful run, or 0. "+seriesLimit, "supervisor", "child")
+	descJobFailed = describe("schedule_failed",
+		"1 if the last run failed, timed out, was lost or missed its start deadline, unless the schedule is paused. "+seriesLimit, "supervisor", "child")
+	descJobWaiting = describe("schedule_waiting",
+		"1 if a run is waiting because no node can take it. "+seriesLimit, "supervisor", "child")
 )
 
 func (s *server) collectSchedules(gauge func(*prometheus.Desc, float64, ...string)) {
@@ -164,9 +171,25 @@ func (s *server) collectSchedules(gauge func(*prometheus.Desc, float64, ...strin
 	for state, n := range states {
 		gauge(descSchedules, n, state)
 	}
-	slices.SortStableFunc(infos, func(a, b sup.ScheduleInfo) int { return cmp.Compare(b.Overdue, a.Overdue) })
+	problems := func(i sup.ScheduleInfo) (failed, waiting float64) {
+		if i.Failure != "" {
+			failed = 1
+		}
+		if i.Status == sup.StatusPending {
+			waiting = 1
+		}
+		return failed, waiting
+	}
+	slices.SortStableFunc(infos, func(a, b sup.ScheduleInfo) int {
+		aFailed, aWaiting := problems(a)
+		bFailed, bWaiting := problems(b)
+		return cmp.Or(cmp.Compare(bFailed+bWaiting, aFailed+aWaiting), cmp.Compare(b.Overdue, a.Overdue))
+	})
 	for _, i := range infos[:min(len(infos), maxScheduleSeries)] {
 		last := cmp.Or(i.LastSuccess, new(time.Unix(0, 0)))
+		failed, waiting := problems(i)
+		gauge(descJobFailed, failed, string(i.Supervisor), string(i.Child))
+		gauge(descJobWaiting, waiting, string(i.Supervisor), string(i.Child))
 		gauge(descOverdue, i.Overdue.Std().Seconds(), string(i.Supervisor), string(i.Child))
 		gauge(descLastSuccess, float64(last.Unix()), string(i.Supervisor), string(i.Child))
 	}

@@ -23,13 +23,13 @@ const (
 	RunTimedOut  RunStatus = "timed_out"
 	RunLost      RunStatus = "lost" // its node was lost or shut down; it may have done all of its work or none
 	RunCancelled RunStatus = "cancelled"
-	RunSkipped   RunStatus = "skipped" // not started, because another run was active
-	RunMissed    RunStatus = "missed"  // not started, because the time passed during an outage
+	RunSkipped   RunStatus = "skipped" // not started, because another run was active or the schedule was paused
+	RunMissed    RunStatus = "missed"  // not started, because of an outage or the start deadline
 )
 
 // Run is an entry in the history of a scheduled child.
 type Run struct {
-	ID          uint64     `json:"id,omitempty" doc:"The value of SUPNODE_RUN. Omitted for skipped and missed times."`
+	ID          uint64     `json:"id,omitempty" doc:"The value of SUPNODE_RUN. Omitted for times that began no run."`
 	Status      RunStatus  `json:"status" enum:"active,succeeded,failed,timed_out,lost,cancelled,skipped,missed"`
 	ScheduledAt time.Time  `json:"scheduled_at" doc:"The scheduled time, or the first of several skipped or missed ones."`
 	Manual      bool       `json:"manual,omitempty" doc:"The run was started on request."`
@@ -39,7 +39,25 @@ type Run struct {
 	Node        NodeName   `json:"node,omitempty" doc:"Node of the last attempt."`
 	Exit        string     `json:"exit,omitempty" doc:"Exit status or signal of a failed run."`
 	Skipped     int        `json:"skipped,omitempty" doc:"Number of consecutive times that were skipped."`
+
+	Cause      string       `json:"cause,omitempty" doc:"Why the run did not start or was ended, if its attempts do not explain that." since:"4"`
+	Through    *time.Time   `json:"through,omitempty" doc:"End of the period whose skipped or missed times this record covers." since:"4"`
+	AttemptLog []RunAttempt `json:"attempt_log,omitempty" doc:"The attempts, oldest first. Omitted in lists." since:"4"`
 }
+
+// RunAttempt is one start of a run's command.
+type RunAttempt struct {
+	Node             NodeName   `json:"node"`
+	Incarnation      uint64     `json:"incarnation"`
+	EndedAt          *time.Time `json:"ended_at,omitempty"`
+	Cause            string     `json:"cause,omitempty" doc:"Why the attempt did not succeed, without any program output."`
+	Detail           string     `json:"detail,omitempty" doc:"The full error, if it says more than cause. Requires the operator role."`
+	Output           string     `json:"output,omitempty" doc:"Last output of the final attempt of a recent failure. Requires the operator role."`
+	BackgroundKilled bool       `json:"background_killed,omitempty" doc:"Processes that outlived the command were killed."`
+}
+
+// BackgroundKilled is appended to the exit detail of a failed attempt that left processes behind.
+const BackgroundKilled = "; its background processes were killed"
 
 // ScheduleInfo is the state of a scheduled child.
 type ScheduleInfo struct {
@@ -54,7 +72,10 @@ type ScheduleInfo struct {
 	LastSuccess *time.Time `json:"last_success,omitempty"`
 	Overdue     Duration   `json:"overdue,omitempty" doc:"How late the next success is. It is expected within the timeout, or an hour, of a scheduled time."`
 	Blocked     string     `json:"blocked,omitempty" doc:"Why no runs are being scheduled, such as clocks that disagree."`
-	Runs        []Run      `json:"runs,omitempty" doc:"The active run and the last 50 records, newest first. Omitted in lists."`
+	Runs        []Run      `json:"runs,omitempty" doc:"The active run and up to 50 records, newest first, including the last 20 failures. Omitted in lists."`
+
+	Failure string `json:"failure,omitempty" doc:"Why the last run did not succeed. Omitted if it did, was cancelled, or the schedule is paused." since:"4"`
+	Waiting string `json:"waiting,omitempty" doc:"Why the active run is not running: no node can take it, or a retry is delayed." since:"4"`
 }
 
 // ScheduleAction is an operation on a schedule.
@@ -64,7 +85,7 @@ type ScheduleAction string
 const (
 	// ScheduleRun begins a run now, even if the schedule is paused. It fails while a run is active.
 	ScheduleRun ScheduleAction = "run"
-	// SchedulePause stops scheduling and drops a queued run. An active run continues.
+	// SchedulePause stops scheduling and cancels a run that is waiting. A running attempt continues.
 	SchedulePause ScheduleAction = "pause"
 	// ScheduleResume continues from now, without making up for the pause.
 	ScheduleResume ScheduleAction = "resume"

@@ -1,6 +1,8 @@
 package supervisor
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -18,6 +20,9 @@ type Schedule struct {
 	Overlap  OverlapPolicy `json:"overlap,omitempty" enum:"skip,wait" doc:"If a run is still active, skip (the default) drops the new time; wait queues the newest one." cbor:"6,keyasint,omitempty"`
 	Timeout  Duration      `json:"timeout,omitempty" doc:"Limit on a whole run, including retries and waiting for a node. Default: none." cbor:"7,keyasint,omitempty"`
 	Retries  int           `json:"retries,omitempty" doc:"Further attempts after a failure or a node loss: 0 (the default) to 10." cbor:"8,keyasint,omitempty"`
+
+	Jitter        Duration `json:"jitter,omitempty" doc:"Delays every run by the same amount below this one, which depends on the child's name. At most 24h." cbor:"260,keyasint,omitempty" since:"4"`
+	StartDeadline Duration `json:"start_deadline,omitempty" doc:"A run that cannot start within this time of being due is recorded as missed. Default: 1m with missed: skip, otherwise none." cbor:"261,keyasint,omitempty" since:"4"`
 }
 
 // MissedPolicy selects what happens to times that passed while the cluster had no leader.
@@ -37,6 +42,7 @@ const (
 // Limits on a Schedule.
 const (
 	MaxRetries    = 10
+	MaxJitter     = Duration(24 * time.Hour)
 	MaxRunTimeout = Duration(366 * 24 * time.Hour)
 )
 
@@ -54,7 +60,29 @@ func (s Schedule) normalized() *Schedule {
 	if s.Timeout == Infinity {
 		s.Timeout = 0
 	}
+	if s.StartDeadline == Infinity && s.Missed == "" {
+		s.StartDeadline = 0
+	}
 	return &s
+}
+
+// Delay returns the part of Jitter by which the runs of child k follow their scheduled times. All
+// replicas must compute the same value, so the formula cannot change.
+func (s Schedule) Delay(k Key) time.Duration {
+	limit := s.Jitter.Std().Milliseconds()
+	if limit <= 0 {
+		return 0
+	}
+	sum := sha256.Sum256([]byte(k.String()))
+	return time.Duration(binary.BigEndian.Uint64(sum[:])%uint64(limit)) * time.Millisecond
+}
+
+// StartWithin returns how long after it is due a run may still start, or 0 if there is no limit.
+func (s Schedule) StartWithin() time.Duration {
+	if s.StartDeadline == 0 && s.Missed == MissedSkip {
+		return calendar.Grace
+	}
+	return s.StartDeadline.Std()
 }
 
 // String describes the timing fields, such as "every 15m0s".
@@ -156,6 +184,8 @@ func (v *validator) schedule(at string, c ChildSpec) {
 		{s.Missed != "" && s.Missed != MissedSkip, "schedule.missed", "use once or skip"},
 		{s.Overlap != "" && s.Overlap != OverlapWait, "schedule.overlap", "use skip or wait"},
 		{s.Timeout < 0 || s.Timeout > MaxRunTimeout, "schedule.timeout", "use a positive duration of at most a year"},
+		{s.Jitter < 0 || s.Jitter > MaxJitter, "schedule.jitter", "use a positive duration of at most 24h"},
+		{s.StartDeadline != 0 && s.StartDeadline < Of(time.Second) || s.StartDeadline > MaxRunTimeout, "schedule.start_deadline", "use a duration between 1s and a year"},
 		{s.Retries < 0 || s.Retries > MaxRetries, "schedule.retries", "must be between 0 and 10"},
 		{c.Behavior != ExecBehavior, "schedule", "only commands can be scheduled"},
 		{c.Restart != "", "restart", "a scheduled child is not restarted; use schedule.retries instead"},

@@ -35,6 +35,8 @@ func TestInvalidSchedules(t *testing.T) {
 		`{"every": "999ms"}`:                        "at least 1s",
 		`{"every": "infinity"}`:                     "at least 1s",
 		`{"at": "tomorrow"}`:                        "RFC 3339",
+		`{"every": "1h", "jitter": "25h"}`:          "schedule.jitter",
+		`{"every": "1h", "start_deadline": "1ms"}`:  "schedule.start_deadline",
 		`{"every": "1h", "retries": 11}`:            "schedule.retries",
 		`{"every": "1h", "overlap": "allow"}`:       "skip or wait",
 		`{"every": "1h"}, "restart": "permanent"`:   "not restarted",

@@ -160,7 +160,25 @@ tests:
     input_series:
       - {series: 'supnode_schedule_overdue_seconds{job="a", instance="n1", supervisor="shop", child="backup"}', values: 0x10 30+30x20}
       - {series: 'supnode_schedules{job="a", instance="n1", state="blocked"}', values: 0x10 3x20}
+      - {series: 'supnode_schedule_failed{job="a", instance="n1", supervisor="shop", child="backup"}', values: 0x10 1x20}
+      - {series: 'supnode_schedule_waiting{job="a", instance="n1", supervisor="shop", child="backup"}', values: 0x10 1x20}
     alert_rule_test:
+      - {eval_time: 5m, alertname: SupnodeJobFailed}
+      - eval_time: 6m
+        alertname: SupnodeJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, supervisor: shop, child: backup}
+            exp_annotations:
+              summary: "The last run of shop/backup did not succeed"
+              description: "`supnode schedules history` gives the cause, and `supnode logs --run` the output."
+      - {eval_time: 6m, alertname: SupnodeJobWaiting}
+      - eval_time: 9m
+        alertname: SupnodeJobWaiting
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, supervisor: shop, child: backup}
+            exp_annotations:
+              summary: "No node can run shop/backup"
+              description: "`supnode status` gives the reason."
       - {eval_time: 6m, alertname: SupnodeJobOverdue}
       - eval_time: 9m
         alertname: SupnodeJobOverdue

@@ -165,6 +165,21 @@ groups:
           summary: "{{ $labels.instance }} found damaged Raft data on its disk"
           description: "The server replaces the data with a snapshot. Check or replace the disk."
 
+      - alert: SupnodeJobFailed
+        expr: max by (job, supervisor, child) (supnode_schedule_failed) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The last run of {{ $labels.supervisor }}/{{ $labels.child }} did not succeed"
+          description: "`supnode schedules history` gives the cause, and `supnode logs --run` the output."
+
+      - alert: SupnodeJobWaiting
+        expr: max by (job, supervisor, child) (supnode_schedule_waiting) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "No node can run {{ $labels.supervisor }}/{{ $labels.child }}"
+          description: "`supnode status` gives the reason."
+
       - alert: SupnodeJobOverdue
         expr: max by (job, supervisor, child) (supnode_schedule_overdue_seconds) > 0
         for: 2m

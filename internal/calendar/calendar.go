@@ -6,6 +6,7 @@
 package calendar
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -29,6 +30,7 @@ type Calendar struct {
 	every, once int64
 	cron        *cron.SpecSchedule
 	zone        *time.Location
+	grace       time.Duration // replaces Grace unless it is 0
 }
 
 // Every returns the multiples of d since the Unix epoch. d must be at least a millisecond.
@@ -63,6 +65,9 @@ func Cron(expr string, zone *time.Location) (Calendar, error) {
 	parsed, err := parser.Parse(expr)
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if err == nil && ok {
+		if !descriptor { // the library also takes "1,*" for a wildcard
+			spec.Dom, spec.Dow = wildcardIfLeading(spec.Dom, fields[2]), wildcardIfLeading(spec.Dow, fields[4])
+		}
 		c := Calendar{cron: spec, zone: zone}
 		if !c.nextLocal(time.Unix(0, 0).UTC()).IsZero() {
 			return c, nil
@@ -78,6 +83,15 @@ func Cron(expr string, zone *time.Location) (Calendar, error) {
 		}
 	}
 	return Calendar{}, fmt.Errorf("day of month %q never occurs in month %q", fields[2], fields[3])
+}
+
+// wildcardIfLeading clears the library's wildcard flag of a day field that does not start with one.
+func wildcardIfLeading(days uint64, field string) uint64 {
+	const wildcard = 1 << 63
+	if field[0] == '*' || field[0] == '?' {
+		return days
+	}
+	return days &^ wildcard
 }
 
 var (
@@ -165,11 +179,17 @@ func (c Calendar) local(t time.Time) time.Time {
 // Grace is how late a run may begin if missed times are skipped.
 const Grace = time.Minute
 
+// WithGrace returns a calendar whose Due uses d instead of Grace.
+func (c Calendar) WithGrace(d time.Duration) Calendar {
+	c.grace = d
+	return c
+}
+
 // Due returns the time to run for the period from a cursor to now, and the first time in that period
 // that does not run. Either is 0 if there is none. The cost does not depend on the period's length.
 func (c Calendar) Due(from Cursor, now int64, skipMissed bool) (due, missed int64) {
 	next, ok := c.Next(from)
-	if oldest := now - Grace.Milliseconds(); ok && skipMissed && next.At <= oldest {
+	if oldest := now - cmp.Or(c.grace, Grace).Milliseconds(); ok && skipMissed && next.At <= oldest {
 		missed = next.At
 		next, ok = c.Next(c.Advance(from, oldest))
 	}

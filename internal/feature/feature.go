@@ -59,6 +59,7 @@ const (
 	RelayAfterLeave    Feature = 4 // a node that has left may still record the deliveries that it claimed
 	RetainedResults    Feature = 4 // a full request table refuses messages instead of evicting results
 	RolloutTakeover    Feature = 4 // an apply cancels a rollout that waits only for lost nodes
+	RunRecords         Feature = 4 // runs record their attempts and causes, and are checked again before each start
 	Secrets            Feature = 4 // the state holds secrets, and specs may name only those
 	SiblingChecks      Feature = 4 // start_child rejects a child that conflicts with the others in its tree
 	StateRefusal       Feature = 4 // a child waits for a node that can read its state, whenever it finds out

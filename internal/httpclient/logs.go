@@ -17,7 +17,9 @@ type LogQuery struct {
 	Lines             int
 	After             string // resume after the record with this cursor; overrides Lines
 	Follow            bool
-	Timestamps        bool // prefix each line with its time
+	Timestamps        bool   // prefix each line with its time
+	Run               uint64 // only this run of a scheduled child
+	AllNodes          bool   // merge the logs of all nodes
 }
 
 // LogRecord is a chunk of output, a note for the reader or a keepalive.
@@ -43,6 +45,12 @@ func (q *LogQuery) request() Request {
 	query := url.Values{"lines": {strconv.Itoa(q.Lines)}, "follow": {strconv.FormatBool(q.Follow)}}
 	if q.Timestamps {
 		query.Set("timestamps", "true")
+	}
+	if q.Run != 0 {
+		query.Set("run", strconv.FormatUint(q.Run, 10))
+	}
+	if q.AllNodes {
+		query.Set("all_nodes", "true")
 	}
 	for name, value := range map[string]string{"node": q.Node, "after": q.After} {
 		if value != "" {

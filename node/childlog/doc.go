@@ -20,6 +20,8 @@ type Query struct {
 	Follow     bool         // wait for new output, on any node
 	NoWait     bool         // with Follow: return a keepalive immediately instead of waiting for output
 	Times      bool         // prefix each line with its timestamp
+	Run        uint64       // read only this run of a scheduled child, on the nodes of its attempts
+	AllNodes   bool         // merge the logs of all nodes by time, unless Node, Run or After is set
 }
 
 // Piece is output, a note about the child, or a keepalive.

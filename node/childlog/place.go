@@ -24,6 +24,11 @@ func (p place) String() string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
+// Start returns the value of Query.After at which the output of an incarnation begins.
+func Start(node sup.NodeName, incarnation uint64) string {
+	return place{Node: node, Inc: sup.IncarnationOf(incarnation)}.String()
+}
+
 func parsePlace(text string) (p place, err error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err == nil {

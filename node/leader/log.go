@@ -57,7 +57,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	} else {
 		items, size = m.queues.take()
 	}
-	e := fsm.Entry{Clock: m.clusterTime()}
+	e := fsm.Entry{Clock: m.clusterTime(), Agreed: m.agreedTime()}
 	if len(items) > 0 && feature.EntryBudget.In(m.st.Version()) {
 		e.Most = m.entryBudget()
 	}

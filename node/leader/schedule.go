@@ -1,11 +1,13 @@
 package leader
 
 import (
+	"cmp"
 	"math"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/calendar"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -36,16 +38,26 @@ type scheduler struct {
 	due      timerHeap // by the next scheduled time, in Unix milliseconds
 	review   timerHeap // by Instant: children that changed, and run deadlines
 	proposed map[sup.Key]bool
+	used     bool // there is or was a schedule in this term
 }
 
 func (m *Machine) startScheduler() {
 	m.scheduler.proposed = map[sup.Key]bool{}
 	for c := range m.st.Scheduled() {
-		m.scheduler.review.set(c.Key, m.now)
+		m.scheduleChanged(c.Key)
 	}
 	for c := range m.st.Sleeping() {
 		m.scheduler.review.set(c.Key, m.now)
 	}
+}
+
+// agreedTime returns the Agreed field of the next entry.
+func (m *Machine) agreedTime() int64 {
+	s := &m.scheduler
+	if !s.used || m.now >= s.time.Until || !feature.RunRecords.In(m.st.Version()) {
+		return 0
+	}
+	return (m.now + s.time.Offset) / millisecond
 }
 
 // scheduleChanged is called for every child that an entry has changed.
@@ -53,6 +65,7 @@ func (m *Machine) scheduleChanged(k sup.Key) {
 	s := &m.scheduler
 	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) {
 		s.review.set(k, m.now)
+		s.used = true
 	} else {
 		s.review.remove(k)
 		s.due.remove(k)
@@ -115,11 +128,25 @@ func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
 		}
 		s.review.set(c.Key, m.instantOf(deadline))
 	}
+	limit, _ := c.WaitLimit()
+	switch {
+	case limit == 0 || !feature.RunRecords.In(m.st.Version()):
+		limit = math.MaxInt64
+	case limit <= m.agreedTime():
+		return &fsm.Command{ExpireRun: &fsm.ExpireRun{Key: c.Key}}
+	default:
+		s.due.set(c.Key, limit)
+	}
 	cal, invalid := spec.Calendar()
 	if invalid != nil || !m.st.MayAdvance(c) { // ScheduleInfo reports a zone that this host lacks
 		return nil
 	}
 	cursor, now := calendar.Cursor(st.Cursor), (m.now+s.time.Offset)/millisecond
+	var delay int64 // the cursor ignores jitter, so that changing it repeats no time
+	if st.Armed {
+		delay = spec.Delay(c.Key).Milliseconds()
+		now -= delay
+	}
 	advance := &fsm.AdvanceSchedule{Key: c.Key, Revision: st.Revision, Cursor: fsm.Cursor(cal.Advance(cursor, now))}
 	if m.mutant(ScheduleIgnoresLocalTime) {
 		_, offset := cal.Time(calendar.Cursor{At: now}).Zone()
@@ -129,17 +156,46 @@ func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
 	if st.Armed {
 		var ok bool
 		if next, ok = cal.Next(cursor); !ok {
-			next.At = math.MaxInt64
+			next.At = math.MaxInt64 - delay
 		}
 	}
 	if next.At > now || m.now >= s.time.Until {
-		s.due.set(c.Key, next.At)
+		s.due.set(c.Key, min(next.At+delay, limit))
 		return nil
 	}
 	if st.Armed {
-		advance.Due, advance.Missed = cal.Due(cursor, now, spec.Missed == sup.MissedSkip)
+		advance.Due, advance.Missed = cal.WithGrace(spec.StartWithin()).Due(cursor, now, spec.StartWithin() > 0)
+	} else if gap := st.Gap; gap != nil {
+		former := firstTime(cmp.Or(gap.Former, spec), cursor, gap.Since, min(gap.Changed, now))
+		advance.Missed = cmp.Or(former, firstTime(spec, cursor, max(gap.Since, gap.Changed), now))
 	}
 	return &fsm.Command{AdvanceSchedule: advance}
+}
+
+// firstTime returns the first time of a schedule after both cursor and since, or 0 if there is none up
+// to until.
+func firstTime(s *sup.Schedule, cursor calendar.Cursor, since, until int64) int64 {
+	if cal, invalid := s.Calendar(); invalid == nil {
+		if next, ok := cal.Next(cal.Advance(cursor, since)); ok && next.At <= until {
+			return next.At
+		}
+	}
+	return 0
+}
+
+// awaitsRuns reports whether a cluster that is shutting down should let its runs finish before the
+// children of v stop. Runs on other nodes count too, because they need a quorum and the stop order
+// spans nodes.
+func (m *Machine) awaitsRuns(v *member) bool {
+	if !m.scheduler.used || !m.awaitsJobs(v) {
+		return false
+	}
+	for c := range m.st.Scheduled() {
+		if w := m.members[c.Node]; w != nil && w.connected() && w.stopped == nil && m.awaitsJobs(w) {
+			return true
+		}
+	}
+	return false
 }
 
 // attemptOf identifies the run for which c is spawned, or returns nil if c is not scheduled.

@@ -62,6 +62,12 @@ func (m *Machine) skipsMoves(v *member) bool {
 		return false
 	}
 	if other, silent := m.others(v); !other && !silent || v.stopped != nil {
+		if v.stopped == nil && m.awaitsRuns(v) {
+			next := m.now + m.st.Lease().H/5
+			m.moves.scheduleScan(next)
+			m.shutdown.repeatAt = min(m.shutdown.repeatAt, next) // tells it of a ShutdownCluster
+			return true
+		}
 		m.beginStopInPlace(v)
 		return true
 	}
@@ -87,6 +93,9 @@ func (m *Machine) awaitsJobs(v *member) bool {
 	}
 	left := v.forceAt - m.now
 	for c := range m.st.On(v.name) {
+		if c.Schedule != nil { // runs have no stop order, and the agent reserves the time to stop them
+			continue
+		}
 		timeout := int64(c.StopTimeout())
 		if timeout < 0 || timeout >= left {
 			return false

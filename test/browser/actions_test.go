@@ -256,6 +256,8 @@ func TestSchedulePages(t *testing.T) {
 	b.confirm("Run", "Started a run")
 	b.sees(".grid", "(manual) failed exit status 1")
 	b.sees(".status-line", "failing")
+	b.press("Output")
+	b.sees(".log", "attempt 1 on node n1 ended: exit status 1")
 	b.confirm("Pause", "paused")
 	b.sees(".facts", "Next run paused")
 	b.confirm("Resume", "resumed")

@@ -27,7 +27,7 @@ var scheduledJobs = []struct {
 	id       sup.ChildID
 	schedule sup.Schedule
 }{
-	{"tick", sup.Schedule{Every: 1e9}},
+	{"tick", sup.Schedule{Every: 1e9, Jitter: 900e6, StartDeadline: 2e9}},
 	{"retries", sup.Schedule{Every: 1e9, Retries: 2, Overlap: sup.OverlapWait, Missed: sup.MissedSkip}},
 	{"hangs", sup.Schedule{Every: 2e9, Timeout: 1500e6}},
 	{"nightly", sup.Schedule{Cron: "30 2 * * *", TimeZone: "Europe/Berlin"}},

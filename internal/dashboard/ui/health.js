@@ -87,10 +87,12 @@ export function problemOf(c) {
 export const runLevel = (status) => ({ active: "busy", succeeded: "ok", cancelled: "idle", skipped: "warn", missed: "warn" })[status] ?? "error";
 
 function scheduleProblem(s) {
+  if (s?.waiting) return { label: "waiting", level: "warn", detail: `The current run is waiting: ${s.waiting}` };
   if (!s || s.paused) return undefined;
   if (s.blocked) return { label: "blocked", level: "error", detail: capitalize(s.blocked) };
   const run = s.last_run;
-  if (run && runLevel(run.status) === "error") {
+  if (s.failure) return { label: "failing", level: "error", detail: `Last run: ${s.failure}`, since: run.ended_at };
+  if (run && runLevel(run.status) === "error") { // the leader runs an older version
     return { label: "failing", level: "error", detail: `Last run: ${humanize(run.status)}${run.exit ? ` (${run.exit})` : ""}`, since: run.ended_at };
   }
   return s.overdue && { label: "overdue", level: "warn", detail: `A successful run is ${duration(parseDuration(s.overdue))} late.` };

@@ -25,15 +25,16 @@ export class LogPane {
 
   /** nodes are those on which the child is known to have run. */
   render(nodes) {
-    const query = { node: param("node"), timestamps: param("timestamps") !== "" };
+    const query = { node: param("node"), run: param("run"), timestamps: param("timestamps") !== "" };
     if (this.element && this.search !== param("q")) this.draw();
     const toolbar = h("div", { class: "toolbar" },
       !this.following && button("Follow", () => this.scrollToEnd()),
+      query.run && button("All runs", () => setParam("run", "")),
       searchField("Search log"),
       (nodes.length > 1 || query.node) && select("Log source", [["", "Current node"], ...nodes.map((n) => [n, n])], query.node, (n) => setParam("node", n)),
       checkbox("Timestamps", query.timestamps, (on) => setParam("timestamps", on && "1")),
       button("Download", () => this.download(query)));
-    return section("Log", toolbar,
+    return section(query.run ? `Log of run ${query.run}` : "Log", toolbar,
       h("div", { key: JSON.stringify(query), class: "log", role: "log", tabindex: 0, "aria-live": "off", "aria-label": `Output of ${this.key}`,
         unmanaged: true, ref: (element) => this.attach(element, query), onscroll: () => this.onScroll() }),
       this.search && h("p", { class: "muted" }, `${count(this.matches, "match", "matches")} in the last ${number(this.lines.length)} lines`),
@@ -49,7 +50,7 @@ export class LogPane {
     resize.observe(element);
     signal.addEventListener("abort", () => resize.disconnect());
     poll(500, signal, async () => {
-      if (document.hidden || (reader.removed && !store.children.has(this.key))) return;
+      if (document.hidden || (reader.removed && (query.run || !store.children.has(this.key)))) return;
       try {
         const { partial } = reader;
         const lines = await reader.read(signal);

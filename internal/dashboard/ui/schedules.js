@@ -1,13 +1,13 @@
 // Scheduled children: the list of schedules, and one schedule's details and run history.
 
 import { action } from "./actions.js";
-import { get, stale } from "./api.js";
+import { can, get, stale } from "./api.js";
 import { badge, childLink, empty, errorMessage, facts, muted, nodeLink, pageHeader, searchField, section } from "./components.js";
 import { h } from "./dom.js";
-import { age, clock, count, duration, humanize, preciseDuration } from "./format.js";
+import { age, clock, count, duration, humanize, preciseDuration, sanitize } from "./format.js";
 import { isStale, runLevel } from "./health.js";
 import { resource } from "./poll.js";
-import { param } from "./routes.js";
+import { link, param } from "./routes.js";
 import { eventKey, keyOf, store } from "./store.js";
 import { sorted, table } from "./table.js";
 
@@ -53,16 +53,22 @@ export function scheduleActions(c) {
   return s && [
     !c.node && action({ ...common, op: "run-schedule", label: "Run", done: `Started a run of ${target}`, text: "An extra run starts now. The schedule is not affected." }),
     s.paused ? action({ ...common, op: "resume-schedule", label: "Resume", done: `${target} resumed`, text: "Runs that were due during the pause are skipped." })
-      : action({ ...common, op: "pause-schedule", label: "Pause", done: `${target} paused`, text: "No further runs are scheduled. An active run continues." }),
+      : action({ ...common, op: "pause-schedule", label: "Pause", done: `${target} paused`, text: "No further runs are scheduled. A running command continues, but is not retried." }),
   ];
 }
 
-const runColumns = [
+const causesOf = ({ attempt_log: attempts = [], exit, cause }) => [...new Set([
+  ...attempts.flatMap((a) => [a.detail ?? a.cause, a.background_killed && "background processes killed"]), attempts.length === 0 && exit, cause,
+])].map((text) => text && sanitize(text));
+
+const runColumns = (supervisor, id) => [
   { title: "Scheduled", cell: (r) => [clock(r.scheduled_at), r.manual && muted(" (manual)")] },
   { title: "Outcome", cell: (r) => [outcome(r), h("p", { class: "muted" },
-    [r.exit, r.attempts > 1 && count(r.attempts, "attempt"), r.skipped > 1 && count(r.skipped, "time")].filter(Boolean).join(", "))] },
+    [r.attempts > 1 && count(r.attempts, "attempt"), r.skipped > 1 && count(r.skipped, "time"), ...causesOf(r)].filter(Boolean).join(", "))] },
   { title: "Node", cell: (r) => nodeLink(r.node) },
   { title: "Duration", numeric: true, cell: (r) => r.started_at && r.ended_at && preciseDuration(Date.parse(r.ended_at) - Date.parse(r.started_at)) },
+  { title: "Log", cell: (r) => r.attempt_log && can("read-logs")
+    && h("a", { href: `${link.child(supervisor, id)}?run=${r.id}`, "aria-label": `Output of the run at ${clock(r.scheduled_at)}` }, "Output") },
 ];
 
 /** Returns a function that renders a scheduled child's timing and run history. */
@@ -72,9 +78,9 @@ export function scheduleSection(supervisor, id, signal) {
   return () => {
     const s = latest.value;
     return section("Schedule", "", errorMessage(latest.error), s && [
-      facts(["Timing", describeTiming(s.schedule)], ["Next run", describeNext(s)], ["Queued", s.queued && clock(s.queued)],
+      facts(["Timing", describeTiming(s.schedule)], ["Next run", describeNext(s)], ["Waiting", s.waiting], ["Queued", s.queued && clock(s.queued)],
         ["Last success", s.last_success ? clock(s.last_success) : "never"]),
-      s.runs && table("Run history", runColumns, s.runs, (r) => r.id ?? r.scheduled_at),
+      s.runs && table("Run history", runColumns(supervisor, id), s.runs, (r) => r.id ?? r.scheduled_at),
     ]);
   };
 }

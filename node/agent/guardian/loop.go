@@ -186,7 +186,11 @@ func (r *Runner) prepare(c *task) {
 			}
 			if p.err == nil {
 				log := logstore.OpenWriter(r.logs, c.spawn.Key)
-				log.Begin(c.spawn.Inc)
+				if c.spawn.Attempt != nil {
+					log.BeginIndexed(c.spawn.Inc)
+				} else {
+					log.Begin(c.spawn.Inc)
+				}
 				p.output, p.err = newOutput(log, c.spawn.Mask())
 			}
 			if p.err == nil {

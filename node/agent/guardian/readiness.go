@@ -122,6 +122,9 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 	if e.Reason == sup.ExitNormal && e.Detail == "" {
 		e.Detail = c.hint()
 	}
+	if c.spawn.Attempt != nil && c.left && !c.asked && c.forced == "" && e.Detail != sup.HintDaemonized {
+		e.Detail += sup.BackgroundKilled
+	}
 	if c.tail != nil {
 		e.Output = c.tail.lines()
 	}

@@ -21,6 +21,41 @@ const methodLogs = "logs"
 // Logs returns a reader for the log of a command.
 func (s *Service) Logs(ctx context.Context, q childlog.Query) (childlog.Reader, error) {
 	key := sup.Key{Supervisor: q.Supervisor, Child: q.Child}
+	if q.Run != 0 {
+		return childlog.OfRun(ctx, logSource{s}, key, q, func(ctx context.Context) (sup.Run, error) { return s.findRun(ctx, key, q.Run) })
+	}
+	r, err := s.currentLog(ctx, key, q)
+	if err != nil || !q.AllNodes || q.Node != "" || q.After != "" {
+		return r, err
+	}
+	nodes, unreachable, err := s.findLog(ctx, key, "")
+	if err != nil {
+		return nil, err
+	}
+	return childlog.Merge(ctx, r, nodes, unreachable)
+}
+
+// findRun returns a run from the history of a scheduled child.
+func (s *Service) findRun(ctx context.Context, k sup.Key, id uint64) (sup.Run, error) {
+	info, err := s.cluster.Schedule(ctx, k)
+	if err != nil {
+		return sup.Run{}, err
+	}
+	why := fmt.Sprintf("run %d is not in the history; see `supnode schedules history %s`", id, k)
+	for _, run := range info.Runs {
+		switch {
+		case run.ID != id:
+		case run.Attempts > 0 && len(run.AttemptLog) == 0:
+			why = fmt.Sprintf("run %d began before `supnode cluster upgrade`, so its output cannot be selected; read the log on node %s", id, run.Node)
+		default:
+			return run, nil
+		}
+	}
+	return sup.Run{}, &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: why}
+}
+
+// currentLog reads the log on the node where a command runs or last ran, or on q.Node.
+func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query) (childlog.Reader, error) {
 	rec, err := logSource{s}.Child(ctx, key, false)
 	var p *sup.Problem
 	if errors.As(err, &p) && p.Code == sup.CodeChildNotFound {

@@ -30,6 +30,7 @@ type Cluster interface {
 	Child(ctx context.Context, k sup.Key, name string, stale bool) (*sup.ChildInfo, sup.NodeName, error)
 	// Replicas returns the members of a replica set.
 	Replicas(ctx context.Context, set sup.Key, stale bool) ([]sup.ChildInfo, error)
+	Schedule(context.Context, sup.Key) (sup.ScheduleInfo, error)
 	HasLeader() bool
 	Nodes(context.Context) ([]sup.NodeInfo, error)
 	NodeAddr(context.Context, sup.NodeName) (string, error)

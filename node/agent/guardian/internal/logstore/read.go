@@ -47,6 +47,8 @@ type LogRead struct {
 	Wait time.Duration `cbor:"5,keyasint,omitempty"`
 	// Times prefixes each line with its timestamp.
 	Times bool `cbor:"6,keyasint,omitempty" since:"2,optional"`
+	// Only limits the read to one incarnation of a scheduled command, from its start unless From is set.
+	Only *sup.Incarnation `cbor:"260,keyasint,omitempty" since:"4"`
 }
 
 // LogPage is the result of a LogRead. If Next is nil, repeat the same request.
@@ -128,6 +130,13 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 	if len(files) > 0 {
 		p.Written = files[len(files)-1].written
 	}
+	if q.Times {
+		files.readTimes(path, l.config.MaxFiles)
+	}
+	if q.Only != nil {
+		err = files.pageOf(path, q, &p)
+		return p, err
+	}
 	l.mu.Lock()
 	begins := l.begins[path]
 	l.mu.Unlock()
@@ -149,9 +158,6 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 		if err != nil {
 			return LogPage{}, err
 		}
-	}
-	if q.Times {
-		files.readTimes(path, l.config.MaxFiles)
 	}
 	return p, files.page(at, begins, q.Times, &p)
 }

@@ -94,8 +94,8 @@ func (l *Logs) remove(old *oldLog) bool {
 	return true
 }
 
-// partOfLog finds the log that a file is part of: CHILD.log, CHILD.log.3, .CHILD.log.times, .CHILD.log.times.1.
-var partOfLog = regexp.MustCompile(`^(?:(.+\.log)|\.(.+\.log)\.times)(?:\.[0-9]+)?$`)
+// partOfLog finds the log that a file is part of: CHILD.log, CHILD.log.3, .CHILD.log.times, .CHILD.log.index.
+var partOfLog = regexp.MustCompile(`^(?:(.+\.log)|\.(.+\.log)\.(?:times|index))(?:\.[0-9]+)?$`)
 
 // all returns all logs and their total size.
 func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, err error) {

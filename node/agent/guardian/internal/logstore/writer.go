@@ -50,6 +50,7 @@ type Writer struct {
 	times  *lineTimes      // nil = not open
 	inLine bool            // the file ends in an unterminated line
 	fresh  sup.Incarnation // the incarnation that has no output yet, if any
+	index  bool            // it was begun with BeginIndexed
 }
 
 // piece is a chunk of output or the start of an incarnation.
@@ -57,6 +58,7 @@ type piece struct {
 	at    time.Time
 	text  []byte
 	begin sup.Incarnation
+	index bool // the log needs an index
 }
 
 var pieces = sync.Pool{New: func() any { b := make([]byte, pieceSize); return &b }}
@@ -67,6 +69,9 @@ func newWriter(l *Logs, path string) *Writer {
 
 // Begin marks the start of an incarnation's output.
 func (c *Writer) Begin(inc sup.Incarnation) { c.put(piece{begin: inc}) }
+
+// BeginIndexed is like Begin, but lets the incarnation be read with LogRead.Only.
+func (c *Writer) BeginIndexed(inc sup.Incarnation) { c.put(piece{begin: inc, index: true}) }
 
 // Write queues output. It never fails and does not retain p.
 func (c *Writer) Write(p []byte) (int, error) {
@@ -213,6 +218,7 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 			return 0, noticed, err
 		}
 	}
+	c.index = p.index
 	c.markBegin(p.begin)
 	return 0, noticed, nil
 }
@@ -276,6 +282,9 @@ func (c *Writer) markBegin(inc sup.Incarnation) {
 	}
 	at.Offset, c.fresh = c.length, inc
 	c.logs.note(c.path, begin{inc: inc, at: at})
+	if err := addToIndex(c.path, begin{inc: inc, at: at}, c.index); err != nil {
+		c.logs.logger.Warn("cannot index command log", "log", c.path, "error", err)
+	}
 }
 
 func (c *Writer) openFile() error {

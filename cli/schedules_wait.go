@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// exitTimedOut is the status of a run that exceeded its timeout, as with timeout(1).
+const exitTimedOut = 124
+
+// waitsForRun adds --wait to schedules run.
+func (c *command) waitsForRun(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	waits := cmd.Flags().Bool("wait", false, "print the run's output and exit with its status")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*waits {
+			return run(cmd, args)
+		}
+		return c.runAndWait(cmd.Context(), childKey(args[0], args[1]))
+	}
+	return cmd
+}
+
+func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
+	id, err := fetch(ctx, c, func(cl *api.Client, ctx context.Context) (uint64, error) {
+		return cl.ControlSchedule(ctx, k, supervisor.ScheduleRun)
+	})
+	if err != nil {
+		return err
+	}
+	var run supervisor.Run
+	await := func(done func() bool) error {
+		_, err := pollUntil(ctx, c, 0, with((*api.Client).Schedule, k), func(s supervisor.ScheduleInfo) (waiting string, err error) {
+			run, err = findRun(s, id)
+			return when(!done(), fmt.Sprintf("waiting for run %d of %s", id, k)+when(s.Waiting != "", ": "+s.Waiting)), err
+		})
+		return err
+	}
+	if err := await(func() bool { return run.Attempts > 0 || run.Status != supervisor.RunActive }); err != nil {
+		return err
+	}
+	if len(run.AttemptLog) > 0 {
+		err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: string(k.Supervisor), Child: string(k.Child), Run: id})
+	} else if run.Attempts > 0 {
+		err = errNoAttemptLog
+	}
+	if err != nil && ctx.Err() == nil {
+		fmt.Fprintf(c.Err, "warning: cannot read the output: %s\n", eventline.Printable(err.Error()))
+	}
+	if err := await(func() bool { return run.Status != supervisor.RunActive }); err != nil {
+		return err
+	}
+	body, err := json.Marshal(run)
+	if err != nil {
+		return err
+	}
+	result, status := describeRun(k, run), exitRefused
+	switch run.Status {
+	case supervisor.RunSucceeded:
+		return c.printAnswer(httpclient.Answer{Body: body}, c.reportsLine(result))
+	case supervisor.RunTimedOut:
+		status = exitTimedOut
+	case supervisor.RunFailed:
+		exit := &supervisor.Exit{Detail: run.Exit}
+		if n := len(run.AttemptLog); n > 0 {
+			exit.Detail = cmp.Or(exit.Detail, run.AttemptLog[n-1].Detail)
+		}
+		status = jobStatus(exit)
+	}
+	if c.output == "json" {
+		err = writeIndented(c.Out, body)
+	}
+	return errors.Join(jobError{errors.New(result), status}, err)
+}
+
+var errNoAttemptLog = errors.New("the output of a run can be selected only if it began after supnode cluster upgrade")
+
+func findRun(s supervisor.ScheduleInfo, id uint64) (supervisor.Run, error) {
+	i := slices.IndexFunc(s.Runs, func(r supervisor.Run) bool { return r.ID == id })
+	if i < 0 {
+		return supervisor.Run{}, fmt.Errorf("run %d is not in the history; see supnode schedules history %s/%s", id, s.Supervisor, s.Child)
+	}
+	return s.Runs[i], nil
+}
+
+func describeRun(k supervisor.Key, r supervisor.Run) string {
+	cause := cmp.Or(describeCause(r), r.Exit)
+	return eventline.Printable(fmt.Sprintf("run %d of %s: %s", r.ID, k, r.Status) + when(cause != "" && r.Status != supervisor.RunSucceeded, " ("+cause+")"))
+}
+
+// explainRun precedes logs --run. It says why a run has no attempts, and keeps an older node, which
+// ignores the selection, from printing other runs.
+func (c *command) explainRun(ctx context.Context, k supervisor.Key, id uint64) error {
+	s, err := fetch(ctx, c, with((*api.Client).Schedule, k))
+	if err != nil {
+		return err
+	}
+	run, err := findRun(s, id)
+	switch {
+	case err != nil || len(run.AttemptLog) > 0:
+		return err
+	case run.Attempts > 0:
+		return errNoAttemptLog
+	}
+	_, err = fmt.Fprintf(c.Err, "supnode: %s; its command has not started\n", describeRun(k, run))
+	return err
+}

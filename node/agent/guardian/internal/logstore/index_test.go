@@ -1,0 +1,76 @@
+package logstore
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestIndexSelectsOneIncarnation(t *testing.T) {
+	dir, key := t.TempDir(), sup.Key{Supervisor: "cron", Child: "job"}
+	open := func() *Logs { return NewLogs(dir, LogConfig{MaxSize: MinLogSize}, hclog.NewNullLogger()) }
+	write := func(index uint64, text string) {
+		l := open()
+		w := OpenWriter(l, key)
+		w.BeginIndexed(sup.Incarnation{Gen: 1, Index: index})
+		_, _ = w.Write([]byte(text))
+		w.Release()
+		Wait(l)
+	}
+	want := func(index uint64, want string) {
+		t.Helper()
+		got, q := "", LogRead{Key: key, Only: &sup.Incarnation{Gen: 1, Index: index}}
+		for more := true; more; {
+			p, err := open().Read(t.Context(), q)
+			switch {
+			case err != nil:
+				t.Fatal(err)
+			case p.Next == nil:
+				got += "(unknown)"
+			case p.Lost:
+				got += "(lost)"
+			}
+			got, q.From, more = got+string(p.Data), p.Next, p.More
+		}
+		if got != want {
+			t.Errorf("incarnation %d: got %d bytes %.40q, want %d bytes %.40q", index, len(got), got, len(want), want)
+		}
+	}
+	long := strings.Repeat("long\n", MinLogSize/4)
+	texts := []string{1: "first\n", 2: "", 3: long, 4: "last\n"}
+	for i := 1; i < len(texts); i++ {
+		write(uint64(i), texts[i])
+	}
+	for i := 1; i < len(texts); i++ {
+		want(uint64(i), texts[i])
+	}
+	want(5, "(unknown)")
+	write(5, long+long+long)
+	want(1, "(lost)")
+
+	write(6, "six\n")
+	if err := os.Truncate(filepath.Join(dir, "cron", "job.log"), 0); err != nil {
+		t.Fatal(err)
+	}
+	write(7, long[:40000])
+	want(6, "(unknown)")
+	want(7, long[:40000])
+}
+
+func TestFullIndexDropsItsOlderHalf(t *testing.T) {
+	log, inc := filepath.Join(t.TempDir(), "job.log"), sup.Incarnation{Gen: 1, Index: 1}
+	if err := os.WriteFile(indexPath(log), make([]byte, maxIndexEntries*indexEntrySize), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := addToIndex(log, begin{inc: inc}, false); err != nil {
+		t.Fatal(err)
+	}
+	begins, err := indexed(log, inc, 0)
+	if info, _ := os.Stat(indexPath(log)); err != nil || len(begins) != 1 || info.Size() > (maxIndexEntries/2+2)*indexEntrySize {
+		t.Errorf("%v, %v, %d bytes", begins, err, info.Size())
+	}
+}
