@@ -27,6 +27,7 @@ type network struct {
 	mu   sync.Mutex // guards what follows
 	rtt  time.Duration
 	loss float64 // probability per packet, in each direction
+	rate int     // bytes per second that each host can send; 0 = unlimited
 	cut  map[[2]int]bool
 }
 
@@ -114,6 +115,7 @@ func (n *network) forward(from int) {
 			_, _ = p.to.tun.Write(p.data)
 		}
 	})
+	var idleAt time.Time // when the host's link has sent its queue
 	for {
 		data := make([]byte, mtu)
 		size, err := n.hosts[from].tun.Read(data)
@@ -123,6 +125,10 @@ func (n *network) forward(from int) {
 		version, to := data[0]>>4, int(data[19])-1 // the last byte of the IPv4 destination
 		n.mu.Lock()
 		drop, delay := n.cut[[2]int{from, to}] || rand.Float64() < n.loss, n.rtt/2
+		if n.rate > 0 && !drop && len(queue) < maxInFlight {
+			wait := max(time.Until(idleAt), 0) + time.Duration(size)*time.Second/time.Duration(n.rate)
+			idleAt, delay = time.Now().Add(wait), delay+wait
+		}
 		n.mu.Unlock()
 		if version == 4 && to >= 0 && to < len(n.hosts) && !drop && len(queue) < maxInFlight {
 			queue <- packet{data[:size], n.hosts[to], time.Now().Add(delay)}
@@ -134,6 +140,12 @@ func (n *network) degrade(rtt time.Duration, loss float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.rtt, n.loss = rtt, loss
+}
+
+func (n *network) limit(bytesPerSecond int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.rate = bytesPerSecond
 }
 
 // setCut drops or restores all traffic between two hosts.

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
@@ -35,6 +37,7 @@ var scenarios = []scenario{
 	{"cut-agent", 100 * time.Millisecond, defaultTTL, cutAgent},
 	{"cut-server", 0, defaultTTL, cutServer},
 	{"cut-server", 100 * time.Millisecond, defaultTTL, cutServer},
+	{"bundle-20Mbit", 10 * time.Millisecond, defaultTTL, uploadBundle},
 }
 
 func (s scenario) String() string { return fmt.Sprintf("%s,rtt=%s,ttl=%s", s.name, s.rtt, s.ttl) }
@@ -58,6 +61,21 @@ func losePackets(share float64) fault {
 		defer t.degrade(t.rtt, 0)
 		return cluster.Pause(ctx, 40*time.Second)
 	}
+}
+
+// uploadBundle saturates the leader's link with the transfers of a bundle to the other servers.
+func uploadBundle(ctx context.Context, t *testbed, leader int) error {
+	const size = 24 << 20
+	var archive strings.Builder
+	w := tar.NewWriter(&archive)
+	err := w.WriteHeader(&tar.Header{Name: "data", Size: size})
+	if _, failure := w.Write(make([]byte, size)); errors.Join(err, failure, w.Close()) != nil {
+		return errors.New("cannot write the archive")
+	}
+	t.limit(20e6 / 8)
+	defer t.limit(0)
+	_, err = t.request(ctx, leader, "POST", "/v1/bundles", archive.String())
+	return err
 }
 
 func cutAgent(ctx context.Context, t *testbed, leader int) error {

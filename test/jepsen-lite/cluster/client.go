@@ -97,7 +97,9 @@ func (c *Client) Once(ctx context.Context, base, method, path string, query url.
 	ctx, cancel := context.WithTimeout(ctx, c.try)
 	defer cancel()
 	var content io.Reader
-	if body != nil {
+	if raw, ok := body.([]byte); ok {
+		content = bytes.NewReader(raw)
+	} else if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
 			return err

@@ -22,6 +22,7 @@ type Config struct {
 	Proxied         bool          // the nodes reach each other through link proxies only
 	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
 	Allow           []string      // programs that children may run
+	Uploads         bool          // children may run from bundles; released versions reject this
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
 	Log             func(format string, args ...any)
@@ -47,6 +48,9 @@ admin:
 exec:
   enabled: true
   allow: [{{range $i, $p := .Allow}}{{if $i}}, {{end}}"{{$p}}"{{end}}]
+{{- if .Uploads}}
+  uploads: {{.Data}}/uploads
+{{- end}}
 log: {level: {{.Level}}}
 `))
 
@@ -74,6 +78,7 @@ func (n *Node) write() error {
 	err := file.Execute(&b, map[string]any{
 		"Name": n.Name, "Data": n.Data, "Shutdown": c.ShutdownTimeout, "Servers": servers, "H": c.Timing.H, "TTL": c.Timing.TTL,
 		"FastFailover": c.FastFailover, "RPC": n.RPC, "Advertise": advertise, "Admin": n.Admin, "Allow": c.Allow, "Level": c.LogLevel,
+		"Uploads": c.Uploads,
 	})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/journal"
@@ -75,6 +76,7 @@ type Stage struct {
 	stalled  time.Duration // since it was last read
 	churned  int           // dynamic children started so far
 	fault    string        // the current fault
+	bundles  []sup.Digest  // acknowledged uploads
 }
 
 // Open starts a cluster and waits until it is ready; no supervisor is started.
@@ -96,7 +98,7 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 	}
 	nodes := cmp.Or(o.Nodes, 3)
 	s.Cluster, err = cluster.New(cluster.Config{Binary: o.Binary, Dir: o.Dir, Nodes: nodes, Spare: maxNodes - nodes, Timing: o.Timing, FastFailover: o.FastFailover,
-		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, LogLevel: o.LogLevel, Log: o.Log})
+		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: o.Released == "", LogLevel: o.LogLevel, Log: o.Log})
 	if err != nil {
 		return nil, errors.Join(err, s.Register.Close())
 	}
