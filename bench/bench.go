@@ -81,6 +81,7 @@ func (b *bench) experiments() []experiment {
 		{"commands", "command failover", 2, true, b.withCommands("loopback", (*c).startChildren, (*c).fastFailovers)},
 		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
 		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
+		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
 		{"G8 G11", "large cluster", 1, true, b.largeCluster},
 	}
 }

@@ -37,7 +37,7 @@ func (b *bench) withCommands(failover string, steps ...func(*commandCluster, con
 			return err
 		}
 		c, err := cluster.New(cluster.Config{Binary: v.supnode, Dir: dir, Nodes: 3, Timing: b.lease, FastFailover: failover,
-			Allow: []string{b.child, allowed}})
+			Allow: []string{b.child, allowed}, Uploads: v == b.current})
 		if err != nil {
 			return err
 		}

@@ -107,6 +107,17 @@ var (
 	checkpointCPU  = define("", "Checkpoints: leader's share of one core", "%", atMost(20))
 )
 
+// Bundles.
+var (
+	largeCopy       = define("", "tar | zstd to 3 directories, 500 MiB", "s", nil)
+	smallCopy       = define("", "tar | zstd to 3 directories, 50,000 files", "s", nil)
+	largeBundle     = define("", "Deploy a bundle of 500 MiB", "s", ratio(2, "tar", sum(largeCopy)))
+	smallBundle     = define("", "Deploy a bundle of 50,000 files", "s", ratio(2, "tar", sum(smallCopy)))
+	unchangedBundle = define("", "Apply an unchanged bundle of 50 MiB", "s", atMost(1))
+	bundleCLIMemory = define("", "Deploy: added memory of the CLI", "MiB", atMost(64))
+	bundleMemory    = define("", "Deploy: added memory of a node", "MiB", atMost(64))
+)
+
 type bulkMetrics struct{ start, change, stop, followerKill, leaderKill, disturbed *metric }
 
 func defineBulk(suffix string) bulkMetrics {
