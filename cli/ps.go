@@ -90,6 +90,8 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		case c.output != "table":
 		case s.Reason == supervisor.ReasonMaxRestartsExceeded:
 			fmt.Fprintf(c.Err, "warning: %s stopped after too many restarts; see supnode sup show %[1]s\n", s.Name)
+		case s.Reason == supervisor.ReasonStepLimitExceeded:
+			fmt.Fprintf(c.Err, "warning: %s was stopped because a bug in supnode kept it in a loop; see supnode sup show %[1]s\n", s.Name)
 		case s.Status == supervisor.StatusStopped && string(s.Name) == root:
 			fmt.Fprintf(c.Err, "warning: %s is stopped\n", s.Name)
 		}

@@ -17,7 +17,7 @@ export const isLeaderless = () => store.loaded && !store.status.leader && Date.n
 /** Reports whether the store may be out of date, in which case nothing is shown as healthy. */
 export const isStale = () => isUnreachable() || isLeaderless();
 
-export const hasFailed = (s) => s.status === "stopped" && s.reason === "max_restarts_exceeded";
+export const hasFailed = (s) => s.status === "stopped" && ["max_restarts_exceeded", "step_limit_exceeded"].includes(s.reason);
 
 const unknown = { label: "unknown", level: "idle" };
 const levels = { running: "ok", exited: "idle", stopped: "idle", idle: "idle", passive: "idle" };
@@ -160,6 +160,7 @@ function* supervisorProblems() {
 
 /** Explains why a supervisor exceeded its restart intensity. */
 export function describeFailure(s) {
+  if (s.reason === "step_limit_exceeded") return "A bug in supnode kept this supervisor in a loop. Its checkpoints were kept.";
   const { max_restarts: max, within } = s.restart_intensity;
   const c = store.lastFailures.get(s.name)?.child;
   return [`More than ${count(max, "restart")} in ${duration(parseDuration(within))}. `,
