@@ -90,6 +90,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.nameRoutes()
 	a.secretRoutes()
 	a.connectRoutes()
+	a.endpointRoutes()
 	a.messageRoutes()
 	a.namedMessageRoutes()
 	a.logRoutes()

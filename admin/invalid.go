@@ -94,8 +94,11 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 		if fields := fieldsIn[name]; fields != nil {
 			e.Message = "expected object; its fields are " + strings.Join(fields, ", ")
 		}
-	case validation.MsgExpectedMatchExactlyOneSchema: // only selectors have alternatives
+	case validation.MsgExpectedMatchExactlyOneSchema:
 		e.Message = sup.SelectorForms
+		if name == "publish" {
+			e.Message = sup.PublishForms
+		}
 	}
 	return e
 }

@@ -14,6 +14,8 @@ func schemas() huma.Registry {
 	alias := func(t, described reflect.Type) { r.RegisterTypeAlias(t, described) }
 	alias(reflect.TypeFor[sup.Selector](), reflect.TypeFor[selectorSchema]())
 	alias(reflect.TypeFor[sup.Duration](), reflect.TypeFor[durationSchema]())
+	alias(reflect.TypeFor[sup.Publish](), reflect.TypeFor[publishSchema]())
+	alias(reflect.TypeFor[sup.ListenAddr](), reflect.TypeFor[listenSchema]())
 	r.Schema(reflect.TypeFor[sup.ExecArgs](), true, "") // unreferenced, because args can have any type
 	return r
 }

@@ -245,6 +245,8 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"secrets", tags(ch.Secrets)},
 		{"replica of", string(ch.ReplicaOf) + when(ch.PerNode, " (per node)")},
 		{"port", when(ch.Port != 0, fmt.Sprint(ch.Port))},
+		{"publish", describePublish(ch.Publish)},
+		{"labels", tags(ch.Labels)},
 		{"after", joinIDs(ch.After)},
 		{"update", updatePolicy(ch.Update)},
 		{"max per node", when(ch.MaxPerNode != 0, fmt.Sprint(ch.MaxPerNode))},

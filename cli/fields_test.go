@@ -16,6 +16,8 @@ import (
 // sample is a field's value in a manifest and in table output.
 type sample struct{ value, shown string }
 
+const publishedSample = "127.0.0.1:8124"
+
 // Samples of the child fields. Every new field needs one.
 var childSamples = map[string]sample{
 	"id":               {`"one"`, "pool/one"},
@@ -35,6 +37,8 @@ var childSamples = map[string]sample{
 	"update":           {`{"max_parallel":3,"min_healthy_time":"7s"}`, "3 at a time, available after 7s"},
 	"schedule":         {`{"cron":"30 2 1 1 *","time_zone":"Asia/Tokyo","missed":"skip","overlap":"wait","timeout":"7s","retries":2,"jitter":"5s","start_deadline":"9s"}`, "(Asia/Tokyo), missed skip"},
 	"port":             {`8123`, "8123"},
+	"publish":          {`[{"listen":"` + publishedSample + `"}]`, publishedSample},
+	"labels":           {`{"team":"shop"}`, "team=shop"},
 	"names":            {`["db"]`, "db"},
 	"secrets":          {`{"PASSWORD":"shop-db"}`, "PASSWORD=shop-db"},
 }
@@ -64,6 +68,10 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if name == "replace_after" {
 				child["on_disconnect"] = []byte(`"keep"`)
 			}
+			needsPort := name == "publish" || name == "labels"
+			if needsPort {
+				child["port"] = []byte("8123")
+			}
 			child[name] = json.RawMessage(has.value)
 			manifest, err := json.Marshal(child)
 			if err != nil {
@@ -83,6 +91,9 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			line := []string{"children", "start", "pool", "-o", "json", "--id", "w"}
 			if name == "replace_after" {
 				line = append(line, "--on-disconnect=keep")
+			}
+			if needsPort {
+				line = append(line, "--port=8123")
 			}
 			line = append(line, asFlags(name, f.Type, has.value)...)
 			is(t, name, has.value, s.run(0, append(line, "--", "/bin/sleep", "1000")...))
@@ -194,6 +205,9 @@ func is(t *testing.T, name, want, answer string) {
 func asFlags(name string, of reflect.Type, value string) (line []string) {
 	var object map[string]json.RawMessage
 	flag := "--" + strings.ReplaceAll(name, "_", "-")
+	if name == "publish" { // the flag takes only addresses
+		return []string{flag, publishedSample}
+	}
 	if json.Unmarshal([]byte(value), &object) != nil {
 		return []string{flag + "=" + strings.Trim(value, `["]`)}
 	}

@@ -149,7 +149,8 @@ func psRow(ch supervisor.ChildInfo) []string {
 	return []string{
 		string(ch.Supervisor) + "/" + string(ch.ID), string(ch.Status), string(ch.Node),
 		when(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount),
-		cmp.Or(ch.PendingReason, malfunction(ch), when(ch.LastExit != nil, "last exit: "+elide(lastExit(ch)))),
+		cmp.Or(ch.PendingReason, malfunction(ch), when(ch.LastExit != nil, "last exit: "+elide(lastExit(ch))),
+			when(len(ch.Publish) > 0, "published at "+ch.Publish.String())),
 	}
 }
 

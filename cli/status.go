@@ -66,6 +66,7 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		{"bundles", strings.Join(s.Bundles, "\n")},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},
+		{"ports", c.describePorts(ctx)},
 	}
 	for _, text := range s.Apart {
 		rows = append(rows, [2]string{"config file", text})

@@ -20,6 +20,9 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	if p := tx.checkSecrets(spec.SecretNames()); p != nil {
 		return refused(p)
 	}
+	if p := tx.mayPublish(c.Name, &spec, ""); p != nil {
+		return refused(p)
+	}
 	t.Resuming = true
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))

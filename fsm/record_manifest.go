@@ -163,6 +163,15 @@ func childSize(c *sup.ChildSpec) int64 {
 	for _, a := range c.Args {
 		n += len(a)
 	}
+	for _, p := range c.Publish {
+		n += recordOverhead + len(p.Listen)
+		for _, node := range p.Nodes {
+			n += len(node)
+		}
+	}
+	for name, value := range c.Labels { // any order: it is a sum
+		n += len(name) + len(value)
+	}
 	for tag, value := range c.Require { // any order: it is a sum
 		n += len(tag) + len(value)
 	}

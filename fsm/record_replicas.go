@@ -31,6 +31,7 @@ type replicaIndex struct {
 	charged    childIndex[sup.ChildID]  // holders of turns that count, by Turn.Set
 	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
 	dependents int                      // children with after
+	publishers int                      // children with publish
 }
 
 // reserve sizes an empty index for the given children, all of which must then be added.
@@ -69,6 +70,9 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 	}
 	if len(c.Spec.After) > 0 {
 		x.dependents += by
+	}
+	if len(c.Spec.Publish) > 0 {
+		x.publishers += by
 	}
 }
 

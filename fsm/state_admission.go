@@ -42,6 +42,9 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 	if p := s.checkSecrets(spec.SecretNames()); p != nil {
 		return p
 	}
+	if p := s.mayPublish(spec.Name, spec, ""); p != nil {
+		return p
+	}
 	return s.mayHave(spec.Name, spec)
 }
 
@@ -67,6 +70,9 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 		return p
 	}
 	if p := s.checkSecrets(spec.SecretNames()); p != nil {
+		return p
+	}
+	if p := s.mayPublish(rec.Name, spec, rec.Name); p != nil {
 		return p
 	}
 	return s.mayHave(rec.Name, spec)

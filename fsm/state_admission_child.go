@@ -63,6 +63,9 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 			}
 		}
 	}
+	if p := s.mayPublish(sv.record.Name, &sup.Spec{Children: []sup.ChildSpec{*spec}}, ""); p != nil {
+		return p
+	}
 	ports := map[int]bool{}
 	walkSpecs(spec, func(c *sup.ChildSpec) bool {
 		if c.Port != 0 {

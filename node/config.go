@@ -54,9 +54,10 @@ type Config struct {
 	FastFailover      string        // loopback | refused | off; default loopback
 	EventHistory      int64         // bytes; default 64 MiB
 
-	RPC   RPCConfig
-	Admin string // optional admin API address, advertised to other nodes
-	Exec  ExecConfig
+	RPC     RPCConfig
+	Admin   string // optional admin API address, advertised to other nodes
+	Exec    ExecConfig
+	Publish PublishConfig
 
 	Secrets SecretsConfig
 
@@ -211,6 +212,8 @@ func (c Config) Wrong() []*FieldError {
 	v.reach()
 	v.replicated()
 	v.rest()
+	_, wrong := c.Publish.prefixes()
+	v.errs = append(v.errs, wrong...)
 	return v.errs
 }
 

@@ -126,6 +126,9 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if p := s.prepareSecrets(ctx, &req.Command); p != nil {
 		return Outcome{}, p
 	}
+	if p := s.preflightPorts(ctx, req.Command); p != nil {
+		return Outcome{}, p
+	}
 	if p := s.preflightApply(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}

@@ -63,6 +63,7 @@ type Node struct {
 	deliveries  *delivery.Service
 	checkpoints *checkpoint.Batcher
 	commands    *execsvc.Service
+	publisher   *execsvc.Publisher
 	preflight   *preflight.Checker
 	bundles     *bundles.Service
 	metrics     *metrics
@@ -146,6 +147,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.serving.Store(s)
 	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
 	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.life, n.log)
+	allowed, _ := n.cfg.Publish.prefixes() // validated above
+	n.publisher = n.commands.Publish(adapter{n}, allowed)
 	n.preflight = preflight.New(n.commands, n.peers, n.log)
 	n.registerHandlers()
 	if err := n.startAgent(); err != nil {
@@ -161,6 +164,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.logs.Keep(run) })
 	n.tasks.Go(func() { n.keys.Run(run) })
 	n.tasks.Go(func() { n.commands.SampleUsage(run) })
+	n.tasks.Go(func() { n.publisher.Run(run) })
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })
 	n.tasks.Go(func() { n.learnServers(run) })

@@ -176,7 +176,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	case QueryChildren:
 		match := func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status) &&
-				(q.ReplicaOf == "" || c.ReplicaOf == q.ReplicaOf)
+				(q.ReplicaOf == "" || c.ReplicaOf == q.ReplicaOf) && (!q.HasPort || c.Port != 0)
 		}
 		if q.Supervisor == "" {
 			a.Children, a.Next, err = allChildrenPage(state, q.After, limit, match)

@@ -53,6 +53,8 @@ type Query struct {
 	Secret    *string  `json:"secrets" cbor:"210,keyasint,omitempty" since:"4"`   // see SecretsQuery
 	// ReplicaOf limits a QueryChildren to one replica set of Supervisor.
 	ReplicaOf sup.ChildID `cbor:"71,keyasint,omitempty" since:"3,optional"`
+	// HasPort limits a QueryChildren to commands with a port. An older server ignores it.
+	HasPort bool `cbor:"230,keyasint,omitempty" since:"4,optional"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.

@@ -174,6 +174,7 @@ func differing(a, b ChildSpec) (fields []string) {
 		same := true
 		switch v, w := x.Field(i), y.Field(i); {
 		case name == "id", name == "names", name == "after", name == "update", name == "-":
+		case name == "publish", name == "labels":
 		case name == "args":
 			same = sameArgs(a.Args, b.Args)
 		case v.Kind() == reflect.String:

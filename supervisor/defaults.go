@@ -58,6 +58,10 @@ func (s Spec) filled() Spec {
 // supervisor's. A sub-supervisor has no timeouts of its own.
 func (c ChildSpec) WithDefaults() ChildSpec {
 	c = c.unflattened()
+	c.Publish = c.Publish.normalized()
+	if len(c.Labels) == 0 {
+		c.Labels = nil
+	}
 	if len(c.After) == 0 {
 		c.After = nil
 	}

@@ -16,7 +16,7 @@ type FieldChange struct {
 }
 
 // Diff is like Changes, but compares commands by meaning rather than spelling, and also reports
-// changes to update, after and empty sets. Clusters use it from state version 3 on.
+// changes to update, after, publish, labels and empty sets. Clusters use it from state version 3 on.
 func (s Spec) Diff(next Spec) []Change {
 	changes := s.changes(next, ChildSpec.RestartFields)
 	current := make(map[ChildID]*ChildSpec, len(s.Children))
@@ -40,6 +40,12 @@ func (s Spec) Diff(next Spec) []Change {
 		from := current[to.ID]
 		if from != nil && !slices.Equal(from.After, to.After) {
 			set(to.ManifestID(), "after", from.After, to.After)
+		}
+		if from != nil && !reflect.DeepEqual(from.Publish, to.Publish) {
+			set(to.ManifestID(), "publish", from.Publish, to.Publish)
+		}
+		if from != nil && !maps.Equal(from.Labels, to.Labels) {
+			set(to.ManifestID(), "labels", from.Labels, to.Labels)
 		}
 		if from != nil && !reflect.DeepEqual(from.Update, to.Update) {
 			set(to.ManifestID(), "update", from.Update, to.Update)
@@ -104,6 +110,7 @@ func (c ChildSpec) FieldChanges(next ChildSpec) []FieldChange {
 
 func (c ChildSpec) flatObject() map[string]any {
 	c.ID, c.Names, c.After, c.Update, c.Supervisor = "", nil, nil, nil, nil // reported separately
+	c.Publish, c.Labels = nil, nil
 	value, _ := decodeArg(inJSON(c))
 	fields, _ := value.(map[string]any)
 	if command := c.commandObject(); command != nil {

@@ -72,6 +72,7 @@ func TestShownHasEveryField(t *testing.T) {
 	var c ChildSpec
 	fill.All(&c, "1")
 	c.Supervisor, c.FlatCommand, c.Restart = nil, nil, Transient
+	c.Publish = c.Publish.normalized()
 	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand")
 
 	var s Spec

@@ -94,6 +94,10 @@ func (v *validator) port(at string, c ChildSpec) {
 				v.add(at+"port", "port %d overlaps with child %q; each replica uses one port, counting up from port", port, other)
 				return
 			}
+			if other, taken := v.published[port]; taken {
+				v.add(at+"port", "port %d is published at %s; each replica uses one port, counting up from port", port, other.location)
+				return
+			}
 			v.ports[port] = c.ID
 		}
 	}

@@ -122,6 +122,8 @@ type ChildInfo struct {
 	After           []ChildID         `json:"after,omitempty" since:"3"`
 	Update          *Update           `json:"update,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" since:"3"`
+	Publish         Publish           `json:"publish,omitempty" since:"4"`
+	Labels          map[string]string `json:"labels,omitempty" since:"4"`
 	Names           []string          `json:"names,omitempty" since:"2"`
 	Secrets         map[string]string `json:"secrets,omitempty" since:"4"`
 	Schedule        *Schedule         `json:"schedule,omitempty" since:"3"`
@@ -145,6 +147,7 @@ func (c ChildSpec) Shown() ChildInfo {
 	}
 	i.ID, i.Restart, i.Significant = c.ID, cmp.Or(c.Restart, Permanent), c.Significant
 	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, c.After, c.Update, c.Port
+	i.Publish, i.Labels = c.Publish, c.Labels
 	i.Behavior, i.Selector, i.Schedule = c.Behavior, c.Selector, c.Schedule
 	i.Backoff, i.Require, i.MaxPerNode, i.Reserve, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Reserve, c.Names
 	i.Secrets = c.Secrets

@@ -1,5 +1,5 @@
-// Command forward compares `supnode forward` with a chain of as many HAProxy processes in TCP mode.
-// See bench/README.md.
+// Command forward compares `supnode forward` and published ports with a chain of as many HAProxy
+// processes in TCP mode. See bench/README.md.
 package main
 
 import (
@@ -44,7 +44,8 @@ func main() {
 
 type bench struct {
 	*cluster.Cluster
-	server  string // address of the command
+	server  string   // address of the command
+	publish []string // published addresses on n1 and n2
 	proxies sync.WaitGroup
 }
 
@@ -67,14 +68,14 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	b := &bench{Cluster: c, server: machine.Addr()}
+	b := &bench{Cluster: c, server: machine.Addr(), publish: machine.Addrs(2)}
 	defer b.proxies.Wait()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	if err := b.startServer(ctx); err != nil {
 		return err
 	}
-	fmt.Printf("%-36s %9s %9s %6s  %s\n", "", "forward", "HAProxy", "ratio", "target")
+	fmt.Printf("%-36s %9s %9s %6s  %s\n", "", "supnode", "HAProxy", "ratio", "target")
 	chain, err := b.haproxy(ctx, b.server)
 	if err != nil {
 		return err
@@ -82,20 +83,48 @@ func run(ctx context.Context) error {
 	var forward string
 	// The command runs on n1, so entering at n2 adds a hop.
 	for i, entry := range []string{"n1", "n2"} {
+		if err := compareBoth(fmt.Sprint("publish ", i+1), "at most 2", "at least 0.8", b.publish[i], chain); err != nil {
+			return err
+		}
 		if chain, err = b.haproxy(ctx, chain); err != nil {
 			return err
 		}
 		if forward, err = b.forward(ctx, entry); err != nil {
 			return err
 		}
-		if err := compare(fmt.Sprintf("%d hops: new connection, µs", i+2), "at most 3", setupTime, forward, chain); err != nil {
-			return err
-		}
-		if err := compare(fmt.Sprintf("%d hops: throughput, MiB/s", i+2), "at least 0.7", throughput, forward, chain); err != nil {
+		if err := compareBoth(fmt.Sprint("forward ", i+2), "at most 3", "at least 0.7", forward, chain); err != nil {
 			return err
 		}
 	}
-	return holdOpen(forward, 10_000)
+	if err := holdOpen("publish", b.publish[1], 10_000, b.printMemory); err != nil {
+		return err
+	}
+	return holdOpen("forward", forward, 10_000, b.printMemory)
+}
+
+func compareBoth(name, setupTarget, throughputTarget, ours, haproxy string) error {
+	if err := compare(name+"-hop: new connection, µs", setupTarget, setupTime, ours, haproxy); err != nil {
+		return err
+	}
+	return compare(name+"-hop: throughput, MiB/s", throughputTarget, throughput, ours, haproxy)
+}
+
+// printMemory prints the resident memory of the two nodes that carry connections.
+func (b *bench) printMemory() error {
+	for _, name := range []string{"n1", "n2"} {
+		pid, _ := b.Node(name).PID() // reading fails if it has exited
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		if err != nil {
+			return err
+		}
+		_, rest, _ := strings.Cut(string(status), "VmRSS:")
+		var kib int
+		if _, err := fmt.Sscan(rest, &kib); err != nil {
+			return err
+		}
+		fmt.Printf("  %s: %d MiB resident\n", name, kib>>10)
+	}
+	return nil
 }
 
 func (b *bench) startServer(ctx context.Context) error {
@@ -106,8 +135,11 @@ func (b *bench) startServer(ctx context.Context) error {
 	if err := b.Start(ctx); err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(ctx, b.Binary, "run", "echo", "--addr", b.Node("n1").Admin, "--node", "n1",
-		"--ready-tcp", b.server, "--", self, "serve", b.server).CombinedOutput()
+	_, port, _ := net.SplitHostPort(b.server)
+	apply := exec.CommandContext(ctx, b.Binary, "apply", "-", "--addr", b.Node("n1").Admin)
+	apply.Stdin = strings.NewReader(fmt.Sprintf(`{name: echo, children: [{id: main, selector: {node: n1}, command: %q, args: [serve, %q],
+  ready: {tcp: %[2]q}, port: %s, publish: [{listen: %q, nodes: [n1]}, {listen: %q, nodes: [n2]}]}]}`, self, b.server, port, b.publish[0], b.publish[1]))
+	out, err := apply.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("start the server: %w: %s", err, out)
 	}

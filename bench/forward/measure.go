@@ -103,7 +103,7 @@ func compare(name, target string, measure func(string) (float64, error), forward
 }
 
 // holdOpen opens n connections in one burst and uses each twice. A lost lease would break them.
-func holdOpen(addr string, n int) error {
+func holdOpen(name, addr string, n int, whileOpen func() error) error {
 	start := time.Now()
 	var conns []net.Conn
 	for range n {
@@ -119,6 +119,6 @@ func holdOpen(addr string, n int) error {
 			return fmt.Errorf("connection %d of %d: %w", i%n+1, n, err)
 		}
 	}
-	fmt.Printf("%d open connections each answered twice in %.1f s\n", n, time.Since(start).Seconds())
-	return nil
+	fmt.Printf("%s: %d open connections each answered twice in %.1f s\n", name, n, time.Since(start).Seconds())
+	return whileOpen()
 }

@@ -315,6 +315,8 @@ func (l *loader) tokens(name string) {
 	l.out.Warnings = append(l.out.Warnings, warnings...)
 }
 
+func (l *loader) publish() { l.out.Node.Publish.Allow = l.in.Publish.Allow }
+
 func (l *loader) exec() {
 	in := l.in.Exec
 	for i, glob := range in.Allow {

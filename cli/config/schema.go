@@ -10,6 +10,7 @@ type schema struct {
 	Admin       adminBlock   `yaml:"admin" doc:"The HTTP API, dashboard and metrics."`
 	Exec        execBlock    `yaml:"exec" doc:"Running commands as children."`
 	Secrets     secretsBlock `yaml:"secrets" doc:"Encryption of secrets on the servers."`
+	Publish     publishBlock `yaml:"publish" doc:"Ports that manifests publish on this node."`
 	Log         logBlock     `yaml:"log" doc:"The node's own log, written to stderr."`
 	Supervisors []sup.Spec   `yaml:"supervisors" doc:"Manifests to create once in the cluster's lifetime; a stopped supervisor is not recreated. Apply later edits with supnode apply --config."`
 }
@@ -65,6 +66,10 @@ type adminBlock struct {
 type adminTLSPart struct {
 	Cert string `yaml:"cert" doc:"PEM file of the certificate."`
 	Key  string `yaml:"key" doc:"PEM file of the private key."`
+}
+
+type publishBlock struct {
+	Allow []string `yaml:"allow" doc:"IP addresses and CIDR prefixes, besides 127.0.0.1, on which published ports may listen, such as 0.0.0.0."`
 }
 
 type execBlock struct {

@@ -91,6 +91,8 @@ const spec = (c) => section("Spec", "",
     ["Behavior", c.behavior], ["Restart", c.restart], ["Selector", typeof c.selector === "string" ? c.selector : prettyJSON(c.selector)],
     ["Replica of", c.replica_of], ["Port", c.port], ["Reserved memory", c.reserve?.memory], ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
     ["Secrets", Object.entries(c.secrets ?? {}).map(([variable, name]) => `${variable}: ${name}`).join(", ")],
+    ["Published at", c.publish?.map(p => p.listen + (p.nodes ? ` on ${p.nodes.join(" ")}` : "")).join(", ")],
+    ["Labels", Object.entries(c.labels ?? {}).map(pair => pair.join("=")).join(", ")],
     ["On disconnect", c.on_disconnect], ["Replace after", c.replace_after], ["Shutdown timeout", c.shutdown_timeout],
     ["PID", c.pid], ["Incarnation", c.incarnation], ["Restarts", number(c.restart_count)]),
   c.args.length > 0 && h("pre", { tabindex: 0 }, sanitize(c.args.map((arg) => prettyJSON(arg)).join("\n"))));

@@ -106,22 +106,31 @@ func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(
 		if s.draining.Load() {
 			return nil, refusalOf(s.life.ClosingErr())
 		}
-		select {
-		case s.forwarded <- struct{}{}:
-		default:
-			return nil, &mux.Refusal{Code: string(sup.CodeBusy),
-				Detail: fmt.Sprintf("node %s has reached its limit of %d forwarded connections", s.peers.Name, cap(s.forwarded))}
-		}
-		upstream, err := dial(ctx, read)
+		upstream, err := s.limited(func() (mux.Upstream, error) { return dial(ctx, read) })
 		if err != nil {
-			<-s.forwarded
 			return nil, refusalOf(err)
 		}
-		return func(ctx context.Context, client net.Conn) {
-			upstream(ctx, client)
-			<-s.forwarded
-		}, nil
+		return upstream, nil
 	}))
+}
+
+// limited counts the connection that dial establishes towards the node's limit.
+func (s *Service) limited(dial func() (mux.Upstream, error)) (mux.Upstream, error) {
+	select {
+	case s.forwarded <- struct{}{}:
+	default:
+		return nil, &sup.Problem{Code: sup.CodeBusy,
+			Detail: fmt.Sprintf("node %s has reached its limit of %d forwarded connections", s.peers.Name, cap(s.forwarded))}
+	}
+	upstream, err := dial()
+	if err != nil {
+		<-s.forwarded
+		return nil, err
+	}
+	return func(ctx context.Context, client net.Conn) {
+		upstream(ctx, client)
+		<-s.forwarded
+	}, nil
 }
 
 func refusalOf(err error) *mux.Refusal {
@@ -132,14 +141,15 @@ func refusalOf(err error) *mux.Refusal {
 	return r
 }
 
-// Drain refuses new forwarded connections, which sends clients to another node, and gives the open
+// Drain closes the published ports, refuses new forwarded connections, which sends clients to another node, and gives the open
 // ones a moment to finish.
 func (s *Service) Drain(ctx context.Context) {
 	s.draining.Store(true)
+	s.stopAccepting()
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	// The pause after the last connection lets its carrier send what is queued.
-	for open := s.tunnels.active(); open; {
+	for open := s.tunnels.active() || s.publisher.Load().listens(); open; {
 		open = len(s.forwarded) > 0
 		if s.life.Sleep(ctx, 50*time.Millisecond) != nil {
 			return

@@ -22,9 +22,6 @@ const (
 	refreshTimeout = time.Second
 	// outageTTL is how long the older result is used after such a lookup failed.
 	outageTTL = 5 * time.Second
-	// minPenalty is how long an unresponsive node is at least tried last. It exceeds the keepalive
-	// timeout of the carriers to that node.
-	minPenalty = 10 * time.Second
 )
 
 // A Target is a port of a command or replica set.
@@ -54,11 +51,11 @@ type resolver struct {
 	children []sup.ChildInfo
 	expires  time.Time
 	turn     uint
-	avoid    map[sup.NodeName]time.Time // until when
+	silent   penalties
 }
 
 func newResolver(c Cluster, timeout func(time.Duration) time.Duration, t Target, reachable func(endpoint) bool) *resolver {
-	return &resolver{cluster: c, timeout: timeout, target: t, reachable: reachable, turn: rand.Uint(), avoid: map[sup.NodeName]time.Time{}}
+	return &resolver{cluster: c, timeout: timeout, target: t, reachable: reachable, turn: rand.Uint()}
 }
 
 // endpoints returns the endpoints in the order in which to try them.
@@ -81,7 +78,7 @@ func (r *resolver) endpoints(ctx context.Context) ([]endpoint, error) {
 			err = sup.InvalidSpec([]sup.FieldError{{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)}})
 		case c.Status != sup.StatusRunning && c.Status != sup.StatusDisconnected:
 			err = notRunning(k, fmt.Sprintf("is %s", c.Status))
-		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.penalized(e):
+		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.silent.has(e.node, func() bool { return r.reachable(e) }):
 			doubtful = append(doubtful, e)
 		default:
 			ready = append(ready, e)
@@ -100,23 +97,10 @@ func rotate(list []endpoint, turn uint) []endpoint {
 }
 
 // penalize moves the endpoints of a node to the end of the order until it is reachable again.
-func (r *resolver) penalize(node sup.NodeName) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.avoid[node] = time.Now().Add(minPenalty)
-}
+func (r *resolver) penalize(node sup.NodeName) { r.silent.add(node) }
 
 // distrust makes lookups ask the leader until the nearest replica agrees with it.
 func (r *resolver) distrust() { r.lagging.Store(true) }
-
-func (r *resolver) penalized(e endpoint) bool {
-	until, ok := r.avoid[e.node]
-	if ok && time.Now().After(until) && r.reachable(e) {
-		delete(r.avoid, e.node)
-		return false
-	}
-	return ok
-}
 
 // resolve returns the children of the target. While one caller refreshes them, or while no server
 // answers, the previous result is used.

@@ -52,12 +52,17 @@ type Service struct {
 	tunnels   *tunnels
 	forwarded chan struct{} // one element per multiplexed connection
 	draining  atomic.Bool
+
+	publisher     atomic.Pointer[Publisher]
+	accepting     context.Context // done when the published ports close
+	stopAccepting context.CancelFunc
 }
 
 // New returns a Service and registers its RPC handlers.
 func New(c Cluster, logs *guardian.Logs, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Service {
 	s := &Service{cluster: c, logs: logs, peers: p, life: life, log: log, tunnels: newTunnels(),
 		forwarded: make(chan struct{}, maxForwarded())}
+	s.accepting, s.stopAccepting = context.WithCancel(context.Background())
 	handle(s, methodLogs, func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
 		q.Wait = min(q.Wait, childlog.Wait)
 		return s.logs.Read(ctx, q)

@@ -138,6 +138,8 @@ func (s *Service) serveTunnels() {
 	s.peers.Port.OnTunnel(func(from sup.NodeName, text string, through net.Conn) {
 		if serve := s.tunnels.redeem(text, from); serve != nil {
 			serve(through)
+		} else if p := s.publisher.Load(); p != nil && text == publishTicket {
+			p.serveNode(from, through)
 		}
 	})
 }

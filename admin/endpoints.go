@@ -1,0 +1,135 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/http"
+	"reflect"
+	"strconv"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/node"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+type listEndpoints struct {
+	Patience
+	Supervisor sup.Name    `query:"supervisor" doc:"Only the children of this supervisor."`
+	Child      sup.ChildID `query:"child" doc:"Only children and replica sets with this ID."`
+	Format     string      `query:"format" enum:"json,prometheus" default:"json" doc:"prometheus is the format of Prometheus' HTTP service discovery."`
+}
+
+type endpointList struct {
+	Endpoints []sup.Endpoint `json:"endpoints"`
+}
+
+// targetGroup is an element of Prometheus' HTTP service discovery.
+type targetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels"`
+}
+
+type portList struct {
+	Ports []sup.PortInfo `json:"ports"`
+}
+
+type portReader interface {
+	Ports(context.Context) []sup.PortInfo
+}
+
+func (a *api) endpointRoutes() {
+	responses := refuses(asking)
+	responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
+		"application/json": {Schema: a.huma.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[endpointList](), true, "")},
+	}}
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/endpoints", OperationID: "list-endpoints", Tags: []string{"children"}, Responses: responses,
+		Summary:     "List the addresses of running commands",
+		Description: "Lists the running commands that have a port. It fails without a leader, so that clients keep their last list.",
+	}, func(ctx context.Context, in *listEndpoints) (*struct{ Body any }, error) {
+		endpoints, err := a.endpoints(ctx, in)
+		if in.Format == "prometheus" {
+			return &struct{ Body any }{targetGroups(endpoints)}, err
+		}
+		return &struct{ Body any }{endpointList{endpoints}}, err
+	})
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/ports", OperationID: "list-ports", Tags: []string{"children"}, Responses: refuses(asking),
+		Summary: "List published ports", Description: "Asks the live nodes whether they listen. It works without a leader.",
+	}, func(ctx context.Context, _ *struct{}) (*struct{ Body portList }, error) {
+		n, err := capability[portReader](a)
+		if err != nil {
+			return nil, err
+		}
+		return &struct{ Body portList }{portList{n.Ports(ctx)}}, nil
+	})
+}
+
+func (a *api) endpoints(ctx context.Context, in *listEndpoints) ([]sup.Endpoint, error) {
+	ctx, err := in.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	endpoints := []sup.Endpoint{}
+	for q := (node.Query{Kind: node.QueryChildren, Status: sup.StatusRunning, HasPort: true}); ; {
+		page, err := a.node.Read(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range page.Children {
+			if c.Port != 0 && (in.Supervisor == "" || c.Supervisor == in.Supervisor) && (in.Child == "" || c.ID == in.Child || c.ReplicaOf == in.Child) {
+				endpoints = append(endpoints, sup.Endpoint{
+					Supervisor: c.Supervisor, Child: c.ID, ReplicaOf: c.ReplicaOf, Node: c.Node, Port: c.Port, Ready: c.Unready == "", Labels: c.Labels,
+				})
+			}
+		}
+		if q.After = page.Next; q.After == "" {
+			break
+		}
+	}
+	members, err := a.node.Read(ctx, node.Query{Kind: node.QueryNodes})
+	hosts := map[sup.NodeName]string{}
+	for _, n := range members.Nodes {
+		hosts[n.Name], _, _ = net.SplitHostPort(n.Addr)
+	}
+	for i := range endpoints {
+		endpoints[i].Host = hosts[endpoints[i].Node]
+	}
+	return endpoints, err
+}
+
+func targetGroups(endpoints []sup.Endpoint) []targetGroup {
+	groups := make([]targetGroup, len(endpoints))
+	for i, e := range endpoints {
+		groups[i] = targetGroup{[]string{net.JoinHostPort(e.Host, strconv.Itoa(e.Port))}, map[string]string{
+			"__meta_supnode_supervisor": string(e.Supervisor), "__meta_supnode_child": string(e.Child),
+			"__meta_supnode_replica_of": string(e.ReplicaOf), "__meta_supnode_node": string(e.Node),
+			"__meta_supnode_ready": strconv.FormatBool(e.Ready),
+		}}
+		maps.Copy(groups[i].Labels, e.Labels)
+	}
+	return groups
+}
+
+// publishSchema describes sup.Publish.
+type publishSchema struct{}
+
+// Schema implements huma.SchemaProvider.
+func (publishSchema) Schema(r huma.Registry) *huma.Schema {
+	forms := func() []*huma.Schema {
+		return append(listenSchema{}.Schema(r).OneOf, r.Schema(reflect.TypeFor[sup.PublishedPort](), true, ""))
+	}
+	return &huma.Schema{
+		OneOf:    append(forms(), &huma.Schema{Type: huma.TypeArray, Items: &huma.Schema{OneOf: forms()}}),
+		Examples: []any{8080, map[string]any{"listen": "0.0.0.0:80", "proxy_protocol": true}},
+	}
+}
+
+// listenSchema describes sup.ListenAddr.
+type listenSchema struct{}
+
+// Schema implements huma.SchemaProvider.
+func (listenSchema) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeInteger}, {Type: huma.TypeString}}}
+}

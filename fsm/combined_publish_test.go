@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{
+	childOptions: []func(*scenario, *sup.ChildSpec){
+		setPublish,
+		func(g *scenario, c *sup.ChildSpec) {
+			c.Behavior, c.Port, c.Labels = sup.ExecBehavior, 7000, map[string]string{"team": oneOf(g, "a", "b")}
+		},
+	},
+	actions: []action{{1, func(g *scenario) *Command { // a second tree competes for the ports
+		if g.s.version < 4 {
+			return nil
+		}
+		c := g.worker("a")
+		if g.oneIn(2) {
+			setPublish(g, &c)
+		}
+		return g.request(Command{ApplyManifest: &ApplyManifest{Spec: spec("rival", c.WithDefaults())}})
+	}}},
+	invariant: func(g *scenario, _ Entry) func(Applied) { return func(Applied) { checkServices(g) } },
+})
+
+func setPublish(g *scenario, c *sup.ChildSpec) {
+	c.Behavior, c.Publish = sup.ExecBehavior, sup.Publish{{
+		Listen: oneOf[sup.ListenAddr](g, "127.0.0.1:80", "0.0.0.0:80", "127.0.0.1:81"), Port: 8000,
+		Nodes: oneOf(g, nil, scenarioNodes[:1]), ProxyProtocol: g.oneIn(2),
+	}}
+}
+
+// checkServices checks that a port number belongs to one tree, and that the table has every running
+// publisher and no other incarnation.
+func checkServices(g *scenario) {
+	services := map[sup.ListenAddr]Service{}
+	for _, service := range g.s.Services().Ports {
+		services[service.Listen] = service
+		for _, b := range service.Backends {
+			if c := g.s.Child(b.Key); c.Phase != Running || c.Inc != b.Inc || topLevel(b.Key.Supervisor) != topLevel(service.Owner.Supervisor) {
+				g.Fatalf("%s has the backend %+v", service.Listen, b)
+			}
+		}
+	}
+	trees := map[int]sup.Name{}
+	for sv := range g.s.supervisors.All() {
+		for c := range sv.children.All() {
+			for _, p := range c.Spec.Publish {
+				tree := topLevel(c.Key.Supervisor)
+				if other, ok := trees[p.Listen.Port()]; ok && other != tree {
+					g.Fatalf("%s and %s both publish port %d", tree, other, p.Listen.Port())
+				}
+				trees[p.Listen.Port()] = tree
+				service, ok := services[p.Listen]
+				if !ok || c.Phase == Running && !slices.ContainsFunc(service.Backends, func(b Backend) bool { return b.Key == c.Key }) {
+					g.Fatalf("%s is missing from the service %s", c.Key, p.Listen)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Services is what nodes need in order to serve the published ports.
+type Services struct {
+	Ports []Service     `cbor:"1,keyasint,omitempty"` // by listen address
+	Nodes []ServiceNode `cbor:"2,keyasint,omitempty"` // all members, unless there are no ports
+}
+
+// Service is a published port.
+type Service struct {
+	Listen   sup.ListenAddr `cbor:"1,keyasint"`
+	Owner    sup.Key        `cbor:"2,keyasint"`           // a child or replica set
+	Nodes    []sup.NodeName `cbor:"3,keyasint,omitempty"` // the members that listen, sorted
+	Backends []Backend      `cbor:"4,keyasint,omitempty"`
+}
+
+// Backend is a started command behind a published port.
+type Backend struct {
+	Key   sup.Key         `cbor:"1,keyasint"`
+	Inc   sup.Incarnation `cbor:"2,keyasint"`
+	Node  sup.NodeName    `cbor:"3,keyasint"`
+	Port  int             `cbor:"4,keyasint"`
+	Proxy bool            `cbor:"5,keyasint,omitempty"` // it expects a PROXY protocol header
+	Ready bool            `cbor:"6,keyasint,omitempty"` // otherwise it is a last resort
+}
+
+// ServiceNode is a member's address.
+type ServiceNode struct {
+	Name sup.NodeName `cbor:"1,keyasint"`
+	Addr string       `cbor:"2,keyasint"`
+	Live bool         `cbor:"3,keyasint,omitempty"`
+}
+
+// Services returns the published ports. While an apply is in progress, they include both the old
+// and the new ones.
+func (s *State) Services() (t Services) {
+	services := map[sup.ListenAddr]*Service{}
+	type nodesOf struct {
+		listen sup.ListenAddr
+		list   string
+	}
+	seen := map[nodesOf]bool{} // replicas repeat their set's list
+	for n, c := range s.declared(true) {
+		for _, p := range c.Publish {
+			if services[p.Listen] == nil {
+				services[p.Listen] = &Service{Listen: p.Listen, Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
+			}
+			var list strings.Builder
+			for _, node := range p.Nodes {
+				list.WriteString(string(node) + " ")
+			}
+			if key := (nodesOf{p.Listen, list.String()}); !seen[key] {
+				seen[key] = true
+				services[p.Listen].Nodes = append(services[p.Listen].Nodes, s.listeners(p)...)
+			}
+		}
+	}
+	if len(services) == 0 {
+		return t
+	}
+	for sv := range s.supervisors.All() {
+		s.addBackends(sv, services)
+	}
+	for _, listen := range slices.Sorted(maps.Keys(services)) {
+		service := services[listen]
+		slices.Sort(service.Nodes)
+		service.Nodes = slices.Compact(service.Nodes)
+		t.Ports = append(t.Ports, *service)
+	}
+	t.Nodes = s.serviceNodes()
+	return t
+}
+
+func (s *State) serviceNodes() (nodes []ServiceNode) {
+	for n := range s.Nodes() {
+		nodes = append(nodes, ServiceNode{n.Name, n.Addr, n.Live()})
+	}
+	return nodes
+}
+
+// listeners returns the members that listen on a published port.
+func (s *State) listeners(p sup.PublishedPort) (nodes []sup.NodeName) {
+	for n := range s.Nodes() {
+		if len(p.Nodes) == 0 && slices.Contains(n.Behaviors, sup.ExecBehavior) || slices.Contains(p.Nodes, n.Name) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service) {
+	next := map[sup.ChildID]sup.Publish{} // a child that does not restart gets its new ports at once
+	if op := sv.record.Op; op != nil && op.Next != nil {
+		for i := range op.Next.Children {
+			if c := &op.Next.Children[i]; len(c.Publish) > 0 {
+				next[c.ID] = c.Publish
+			}
+		}
+	}
+	if sv.replicas.publishers == 0 && len(next) == 0 {
+		return
+	}
+	for c := range sv.children.All() {
+		if c.Phase != Running || c.IsSupervisor() {
+			continue
+		}
+		ports := slices.Concat(c.Spec.Publish, next[c.Key.Child])
+		for i, p := range ports {
+			port := cmp.Or(p.Port, c.Spec.Port)
+			if port != 0 && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool { return q.Listen == p.Listen }) {
+				service := services[p.Listen]
+				service.Backends = append(service.Backends, Backend{c.Key, c.Inc, c.Node, port, p.ProxyProtocol, !c.Disconnected() && !c.Unready()})
+			}
+		}
+	}
+}
+
+// NewPorts checks the ports of children that are added to supervisor n, or that replace its tree if
+// whole is set. It returns the published ports that they add or change, which only the nodes can
+// check further.
+func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services, problem *sup.Problem) {
+	published := publishedBy(n, spec)
+	used := map[int]sup.ChildID{}
+	walkManifest(n, spec, func(_ sup.Name, c *sup.ChildSpec) bool {
+		if c.Port != 0 {
+			used[c.Port] = c.ID
+		}
+		return true
+	})
+	if len(published)+len(used) == 0 {
+		return added, nil
+	}
+	current := map[sup.ListenAddr][]sup.NodeName{}
+	for of, c := range s.declared(len(published) == 0) {
+		replaced, other := whole && topLevel(of) == n, sup.Key{Supervisor: of, Child: c.ID}
+		if k, ok := published[c.Port]; ok && !replaced {
+			return added, invalidField("publish", "%s cannot publish port %d, because it is the port of %s; choose another port", k, c.Port, other)
+		}
+		for _, p := range c.Publish {
+			if id, ok := used[p.Listen.Port()]; ok && !replaced {
+				return added, invalidField("port", "child %q cannot use port %d, because %s publishes it; choose another port", id, p.Listen.Port(), other)
+			}
+			current[p.Listen] = p.Nodes
+		}
+	}
+	walkManifest(n, spec, func(_ sup.Name, c *sup.ChildSpec) bool {
+		for _, p := range c.Publish {
+			if nodes, ok := current[p.Listen]; problem == nil && !(ok && slices.Equal(nodes, p.Nodes)) {
+				current[p.Listen] = p.Nodes
+				added.Ports, added.Nodes = append(added.Ports, Service{Listen: p.Listen, Nodes: s.listeners(p)}), s.serviceNodes()
+				problem = s.checkListeners(published[p.Listen.Port()], p, nodes)
+			}
+		}
+		return problem == nil
+	})
+	return added, problem
+}
+
+// checkListeners rejects nodes that are unknown, unless they were listed before, or that use the port.
+func (s *State) checkListeners(k sup.Key, p sup.PublishedPort, before []sup.NodeName) *sup.Problem {
+	for _, name := range p.Nodes {
+		if s.Node(name) == nil && !slices.Contains(before, name) {
+			return invalidField("publish.nodes", "%s cannot publish %s on node %q, which is not in the cluster", k, p.Listen, name)
+		}
+	}
+	suffix := ":" + strconv.Itoa(p.Listen.Port())
+	for _, name := range s.listeners(p) {
+		if n := s.Node(name); strings.HasSuffix(n.Addr, suffix) || strings.HasSuffix(n.Admin, suffix) {
+			return invalidField("publish", "%s cannot publish port %d, because node %s itself uses it; choose another port", k, p.Listen.Port(), name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+package execsvc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// methodPorts asks a node about listen addresses: []sup.ListenAddr → []portStatus.
+const methodPorts = "ports"
+
+const (
+	portsTimeout  = time.Second
+	maxPortsCalls = 32 // concurrent calls
+	maxPortsAsked = 1 << 16
+)
+
+// portStatus tells whether a node listens on an address or could do so.
+type portStatus struct {
+	Open    bool   `cbor:"1,keyasint,omitempty"`
+	Problem string `cbor:"2,keyasint,omitempty"`
+	InUse   bool   `cbor:"3,keyasint,omitempty"` // the problem is another listener
+}
+
+func (p *Publisher) registerHandlers() {
+	// Every member needs the table in order to serve ports, whatever its role.
+	peers.Handle(p.peers.Port, methodServices, func(ctx context.Context, _ sup.NodeName, known tableVersion) (any, error) {
+		ctx, cancel := context.WithTimeout(ctx, tableWait)
+		defer cancel()
+		return p.table.await(ctx, known), nil
+	})
+	peers.Handle(p.peers.Port, methodPorts, func(ctx context.Context, from sup.NodeName, addrs []sup.ListenAddr) (any, error) {
+		if err := p.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
+			return nil, err
+		}
+		return p.localStatus(addrs[:min(len(addrs), maxPortsAsked)]), nil
+	})
+}
+
+func (p *Publisher) localStatus(addrs []sup.ListenAddr) []portStatus {
+	list, t := make([]portStatus, len(addrs)), p.table.load()
+	for i, listen := range addrs {
+		p.mu.Lock()
+		err, tried := p.binds[listen]
+		p.mu.Unlock()
+		if tried = tried && t.listens(listen, p.peers.Name); !tried {
+			err = p.probe(listen)
+		}
+		list[i] = portStatus{Open: tried && err == nil, InUse: errors.Is(err, syscall.EADDRINUSE)}
+		if errno, ok := errors.AsType[syscall.Errno](err); ok {
+			err = errno
+		}
+		if err != nil {
+			list[i].Problem = err.Error()
+		}
+	}
+	return list
+}
+
+var errBound = errors.New("bound")
+
+// probe binds an address without listening, so that nodes that share a host do not collide.
+func (p *Publisher) probe(listen sup.ListenAddr) error {
+	addr := listen.AddrPort()
+	if !addr.IsValid() {
+		return errors.New("invalid address")
+	}
+	var to syscall.Sockaddr = &syscall.SockaddrInet6{Port: int(addr.Port()), Addr: addr.Addr().As16()}
+	if addr.Addr().Is4() {
+		to = &syscall.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()}
+	}
+	_, err := p.bind(listen, net.ListenConfig{Control: func(_, _ string, socket syscall.RawConn) error {
+		result := errBound
+		_ = socket.Control(func(fd uintptr) { // it was just created
+			if err := syscall.Bind(int(fd), to); err != nil {
+				result = err
+			}
+		})
+		return result
+	}})
+	if errors.Is(err, errBound) {
+		return nil
+	}
+	return err
+}
+
+// survey asks live nodes about the ports on which they should listen. Silent nodes are omitted.
+func (p *Publisher) survey(ctx context.Context, t fsm.Services) map[sup.NodeName]map[sup.ListenAddr]portStatus {
+	ctx, cancel := context.WithTimeout(ctx, p.peers.Port.Timeout(portsTimeout))
+	defer cancel()
+	asked := map[sup.NodeName][]sup.ListenAddr{}
+	for _, port := range t.Ports {
+		for _, node := range port.Nodes {
+			asked[node] = append(asked[node], port.Listen)
+		}
+	}
+	answers := map[sup.NodeName]map[sup.ListenAddr]portStatus{}
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	turns := make(chan struct{}, maxPortsCalls)
+	for _, n := range t.Nodes {
+		addrs := asked[n.Name]
+		if !n.Live || len(addrs) == 0 {
+			continue
+		}
+		answer := map[sup.ListenAddr]portStatus{}
+		answers[n.Name] = answer
+		turns <- struct{}{}
+		calls.Go(func() {
+			defer func() { <-turns }()
+			var list []portStatus
+			if n.Name == p.peers.Name {
+				list = p.localStatus(addrs)
+			} else if p.peers.Port.Call(ctx, n.Addr, n.Name, methodPorts, addrs, &list) != nil {
+				return
+			}
+			for i := range min(len(list), len(addrs)) {
+				answer[addrs[i]] = list[i]
+			}
+		})
+	}
+	return answers
+}
+
+// CheckPorts returns a problem if a node cannot listen on one of the new ports.
+func (p *Publisher) CheckPorts(ctx context.Context, added fsm.Services) *sup.Problem {
+	answers := p.survey(ctx, added)
+	for _, port := range added.Ports {
+		// The listener may be ours: at another IP address of the port, or on a node that shares the host.
+		ours := slices.ContainsFunc(p.table.load().Ports, func(s fsm.Service) bool { return s.Listen.Port() == port.Listen.Port() })
+		for _, node := range port.Nodes {
+			if s := answers[node][port.Listen]; s.Problem != "" && !(s.InUse && ours) {
+				return sup.InvalidSpec([]sup.FieldError{{Location: "publish",
+					Message: fmt.Sprintf("node %s cannot listen on %s: %s", node, port.Listen, s.Problem)}})
+			}
+		}
+	}
+	return nil
+}
+
+// Ports returns the status of the published ports in this node's table.
+func (p *Publisher) Ports(ctx context.Context) []sup.PortInfo {
+	t := p.table.load()
+	answers := p.survey(ctx, t.Services)
+	list := []sup.PortInfo{}
+	for _, port := range t.Ports {
+		info := sup.PortInfo{Listen: port.Listen, Supervisor: port.Owner.Supervisor, Child: port.Owner.Child, Nodes: []sup.NodeName{}}
+		for _, b := range port.Backends {
+			if b.Ready {
+				info.Ready++
+			}
+		}
+		held := map[string]bool{} // nodes that share a host need only one listener
+		for _, node := range port.Nodes {
+			if answers[node][port.Listen].Open {
+				held[hostOf(t.addrs[node])] = true
+			}
+		}
+		for _, node := range port.Nodes {
+			if s := answers[node][port.Listen]; s.Open || s.InUse && held[hostOf(t.addrs[node])] {
+				info.Nodes = append(info.Nodes, node)
+			} else if s.Problem != "" {
+				info.Problems = append(info.Problems, sup.NodeReason{Node: node, Reason: s.Problem})
+			}
+		}
+		list = append(list, info)
+	}
+	return list
+}
+
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	if ip, err := netip.ParseAddr(host); err == nil && ip.IsLoopback() {
+		return "localhost"
+	}
+	return host
+}

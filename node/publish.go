@@ -1,0 +1,72 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// PublishConfig configures the published ports of a node.
+type PublishConfig struct {
+	// Allow lists the IP addresses and CIDR prefixes, besides 127.0.0.1, on which ports may listen.
+	Allow []string
+}
+
+// prefixes parses Allow.
+func (c PublishConfig) prefixes() (list []netip.Prefix, wrong []*FieldError) {
+	for i, text := range c.Allow {
+		if ip, err := netip.ParseAddr(text); err == nil {
+			list = append(list, netip.PrefixFrom(ip, ip.BitLen()))
+		} else if prefix, err := netip.ParsePrefix(text); err == nil {
+			list = append(list, prefix)
+		} else {
+			wrong = append(wrong, &FieldError{fmt.Sprintf("publish.allow[%d]", i),
+				fmt.Sprintf("%q is not an IP address or a prefix, such as 0.0.0.0 or 10.0.0.0/8", text)})
+		}
+	}
+	return list, wrong
+}
+
+// Ports returns the published ports as this node knows them, and asks the live nodes whether they
+// listen. It works without a leader.
+func (n *Node) Ports(ctx context.Context) []sup.PortInfo { return n.publisher.Ports(ctx) }
+
+func (a adapter) LeaderName() sup.NodeName { return a.router.LeaderName() }
+
+// preflightPorts returns a problem if a command adds a port that cannot be used. Retries and the
+// manifests of config files, whose nodes may not have joined yet, are not checked.
+func (s *server) preflightPorts(ctx context.Context, cmd fsm.Command) *sup.Problem {
+	var name sup.Name
+	var spec *sup.Spec
+	s.replica.FSM.View(func(state *fsm.State) {
+		apply := cmd.ApplyManifest
+		if cmd.Rollback != nil {
+			apply, _ = state.ResolveRollback(cmd.Rollback)
+		}
+		switch _, _, retry := state.Outcome(cmd.Request.Key); {
+		case retry:
+		case apply != nil:
+			name, spec = apply.Spec.Name, &apply.Spec
+		case cmd.StartSupervisor != nil && !cmd.StartSupervisor.Once:
+			name, spec = cmd.StartSupervisor.Spec.Name, &cmd.StartSupervisor.Spec
+		case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
+			name, spec = cmd.StartChild.Supervisor, &sup.Spec{Children: []sup.ChildSpec{*cmd.StartChild.Spec}}
+		}
+	})
+	if spec == nil {
+		return nil
+	}
+	return s.checkPorts(ctx, name, spec, cmd.StartChild == nil)
+}
+
+func (s *server) checkPorts(ctx context.Context, name sup.Name, spec *sup.Spec, whole bool) (p *sup.Problem) {
+	var added fsm.Services
+	s.replica.FSM.View(func(state *fsm.State) { added, p = state.NewPorts(name, spec, whole) })
+	if p != nil || len(added.Ports) == 0 {
+		return p
+	}
+	return s.node.publisher.CheckPorts(ctx, added)
+}
