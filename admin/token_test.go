@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,6 +23,7 @@ func TestTokenRoles(t *testing.T) {
 	g.routes["GET /v1/status"] = route{role: Admin} // requires the highest role
 	f.handler = g
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool, "Authorization: Bearer o-secret")
+	anyToken := regexp.MustCompile(`[voa]-secret`)
 	tokens := []string{"", "Bearer wrong", "Basic v-secret", "Bearer v-secret", "bearer o-secret", "Bearer a-secret"}
 	for _, c := range []struct {
 		method, path string
@@ -47,7 +49,7 @@ func TestTokenRoles(t *testing.T) {
 			if (w.Code == http.StatusUnauthorized) != (w.Header().Get("WWW-Authenticate") != "") {
 				t.Errorf("%s with %q: header %v", c.path, token, w.Header())
 			}
-			if strings.Contains(w.Body.String(), "-secret") { // the suffix of every token in this test
+			if anyToken.MatchString(w.Body.String()) {
 				t.Errorf("%s shows a token: %s", c.path, w.Body)
 			}
 		}
