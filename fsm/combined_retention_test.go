@@ -135,7 +135,7 @@ func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 				c.Checkpoint != nil && c.Checkpoint.Forget && c.Checkpoint.Key == at
 		}
 		spec, c := findSpec(m, at), g.s.Child(at)
-		if spec == nil || spec.Restart == sup.Temporary || at == k && spec.Supervisor != nil || slices.ContainsFunc(e.Commands, deletes) {
+		if spec == nil || spec.PerNode || spec.Restart == sup.Temporary || at == k && spec.Supervisor != nil || slices.ContainsFunc(e.Commands, deletes) {
 			return false
 		}
 		// The stop of its supervisor overwrites the reason of a child that is being terminated.
