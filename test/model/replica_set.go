@@ -36,7 +36,7 @@ func (ch *Child) awaitedSiblings() (awaited []*Child) {
 	for _, x := range ch.sup.Children {
 		switch {
 		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf, !ch.available(), ch.sup.inOrder():
-		case ch.isScaledAway() && ch.sup.listed(x.Spec.ID) == nil:
+		case ch.isScaledAway() && !x.isWithinCount():
 		case x.available() && x.part != begins:
 			return nil
 		case !x.isScaledAway():
@@ -51,6 +51,17 @@ func (ch *Child) isScaledAway() bool {
 	s := ch.sup
 	return (ch.in(stepQueued) || ch.in(stepActive)) && s.singly() && s.change.next != nil && s.listed(ch.Spec.ID) == nil &&
 		(ch.step.successor == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
+}
+
+// isWithinCount reports whether the manifest being applied lists a replica and all before it. Unlike
+// a user's manifest, that of a story can have gaps.
+func (ch *Child) isWithinCount() bool {
+	for n := '1'; ; n++ {
+		id := ch.Spec.ReplicaOf + "." + sup.ChildID(n)
+		if listed := ch.sup.listed(id) != nil; !listed || id == ch.Spec.ID {
+			return listed
+		}
+	}
 }
 
 // mayStart reports whether a replica is on its way to a node, or has one.
