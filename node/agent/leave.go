@@ -57,6 +57,28 @@ func (m *Machine) longest() int64 {
 	return d
 }
 
+// postponeStopHere reserves time only for the children that have yet to be stopped. A dependency
+// can then keep running while a slower child finishes its requests.
+func (m *Machine) postponeStopHere() {
+	l := &m.leave
+	if l.inPlace {
+		return
+	}
+	longest := int64(-1)
+	for _, c := range m.children { // any order: a maximum
+		switch {
+		case c.phase == stopping:
+		case c.shutdown < 0:
+			return
+		default:
+			longest = max(longest, c.shutdown)
+		}
+	}
+	if longest >= 0 {
+		l.hereAt = max(l.hereAt, l.killAt-longest)
+	}
+}
+
 // leaving advances a graceful leave. The leader moves the children; they stop in place if it cannot
 // or time runs short. The leave ends when no children remain and the leader confirms or is
 // unreachable, and at By at the latest.
@@ -92,6 +114,9 @@ func (m *Machine) settle() {
 	l := &m.leave
 	if len(m.children) == 0 || m.session.IsZero() && m.keeps == 0 {
 		return
+	}
+	if m.now >= l.hereAt {
+		m.postponeStopHere()
 	}
 	switch at := min(l.hereAt, m.deadline-m.stall()); {
 	case m.now < at:
@@ -156,6 +181,7 @@ func (m *Machine) leaveNotice() *lease.Goodbye {
 		return nil
 	}
 	l.stream, l.sent, l.done = m.stream.id, m.now, false
+	m.postponeStopHere()
 	return &lease.Goodbye{Session: m.session, Within: max(l.hereAt-m.now, 1)}
 }
 

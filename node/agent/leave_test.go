@@ -156,6 +156,24 @@ func TestP3_LeaveMeetsDeadline(t *testing.T) {
 	r.wantLeft("a", "b")
 }
 
+func TestP3_StoppingChildReservesNoTime(t *testing.T) {
+	r := leased(t, 1)
+	r.run("db", 10)
+	web := r.order("web", 11)
+	web.ShutdownTimeout = 4 * sec
+	r.frame(lease.ToAgent{Spawns: []lease.Spawn{web}})
+	r.step(Started{Key: web.Key, Inc: web.Inc})
+	by := r.now + 8*sec
+	r.step(Leave{By: by})
+	r.stop("web", 11, web.ShutdownTimeout)
+	for r.now < by-4*sec {
+		r.grant()
+		if stops := find[Stop](r.pass(h)); len(stops) > 0 {
+			t.Fatalf("%v while web still had time to exit", stops)
+		}
+	}
+}
+
 func TestP3_InPlaceStopHasReason(t *testing.T) {
 	for _, c := range []struct {
 		why    string
