@@ -170,3 +170,13 @@ func TestRolloutRules(t *testing.T) {
 		})
 	}
 }
+
+func TestChildThatFitsNowhereElseRestartsOnDrainedNode(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	r := p.registration("n1")
+	r.Tags = []Tag{{Key: CapacityTag, Value: "2147483648"}}
+	p.apply(Command{Register: r})
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, `{"id": "db", "command": "/$V", "reserve": {"memory": "1GiB"}}`, "v1")}})
+	p.run("finish | nodes n2 | drain n1 | leaderless | ended app/db error")
+	p.want("reason against n1", p.s.Ineligible(p.s.Child(key("app", "db")), p.s.Node("n1")), "")
+}

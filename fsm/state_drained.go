@@ -26,9 +26,12 @@ func (s *State) drainedHome(c *Child) sup.NodeName {
 	return home
 }
 
-// fitsUndrained reports whether a node that is up can run c.
+// fitsUndrained reports whether a node that is up can run c and has room for it.
 func (s *State) fitsUndrained(c *Child) bool {
-	return slices.ContainsFunc(s.members, func(m *member) bool { return m.node.Status == MemberUp && s.Ineligible(c, m.node) == "" })
+	var none Planned
+	return slices.ContainsFunc(s.members, func(m *member) bool {
+		return m.node.Status == MemberUp && s.Ineligible(c, m.node) == "" && s.NoRoom(c, m.node.Name, &none) == ""
+	})
 }
 
 // fitsInPlace reports whether a child that must stay on a drained node can be replaced there.
