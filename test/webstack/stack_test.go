@@ -113,6 +113,26 @@ func (s *stack) signal(node string, sig syscall.Signal) error {
 	return syscall.Kill(pid, sig)
 }
 
+// restart stops a node with SIGTERM, starts it again and waits until it has rejoined.
+func (s *stack) restart(node string) {
+	s.check(s.signal(node, syscall.SIGTERM))
+	await.True(s.T, node+" to exit", func() bool { return s.signal(node, 0) != nil })
+	cmd := s.command("start --config " + node + ".yaml")
+	s.check(cmd.Start())
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }() // a zombie would still accept signals
+	s.Cleanup(func() {
+		cmd.Process.Signal(syscall.SIGTERM)
+		<-exited
+	})
+	s.check(os.WriteFile(filepath.Join(s.dir, node+".pid"), []byte(strconv.Itoa(cmd.Process.Pid)), 0o644))
+	await.True(s.T, node+" to rejoin", func() bool {
+		var info struct{ Status string }
+		s.check(json.Unmarshal([]byte(s.supnode("nodes show "+node+" -o json")), &info))
+		return info.Status == "up" || info.Status == "draining"
+	})
+}
+
 // incarnations returns those of the running children.
 func (s *stack) incarnations() map[string]uint64 {
 	var list struct {

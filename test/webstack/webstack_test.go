@@ -58,13 +58,17 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 
 	s.supnode("nodes drain n3 --wait")
 	load.await(version, 6, 2)
-	s.check(s.signal("n3", syscall.SIGTERM))
-	await.True(t, "n3 to exit", func() bool { return s.signal("n3", 0) != nil })
-	s.spawn(s.command("start --config n3.yaml"))
+	s.restart("n3")
 	s.supnode("nodes undrain n3")
-	await.True(t, "n3 to rejoin", func() bool { return strings.Count(s.supnode("nodes list"), " up ") == 3 })
 	s.supnode("nodes rebalance")
 	load.await(version, 6, 3)
+
+	for _, node := range []string{"n2", "n3"} { // without a drain; n1 holds the database
+		s.restart(node)
+		s.supnode("wait shop")
+		s.supnode("nodes rebalance")
+		load.await(version, 6, 3)
+	}
 
 	s.supnode("schedules run shop/backup")
 	await.True(t, "a dump of the visits table", func() bool {
