@@ -47,8 +47,7 @@ func (s *State) awaitedSibling(sv *supervisor, c *Child) *Child {
 	case !s.serves(c) || !sv.pacesMoves(c) || c.Spec.PerNode: // each member serves only its node
 		return nil
 	case sv.scalesDown(c) && s.has(feature.LastReplica):
-		remains := func(id sup.ChildID) bool { return sv.named(id) != nil }
-		return s.bestReplica(c, policy, sv.firstReplicas(c.Spec.ReplicaOf, remains))
+		return s.bestReplica(c, policy, sv.remainingReplicas(c.Spec.ReplicaOf))
 	case policy.Parallel(len(members)) >= len(members):
 		return nil
 	}
@@ -84,16 +83,25 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Chi
 	return best
 }
 
-// firstReplicas yields the existing replicas of a set by number, for as long as remains accepts
-// their IDs.
-func (sv *supervisor) firstReplicas(set sup.ChildID, remains func(sup.ChildID) bool) iter.Seq[*Child] {
+// remainingReplicas yields the existing replicas of a set that the manifest being applied keeps.
+func (sv *supervisor) remainingReplicas(set sup.ChildID) iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
-		for n := 1; remains(replicaID(set, n)); n++ {
+		for n := 1; sv.lists(replicaID(set, n)); n++ {
 			if c := sv.children.Get(replicaID(set, n)); c != nil && c.Spec.ReplicaOf == set && !yield(c) {
 				return
 			}
 		}
 	}
+}
+
+// lists reports whether the manifest being applied has a child. Unlike named, it never builds the
+// index, so readers may call it.
+func (sv *supervisor) lists(id sup.ChildID) bool {
+	if next := sv.record.Op.Next; sv.namedBy != next {
+		return slices.ContainsFunc(next.Children, func(c sup.ChildSpec) bool { return c.ID == id })
+	}
+	_, ok := sv.names[id]
+	return ok
 }
 
 func replicaID(set sup.ChildID, n int) sup.ChildID { return set + "." + sup.ChildID(strconv.Itoa(n)) }
@@ -106,7 +114,7 @@ func replicaNumber(c *sup.ChildSpec) int {
 // scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
 func (sv *supervisor) scalesDown(c *Child) bool {
 	return (c.inStep(StepQueued) || c.inStep(StepActive)) && sv.inRollingUpdate() && sv.record.Op.Next != nil &&
-		sv.named(c.Key.Child) == nil && (c.Step.Heir == "" || sv.named(replicaID(c.Spec.ReplicaOf, 1)) != nil)
+		!sv.lists(c.Key.Child) && (c.Step.Heir == "" || sv.lists(replicaID(c.Spec.ReplicaOf, 1)))
 }
 
 // pacesMoves reports whether a move of c takes a turn.

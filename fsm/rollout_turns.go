@@ -21,6 +21,9 @@ type rolloutScan struct {
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
 func (tx *txn) advanceRollout(sv *supervisor) {
+	if sv.targetSpecs() != nil {
+		sv.named("") // builds the index that lists uses
+	}
 	if !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && tx.advanceIndexed(sv) {
 		return
 	}

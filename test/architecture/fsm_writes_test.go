@@ -15,7 +15,8 @@ var mayWrite = map[string]string{
 	"State.salvage":                 "it fills a new state",
 	"State.withoutSupervisors":      "it fills a new state",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
-	"Scale.Edit":                    "it modifies the copy that Collapsed returns",
+	"Uniform":                       "it modifies a copy of the children",
+	"Scale.Resize":                  "it modifies the copy that Collapsed returns",
 	"supervisor.prospectsOfInitial": "it modifies a copy of a spec",
 }
 
