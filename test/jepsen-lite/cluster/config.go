@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/base64"
 	"os"
 	"text/template"
 	"time"
@@ -23,6 +24,7 @@ type Config struct {
 	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
 	Allow           []string      // programs that children may run
 	Uploads         bool          // children may run from bundles; released versions reject this
+	Secrets         bool          // the nodes share a key for secrets; released versions reject this
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
 	Log             func(format string, args ...any)
@@ -51,6 +53,9 @@ exec:
 {{- if .Uploads}}
   uploads: {{.Data}}/uploads
 {{- end}}
+{{- if .Key}}
+secrets: {key_file: {{.Key}}}
+{{- end}}
 log: {level: {{.Level}}}
 `))
 
@@ -74,11 +79,18 @@ func (n *Node) write() error {
 		}
 		servers = append(servers, server{peer.Name, addr})
 	}
+	keyFile := ""
+	if c.Secrets {
+		keyFile = n.File + ".key"
+		if err := os.WriteFile(keyFile, base64.StdEncoding.AppendEncode(nil, make([]byte, 32)), 0o600); err != nil {
+			return err
+		}
+	}
 	var b bytes.Buffer
 	err := file.Execute(&b, map[string]any{
 		"Name": n.Name, "Data": n.Data, "Shutdown": c.ShutdownTimeout, "Servers": servers, "H": c.Timing.H, "TTL": c.Timing.TTL,
 		"FastFailover": c.FastFailover, "RPC": n.RPC, "Advertise": advertise, "Admin": n.Admin, "Allow": c.Allow, "Level": c.LogLevel,
-		"Uploads": c.Uploads,
+		"Uploads": c.Uploads, "Key": keyFile,
 	})
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, held time.Durat
 			s.churned++
 			k := history.Key{Supervisor: Pool, Child: fmt.Sprintf("x%d", s.churned)}
 			s.mu.Unlock()
-			if op := s.Operate(bounded, history.OpStart, k, s.deploy(bounded, k.Child, held)); op.Outcome == history.OK {
+			if op := s.Operate(bounded, history.OpStart, k, s.rotate(bounded, s.deploy(bounded, k.Child, held), held)); op.Outcome == history.OK {
 				mine = append(mine, k)
 				s.read(bounded, held)
 				s.awaitLife(bounded, k)

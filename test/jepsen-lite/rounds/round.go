@@ -94,7 +94,7 @@ func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) err
 	if err := s.settled(ctx, r, above); err != nil || r.Converged == 0 {
 		return err
 	}
-	return s.checkBundles(ctx)
+	return errors.Join(s.checkBundles(ctx), s.checkSecrets())
 }
 
 // hit inflicts the fault, waits for the others to take over, and heals. It returns the incarnations that the fault ended.

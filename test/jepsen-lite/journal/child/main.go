@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -28,6 +29,8 @@ type options struct {
 	ignoreTerm bool
 	detach     bool
 	stage      string
+	minSecret  int
+	staleFile  string
 }
 
 func main() {
@@ -42,6 +45,8 @@ func main() {
 	flag.BoolVar(&o.ignoreTerm, "ignore-term", false, "ignore SIGTERM")
 	flag.BoolVar(&o.detach, "detach", false, "also run a grandchild in a session of its own, forked twice")
 	flag.StringVar(&o.stage, "stage", "", "internal: which fork of -detach this is")
+	flag.IntVar(&o.minSecret, "min-secret", 0, "lowest acceptable value of the variable SECRET")
+	flag.StringVar(&o.staleFile, "stale-file", "", "file to write if SECRET is lower")
 	flag.Parse()
 	status, err := run(o)
 	if err != nil {
@@ -63,6 +68,11 @@ func run(o options) (status int, err error) {
 	id, err := journal.FromEnv(role)
 	if err != nil {
 		return 0, err
+	}
+	if got, _ := strconv.Atoi(os.Getenv("SECRET")); got < o.minSecret {
+		if err := os.WriteFile(o.staleFile, fmt.Appendf(nil, "%s got %d after the put of %d", id.Key, got, o.minSecret), 0o644); err != nil {
+			return 0, err
+		}
 	}
 	w, err := journal.Open(o.dir, id)
 	if err != nil {
