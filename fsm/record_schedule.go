@@ -59,7 +59,7 @@ const (
 
 // Other causes of times that do not run.
 const (
-	causeOutage   = "the cluster was unavailable"
+	causeOutage   = "the cluster or the job's node was unavailable"
 	causeOverlap  = "the previous run had not finished"
 	causeDequeued = "dropped while waiting for the previous run"
 )
