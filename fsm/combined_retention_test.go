@@ -16,6 +16,11 @@ var _ = addFeature(combinedFeature{
 			if g.oneIn(2) {
 				return g.request(Command{Set: &Set{RetainedBytes: oneOf[int64](g, 1, 2000, 1<<20)}})
 			}
+			if g.oneIn(4) { // it is rarely stopped by chance
+				g.submit(0, g.request(Command{StopSupervisor: &StopSupervisor{Name: appName}}))
+				for n := 0; n < 20 && g.makeProgress(); n++ {
+				}
+			}
 			return g.request(Command{PurgeSupervisor: &PurgeSupervisor{Name: appName}})
 		}},
 		{2, func(g *scenario) *Command {

@@ -82,7 +82,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			}
 			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
-				removed := sv.targetSpecs() != nil && sv.named(x.Key.Child) == nil && x.Step != nil &&
+				removed := sv.record.hasSteps() && sv.targetSpecs() != nil && sv.named(x.Key.Child) == nil && x.Step != nil &&
 					(x.Step.Heir == "" || sv.scalesDown(c) || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
 				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x))
 			})
