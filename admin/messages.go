@@ -61,7 +61,7 @@ func (a *api) messageRoutes() {
 		Responses: refuses(delivering, stopped, sup.CodeCallTimeout),
 		Description: "Waits for the child to start and reply. A call is delivered at most once; after call_timeout or " +
 			"outcome_unknown it may or may not have been processed. Calls that share an Idempotency-Key are " +
-			"processed once, on any node, and all receive the first reply. After busy or no_leader the key " +
+			"processed once, on any node, and all receive the first reply. If the call had no effect, the key " +
 			"can be used again. Replies over 64 KiB are not stored, so a repeat fails with outcome_unknown, " +
 			"as does a call whose node was lost before it recorded the result.",
 	}, a.call)
