@@ -7,5 +7,7 @@ cluster:
 admin: {listen: "@HOST@:810@N@"}
 exec:
   enabled: true
-  allow: [/usr/**, /bin/*, "@DIR@/supnode"]
+  allow: [/usr/**, /bin/*]
   users: ["@USER@"]
+publish:
+  allow: ["@HOST@"]

@@ -59,6 +59,7 @@ children:
     on_disconnect: keep
     replace_after: 30s
     port: 9001
+    publish: {listen: "@HOST@:9000", nodes: [n1]} # one address for nginx, wherever the replicas run
     user: "@USER@"
     command: /usr/bin/python3
     args: ["@DIR@/app.py"]
@@ -66,18 +67,9 @@ children:
     ready: {http: "http://@HOST@:${PORT}/health"}
     update: {max_parallel: 1, min_healthy_time: 500ms}
 
-  # One stable address for the replicas, wherever they run.
-  - id: balancer
-    <<: *pinned
-    after: [web]
-    on_disconnect: keep
-    command: "@DIR@/supnode"
-    args: [forward, "@HOST@:9000", shop/web, --addr, "@HOST@:8101"]
-    ready: {tcp: "@HOST@:9000"}
-
   - id: nginx
     <<: *pinned
-    after: [balancer]
+    after: [web]
     on_disconnect: keep
     command: /usr/sbin/nginx
     args: [-e, stderr, -p, "@DIR@/data", -c, "@DIR@/nginx.conf"]

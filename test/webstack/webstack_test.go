@@ -79,7 +79,7 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	load.await(version, 3, anyNodes)
 
 	after := s.incarnations()
-	for _, id := range []string{"db", "cache", "balancer", "nginx"} {
+	for _, id := range []string{"db", "cache", "nginx"} {
 		if after[id] == 0 || after[id] != before[id] {
 			t.Errorf("%s was restarted: incarnation %d, was %d", id, after[id], before[id])
 		}
