@@ -34,6 +34,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"watchdog":       {"--watchdog=30s"},
 		"bundle":         {"--bundle=" + digest},
 		"writable":       {"--writable"},
+		"files":          {"--files=a=" + digest, "--files=b=secret:db", "--files=c=content:x=y", `--files=d={"content": "", "expand": true}`},
 		"stop_signal_to": {"--stop-signal-to=main"},
 		"normal_exit":    {"--normal-exit=0,3", "--normal-exit=5"},
 	}
@@ -44,6 +45,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Ready:    &supervisor.Ready{TCP: "127.0.0.1:80", Interval: 2e9, Timeout: 3e9},
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
 		Group: "www", Watchdog: 30e9, Bundle: digest, Writable: true,
+		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}
 	cmd := &cobra.Command{}
 	f := describeChild(cmd)
