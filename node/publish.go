@@ -34,6 +34,13 @@ func (c PublishConfig) prefixes() (list []netip.Prefix, wrong []*FieldError) {
 // listen. It works without a leader.
 func (n *Node) Ports(ctx context.Context) []sup.PortInfo { return n.publisher.Ports(ctx) }
 
+func (a adapter) FSM() *fsm.FSM {
+	if s := a.server(); s != nil {
+		return s.replica.FSM
+	}
+	return nil
+}
+
 func (a adapter) LeaderName() sup.NodeName { return a.router.LeaderName() }
 
 // preflightPorts returns a problem if a command adds a port that cannot be used. Retries and the

@@ -15,7 +15,6 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/replica"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -35,7 +34,7 @@ const (
 
 // Source provides the table of services.
 type Source interface {
-	Replica() *replica.Replica // nil on an agent
+	FSM() *fsm.FSM // nil on an agent
 	LeaderName() sup.NodeName
 }
 
@@ -179,7 +178,7 @@ func (h *tableHolder) await(ctx context.Context, known tableVersion) tableReply 
 // followTable computes the table on a server, and asks for it on an agent.
 func (p *Publisher) followTable(ctx context.Context) {
 	for turn := rand.Uint(); ctx.Err() == nil && !p.life.IsClosing(); turn++ {
-		if r := p.source.Replica(); r != nil {
+		if r := p.source.FSM(); r != nil {
 			p.computeTable(ctx, r)
 		} else if err := p.fetchTable(ctx, turn); peers.IsUnsupported(err) {
 			_ = p.life.Sleep(ctx, tableWait) // the loop checks
@@ -190,20 +189,20 @@ func (p *Publisher) followTable(ctx context.Context) {
 }
 
 // computeTable returns when the state has changed or the node is no longer a server.
-func (p *Publisher) computeTable(ctx context.Context, r *replica.Replica) {
+func (p *Publisher) computeTable(ctx context.Context, r *fsm.FSM) {
 	var services fsm.Services
 	var v tableVersion
 	var took time.Duration
-	r.FSM.View(func(s *fsm.State) {
+	r.View(func(s *fsm.State) {
 		began := time.Now()
 		services, v = s.Services(), tableVersion{Gen: s.Gen(), Index: s.Index()}
 		took = time.Since(began)
 	})
 	p.table.update(services, v)
 	_ = p.life.Sleep(ctx, min(max(minTablePause, tableDuty*took), tableRetry))
-	for timedOut := true; timedOut && ctx.Err() == nil && p.source.Replica() == r; {
+	for timedOut := true; timedOut && ctx.Err() == nil && p.source.FSM() == r; {
 		wait, cancel := context.WithTimeout(ctx, tableRetry)
-		timedOut = r.FSM.WaitIndex(wait, v.Index+1) != nil && wait.Err() != nil
+		timedOut = r.WaitIndex(wait, v.Index+1) != nil && wait.Err() != nil
 		cancel()
 	}
 }
