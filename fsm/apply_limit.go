@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"runtime"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -15,10 +14,6 @@ const (
 	maxSteps       = 1 << 16
 	stepsPerRecord = 64      // further steps for each supervisor that changes and its children with after
 	uncountedSteps = 1 << 10 // keeps the accounting out of ordinary entries
-
-	// maxStackDepth is far above the recursion through a tree of sup.MaxDepth levels.
-	maxStackDepth      = 10_000
-	editsPerStackCheck = 1 << 14
 )
 
 // stepBudget counts the steps of one advanceAll. It depends only on replicated state and the order
@@ -69,12 +64,4 @@ func (tx *txn) stopLooping(sv *supervisor) bool {
 	}
 	tx.stop(sv, sup.ReasonStepLimitExceeded, nil)
 	return true
-}
-
-// checkStackDepth turns runaway recursion into a panic, which is logged with its entry. A stack
-// overflow would end the process without that.
-func (tx *txn) checkStackDepth() {
-	if tx.edits++; tx.edits%editsPerStackCheck == 0 && runtime.Callers(maxStackDepth, make([]uintptr, 1)) > 0 {
-		panic("fsm: apply: unbounded recursion")
-	}
 }

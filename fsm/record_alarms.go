@@ -1,7 +1,5 @@
 package fsm
 
-import "iter"
-
 // Alarms are the durable timers of an actor. They are part of its checkpoint, and the running
 // incarnation fires them itself. The state only needs to know when to activate a passive child.
 type Alarms struct {
@@ -43,20 +41,4 @@ func (c *Child) WakeAt() (at int64, ok bool) {
 		return 0, false
 	}
 	return c.Kept.Alarms.Due, true
-}
-
-// Sleeping yields the passive children that have an alarm.
-func (s *State) Sleeping() iter.Seq[*Child] {
-	return func(yield func(*Child) bool) {
-		for sv := range s.supervisors.All() {
-			if sv.kept == 0 {
-				continue
-			}
-			for c := range sv.children.All() {
-				if _, ok := c.WakeAt(); ok && !yield(c) {
-					return
-				}
-			}
-		}
-	}
 }

@@ -17,10 +17,10 @@ import (
 var fsmLayers = [][]string{
 	{"doc", "log_", "record_", "settings", "limits"},
 	{"state", "compat_text"},
-	{"edit", "compat_migrate"},
+	{"edit"},
 	{"retention_"},
 	{"otp_"},
-	{"rollout", "schedule_", "session_", "cluster", "compat_rolling_update"},
+	{"rollout", "schedule_", "session_", "cluster", "compat_migrate", "compat_rolling_update"},
 	{"apply"},
 	{"view_", "check", "snapshot", "raft"},
 }
