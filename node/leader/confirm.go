@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// idleTick is the longest time between two entries, in ns.
-	idleTick = 5e9
+	// idleTick is the longest time between two entries, in ns. Each one writes at least four pages on
+	// every server.
+	idleTick = 10e9
 	// idleDivisor relates the time between Ticks to the time since the last other entry. A leader
 	// change loses the cluster time since the last entry, which is thus a small part of any timer.
 	idleDivisor = 4

@@ -28,37 +28,40 @@ func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link := &countingLink{}
 		quiet := newQuietTransport(link, 300*time.Millisecond)
-		expect := func(what string, sent bool, req raft.AppendEntriesRequest) {
+		expect := func(what string, req raft.AppendEntriesRequest, sent int, wait time.Duration) {
 			t.Helper()
-			before := link.sent
+			began := time.Now()
+			link.sent = 0
 			_ = quiet.AppendEntries("n2", "n2", &req, new(raft.AppendEntriesResponse))
-			if got := link.sent > before; got != sent {
-				t.Errorf("%s: sent is %t", what, got)
+			if link.sent != sent || time.Since(began) != wait {
+				t.Errorf("%s: sent %d times after %s", what, link.sent, time.Since(began))
 			}
 		}
 		heartbeat := raft.AppendEntriesRequest{Term: 1}
-		entry := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5}}}
+		entry := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, LeaderCommitIndex: 5, Entries: []*raft.Log{{Index: 5}}}
+		uncommitted := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 5, LeaderCommitIndex: 4}
 		commit := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 5, LeaderCommitIndex: 5}
-		expect("the first heartbeat", true, heartbeat)
-		expect("the next heartbeat", false, heartbeat)
-		expect("an entry", true, entry)
-		expect("a repeated entry", true, entry)
-		expect("a new commit index", true, commit)
-		expect("the same commit index", false, commit)
-		for range commitRefresh/quiet.interval + 1 {
-			time.Sleep(quiet.interval)
-			expect("a heartbeat after the interval", true, heartbeat)
-		}
-		expect("the commit index after a second", true, commit)
+		quiet.wake(5)
+		expect("an uncommitted log", uncommitted, 1, 0)
+		expect("an uncommitted log again", uncommitted, 1, 0)
+		expect("a new commit index", commit, 1, 0)
+		expect("a heartbeat right after it", heartbeat, 0, 0)
+		time.Sleep(quiet.interval)
+		expect("a later heartbeat", heartbeat, 1, 0)
+		expect("an entry", entry, 1, 0)
+		expect("the same commit index", commit, 1, commitRefresh)
+		time.Sleep(quiet.interval)
 		link.broken = true
-		expect("an entry", true, entry)
-		expect("a heartbeat after a failure", true, heartbeat)
+		expect("a failing heartbeat", heartbeat, 1, 0)
 		link.broken = false
-		expect("the commit index after a failure", true, commit)
-		expect("a heartbeat of the next term", true, raft.AppendEntriesRequest{Term: 2})
+		expect("the commit index after a failure", commit, 1, 0)
+		time.AfterFunc(time.Millisecond, func() { quiet.wake(6) })
+		expect("the commit index until the log grows", commit, 0, time.Millisecond)
+		expect("the commit index after the log grew", commit, 1, 0)
+		expect("a heartbeat of the next term", raft.AppendEntriesRequest{Term: 2}, 1, 0)
 
 		quiet = newQuietTransport(link, minSlack)
-		expect("with a short timeout, the first heartbeat", true, heartbeat)
-		expect("with a short timeout, the next heartbeat", true, heartbeat)
+		expect("with a short timeout, the first heartbeat", heartbeat, 1, 0)
+		expect("with a short timeout, the next heartbeat", heartbeat, 1, 0)
 	})
 }

@@ -42,6 +42,7 @@ type Replica struct {
 	applier  *applier
 	proposer *proposer
 	trans    *raft.NetworkTransport
+	quiet    *quietTransport
 	layer    *rpc.Layer[raft.ServerAddress]
 	leaderCh chan bool
 	started  chan struct{}
@@ -128,12 +129,13 @@ func (r *Replica) Start(o Options) error {
 		return err
 	}
 	r.applier = newApplier(r.FSM, r.usage, r.digester)
-	retrying := &retryingTransport{transport: newQuietTransport(r.trans, r.Timeout), log: rlog}
+	r.quiet = newQuietTransport(r.trans, r.Timeout)
+	retrying := &retryingTransport{transport: r.quiet, log: rlog}
 	if o.wrap != nil {
-		retrying.transport = o.wrap(r.trans)
+		retrying.transport = o.wrap(r.quiet)
 	}
 	follower := newFollowerTransport(retrying, r)
-	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{st.Log(), st}, st.Terms(r.started), st.Snapshots(), follower)
+	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st}, st.Terms(r.started), st.Snapshots(), follower)
 	if err != nil {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
@@ -181,7 +183,9 @@ func (r *Replica) Stop() bool {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		err := r.Raft.Shutdown().Error()
+		stopping := r.Raft.Shutdown()
+		r.quiet.wake(0)
+		err := stopping.Error()
 		close(r.proposer.stopped)
 		r.applier.close()
 		done <- errors.Join(err, r.trans.Close(), r.layer.Wait(ctx))
