@@ -80,6 +80,8 @@ func (b *bench) experiments() []experiment {
 		{"checkpoints", "checkpoints", 1, false, b.withActors(0, (*a).checkpoints)},
 		{"commands", "command failover", 2, true, b.withCommands("loopback", (*c).startChildren, (*c).fastFailovers)},
 		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
+		{"nomad", "Nomad", 1, false, b.measureNomad},
+		{"nomad", "supnode under the same load", 1, true, b.withCommands("off", (*c).asPeer)},
 		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
 		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
 		{"G8 G11", "large cluster", 1, true, b.largeCluster},

@@ -32,12 +32,16 @@ func (b *bench) withCommands(failover string, steps ...func(*commandCluster, con
 		if err != nil {
 			return err
 		}
-		allowed, err := filepath.EvalSymlinks(sleepProgram)
-		if err != nil {
-			return err
+		allowed := []string{b.child}
+		for _, program := range []string{sleepProgram, shell} {
+			path, err := filepath.EvalSymlinks(program)
+			if err != nil {
+				return err
+			}
+			allowed = append(allowed, path)
 		}
 		c, err := cluster.New(cluster.Config{Binary: v.supnode, Dir: dir, Nodes: 3, Timing: b.lease, FastFailover: failover,
-			Allow: []string{b.child, allowed}, Uploads: v == b.current})
+			Allow: allowed, Uploads: v == b.current})
 		if err != nil {
 			return err
 		}

@@ -118,6 +118,12 @@ var (
 	bundleMemory    = define("", "Deploy: added memory of a node", "MiB", atMost(64))
 )
 
+// The comparison with Nomad.
+var (
+	nomadRows   = definePeer("Nomad", nil)
+	supnodeRows = definePeer("supnode", &nomadRows)
+)
+
 type bulkMetrics struct{ start, change, stop, followerKill, leaderKill, disturbed *metric }
 
 func defineBulk(suffix string) bulkMetrics {
