@@ -21,12 +21,7 @@ type Voters interface {
 
 // confirm begins a round without blocking.
 func (d *Driver) confirm(c Confirm) {
-	q, err := d.o.Voters.Quorum()
-	if err != nil {
-		d.renewals.Ride() // the node is shutting down
-		return
-	}
-	ask, outcome := d.renewals.Begin(c, q, d.o.Clock.Now())
+	ask, outcome := d.renewals.Begin(c, d.o.Voters.Quorum, d.o.Clock.Now())
 	d.deliver(outcome)
 	for _, voter := range ask {
 		d.mu.Lock()

@@ -41,11 +41,15 @@ type Outcome struct {
 
 // Begin begins a round for the queued renewals and for c. It returns the voters to ask for their
 // term: the caller gets a number from Awaits, sends the request, and passes the reply to Answer.
-func (r *Renewals) Begin(c Confirm, q Quorum, now Instant) (ask []raft.ServerID, o Outcome) {
+//
+// The leader's own term counts as an answer, so Begin calls quorum only after it has taken the
+// renewals. quorum must not block. If it fails, the renewals are dropped.
+func (r *Renewals) Begin(c Confirm, quorum func() (Quorum, error), now Instant) (ask []raft.ServerID, o Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	renewals := r.take()
-	if q.Term > r.term && r.mutant != RoundIgnoresOwnTerm { // the configuration may be another leader's
+	q, err := quorum()
+	if err != nil || q.Term > r.term && r.mutant != RoundIgnoresOwnTerm { // the configuration may be another leader's
 		return nil, o
 	}
 	s := &r.rounds

@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/clock"
 )
 
 var threeVoters = []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4", Suffrage: raft.Nonvoter}}
@@ -22,7 +23,8 @@ func TestL8RoundNeedsMajorityOfLaterAnswers(t *testing.T) {
 	r := w.m.renewals
 	begin := func(seq, ownTerm uint64) []raft.ServerID {
 		r.Ask(7, &lease.Renew{Session: w.session["n2"], Seq: seq}, w.now)
-		ask, o := r.Begin(Confirm{Round: seq}, Quorum{Servers: threeVoters, Self: "n1", Term: ownTerm}, w.now)
+		quorum := func() (Quorum, error) { return Quorum{Servers: threeVoters, Self: "n1", Term: ownTerm}, nil }
+		ask, o := r.Begin(Confirm{Round: seq}, quorum, w.now)
 		w.want(len(o.Grants) == 0, "granted by the leader's own answer")
 		return ask
 	}
@@ -93,6 +95,41 @@ func (v *fakeVoters) Term(quit <-chan struct{}, voter raft.ServerID) (uint64, er
 }
 
 func (v *fakeVoters) Committed() uint64 { return 1 }
+
+// soleVoter calls a function after it has read its own term.
+type soleVoter struct {
+	Voters
+	afterRead func()
+}
+
+func (v soleVoter) Quorum() (Quorum, error) {
+	defer v.afterRead()
+	return Quorum{Servers: threeVoters[:1], Self: "n1", Term: 1}, nil
+}
+
+// The leader may vote for a successor at any time after it has read its term.
+func TestL8OwnTermDoesNotConfirmLaterRenewal(t *testing.T) {
+	w := three(t, withRounds)
+	r, session := w.m.renewals, w.session["n2"]
+	r.Ask(7, &lease.Renew{Session: session, Seq: 100}, w.now)
+	d := NewDriver(Options{Clock: fixedClock{now: w.now}, Voters: soleVoter{afterRead: func() {
+		if r.mu.TryLock() { // otherwise the renewal waits for the next round
+			r.mu.Unlock()
+			r.Ask(7, &lease.Renew{Session: session, Seq: 101}, w.now)
+		}
+	}}})
+	d.renewals = r
+	d.confirm(Confirm{})
+	granted := r.collectGrants(session, false).seq
+	w.want(granted == 100, "the round granted renewal %d, want 100", granted)
+}
+
+type fixedClock struct {
+	clock.Clock
+	now Instant
+}
+
+func (c fixedClock) Now() Instant { return c.now }
 
 func TestL8DriverGrantsAndReadsWhileLogHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

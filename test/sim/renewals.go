@@ -142,7 +142,8 @@ func (l *leadership) confirm(c leader.Confirm) {
 		return
 	}
 	l.w.stats.Rounds++
-	ask, outcome := l.renewals.Begin(c, leader.Quorum{Servers: d.conf, Self: d.id, Term: d.term}, l.p.h.local())
+	quorum := func() (leader.Quorum, error) { return leader.Quorum{Servers: d.conf, Self: d.id, Term: d.term}, nil }
+	ask, outcome := l.renewals.Begin(c, quorum, l.p.h.local())
 	l.deliver(outcome)
 	for _, voter := range ask {
 		if l.queries[voter] < 2 {
