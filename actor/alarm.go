@@ -106,6 +106,16 @@ func (c *cell) alarms() *alarms {
 	return m.alarms
 }
 
+// alarmsIfUsed is like alarms, but returns nil if the incarnation has not used any.
+func (c *cell) alarmsIfUsed() *alarms {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.more == nil {
+		return nil
+	}
+	return c.more.alarms
+}
+
 func (c *cell) changeAlarms(state []byte, changes ...AlarmChange) error {
 	a := c.alarms()
 	a.mu.Lock()
@@ -178,15 +188,39 @@ func (a *alarms) save(state []byte, next []*stored.Alarm) error {
 	return err
 }
 
-// arm sets the timer for the earliest alarm. mu is held, or the incarnation has not begun.
+// arm sets the timer for the earliest alarm. mu is held.
 func (a *alarms) arm() {
 	if a.disarm != nil {
 		a.disarm()
 	}
-	if a.disarm = nil; len(a.pending) > 0 {
-		a.disarm = a.cell.sendIn(min(time.Until(a.pending[0].At), maxAlarmSleep), 0, alarmDue.With(struct{}{}))
+	a.disarm = nil
+	if len(a.pending) == 0 {
+		return
+	}
+	if d := time.Until(a.pending[0].At); d <= maxAlarmSleep {
+		a.disarm = a.cell.sendIn(d, 0, alarmDue.With(struct{}{}))
+		return
+	}
+	check := clockCheck{time.AfterFunc(maxAlarmSleep, a.rearm)}
+	a.disarm = func() {
+		check.end()
+		a.cell.disown(check)
+	}
+	if !a.cell.own(check) {
+		check.end()
 	}
 }
+
+func (a *alarms) rearm() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.arm()
+}
+
+// clockCheck is the timer of a distant alarm. It sends no message, which would delay passivation.
+type clockCheck struct{ *time.Timer }
+
+func (t clockCheck) end() { t.Stop() }
 
 // ring delivers the earliest alarm if it is due. It runs in place of a handler.
 func (a *alarms) ring(ctx *Context) {

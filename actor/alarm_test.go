@@ -163,3 +163,43 @@ func TestTimerIsNotLostByPassivation(t *testing.T) {
 		r.wantFiredAfter(time.Hour, 2)
 	})
 }
+
+func TestDistantAlarmDoesNotDelayPassivation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked := make(chan time.Time, 100)
+		r := newAlarmRig(t, func(o *actor.Options) {
+			o.Passivate = func(context.Context, actor.Key, actor.Incarnation) error { asked <- time.Now(); return nil }
+		})
+		r.spawn("w", 1, settings{Idle: time.Hour})
+		began := time.Now()
+		wantErr(t, r.do(func(c *actor.Context) error { return c.SetAlarm("a", in(24*time.Hour), note.With(1)) }), nil)
+		want(t, "idle time", (<-asked).Sub(began), time.Hour)
+		r.wantFiredAfter(23*time.Hour, 1)
+	})
+}
+
+// The cluster rejects a write as stale if a later one has overtaken it.
+func TestAlarmWriteDoesNotOvertakeCheckpoint(t *testing.T) {
+	saving, canceled := make(chan struct{}), make(chan struct{})
+	r := newAlarmRig(t, func(o *actor.Options) {
+		o.Keep = func(context.Context, actor.Key, actor.Incarnation, uint64, []byte) error {
+			close(saving)
+			select {
+			case <-canceled:
+				return actor.ErrStale
+			case <-time.After(50 * time.Millisecond):
+				return nil
+			}
+		}
+	})
+	r.spawn("w", 1)
+	saved := make(chan error, 1)
+	wantErr(t, r.do(func(c *actor.Context) error {
+		err := c.SetAlarm("a", in(time.Hour), note.With(1))
+		go func() { saved <- c.Checkpoint(7) }()
+		<-saving
+		defer close(canceled)
+		return errors.Join(err, c.CancelAlarm("a"))
+	}), nil)
+	wantErr(t, <-saved, nil)
+}

@@ -217,7 +217,7 @@ func (s *System) Spawn(sp Spec) error {
 	if len(pending) > 0 {
 		a := c.alarms()
 		a.pending = pending
-		a.arm()
+		a.rearm()
 	}
 	s.cells.add(c)
 	go c.begin(b, sp.Args, sp.InitTimeout)
