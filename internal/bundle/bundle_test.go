@@ -121,6 +121,17 @@ func TestPackingIgnoresFiles(t *testing.T) {
 	}
 }
 
+func TestDotEnvMustBeIncludedByName(t *testing.T) {
+	for patterns, packed := range map[string]bool{
+		"*\n!src": false, "*\n!src/*": false, "*\n!src\n!src/.env": true, "!**/.env": true,
+	} {
+		_, err := Open(writeTree(t, map[string]string{"src/app": "", "src/.env": "", IgnoreFile: patterns}))
+		if packed && err != nil || !packed && (err == nil || !strings.Contains(err.Error(), `"!src/.env"`)) {
+			t.Errorf("%q: got %v", patterns, err)
+		}
+	}
+}
+
 func TestPackDetectsChanges(t *testing.T) {
 	dir := writeTree(t, map[string]string{"a": "1"})
 	source := must(Open(dir))

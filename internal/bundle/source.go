@@ -185,7 +185,8 @@ func walkDir(dir string) walker {
 	}
 }
 
-// readIgnoreFile returns the patterns of a file that may be missing, and separately its exceptions.
+// readIgnoreFile returns the patterns of a file that may be missing, and separately its exceptions
+// that mention .env.
 func readIgnoreFile(path string) (ignored, included *patternmatcher.PatternMatcher, err error) {
 	var patterns, exceptions []string
 	err = withFile(path, func(f *os.File) (err error) {
@@ -196,7 +197,8 @@ func readIgnoreFile(path string) (ignored, included *patternmatcher.PatternMatch
 		return nil, nil, err
 	}
 	for _, p := range patterns {
-		if exception, ok := strings.CutPrefix(p, "!"); ok {
+		// An exception such as !src says nothing about the .env files below it.
+		if exception, ok := strings.CutPrefix(p, "!"); ok && strings.Contains(filepath.Base(exception), ".env") {
 			exceptions = append(exceptions, exception)
 		}
 	}
