@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -28,6 +29,13 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 	}
 	if p := tx.checkSecrets(spec.SecretNames()); p != nil {
 		return refused(p)
+	}
+	if tx.has(feature.Bundles) { // the request supplies the command if the template has no args
+		bundles := spec.Bundles()
+		if p := tx.checkBundles(bundles); p != nil {
+			return refused(p)
+		}
+		tx.touchBundles(bundles)
 	}
 	tx.markEdited(rec.Name)
 	tx.await(sv, tx.addChild(sv, spec), key, false)

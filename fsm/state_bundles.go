@@ -36,12 +36,17 @@ func (s *State) namedBundles(c *Command) (digests []sup.Digest, p *sup.Problem) 
 	case c.StartChild != nil && c.StartChild.Spec != nil:
 		digests = c.StartChild.Spec.Bundles()
 	}
+	return digests, s.checkBundles(digests)
+}
+
+// checkBundles refuses digests that are not listed.
+func (s *State) checkBundles(digests []sup.Digest) *sup.Problem {
 	for _, d := range digests {
 		if s.Bundle(d) == nil {
-			return nil, sup.InvalidSpec([]sup.FieldError{{Location: "bundle", Message: NotUploaded(d)}})
+			return sup.InvalidSpec([]sup.FieldError{{Location: "bundle", Message: NotUploaded(d)}})
 		}
 	}
-	return digests, nil
+	return nil
 }
 
 // NotUploaded describes a bundle that is not listed.
