@@ -116,7 +116,7 @@ func (a *api) bundleRoutes() {
 	}))
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: one, OperationID: "download-bundle", Summary: "Download a bundle's archive", Tags: tags,
-		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained),
+		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
 	}, withBundles(a, a.downloadBundle))
 	a.huma.OpenAPI().Paths[one].Get.Responses["200"] = &huma.Response{Description: "OK", Content: archive}
 }

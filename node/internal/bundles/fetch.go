@@ -30,6 +30,9 @@ const (
 
 var errNotHeld = errors.New("it does not have the bundle")
 
+// goneError reports that a bundle is unlisted or that no node has it, so a retry would not help.
+type goneError struct{ error }
+
 // A task stores a bundle's archive, or unpacks it.
 type task struct {
 	digest sup.Digest
@@ -110,7 +113,7 @@ func (s *Service) perform(t task, plan *Plan) error {
 	b := plan.bundle(t.digest)
 	switch {
 	case b == nil:
-		return errors.New(fsm.NotUploaded(t.digest))
+		return goneError{errors.New(fsm.NotUploaded(t.digest))}
 	case !t.unpack:
 		return s.limited(func() error { return s.fetch(t.digest, plan.Sources) })
 	}
@@ -154,7 +157,7 @@ func (s *Service) fetch(d sup.Digest, sources []peers.Server) error {
 		}
 	}
 	if len(reasons) == 0 {
-		return fmt.Errorf("no node has bundle %s; upload it again", d)
+		return goneError{fmt.Errorf("no node has bundle %s; upload it again", d)}
 	}
 	return fmt.Errorf("no reachable node has bundle %s (%s)", d, strings.Join(reasons, "; "))
 }

@@ -143,11 +143,15 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 	return s.node.ListBundle(ctx, ListRequest{Bundle: fsm.ListBundle(got), Uploader: uploader})
 }
 
-// Open opens the archive of a listed bundle, fetching it if necessary.
+// Open opens the archive of a listed bundle, fetching it if necessary. It fails with not_retained
+// only if the bundle is gone, because a backup then continues without it.
 func (s *Service) Open(ctx context.Context, d sup.Digest) (*os.File, error) {
 	if !s.store.Offer(d) {
-		if err := s.await(ctx, task{digest: d}); err != nil {
+		switch err := s.await(ctx, task{digest: d}); {
+		case errors.As(err, &goneError{}):
 			return nil, &sup.Problem{Code: sup.CodeNotRetained, Detail: err.Error()}
+		case err != nil:
+			return nil, &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("node %s cannot fetch the bundle: %s", s.peers.Name, err)}
 		}
 	}
 	return s.store.Open(d)
