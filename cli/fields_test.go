@@ -33,6 +33,7 @@ var childSamples = map[string]sample{
 	"on_disconnect":    {`"keep"`, "keep"},
 	"replace_after":    {`"17s"`, "replace after 17s"},
 	"max_per_node":     {`77`, "77"},
+	"reserve":          {`{"memory":"7MiB"}`, "7MiB of memory"},
 	"after":            {`["first"]`, "first"},
 	"update":           {`{"max_parallel":3,"min_healthy_time":"7s"}`, "3 at a time, available after 7s"},
 	"schedule":         {`{"cron":"30 2 1 1 *","time_zone":"Asia/Tokyo","missed":"skip","overlap":"wait","timeout":"7s","retries":2,"jitter":"5s","start_deadline":"9s"}`, "(Asia/Tokyo), missed skip"},
