@@ -42,6 +42,9 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 			if op == nil || op.Responses["101"] != nil || op.Extensions["x-supnode-role"] == Viewer {
 				continue // tunnels and viewer operations change no state
 			}
+			if op.OperationID == "upload-bundle" || op.OperationID == "renew-bundle" {
+				continue // idempotent by digest; a replayed outcome could name a bundle that was collected since
+			}
 			if !slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == keyHeader }) {
 				t.Errorf("%s does not declare %s; embed Writing in its input", op.OperationID, keyHeader)
 				continue

@@ -39,7 +39,7 @@ func raftConfig(l fsm.Lease, id string, notify chan<- bool, log hclog.Logger) *r
 // transportConfig is that of supnode's Raft transport, over bare TCP.
 func transportConfig(layer raft.StreamLayer, log hclog.Logger) *raft.NetworkTransportConfig {
 	return &raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: ioTimeout, Logger: log,
+		Stream: layer, MaxPool: 4, MaxRPCsInFlight: 1, Timeout: ioTimeout, Logger: log,
 	}
 }
 
