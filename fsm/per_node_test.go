@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -119,6 +120,25 @@ func TestPerNodeRolloutSkipsAbsentAndBrokenMembers(t *testing.T) {
 	if r := w.s.Supervisor("host").Rollout; r.Status != sup.RolloutSucceeded || r.Skipped != 2 || w.s.Child(key("host", "exp@n3")).Why != WhyRestart {
 		t.Fatalf("rollout %+v, %s", r, compact(w.s.Child(key("host", "exp@n3"))))
 	}
+}
+
+func TestScalingLeavesPerNodeMembersUnchanged(t *testing.T) {
+	const children = `{"id": "exp", "command": "/$V", "per_node": true}, {"id": "web", "command": "/v0", "count": 1}`
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 n2")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, children, "v1")}})
+	p.run("finish")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, children, "v2")}})
+	p.run("ended app/exp@n1 shutdown | leader | running app/exp@n1 | ended app/exp@n2 shutdown | leader | initfailed app/exp@n2 no | finish")
+	p.want("after the failure", strings.Join(p.versions("app"), " "), "v2 v1 v0")
+
+	apply, refusal := resolveScale(p.s, &Scale{Set: key("app", "web"), Count: 2})
+	if refusal != nil {
+		t.Fatal(refusal)
+	}
+	p.ask(Command{ApplyManifest: apply})
+	p.run("finish")
+	p.want("after scaling", strings.Join(p.versions("app"), " "), "v2 v1 v0 v0")
 }
 
 func TestPerNodeScheduleWaitsForItsNode(t *testing.T) {

@@ -51,6 +51,9 @@ func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
 // apply takes over.
 func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	spec := tx.expanded(&c.Spec)
+	if c.Scaled != nil {
+		sv.keepMemberSpecs(spec.Children)
+	}
 	changes, p := tx.changes(sv, spec)
 	if p = cmp.Or(tx.checkETag(c), p); p != nil {
 		return refused(p)

@@ -41,6 +41,17 @@ func (tx *txn) updateSkipped(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	tx.setSpec(sv, sv.children.Get(c.Key.Child), spec)
 }
 
+// keepMemberSpecs gives the members among specs their current specs, so that scaling another set
+// does not revert those that a failed apply has updated.
+func (sv *supervisor) keepMemberSpecs(specs []sup.ChildSpec) {
+	for i, next := range specs {
+		if c := sv.children.Get(next.ID); next.PerNode && c != nil && c.Why != WhyTerminate {
+			specs[i] = *c.LatestSpec()
+			specs[i].After = next.After // without the dependencies that no longer exist
+		}
+	}
+}
+
 // reviewPerNodeSets follows the registration or removal of a node.
 func (tx *txn) reviewPerNodeSets(n sup.NodeName) {
 	for sv := range tx.supervisors.All() {
