@@ -83,11 +83,27 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Chi
 	return best
 }
 
-// remainingReplicas yields the existing replicas of a set that the manifest being applied keeps.
+// remainingReplicas yields the existing replicas of a set that the manifest being applied keeps,
+// under their own names or under new ones.
 func (sv *supervisor) remainingReplicas(set sup.ChildID) iter.Seq[*Child] {
+	if !sv.lists(replicaID(set, 1)) {
+		return sv.renamedReplicas(set)
+	}
 	return func(yield func(*Child) bool) {
 		for n := 1; sv.lists(replicaID(set, n)); n++ {
 			if c := sv.children.Get(replicaID(set, n)); c != nil && c.Spec.ReplicaOf == set && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// renamedReplicas yields the replicas of a removed set that have heirs. They precede the others in
+// start order.
+func (sv *supervisor) renamedReplicas(set sup.ChildID) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		for c := range sv.children.All() {
+			if c.Spec.ReplicaOf == set && c.Step != nil && (c.Step.Heir == "" || !yield(c)) {
 				return
 			}
 		}

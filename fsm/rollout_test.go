@@ -40,8 +40,9 @@ func (p *player) versions(n sup.Name) (list []string) {
 }
 
 // TestRolloutRules starts v1 on three nodes and plays a script. Besides the commands of TestRules it
-// has "deploy VERSION", "force VERSION", "scale COUNT", "shrink COUNT" (by an apply), "roll" and "cancel", and the
-// assertions "= VERSIONS", "rollout STATUS", "done N", "mixed BOOL", "history LENGTH" and "refused TEXT".
+// has "deploy VERSION", "force VERSION", "scale COUNT", "shrink COUNT" and "rename COUNT" (by an apply),
+// "roll" and "cancel", and the assertions "= VERSIONS", "rollout STATUS", "done N", "mixed BOOL",
+// "history LENGTH" and "refused TEXT".
 func TestRolloutRules(t *testing.T) {
 	const (
 		web         = `{"id": "web", "command": "/$V", "count": 3`
@@ -80,6 +81,8 @@ func TestRolloutRules(t *testing.T) {
 			" | force v2 | finish | = v2 v2:pending | rollout succeeded"},
 		"S52 scaling keeps a failing replica": {pair, "ended app/web.1 error | scale 1 | refused web.1 is failing" +
 			" | shrink 1 | = v1:backoff v1 | rollout failed | scale 0 | finish | = "},
+		"S52 renaming to a smaller set": {keepPair, "down n1 | rename 1 | finish | = v1:disconnected v1" +
+			" | register n1 resumes=y | finish | = v1 | rollout succeeded"},
 		"S52 scaling waits for a restart": {set, "restart app/web.1 | scale 1 | = v1:stopping v1 v1 | finish | = v1 | rollout succeeded"},
 		"S52 cancel": {web + `, "update": {"max_parallel": 2, "min_healthy_time": "10s"}}`,
 			"deploy v2 | finish | ended app/web.3 error | cancel | = v2:stopping v2 v1:backoff"},
@@ -137,6 +140,8 @@ func TestRolloutRules(t *testing.T) {
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, c.children, rest), Force: true}})
 				case "shrink":
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.Replace(pair, "2", rest, 1), "v1")}})
+				case "rename":
+					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.NewReplacer("2", rest, "web", "www").Replace(pair), "v1")}})
 				case "scale":
 					scale := &Scale{Set: key("app", "web")}
 					if scale.Count, _ = strconv.Atoi(rest); c.children == nested {

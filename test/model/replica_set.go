@@ -36,7 +36,7 @@ func (ch *Child) awaitedSiblings() (awaited []*Child) {
 	for _, x := range ch.sup.Children {
 		switch {
 		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf, !ch.available(), ch.sup.inOrder():
-		case ch.isScaledAway() && !x.isWithinCount():
+		case ch.isScaledAway() && !x.isWithinCount() && !x.isRenamed():
 		case x.available() && x.part != begins:
 			return nil
 		case !x.isScaledAway():
@@ -62,6 +62,15 @@ func (ch *Child) isWithinCount() bool {
 			return listed
 		}
 	}
+}
+
+// isRenamed reports whether the manifest being applied removes a replica's set, and has successors
+// for it and all before it.
+func (ch *Child) isRenamed() bool {
+	s, set := ch.sup, ch.Spec.ReplicaOf
+	lacksSuccessor := func(x *Child) bool { return x.Spec.ReplicaOf == set && x.step != nil && x.step.successor == "" }
+	return s.listed(set+".1") == nil && ch.step != nil &&
+		!slices.ContainsFunc(s.Children[:slices.Index(s.Children, ch)+1], lacksSuccessor)
 }
 
 // mayStart reports whether a replica is on its way to a node, or has one.
