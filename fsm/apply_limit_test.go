@@ -120,6 +120,8 @@ func TestLogWithSelfDependencyOpens(t *testing.T) {
 func TestStartChildConflictsWithSiblings(t *testing.T) {
 	const children = `{"id": "web", "command": "/$V", "count": 3, "port": 80}, {"id": "none", "command": "/$V", "count": 0},
 		{"id": "tmp", "command": "/$V", "count": 1, "restart": "temporary"},
+		{"id": "api", "command": "/$V", "port": 90, "publish": 91},
+		{"id": "exp", "command": "/$V", "port": 92, "per_node": true, "require": {"zone": "none"}},
 		{"id": "a", "command": "/$V"}, {"id": "b", "command": "/$V", "after": ["a"]}, {"id": "c", "command": "/$V", "after": ["b"]}`
 	w := newWorld(t)
 	w.register("n1")
@@ -140,6 +142,9 @@ func TestStartChildConflictsWithSiblings(t *testing.T) {
 		{sup.ChildSpec{ID: "x", After: []sup.ChildID{"tmp"}}, "is temporary"},
 		{sup.ChildSpec{ID: "x", Port: 82}, `overlaps with child "web.3"`},
 		{sup.ChildSpec{ID: "x", Supervisor: &sup.Spec{Children: []sup.ChildSpec{{ID: "y", Port: 80}}}}, "overlaps"},
+		{sup.ChildSpec{ID: "x", Port: 91}, "port 91 is published"},
+		{sup.ChildSpec{ID: "x", Port: 92}, `overlaps with child "exp"`},
+		{sup.ChildSpec{ID: "x", Port: 93, Publish: sup.Publish{{Listen: "127.0.0.1:90"}}}, `is the port of child "api"`},
 		{sup.ChildSpec{ID: "web.4", Port: 83, After: []sup.ChildID{"web", "c"}}, ""},
 		{sup.ChildSpec{ID: "a"}, ""},
 	} {

@@ -63,21 +63,46 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 			}
 		}
 	}
-	if p := s.mayPublish(sv.record.Name, &sup.Spec{Children: []sup.ChildSpec{*spec}}, ""); p != nil {
+	return s.checkSiblingPorts(sv.record.Name, spec)
+}
+
+// checkSiblingPorts rejects a new child of n that uses or publishes a port that its tree does.
+func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem {
+	if p := s.mayPublish(n, &sup.Spec{Children: []sup.ChildSpec{*spec}}, ""); p != nil {
 		return p
 	}
-	ports := map[int]bool{}
+	ports, published := map[int]bool{}, map[int]bool{}
 	walkSpecs(spec, func(c *sup.ChildSpec) bool {
 		if c.Port != 0 {
 			ports[c.Port] = true
 		}
+		for _, p := range c.Publish {
+			published[p.Listen.Port()] = true
+		}
 		return false
 	})
+	top := s.supervisors.Get(topLevel(n))
+	if len(published) > 0 {
+		if other := s.portUser(top, published); other != nil {
+			return invalidField("publish", "port %d is the port of child %q; publish another port", other.Port, other.ID)
+		}
+	}
 	if len(ports) == 0 {
 		return nil
 	}
-	if other := s.portUser(s.supervisors.Get(topLevel(sv.record.Name)), ports); other != nil {
+	if other := s.portUser(top, ports); other != nil {
 		return invalidField("port", "port %d overlaps with child %q; choose another port", other.Port, other.ID)
+	}
+	lowest := 0 // so that the message does not depend on the order of records
+	for of, c := range s.declared(true) {
+		for _, p := range c.Publish {
+			if at := p.Listen.Port(); ports[at] && topLevel(of) == top.record.Name && (lowest == 0 || at < lowest) {
+				lowest = at
+			}
+		}
+	}
+	if lowest != 0 {
+		return invalidField("port", "port %d is published by supervisor %q; choose another port", lowest, top.record.Name)
 	}
 	return nil
 }
@@ -126,6 +151,11 @@ func (sv *supervisor) reaches(after []sup.ChildID, target sup.ChildID) bool {
 
 // portUser returns the first child in the tree of sv that has one of the ports, or nil.
 func (s *State) portUser(sv *supervisor, ports map[int]bool) (user *sup.ChildSpec) {
+	for set := range sv.perNodeSets() { // it may have no members yet
+		if ports[set.Port] {
+			return set
+		}
+	}
 	for c := range sv.children.All() {
 		switch {
 		case c.Why == WhyTerminate:
