@@ -168,9 +168,9 @@ func (f *fixture) checkOnDemand(t *testing.T, from origin) {
 	equal(t, must(add.Call(ctx, a, 1))(t), 6)
 	equal(t, must(h.Child(ctx, "a"))(t).InitTimeout, sup.Of(time.Hour))
 
-	// They survive a crash loop that stops their supervisor.
+	// They survive a crash loop that stops their supervisor. Only a child without a key can cause one.
 	f.awaitPassive(t, h, "a")
-	for b := must(h.GetOrStart(ctx, "b"))(t); must(h.IsRunning(ctx))(t); {
+	for b := must(h.StartChildArgs(ctx))(t); must(h.IsRunning(ctx))(t); {
 		crash.Call(ctx, b, none{})
 	}
 	must(sup.Ensure(ctx, from.api, o))(t)

@@ -143,13 +143,12 @@ supnode tls init n1 n2 n3
 for i in 1 2 3; do
   ip addr add 10.0.0.$i/32 dev lo
   sed -e "s/{name: n1, data_dir/{name: n$i, data_dir/" -e "s/listen: 10.0.0.1/listen: 10.0.0.$i/" -e "s/n1\(-key\)*\.pem/n$i\1.pem/g" \
-    -e "s/127.0.0.1:8101/127.0.0.1:810$i/" -e "s|/var/lib/supnode|$PWD/n$i|" -e "s|/opt/app/\*\*|$PWD/app/**|" readme.yaml > n$i.yaml
+    -e "s/127.0.0.1:8101/127.0.0.1:810$i/" -e "s|/var/lib/supnode|$PWD/n$i|" -e "s|/var/cache/supnode|$PWD/uploads$i|" readme.yaml > n$i.yaml
   supnode config check n$i.yaml
 done
-mkdir app
-printf '#!/bin/sh\nexec sleep 1000\n' > app/web
-chmod +x app/web
-sed -i "s|/opt/app|$PWD/app|" shop.yaml
+mkdir dist
+printf '#!/bin/sh\nexec sleep 1000\n' > dist/web
+chmod +x dist/web
 for i in 1 2 3; do supnode start --config n$i.yaml & done
 until [ "$(supnode nodes list 2> /dev/null | grep -cw up)" = 3 ]; do sleep 0.1; done
 supnode apply shop.yaml

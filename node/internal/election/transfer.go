@@ -184,7 +184,7 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 		server peers.Server
 		reason error
 	}
-	answers := make(chan answer, len(o.candidates))
+	answers, began := make(chan answer, len(o.candidates)), time.Now()
 	for _, s := range o.candidates {
 		go func() { // ends with ctx
 			var r LeadReply
@@ -196,8 +196,8 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 				}
 			case peers.IsUnsupported(err):
 				err = nil
-			case ctx.Err() != nil:
-				err = fmt.Errorf("node %s did not answer within %s", s.Name, limit.Round(time.Millisecond))
+			case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded): // the handshake may time out first
+				err = fmt.Errorf("node %s did not answer within %s", s.Name, time.Since(began).Round(time.Millisecond))
 			}
 			answers <- answer{s, err}
 		}()

@@ -103,7 +103,8 @@ func TestEachInvalidRequestField(t *testing.T) {
 	before := ask(t, "GET", w.url("n1", "/v1/supervisors"), "")
 	tried := 0
 	for path, operations := range doc.Paths {
-		url := w.url("n2", strings.NewReplacer("{sup}", "steady", "{child}", "c1", "{node}", "n1", "{name}", "x").Replace(path))
+		url := w.url("n2", strings.NewReplacer("{sup}", "steady", "{child}", "c1", "{node}", "n1", "{name}", "x",
+			"{digest}", "sha256:"+strings.Repeat("0", 64)).Replace(path))
 		for method, op := range operations {
 			method = strings.ToUpper(method)
 			refuse := func(url, body, location string) {
