@@ -144,7 +144,7 @@ func (c *command) printRuns(ans httpclient.Answer) error {
 		rows = append(rows, []string{
 			wholeSeconds(&r.ScheduledAt) + when(r.Manual, " (manual)"),
 			string(r.Status) + when(r.Exit != "", " ("+r.Exit+")") + when(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)) +
-				when(slices.ContainsFunc(r.AttemptLog, func(a supervisor.RunAttempt) bool { return a.BackgroundKilled }), " (background processes killed)"),
+				when(slices.ContainsFunc(r.LoggedAttempts(), func(a supervisor.RunAttempt) bool { return a.BackgroundKilled }), " (background processes killed)"),
 			fmt.Sprint(r.Attempts), string(r.Node), duration, describeCause(r), when(r.ID != 0, fmt.Sprint(r.ID)),
 		})
 	}
@@ -159,7 +159,7 @@ func (c *command) printRuns(ans httpclient.Answer) error {
 // describeCause lists the causes of a run's attempts without repetitions, and then its own.
 func describeCause(r supervisor.Run) string {
 	var causes []string
-	for _, a := range r.AttemptLog {
+	for _, a := range r.LoggedAttempts() {
 		causes = append(causes, cmp.Or(a.Detail, a.Cause))
 	}
 	causes = append(causes, r.Cause+when(r.Through != nil && r.Through.After(r.ScheduledAt), ", until "+wholeSeconds(r.Through)))

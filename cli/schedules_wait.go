@@ -49,7 +49,7 @@ func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
 	if err := await(func() bool { return run.Attempts > 0 || run.Status != supervisor.RunActive }); err != nil {
 		return err
 	}
-	if len(run.AttemptLog) > 0 {
+	if len(run.LoggedAttempts()) > 0 {
 		err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: string(k.Supervisor), Child: string(k.Child), Run: id})
 	} else if run.Attempts > 0 {
 		err = errNoAttemptLog
@@ -72,8 +72,8 @@ func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
 		status = exitTimedOut
 	case supervisor.RunFailed:
 		exit := &supervisor.Exit{Detail: run.Exit}
-		if n := len(run.AttemptLog); n > 0 {
-			exit.Detail = cmp.Or(exit.Detail, run.AttemptLog[n-1].Detail)
+		if n := len(run.LoggedAttempts()); n > 0 {
+			exit.Detail = cmp.Or(exit.Detail, run.LoggedAttempts()[n-1].Detail)
 		}
 		status = jobStatus(exit)
 	}
@@ -107,7 +107,7 @@ func (c *command) explainRun(ctx context.Context, k supervisor.Key, id uint64) e
 	}
 	run, err := findRun(s, id)
 	switch {
-	case err != nil || len(run.AttemptLog) > 0:
+	case err != nil || len(run.LoggedAttempts()) > 0:
 		return err
 	case run.Attempts > 0:
 		return errNoAttemptLog

@@ -120,9 +120,11 @@ func TestMessageWithoutKeyIsResentOnlyIfItWasNotDelivered(t *testing.T) {
 		handler http.HandlerFunc
 		want    error
 	}{
-		"no leader":    {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"code": "no_leader"}`, 503) }, nil},
+		"no leader": {func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"code": "no_leader"}`, http.StatusServiceUnavailable)
+		}, nil},
 		"broken":       {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, actor.ErrOutcomeUnknown},
-		"failed proxy": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad gateway", 502) }, actor.ErrOutcomeUnknown},
+		"failed proxy": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad gateway", http.StatusBadGateway) }, actor.ErrOutcomeUnknown},
 	} {
 		keys := make(chan string, 100)
 		c := connect(t, client.Config{}, first.handler, func(_ http.ResponseWriter, r *http.Request) { keys <- r.Header.Get("Idempotency-Key") })

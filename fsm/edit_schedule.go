@@ -109,8 +109,8 @@ func (tx *txn) pause(c *Child) {
 func (tx *txn) countAttempt(c *Child) {
 	run := tx.editSchedule(c).Schedule.Run
 	if tx.has(feature.RunRecords) { // this replaces the record of a refunded attempt
-		kept := run.AttemptLog[:min(len(run.AttemptLog), run.Attempts)]
-		run.AttemptLog = slices.Concat(kept, []AttemptRecord{{Node: c.Node, Incarnation: c.Inc.Token()}})
+		kept := run.attemptLog()[:min(len(run.attemptLog()), run.Attempts)]
+		run.AttemptLog = new(slices.Concat(kept, []AttemptRecord{{Node: c.Node, Incarnation: c.Inc.Token()}}))
 	}
 	if run.Deadline != 0 && tx.agreed != 0 && tx.has(feature.RunRecords) { // deduct outages from the time that remains
 		run.Began = cmp.Or(run.Began, tx.agreed)
@@ -247,7 +247,7 @@ func (tx *txn) finishRun(c *Child, status sup.RunStatus) {
 		return
 	}
 	run := st.endRun(status, tx.wallMilli())
-	if a := run.editLastAttempt(); a != nil && run.failed() && a.EndedAt != 0 && len(run.AttemptLog) == run.Attempts {
+	if a := run.editLastAttempt(); a != nil && run.failed() && a.EndedAt != 0 && len(run.attemptLog()) == run.Attempts {
 		a.Output = c.LastExit.Output // the log may be lost with its node
 	}
 	st.record(run, tx.version)

@@ -87,9 +87,9 @@ type RunRecord struct {
 	Deadline int64 `cbor:"11,keyasint,omitempty"`
 	Expired  bool  `cbor:"12,keyasint,omitempty"`
 
-	Cause      string          `cbor:"260,keyasint,omitempty" since:"4"`
-	Through    int64           `cbor:"261,keyasint,omitempty" since:"4"`
-	AttemptLog []AttemptRecord `cbor:"262,keyasint,omitempty" since:"4"`
+	Cause      string           `cbor:"260,keyasint,omitempty" since:"4"`
+	Through    int64            `cbor:"261,keyasint,omitempty" since:"4"`
+	AttemptLog *[]AttemptRecord `cbor:"262,keyasint,omitempty" since:"4"` // a pointer keeps RunRecord comparable
 	// Began is the agreed time at which an active run began, or 0. Unlike cluster time, the agreed
 	// time advances during an outage.
 	Began int64 `cbor:"263,keyasint,omitempty" since:"4"`
@@ -108,11 +108,11 @@ type AttemptRecord struct {
 
 // editLastAttempt returns an editable copy of the last attempt of an editable run, or nil.
 func (r *RunRecord) editLastAttempt() *AttemptRecord {
-	if r == nil || len(r.AttemptLog) == 0 {
+	if r == nil || len(r.attemptLog()) == 0 {
 		return nil
 	}
-	r.AttemptLog = slices.Clone(r.AttemptLog)
-	return &r.AttemptLog[len(r.AttemptLog)-1]
+	r.AttemptLog = new(slices.Clone(r.attemptLog()))
+	return &r.attemptLog()[len(r.attemptLog())-1]
 }
 
 func (r *RunRecord) failed() bool {
@@ -202,7 +202,7 @@ func (st *ScheduleState) record(run *RunRecord, version int) {
 func (st *ScheduleState) historySize() (size int64) {
 	for _, run := range st.History {
 		size += recordOverhead + int64(len(run.Cause))
-		for _, a := range run.AttemptLog {
+		for _, a := range run.attemptLog() {
 			size += recordOverhead + int64(len(a.Detail)+len(a.Output))
 		}
 	}
@@ -214,4 +214,11 @@ func milliTime(ms int64) *time.Time {
 		return nil
 	}
 	return new(time.UnixMilli(ms).UTC())
+}
+
+func (r *RunRecord) attemptLog() []AttemptRecord {
+	if r.AttemptLog == nil {
+		return nil
+	}
+	return *r.AttemptLog
 }

@@ -165,7 +165,7 @@ func TestHistoryKeepsCausesAndFailures(t *testing.T) {
 	runs := p.s.Child(jobKey).Schedule.Runs()
 	p.want("records", len(runs), fmt.Sprint(MaxRuns))
 	var got []string
-	for _, a := range runs[MaxRuns-1].AttemptLog {
+	for _, a := range runs[MaxRuns-1].LoggedAttempts() {
 		got = append(got, fmt.Sprintf("%s|%t|%s|%t", a.Cause, strings.Contains(a.Detail, "env_file"), a.Output, a.BackgroundKilled))
 	}
 	p.want("attempts", strings.Join(got, ", "), "failed to start|true||false, node lost|false||false, exit status 3|false|quota|true")

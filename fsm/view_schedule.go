@@ -102,11 +102,11 @@ func (r *RunRecord) info() sup.Run {
 // details is info with the attempts.
 func (r *RunRecord) details() sup.Run {
 	run := r.info()
-	for _, a := range r.AttemptLog {
-		run.AttemptLog = append(run.AttemptLog, sup.RunAttempt{
+	for _, a := range r.attemptLog() {
+		run.AttemptLog = new(append(run.LoggedAttempts(), sup.RunAttempt{
 			Node: a.Node, Incarnation: a.Incarnation, EndedAt: milliTime(a.EndedAt),
 			Cause: a.Cause, Detail: a.Detail, Output: a.Output, BackgroundKilled: a.BackgroundKilled,
-		})
+		}))
 	}
 	return run
 }
@@ -114,8 +114,8 @@ func (r *RunRecord) details() sup.Run {
 // summary gives the status and cause of a finished run, without any program output.
 func (r *RunRecord) summary() string {
 	cause := cmp.Or(r.Cause, r.Exit)
-	if n := len(r.AttemptLog); n > 0 {
-		cause = cmp.Or(cause, r.AttemptLog[n-1].Cause)
+	if n := len(r.attemptLog()); n > 0 {
+		cause = cmp.Or(cause, r.attemptLog()[n-1].Cause)
 	}
 	if cause == "" {
 		return string(r.Status)

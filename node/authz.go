@@ -65,8 +65,8 @@ func (a *Answer) Discreet() {
 	}
 	for _, s := range a.Schedules {
 		for _, run := range s.Runs {
-			for i := range run.AttemptLog {
-				run.AttemptLog[i].Detail, run.AttemptLog[i].Output = "", ""
+			for i := range run.LoggedAttempts() {
+				run.LoggedAttempts()[i].Detail, run.LoggedAttempts()[i].Output = "", ""
 			}
 		}
 	}

@@ -40,9 +40,18 @@ type Run struct {
 	Exit        string     `json:"exit,omitempty" doc:"Exit status or signal of a failed run."`
 	Skipped     int        `json:"skipped,omitempty" doc:"Number of consecutive times that were skipped."`
 
-	Cause      string       `json:"cause,omitempty" doc:"Why the run did not start or was ended, if its attempts do not explain that." since:"4"`
-	Through    *time.Time   `json:"through,omitempty" doc:"End of the period whose skipped or missed times this record covers." since:"4"`
-	AttemptLog []RunAttempt `json:"attempt_log,omitempty" doc:"The attempts, oldest first. Omitted in lists." since:"4"`
+	Cause   string     `json:"cause,omitempty" doc:"Why the run did not start or was ended, if its attempts do not explain that." since:"4"`
+	Through *time.Time `json:"through,omitempty" doc:"End of the period whose skipped or missed times this record covers." since:"4"`
+	// AttemptLog is a pointer so that Run stays comparable; see LoggedAttempts.
+	AttemptLog *[]RunAttempt `json:"attempt_log,omitempty" doc:"The attempts, oldest first. Omitted in lists." since:"4"`
+}
+
+// LoggedAttempts returns the attempts in AttemptLog, if any.
+func (r Run) LoggedAttempts() []RunAttempt {
+	if r.AttemptLog == nil {
+		return nil
+	}
+	return *r.AttemptLog
 }
 
 // RunAttempt is one start of a run's command.

@@ -71,7 +71,7 @@ func (s *runStream) Next(ctx context.Context) (Piece, error) {
 
 // advance reads a page of the first unfinished attempt. It returns false if nothing is left for now.
 func (s *runStream) advance(ctx context.Context) bool {
-	for i, a := range s.run.AttemptLog {
+	for i, a := range s.run.LoggedAttempts() {
 		inc := sup.IncarnationOf(a.Incarnation)
 		if inc.Less(s.place.Inc) || s.q.Node != "" && s.q.Node != a.Node {
 			continue

@@ -48,8 +48,8 @@ func wantText(t *testing.T, r Reader, err error, want string) {
 func TestRunIsFollowedAcrossAttempts(t *testing.T) {
 	from, ended := linePages{logs: map[sup.NodeName]string{"n1": "a\nb\n"}}, new(time.Unix(1, 0))
 	states := []sup.Run{
-		{Status: sup.RunActive, AttemptLog: []sup.RunAttempt{{Node: "n1", Incarnation: 1}}},
-		{Status: sup.RunFailed, AttemptLog: []sup.RunAttempt{
+		{Status: sup.RunActive, AttemptLog: &[]sup.RunAttempt{{Node: "n1", Incarnation: 1}}},
+		{Status: sup.RunFailed, AttemptLog: &[]sup.RunAttempt{
 			{Node: "n1", Incarnation: 1, EndedAt: ended, Cause: "exit status 1"},
 			{Node: "n2", Incarnation: 2, EndedAt: ended, Cause: "exit status 2", Output: "tail"},
 		}},

@@ -45,7 +45,7 @@ func (s *Service) findRun(ctx context.Context, k sup.Key, id uint64) (sup.Run, e
 	for _, run := range info.Runs {
 		switch {
 		case run.ID != id:
-		case run.Attempts > 0 && len(run.AttemptLog) == 0:
+		case run.Attempts > 0 && len(run.LoggedAttempts()) == 0:
 			why = fmt.Sprintf("run %d began before `supnode cluster upgrade`, so its output cannot be selected; read the log on node %s", id, run.Node)
 		default:
 			return run, nil
