@@ -132,8 +132,23 @@ func (p *Publisher) survey(ctx context.Context, t fsm.Services) map[sup.NodeName
 	return answers
 }
 
-// CheckPorts returns a problem if a node cannot listen on one of the new ports.
+// CheckPorts returns a problem if a node cannot listen on one of the new ports. It retries for a
+// moment, because the listeners of a child that was just removed close in the background.
 func (p *Publisher) CheckPorts(ctx context.Context, added fsm.Services) *sup.Problem {
+	for deadline := time.Now().Add(portsTimeout); ; {
+		problem, inUse := p.checkPortsOnce(ctx, added)
+		if !inUse || time.Now().After(deadline) {
+			return problem
+		}
+		select {
+		case <-time.After(bindRetry):
+		case <-ctx.Done():
+			return problem
+		}
+	}
+}
+
+func (p *Publisher) checkPortsOnce(ctx context.Context, added fsm.Services) (problem *sup.Problem, inUse bool) {
 	answers := p.survey(ctx, added)
 	for _, port := range added.Ports {
 		// The listener may be ours: at another IP address of the port, or on a node that shares the host.
@@ -141,11 +156,11 @@ func (p *Publisher) CheckPorts(ctx context.Context, added fsm.Services) *sup.Pro
 		for _, node := range port.Nodes {
 			if s := answers[node][port.Listen]; s.Problem != "" && !(s.InUse && ours) {
 				return sup.InvalidSpec([]sup.FieldError{{Location: "publish",
-					Message: fmt.Sprintf("node %s cannot listen on %s: %s", node, port.Listen, s.Problem)}})
+					Message: fmt.Sprintf("node %s cannot listen on %s: %s", node, port.Listen, s.Problem)}}), s.InUse
 			}
 		}
 	}
-	return nil
+	return nil, false
 }
 
 // Ports returns the status of the published ports in this node's table.
