@@ -1,0 +1,46 @@
+// Package inplace connects a node that restarts in place to the process that runs it. The node
+// follows the protocol with the cluster, and the process replaces itself with the installed binary.
+package inplace
+
+import (
+	"context"
+	"os"
+)
+
+// Process is an operating system process that can replace itself.
+type Process interface {
+	// Check has the installed binary confirm that it accepts the config and can take over. It
+	// changes nothing. The operator sees its error.
+	Check(ctx context.Context) (Binary, error)
+	// Exec adds the state of the process to h and executes the binary of the last Check. It returns
+	// only if that fails, and the process then serves as before.
+	Exec(ctx context.Context, h *Handover) error
+	// Inherited returns what the previous binary handed over, or nil after an ordinary start.
+	Inherited() *Handover
+}
+
+// Binary describes the installed binary.
+type Binary struct {
+	Version string
+	Level   uint64 // its format.Version
+}
+
+// Handover is the state that crosses an execve.
+type Handover struct {
+	Agent []byte              // see agent.Driver.Export
+	Parts map[string][]byte   // the state of the other components, by name
+	Files map[string]*os.File // by name
+}
+
+type contextKey struct{}
+
+// NewContext returns a context that lets node.Start start a node that can restart in place.
+func NewContext(ctx context.Context, p Process) context.Context {
+	return context.WithValue(ctx, contextKey{}, p)
+}
+
+// FromContext returns the process of NewContext, or nil for an embedded node.
+func FromContext(ctx context.Context) Process {
+	p, _ := ctx.Value(contextKey{}).(Process)
+	return p
+}
