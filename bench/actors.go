@@ -147,8 +147,16 @@ func (c *actorCluster) manifests(ctx context.Context) error {
 // memory measures resident memory just after a bulk start, without forcing a garbage collection.
 func (c *actorCluster) memory(ctx context.Context) error {
 	return c.Profile(ctx, "start", serversExcept(noNode), func() error {
-		return errors.Join(c.start(ctx, c.newPool(100_000, noNode)), c.start(ctx, c.newPool(30_000, noNode)),
-			c.resident(leaderMemory, c.leader), c.resident(followerMemory, c.server(follower)))
+		node := c.server(follower)
+		if err := errors.Join(c.start(ctx, c.newPool(100_000, noNode)), c.start(ctx, c.newPool(30_000, noNode)),
+			c.resident(leaderMemory, c.leader), c.resident(followerMemory, node)); err != nil {
+			return err
+		}
+		bytes, err := c.LiveHeap(ctx, node)
+		if err == nil {
+			c.add(followerHeap, float64(bytes>>20))
+		}
+		return err
 	})
 }
 

@@ -22,7 +22,7 @@ const (
 	// isolation is the longest random pause before an isolated commit or crash.
 	isolation = 40 * time.Millisecond
 	// roundTimeout bounds one round of an experiment.
-	roundTimeout = 10 * time.Minute
+	roundTimeout = time.Hour
 )
 
 // bench is one run of the benchmark.
@@ -59,24 +59,24 @@ func (b *bench) experiments() []experiment {
 	half := max(1, runtime.NumCPU()/2)
 	limits := func(ctx context.Context, _ *version) error { return errors.Join(b.measureDisk(), b.measureRaft(ctx)) }
 	return []experiment{
-		{"G1 G2 G14", "disk and Raft", 1, false, limits},
-		{"G1", "actor restarts", 4, true, b.withActors(0, (*a).crashes)},
-		{"G2", "actor starts", 3, true, b.withActors(0, (*a).startChildren, (*a).manifests)},
-		{"G14", "command starts", 4, true, b.withCommands("loopback", (*c).manifests, (*c).crashes)},
-		{"G3 G4 G5 G6", "follower killed, 1,000 actors", 5, true, b.failover(followerKill1k, 1000, follower, kill)},
-		{"G4", "leader killed, 1,000 actors", 5, true, b.failover(leaderKill1k, 1000, leader, kill)},
-		{"G6", "graceful leave", 5, true, b.failover(leave, 1000, follower, term)},
-		{"G3 G4", "follower killed, 10,000 actors", 7, true, b.failover(followerKill10k, 10_000, follower, kill)},
-		{"G4", "leader killed, 10,000 actors", 3, true, b.failover(leaderKill10k, 10_000, leader, kill)},
-		{"G3 G4", "follower killed, 100,000 actors", 3, true, b.failover(followerKill100k, 100_000, follower, kill)},
-		{"G4", "leader killed, 100,000 actors", 1, true, b.failover(leaderKill100k, 100_000, leader, kill)},
-		{"G5", "follower frozen", 3, true, b.failover(followerFreeze, 1000, follower, syscall.SIGSTOP)},
-		{"G5", "leader frozen", 3, true, b.failover(leaderFreeze, 1000, leader, syscall.SIGSTOP)},
-		{"G7", "memory", 3, true, b.withActors(0, (*a).memory)},
-		{"G9", "local messages", 8, true, b.withActors(0, (*a).localMessages)},
-		{"G10", "remote messages", 8, true, b.withActors(0, (*a).remoteMessages)},
-		{"G13", "bulk operations", 3, true, b.bulk(0, bulkAllCores)},
-		{"G13", "bulk operations on half of the cores", 1, false, b.bulk(half, bulkHalfCores)},
+		{"restart start commands", "disk and Raft", 1, false, limits},
+		{"restart", "actor restarts", 4, true, b.withActors(0, (*a).crashes)},
+		{"start", "actor starts", 3, true, b.withActors(0, (*a).startChildren, (*a).manifests)},
+		{"commands", "command starts", 4, true, b.withCommands("loopback", (*c).manifests, (*c).crashes)},
+		{"failover freeze leave", "follower killed, 1,000 actors", 5, true, b.failover(followerKill1k, 1000, follower, kill)},
+		{"failover", "leader killed, 1,000 actors", 5, true, b.failover(leaderKill1k, 1000, leader, kill)},
+		{"leave", "graceful leave", 5, true, b.failover(leave, 1000, follower, term)},
+		{"failover", "follower killed, 10,000 actors", 7, true, b.failover(followerKill10k, 10_000, follower, kill)},
+		{"failover", "leader killed, 10,000 actors", 3, true, b.failover(leaderKill10k, 10_000, leader, kill)},
+		{"failover", "follower killed, 100,000 actors", 3, true, b.failover(followerKill100k, 100_000, follower, kill)},
+		{"failover", "leader killed, 100,000 actors", 1, true, b.failover(leaderKill100k, 100_000, leader, kill)},
+		{"freeze", "follower frozen", 3, true, b.failover(followerFreeze, 1000, follower, syscall.SIGSTOP)},
+		{"freeze", "leader frozen", 3, true, b.failover(leaderFreeze, 1000, leader, syscall.SIGSTOP)},
+		{"memory", "memory", 3, true, b.withActors(0, (*a).memory)},
+		{"messages", "local messages", 8, true, b.withActors(0, (*a).localMessages)},
+		{"messages", "remote messages", 8, true, b.withActors(0, (*a).remoteMessages)},
+		{"bulk", "bulk operations", 3, true, b.bulk(0, bulkAllCores)},
+		{"bulk", "bulk operations on half of the cores", 1, false, b.bulk(half, bulkHalfCores)},
 		{"checkpoints", "checkpoints", 1, false, b.withActors(0, (*a).checkpoints)},
 		{"commands", "command failover", 2, true, b.withCommands("loopback", (*c).startChildren, (*c).fastFailovers)},
 		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
@@ -84,12 +84,21 @@ func (b *bench) experiments() []experiment {
 		{"nomad", "supnode under the same load", 1, true, b.withCommands("off", (*c).asPeer)},
 		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
 		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
-		{"G8 G11", "large cluster", 1, true, b.largeCluster},
+		{"short-lease", "shortest lease", 1, false, b.shortestLease},
+		{"large", "large cluster", 1, true, b.largeCluster},
 	}
 }
 
+// codes are other names of the goals.
+var codes = map[string][]string{
+	"restart": {"G1"}, "start": {"G2"}, "failover": {"G3", "G4"}, "freeze": {"G5"}, "leave": {"G6"}, "memory": {"G7"},
+	"large": {"G8", "G11"}, "messages": {"G9", "G10"}, "bulk": {"G13"}, "commands": {"G14"},
+}
+
 func (b *bench) selected(goals string) bool {
-	return slices.ContainsFunc(strings.Fields(goals), b.goals.MatchString)
+	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {
+		return b.goals.MatchString(goal) || slices.ContainsFunc(codes[goal], b.goals.MatchString)
+	})
 }
 
 // run runs the selected experiments. If some fail, it still returns the results of the others.
@@ -116,7 +125,7 @@ func (b *bench) run(ctx context.Context) (_ *report.Report, err error) {
 	if err := b.build(ctx); err != nil {
 		return nil, err
 	}
-	if b.selected("G9 G10") {
+	if b.selected("messages") {
 		b.protoactor = b.startProtoactor(ctx)
 	}
 	began := time.Now()

@@ -50,7 +50,7 @@ func (c *actorCluster) bulkOperations(ctx context.Context, m bulkMetrics) error 
 	if err := c.start(ctx, pool); err != nil {
 		return err
 	}
-	return c.Profile(ctx, "G13-change", serversExcept(noNode), func() error {
+	return c.Profile(ctx, "bulk-change", serversExcept(noNode), func() error {
 		took, err := c.Change(ctx, c.leader, pool)
 		if err == nil {
 			c.time(m.change, took)

@@ -21,7 +21,7 @@ type largeCluster struct {
 	agents []int // the live agent processes
 }
 
-// largeCluster measures G8 and G11. If the last release fails after its actors have started, that
+// largeCluster measures a cluster of many agents. If the last release fails after its actors have started, that
 // is a result and not an error.
 func (b *bench) largeCluster(ctx context.Context, v *version) error {
 	err := b.withActors(0, (*actorCluster).largePhases)(ctx, v)
@@ -81,7 +81,7 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 		case "restart-follower":
 			profiled = nil
 		}
-		err := c.Profile(ctx, "G11-"+phase.name, append(profiled, survivor), func() error { return phase.run(ctx) })
+		err := c.Profile(ctx, "large-"+phase.name, append(profiled, survivor), func() error { return phase.run(ctx) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", phase.name, err)
 		}
@@ -98,7 +98,7 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 		}
 		log.Print("large cluster: shortest lease left so far: ", margin.Round(time.Millisecond))
 	}
-	c.time(largeMargin, margin)
+	c.add(largeLeaseUsed, 100-100*margin.Seconds()/c.bench.lease.TTL.Seconds())
 	return nil
 }
 

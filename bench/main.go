@@ -33,13 +33,13 @@ func main() {
 func runBenchmark() (err error) {
 	b := &bench{current: newVersion("current")}
 	format := flag.String("o", "table", "output format: table or json")
-	goals := flag.String("goals", ".*", "run only the goals that match this regular expression, such as 'G2|G3'")
+	goals := flag.String("goals", ".*", "run only the goals that match this regular expression, such as 'start|failover'")
 	compare := flag.Bool("release", true, "also measure the last release (needs the git history)")
 	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
-	flag.IntVar(&b.agents, "agents", 1000, "number of agents for G8 and G11, at least 10")
+	flag.IntVar(&b.agents, "agents", 1000, "number of agents of the large cluster, at least 10")
 	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, more than 10,000")
-	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of G3, G4, G7, G11 and G13")
+	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of the goals failover, memory, bulk and large")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6

@@ -33,13 +33,13 @@ type peerMetrics struct{ start, restart, nodeLost, memory, idleCPU, idleWrites *
 func definePeer(name string, baseline *peerMetrics) (m peerMetrics) {
 	row := func(what, unit string, factor float64, of func(*peerMetrics) *metric) *metric {
 		if baseline == nil {
-			return define("", name+": "+what, unit, nil)
+			return define("nomad", name+": "+what, unit, nil)
 		}
-		return define("", name+": "+what, unit, ratio(factor, "Nomad", sum(of(baseline))))
+		return define("nomad", name+": "+what, unit, ratio(factor, "Nomad", sum(of(baseline))))
 	}
 	m.start = row("start 30 commands", "s", 1.0/30, func(m *peerMetrics) *metric { return m.start })
 	m.restart = row("restart a killed command", "s", 1.0/20, func(m *peerMetrics) *metric { return m.restart })
-	m.nodeLost = define("", name+": replace a silent follower", "s", nil)
+	m.nodeLost = define("nomad", name+": replace a silent follower", "s", nil)
 	m.memory = row("memory of all nodes (PSS)", "MiB", 0.1, func(m *peerMetrics) *metric { return m.memory })
 	m.idleCPU = row("idle CPU, busiest server", "%", 0.5, func(m *peerMetrics) *metric { return m.idleCPU })
 	m.idleWrites = row("idle disk writes a day, busiest", "MiB", 0.5, func(m *peerMetrics) *metric { return m.idleWrites })

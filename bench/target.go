@@ -26,8 +26,6 @@ func (v *version) median(m *metric) float64 {
 	return math.NaN()
 }
 
-func released(b *bench, m *metric) float64 { return b.release.median(m) }
-
 // sum refers to the sum of other metrics.
 func sum(parts ...*metric) reference {
 	return func(b *bench, _ *metric) (total float64) {
@@ -53,7 +51,17 @@ func ratio(factor float64, name string, ref reference) target {
 	}
 }
 
-func ofRelease(factor float64) target { return ratio(factor, lastRelease.Commit, released) }
+// tolerance is how much worse than the last release a row may be.
+const tolerance = 1.1
+
+// regressed reports whether a time, size or rate is worse than the last release's. Counts have targets.
+func (b *bench) regressed(m *metric) bool {
+	r := b.current.median(m) / b.release.median(m)
+	if m.unit == "/s" {
+		r = 1 / r
+	}
+	return m.unit != "" && m.goal != "limits" && r > tolerance
+}
 
 func atMost(limit float64) target {
 	return func(b *bench, m *metric) *report.Target {
@@ -67,14 +75,15 @@ func atMost(limit float64) target {
 
 // leaseWait allows the lease wait, the given number of elections and the failover itself.
 func leaseWait(elections float64) target {
-	return ratio(1, "(wait + G3)", func(b *bench, _ *metric) float64 {
+	return ratio(1, "(wait + kill)", func(b *bench, _ *metric) float64 {
 		return b.lease.Wait().Seconds() + elections*b.lease.Election().Seconds() + b.current.median(followerKill1k)
 	})
 }
 
 func (b *bench) rows() (rows []report.Row) {
 	for _, m := range metrics {
-		row := report.Row{Goal: m.goal, Name: m.name, Unit: m.unit, Current: b.current.summary(m), Release: b.release.summary(m)}
+		row := report.Row{Goal: m.goal, Name: m.name, Unit: m.unit, Current: b.current.summary(m), Release: b.release.summary(m),
+			Regressed: b.regressed(m)}
 		if row.Current == nil {
 			continue
 		}

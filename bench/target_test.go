@@ -29,21 +29,25 @@ func TestTableFitsScreenWithoutDuplicates(t *testing.T) {
 	}
 }
 
-func TestTargets(t *testing.T) {
+func TestTargetsAndRegressions(t *testing.T) {
 	for _, c := range []struct {
-		metric  *metric
-		current float64
-		met     bool
-	}{{manifestRate, 30, true}, {manifestRate, 29, false}, {leaderMemory, 5, true}, {leaderMemory, 6, false}} {
+		metric, reference *metric
+		current           float64
+		met, regressed    bool
+	}{
+		{startRate1k, commitRate64, 20, true, false}, {startRate1k, commitRate64, 9.5, false, false}, {startRate1k, commitRate64, 9, false, true},
+		{crash, commit, 10.5, true, false}, {crash, commit, 11.5, true, true}, {crash, commit, 13, false, true},
+	} {
 		b := &bench{current: newVersion("a")}
 		b.current.add(c.metric, c.current)
-		if got := b.rows()[0].Target; got != nil {
-			t.Errorf("%s: got %v without a reference", c.metric.name, got)
+		if got := b.rows()[0]; got.Target != nil || got.Regressed {
+			t.Errorf("%s: got %+v without a reference", c.metric.name, got)
 		}
 		b.release = newVersion("b")
 		b.release.add(c.metric, 10)
-		if got := b.rows()[0].Target; got.Met != c.met {
-			t.Errorf("%s at %v: got %v", c.metric.name, c.current, got)
+		b.current.add(c.reference, 10)
+		if got := b.rows()[1]; got.Target.Met != c.met || got.Regressed != c.regressed {
+			t.Errorf("%s at %v: got %+v, regressed %t", c.metric.name, c.current, got.Target, got.Regressed)
 		}
 	}
 }

@@ -36,7 +36,7 @@ type request struct {
 	Load                      *load        `json:",omitempty"`
 	Crash                     *sup.Key     `json:",omitempty"`
 	Touch                     *Pool        `json:",omitempty"`
-	Lease                     bool         `json:",omitempty"`
+	Lease, Heap               bool         `json:",omitempty"`
 	Traffic                   *Traffic     `json:",omitempty"`
 	Checkpoints               *Checkpoints `json:",omitempty"`
 	StartProfile, StopProfile string       `json:",omitempty"`
@@ -70,6 +70,7 @@ type answer struct {
 	TrafficResult *TrafficResult `json:",omitempty"`
 	Addr          string         // of the echo server
 	Starts        int            // see AgentStarts
+	Heap          uint64         // bytes in use after a garbage collection
 	Error         string
 }
 
@@ -218,6 +219,8 @@ func (p *process) do(ctx context.Context, r request) (a answer, err error) {
 		err = p.startProfile(r.StartProfile)
 	case r.StopProfile != "":
 		err = p.stopProfile(r.StopProfile)
+	case r.Heap:
+		a.Heap = liveHeap()
 	case r.Listen:
 		a.Addr, err = p.listen()
 	}

@@ -45,3 +45,16 @@ func (p *process) stopProfile(path string) error {
 	runtime.GC()
 	return errors.Join(p.profile.Close(), pprof.WriteHeapProfile(heap), heap.Close())
 }
+
+// LiveHeap collects the garbage of a process and returns the bytes that remain in use.
+func (c *Cluster) LiveHeap(ctx context.Context, i int) (uint64, error) {
+	a, err := c.ask(ctx, i, request{Heap: true})
+	return a.Heap, err
+}
+
+func liveHeap() uint64 {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.HeapAlloc
+}

@@ -1,4 +1,4 @@
-// Command protoactor measures protoactor-go for G9 and G10. For each kind of traffic named on stdin, it
+// Command protoactor measures protoactor-go for the messaging rows. For each kind of traffic named on stdin, it
 // prints the nanoseconds per message. It is a separate module so that supnode does not depend on it.
 package main
 

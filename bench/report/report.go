@@ -21,6 +21,8 @@ type Row struct {
 	Current *Summary `json:"current"`
 	Release *Summary `json:"release,omitempty"`
 	Target  *Target  `json:"target,omitempty"`
+	// Regressed is set if Current is more than a tenth worse than Release.
+	Regressed bool `json:"regressed,omitempty"`
 }
 
 // Target is a pass mark and its result.

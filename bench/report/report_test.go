@@ -26,14 +26,14 @@ func TestSummarizeUsesNearestRank(t *testing.T) {
 
 func TestFormats(t *testing.T) {
 	r := Report{Release: "v1", Rows: []Row{
-		{"G1", "Restart", "s", &Summary{Median: 0.00251}, &Summary{Median: 12.34}, &Target{"≤ 1.2× commit", 1.5, false}},
-		{"G5", "Duplicates", "", &Summary{}, nil, &Target{Text: "0", Met: true}},
+		{"restart", "Restart", "s", &Summary{Median: 12.34}, &Summary{Median: 0.00251}, &Target{"≤ 1.2× commit", 1.5, false}, true},
+		{"freeze", "Duplicates", "", &Summary{}, nil, &Target{Text: "0", Met: true}, false},
 	}}
 	var b bytes.Buffer
 	if err := r.Table(&b); err != nil {
 		t.Fatal(err)
 	}
-	const want = "v1 RATIO TARGET G1 Restart 2.51 ms 12.3 s 1.50 ≤ 1.2× commit FAIL G5 Duplicates 0 0 PASS"
+	const want = "v1 RATIO TARGET restart: Restart 12.3 s 2.51 ms! 1.50 ≤ 1.2× commit FAIL freeze: Duplicates 0 0 PASS"
 	if got := strings.Join(strings.Fields(b.String()), " "); !strings.HasSuffix(got, want) {
 		t.Errorf("got %q, want suffix %q", got, want)
 	}

@@ -15,16 +15,24 @@ func (r *Report) JSON(w io.Writer) error {
 	return e.Encode(r)
 }
 
-// Table writes the medians in a table that fits 100 columns.
+// Table writes the medians in a table that fits 100 columns. A regression is marked with "!".
 func (r *Report) Table(w io.Writer) error {
 	var b strings.Builder
 	line := func(cells ...any) {
-		b.WriteString(strings.TrimRight(fmt.Sprintf("%-4s %-41s %9s %9s %5s  %-20s %s", cells...), " ") + "\n")
+		b.WriteString(strings.TrimRight(fmt.Sprintf("%-43s %9s %9s%1s %5s  %-21s %s", cells...), " ") + "\n")
 	}
 	fmt.Fprintf(&b, "%s\n\n", r.Machine)
-	line("GOAL", "MEASUREMENT", "CURRENT", r.Release, "RATIO", "TARGET", "")
+	line("MEASUREMENT", "CURRENT", r.Release, "", "RATIO", "TARGET", "")
+	goal := ""
 	for _, row := range r.Rows {
-		var ratio, target, verdict string
+		if row.Goal != goal {
+			goal = row.Goal
+			fmt.Fprintf(&b, "%s:\n", goal)
+		}
+		var regressed, ratio, target, verdict string
+		if row.Regressed {
+			regressed = "!"
+		}
 		if t := row.Target; t != nil {
 			if target, verdict = t.Text, "FAIL"; t.Met {
 				verdict = "PASS"
@@ -33,7 +41,7 @@ func (r *Report) Table(w io.Writer) error {
 				ratio = fmt.Sprintf("%.2f", t.Ratio)
 			}
 		}
-		line(row.Goal, row.Name, quantity(row.Current, row.Unit), quantity(row.Release, row.Unit), ratio, target, verdict)
+		line("  "+row.Name, quantity(row.Current, row.Unit), quantity(row.Release, row.Unit), regressed, ratio, target, verdict)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
