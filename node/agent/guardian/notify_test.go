@@ -8,7 +8,10 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"golang.org/x/sys/unix"
 )
 
 func TestNotifyProtocol(t *testing.T) {
@@ -17,9 +20,9 @@ func TestNotifyProtocol(t *testing.T) {
 	}
 	r := newRig(t)
 	cases := []struct {
-		name, script         string
-		watchdog, init, stop time.Duration
-		want                 string
+		name, script   string
+		watchdog, stop time.Duration
+		want           string
 	}{
 		{name: "ready after setuid", script: `setuid(65534); notify("READY=1"); exit 3`, want: "exit status 3"},
 		{name: "failure status", script: `notify("STATUS=no config\nERRNO=2"); exit 1`,
@@ -38,16 +41,11 @@ func TestNotifyProtocol(t *testing.T) {
 			script: `$SIG{ABRT} = "IGNORE"; notify("READY=1\nWATCHDOG_USEC=50000"); sleep`},
 		{name: "watchdog trigger", want: "watchdog triggered by the command",
 			script: `$SIG{ABRT} = sub { exit }; notify("READY=1"); notify("WATCHDOG=trigger"); sleep`},
-		{name: "extend start", init: 2 * time.Second, want: "exit status 8",
-			script: `notify("EXTEND_TIMEOUT_USEC=60000000"); select undef, undef, undef, 2.3; notify("READY=1"); exit 8`},
-		{name: "extend stop", stop: 2 * time.Second, want: "exit status 9", script: `$SIG{TERM} = sub {
-			notify("STOPPING=1\nEXTEND_TIMEOUT_USEC=60000000"); select undef, undef, undef, 2.3; exit 9 };
-			notify("READY=1"); sleep`},
 	}
 	var spawns []agent.Spawn
 	for _, c := range cases {
 		s := r.perl(Program{Ready: &sup.Ready{Notify: true}, Watchdog: sup.Of(c.watchdog)}, c.script, func(s *agent.Spawn) {
-			s.InitTimeout, s.ShutdownTimeout = int64(c.init), int64(200*time.Millisecond)
+			s.InitTimeout, s.ShutdownTimeout = 0, int64(200*time.Millisecond)
 		})
 		if c.stop > 0 {
 			r.waitStarted(s)
@@ -59,6 +57,35 @@ func TestNotifyProtocol(t *testing.T) {
 		if e := r.waitEnd(spawns[i]); e.Detail != c.want || (e.Reason == sup.ExitError) != (c.stop == 0) {
 			t.Errorf("%s: got %+v, want %q", c.name, e, c.want)
 		}
+	}
+}
+
+// The test expires each timeout itself, once the extension has arrived. A real timeout could pass
+// before a slow machine has started the command.
+func TestNotifyExtendsTimeouts(t *testing.T) {
+	r := newRig(t)
+	s := r.perl(Program{Ready: &sup.Ready{Notify: true}}, `
+		$SIG{USR1} = sub { $go = 1 };
+		sub extend { $go = 0; notify("EXTEND_TIMEOUT_USEC=600000000\nSTATUS=" . shift); select undef, undef, undef, 0.01 until $go }
+		$SIG{TERM} = sub { extend("stopping"); exit 9 };
+		extend("starting"); notify("READY=1"); select undef, undef, undef, 0.01 while 1`)
+	expireWhile := func(status string, expire func(*task)) {
+		await.True(t, "the command is "+status, func() (reported bool) {
+			r.touch(id{s.Key, s.Inc}, func(c *task) {
+				if reported = c.notify.status == status; reported {
+					expire(c)
+				}
+			})
+			return reported
+		})
+		r.Signal(s.Key, s.Inc, unix.SIGUSR1)
+	}
+	expireWhile("starting", func(c *task) { c.tooSlow = true })
+	r.waitStarted(s)
+	stopIn(r, time.Hour)(s)
+	expireWhile("stopping", func(c *task) { c.stopBy = boottime.Now() })
+	if e := r.waitEnd(s); e.Detail != "exit status 9" {
+		t.Errorf("got %+v, want exit status 9", e)
 	}
 }
 

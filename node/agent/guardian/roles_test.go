@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 	role, argument, _ := strings.Cut(os.Getenv("ROLE"), ":")
 	switch role {
 	case "":
+		machine.KeepTempDirsInMemory() // init_timeout includes the creation of a log file
 		// Each guardian has its own session, to which the kernel's autogroups give as much CPU time
 		// as to all other tests together. Clusters in other packages would lose their leases.
 		os.Exit(machine.RunAlone(m))
