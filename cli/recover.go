@@ -28,11 +28,14 @@ func (c *command) raftRecover() *cobra.Command {
 		Example: "  supnode raft recover /var/lib/supnode --lost n2,n3\n  supnode raft recover /var/lib/supnode --from backup",
 		Args:    takes("DATA_DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("before") && o.Before == 0 {
+				return usagef("--before takes the index of a log entry, which is at least 1")
+			}
+			if o.Before != 0 && o.From != "" {
+				return usagef("--before applies to the log in the data_dir and cannot be combined with --from")
+			}
 			if len(lost) > 0 && o.From != "" || len(lost) == 0 && o.From == "" && !o.Salvage && o.Before == 0 {
 				return usagef("specify either --lost with all other servers, or --from with a backup; usage: %s", cmd.UseLine())
-			}
-			if cmd.Flags().Changed("before") && (o.Before == 0 || o.From != "") {
-				return usagef("--before takes the index of a log entry and cannot be combined with --from")
 			}
 			o.Warn = func(message string) { fmt.Fprintf(c.Err, "Warning: %s\n", message) }
 			for _, l := range lost {
@@ -55,7 +58,7 @@ func (c *command) raftRecover() *cobra.Command {
 			defer r.Close()
 			c.printRecoveryPlan(r, o.From)
 			if o.Before != 0 {
-				fmt.Fprintf(c.Out, "Entry %d and all later entries will be discarded.\n", o.Before)
+				fmt.Fprintf(c.Out, "Entry %d and all later entries will be discarded, even if they were acknowledged.\n", o.Before)
 			}
 			if o.Salvage {
 				fmt.Fprint(c.Out, "Supervisors will be rebuilt from their specs and checkpoints. All nodes must run this version.\n")
@@ -104,7 +107,11 @@ func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
 	if from != "" {
 		what = "The backup"
 	}
-	fmt.Fprintf(c.Out, "%s ends at term %d, index %d, written %s (%s ago).\n", what, r.Term, r.Index, r.Time.Format(time.RFC3339), time.Since(r.Time).Round(time.Second))
+	written := ""
+	if r.Time.Unix() > 0 { // it is zero if no entry is kept
+		written = fmt.Sprintf(", written %s (%s ago)", r.Time.Format(time.RFC3339), time.Since(r.Time).Round(time.Second))
+	}
+	fmt.Fprintf(c.Out, "%s ends at term %d, index %d%s.\n", what, r.Term, r.Index, written)
 	if from != "" {
 		fmt.Fprint(c.Out, "All changes made after the backup will be lost.\n")
 	} else if len(r.Lost) > 0 {
