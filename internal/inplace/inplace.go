@@ -1,17 +1,20 @@
 // Package inplace connects a node that restarts in place to the process that runs it. The node
 // follows the protocol with the cluster, and the process replaces itself with the installed binary.
+//
+// A [Handover] carries state and open descriptors across the execve. A [Gate] pauses listeners
+// without closing them, so that new connections wait in the kernel's queue.
 package inplace
 
-import (
-	"context"
-	"os"
-)
+import "context"
 
 // Process is an operating system process that can replace itself.
 type Process interface {
 	// Check has the installed binary confirm that it accepts the config and can take over. It
-	// changes nothing. The operator sees its error.
-	Check(ctx context.Context) (Binary, error)
+	// changes nothing. guardianVersion is 0 if there is no guardian. The operator sees its error.
+	Check(ctx context.Context, guardianVersion int) (Binary, error)
+	// Pause stops accepting API requests and cancels the application's background task. It waits for
+	// both until ctx is done.
+	Pause(ctx context.Context) (resume func())
 	// Exec adds the state of the process to h and executes the binary of the last Check. It returns
 	// only if that fails, and the process then serves as before.
 	Exec(ctx context.Context, h *Handover) error
@@ -21,15 +24,9 @@ type Process interface {
 
 // Binary describes the installed binary.
 type Binary struct {
-	Version string
-	Level   uint64 // its format.Version
-}
-
-// Handover is the state that crosses an execve.
-type Handover struct {
-	Agent []byte              // see agent.Driver.Export
-	Parts map[string][]byte   // the state of the other components, by name
-	Files map[string]*os.File // by name
+	Version  string
+	Level    uint64 // its format.Version
+	Guardian int    // the version of the guardian that it would take over, or 0 if there is none
 }
 
 type contextKey struct{}

@@ -1,0 +1,14 @@
+//go:build !linux
+
+package inplace
+
+import "errors"
+
+// Supported reports whether a process can restart in place on this platform.
+const Supported = false
+
+// Received returns nil.
+func Received() (*Handover, error) { return nil, nil }
+
+// Exec always fails.
+func (*Handover) Exec(string, []string, []string) error { return errors.ErrUnsupported }
