@@ -34,9 +34,13 @@ type childSocket struct {
 	log    hclog.Logger
 }
 
+func newChildSocket(owns func(int) bool, log hclog.Logger) *childSocket {
+	return &childSocket{owns: owns, places: make(chan struct{}, maxSocketConns), shut: make(chan struct{}), log: log}
+}
+
 // openChildSocket creates a child socket in dir and adds its path to the command's environment.
 func openChildSocket(dir string, runs *wire.Spawn, owns func(int) bool, log hclog.Logger) (*childSocket, error) {
-	d := &childSocket{owns: owns, places: make(chan struct{}, maxSocketConns), shut: make(chan struct{}), log: log}
+	d := newChildSocket(owns, log)
 	path := filepath.Join(dir, socketName(runs))
 	err := os.MkdirAll(dir, 0o755)
 	if err == nil {
@@ -133,6 +137,12 @@ func (r *Runner) openChildSocket(c *task, runs *wire.Spawn) *childSocket {
 		return nil
 	}
 	return d
+}
+
+func (r *Runner) serveChildSocket(c *task) {
+	if socket := c.childSocket; socket != nil {
+		r.work.Go(func() { r.config.Door(socket, c.spawn.Key, c.spawn.Inc) })
+	}
 }
 
 // socketName returns a short unique name. Children placed together share an incarnation number.

@@ -19,6 +19,9 @@
 //		runner, err := guardian.Start(guardian.Config{Lock: lock, ...}, sink)
 //	}
 //
+// In a restart in place, [Runner.Freeze] and [Runner.Save] hand the guardian and its commands over to
+// the next binary, which calls [Resume] instead of [Start].
+//
 // The program's own child processes are never killed or reaped. Package internal/mark describes how
 // processes are attributed to commands, and internal/daemon is the guardian process.
 //

@@ -66,7 +66,7 @@ func (r *Runner) removeFiles(dir string) {
 	if dir == "" {
 		return
 	}
-	r.work.Go(func() {
+	r.background(func() {
 		if err := os.RemoveAll(dir); err != nil {
 			r.config.Logger.Warn("cannot remove the files of a command", "dir", dir, "error", err)
 		}

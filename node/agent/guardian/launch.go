@@ -12,10 +12,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/daemon"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
@@ -43,6 +45,7 @@ type guardian struct {
 	conn    *net.UnixConn
 	reports chan wire.Report // closed after the process is reaped and its reports are read
 	since   time.Time
+	version int // the format.Version of its binary, which is older than ours after a restart in place
 
 	lockLimit uint64 // its hard RLIMIT_LOCKS, the base of command marks
 }
@@ -130,7 +133,11 @@ func fork(c Config, timer int, n *runrecord.Record) (*guardian, error) {
 		conn.Close()
 		return nil, err
 	}
-	return &guardian{process: process, conn: conn, reports: make(chan wire.Report, 64), since: time.Now()}, nil
+	return newGuardian(process, conn), nil
+}
+
+func newGuardian(process *os.Process, conn *net.UnixConn) *guardian {
+	return &guardian{process: process, conn: conn, reports: make(chan wire.Report, 64), since: time.Now()}
 }
 
 func guardianEnvironment(i Isolation, n *runrecord.Record) []string {
@@ -173,7 +180,12 @@ func unixConn(fd int) (*net.UnixConn, error) {
 
 func (g *guardian) becomeReady() error {
 	_ = g.conn.SetReadDeadline(time.Now().Add(readyWithin))
-	r, err := g.read(make([]byte, wire.MaxMessage))
+	var r wire.Report
+	buffer := make([]byte, wire.MaxMessage)
+	n, err := g.conn.Read(buffer)
+	if err == nil {
+		err = wire.Decoder.Unmarshal(buffer[:n], &r)
+	}
 	switch {
 	case errors.Is(err, io.EOF):
 		return errors.New("process exited during startup; main must call supnode.Guard or supnode.Main first")
@@ -184,33 +196,44 @@ func (g *guardian) becomeReady() error {
 	case !r.Ready:
 		return errors.New("unexpected message during handshake")
 	}
+	g.version = r.Version
 	return g.conn.SetReadDeadline(time.Time{})
 }
 
-func (g *guardian) read(buffer []byte) (r wire.Report, err error) {
-	n, err := g.conn.Read(buffer)
-	if err != nil {
-		return r, err
+// forward passes the pending reports on. It returns false if more may follow.
+func (g *guardian) forward(fd int, buffer []byte, gate sync.Locker) (ended bool) {
+	for {
+		var r wire.Report
+		gate.Lock()
+		n, err := unix.Read(fd, buffer)
+		valid := n > 0 && wire.Decoder.Unmarshal(buffer[:n], &r) == nil
+		if valid {
+			g.reports <- r
+		}
+		gate.Unlock()
+		if !valid && !errors.Is(err, unix.EINTR) {
+			return !errors.Is(err, unix.EAGAIN)
+		}
 	}
-	return r, wire.Decoder.Unmarshal(buffer[:n], &r)
 }
 
-// follow forwards the guardian's reports until it exits.
-func (g *guardian) follow() {
+// follow forwards the guardian's reports until it exits. It holds gate to read a report and to reap
+// the guardian.
+func (g *guardian) follow(gate sync.Locker) {
 	defer close(g.reports)
 	said := make(chan struct{})
 	go func() {
 		defer close(said)
 		buffer := make([]byte, wire.MaxMessage)
-		for {
-			r, err := g.read(buffer)
-			if err != nil {
-				return
-			}
-			g.reports <- r
+		if raw, err := g.conn.SyscallConn(); err == nil {
+			_ = raw.Read(func(fd uintptr) bool { return g.forward(int(fd), buffer, gate) })
 		}
 	}()
+	for errors.Is(unix.Waitid(unix.P_PID, g.process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
+	}
+	gate.Lock()
 	g.wait()
+	gate.Unlock()
 	// A child between fork and exec may hold the socket open, so do not wait for EOF.
 	_ = g.conn.SetReadDeadline(time.Now().Add(drainTimeout))
 	<-said
@@ -228,13 +251,18 @@ func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group) error {
 		return errors.New("the command's cgroup is frozen")
 	}
 	s.InCgroup = group != nil
+	if g.version < format.Version {
+		if needs, field := format.Needs(s); needs > g.version {
+			return fmt.Errorf("the node's guardian has version %d, which lacks %s; restart the node's service to replace it", g.version, field)
+		}
+	}
 	return g.send(wire.Order{Spawn: s}, o.write, group.FD())
 }
 
 // send sends an order with descriptors, skipping those that are -1. If the write fails it kills the
 // guardian, and the failure is handled as a lost guardian.
 func (g *guardian) send(o wire.Order, given ...int) error {
-	message, memory, err := wire.EncodeOrder(o)
+	message, memory, err := wire.EncodeOrder(format.For(o, g.version).(wire.Order))
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ type probeSchedule struct {
 	n        uint64 // the number of the last probe
 	underway bool   // a probe is running
 	late     bool   // the probe timed out and was counted as failed
+	repeat   bool   // the probe was canceled by Freeze
 	until    agent.Instant
 	due      agent.Instant // start of the next probe
 	failed   int
@@ -62,6 +63,13 @@ func (v *probeSchedule) turn(now agent.Instant) (act probeAction, again agent.In
 // postpone delays a probe without counting a failure.
 func (v *probeSchedule) postpone(until agent.Instant) { v.underway, v.due = false, until }
 
+// interrupt discards the result of the running probe, and repeats it as soon as it has exited.
+func (v *probeSchedule) interrupt(now agent.Instant) {
+	if v.underway && !v.late {
+		v.late, v.repeat, v.due = true, true, now+int64(v.spec.Timeout)
+	}
+}
+
 // result records the outcome of probe n. An empty why means success.
 func (v *probeSchedule) result(n uint64, why string) {
 	if n != v.n || !v.underway {
@@ -69,6 +77,8 @@ func (v *probeSchedule) result(n uint64, why string) {
 	}
 	v.underway = false
 	switch {
+	case v.repeat:
+		v.repeat, v.due = false, min(v.due, v.until-int64(v.spec.Timeout))
 	case v.late: // already counted as failed
 	case why == "":
 		v.failed, v.why, v.answered = 0, "", true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
@@ -34,6 +35,8 @@ type loop struct {
 	prepared   chan preparedTask
 	launched   chan launchResult
 	swept      chan struct{}
+	calls      chan func() // see inLoop
+	freezing   bool        // no commands or probes are started
 	relaunch   *time.Timer
 	tries      int
 	busy       bool // a result is pending on launched or swept
@@ -71,6 +74,7 @@ func (l *loop) make() {
 	l.prepared = make(chan preparedTask)
 	l.launched = make(chan launchResult, 1)
 	l.swept = make(chan struct{}, 1)
+	l.calls = make(chan func())
 	l.relaunch = stoppedTimer()
 	l.closeTimer = stoppedTimer()
 }
@@ -94,6 +98,8 @@ func (r *Runner) run() {
 		}
 		select {
 		case <-r.wake:
+		case call := <-r.loop.calls:
+			call()
 		case p := <-r.loop.prepared:
 			r.onPrepared(p)
 		case msg, alive := <-reports:
@@ -127,6 +133,9 @@ func (r *Runner) turn() (ended bool) {
 	r.mu.Lock()
 	fresh, touched, lapsed, closing := r.fresh, r.touched, r.lapsed, r.closing
 	r.fresh, r.touched, r.lapsed = nil, nil, sup.Session{}
+	if r.loop.freezing {
+		r.fresh, fresh = fresh, nil
+	}
 	r.mu.Unlock()
 	if !lapsed.IsZero() {
 		r.sink(agent.GuardianLapsed{Session: lapsed})
@@ -166,12 +175,9 @@ func (r *Runner) prepare(c *task) {
 		return
 	}
 	if c.spawn.InitTimeout > 0 {
-		within := time.Duration(c.spawn.InitTimeout)
-		c.slow = time.AfterFunc(within, func() {
-			r.touch(c.id(), func(c *task) { c.tooSlow = true })
-		})
+		r.startInitTimer(c, boottime.Now()+min(c.spawn.InitTimeout, int64(wire.MaxNotifyTimeout)))
 	}
-	r.work.Go(func() {
+	r.background(func() {
 		p := preparedTask{task: c, killed: r.oomCounter.killed(time.Second)}
 		config := r.config
 		if p.program, p.err = ParseProgram(c.spawn.Args); p.err == nil {
@@ -203,6 +209,14 @@ func (r *Runner) prepare(c *task) {
 		case <-r.quit:
 			r.discard(p)
 		}
+	})
+}
+
+// startInitTimer sets the instant at which a task's init_timeout expires.
+func (r *Runner) startInitTimer(c *task, at agent.Instant) {
+	c.slowAt = at
+	c.slow = time.AfterFunc(time.Duration(at-boottime.Now()), func() {
+		r.touch(c.id(), func(c *task) { c.tooSlow = true })
 	})
 }
 
@@ -271,7 +285,7 @@ func (r *Runner) dispatch() {
 		}
 		c.phase, c.ready = sent, wire.Spawn{Path: c.ready.Path, Dir: c.ready.Dir}
 		c.output.closeWriteEnd()
-		r.work.Go(c.output.pump)
+		r.pump(c.output)
 	}
 	if len(r.loop.queue) > 0 {
 		r.wakeLoop()
@@ -367,9 +381,7 @@ func (r *Runner) onStarted(s wire.Started) {
 	default:
 		c.phase, c.began = runs, time.Now()
 		r.track(c, s.PID, s.Mark)
-		if socket := c.childSocket; socket != nil { // only now can its clients be identified
-			r.work.Go(func() { r.config.Door(socket, c.spawn.Key, c.spawn.Inc) })
-		}
+		r.serveChildSocket(c) // only now can its clients be identified
 		if c.readiness == nil {
 			r.markReady(c)
 		} else {
@@ -392,7 +404,7 @@ func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 	delete(r.loop.numbers, c.number)
 	c.phase, c.status, c.fenced = clearing, status, fenced
 	killed := c.killed
-	r.work.Go(func() {
+	r.background(func() {
 		note, tail := c.cgroup.Kill(r.quit), &outputTail{}
 		if note == "" && byItself && status.Signaled() && status.Signal() == syscall.SIGKILL && r.oomCounter.killed(0) > killed {
 			note = outOfMemory

@@ -28,6 +28,8 @@ type output struct {
 	tail   outputTail    // valid after pump returns
 	ended  chan struct{} // closed when pump returns
 	exited atomic.Bool   // finish was called
+	gate   sync.Locker   // held while output is read and passed to the log
+	eof    bool          // pump reads no more; guarded by gate
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
@@ -49,7 +51,17 @@ func newOutput(log outputLog, mask secret.Mask) (*output, error) {
 		log.Release()
 		return nil, os.NewSyscallError("fcntl", err)
 	}
-	return &output{read: os.NewFile(uintptr(ends[0]), "output"), write: ends[1], log: log, tail: outputTail{mask: mask}, ended: make(chan struct{})}, nil
+	return outputFrom(os.NewFile(uintptr(ends[0]), "output"), ends[1], log, mask), nil
+}
+
+func outputFrom(read *os.File, write int, log outputLog, mask secret.Mask) *output {
+	return &output{read: read, write: write, log: log, tail: outputTail{mask: mask}, ended: make(chan struct{}), gate: new(sync.Mutex)}
+}
+
+// pump starts the pump of an output.
+func (r *Runner) pump(o *output) {
+	o.gate = r.outputGate.RLocker()
+	r.work.Go(o.pump)
 }
 
 // closeWriteEnd closes this process's copy of the pipe's write end.
@@ -95,24 +107,31 @@ func (o *output) pump() {
 	_ = raw.Read(func(fd uintptr) (done bool) {
 		buffer := readBuffers.Get().(*[]byte)
 		defer readBuffers.Put(buffer)
-		for drained < drainBytes { // the deadline applies only while the pipe is empty
-			n, err := unix.Read(int(fd), *buffer)
-			switch {
-			case errors.Is(err, unix.EINTR):
-			case errors.Is(err, unix.EAGAIN):
+		for drained < drainBytes && !o.eof { // the deadline applies only while the pipe is empty
+			n, err := o.copyOnce(int(fd), *buffer)
+			if errors.Is(err, unix.EAGAIN) {
 				return false
-			case err != nil || n == 0:
-				return true
-			default:
-				o.tail.add((*buffer)[:n])
-				_, _ = o.log.Write((*buffer)[:n])
-				if o.exited.Load() {
-					drained += n
-				}
+			}
+			if n > 0 && o.exited.Load() {
+				drained += n
 			}
 		}
 		return true
 	})
+}
+
+// copyOnce passes the result of one read to the log.
+func (o *output) copyOnce(fd int, buffer []byte) (int, error) {
+	o.gate.Lock()
+	defer o.gate.Unlock()
+	n, err := unix.Read(fd, buffer)
+	if n > 0 {
+		o.tail.add(buffer[:n])
+		_, _ = o.log.Write(buffer[:n])
+	} else if !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
+		o.eof = true
+	}
+	return n, err
 }
 
 // outputTail keeps the last fsm.MaxWords bytes of output, and before them enough to recognize a

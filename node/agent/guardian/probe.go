@@ -85,6 +85,9 @@ func (r *Runner) advanceProbes(c *task) {
 		r.markReady(c)
 		return
 	}
+	if r.loop.freezing {
+		return
+	}
 	schedules, next := c.schedules(), agent.Instant(math.MaxInt64)
 	runsProgram := func(v *probeSchedule) bool { return v.underway && v.spec.Command != nil }
 	for _, v := range schedules {
@@ -201,7 +204,7 @@ func (r *Runner) runProbe(p *probe) {
 	r.loop.probes[p.number] = p
 	r.probes.Add(1)
 	p.output.closeWriteEnd()
-	r.work.Go(p.output.pump)
+	r.pump(p.output)
 }
 
 // onProbeStarted handles the guardian's reply to a probe's spawn request.
@@ -241,7 +244,7 @@ func (r *Runner) finishProbe(p *probe, why string) {
 		p.task.probePID = 0
 	}
 	r.mu.Unlock()
-	r.work.Go(func() {
+	r.background(func() {
 		if text := p.output.waitTail().String(); why != "" && text != "" {
 			why += ": " + text
 		}

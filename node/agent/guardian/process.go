@@ -49,8 +49,9 @@ type task struct {
 	number      uint64     // ID in messages to the guardian
 	ready       wire.Spawn // spawn request; only Path and Dir remain once sent
 	output      *output
-	slow        *time.Timer // fires at init_timeout
-	late        *time.Timer // fires at the next step of a stop
+	slow        *time.Timer   // fires at init_timeout
+	slowAt      agent.Instant // when that is, or 0
+	late        *time.Timer   // fires at the next step of a stop
 	program     Program
 	bundles     *taskBundles       // nil = it has none
 	cgroup      *cgroup.Group      // nil = it has no limits
@@ -74,6 +75,8 @@ type task struct {
 	signalled   bool   // the stop signal was sent
 	forced      string // exit detail, set once SIGKILL is sent
 }
+
+func newTask(s agent.Spawn) *task { return &task{spawn: s, portLock: make(chan struct{}, 1)} }
 
 func (c *task) id() id { return id{c.spawn.Key, c.spawn.Inc} }
 
@@ -247,7 +250,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	_ = c.childSocket.Close()
 	r.removeFiles(c.files)
 	if g := c.cgroup; g != nil && c.phase != clearing { // the cgroup has no live processes
-		r.work.Go(func() { g.End(r.quit) })
+		r.background(func() { g.End(r.quit) })
 	}
 	if c.output != nil {
 		switch c.phase {
@@ -255,6 +258,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 			c.output.discard()
 		default:
 			c.output.finish() // its pump closes it
+			r.background(func() { <-c.output.ended })
 		}
 	}
 	c.phase = over

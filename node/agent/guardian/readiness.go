@@ -67,17 +67,28 @@ func (p *probe) order() *wire.Spawn {
 
 // awaitReady starts the readiness check of a running command.
 func (r *Runner) awaitReady(c *task) {
-	w, name := c.readiness, id{c.spawn.Key, c.spawn.Inc}
-	ready := func() { r.touch(name, func(c *task) { c.isReady = true }) }
-	switch {
+	switch w := c.readiness; {
 	case w.spec.Notify, w.spec.Exit: // see onNotified and exit
 	case w.spec.After > 0:
-		w.timer = time.AfterFunc(w.spec.After.Std(), ready)
+		r.startReadyTimer(c)
 	default:
-		c.schedule = newProbeSchedule(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP,
-			Interval: w.spec.Interval, Timeout: w.spec.Timeout, Failures: math.MaxInt}, boottime.Now())
+		c.schedule = w.newSchedule()
 		r.advanceProbes(c)
 	}
+}
+
+// startReadyTimer waits for ready.after, if that is set.
+func (r *Runner) startReadyTimer(c *task) {
+	if w := c.readiness; w.spec.After > 0 {
+		w.timer = time.AfterFunc(w.spec.After.Std()-time.Since(c.began), func() {
+			r.touch(c.id(), func(c *task) { c.isReady = true })
+		})
+	}
+}
+
+func (w *readiness) newSchedule() *probeSchedule {
+	return newProbeSchedule(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP,
+		Interval: w.spec.Interval, Timeout: w.spec.Timeout, Failures: math.MaxInt}, boottime.Now())
 }
 
 // markReady completes the start of a command.

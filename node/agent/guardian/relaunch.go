@@ -24,7 +24,7 @@ func (r *Runner) follow(g *guardian) {
 	r.guardian = g
 	r.mu.Unlock()
 	r.loop.told, r.loop.heard = sup.Session{}, time.Now()
-	r.work.Go(g.follow)
+	r.work.Go(func() { g.follow(r.reportGate.RLocker()) })
 }
 
 // onDeath handles the guardian's exit. Its descendants are killed before anything is reported (A6).

@@ -50,6 +50,8 @@ func TestMain(m *testing.M) {
 		panic(errors.Join(unix.PthreadSigmask(unix.SIG_SETMASK, &all, nil), syscall.Exec("/proc/self/exe", os.Args, os.Environ())))
 	case "supnode":
 		runNodeProcess()
+	case "restarting":
+		runRestarting(argument)
 	case "old":
 		execOnOldKernel(argument)
 	case "successor":

@@ -74,6 +74,10 @@ type Runner struct {
 	work     sync.WaitGroup
 	probes   atomic.Int64  // number of running probes
 	scanLock chan struct{} // see identifySockets
+	pending  atomic.Int64  // see background
+
+	// The readers of reports and of output hold these for each read, so that Freeze can stop them.
+	reportGate, outputGate sync.RWMutex
 
 	mu         sync.Mutex
 	session    sup.Session   // guarded by mu, as all below
@@ -84,6 +88,7 @@ type Runner struct {
 	alarmAt    agent.Instant // next check of the second fence, or 0
 	overdue    bool          // the first step of the second fence is done
 	closing    bool
+	saved      bool               // Save has been called, and the runner is still frozen
 	preflights int                // Startable calls in progress
 	leased     context.Context    // ends with the session
 	unlease    context.CancelFunc // cancels leased
@@ -125,6 +130,13 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 		n.Remove()
 		return nil, err
 	}
+	r := newRunner(c, sink, timer, a, groups, n)
+	r.follow(g)
+	r.begin()
+	return r, nil
+}
+
+func newRunner(c Config, sink func(agent.Event), timer int, a *boottime.Alarm, groups *cgroup.Tree, n *runrecord.Record) *Runner {
 	r := &Runner{
 		config:     c,
 		sink:       sink,
@@ -145,15 +157,18 @@ func Start(c Config, sink func(agent.Event)) (*Runner, error) {
 	}
 	r.leased, r.unlease = context.WithCancel(context.Background())
 	r.loop.make()
-	r.follow(g)
+	return r
+}
+
+// begin starts the event loop and the second fence.
+func (r *Runner) begin() {
 	r.work.Go(r.watchFence)
 	go r.run()
-	return r, nil
 }
 
 // Spawn starts an incarnation and reports Started or Ended to the sink. Duplicates are ignored.
 func (r *Runner) Spawn(s agent.Spawn) {
-	c := &task{spawn: s, portLock: make(chan struct{}, 1)}
+	c := newTask(s)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name := id{s.Key, s.Inc}
@@ -201,7 +216,7 @@ const maxSignals = 64
 // unrequested exit. It returns false if the process is not running or too many signals are pending.
 func (r *Runner) Signal(k sup.Key, inc sup.Incarnation, s unix.Signal) (sent bool) {
 	r.touch(id{k, inc}, func(c *task) {
-		if sent = c.pid != 0 && c.cleared == nil && len(c.signals) < maxSignals; sent {
+		if sent = c.pid != 0 && c.cleared == nil && len(c.signals) < maxSignals && !r.saved; sent {
 			c.signals = append(c.signals, s)
 		}
 	})

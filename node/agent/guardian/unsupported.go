@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -22,6 +23,20 @@ type Runner struct{ agent.Runner }
 func Start(Config, func(agent.Event)) (*Runner, error) {
 	return nil, errors.New("commands require Linux; remove exec.enabled to run only Go behaviors on this node")
 }
+
+// Resume always fails.
+func Resume(Config, *inplace.Handover, func(agent.Event)) (*Runner, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// Freeze always fails.
+func (*Runner) Freeze(context.Context) (thaw func(), err error) { return nil, errors.ErrUnsupported }
+
+// Save always fails.
+func (*Runner) Save(*inplace.Handover) error { return errors.ErrUnsupported }
+
+// GuardianVersion returns 0.
+func (*Runner) GuardianVersion() int { return 0 }
 
 // Health returns the zero status.
 func (*Runner) Health() Health { return Health{} }

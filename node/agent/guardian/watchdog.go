@@ -21,7 +21,7 @@ const (
 func (r *Runner) ping() {
 	l := &r.loop
 	switch {
-	case r.guardian == nil || l.leaving || l.spawnPending():
+	case r.guardian == nil || l.leaving || l.freezing || l.spawnPending():
 		l.unanswered = 0
 		return
 	case l.heard.After(l.asked) || len(r.guardian.reports) > 0:

@@ -4,10 +4,13 @@ package daemon
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"time"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
@@ -85,7 +88,7 @@ func run(isolation string) int {
 		w.flush()
 		return 1
 	}
-	w.report(wire.Report{Ready: true})
+	w.report(wire.Report{Ready: true, Version: format.Version})
 	w.flush()
 	w.watch()
 	w.end()
@@ -229,7 +232,10 @@ func (w *reaper) receive() bool {
 			return false
 		}
 		o, fds, err := wire.DecodeOrder(w.buffer[:n], fds)
-		if err != nil { // both ends run the same binary, so this is a bug or corruption
+		if err == nil && o.Audit != nil {
+			err = w.audit(o.Audit.IDs)
+		}
+		if err != nil { // the runner speaks our version, so this is a bug or corruption
 			os.Stderr.WriteString(wire.ProcessName + ": " + err.Error() + "\n")
 			return false
 		}
@@ -237,6 +243,14 @@ func (w *reaper) receive() bool {
 		wire.CloseAll(fds)
 	}
 	return true
+}
+
+// audit returns an error unless the runner knows exactly the guardian's commands.
+func (w *reaper) audit(ids []uint64) error {
+	if !slices.Equal(slices.Sorted(slices.Values(ids)), slices.Sorted(maps.Keys(w.commands))) {
+		return errors.New("the restarted supnode does not know the running commands")
+	}
+	return nil
 }
 
 func (w *reaper) handleOrder(o wire.Order, fds []int) {

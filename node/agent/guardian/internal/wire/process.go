@@ -1,5 +1,8 @@
 // Package wire is the protocol between the runner and the guardian process: the environment and
 // descriptors that the guardian starts with, and the CBOR messages on its control socket.
+//
+// A guardian outlives restarts in place, so the runner may be newer. An unknown field ends the
+// guardian: tag new fields of orders with since (see package format), and keep reading old reports.
 package wire
 
 import "time"

@@ -30,8 +30,15 @@ type Order struct {
 	Signal  *Signal      `cbor:"3,keyasint,omitempty"`
 	Acks    []uint64     `cbor:"4,keyasint,omitempty"` // exits that need not be repeated
 	// MemfdSize is the size of an oversized order passed in the message's last descriptor.
-	MemfdSize int64 `cbor:"5,keyasint,omitempty"`
-	Ping      bool  `cbor:"6,keyasint,omitempty"` // requests a Pong
+	MemfdSize int64  `cbor:"5,keyasint,omitempty"`
+	Ping      bool   `cbor:"6,keyasint,omitempty"` // requests a Pong
+	Audit     *Audit `cbor:"7,keyasint,omitempty"`
+}
+
+// Audit lists the commands that a runner has taken over in a restart in place. If the guardian has
+// any others or lacks one, it kills them all and exits.
+type Audit struct {
+	IDs []uint64 `cbor:"1,keyasint,omitempty"`
 }
 
 // Spawn is a request to start a command. ID is unique within a guardian's lifetime.
@@ -56,7 +63,7 @@ type Spawn struct {
 	// NotifySocket is the address at which to receive sd_notify messages, if any.
 	NotifySocket string `cbor:"15,keyasint,omitempty"`
 	// Keep exempts the command from the fence.
-	Keep bool `cbor:"120,keyasint,omitempty"`
+	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
 }
 
 // User holds the credentials of a command.
@@ -83,6 +90,7 @@ type Report struct {
 	Pong     bool          `cbor:"6,keyasint,omitempty"` // answers a Ping
 	Notified *Notification `cbor:"7,keyasint,omitempty"`
 	Stuck    *Stuck        `cbor:"8,keyasint,omitempty"`
+	Version  int           `cbor:"9,keyasint,omitempty"` // the guardian's format.Version, sent with Ready
 }
 
 // Stuck reports once that a killed process has not exited.

@@ -1,0 +1,181 @@
+//go:build linux
+
+package guardian
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
+	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// runnerPart is the name of savedRunner in a handover.
+const runnerPart = "runner"
+
+// savedRunner is the state of a frozen runner.
+type savedRunner struct {
+	At       agent.Instant
+	Policy   string // see Config.policy
+	LockPath string
+	Timer    inplace.FD
+	Guardian savedGuardian
+	Cgroups  cgroup.SavedTree
+	Logs     logstore.Saved
+
+	Session, Told, Lapsed sup.Session
+	Deadline, Fenced      agent.Instant
+	Fence                 int64
+	LastNumber            uint64
+	Tasks                 []savedTask
+}
+
+type savedGuardian struct {
+	PID       int
+	Version   int
+	Socket    inplace.FD
+	Cgroup    *cgroup.SavedGroup
+	Age       time.Duration
+	LockLimit uint64
+}
+
+// policy describes the settings that decide which commands may start.
+func (c Config) policy() string {
+	return fmt.Sprintf("%q %q %q", []string(c.Allow), []string(c.DenyEnv), []string(c.Users))
+}
+
+// Save adds the state of a frozen runner to a handover, from which [Resume] continues.
+func (r *Runner) Save(h *inplace.Handover) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.saved = true
+	g := r.guardian
+	s := savedRunner{
+		At: boottime.Now(), Policy: r.config.policy(), LockPath: r.config.Lock.path, Timer: h.KeepFD(r.timer),
+		Guardian: savedGuardian{
+			PID: g.process.Pid, Version: g.version, Socket: h.Keep(g.conn), Cgroup: g.cgroup.Save(h),
+			Age: time.Since(g.since), LockLimit: g.lockLimit,
+		},
+		Cgroups: r.cgroups.Save(), Logs: logstore.Save(r.logs),
+		Session: r.session, Told: r.loop.told, Lapsed: r.lapsed, Deadline: r.deadline, Fenced: r.fenced, Fence: r.fence,
+		LastNumber: r.loop.last,
+	}
+	refused := slices.DeleteFunc(slices.Clone(r.fresh), func(c *task) bool { return c.refusal == "" })
+	for _, c := range slices.AppendSeq(refused, maps.Values(r.tasks)) {
+		saved, err := c.save(h)
+		if err != nil {
+			return fmt.Errorf("save %s: %w", c.spawn.Key, err)
+		}
+		s.Tasks = append(s.Tasks, saved)
+	}
+	h.GuardianPID = g.process.Pid
+	h.Put(runnerPart, s)
+	return nil
+}
+
+// Resume is like [Start] in a process that has restarted in place. It takes over the guardian and the
+// commands of the previous binary, and ignores c.Lock. After an error the process must exit, which
+// makes the guardian kill the commands.
+func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, error) {
+	var s savedRunner
+	if err := h.Get(runnerPart, &s); err != nil {
+		return nil, err
+	}
+	c.Lock = &Lock{path: s.LockPath}
+	if err := c.complete(); err != nil {
+		return nil, err
+	}
+	g, err := s.Guardian.restore(h, c)
+	if err != nil {
+		return nil, err
+	}
+	alarm, err := boottime.NewAlarm()
+	if err != nil {
+		return nil, err
+	}
+	record, err := runrecord.Write(c.DataDir, c.NodeID)
+	if err != nil {
+		c.Logger.Warn("cannot write run record; new commands get no child socket", "error", err)
+	}
+	logstore.Restore(c.Logs, s.Logs)
+	r := newRunner(c, sink, h.TakeFD(s.Timer), alarm, s.Cgroups.Restore(c.Logger), record)
+	r.session, r.lapsed, r.deadline, r.fenced, r.fence = s.Session, s.Lapsed, s.Deadline, s.Fenced, s.Fence
+	if r.fenced != 0 {
+		r.unlease()
+	}
+	gap := boottime.Now() - s.At
+	for i := range s.Tasks {
+		if err := r.restore(&s.Tasks[i], h, gap); err != nil {
+			return nil, fmt.Errorf("restore %s: %w", s.Tasks[i].Spawn.Key, err)
+		}
+	}
+	running := r.known()
+	if err := g.send(wire.Order{Audit: &wire.Audit{IDs: slices.Sorted(maps.Keys(r.loop.numbers))}}); err != nil {
+		return nil, err
+	}
+	r.follow(g)
+	r.loop.told, r.loop.last = s.Told, s.LastNumber
+	r.setAlarm()
+	for _, t := range running {
+		r.reattach(t)
+	}
+	if c.policy() != s.Policy {
+		r.work.Go(func() { r.warnForbidden(running) })
+	}
+	r.wakeLoop()
+	r.begin()
+	return r, nil
+}
+
+func (s savedGuardian) restore(h *inplace.Handover, c Config) (*guardian, error) {
+	// A frozen runner does not reap its guardian, so the PID is still valid even if it has exited.
+	if stat, found := proc.ReadStat(s.PID); !found || stat.Parent != os.Getpid() {
+		return nil, errors.New("the guardian is not a child of this process")
+	}
+	process, err := os.FindProcess(s.PID)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := unixConn(h.TakeFD(s.Socket))
+	if err != nil {
+		return nil, fmt.Errorf("take over the guardian's socket: %w", err)
+	}
+	g := newGuardian(process, conn)
+	g.version, g.cgroup, g.since, g.lockLimit = s.Version, s.Cgroup.Restore(h, c.Logger), time.Now().Add(-s.Age), s.LockLimit
+	return g, nil
+}
+
+// warnForbidden logs the running commands that the node could not start again.
+func (r *Runner) warnForbidden(running []*task) {
+	for _, c := range running {
+		select {
+		case <-r.quit:
+			return
+		default:
+		}
+		if err := r.startable(c.spawn.Args); err != nil {
+			r.config.Logger.Warn("command keeps running, but the new config would not let it start again",
+				"child", c.spawn.Key.String(), "reason", c.spawn.Mask().Apply(err.Error()))
+		}
+	}
+}
+
+// GuardianVersion returns the format.Version of the binary that started the guardian, or 0 while the
+// guardian is being restarted.
+func (r *Runner) GuardianVersion() int {
+	if g := r.currentGuardian(); g != nil {
+		return g.version
+	}
+	return 0
+}
