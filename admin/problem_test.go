@@ -55,6 +55,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 		sup.CodeConflict:              {409, "supervisor"},
 		sup.CodeNotRetained:           {404, "supervisor"},
 		sup.CodeETagMismatch:          {412, "supervisor"},
+		sup.CodeRestartFailed:         {409, "node"},
 		sup.CodeNotAServer:            {409, "node"},
 		sup.CodeStale:                 {409, "child"},
 		sup.CodeNotRunning:            {409, "child"},

@@ -15,6 +15,7 @@ var commandKinds = byPayload(
 	systemCommand((*txn).nodeDown),
 	systemCommand((*txn).leave),
 	systemCommand((*txn).nodeLeft),
+	systemCommand((*txn).restartStep),
 	systemCommand((*txn).report),
 	systemCommand((*txn).move),
 	systemCommand((*txn).abandon),

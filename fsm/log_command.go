@@ -93,6 +93,8 @@ type Command struct {
 	PutSecret    *PutSecret    `json:"secrets put" cbor:"210,keyasint,omitempty" since:"4"`
 	RevertSecret *RevertSecret `json:"secrets revert" cbor:"211,keyasint,omitempty" since:"4"`
 	DeleteSecret *DeleteSecret `json:"secrets rm" cbor:"212,keyasint,omitempty" since:"4"`
+
+	RestartStep *RestartStep `cbor:"280,keyasint,omitempty" since:"4"`
 }
 
 // Request identifies a client request. Each key takes effect once (S36).

@@ -106,7 +106,7 @@ func (tx *txn) place(p Placement) {
 	switch {
 	case c == nil || c.Phase != Unplaced || !c.Wants || c.NotBefore > tx.clock:
 		return
-	case m == nil || m.node.Session != p.Session || tx.Ineligible(c, m.node) != "":
+	case m == nil || m.node.Session != p.Session || m.node.Restarting() || tx.Ineligible(c, m.node) != "":
 		return
 	}
 	if c.Schedule != nil && !tx.admitAttempt(sv, c) {

@@ -32,6 +32,11 @@ type Node struct {
 	Heir string `cbor:"24,keyasint,omitempty" since:"2"`
 	// Shutdown is set from a ShutdownCluster until a new process registers on any node.
 	Shutdown bool `cbor:"121,keyasint,omitempty" since:"3"`
+	// Restart is the session's latest restart in place, and RestartSeq its last RestartStep.
+	Restart    *NodeRestart `cbor:"280,keyasint,omitempty" since:"4"`
+	RestartSeq uint64       `cbor:"281,keyasint,omitempty" since:"4"`
+	// ExtendedUntil is the cluster time before which the session must not time out (U4), or 0.
+	ExtendedUntil int64 `cbor:"282,keyasint,omitempty" since:"4"`
 }
 
 // Loss is how a session ended.

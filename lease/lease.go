@@ -21,6 +21,8 @@ type FromAgent struct {
 	Goodbye  *Goodbye      `cbor:"5,keyasint,omitempty"`
 	// Stopped confirms in-place stops. It is sent once per order.
 	Stopped []Held `cbor:"120,keyasint,omitempty" since:"3"`
+	// RestartStep is repeated until it is answered.
+	RestartStep *fsm.RestartStep `cbor:"280,keyasint,omitempty" since:"4"`
 }
 
 // MaxBatch bounds the reports, acknowledgements and orders of one frame.
@@ -79,6 +81,17 @@ type ToAgent struct {
 	Farewell *Farewell `cbor:"8,keyasint,omitempty"`
 	// Shutdown tells the holder of a session to leave because the cluster is shutting down.
 	Shutdown *sup.Session `cbor:"120,keyasint,omitempty" since:"3"`
+	// RestartStep answers a step of a restart in place.
+	RestartStep *RestartReply `cbor:"280,keyasint,omitempty" since:"4"`
+	// Extend tells the holder of a session to extend its lease because the only server restarts (U4).
+	Extend *sup.Session `cbor:"281,keyasint,omitempty" since:"4"`
+}
+
+// RestartReply reports that a RestartStep was applied or refused.
+type RestartReply struct {
+	Session sup.Session `cbor:"1,keyasint"`
+	Seq     uint64      `cbor:"2,keyasint"`
+	Refused string      `cbor:"3,keyasint,omitempty"`
 }
 
 // Welcome answers Hello.

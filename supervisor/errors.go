@@ -58,6 +58,8 @@ func (p *Problem) Unwrap() error {
 		return &IdempotencyKeyReusedError{}
 	case CodeNodeUnreachable:
 		return &NodeUnreachableError{Node: p.Node}
+	case CodeRestartFailed:
+		return &RestartFailedError{Node: p.Node}
 	case CodeNodeInUse:
 		return &NodeInUseError{Node: p.Node}
 	case CodeBusy:

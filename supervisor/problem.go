@@ -32,6 +32,7 @@ const (
 	CodeStopPending           Code = "stop_pending"
 	CodeIdempotencyKeyReused  Code = "idempotency_key_reused"
 	CodeNodeUnreachable       Code = "node_unreachable"
+	CodeRestartFailed         Code = "restart_failed"
 	CodeNodeInUse             Code = "node_in_use"
 	CodeBusy                  Code = "busy"
 	CodePayloadTooLarge       Code = "payload_too_large"

@@ -206,6 +206,9 @@ const (
 	EventChildDisconnected        EventType = "child_disconnected"
 	EventChildReconnected         EventType = "child_reconnected"
 	EventNodeReleased             EventType = "node_released"
+	EventNodeRestarting           EventType = "node_restarting"
+	EventNodeRestarted            EventType = "node_restarted"
+	EventNodeRestartFailed        EventType = "node_restart_failed"
 	EventLeaderChanged            EventType = "leader_changed"
 	EventRestartIntensityExceeded EventType = "restart_intensity_exceeded"
 	EventChangeRequested          EventType = "change_requested" // audit record of an authenticated request
@@ -286,6 +289,7 @@ type NodeInfo struct {
 	LeaseExpiresIn *Duration         `json:"lease_expires_in" doc:"Remaining lease time according to the leader, or null if unknown."`
 	Drained        bool              `json:"drained,omitempty" doc:"The node was drained by an operator. This persists across node restarts."`
 	Memory         *NodeMemory       `json:"memory,omitempty" doc:"Omitted for a node that runs no commands." since:"4"`
+	Restart        *NodeRestart      `json:"restart,omitempty" doc:"The latest restart in place of this incarnation." since:"4"`
 	// Staying lists the first 100 children that cannot be moved off a draining node. It is set only
 	// when a single node is requested.
 	Staying     []Staying  `json:"staying,omitempty"`

@@ -57,6 +57,7 @@ const (
 	LastReplica        Feature = 4 // no planned stop takes away the last replica that serves
 	PartialApplies     Feature = 4 // a failed apply counts all that it changed, and scaling records no revision
 	RelayAfterLeave    Feature = 4 // a node that has left may still record the deliveries that it claimed
+	RestartInPlace     Feature = 4 // a node replaces its binary without ending its session
 	RetainedResults    Feature = 4 // a full request table refuses messages instead of evicting results
 	RolloutTakeover    Feature = 4 // an apply cancels a rollout that waits only for lost nodes
 	RunRecords         Feature = 4 // runs record their attempts and causes, and are checked again before each start

@@ -34,6 +34,8 @@ type child struct {
 	keep     bool    // survives a lapse
 	fenced   bool    // counted in Machine.fenced
 	confirm  bool    // the leader waits for its in-place stop
+	actor    bool    // it runs in this process
+	withheld bool    // stopped in place for a restart, so its exit is reported with the others
 }
 
 // Holding returns the incarnations on this node, sorted by key.
@@ -60,7 +62,7 @@ func (m *Machine) spawn(sp lease.Spawn) {
 		}
 		return
 	}
-	if !m.live() {
+	if !m.live() || m.restart.active() && sp.Behavior != sup.ExecBehavior && !m.mutant(ActorsDuringRestart) { // U3
 		m.refused++
 		return
 	}
@@ -98,13 +100,20 @@ func (m *Machine) spawn(sp lease.Spawn) {
 
 func (m *Machine) start(sp lease.Spawn) {
 	m.marks.raise(sp.Key, sp.Inc)
-	m.children[sp.Key] = &child{inc: sp.Inc, session: m.session, shutdown: sp.ShutdownTimeout, keep: sp.Keep}
-	m.digest.Add(sp.Key, sp.Inc)
-	if sp.Keep {
+	m.add(sp.Key, &child{inc: sp.Inc, session: m.session, shutdown: sp.ShutdownTimeout, keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior})
+	m.emit(Spawn{sp})
+}
+
+func (m *Machine) add(k sup.Key, c *child) {
+	m.children[k] = c
+	m.digest.Add(k, c.inc)
+	m.phases[c.phase]++
+	if c.keep {
 		m.keeps++
 	}
-	m.phases[starting]++
-	m.emit(Spawn{sp})
+	if c.actor {
+		m.actors++
+	}
 }
 
 // stop raises the mark to e, so that e never starts here again, and reports its exit once nothing
@@ -194,8 +203,11 @@ func (m *Machine) ended(ev Ended) {
 	case c.phase == starting && ev.Reason != sup.ExitNodeDown: // losing the guardian is not an init failure (A6)
 		kind = fsm.ReportInitFailed
 	}
-	m.reports.add(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
-		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.live()}, c.keep)
+	exit := fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
+		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.live()}
+	if !c.actor || !m.actorEnded(c, exit) {
+		m.reports.add(exit, c.keep)
+	}
 }
 
 // hangs reports a hanging child, unless it is being stopped in place or was fenced.
@@ -226,6 +238,9 @@ func (m *Machine) drop(k sup.Key, c *child) {
 	m.phases[c.phase]--
 	if c.keep {
 		m.keeps--
+	}
+	if c.actor {
+		m.actors--
 	}
 	if c.fenced {
 		m.fenced--

@@ -52,6 +52,7 @@ type Driver struct {
 	grants    chan turn     // go before turns
 	memory    chan Remember // state to persist
 	failed    chan error
+	calls     chan func()   // see call
 	search    time.Duration // how long one search for the leader may take
 	behaviors map[string]Runner
 
@@ -61,6 +62,9 @@ type Driver struct {
 	rang    <-chan struct{}
 	unwake  func()
 	err     error
+
+	progress         chan RestartProgress // of the latest Restart
+	paused, exported bool
 
 	closing   chan struct{}
 	closeOnce sync.Once
@@ -79,7 +83,7 @@ func NewDriver(o Options) *Driver {
 		o: o, log: o.Logger, inbox: newInbox(), behaviors: map[string]Runner{},
 		turns: make(chan turn, inboxFrames), grants: make(chan turn, maxGrants), memory: make(chan Remember, 1), failed: make(chan error, 1),
 		search: time.Duration(max(o.Agent.Settings.LeaseTTL, int64(time.Second))), unwake: func() {},
-		closing: make(chan struct{}), left: make(chan struct{}), ended: make(chan struct{}),
+		calls: make(chan func()), closing: make(chan struct{}), left: make(chan struct{}), ended: make(chan struct{}),
 	}
 	d.gate = newGate(o.Clock, d.inbox.put, func(why string) {
 		o.Exit(why)
@@ -117,6 +121,9 @@ func (d *Driver) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
+	if m := d.machine; m.deadline != 0 { // imported
+		d.do(Lease{Session: m.session, Deadline: m.deadline, Fence: m.budget})
+	}
 	var others, fence sync.WaitGroup
 	fencing, unfence := context.WithCancel(context.Background()) // the fence outlasts everything that it guards
 	fence.Go(func() { d.gate.run(fencing) })
@@ -153,7 +160,10 @@ func (d *Driver) begin() bool {
 	}
 	slices.Sort(c.Behaviors)
 	c.Behaviors = slices.Compact(c.Behaviors)
-	d.machine = New(c)
+	if d.machine == nil {
+		d.machine = New(c)
+	}
+	d.machine.cfg = c // an imported machine was made before Use
 	d.status = d.machine.Status()
 	return true
 }
@@ -214,18 +224,27 @@ func (d *Driver) Status() Status {
 func (d *Driver) loop(ctx context.Context) {
 	d.step(Tick{})
 	for !d.status.Over && d.err == nil {
+		events, grants, turns, rang := d.inbox.wake, d.grants, d.turns, d.rang
+		if d.paused || d.exported {
+			turns = nil
+		}
+		if d.exported {
+			events, grants, rang = nil, nil, nil
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.closing:
 			return
 		case d.err = <-d.failed:
-		case <-d.inbox.wake:
+		case f := <-d.calls:
+			f()
+		case <-events:
 			runtime.Gosched() // batch simultaneous exits
 			d.drainInbox()
-		case t := <-d.grants:
+		case t := <-grants:
 			d.step(t.ev)
-		case t := <-d.turns:
+		case t := <-turns:
 			if _, up := t.ev.(StreamUp); up {
 				d.link = t.link
 			}
@@ -234,7 +253,7 @@ func (d *Driver) loop(ctx context.Context) {
 				d.step(ev)
 				runtime.Gosched() // so that thousands of children never stand before Raft and the lease in the scheduler's queue
 			}
-		case <-d.rang:
+		case <-rang:
 			d.rang = nil
 			d.drainInbox(Tick{})
 		}
@@ -365,6 +384,11 @@ func (d *Driver) do(a Action) {
 			d.log.Warn("children were stopped in place instead of being moved", "children", a.Kept, "reason", a.Why)
 		}
 		close(d.left)
+	case RestartProgress:
+		select {
+		case d.progress <- a:
+		default:
+		}
 	case Rejected:
 		d.err = &RejectedError{Why: a.Why}
 	case Remember:

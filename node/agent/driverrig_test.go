@@ -127,7 +127,10 @@ func (c *testConn) Send(f lease.FromAgent) error {
 	if f.Goodbye != nil && f.Goodbye.Done {
 		a.Farewell = &lease.Farewell{Done: true}
 	}
-	if a.Welcome != nil || a.Registered != nil || a.Grant != nil || a.Farewell != nil || len(a.Acks) > 0 {
+	if s := f.RestartStep; s != nil {
+		a.RestartStep = &lease.RestartReply{Session: s.Session, Seq: s.Seq}
+	}
+	if a.RestartStep != nil || a.Welcome != nil || a.Registered != nil || a.Grant != nil || a.Farewell != nil || len(a.Acks) > 0 {
 		c.in <- a
 	}
 	return nil

@@ -32,7 +32,11 @@ func (m *Machine) renewal() lease.FromAgent {
 		m.pending = slices.Delete(m.pending, 0, 1)
 	}
 	m.pending = append(m.pending, renewal{seq: m.seq, sent: m.now})
-	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.seq, Left: m.left()}}
+	left := m.left()
+	if m.restart.stage == retracting {
+		left = min(left, 1) // urgent, because the restart ends with the next grant
+	}
+	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.seq, Left: left}}
 }
 
 // grant extends the deadline to TTL after the renewal was sent, regardless of when the grant
@@ -52,6 +56,7 @@ func (m *Machine) grant(g lease.Grant) {
 	m.pending = slices.Delete(m.pending, 0, i+1) // an older one could only give less
 	m.budget, m.stagger = g.Fence, g.Stagger
 	m.agree(g.TTL, g.H)
+	m.granted, m.stream.granted = max(m.granted, until), true
 	if until <= m.deadline || until <= m.now {
 		return
 	}
@@ -59,8 +64,7 @@ func (m *Machine) grant(g lease.Grant) {
 	if !first {
 		m.minLeft = min(m.minLeft, m.deadline-m.now)
 	}
-	m.deadline = until
-	m.emit(Lease{Session: m.session, Deadline: until, Fence: m.budget})
+	m.setDeadline(until)
 	if first {
 		early := m.early
 		m.early = nil
@@ -68,6 +72,11 @@ func (m *Machine) grant(g lease.Grant) {
 			m.spawn(sp)
 		}
 	}
+}
+
+func (m *Machine) setDeadline(at Instant) {
+	m.deadline = at
+	m.emit(Lease{Session: m.session, Deadline: at, Fence: m.budget})
 }
 
 // left is how long the lease still lasts; 0 = there is none.
@@ -113,7 +122,8 @@ func (m *Machine) lapse(why string) {
 		}
 		m.exitAt = max(m.deadline+m.budget, m.now+m.budget/2)
 	}
-	m.session, m.deadline, m.stream.listAt = sup.Session{}, 0, 0
+	m.abandonRestart(why)
+	m.session, m.deadline, m.granted, m.stream.listAt = sup.Session{}, 0, 0, 0
 	m.pending, m.early, m.attempt = nil, nil, attempt{}
 	if !m.resumes() { // Register will free every slot of the session
 		m.marks, m.reports = newMarks(), newReports()

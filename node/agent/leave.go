@@ -29,6 +29,7 @@ type leave struct {
 
 // beginLeave begins a goodbye, or brings its end nearer.
 func (m *Machine) beginLeave(by Instant) {
+	m.cancelRestart("the node was shut down")
 	l := &m.leave
 	if !l.on {
 		*l = leave{on: true, at: m.now, by: by}
@@ -143,6 +144,7 @@ func (m *Machine) settle() {
 func (m *Machine) stopInPlace(st lease.Stop) {
 	l := &m.leave
 	if !l.on {
+		m.stopActor(st.Key, st.Inc, st.Timeout)
 		return
 	}
 	c := m.children[st.Key]

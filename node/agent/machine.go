@@ -38,6 +38,7 @@ type Config struct {
 	Gen       uint64       // the highest generation remembered
 	Crash     *sup.Crash   // crash of the previous process, if any (S46)
 	Seed      uint64       // random nonce seed, different for each process
+	Extension int64        // length of the lease for a restart in place, ns; 0 means 30 s
 	Mutant    Mutant       // for the simulation's proof only; empty in production
 }
 
@@ -51,6 +52,7 @@ type Machine struct {
 	session  sup.Session // zero = none; a lapse makes it zero for good (A4)
 	last     sup.Session // the newest one ever held by this process
 	deadline Instant     // 0 = no grant of this session yet
+	granted  Instant     // the deadline without any extension (U4)
 	budget   int64       // F of the last grant
 	stagger  int64       // of the last grant
 	ttl, h   int64       // of the last grant or welcome
@@ -69,10 +71,14 @@ type Machine struct {
 	phases   [phaseCount]int // how many children are in each
 	fenced   int             // how many of them are of a session that is over
 	keeps    int             // how many of them survive a lapse
+	actors   int             // how many of them are not commands
 	exitAt   Instant         // when fenced ones end the process (A3)
 	early    []lease.Spawn   // came before the first grant
 	marks    marks
 	reports  reports
+
+	restart    restart
+	restartSeq uint64 // of the last step
 
 	leave leave
 	over  bool
@@ -162,6 +168,10 @@ func (m *Machine) handle(ev Event) {
 		m.endSession("the guardian was lost")
 	case ClusterChanged:
 		m.foreignGen, m.leaderTerm = m.last.Gen, leaderTerm{}
+	case Restart:
+		m.beginRestart(ev)
+	case CancelRestart:
+		m.cancelRestart(ev.Why)
 	case Leave:
 		m.beginLeave(ev.By)
 	case Tick:
@@ -170,6 +180,7 @@ func (m *Machine) handle(ev Event) {
 
 // act performs the work that is due and computes the next wake-up time.
 func (m *Machine) act() {
+	m.restarting()
 	if m.deadline != 0 && !m.mutant(NoSelfFence) {
 		m.due(m.deadline)
 	}
@@ -179,6 +190,7 @@ func (m *Machine) act() {
 	m.register()
 	m.renew()
 	m.flush()
+	m.sendStep()
 	m.sendList()
 	m.checkStream()
 }

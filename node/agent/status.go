@@ -11,6 +11,7 @@ type Status struct {
 	Leader   sup.NodeName // the connected leader; empty = none
 	Differs  string       // how the config file differs from the cluster settings
 	Leaving  bool
+	Resuming bool // the process has replaced another, and the cluster has yet to confirm that
 	Over     bool // Exit, Left or Rejected was emitted
 
 	Children                    int // all that are here, in whatever phase
@@ -37,6 +38,7 @@ func (m *Machine) Status() Status {
 		Fenced: m.fenced, Unacknowledged: len(m.reports.open),
 		Lapses: m.lapses, LastLapse: m.lapsedFor, RefusedSpawns: m.refused, MinLeft: -1,
 	}
+	s.Resuming = m.restart.unreported && !m.restart.active() && m.restart.failure == ""
 	if m.minLeft != never {
 		s.MinLeft = m.minLeft
 	}

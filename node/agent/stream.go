@@ -15,6 +15,7 @@ type stream struct {
 	current  sup.Session // the leader's view of the session, which Register must name
 	digested bool        // the last Hello carried a digest
 	listAt   Instant     // when to send the list, because the digest did not match; 0 = never
+	granted  bool        // a grant has arrived since it opened
 	behind   bool        // a deposed leader: its term or our session there is outdated
 	askedAt  Instant     // when the oldest unanswered request was sent; 0 = none
 }
@@ -129,6 +130,12 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	}
 	if f.Grant != nil {
 		m.grant(*f.Grant)
+	}
+	if f.RestartStep != nil {
+		m.stepAnswered(*f.RestartStep)
+	}
+	if f.Extend != nil {
+		m.coverServer(*f.Extend)
 	}
 	if !current || m.usable() { // a deposed leader would stop children it does not know
 		if f.Shutdown != nil && *f.Shutdown == m.session {

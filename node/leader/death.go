@@ -125,10 +125,10 @@ func (m *Machine) declareDead() {
 		case !v.live || v.down:
 		case v.proof != 0 && m.now >= v.proof:
 			m.declare(v, WhyRefused)
-		case m.now > v.expiry && m.now >= m.l3 && m.expired(v):
+		case m.now >= m.timeoutAt(v, n) && m.expired(v):
 			m.declare(v, WhyLeaseOver)
 		default:
-			m.death.look(max(v.expiry+1, m.l3))
+			m.death.look(m.timeoutAt(v, n))
 			if v.proof != 0 {
 				m.death.look(v.proof)
 			}

@@ -138,7 +138,7 @@ func (d *Driver) read(id uint64, c Conn) {
 			signal(d.asked)
 		}
 		put := d.offer
-		if f.Hello != nil || f.Register != nil || f.Goodbye != nil {
+		if f.Hello != nil || f.Register != nil || f.Goodbye != nil || f.RestartStep != nil {
 			put = d.put
 		}
 		if !put(input{ev: Received{Stream: id, Peer: c.Peer(), Frame: f}}) {

@@ -179,6 +179,8 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		}
 	case c.Left != nil:
 		m.left(c.Left)
+	case c.RestartStep != nil:
+		m.restartStepApplied(it, res)
 	case c.Abandon != nil:
 		m.disconnects.abandoned(res, m.now)
 	case c.Activate != nil:

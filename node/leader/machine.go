@@ -100,6 +100,8 @@ type Machine struct {
 	shutdown    shutdown
 	cold        coldStart
 	checks      moveChecks
+
+	soleExtension *item // of the only server, until its agents have extended their leases
 }
 
 // New returns the machine for a term whose Establish entry was just applied to st.

@@ -19,6 +19,7 @@ type stream struct {
 	hello       *lease.Hello // not yet answered: a Bump must be applied first
 	session     sup.Session  // the session that the agent last reported
 	registering bool         // its Register is proposed or waits to be
+	restartStep bool         // so is a step of its restart
 }
 
 // member is the leader's unreplicated state for a node. It lasts for one term.
@@ -35,6 +36,9 @@ type member struct {
 	leaseless bool    // it was never granted a lease: it refuses to start anything before (A4)
 	down      bool    // no more grants: its end is proposed or about to be (L4)
 	leaving   bool    // its Leave is proposed
+
+	restarting bool // in place: it gets no children, and its actors depart
+	extended   bool // its lease was extended in this term; an agent retracts an older extension
 
 	forceAt     Instant                     // from then on its replicas move without a turn; 0 = never
 	halfwayAt   Instant                     // half of its time to leave has passed; 0 = unknown
@@ -61,6 +65,7 @@ func (m *Machine) know(n *fsm.Node) *member {
 	}
 	if v.session == n.Session && v.live == n.Live() {
 		m.catchUp(v)
+		v.noteRestart(n)
 		return v
 	}
 	m.recall(v)
@@ -72,7 +77,7 @@ func (m *Machine) know(n *fsm.Node) *member {
 		// Its agent learns at once that its session is over.
 		m.send(v.stream, lease.ToAgent{Refused: &lease.Refused{Session: v.session, Gen: m.st.Gen()}})
 	}
-	*v = member{name: v.name, stream: v.stream, session: n.Session, live: n.Live()}
+	*v = member{name: v.name, stream: v.stream, session: n.Session, live: n.Live(), restarting: n.Restarting()}
 	m.placer.rescan = true
 	if !v.live {
 		return v
@@ -107,7 +112,7 @@ func (v *member) connected() bool {
 // candidate reports whether the node is connected, has responded within a TTL and is not being
 // declared down (S28). The replicated state may impose further conditions.
 func (m *Machine) candidate(v *member) bool {
-	return v != nil && v.connected() && !v.down && !v.leaving && m.now < v.heard+m.st.Lease().TTL
+	return v != nil && v.connected() && !v.down && !v.leaving && !v.restarting && m.now < v.heard+m.st.Lease().TTL
 }
 
 // hear records contact from v's live session, which also cancels a proof of its death (P2).
@@ -149,6 +154,9 @@ func (m *Machine) received(ev Received) {
 	}
 	if len(f.Stopped) > 0 {
 		m.stoppedInPlace(s, f.Stopped)
+	}
+	if f.RestartStep != nil {
+		m.restartStep(s, f.RestartStep)
 	}
 	if f.Goodbye != nil {
 		m.goodbye(s, f.Goodbye)

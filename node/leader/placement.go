@@ -233,7 +233,7 @@ func (w *entryPlan) choiceFor(t target) *choice {
 }
 
 // findCandidates lists the nodes eligible for a class. It reports no problem while a live node is
-// merely disconnected, because that node will either return or be declared dead.
+// merely disconnected or restarting, because that node will either return or be declared dead.
 func (m *Machine) findCandidates(t target, k class) *choice {
 	c, behavior := &choice{}, t.child.Spec.Behavior
 	if k.pin == "" && m.awaitsNodes() {
@@ -241,7 +241,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	}
 	var reasons []sup.NodeReason
 	var nonePlanned fsm.Planned // withCapacity counts them
-	silent, live, able := false, 0, 0
+	silent, restarting, live, able := false, false, 0, 0
 	if n := m.st.Node(k.pin); n != nil && m.candidate(m.know(n)) && m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
 		c.eligible = []sup.Candidate{{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]}}
 		return c // a per-node set has a class for each node, so a scan would be quadratic
@@ -269,6 +269,8 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 			why = "is being declared down"
 		case why == "" && v.leaving:
 			why = "draining"
+		case why == "" && v.restarting:
+			restarting, why = true, "restarting"
 		case why == "":
 			silent, why = true, "not connected to the leader"
 		}
@@ -284,7 +286,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		pinLive = n.Live()
 	}
 	switch {
-	case len(c.eligible) > 0, silent, live == 0 && m.now < m.l3:
+	case len(c.eligible) > 0, silent, restarting, live == 0 && m.now < m.l3:
 		return c
 	case able == 0 && live > 0 && (k.pin == "" || pinLive):
 		who := "no live node has"

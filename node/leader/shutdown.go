@@ -124,12 +124,14 @@ func (m *Machine) repeatShutdown() {
 			continue
 		}
 		s.repeatAt = m.now + m.st.Lease().H
-		if v.connected() && !v.saidGoodbye {
+		if v.connected() && !v.saidGoodbye && !v.restarting {
 			m.send(v.stream, lease.ToAgent{Shutdown: new(v.session)})
 		}
 		if v.stopped != nil {
 			for c := range m.st.On(n.Name) {
-				s.awaited[treeOf(c.Key)] = nil
+				if v.departs(c) {
+					s.awaited[treeOf(c.Key)] = nil
+				}
 			}
 		}
 	}
@@ -140,7 +142,7 @@ func (m *Machine) repeatShutdown() {
 func (m *Machine) stopNext(trees []sup.Name) {
 	remains := func(c *fsm.Child) bool {
 		v := m.members[c.Node]
-		return v != nil && v.stopped != nil && !v.down && v.session == c.Session && v.stopped[c.Key] != c.Inc
+		return v != nil && v.stopped != nil && !v.down && v.session == c.Session && v.stopped[c.Key] != c.Inc && v.departs(c)
 	}
 	stops := map[sup.NodeName][]lease.Stop{}
 	for _, tree := range trees {

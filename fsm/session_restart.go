@@ -1,0 +1,102 @@
+package fsm
+
+import (
+	"fmt"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// restartStep applies a step of a restart in place (U1).
+func (tx *txn) restartStep(c *RestartStep) Result {
+	m := tx.member(c.Node)
+	switch {
+	case m == nil || !m.node.Live() || m.node.Session != c.Session || c.Seq < m.node.RestartSeq:
+		return stale()
+	case c.Seq == m.node.RestartSeq:
+		return Result{Status: OK}
+	case c.Announce != nil:
+		if why := tx.restartObstacle(m.node, c.Announce); why != "" {
+			return refused(&sup.Problem{Code: sup.CodeRestartFailed, Node: c.Node, Detail: why})
+		}
+		tx.announceRestart(m.edit(), c.Announce)
+	case c.Extend > 0 && c.Extend <= int64(MaxLeaseTTL):
+		n := m.edit()
+		n.ExtendedUntil = max(n.ExtendedUntil, tx.clock+Lease{TTL: max(c.Extend, tx.WaitLease().TTL)}.Wait())
+		if n.Restarting() {
+			n.Restart = n.Restart.with(sup.RestartExecuting, "")
+		}
+	case c.Resume != nil:
+		tx.resumeNode(m.edit(), c.Resume)
+	default:
+		return stale()
+	}
+	m.edit().RestartSeq = c.Seq
+	tx.noteNode(c.Node)
+	return Result{Status: OK}
+}
+
+// restartObstacle explains why a node must not begin a restart, or returns "" (U2).
+func (s *State) restartObstacle(n *Node, to *Restarting) string {
+	switch {
+	case n.Leaving():
+		return "it is leaving the cluster"
+	case to.Level < uint64(s.version):
+		return fmt.Sprintf("the installed binary supports state version %d, but the cluster is at %d", to.Level, s.version)
+	}
+	servers, others := s.ServerCount(), 0
+	for o := range s.Nodes() {
+		if o == n {
+			continue
+		}
+		if o.Restarting() && (n.Voter && o.Voter || servers == 1 && (n.Voter || o.Voter)) {
+			return fmt.Sprintf("node %s is restarting; wait until it has finished", o.Name)
+		}
+		if o.Voter && o.Live() && !o.Leaving() {
+			others++
+		}
+	}
+	if n.Voter && servers > 1 && others <= servers/2 {
+		return fmt.Sprintf("the cluster would have no quorum, with only %d of %d servers up; see `supnode servers list`", others, servers)
+	}
+	return ""
+}
+
+func (tx *txn) announceRestart(n *Node, c *Restarting) {
+	next := &NodeRestart{Attempt: 1, Status: sup.RestartMovingActors, Version: truncate(c.Version, MaxReason), Guardian: c.Guardian}
+	if n.Restart != nil {
+		next.Attempt += n.Restart.Attempt
+	}
+	n.Restart, n.Level = next, min(n.Level, c.Level) // no Upgrade may exclude either binary
+	tx.emit(sup.Event{Type: sup.EventNodeRestarting, Node: n.Name, Reason: next.Version, By: truncate(c.By, MaxReason)})
+}
+
+// resumeNode ends a node's extended lease and its restart (U5).
+func (tx *txn) resumeNode(n *Node, c *Resumed) {
+	n.ExtendedUntil = 0
+	if !n.Restart.unfinished() {
+		return
+	}
+	n.Level = c.Level
+	if c.Failure != "" {
+		n.Restart = n.Restart.with(sup.RestartFailed, truncate(c.Failure, MaxDetail))
+		tx.emit(sup.Event{Type: sup.EventNodeRestartFailed, Node: n.Name, Reason: truncate(c.Failure, MaxReason)})
+		return
+	}
+	n.Restart, n.Admin, n.Tags, n.Behaviors = n.Restart.with(sup.RestartDone, ""), c.Admin, c.Tags, c.Behaviors
+	tx.failDeliveries(n.Name)
+	tx.reviewPerNodeSets(n.Name)
+	tx.emit(sup.Event{Type: sup.EventNodeRestarted, Node: n.Name, Reason: n.Restart.Version})
+}
+
+// ServerCount returns the number of servers, including those that are joining.
+func (s *State) ServerCount() (count int) {
+	if s.servers != nil {
+		return len(s.servers)
+	}
+	for n := range s.Nodes() {
+		if n.Voter {
+			count++
+		}
+	}
+	return count
+}

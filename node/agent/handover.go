@@ -1,0 +1,136 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// handover is the state of a machine that crosses an execve (U5). Other releases read it: they ignore
+// unknown keys, so a key never changes its meaning.
+type handover struct {
+	Session    sup.Session     `cbor:"1,keyasint"`
+	Gen        uint64          `cbor:"2,keyasint"`
+	ForeignGen uint64          `cbor:"3,keyasint,omitempty"`
+	TermGen    uint64          `cbor:"4,keyasint"`
+	Term       uint64          `cbor:"5,keyasint"`
+	Deadline   Instant         `cbor:"6,keyasint"`
+	Granted    Instant         `cbor:"7,keyasint"`
+	Fence      int64           `cbor:"8,keyasint"`
+	Stagger    int64           `cbor:"9,keyasint,omitempty"`
+	TTL        int64           `cbor:"10,keyasint"`
+	H          int64           `cbor:"11,keyasint"`
+	Seq        uint64          `cbor:"12,keyasint"`
+	RestartSeq uint64          `cbor:"13,keyasint"`
+	Commands   []handedCommand `cbor:"14,keyasint,omitempty"`
+	Marks      []handedMark    `cbor:"15,keyasint,omitempty"`
+	Floor      sup.Incarnation `cbor:"16,keyasint"`
+	Reports    []handedReport  `cbor:"17,keyasint,omitempty"`
+}
+
+type handedCommand struct {
+	Key      sup.Key         `cbor:"1,keyasint"`
+	Inc      sup.Incarnation `cbor:"2,keyasint"`
+	Session  sup.Session     `cbor:"3,keyasint"`
+	Inited   bool            `cbor:"4,keyasint,omitempty"`
+	Stopping bool            `cbor:"5,keyasint,omitempty"`
+	PID      int             `cbor:"6,keyasint,omitempty"`
+	Rechecks uint64          `cbor:"7,keyasint,omitempty"`
+	Shutdown int64           `cbor:"8,keyasint,omitempty"`
+	KillAt   Instant         `cbor:"9,keyasint,omitempty"`
+	Moving   bool            `cbor:"10,keyasint,omitempty"`
+	Keep     bool            `cbor:"11,keyasint,omitempty"`
+}
+
+type handedMark struct {
+	Key sup.Key         `cbor:"1,keyasint"`
+	Inc sup.Incarnation `cbor:"2,keyasint"`
+}
+
+type handedReport struct {
+	Report fsm.Report `cbor:"1,keyasint"`
+	Keep   bool       `cbor:"2,keyasint,omitempty"`
+}
+
+// Export returns the state for the next process, once RestartProgress has reported Ready. The machine
+// must not be stepped afterwards unless the restart is canceled.
+func (m *Machine) Export() ([]byte, error) {
+	switch {
+	case m.restart.stage != readyToExport || m.over:
+		return nil, errors.New("the node lost its lease or began to leave")
+	case m.left() < m.stepTimeout():
+		return nil, errors.New("too little of the extended lease is left")
+	}
+	h := handover{
+		Session: m.session, Gen: m.gen, ForeignGen: m.foreignGen, TermGen: m.leaderTerm.gen, Term: m.leaderTerm.term,
+		Deadline: m.deadline, Granted: m.granted, Fence: m.budget, Stagger: m.stagger, TTL: m.ttl, H: m.h,
+		Seq: m.seq, RestartSeq: m.restartSeq, Floor: m.marks.floor,
+	}
+	for _, k := range m.keys() {
+		if c := m.children[k]; !c.actor {
+			h.Commands = append(h.Commands, handedCommand{
+				Key: k, Inc: c.inc, Session: c.session, Inited: c.inited, Stopping: c.phase == stopping, PID: c.pid,
+				Rechecks: c.rechecks, Shutdown: c.shutdown, KillAt: c.killAt, Moving: c.moving, Keep: c.keep,
+			})
+		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(m.marks.high), compareKeys) {
+		h.Marks = append(h.Marks, handedMark{k, m.marks.high[k]})
+	}
+	for _, r := range m.reports.queue {
+		if !r.acked {
+			h.Reports = append(h.Reports, handedReport{r.Report, r.keep})
+		}
+	}
+	return cbor.Marshal(h)
+}
+
+// Import returns the machine of a process that has replaced another, whose Export returned state. Its
+// first step fences if the lease has expired meanwhile, and it ends the restart by itself.
+func Import(cfg Config, state []byte) (*Machine, error) {
+	var h handover
+	mode, err := cbor.DecOptions{MaxArrayElements: maxReports}.DecMode()
+	if err == nil {
+		err = mode.Unmarshal(state, &h)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the agent's state: %w", err)
+	}
+	if h.Session.IsZero() || h.Deadline <= 0 || h.TTL <= 0 || h.H <= 0 {
+		return nil, errors.New("read the agent's state: it has no lease")
+	}
+	m := New(cfg)
+	m.session, m.last, m.gen, m.foreignGen = h.Session, h.Session, max(m.gen, h.Gen), h.ForeignGen
+	m.deadline, m.granted, m.budget, m.stagger, m.ttl, m.h = h.Deadline, h.Granted, h.Fence, h.Stagger, h.TTL, h.H
+	m.leaderTerm, m.seq, m.restartSeq = leaderTerm{h.TermGen, h.Term}, h.Seq, h.RestartSeq
+	m.restart = restart{stage: retracting, unreported: true}
+	for _, x := range h.Commands {
+		c := &child{
+			inc: x.Inc, session: x.Session, inited: x.Inited, pid: x.PID, rechecks: x.Rechecks, shutdown: x.Shutdown,
+			killAt: x.KillAt, moving: x.Moving, keep: x.Keep,
+		}
+		if x.Stopping {
+			c.phase = stopping
+		} else if x.Inited {
+			c.phase = running
+		}
+		m.add(x.Key, c)
+	}
+	if m.marks.floor = h.Floor; !m.mutant(HandoverLosesMarks) {
+		for _, x := range h.Marks {
+			m.marks.high[x.Key] = x.Inc
+		}
+	}
+	if !m.mutant(HandoverLosesReports) {
+		for _, r := range h.Reports {
+			m.reports.add(r.Report, r.Keep)
+		}
+	}
+	return m, nil
+}

@@ -1,0 +1,120 @@
+package leader
+
+import (
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/lease"
+)
+
+// restartStep proposes a step of a restart in place (U1). Agents repeat a step until it is answered.
+func (m *Machine) restartStep(s *stream, c *fsm.RestartStep) {
+	if s.restartStep || c.Node != s.node {
+		return
+	}
+	if !feature.RestartInPlace.In(m.st.Version()) { // older servers could not read the entry
+		m.answerRestart(s, c, "this requires a newer cluster version; run `supnode cluster upgrade`")
+		return
+	}
+	if m.mutant(ExtendBeforeCommit) && c.Extend > 0 {
+		m.answerRestart(s, c, "")
+	}
+	it := newItem(fsm.Command{RestartStep: c}, s.id)
+	if n := m.st.Node(c.Node); c.Extend > 0 && n != nil && n.Voter && n.Restarting() && m.st.ServerCount() == 1 {
+		m.soleExtension = it
+		m.extendAgents(true)
+		return
+	}
+	m.queueRestartStep(it)
+}
+
+func (m *Machine) queueRestartStep(it *item) {
+	if s := m.streams[it.stream]; s != nil {
+		s.restartStep = true
+		m.queues.agents = append(m.queues.agents, it)
+	}
+}
+
+// extendAgents proposes the extension of a single server once its agents have extended their leases,
+// which nothing renews during its restart (U4). It asks the others if ask is set.
+func (m *Machine) extendAgents(ask bool) {
+	it, ready := m.soleExtension, true
+	if it == nil {
+		return
+	}
+	c := it.cmd.RestartStep
+	for n := range m.st.Nodes() {
+		v := m.know(n)
+		covered := v.extended && n.ExtendedUntil >= m.clusterTime()+c.Extend
+		if n.Name == c.Node || !v.live || v.down || covered || m.mutant(AgentsNotExtended) {
+			continue
+		}
+		if ready = false; !ask {
+			return
+		}
+		if v.connected() {
+			m.send(v.stream, lease.ToAgent{Extend: new(v.session)})
+		}
+	}
+	if ready {
+		m.soleExtension = nil
+		m.queueRestartStep(it)
+	}
+}
+
+// restartStepApplied answers a committed step. An extension is a lease, so a session whose end is
+// proposed gets none (L4).
+func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
+	c, s := it.cmd.RestartStep, m.streams[it.stream]
+	if s != nil {
+		s.restartStep = false
+	}
+	switch v := m.current(c.Node); {
+	case s == nil || v == nil || res.Status == fsm.Stale:
+	case res.Problem != nil:
+		m.answerRestart(s, c, res.Problem.Detail)
+	case v.live && v.session == c.Session && !v.down || m.mutant(ExtendAfterDown):
+		v.extended = c.Extend > 0
+		m.answerRestart(s, c, "")
+	}
+	if c.Resume != nil {
+		m.death.look(m.now) // the session may time out sooner now
+	}
+	m.extendAgents(false)
+}
+
+func (m *Machine) answerRestart(s *stream, c *fsm.RestartStep, refused string) {
+	m.send(s, lease.ToAgent{RestartStep: &lease.RestartReply{Session: c.Session, Seq: c.Seq, Refused: refused}})
+}
+
+// timeoutAt returns the earliest time at which a session may time out, given the grants so far (L2,
+// L3, U4).
+func (m *Machine) timeoutAt(v *member, n *fsm.Node) Instant {
+	at := max(v.expiry+1, m.l3)
+	if n.ExtendedUntil != 0 && !m.mutant(ExtensionIgnored) {
+		at = max(at, m.instantOf(n.ExtendedUntil)+1)
+	}
+	return at
+}
+
+// noteRestart tracks whether a node is restarting. A leave takes precedence, and the in-place stops
+// of a restart end with it.
+func (v *member) noteRestart(n *fsm.Node) {
+	was := v.restarting
+	v.restarting = n.Restarting() && !v.leaving
+	if was && !v.restarting {
+		v.stopped = nil
+	}
+}
+
+// departs reports whether a child leaves its node if that node departs. A restart keeps the commands (U3).
+func (v *member) departs(c *fsm.Child) bool { return !v.restarting || laneOf(c) != laneCommands }
+
+// fitsElsewhere reports whether another node could take a child, now or once it is connected.
+func (m *Machine) fitsElsewhere(c *fsm.Child) bool {
+	for n := range m.st.Nodes() {
+		if n.Name != c.Node && m.st.Ineligible(c, n) == "" {
+			return true
+		}
+	}
+	return false
+}
