@@ -9,5 +9,7 @@ exec:
   enabled: true
   allow: [/usr/**, /bin/*]
   users: ["@USER@"]
+  uploads: uploads@N@
+secrets: {key_file: secrets.key}
 publish:
   allow: ["@HOST@"]

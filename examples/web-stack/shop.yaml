@@ -1,5 +1,6 @@
 # ./run replaces the words between @ signs.
 x-postgres: &postgres {PGHOST: "@HOST@", PGPORT: 15432, PGDATABASE: postgres, PGDATA: "@DIR@/data/pg"}
+x-password: &password {PGPASSWORD: shop-db} # from `supnode secrets put shop-db`
 x-pinned: &pinned
   selector: {node: n1}
   user: "@USER@"
@@ -11,8 +12,10 @@ children:
     <<: *pinned
     restart: transient
     command: /bin/sh
-    args: [-c, 'test -f "$PGDATA/PG_VERSION" || @PG@/initdb --auth trust --no-sync']
+    args: [-c, 'test -f "$PGDATA/PG_VERSION" || @PG@/initdb --auth scram-sha-256 --pwfile "$FILES_DIR/password" --no-sync']
     env: *postgres
+    files:
+      password: {secret: shop-db}
     ready: {exit: true}
 
   - id: db
@@ -41,6 +44,7 @@ children:
     command: "@PG@/psql"
     args: [-c, "CREATE TABLE IF NOT EXISTS visits (id serial PRIMARY KEY, version text)"]
     env: *postgres
+    secrets: *password
     ready: {exit: true}
 
   # The dump is renamed only when it is complete, so a retry is safe.
@@ -51,6 +55,7 @@ children:
     args: [-c, '@PG@/pg_dump --file dump.tmp && mv dump.tmp "shop-$SUPNODE_SCHEDULED_AT.sql"']
     dir: "@DIR@/data"
     env: *postgres
+    secrets: *password
 
   - id: web
     count: 4
@@ -61,9 +66,11 @@ children:
     port: 9001
     publish: {listen: "@HOST@:9000", nodes: [n1]} # one address for nginx, wherever the replicas run
     user: "@USER@"
+    bundle: ./app
     command: /usr/bin/python3
-    args: ["@DIR@/app.py"]
-    env: {<<: *postgres, HOST: "@HOST@", REDIS_URL: "redis://@HOST@:16379", VERSION: v1}
+    args: [app.py]
+    env: {<<: *postgres, HOST: "@HOST@", REDIS_URL: "redis://@HOST@:16379"}
+    secrets: *password
     ready: {http: "http://@HOST@:${PORT}/health"}
     update: {max_parallel: 1, min_healthy_time: 500ms}
 
@@ -72,7 +79,10 @@ children:
     after: [web]
     on_disconnect: keep
     command: /usr/sbin/nginx
-    args: [-e, stderr, -p, "@DIR@/data", -c, "@DIR@/nginx.conf"]
+    args: [-e, stderr, -p, "@DIR@/data", -c, "${FILES_DIR}/nginx.conf"]
+    env: {HOST: "@HOST@"}
+    files:
+      nginx.conf: {from: ./nginx.conf, expand: true}
     stop_signal: SIGQUIT
     stop_signal_to: main
     ready: {tcp: "@HOST@:8080"}

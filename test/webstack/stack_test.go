@@ -98,8 +98,9 @@ func (s *stack) supnode(line string) string {
 	return string(out)
 }
 
-func (s *stack) editManifest(oldnew ...string) {
-	path := filepath.Join(s.dir, "shop.yaml")
+// edit replaces text in a file of the example.
+func (s *stack) edit(file string, oldnew ...string) {
+	path := filepath.Join(s.dir, file)
 	text, err := os.ReadFile(path)
 	s.check(err)
 	s.check(os.WriteFile(path, []byte(strings.NewReplacer(oldnew...).Replace(string(text))), 0o644))

@@ -23,6 +23,11 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	s := start(t)
 	before := s.incarnations()
 
+	guess := exec.Command("/usr/bin/python3", "-c", "import psycopg2; psycopg2.connect('host="+s.host+" port=15432 password=guess')")
+	if out, _ := guess.CombinedOutput(); !strings.Contains(string(out), "password authentication failed") {
+		t.Errorf("PostgreSQL did not reject a wrong password:\n%s", out)
+	}
+
 	// A third path enters the cluster at the host that will be restarted, and ends at nginx.
 	s.spawn(s.command(strings.ReplaceAll("forward H:8081 shop/nginx:8080 --addr H:8103,H:8102", "H", s.host)))
 	await.Nil(t, "forward to listen", func() error {
@@ -36,13 +41,14 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	defer load.stop()
 	load.await("v1", 4, 3)
 
-	s.editManifest("VERSION: v1", "VERSION: v2")
+	s.edit("app/app.py", `VERSION = "v1"`, `VERSION = "v2"`)
 	s.supnode("apply shop.yaml")
 	load.await("v2", 4, 3)
 
 	version := "v2"
 	if machine.Long() { // packages stories and docs also revert and roll back
-		s.editManifest("VERSION: v2", "VERSION: broken", "count: 4", "count: 4\n    init_timeout: 2s")
+		s.edit("app/app.py", `VERSION = "v2"`, `VERSION = "broken"`)
+		s.edit("shop.yaml", "count: 4", "count: 4\n    init_timeout: 2s")
 		if out, err := s.command("apply shop.yaml").CombinedOutput(); err == nil {
 			t.Fatalf("a version that never becomes ready was deployed:\n%s", out)
 		}

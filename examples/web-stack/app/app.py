@@ -8,9 +8,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import psycopg2
 import redis
 
-VERSION = os.environ["VERSION"]
+VERSION = "v1"
 cache = redis.from_url(os.environ["REDIS_URL"])
-db = psycopg2.connect("")
+db = psycopg2.connect("")  # configured by the PG* variables
 db.autocommit = True
 
 
