@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 )
 
@@ -91,11 +90,11 @@ func Decode(checkpoint []byte, state any) error {
 	if err := json.Unmarshal(encoded, state); err != nil {
 		return err
 	}
-	unknown := unreadKeys(encoded, state)
+	var dropped []string
 	if d, ok := declared[dropper](state); ok {
-		unknown = slices.DeleteFunc(unknown, func(key string) bool { return slices.Contains(d.DroppedKeys(), key) })
+		dropped = d.DroppedKeys()
 	}
-	if len(unknown) > 0 {
+	if unknown := unreadKeys(encoded, state, dropped); len(unknown) > 0 {
 		return fmt.Errorf("no field matches %s (if that is intended, list such keys in a DroppedKeys method)", strings.Join(unknown, ", "))
 	}
 	return nil

@@ -30,6 +30,39 @@ func (c *cents) UnmarshalJSON(b []byte) error {
 	return err
 }
 
+// shapes has fields whose encoding need not resemble the checkpoint.
+type shapes struct {
+	Optional item `json:",omitzero"`
+	Pair     [2]int
+	Grid     [][]*item
+	Lists    map[int][]item
+	Other    struct{ M int }
+	Ledger   ledger
+}
+
+// ledger reads a list and writes an object.
+type ledger struct{ Items []item }
+
+func (l *ledger) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &l.Items) }
+
+// prepared can be decoded only if its field is set.
+type prepared struct{ Value fmt.Stringer }
+
+type label struct{ Text string }
+
+func (l *label) String() string { return l.Text }
+
+// hooked never equals another decoding of the same JSON.
+type hooked struct {
+	item
+	hook func()
+}
+
+func (h *hooked) UnmarshalJSON(b []byte) error {
+	h.hook = func() {}
+	return json.Unmarshal(b, &h.item)
+}
+
 type slim struct{ N int }
 
 func (slim) DroppedKeys() []string { return []string{"old"} }
@@ -82,6 +115,37 @@ func TestVersionIsSavedWithAnyReceiver(t *testing.T) {
 	for _, state := range []any{second{}, &second{}, new(&second{})} {
 		if encoded, version := Unwrap(Wrap(state, []byte("7"))); version != 2 || string(encoded) != "7" {
 			t.Errorf("%T: got version %d of %s", state, version, encoded)
+		}
+	}
+}
+
+type slimShapes struct{ shapes }
+
+func (slimShapes) DroppedKeys() []string { return []string{"tax", "Pair[]"} }
+
+func TestUnreadKeysAreFoundInEveryShape(t *testing.T) {
+	for _, c := range []struct {
+		checkpoint string
+		into       any
+		unread     string
+	}{
+		{`{"Grid":[[null],[{"n":1},{"tax":2}]]}`, &shapes{}, "tax"},
+		{`{"Lists":{"7":[{"n":1,"tax":2}]}}`, &shapes{}, "tax"},
+		{`{"Optional":{"n":0,"tax":2}}`, &shapes{}, "tax"},
+		{`{"Pair":[1,2,3]}`, &shapes{}, "Pair[]"},
+		{`{"Grid":[[{"n":0}]],"Other":{"n":5}}`, &shapes{}, "n"},
+		{`{"Ledger":[{"n":1},{"n":2,"tax":2}]}`, &shapes{}, "tax"},
+		{`{"Value":{"Text":"a","tax":2}}`, &prepared{&label{}}, "tax"},
+		{`{"n":0,"tax":2}`, &hooked{}, "tax"},
+		{`[{"n":1,"tax":2}]`, &[]item{}, "tax"},
+		{`{"Optional":{"n":0},"Pair":[1],"Ledger":[{"n":0},{"n":2}],"Grid":[[{"n":0}]]}`, &shapes{}, ""},
+		{`{"Optional":{"tax":2},"Pair":[1,2,3],"Ledger":[{"tax":{"rate":1}}]}`, &slimShapes{}, ""},
+		{`{"Value": {"Text":"a"}}`, &prepared{&label{}}, ""},
+		{`{"n":0}`, &hooked{}, ""},
+	} {
+		err := Decode([]byte(c.checkpoint), c.into)
+		if (err == nil) != (c.unread == "") || err != nil && !strings.Contains(err.Error(), "no field matches "+c.unread+" (") {
+			t.Errorf("%s into %T: got %v, want the unread keys %q", c.checkpoint, c.into, err, c.unread)
 		}
 	}
 }

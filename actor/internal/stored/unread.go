@@ -9,56 +9,73 @@ import (
 	"strings"
 )
 
-// maxProbes bounds the keys that unreadKeys tests, each of which costs a decoding. Only a type that
-// rewrites the keys of a map loses more names than that.
+// maxProbes bounds the groups that unreadKeys tests, each of which costs a decoding. Only a type that
+// rewrites the keys of a map has more.
 const maxProbes = 128
 
 // unreadKeys returns the names of the keys, at any depth, that were ignored when encoded was decoded
-// into state.
+// into state, except the dropped ones. KEY[] names the elements beyond the length of an array.
 //
-// Reflection cannot tell what an UnmarshalJSON method reads. The candidates are therefore the keys that
+// Reflection cannot tell what an UnmarshalJSON method reads. The candidates are therefore the values that
 // disappear when state is encoded again. One that was migrated, or omitted as empty, is told apart by
-// changing its value, which changes the result of decoding.
-func unreadKeys(encoded []byte, state any) (unread []string) {
+// changing it, which changes the result of decoding.
+func unreadKeys(encoded []byte, state any, dropped []string) (unread []string) {
 	again, _ := json.Marshal(state) // after an error every key is a candidate
 	if bytes.Equal(again, encoded) {
 		return nil
 	}
-	before, after := parse(encoded), parse(again)
-	missing := map[string][]map[string]any{}
-	findMissing(before, after, missing)
-	original, ok := decodeLike(state, before)
-	if !ok {
-		return nil // a zero value of the type cannot be probed
+	p := prober{state: state, tree: parse(encoded), dropped: dropped, found: map[group][]candidate{}}
+	if p.findMissing("", p.tree, parse(again)); len(p.found) == 0 {
+		return nil
 	}
-	names := slices.Sorted(maps.Keys(missing))
-	for _, name := range names[:min(len(names), maxProbes)] {
-		objects, changed := missing[name], false
-		values := make([]any, len(objects))
-		for i, o := range objects {
-			values[i] = o[name]
-			o[name] = alter(o[name])
-			changed = changed || !reflect.DeepEqual(o[name], values[i])
-		}
-		if probed, ok := decodeLike(state, before); changed && ok && reflect.DeepEqual(probed, original) {
-			unread = append(unread, name)
-		}
-		for i, o := range objects {
-			o[name] = values[i]
+	p.original = p.decode()
+	// A type that needs a prepared receiver, or decodes differently each time, cannot be probed.
+	probing := p.original != nil && reflect.DeepEqual(p.original, p.decode())
+	for probes := 0; len(p.found) > 0; { // one level of nesting at a time
+		level := p.found
+		p.found = map[group][]candidate{}
+		for _, g := range slices.SortedFunc(maps.Keys(level), func(a, b group) int { return strings.Compare(a.name, b.name) }) {
+			if probes++; !probing && !g.zero || probing && probes <= maxProbes && !p.reads(level[g]) {
+				unread = append(unread, g.name)
+				continue
+			}
+			for _, c := range level[g] { // a value may be read only in part
+				p.findMissing(g.name, c.value, nil)
+			}
 		}
 	}
-	return unread
+	slices.Sort(unread)
+	return slices.Compact(unread)
 }
 
-func parse(encoded []byte) (tree any) {
-	d := json.NewDecoder(bytes.NewReader(encoded))
-	d.UseNumber()
-	_ = d.Decode(&tree) // tree stays nil
-	return tree
+type prober struct {
+	state    any
+	tree     any // the checkpoint, in which candidates are changed temporarily
+	original any // the result of decoding the unchanged tree
+	dropped  []string
+	found    map[group][]candidate
 }
 
-// findMissing adds the objects of before to missing, under each of their keys that after lacks.
-func findMissing(before, after any, missing map[string][]map[string]any) {
+// A group identifies candidates that are probed together. Zero values are separate, so that a field
+// with omitempty does not hide an unknown key of the same name.
+type group struct {
+	name string
+	zero bool
+}
+
+type candidate struct {
+	value any
+	set   func(any)
+}
+
+// findMissing records the values within before that after lacks. name is the key of before.
+func (p *prober) findMissing(name string, before, after any) {
+	add := func(name string, value any, set func(any)) {
+		if !slices.Contains(p.dropped, name) && !reflect.DeepEqual(p.alter(value), value) { // otherwise it holds no data
+			g := group{name, value == false || value == "" || value == json.Number("0")}
+			p.found[g] = append(p.found[g], candidate{value, set})
+		}
+	}
 	switch before := before.(type) {
 	case map[string]any:
 		object, _ := after.(map[string]any)
@@ -72,21 +89,35 @@ func findMissing(before, after any, missing map[string][]map[string]any) {
 				kept, ok = folded[strings.ToLower(key)]
 			}
 			if ok {
-				findMissing(value, kept, missing)
+				p.findMissing(key, value, kept)
 			} else {
-				missing[key] = append(missing[key], before)
+				add(key, value, func(v any) { before[key] = v })
 			}
 		}
 	case []any:
 		list, _ := after.([]any)
-		for i := range min(len(before), len(list)) {
-			findMissing(before[i], list[i], missing)
+		for i, value := range before {
+			if i < len(list) {
+				p.findMissing(name, value, list[i])
+			} else {
+				add(name+"[]", value, func(v any) { before[i] = v })
+			}
 		}
 	}
 }
 
-// alter returns a copy of a JSON value in which every boolean, number and string differs.
-func alter(value any) any {
+// reads reports whether changing the candidates changes the result of decoding.
+func (p *prober) reads(candidates []candidate) bool {
+	for _, c := range candidates {
+		c.set(p.alter(c.value))
+		defer c.set(c.value)
+	}
+	return !reflect.DeepEqual(p.decode(), p.original)
+}
+
+// alter returns a copy of a JSON value in which every boolean, number and string differs, except
+// below dropped keys.
+func (p *prober) alter(value any) any {
 	switch v := value.(type) {
 	case bool:
 		return !v
@@ -100,23 +131,34 @@ func alter(value any) any {
 	case []any:
 		list := make([]any, len(v))
 		for i := range v {
-			list[i] = alter(v[i])
+			list[i] = p.alter(v[i])
 		}
 		return list
 	case map[string]any:
-		object := make(map[string]any, len(v))
+		object := maps.Clone(v)
 		for key := range v {
-			object[key] = alter(v[key])
+			if !slices.Contains(p.dropped, key) {
+				object[key] = p.alter(v[key])
+			}
 		}
 		return object
 	}
 	return value
 }
 
-// decodeLike decodes tree into a new value of the type that state points to.
-func decodeLike(state, tree any) (value any, ok bool) {
+// decode decodes the tree into a new value of the state's type. It returns nil after an error.
+func (p *prober) decode() any {
 	defer func() { _ = recover() }() // an UnmarshalJSON method may not expect a zero receiver or altered values
-	encoded, err := json.Marshal(tree)
-	value = reflect.New(reflect.TypeOf(state).Elem()).Interface()
-	return value, err == nil && json.Unmarshal(encoded, value) == nil
+	value := reflect.New(reflect.TypeOf(p.state).Elem()).Interface()
+	if encoded, err := json.Marshal(p.tree); err != nil || json.Unmarshal(encoded, value) != nil {
+		return nil
+	}
+	return value
+}
+
+func parse(encoded []byte) (tree any) {
+	d := json.NewDecoder(bytes.NewReader(encoded))
+	d.UseNumber()
+	_ = d.Decode(&tree) // tree stays nil
+	return tree
 }
