@@ -106,16 +106,6 @@ func (c *cell) alarms() *alarms {
 	return m.alarms
 }
 
-// alarmsIfUsed is like alarms, but returns nil if the incarnation has not used any.
-func (c *cell) alarmsIfUsed() *alarms {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.more == nil {
-		return nil
-	}
-	return c.more.alarms
-}
-
 func (c *cell) changeAlarms(state []byte, changes ...AlarmChange) error {
 	a := c.alarms()
 	a.mu.Lock()

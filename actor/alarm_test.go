@@ -178,14 +178,14 @@ func TestDistantAlarmDoesNotDelayPassivation(t *testing.T) {
 	})
 }
 
-// The cluster rejects a write as stale if a later one has overtaken it.
+// The cluster rejects a write as stale if a later one, even the first alarm, has overtaken it.
 func TestAlarmWriteDoesNotOvertakeCheckpoint(t *testing.T) {
-	saving, canceled := make(chan struct{}), make(chan struct{})
+	saving, set := make(chan struct{}), make(chan struct{})
 	r := newAlarmRig(t, func(o *actor.Options) {
 		o.Keep = func(context.Context, actor.Key, actor.Incarnation, uint64, []byte) error {
 			close(saving)
 			select {
-			case <-canceled:
+			case <-set:
 				return actor.ErrStale
 			case <-time.After(50 * time.Millisecond):
 				return nil
@@ -195,11 +195,10 @@ func TestAlarmWriteDoesNotOvertakeCheckpoint(t *testing.T) {
 	r.spawn("w", 1)
 	saved := make(chan error, 1)
 	wantErr(t, r.do(func(c *actor.Context) error {
-		err := c.SetAlarm("a", in(time.Hour), note.With(1))
 		go func() { saved <- c.Checkpoint(7) }()
 		<-saving
-		defer close(canceled)
-		return errors.Join(err, c.CancelAlarm("a"))
+		defer close(set)
+		return c.SetAlarm("a", in(time.Hour), note.With(1))
 	}), nil)
 	wantErr(t, <-saved, nil)
 }

@@ -34,10 +34,9 @@ func (c *Context) Checkpoint(state any) error {
 	if s.o.Keep == nil {
 		return ErrNotKept
 	}
-	if a := c.cell.alarmsIfUsed(); a != nil { // a write of alarms that overtook this one would make it stale
-		a.mu.Lock()
-		defer a.mu.Unlock()
-	}
+	a := c.cell.alarms()
+	a.mu.Lock() // a write that overtook this one would make it stale
+	defer a.mu.Unlock()
 	return c.cell.commit(func(ctx context.Context, seq uint64) error { return s.o.Keep(ctx, c.cell.slot.key, c.cell.inc, seq, b) })
 }
 
