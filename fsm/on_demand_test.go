@@ -63,6 +63,33 @@ func TestChildWaitsForNodeThatCanReadItsState(t *testing.T) {
 	}
 }
 
+func TestUnreadableStateIsNoCrashInAGroup(t *testing.T) {
+	b := key("app", "b")
+	for _, c := range []struct{ strategy, restart, restarted string }{
+		{"one_for_all", "permanent", "a b c"}, {"rest_for_one", "transient", "b c"}, {"one_for_all", "temporary", "b"},
+	} {
+		p := newPlayer(t, 4)
+		p.register("n1", "exec", "job")
+		p.run("start app a b:" + c.restart + "!job c max=0/5s strategy=" + c.strategy + " | finish | keep app/b 7")
+		for range 2 { // the second refusal overtakes the Running report
+			p.apply(Command{Report: &Report{Key: b, Inc: p.s.Child(b).Inc, Kind: ReportEnded, Reason: sup.ExitError, Unfit: true}})
+			p.run("finish")
+			p.want(c.restart, p.status("b"), "backoff")
+			p.run("advance 2s | leader")
+		}
+		p.run("finish")
+		var restarted []string
+		for child := range p.s.supervisors.Get("app").children.All() {
+			if p.want("status", p.status(child.Key.Child), "running"); child.RestartCount > 0 {
+				restarted = append(restarted, string(child.Key.Child))
+			}
+		}
+		p.want("restarted", restarted, "["+c.restarted+"]")
+		p.want("counted restarts", p.s.Supervisor("app").TotalRestarts, "0")
+		p.wantCheckpoints("app/b=7")
+	}
+}
+
 func TestFullRequestTableRefusesMessagesAndKeepsResults(t *testing.T) {
 	p := newAccounts(t, 4, "template=:permanent")
 	claim := func(k string, to sup.Key) Command {

@@ -42,9 +42,12 @@ func (tx *txn) report(r *Report) Result {
 		if !reason.Valid() {
 			reason = sup.ExitError
 		}
-		if r.Kind == ReportEnded && r.Unfit && tx.has(feature.StateRefusal) && sv.waitsForFitNode(c) {
-			tx.awaitFitNode(sv, c, r.Detail) // it read its state after init
-			break
+		if r.Kind == ReportEnded && r.Unfit && tx.has(feature.StateRefusal) { // it read its state after init
+			c = tx.inferRunning(sv, c)
+			if sv.waitsForFitNode(c) {
+				tx.awaitFitNode(sv, c, r.Detail)
+				break
+			}
 		}
 		if r.Kind == ReportMoved && c.Phase != Stopping {
 			tx.stopSlot(sv, c, WhyMove) // the report has overtaken the Move, or the Move was lost with its leader
@@ -136,15 +139,23 @@ func (tx *txn) setReadiness(sv *supervisor, c *Child, r *Report) {
 	}
 }
 
+// inferRunning applies a Running report that an exit has overtaken. A failed init would have been
+// reported as such.
+func (tx *txn) inferRunning(sv *supervisor, c *Child) *Child {
+	if c.Phase != Placed {
+		return c
+	}
+	tx.markRunning(sv, c, 0)
+	if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
+		tx.advanceAll() // as if the Running report had come first
+	}
+	return sv.children.Get(c.Key.Child)
+}
+
 // exited handles the exit of an incarnation and records its last output.
 func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, said string) {
-	if c.Phase == Placed && reason != sup.ExitNodeDown {
-		// The exit overtook the Running report. A failed init would have been reported as such.
-		tx.markRunning(sv, c, 0)
-		if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
-			tx.advanceAll() // as if the Running report had come first
-		}
-		c = sv.children.Get(c.Key.Child)
+	if reason != sup.ExitNodeDown {
+		c = tx.inferRunning(sv, c)
 	}
 	stopped := c.Phase == Stopping
 	if reason == sup.ExitNodeDown && !stopped {
@@ -188,9 +199,11 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 	tx.startFailed(sv, c, tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), detail)
 }
 
-// awaitFitNode frees the slot of a child that its node cannot run, and retries it later.
+// awaitFitNode frees the slot of a child that its node cannot run, and retries it later. If it was
+// running, its group restarts as after the loss of a node.
 func (tx *txn) awaitFitNode(sv *supervisor, c *Child, detail string) {
 	p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
+	withGroup := c.Phase == Running && sv.exitActionOf(c, sup.ExitError, false) == exitCrash
 	c = tx.free(sv, c, sup.ExitError, detail)
 	if tx.failRolloutOnExit(sv, c, exitCrash, p) {
 		return
@@ -201,12 +214,15 @@ func (tx *txn) awaitFitNode(sv *supervisor, c *Child, detail string) {
 		c.NotBefore = tx.clock + unfitWait
 	}
 	tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
+	if withGroup {
+		tx.restartGroup(sv, c)
+	}
 }
 
-// waitsForFitNode reports whether an independent child whose node cannot read its state is retried
-// without counting a crash. That includes temporary children, whose removal would delete the state.
+// waitsForFitNode reports whether a child whose node cannot read its state is retried without
+// counting a crash. That includes temporary children, whose removal would delete the state.
 func (sv *supervisor) waitsForFitNode(c *Child) bool {
-	if c.Kept == nil || c.Phase == Stopping || sv.record.Spec.Strategy.InOrder() {
+	if c.Kept == nil || c.Phase == Stopping {
 		return false
 	}
 	f := sv.exitActionOf(c, sup.ExitError, true)
