@@ -6,8 +6,9 @@ import (
 	"github.com/supnode/supnode/fsm"
 )
 
-// wakeRetry is the delay before a child whose activation was refused is activated again.
-const wakeRetry = int64(time.Second)
+// The delay after a refused activation doubles within these bounds. The leader never gives up, since
+// an alarm is delivered at least once.
+const minWakeRetry, maxWakeRetry = int64(time.Second), int64(time.Minute)
 
 // Passive children with an alarm share the timers, the agreed time and the command limit of scheduled
 // children. An idle alarm costs one heap entry.
@@ -30,8 +31,11 @@ func (m *Machine) examineAlarm(c *fsm.Child) *fsm.Command {
 
 // wakeCommitted is called with the result of such a command.
 func (m *Machine) wakeCommitted(a *fsm.Activate, res fsm.Result) {
+	s := &m.scheduler
+	delay := min(max(2*s.wakeRetry[a.Key], minWakeRetry), maxWakeRetry)
 	m.scheduleCommitted(a.Key)
-	if res.Status == fsm.Refused {
-		m.scheduler.review.set(a.Key, m.now+wakeRetry)
+	if c := m.st.Child(a.Key); res.Status == fsm.Refused && c != nil && hasWakeTime(c) {
+		s.wakeRetry[a.Key] = delay
+		s.review.set(a.Key, m.now+delay)
 	}
 }

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
@@ -41,4 +42,35 @@ func TestAlarmsAreSilentUntilDueAndWakePassiveChildren(t *testing.T) {
 	for _, p := range of[Propose](w.seen()) {
 		w.want(len(p.Entry.Commands) <= maxScheduleCommands, "an entry has %d commands", len(p.Entry.Commands))
 	}
+}
+
+func TestRefusedActivationBacksOff(t *testing.T) {
+	w := newWorld(t)
+	session := w.member("n1")
+	apply := func(c fsm.Command) { w.apply(fsm.Entry{Commands: []fsm.Command{c}}) }
+	spec, _ := sup.Spec{Name: "app", Children: []sup.ChildSpec{{ID: "timer", Behavior: "job"}, {ID: "slow", Behavior: "job"}}}.Prepared()
+	timer, slow := sup.Key{Supervisor: "app", Child: "timer"}, sup.Key{Supervisor: "app", Child: "slow"}
+	w.apply(fsm.Entry{
+		Commands:   []fsm.Command{{StartSupervisor: &fsm.StartSupervisor{Spec: spec}}},
+		Placements: []fsm.Placement{{Key: timer, Node: "n1", Session: session}, {Key: slow, Node: "n1", Session: session}},
+	})
+	inc := w.st.Child(timer).Inc
+	apply(fsm.Command{Report: &fsm.Report{Key: timer, Inc: inc, Kind: fsm.ReportRunning}})
+	apply(fsm.Command{Report: &fsm.Report{Key: slow, Inc: w.st.Child(slow).Inc, Kind: fsm.ReportRunning}})
+	apply(fsm.Command{Checkpoint: &fsm.Checkpoint{Key: timer, Inc: inc, Alarms: &fsm.Alarms{Due: 1, Data: []byte("x")}}})
+	apply(fsm.Command{Passivate: &fsm.Passivate{Key: timer, Inc: inc}})
+	apply(fsm.Command{Report: &fsm.Report{Key: timer, Inc: inc, Kind: fsm.ReportEnded, Reason: sup.ExitShutdown}})
+	apply(fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "app"}}) // it waits for slow, and refuses activations
+	w.lead()
+	w.step(TimeAgreed{Offset: -w.now, Until: w.now + 1000*second})
+	w.ready("n1")
+	attempts := 0
+	for range 300 {
+		w.renew("n1", 2*second)
+		w.run(second)
+		for _, p := range of[Propose](w.seen()) {
+			attempts += len(slices.DeleteFunc(slices.Clone(p.Entry.Commands), func(c fsm.Command) bool { return c.Activate == nil }))
+		}
+	}
+	w.want(attempts == 10, "%d activations in five minutes", attempts)
 }

@@ -39,10 +39,12 @@ type scheduler struct {
 	review   timerHeap // by Instant: children that changed, and run deadlines
 	proposed map[sup.Key]bool
 	used     bool // there is or was a schedule in this term
+
+	wakeRetry map[sup.Key]int64 // the last delay of each passive child whose activation was refused
 }
 
 func (m *Machine) startScheduler() {
-	m.scheduler.proposed = map[sup.Key]bool{}
+	m.scheduler.proposed, m.scheduler.wakeRetry = map[sup.Key]bool{}, map[sup.Key]int64{}
 	for c := range m.st.Scheduled() {
 		m.scheduleChanged(c.Key)
 	}
@@ -69,6 +71,7 @@ func (m *Machine) scheduleChanged(k sup.Key) {
 	} else {
 		s.review.remove(k)
 		s.due.remove(k)
+		delete(s.wakeRetry, k)
 	}
 }
 
