@@ -1,8 +1,12 @@
 package cli
 
 import (
+	"cmp"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -15,6 +19,9 @@ import (
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
+
+// planTimeout bounds the dry run that precedes a rollback, so that it does not wait for a leader twice.
+const planTimeout = 5 * time.Second
 
 // historyCommands returns the sup subcommands for stopped supervisors and manifest history.
 func (c *command) historyCommands() []*cobra.Command {
@@ -57,8 +64,8 @@ func (c *command) printRevisions(ans httpclient.Answer) error {
 	for _, r := range list.Revisions {
 		var changes []string
 		for _, ch := range r.Changes[:min(len(r.Changes), 3)] {
-			changes = append(changes, strings.TrimSpace(string(ch.Action)+" "+string(ch.Child))+
-				when(len(ch.Fields) > 0, " ("+strings.Join(ch.Fields, ", ")+")"))
+			what := cmp.Or(describeValues(ch.Values, false), strings.Join(ch.Fields, ", "))
+			changes = append(changes, strings.TrimSpace(string(ch.Action)+" "+string(ch.Child))+when(what != "", " ("+what+")"))
 		}
 		if more := len(r.Changes) + r.MoreChanges - len(changes); more > 0 {
 			changes = append(changes, fmt.Sprintf("%d more", more))
@@ -119,6 +126,10 @@ func (c *command) supRollback() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var planned []supervisor.Change
+			if !dryRun && c.output == "table" {
+				planned = plannedChanges(cmd.Context(), cl, r)
+			}
 			stopProgress := c.showProgress(cmd.Context(), args[0])
 			ans, err := cl.Do(cmd.Context(), r)
 			if stopProgress(); !dryRun {
@@ -132,6 +143,7 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			c.warn(&result[0], nil)
+			result[0].addValues(planned)
 			err = c.printAnswer(ans, func(httpclient.Answer) error { return c.printChanges(result, dryRun) })
 			if dryRun || err != nil {
 				return errors.Join(err, refusals(result))
@@ -146,4 +158,31 @@ func (c *command) supRollback() *cobra.Command {
 	addForceFlag(cmd, &force)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	return cmd
+}
+
+// plannedChanges returns the changes of a request's dry run, or nil. The request itself reports errors.
+func plannedChanges(ctx context.Context, cl *httpclient.Client, r httpclient.Request) []supervisor.Change {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	r.Query = maps.Clone(r.Query)
+	r.Query.Set("dry_run", "true")
+	var plan struct{ Changes []supervisor.Change }
+	if ans, err := cl.Do(ctx, r); err != nil || ans.Into(&plan) != nil {
+		return nil
+	}
+	return plan.Changes
+}
+
+// addValues names the changed fields of commands, which only a dry run reports.
+func (f *applied) addValues(planned []supervisor.Change) {
+	var changes []supervisor.Change
+	if len(planned) == 0 || json.Unmarshal(f.Changes, &changes) != nil {
+		return
+	}
+	for i := range min(len(changes), len(planned)) {
+		if p := planned[i]; p.Child == changes[i].Child && p.Action == changes[i].Action {
+			changes[i].Values = p.Values
+		}
+	}
+	f.Changes, _ = json.Marshal(changes) // they came from JSON
 }

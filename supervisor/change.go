@@ -28,7 +28,7 @@ type Change struct {
 	// From and To are used only by ChangeSet.
 	From   json.RawMessage `json:"from,omitempty" doc:"Previous value, for set." cbor:"4,keyasint,omitempty"`
 	To     json.RawMessage `json:"to,omitempty" doc:"New value, for set." cbor:"5,keyasint,omitempty"`
-	Values []FieldChange   `json:"values,omitempty" doc:"For restart in a dry run: the old and new values. Omitted once the response holds 1 MiB of them." cbor:"100,keyasint,omitempty" since:"3,optional"`
+	Values []FieldChange   `json:"values,omitempty" doc:"For restart in a dry run or in the history: the old and new values. Omitted once the response holds 1 MiB of them." cbor:"100,keyasint,omitempty" since:"3,optional"`
 }
 
 // Creation returns the changes that create the supervisor from scratch.

@@ -206,7 +206,11 @@ func TestDeployFromTheClient(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(h.root, "client", "dist")); err != nil {
 		t.Fatal(err)
 	}
-	h.run("", "sup rollback shop 1")
+	for _, line := range []string{"sup rollback shop 1", "sup history shop"} {
+		if out := h.run("", line); !strings.Contains(out, "bundle") || strings.Contains(out, "args") {
+			t.Errorf("%s does not name the changed field:\n%s", line, out)
+		}
+	}
 	h.awaitWeb("v1", secondValue)
 
 	h.run("", "snapshot save backup")
