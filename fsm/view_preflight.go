@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -61,6 +62,9 @@ func (s *State) sameStart(k sup.Key, c *sup.ChildSpec) string {
 	b.WriteString(s.PlacementClass(&Child{Key: k, Spec: c}))
 	for _, a := range c.Args {
 		b.WriteString("\x01" + string(a))
+	}
+	for _, variable := range slices.Sorted(maps.Keys(c.Secrets)) {
+		b.WriteString("\x02" + variable)
 	}
 	return b.String()
 }

@@ -120,6 +120,56 @@ func TestBundleIsUnpackedEverywhereBeforeItRuns(t *testing.T) {
 	await.True(t, "the copy is removed", func() bool { return !fileExists(copied) })
 }
 
+func TestStartChildWaitsForItsBundle(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Patience)
+	c.start("n1", "a1")
+	c.ready()
+	n := c.nodes["n1"]
+	foreign := uploadApp(ctx, t, n, "\xcf\xfa\xed\xfe"+strings.Repeat("\x00", 60))
+	for _, spec := range []sup.Spec{
+		{Name: "listed"}, {Name: "made", Strategy: sup.SimpleOneForOne, ChildTemplate: &sup.ChildSpec{Behavior: sup.ExecBehavior}},
+	} {
+		h, err := sup.Start(ctx, n, spec)
+		succeed(t, err)
+		start := func(d sup.Digest) (err error) {
+			if command := (sup.ExecArgs{Bundle: d, Command: "./app"}); spec.ChildTemplate != nil {
+				_, err = h.StartChildArgs(ctx, command)
+			} else {
+				_, err = h.StartChild(ctx, sup.ChildSpec{ID: "app", Behavior: sup.ExecBehavior, Args: sup.Args(command)})
+			}
+			return err
+		}
+		if err := start(foreign); err == nil || !strings.Contains(err.Error(), "built for macOS") {
+			t.Errorf("%s: got %v", spec.Name, err)
+		}
+		d := uploadApp(ctx, t, n, sleepingApp+"#"+string(spec.Name))
+		succeed(t, start(d))
+		if !fileExists(c.tree("n1", d)) || !fileExists(c.tree("a1", d)) {
+			t.Errorf("%s: a failover would wait for a download", spec.Name)
+		}
+	}
+}
+
+func TestDryRunChecksSecretVariables(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 1, 1, func(c *node.Config) { c.Exec.DenyEnv = []string{"LD_*"} }), bounded(t, 2*await.Patience)
+	c.start("n1", "a1")
+	c.ready()
+	n, command := c.nodes["n1"], sup.Args(sup.ExecArgs{Command: "/bin/sleep", Args: []string{"1000"}})
+	_, err := n.PutSecret(ctx, "db", []byte("x"))
+	succeed(t, err)
+	spec := sup.Spec{Name: "pool", Children: []sup.ChildSpec{
+		{ID: "good", Behavior: sup.ExecBehavior, Args: command, Secrets: map[string]string{"PASSWORD": "db"}},
+		{ID: "bad", Behavior: sup.ExecBehavior, Args: command, Secrets: map[string]string{"LD_PRELOAD": "db"}},
+	}}.WithDefaults()
+	await.True(t, "both nodes refuse the variable", func() bool { // a slow node is left out of a check
+		a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Supervisor: "pool", Manifest: &spec})
+		succeed(t, err)
+		return strings.Contains(strings.Join(a.Apart, ""), "pool/bad cannot start: a1, n1: secrets sets the variable LD_PRELOAD")
+	})
+}
+
 func TestBundlesFollowServerChanges(t *testing.T) {
 	t.Parallel()
 	c, ctx := newCluster(t, 1, 1, nil), bounded(t, 2*await.Patience)

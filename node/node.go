@@ -149,7 +149,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.life, n.log)
 	allowed, _ := n.cfg.Publish.prefixes() // validated above
 	n.publisher = n.commands.Publish(adapter{n}, allowed)
-	n.preflight = preflight.New(n.commands, n.peers, n.log)
+	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.peers, n.log)
 	n.registerHandlers()
 	if err := n.startAgent(); err != nil {
 		return nil, err

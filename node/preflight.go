@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/preflight"
@@ -12,6 +13,9 @@ import (
 // the manifest to a running supervisor is certain to fail. Retries are not checked, so they get the
 // recorded outcome.
 func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Problem {
+	if cmd.StartChild != nil {
+		return s.preflightStartChild(ctx, cmd)
+	}
 	apply := cmd.ApplyManifest
 	if cmd.Rollback != nil { // if it cannot be resolved, Apply refuses it
 		s.replica.FSM.View(func(state *fsm.State) { apply, _ = state.ResolveRollback(cmd.Rollback) })
@@ -44,6 +48,34 @@ func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Probl
 		f.Problem.Detail += "; nothing was changed"
 	}
 	return f.Problem
+}
+
+// preflightStartChild waits for the nodes to unpack the bundles of a new child, and returns a problem
+// if none of them can run it. Other reasons for a refusal are left to Apply.
+func (s *server) preflightStartChild(ctx context.Context, cmd fsm.Command) *sup.Problem {
+	var starts []fsm.Start
+	s.replica.FSM.View(func(state *fsm.State) {
+		rec, child := state.Supervisor(cmd.StartChild.Supervisor), cmd.StartChild.Spec
+		if _, _, asked := state.Outcome(cmd.Request.Key); asked || rec == nil || rec.Status != sup.StatusRunning {
+			return
+		}
+		if template := rec.Spec.ChildTemplate; template != nil {
+			// The nodes keep a template's bundles, so later children need not wait for one that has just joined.
+			if child != nil || rec.NextOrder > 0 && len(template.Bundles()) > 0 {
+				return
+			}
+			child = new(template.Make(sup.NthChild(rec.NextOrder+1), cmd.StartChild.Args))
+		}
+		if child != nil && len(child.Bundles()) > 0 && state.Child(sup.Key{Supervisor: rec.Name, Child: child.ID}) == nil {
+			spec := sup.Spec{Name: rec.Name, Selector: rec.Spec.Selector, Children: []sup.ChildSpec{*child}}
+			starts = state.Starts(&spec, []sup.Change{{Action: sup.ChangeStart, Child: child.ID}}, preflight.MaxChildren)
+		}
+	})
+	if starts = slices.DeleteFunc(starts, func(st fsm.Start) bool { return len(st.Nodes) == 0 }); len(starts) == 0 {
+		return nil
+	}
+	s.bundles.Prefetch(ctx, starts)
+	return s.node.preflight.Check(ctx, starts).Problem
 }
 
 // preflightDryRun adds the preflight results to the answer of a dry run.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,8 @@ const (
 // Request lists the commands to check.
 type Request struct {
 	Commands [][]json.RawMessage `cbor:"1,keyasint"` // the args of each
+	// Secrets has the variables that each command gets from secrets, by its index.
+	Secrets map[int][]string `cbor:"330,keyasint,omitempty" since:"4"`
 }
 
 // Reply has one result per command.
@@ -50,6 +53,13 @@ func (c *Checker) CheckLocal(ctx context.Context, q Request) (r Reply, err error
 	r.Wrong, known = c.runner.Startable(ctx, q.Commands[:min(len(q.Commands), MaxChildren)])
 	if !known {
 		return r, errUnavailable
+	}
+	for i := range r.Wrong {
+		for _, variable := range q.Secrets[i] {
+			if glob := c.forbids(variable); glob != "" && r.Wrong[i] == "" {
+				r.Wrong[i] = fmt.Sprintf("secrets sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", variable, glob)
+			}
+		}
 	}
 	return r, nil
 }
@@ -104,9 +114,12 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 				continue
 			}
 			if of[m.Name] == nil {
-				of[m.Name] = &batch{node: m}
+				of[m.Name] = &batch{node: m, req: Request{Secrets: map[int][]string{}}}
 			}
 			q := of[m.Name]
+			if len(st.Spec.Secrets) > 0 {
+				q.req.Secrets[len(q.indexes)] = slices.Sorted(maps.Keys(st.Spec.Secrets))
+			}
 			q.indexes, q.req.Commands = append(q.indexes, i), append(q.req.Commands, st.Spec.Args)
 		}
 	}
@@ -215,12 +228,13 @@ type Runner interface {
 
 // Checker runs preflight checks.
 type Checker struct {
-	runner Runner
-	peers  *peers.Client
-	log    hclog.Logger
+	runner  Runner
+	forbids func(variable string) (glob string)
+	peers   *peers.Client
+	log     hclog.Logger
 }
 
-// New returns a Checker.
-func New(r Runner, p *peers.Client, log hclog.Logger) *Checker {
-	return &Checker{runner: r, peers: p, log: log}
+// New returns a Checker. forbids returns the glob of exec.deny_env that matches a variable, or "".
+func New(r Runner, forbids func(variable string) string, p *peers.Client, log hclog.Logger) *Checker {
+	return &Checker{runner: r, forbids: forbids, peers: p, log: log}
 }
