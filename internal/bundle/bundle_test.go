@@ -136,6 +136,10 @@ func TestPackDetectsChanges(t *testing.T) {
 	dir := writeTree(t, map[string]string{"a": "1"})
 	source := must(Open(dir))
 	must(0, os.WriteFile(filepath.Join(dir, "a"), []byte("2"), 0o600))
+	if _, err := Verify(bytes.NewReader(packed(source)), source.Digest); err == nil || !strings.Contains(err.Error(), "changed") {
+		t.Errorf("the receiver got %v", err)
+	}
+	must(0, os.WriteFile(filepath.Join(dir, "a"), []byte("22"), 0o600))
 	if err := source.Pack(io.Discard, nil); err == nil || !strings.Contains(err.Error(), "changed") {
 		t.Errorf("got %v", err)
 	}
@@ -196,6 +200,39 @@ func TestFullDiskIsRefused(t *testing.T) {
 	}
 	if err := cache.Add(bytes.NewReader(archive), Summary{}, time.Now()); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("cache: %v", err)
+	}
+}
+
+func TestWritableCopyReservesSpace(t *testing.T) {
+	const size = 1 << 20
+	source, cache := must(Open(writeTree(t, map[string]string{"a": strings.Repeat("x", size)}))), must(OpenCache(t.TempDir()))
+	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, time.Now()))
+	actual := diskSpace
+	defer func() { diskSpace = actual }()
+	diskSpace = func(string) (int64, int64, error) { return MinFree + 3*size/2, 100 * MinFree, nil }
+	_, written, err := cache.tempDir(source.Summary) // another copy is in progress
+	must(0, err)
+	if _, _, err := cache.Copy(t.Context(), source.Digest, -1, -1); !errors.Is(err, ErrNoSpace) {
+		t.Errorf("two copies in the space of one: %v", err)
+	}
+	written()
+	if _, _, err := cache.Copy(t.Context(), source.Digest, -1, -1); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestUnpackDetectsDamageToAStoredArchive(t *testing.T) {
+	dir, intact := t.TempDir(), tarOf(tar.Header{Name: "app"})
+	damaged := bytes.Clone(intact)
+	damaged[512]++ // the file's content, for which tar has no checksum
+	store := must(OpenStore(dir))
+	want := must(store.Put(bytes.NewReader(intact), ""))
+	for _, store := range []*Store{store, must(OpenStore(dir))} {
+		cache := must(OpenCache(t.TempDir()))
+		if err := cache.Add(store.Checked(want.Digest, bytes.NewReader(damaged)), want, time.Now()); !errors.Is(err, ErrInvalid) {
+			t.Errorf("got %v", err)
+		}
+		must(0, cache.Add(store.Checked(want.Digest, bytes.NewReader(intact)), want, time.Now()))
 	}
 }
 

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +34,8 @@ type Cache struct {
 
 	mu    sync.Mutex // guards trees and orders changes of the directory
 	trees map[sup.Digest]*tree
+
+	reserved atomic.Int64 // bytes promised to the trees that are being written
 }
 
 type tree struct {
@@ -137,10 +141,11 @@ func (c *Cache) Use(d sup.Digest) (release func()) {
 
 // Add unpacks the archive of a bundle. The tree appears atomically, after it has been verified.
 func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time) error {
-	temp, err := c.tempDir(want)
+	temp, written, err := c.tempDir(want)
 	if err != nil {
 		return err
 	}
+	defer written()
 	defer removeAll(temp) // a no-op after the rename
 	got, err := Unpack(archive, temp, modified)
 	if err != nil {
@@ -164,27 +169,53 @@ func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time) error {
 	return nil
 }
 
-// tempDir creates a private directory, if the disk has room for the contents.
-func (c *Cache) tempDir(contents Summary) (string, error) {
+// tempDir creates a private directory, and reserves disk space for the contents until written is called.
+func (c *Cache) tempDir(contents Summary) (dir string, written func(), err error) {
 	const blockSize = 4096
 	if err := makeShared(c.dir); err != nil {
-		return "", err
+		return "", nil, err
 	}
-	if err := checkSpace(c.dir, contents.Size+blockSize*int64(contents.Entries)); err != nil {
-		return "", err
+	size := contents.Size + blockSize*int64(contents.Entries)
+	written = func() { c.reserved.Add(-size) }
+	if err = checkSpace(c.dir, c.reserved.Add(size)); err == nil {
+		dir, err = os.MkdirTemp(c.dir, tempPrefix)
 	}
-	return os.MkdirTemp(c.dir, tempPrefix)
+	if err != nil {
+		written()
+	}
+	return dir, written, err
 }
 
 // Copy makes a writable copy of a tree that is in use. An ID of -1 selects this process's.
 func (c *Cache) Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir string, remove func() error, err error) {
-	if dir, err = c.tempDir(Summary{}); err != nil {
+	contents, err := measure(c.path(d))
+	if err != nil {
 		return "", nil, err
 	}
+	dir, written, err := c.tempDir(contents)
+	if err != nil {
+		return "", nil, err
+	}
+	defer written()
 	if err := copyTree(ctx, c.path(d), dir, uid, gid); err != nil {
 		return "", nil, errors.Join(err, removeAll(dir))
 	}
 	return dir, func() error { return removeAll(dir) }, nil
+}
+
+// measure returns the size and the number of entries of a tree.
+func measure(dir string) (s Summary, err error) {
+	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		if s.Entries++; err != nil || !d.Type().IsRegular() {
+			return err
+		}
+		info, err := d.Info()
+		if err == nil {
+			s.Size += info.Size()
+		}
+		return err
+	})
+	return s, err
 }
 
 // Digests lists the trees.

@@ -47,7 +47,7 @@ type Summary struct {
 // check returns an error unless the bundle has the expected digest. An empty digest matches any.
 func (s Summary) check(want sup.Digest) error {
 	if want != "" && s.Digest != want {
-		return invalidf("its digest is %s instead of %s", s.Digest, want)
+		return invalidf("its digest is %s instead of %s, so its files have changed or were damaged", s.Digest, want)
 	}
 	return nil
 }
@@ -78,28 +78,44 @@ type index struct {
 	size    int64
 	paths   int
 	buffer  []byte
+	hashing bool
 }
 
-// summarize validates the entries of walk and passes them to visit, which may be nil. The headers
-// that visit receives have clean local names and a mode of 0644 or 0755. Each entry follows its
-// parent directory, so none is below a link.
+// validate checks the entries of walk and passes them to visit. The headers that visit receives have
+// clean local names and a mode of 0644 or 0755. Each entry follows its parent directory, so none is
+// below a link. The summary has no digest, which would cost more than all other work on a bundle.
+func validate(walk walker, visit visitor) (Summary, error) {
+	return new(index).read(walk, visit)
+}
+
+// summarize is like validate, and also computes the digest. visit may be nil.
 func summarize(walk walker, visit visitor) (Summary, error) {
 	if visit == nil {
 		visit = func(*tar.Header, io.Reader) error { return nil }
 	}
-	x := index{entries: map[string]entry{}, buffer: make([]byte, bufferSize)}
-	if err := walk(func(h *tar.Header, content io.Reader) error { return x.add(h, content, visit) }); err != nil {
-		return Summary{}, err
-	}
-	if len(x.entries) == 0 {
-		return Summary{}, invalidf("it is empty")
+	x := index{hashing: true}
+	s, err := x.read(walk, visit)
+	if err != nil {
+		return s, err
 	}
 	sum := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(x.entries)) {
 		e := x.entries[name]
 		fmt.Fprintf(sum, "%c%s%s\x00", e.kind, e.sum[:], name)
 	}
-	return Summary{sup.Digest(sup.DigestPrefix + hex.EncodeToString(sum.Sum(nil))), x.size, len(x.entries)}, nil
+	s.Digest = sup.Digest(sup.DigestPrefix + hex.EncodeToString(sum.Sum(nil)))
+	return s, nil
+}
+
+func (x *index) read(walk walker, visit visitor) (Summary, error) {
+	x.entries, x.buffer = map[string]entry{}, make([]byte, bufferSize)
+	if err := walk(func(h *tar.Header, content io.Reader) error { return x.add(h, content, visit) }); err != nil {
+		return Summary{}, err
+	}
+	if len(x.entries) == 0 {
+		return Summary{}, invalidf("it is empty")
+	}
+	return Summary{Size: x.size, Entries: len(x.entries)}, nil
 }
 
 func cleanName(name string) (string, error) {
@@ -166,13 +182,17 @@ func (x *index) add(h *tar.Header, content io.Reader, visit visitor) error {
 	return err
 }
 
-// hash visits a file and returns the hash of its content.
+// hash visits a file and returns the hash of its content, if the index is hashing.
 func (x *index) hash(h *tar.Header, content io.Reader, visit visitor) (sum [sha256.Size]byte, err error) {
 	hash, rest := sha256.New(), &io.LimitedReader{R: content, N: h.Size}
-	if err := visit(h, io.TeeReader(rest, hash)); err != nil {
+	sink := io.Discard
+	if x.hashing {
+		sink = hash
+	}
+	if err := visit(h, io.TeeReader(rest, sink)); err != nil {
 		return sum, err
 	}
-	if _, err := io.CopyBuffer(hash, rest, x.buffer); err != nil {
+	if _, err := io.CopyBuffer(sink, rest, x.buffer); err != nil {
 		return sum, err
 	}
 	if rest.N > 0 {

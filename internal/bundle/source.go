@@ -71,7 +71,7 @@ func newSource(path string, walk walker) (*Source, error) {
 }
 
 // Pack writes the bundle's archive. It calls progress, unless that is nil, with the bytes of file
-// content packed so far. It fails if the source has changed since Open.
+// content packed so far. It does not hash the files again, so the receiver must check the digest.
 func (s *Source) Pack(w io.Writer, progress func(done int64)) error {
 	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
@@ -84,7 +84,7 @@ func (s *Source) Pack(w io.Writer, progress func(done int64)) error {
 		}
 		return nil
 	}
-	packed, err := summarize(s.walk, func(h *tar.Header, content io.Reader) error {
+	packed, err := validate(s.walk, func(h *tar.Header, content io.Reader) error {
 		if err := entries.WriteHeader(h); err != nil || content == nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (s *Source) Pack(w io.Writer, progress func(done int64)) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", s.Path, err)
-	case packed != s.Summary:
+	case packed.Size != s.Size || packed.Entries != s.Entries:
 		return fmt.Errorf("%s changed during the upload; try again", s.Path)
 	}
 	return errors.Join(entries.Close(), compressed.Close())

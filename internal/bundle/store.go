@@ -2,6 +2,8 @@ package bundle
 
 import (
 	"errors"
+	"hash"
+	"hash/crc32"
 	"io"
 	"maps"
 	"os"
@@ -21,16 +23,17 @@ const StoreDir = "bundles"
 type Store struct {
 	dir string
 
-	mu sync.Mutex // guards offered and orders changes of the directory
+	mu sync.Mutex // guards the maps and orders changes of the directory
 	// offered holds when each archive was last written or promised to the leader, or else when the
 	// store was opened.
-	offered map[sup.Digest]time.Time
+	offered   map[sup.Digest]time.Time
+	checksums map[sup.Digest]uint32 // of the archives that Put has verified
 }
 
 // OpenStore opens the store in dir, which the first Put creates.
 func OpenStore(dir string) (*Store, error) {
 	digests, err := scanDir(dir)
-	s := &Store{dir: dir, offered: map[sup.Digest]time.Time{}}
+	s := &Store{dir: dir, offered: map[sup.Digest]time.Time{}, checksums: map[sup.Digest]uint32{}}
 	for _, d := range digests {
 		s.offered[d] = time.Now()
 	}
@@ -54,7 +57,8 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	}
 	defer os.Remove(f.Name()) // a no-op after the rename
 	defer f.Close()
-	if summary, err = Verify(io.TeeReader(archive, &syncWriter{file: f}), want); err != nil {
+	sum := crc32.NewIEEE()
+	if summary, err = Verify(io.TeeReader(archive, io.MultiWriter(&syncWriter{file: f}, sum)), want); err != nil {
 		return summary, err
 	}
 	if err := f.Sync(); err != nil {
@@ -68,8 +72,34 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	if err := durable.Sync(s.dir); err != nil {
 		return summary, err
 	}
-	s.offered[summary.Digest] = time.Now()
+	s.offered[summary.Digest], s.checksums[summary.Digest] = time.Now(), sum.Sum32()
 	return summary, nil
+}
+
+// Checked wraps the contents of a stored archive for Unpack. If Put has verified the archive, Unpack
+// then detects damage by a checksum, which is much cheaper than the digest.
+func (s *Store) Checked(d sup.Digest, archive io.Reader) io.Reader {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	want, verified := s.checksums[d]
+	if !verified {
+		return archive
+	}
+	sum := crc32.NewIEEE()
+	return &checkedArchive{io.TeeReader(archive, sum), d, sum, want}
+}
+
+type checkedArchive struct {
+	io.Reader
+	digest sup.Digest
+	sum    hash.Hash32 // of the bytes read so far
+	want   uint32
+}
+
+// forget requires s.mu.
+func (s *Store) forget(d sup.Digest) {
+	delete(s.offered, d)
+	delete(s.checksums, d)
 }
 
 // Open opens an archive. The error matches fs.ErrNotExist if the store lacks it.
@@ -90,7 +120,7 @@ func (s *Store) check(d sup.Digest, offer bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, err := os.Stat(s.path(d)); err != nil || !d.Valid() {
-		delete(s.offered, d)
+		s.forget(d)
 		return false
 	}
 	if _, known := s.offered[d]; offer || !known {
@@ -113,7 +143,7 @@ func (s *Store) Remove(d sup.Digest, since time.Time) error {
 	if at, known := s.offered[d]; !known || !at.Before(since) {
 		return nil
 	}
-	delete(s.offered, d)
+	s.forget(d)
 	return os.Remove(s.path(d))
 }
 
@@ -126,6 +156,6 @@ func (s *Store) Discard(d sup.Digest, opened *os.File) error {
 	if err := errors.Join(err1, err2); err != nil || !os.SameFile(was, is) {
 		return err
 	}
-	delete(s.offered, d)
+	s.forget(d)
 	return os.Remove(s.path(d))
 }

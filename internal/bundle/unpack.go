@@ -16,7 +16,16 @@ import (
 // Unpack extracts an archive into an empty directory. Files are read-only and have the given
 // modification time. After an error, the caller must remove the directory.
 func Unpack(archive io.Reader, dir string, modified time.Time) (Summary, error) {
-	return extract(walkTar(archive), dir, &extractor{modified: modified, mask: 0o555, uid: -1, gid: -1})
+	x := &extractor{modified: modified, mask: 0o555, uid: -1, gid: -1}
+	checked, ok := archive.(*checkedArchive)
+	if !ok {
+		return extract(summarize, walkTar(archive), dir, x)
+	}
+	s, err := extract(validate, walkTar(archive), dir, x)
+	if s.Digest = checked.digest; err == nil && checked.sum.Sum32() != checked.want {
+		err = invalidf("the archive has changed since it was stored")
+	}
+	return s, err
 }
 
 // copyTree copies an unpacked tree into an empty directory, as writable files of the given owner.
@@ -27,7 +36,7 @@ func copyTree(ctx context.Context, from, to string, uid, gid int) error {
 		return err
 	}
 	all := func(string, fs.DirEntry) (bool, error) { return ctx.Err() == nil, ctx.Err() }
-	_, err = extract(walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, uid: uid, gid: gid})
+	_, err = extract(validate, walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, uid: uid, gid: gid})
 	return err
 }
 
@@ -45,7 +54,7 @@ type extractor struct {
 	buffer     []byte
 }
 
-func extract(walk walker, dir string, x *extractor) (s Summary, err error) {
+func extract(read func(walker, visitor) (Summary, error), walk walker, dir string, x *extractor) (s Summary, err error) {
 	if x.root, err = os.OpenRoot(dir); err != nil {
 		return s, err
 	}
@@ -55,7 +64,7 @@ func extract(walk walker, dir string, x *extractor) (s Summary, err error) {
 	}
 	defer func() { x.parent.Close() }()
 	x.parentName, x.dirs, x.buffer = ".", []string{"."}, make([]byte, bufferSize)
-	if s, err = summarize(walk, x.add); err != nil {
+	if s, err = read(walk, x.add); err != nil {
 		return s, err
 	}
 	for _, h := range x.links { // last, so that nothing is written through one

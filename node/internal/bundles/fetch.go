@@ -201,7 +201,8 @@ func (s *Service) unpack(b *fsm.Bundle) error {
 		return nil
 	}
 	return s.readArchive(b.Digest, func(archive io.Reader) error {
-		return s.cache.Add(archive, bundle.Summary{Digest: b.Digest, Size: b.Size, Entries: b.Entries}, time.Unix(0, b.Wall))
+		want := bundle.Summary{Digest: b.Digest, Size: b.Size, Entries: b.Entries}
+		return s.cache.Add(s.store.Checked(b.Digest, archive), want, time.Unix(0, b.Wall))
 	})
 }
 
