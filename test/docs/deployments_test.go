@@ -28,17 +28,17 @@ func checkManifest(t *testing.T, manifest string) {
 func TestFloatingAddress(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "deployments.md"))
-	checkManifest(t, first(page, "yaml"))
+	checkManifest(t, strings.ReplaceAll(first(page, "yaml"), "./dist", "sha256:"+strings.Repeat("0", 64)))
 	machine.SkipUnlessLong(t) // waits for an address to expire
 	_, recipe, _ := strings.Cut(page, "## A floating IP address")
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"hold-address": strings.Replace(first(recipe, "bash"), "arping", dir+"/arping", 1),
 		"arping":       "#!/bin/sh\necho >> " + dir + "/announcements\n",
-		"edge.yaml":    strings.NewReplacer("/usr/local/bin", dir, "eth0", "lo").Replace(first(recipe, "yaml")),
+		"edge.yaml":    strings.Replace(first(recipe, "yaml"), "eth0", "lo", 1),
 		"n1.yaml": `node: {name: n1, data_dir: data}
 cluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}
-exec: {enabled: true, allow: [/**]}
+exec: {enabled: true, allow: [/**], uploads: uploads}
 `,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {

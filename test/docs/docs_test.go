@@ -57,13 +57,17 @@ func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 	return string(out), errors.Join(err, ctx.Err())
 }
 
-// runPage runs a page in an empty directory.
+// runPage runs a page in an empty directory, after starting the single node if it refers to that.
 func runPage(t *testing.T, path, bin string) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := steps(string(text))
+	if strings.Contains(string(text), "(getting-started.md#start-a-single-node)") {
+		_, section, _ := strings.Cut(read(t, filepath.Join(filepath.Dir(path), "getting-started.md")), "## Start a single node")
+		all = append(steps(section)[:1], all...)
+	}
 	for i := range all { // keep leases from expiring on a busy machine
 		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Stretch(3*time.Second).String()+"\n", 1)
 	}
