@@ -3,6 +3,7 @@ package docs
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,8 +12,12 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
+// uploaded matches the paths that the CLI replaces with digests.
+var uploaded = regexp.MustCompile(`\b(bundle|from): \./[\w.]+`)
+
 func checkManifest(t *testing.T, manifest string) {
 	t.Helper()
+	manifest = uploaded.ReplaceAllString(manifest, `$1: "sha256:`+strings.Repeat("0", 64)+`"`)
 	var spec supervisor.Spec
 	f, err := yamlfile.Parse("manifest.yaml", []byte(manifest))
 	if err == nil {
@@ -28,7 +33,7 @@ func checkManifest(t *testing.T, manifest string) {
 func TestFloatingAddress(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "deployments.md"))
-	checkManifest(t, strings.ReplaceAll(first(page, "yaml"), "./dist", "sha256:"+strings.Repeat("0", 64)))
+	checkManifest(t, first(page, "yaml"))
 	machine.SkipUnlessLong(t) // waits for an address to expire
 	_, recipe, _ := strings.Cut(page, "## A floating IP address")
 	dir := t.TempDir()
