@@ -48,6 +48,8 @@ func (c *command) completes(cmd *cobra.Command) {
 			if list := cmd.Parent().Name(); list == "names" || list == "secrets" { // other commands take a new name
 				return c.named(cmd, list, "name", "v1", list), cobra.ShellCompDirectiveNoFileComp
 			}
+		case "CONTEXT":
+			return contextNames(cmd, args, "")
 		case "NODE":
 			return c.named(cmd, "nodes", "name", "v1", "nodes"), cobra.ShellCompDirectiveNoFileComp
 		}

@@ -29,7 +29,20 @@ func (c *command) configGroup() *cobra.Command {
 			return err
 		},
 	}
-	return group("config", "Validate config files", check)
+	share := &cobra.Command{
+		Use: "share FILE", Short: "Let the packaged service read a config file and its keys; the systemd unit runs it",
+		Long: "Give the group supnode read access to FILE and to the certificates, keys and tokens that it names,\n" +
+			"if they are in /etc/supnode and the node runs as the user supnode but cannot read them. Run it as root.",
+		Args: takes("FILE"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			cfg, err := loadConfig(args[0])
+			if err != nil {
+				return err
+			}
+			return daemon.ShareConfig(args[0], cfg)
+		},
+	}
+	return group("config", "Validate config files and set their permissions", check, share)
 }
 
 // loadConfig reads a config file. An unreadable file is a usage error.

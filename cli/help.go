@@ -11,7 +11,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Run and change workloads:", "run apply restart stop scale wait forward"},
 	{"Inspect workloads:", "status ps top logs events"},
 	{"Manage resources:", "sup children schedules names bundles secrets"},
-	{"Set up nodes:", "dev start config tls token sweep"},
+	{"Set up nodes:", "dev init context start config tls token sweep"},
 	{"Operate the cluster:", "cluster nodes servers snapshot raft"},
 }
 

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/cli/dev"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -43,6 +46,9 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 		printJSONError(std.Err, err)
 	} else if err != nil {
 		printError(std.Err, err)
+		if c.usedContext != "" && (errors.As(err, new(*net.OpError)) || httpclient.Untrusted(err) || failedWith(err, "unauthorized")) {
+			fmt.Fprintf(std.Err, "This command used the context %q; see %s context list.\n", c.usedContext, p.name())
+		}
 		if needsUpgrade(err) {
 			fmt.Fprintln(std.Err, upgradeHint)
 		}

@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,10 +13,11 @@ import (
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/contexts"
 	"github.com/supnode/supnode/internal/httpclient"
 )
 
-// DefaultAddr is the address used when neither --addr nor SUPNODE_ADDR is set.
+// DefaultAddr is the address used when no flag, environment variable or context gives one.
 const DefaultAddr = httpclient.DefaultAddr
 
 // IO holds a command's standard streams.
@@ -37,6 +36,7 @@ type command struct {
 	addrs   []string
 	token   string
 	caCert  string
+	context string
 	output  string
 	timeout time.Duration
 
@@ -45,6 +45,7 @@ type command struct {
 	connectOnce sync.Once
 	api         *api.Client
 	connectErr  error
+	usedContext string // the saved context of api, if any
 }
 
 func (c *command) root() *cobra.Command {
@@ -74,7 +75,7 @@ func (c *command) root() *cobra.Command {
 	// A command group requires a subcommand.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
 	root.AddCommand(c.start(), c.sweep(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.bundles(), c.secrets(), c.schedules(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
-	root.AddCommand(append(c.shortcuts(), c.schema(), c.scale(), c.waitReady())...)
+	root.AddCommand(append(c.shortcuts(), c.initCluster(), c.contexts(), c.schema(), c.scale(), c.waitReady())...)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SuggestionsMinimumDistance = 2
@@ -97,9 +98,11 @@ func (c *command) root() *cobra.Command {
 // addClientFlags adds the flags shared by commands that call the HTTP API.
 func (c *command) addClientFlags(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
-		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default "+DefaultAddr+")")
+		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default: the current context or "+DefaultAddr+")")
 		cmd.Flags().StringVar(&c.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
 		cmd.Flags().StringVar(&c.caCert, "ca-cert", "", "PEM `file` of the CA that signed the API's certificate (env SUPNODE_CA_CERT)")
+		cmd.Flags().StringVar(&c.context, "context", "", "saved connection to use instead of the current one (env SUPNODE_CONTEXT)")
+		_ = cmd.RegisterFlagCompletionFunc("context", contextNames)
 		c.addOutputFlag(cmd)
 		if cmd.Flags().Lookup("timeout") == nil { // some commands define their own
 			cmd.Flags().DurationVar(&c.timeout, "timeout", 0, "how long to wait for a leader (default 10s)")
@@ -129,28 +132,28 @@ func (c *command) connect() (*api.Client, error) {
 	return c.api, c.connectErr
 }
 
-// newClient returns a client for the nodes that the flags or the environment name.
+// newClient returns a client for the nodes that the flags, the environment or a context name.
 func (c *command) newClient() (*api.Client, error) {
 	if c.timeout < 0 || c.timeout > admin.MaxTimeout {
 		return nil, usagef("--timeout %s: must be positive and at most %s", c.timeout, admin.MaxTimeout)
 	}
-	addrs := []string{DefaultAddr}
-	switch env := os.Getenv("SUPNODE_ADDR"); {
-	case len(c.addrs) > 0:
-		addrs = c.addrs
-	case env != "":
-		addrs = []string{env}
+	conn, err := c.connection()
+	if err == nil {
+		err = contexts.CheckToken(conn.Token)
 	}
-	token := c.token
-	if token == "" {
-		token = os.Getenv("SUPNODE_TOKEN")
+	if err != nil {
+		return nil, usageError{err}
 	}
-	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, usagef("invalid token: it contains whitespace or non-ASCII characters")
+	if conn.Name != contexts.Local {
+		c.usedContext = conn.Name
 	}
-	cl, err := api.New(api.Config{Addrs: addrs, Token: token, LeaderTimeout: c.timeout, RetryFor: -1})
-	if ca := cmp.Or(c.caCert, os.Getenv("SUPNODE_CA_CERT")); err == nil && ca != "" {
-		err = cl.HTTP().TrustCA(ca)
+	trust, err := conn.TLS()
+	if err != nil {
+		return nil, usagef("context %s: %w", conn.Name, err)
+	}
+	cl, err := api.New(api.Config{Addrs: conn.Addrs, Token: conn.Token, TLS: trust, LeaderTimeout: c.timeout, RetryFor: -1})
+	if err == nil && conn.CAFile != "" {
+		err = cl.HTTP().TrustCA(conn.CAFile)
 	}
 	if err != nil {
 		return nil, usageError{err}

@@ -18,6 +18,8 @@ import (
 // tokenPrefix makes leaked tokens recognizable.
 const tokenPrefix = "supnode_"
 
+func generateToken() string { return tokenPrefix + rand.Text() }
+
 var roles = []string{string(admin.Viewer), string(admin.Operator), string(admin.Admin)}
 
 // tokens returns the commands that manage admin.tokens_file.
@@ -45,7 +47,7 @@ func (c *command) tokens() *cobra.Command {
 
 // newToken prints a token and its entry, or adds the entry to a file.
 func (c *command) newToken(role admin.Role, name, file string) error {
-	text := tokenPrefix + rand.Text()
+	text := generateToken()
 	if name == "" {
 		name = string(role)
 	}

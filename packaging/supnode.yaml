@@ -1,4 +1,5 @@
 # Node configuration. The defaults create a one-node cluster.
+# For several hosts, replace it with the files of: supnode init n1=ADDR n2=ADDR n3=ADDR
 # Validate:  supnode config check /etc/supnode/supnode.yaml
 # Reference: /usr/share/doc/supnode/config.md
 
@@ -13,7 +14,6 @@ cluster:
     # - {name: n3, addr: 10.0.0.3:7101}
 
 # Required between hosts. Create the files with: supnode tls init --dir /etc/supnode n1 n2 n3
-# Install them on another host with: install -m 640 -g supnode FILE... /etc/supnode
 # rpc:
 #   tls: {ca: ca.pem, cert: n1.pem, key: n1-key.pem}
 

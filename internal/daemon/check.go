@@ -1,6 +1,9 @@
 package daemon
 
 import (
+	"crypto/tls"
+	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -16,7 +19,27 @@ func Check(file string, cfg *config.Config) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(cfg.Warnings, reload.Endings(inUse, time.Now()), nodeUserWarnings(file, cfg)), nil
+	return slices.Concat(cfg.Warnings, reload.Endings(inUse, time.Now()), adminCertificateWarnings(cfg), nodeUserWarnings(file, cfg)), nil
+}
+
+// adminCertificateWarnings reports a certificate from "tls init NODE" that was given no address.
+// Any other name may be the one that clients use, whatever the node listens on.
+func adminCertificateWarnings(cfg *config.Config) []string {
+	if cfg.Admin.TLS == nil {
+		return nil
+	}
+	pair, err := tls.LoadX509KeyPair(cfg.Admin.TLS.Cert, cfg.Admin.TLS.Key)
+	name := string(cfg.Node.Name)
+	if err != nil || len(pair.Leaf.IPAddresses) > 0 || slices.ContainsFunc(pair.Leaf.DNSNames, func(n string) bool { return n != name }) {
+		return nil
+	}
+	for _, addr := range []string{cfg.Admin.Listen, cfg.Node.RPC.Advertise} {
+		if host, _, _ := net.SplitHostPort(addr); pair.Leaf.VerifyHostname(host) == nil {
+			return nil
+		}
+	}
+	return []string{fmt.Sprintf("admin.tls.cert has no address, so clients can verify it only if they connect to the host name %s; "+
+		"issue a certificate with supnode tls init %[1]s=ADDRESS", name)}
 }
 
 // certificates loads the node's certificates, failing as its start would.

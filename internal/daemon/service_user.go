@@ -31,8 +31,11 @@ func ShareWithService(paths ...string) error {
 	}
 	for _, path := range paths {
 		access := os.FileMode(0o040)
-		for at := realPath(path); strings.HasPrefix(at, serviceConfigDir+"/"); at, access = filepath.Dir(at), 0o050 {
+		for at := realPath(path); strings.HasPrefix(at+"/", serviceConfigDir+"/"); at, access = filepath.Dir(at), 0o050 {
 			info, err := os.Stat(at)
+			if err == nil && at == serviceConfigDir && info.Mode()&0o001 != 0 {
+				break // as the package installed it
+			}
 			if err == nil {
 				err = errors.Join(os.Chown(at, -1, gid), os.Chmod(at, info.Mode()&^0o070|access), durable.Sync(at))
 			}
@@ -63,23 +66,41 @@ func nodeUser(dataDir string) (*user.User, error) {
 	return nil, err
 }
 
-// nodeUserWarnings finds problems that affect the node's user but not the one who runs the check.
-func nodeUserWarnings(file string, cfg *config.Config) (warnings []string) {
-	u, err := nodeUser(cfg.Node.DataDir)
-	if err != nil || u.Uid == "0" || u.Uid == strconv.Itoa(os.Geteuid()) {
-		return nil
-	}
-	files := []string{file}
-	if f := cfg.Admin.TokensFile; f != "" {
-		files = append(files, f)
-	}
+// configFiles returns a config file and the files that a node reads because of it.
+func configFiles(file string, cfg *config.Config) []string {
+	files := []string{file, cfg.Admin.TokensFile, cfg.Node.Secrets.KeyFile}
 	if f := cfg.Node.RPC.TLS; f != nil {
 		files = append(files, f.CA, f.Cert, f.Key)
 	}
 	if f := cfg.Admin.TLS; f != nil {
 		files = append(files, f.Cert, f.Key)
 	}
-	for _, path := range files {
+	slices.Sort(files)
+	return slices.DeleteFunc(slices.Compact(files), func(name string) bool { return name == "" })
+}
+
+// ShareConfig lets the packaged service read those of its files that root has copied to its config
+// directory. It does nothing for a node that runs as another user, whose keys the service's group
+// must not get.
+func ShareConfig(file string, cfg *config.Config) error {
+	u, err := nodeUser(cfg.Node.DataDir)
+	if err != nil || u.Username != fileperm.ServiceAccount {
+		return nil
+	}
+	unreadable := slices.DeleteFunc(configFiles(file, cfg), func(path string) bool { return inaccessible(u, path) == "" })
+	if len(unreadable) > 0 && os.Geteuid() != 0 {
+		return fmt.Errorf("only root can let the user %s read %s", u.Username, unreadable[0])
+	}
+	return ShareWithService(unreadable...)
+}
+
+// nodeUserWarnings finds problems that affect the node's user but not the one who runs the check.
+func nodeUserWarnings(file string, cfg *config.Config) (warnings []string) {
+	u, err := nodeUser(cfg.Node.DataDir)
+	if err != nil || u.Uid == "0" || u.Uid == strconv.Itoa(os.Geteuid()) {
+		return nil
+	}
+	for _, path := range configFiles(file, cfg) {
 		if at := inaccessible(u, path); at != "" {
 			warnings = append(warnings, fmt.Sprintf("the node's user %s cannot read %s; run: chgrp %s %s && chmod g+rX %[4]s",
 				u.Username, path, u.Gid, at))

@@ -58,25 +58,34 @@ func NewTLS(addrs []string, token string, config *tls.Config) (*Client, error) {
 	if strings.ContainsFunc(token, unicode.IsControl) {
 		return nil, errors.New("invalid token: it contains a newline or another control character")
 	}
-	scheme := "http://"
-	if config != nil {
-		scheme = "https://"
+	addrs, err := ParseAddrs(addrs, config != nil)
+	if err != nil {
+		return nil, err
 	}
-	c := &Client{token: token, silence: silence, healthInterval: healthInterval, http: &http.Client{
+	return &Client{addrs: addrs, token: token, silence: silence, healthInterval: healthInterval, http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: dial, TLSHandshakeTimeout: dialTimeout, Proxy: proxy, MaxIdleConnsPerHost: maxIdleConns,
 			TLSClientConfig: config.Clone(),
 		},
 		// Nodes never redirect, and following a redirect could apply a write to the wrong target.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	}}, nil
+}
+
+// ParseAddrs returns the addresses that New accepts in their complete form. If secure is set,
+// host:port means https.
+func ParseAddrs(addrs []string, secure bool) (urls []string, err error) {
+	scheme := "http://"
+	if secure {
+		scheme = "https://"
+	}
 	for _, list := range addrs {
 		for _, a := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' }) {
 			if path, ok := strings.CutPrefix(a, unixPrefix); ok {
 				if !strings.HasPrefix(path, "/") {
 					return nil, fmt.Errorf("invalid socket address %q: use an absolute path, such as unix:/run/supnode/admin.sock", a)
 				}
-				c.addrs = append(c.addrs, a)
+				urls = append(urls, a)
 				continue
 			}
 			if !strings.Contains(a, "://") {
@@ -85,13 +94,13 @@ func NewTLS(addrs []string, token string, config *tls.Config) (*Client, error) {
 			if !isAddr(a) {
 				return nil, fmt.Errorf("invalid node address %q: use a URL such as %s", a, DefaultAddr)
 			}
-			c.addrs = append(c.addrs, strings.TrimSuffix(a, "/"))
+			urls = append(urls, strings.TrimSuffix(a, "/"))
 		}
 	}
-	if len(c.addrs) == 0 {
+	if len(urls) == 0 {
 		return nil, fmt.Errorf("no node address given: use a URL such as %s", DefaultAddr)
 	}
-	return c, nil
+	return urls, nil
 }
 
 // isAddr reports whether a is a valid node URL.

@@ -77,6 +77,9 @@ func problemOf(addr string, res *http.Response, body []byte) *Problem {
 	if strings.HasPrefix(res.Header.Get("Content-Type"), "text/html") {
 		p.Detail = http.StatusText(res.StatusCode) + " (from a proxy or another web server)"
 	}
+	if strings.HasPrefix(p.Detail, "Client sent an HTTP request to an HTTPS server") {
+		p.Detail = "the node serves HTTPS; use an https:// address, a saved context or the node's admin.socket"
+	}
 	if to := res.Header.Get("Location"); to != "" {
 		p.Detail = fmt.Sprintf("not a supnode address: it redirects to %s", to)
 	}

@@ -23,7 +23,7 @@ var layers = [][]string{
 	{""}, // package supnode
 	{"page", "live", "plain", "trust", "tunnel", "cli/client", "cli/yamlfile"}, // deprecated forwarders
 	{"cli"},
-	{"internal/daemon"},
+	{"internal/daemon", "internal/contexts", "internal/provision"},
 	{"cli/config"},
 	{"admin"},
 	{"node"},

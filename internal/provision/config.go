@@ -1,0 +1,44 @@
+package provision
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+// nodeConfig returns the config file of a node.
+func nodeConfig(n Node, servers []server) []byte {
+	data, uploads, listen := "/var/lib/supnode", "/var/cache/supnode", "0.0.0.0"
+	if n.InPlace {
+		data, uploads = "./data", "./uploads"
+	}
+	if n.loopback() {
+		listen = n.Address
+	} else if ip, err := netip.ParseAddr(n.Address); err == nil && ip.Is6() {
+		listen = "::"
+	}
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	line("# Written by supnode init. Paths are relative to this file.")
+	line("# Reference: /usr/share/doc/supnode/config.md")
+	line("\nnode:\n  name: %q\n  data_dir: %s", n.Name, data)
+	line("\ncluster:\n  servers:")
+	for _, s := range servers {
+		line("    - {name: %q, addr: %q}", s.Name, s.Addr)
+	}
+	line("\nrpc:\n  listen: %q\n  advertise: %q", hostPort(listen, n.Port), n.NodeAddr())
+	line("  tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}", n.Name)
+	line("  agents: viewer  # an agent's certificate alone cannot change the cluster")
+	line("\nadmin:\n  listen: %q", hostPort(listen, n.AdminPort()))
+	line("  tls: {cert: %[1]s.pem, key: %[1]s-key.pem}\n  tokens_file: %s", n.Name, tokensFile)
+	if !n.InPlace {
+		line("  socket: /run/supnode/admin.sock  # on this host: supnode status --addr unix:/run/supnode/admin.sock")
+	}
+	line("\nexec:  # whoever has an operator or admin token can run any program here")
+	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
+	line("\npublish:\n  allow: [0.0.0.0, \"::\"]  # manifests may open ports to the network")
+	if n.Server {
+		line("\nsecrets:\n  key_file: %s", secretsFile)
+	}
+	return []byte(b.String())
+}

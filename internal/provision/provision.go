@@ -1,0 +1,370 @@
+// Package provision writes the files of a new cluster: a directory that stays on the user's machine,
+// with the CA and the shared credentials, and in it one directory to copy to each host.
+//
+// It never changes an existing file, and an interrupted run can be repeated.
+package provision
+
+import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// File names.
+const (
+	ConfigFile  = "supnode.yaml"
+	TokenFile   = "admin.token"
+	tokensFile  = "tokens.yaml"
+	secretsFile = "secrets.key"
+	serversFile = "supnode-cluster.yaml"
+)
+
+// MaxHosts limits the hosts of one run.
+const MaxHosts = 1000
+
+// Node is a host with its part in the cluster.
+type Node struct {
+	Host
+	Server  bool // it gets the secrets key
+	InPlace bool // it shares the user's machine with other nodes, and runs in its directory
+}
+
+// server is an entry of cluster.servers.
+type server struct {
+	Name sup.NodeName `json:"name"`
+	Addr string       `json:"addr"`
+}
+
+// Plan describes what Write will do.
+type Plan struct {
+	Dir      string
+	First    bool   // the cluster is new
+	Added    []Node // nodes without a directory
+	Existing []Host // requested hosts that have one
+	servers  []server
+}
+
+// NewPlan checks hosts, at least one, against each other and the cluster in dir. The first
+// one, three or five hosts of a new cluster are its servers. asServers prepares added hosts to
+// become servers too.
+func NewPlan(dir string, hosts []Host, asServers bool) (*Plan, error) {
+	if len(hosts) > MaxHosts {
+		return nil, fmt.Errorf("%d hosts exceed the limit of %d per run", len(hosts), MaxHosts)
+	}
+	p := &Plan{Dir: dir}
+	err := readYAML(p.path(serversFile), &p.servers)
+	if p.First = errors.Is(err, fs.ErrNotExist); p.First {
+		for _, h := range hosts[:min(5, len(hosts)-1+len(hosts)%2)] {
+			p.servers = append(p.servers, server{h.Name, h.NodeAddr()})
+		}
+	} else if err != nil {
+		return nil, err
+	} else if len(p.servers) == 0 {
+		return nil, fmt.Errorf("%s lists no servers; copy cluster.servers from a node's config file into it", p.path(serversFile))
+	}
+	known, err := p.knownHosts()
+	if err != nil {
+		return nil, err
+	}
+	for i, h := range hosts {
+		if slices.ContainsFunc(hosts[:i], func(o Host) bool { return o.Name == h.Name }) {
+			return nil, fmt.Errorf("%s is listed twice", h.Name)
+		}
+		for _, o := range slices.Concat(known, hosts[:i]) {
+			if o.Name != h.Name {
+				err = conflict(o, h)
+			} else if o.NodeAddr() != h.NodeAddr() {
+				err = fmt.Errorf("%s already has the address %s in %s; choose another name, or another --dir for a new cluster", h.Name, o.NodeAddr(), dir)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		if exists(p.path(string(h.Name))) {
+			if err := p.checkExisting(h); err != nil {
+				return nil, err
+			}
+			p.Existing = append(p.Existing, h)
+			continue
+		}
+		shared := len(hosts) > 1 || slices.ContainsFunc(known, func(o Host) bool { return o.Name != h.Name })
+		p.Added = append(p.Added, Node{Host: h, Server: asServers || p.IsInitialServer(h.Name), InPlace: h.loopback() && shared})
+	}
+	return p, p.checkCredentials()
+}
+
+// IsInitialServer reports whether a node is one of the servers that create the cluster.
+func (p *Plan) IsInitialServer(name sup.NodeName) bool {
+	return slices.ContainsFunc(p.servers, func(s server) bool { return s.Name == name })
+}
+
+func (p *Plan) path(elem ...string) string { return filepath.Join(p.Dir, filepath.Join(elem...)) }
+
+// knownHosts returns the initial servers and the hosts that have a directory.
+func (p *Plan) knownHosts() (known []Host, err error) {
+	entries, err := os.ReadDir(p.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var all []server
+	if !p.First {
+		all = slices.Clone(p.servers)
+	}
+	for _, e := range entries {
+		var config struct{ RPC struct{ Advertise string } }
+		if name := sup.NodeName(e.Name()); name.Valid() && readYAML(p.path(e.Name(), ConfigFile), &config) == nil {
+			all = append(all, server{name, config.RPC.Advertise})
+		}
+	}
+	for _, s := range all {
+		if host, port, err := net.SplitHostPort(s.Addr); err == nil {
+			n, _ := strconv.Atoi(port)
+			known = append(known, Host{Name: s.Name, Address: host, Port: n})
+		}
+	}
+	return known, nil
+}
+
+// checkExisting returns an error unless the directory of a host already is what was asked for.
+func (p *Plan) checkExisting(h Host) error {
+	dir := p.path(string(h.Name))
+	if p.First || !exists(filepath.Join(dir, ConfigFile)) {
+		return fmt.Errorf("%s exists and is not part of a cluster in %s; move it, or choose another --dir", dir, p.Dir)
+	}
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, string(h.Name)+".pem"), filepath.Join(dir, string(h.Name)+"-key.pem"))
+	for _, alias := range h.Aliases {
+		if err == nil && pair.Leaf.VerifyHostname(alias) != nil {
+			return fmt.Errorf("the certificate in %s is not valid for %s; to issue a new one, move that directory away", dir, alias)
+		}
+	}
+	return nil
+}
+
+// checkCredentials returns an error if new nodes would get other credentials than earlier ones.
+func (p *Plan) checkCredentials() error {
+	if p.First {
+		if exists(p.path(tokensFile)) && !exists(p.path(TokenFile)) {
+			return fmt.Errorf("%s exists and was not written by supnode init; choose another --dir", p.path(tokensFile))
+		}
+		if !exists(p.path(rpc.CAFile)) && !exists(p.path(rpc.CAKeyFile)) {
+			return nil
+		}
+	} else if len(p.Added) == 0 {
+		return nil
+	}
+	if _, err := rpc.LoadCA(p.Dir); err != nil || p.First {
+		return err
+	}
+	needed := []string{tokensFile}
+	if slices.ContainsFunc(p.Added, func(n Node) bool { return n.Server }) {
+		needed = append(needed, secretsFile)
+	}
+	for _, name := range needed {
+		if !exists(p.path(name)) {
+			return fmt.Errorf("%s is missing; copy it back from /etc/supnode on a server", p.path(name))
+		}
+	}
+	return nil
+}
+
+// Write carries out the plan. newToken returns an admin token, and tokenEntry its line in a tokens
+// file.
+func (p *Plan) Write(newToken func() string, tokenEntry func(token string) string) error {
+	if err := os.MkdirAll(p.Dir, 0o700); err != nil {
+		return err
+	}
+	release, err := durable.LockDir(p.Dir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if p.First {
+		if exists(p.path(serversFile)) {
+			return fmt.Errorf("another supnode init has just created a cluster in %s", p.Dir)
+		}
+		if err := p.writeShared(newToken, tokenEntry); err != nil {
+			return err
+		}
+	}
+	for _, n := range p.Added {
+		if err := p.writeNode(n); err != nil {
+			return fmt.Errorf("write the files of %s: %w", n.Name, err)
+		}
+	}
+	return nil
+}
+
+// writeShared writes the files that stay on the user's machine. The list of servers comes last and
+// marks them as complete.
+func (p *Plan) writeShared(newToken func() string, tokenEntry func(string) string) error {
+	if entries, _ := os.ReadDir(p.Dir); len(entries) == 0 {
+		if err := p.create(".gitignore", "# This directory holds private keys.\n*\n"); err != nil {
+			return err
+		}
+	}
+	if !exists(p.path(rpc.CAFile)) {
+		if _, err := rpc.NewCA(p.Dir, 0); err != nil {
+			return err
+		}
+	}
+	key := make([]byte, 32)
+	rand.Read(key)
+	if err := errors.Join(p.create(secretsFile, base64.StdEncoding.EncodeToString(key)+"\n"), p.create(TokenFile, newToken()+"\n")); err != nil {
+		return err
+	}
+	token, err := p.Token()
+	if err == nil {
+		err = p.create(tokensFile, tokenEntry(token))
+	}
+	if err != nil {
+		return err
+	}
+	list := "# The initial servers. supnode init gives this list to the hosts that it adds.\n"
+	for _, s := range p.servers {
+		list += fmt.Sprintf("- {name: %q, addr: %q}\n", s.Name, s.Addr)
+	}
+	return p.create(serversFile, list)
+}
+
+// create writes a private file unless it exists.
+func (p *Plan) create(name, text string) error {
+	if exists(p.path(name)) {
+		return nil
+	}
+	return durable.WriteFile(p.path(name), []byte(text))
+}
+
+// writeNode fills a temporary directory and renames it, so that a host's directory is never partial.
+func (p *Plan) writeNode(n Node) error {
+	ca, err := rpc.LoadCA(p.Dir)
+	if err != nil {
+		return err
+	}
+	name := string(n.Name)
+	tmp, err := os.MkdirTemp(p.Dir, "."+name+"-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
+	addrs := append([]string{n.Address}, n.Aliases...)
+	if !slices.Contains(addrs, "127.0.0.1") {
+		addrs = append(addrs, "127.0.0.1") // for SSH tunnels and local health checks
+	}
+	if _, err := ca.IssueNode(tmp, n.Name, addrs, 0); err != nil {
+		return err
+	}
+	shared := []string{rpc.CAFile, tokensFile}
+	if n.Server {
+		shared = append(shared, secretsFile)
+	}
+	for _, file := range shared {
+		data, err := os.ReadFile(p.path(file))
+		if err == nil {
+			err = durable.WriteFile(filepath.Join(tmp, file), data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	// A copy that preserves modes gives the directory's mode to /etc/supnode.
+	err = errors.Join(durable.WriteFile(filepath.Join(tmp, ConfigFile), nodeConfig(n, p.servers)), os.Chmod(tmp, 0o755),
+		os.Chmod(filepath.Join(tmp, ConfigFile), 0o644), os.Chmod(filepath.Join(tmp, rpc.CAFile), 0o644))
+	if err != nil {
+		return err
+	}
+	// tls renew looks for the certificate next to the CA.
+	if err := os.Symlink(filepath.Join(name, name+".pem"), p.path(name+".pem")); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := os.Rename(tmp, p.path(name)); err != nil {
+		return err
+	}
+	return durable.Sync(p.path(name))
+}
+
+// Token returns the first admin token.
+func (p *Plan) Token() (string, error) {
+	text, err := os.ReadFile(p.path(TokenFile))
+	return strings.TrimSpace(string(text)), err
+}
+
+// CA returns the CA's certificate in PEM format, or "" if there is none yet.
+func (p *Plan) CA() string {
+	text, _ := os.ReadFile(p.path(rpc.CAFile))
+	return string(text)
+}
+
+// SignedBy reports whether a PEM certificate has the key of the cluster's CA, as a renewed one does.
+func (p *Plan) SignedBy(ca string) bool {
+	key := publicKey(ca)
+	return key != "" && key == publicKey(p.CA())
+}
+
+func publicKey(certificate string) string {
+	block, _ := pem.Decode([]byte(certificate))
+	if block == nil {
+		return ""
+	}
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return ""
+	}
+	return string(cert.RawSubjectPublicKeyInfo)
+}
+
+// NodeHasRun reports whether a config file belongs to a node that has run on this machine. The file
+// that the package installs does not, until its first start. A file that cannot be read may.
+func NodeHasRun(file string) bool {
+	var config struct {
+		Node struct {
+			DataDir string `json:"data_dir"`
+		}
+	}
+	if err := readYAML(file, &config); err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	dir := config.Node.DataDir
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(filepath.Dir(file), dir)
+	}
+	_, err := os.Stat(dir)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// readYAML reads the fields of into from a file, and ignores the others.
+func readYAML(path string, into any) error {
+	src, err := yamlfile.Read(path)
+	if err != nil {
+		return err
+	}
+	f, err := yamlfile.Parse(path, src)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(f.JSON(), into); err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	return nil
+}
