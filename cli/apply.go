@@ -73,63 +73,7 @@ func (c *command) apply() *cobra.Command {
 				}
 				files[0].ifMatch = ifMatch
 			}
-			cl, err := c.cluster()
-			if err != nil {
-				return err
-			}
-			for i := range files {
-				if err := files[i].ask(cmd.Context(), cl, true); err != nil {
-					return err
-				}
-				c.warn(&files[i], nil)
-			}
-			if c.output == "table" {
-				if err := c.printChanges(files, dryRun); err != nil {
-					return err
-				}
-			}
-			if err := refusals(files); dryRun {
-				for i := range files {
-					err = errors.Join(err, c.printUploads(cmd.Context(), &files[i]))
-				}
-				if c.output == "table" {
-					c.printPreviews(files)
-				}
-				if len(files) == 1 && files[0].ETag != "" && c.output == "table" {
-					fmt.Fprintln(c.Err, "etag:", files[0].ETag)
-				}
-				return errors.Join(c.reportApplied(files), err)
-			} else if err != nil {
-				return err
-			}
-			for _, f := range files {
-				if err := c.upload(cmd.Context(), f.sources); err != nil {
-					return err
-				}
-			}
-			for i := range files {
-				told := files[i].Warnings
-				files[i].force = force
-				stopProgress := c.showProgress(cmd.Context(), files[i].Supervisor)
-				stopDistribution := c.showDistribution(cmd.Context(), files[i].sources)
-				err := files[i].ask(cmd.Context(), cl, false)
-				stopDistribution()
-				if stopProgress(); err != nil {
-					return c.stoppedAt(files, i, markPending(files[i].Supervisor, err))
-				}
-				c.warn(&files[i], told)
-				but := ""
-				if len(files[i].Warnings) > 0 {
-					but = " with warnings"
-				}
-				if c.output == "table" {
-					fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
-				}
-			}
-			if err := c.reportApplied(files); err != nil {
-				return err
-			}
-			return c.watchApplied(cmd.Context(), files, watch)
+			return c.applyAll(cmd.Context(), files, dryRun, force, watch)
 		},
 	}
 	addWatchFlag(cmd, &watch)
@@ -140,6 +84,67 @@ func (c *command) apply() *cobra.Command {
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.addClientFlags(cmd)
 	return cmd
+}
+
+// applyAll previews all files and then, unless it is a dry run, applies them in order.
+func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force bool, watch time.Duration) error {
+	cl, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	for i := range files {
+		if err := files[i].ask(ctx, cl, true); err != nil {
+			return err
+		}
+		c.warn(&files[i], nil)
+	}
+	if c.output == "table" {
+		if err := c.printChanges(files, dryRun); err != nil {
+			return err
+		}
+	}
+	if err := refusals(files); dryRun {
+		for i := range files {
+			err = errors.Join(err, c.printUploads(ctx, &files[i]))
+		}
+		if c.output == "table" {
+			c.printPreviews(files)
+		}
+		if len(files) == 1 && files[0].ETag != "" && c.output == "table" {
+			fmt.Fprintln(c.Err, "etag:", files[0].ETag)
+		}
+		return errors.Join(c.reportApplied(files), err)
+	} else if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := c.upload(ctx, f.sources); err != nil {
+			return err
+		}
+	}
+	for i := range files {
+		told := files[i].Warnings
+		files[i].force = force
+		stopProgress := c.showProgress(ctx, files[i].Supervisor)
+		stopDistribution := c.showDistribution(ctx, files[i].sources)
+		err := files[i].ask(ctx, cl, false)
+		stopDistribution()
+		if stopProgress(); err != nil {
+			return c.stoppedAt(files, i, markPending(files[i].Supervisor, err))
+		}
+		c.warn(&files[i], told)
+		but := ""
+		if len(files[i].Warnings) > 0 {
+			but = " with warnings"
+		}
+		if c.output == "table" {
+			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
+		}
+	}
+	if err := c.reportApplied(files); err != nil {
+		return err
+	}
+	return c.watchApplied(ctx, files, watch)
 }
 
 // refusals returns the preflight failures. If there is one, no file is applied.

@@ -24,7 +24,7 @@ var examples = map[string][]string{
 	"restart":            {"restart shop/db", "restart shop"},
 	"events":             {"events --since 1h", "events -f -o json"},
 	"schema":             {"schema > manifest.schema.json"},
-	"dev":                {"dev", "dev --nodes 5 --chaos"},
+	"dev":                {"dev", "dev shop.yaml", "dev --nodes 5 --chaos"},
 	"start":              {"start --config /etc/supnode/supnode.yaml"},
 	"children signal":    {"children signal shop/nginx HUP"},
 	"children terminate": {"children rm pool/w1"},

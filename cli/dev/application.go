@@ -17,7 +17,9 @@ import (
 const supervisorWait = 2 * time.Second
 
 // runsDemo reports whether the demo supervisor is started. Chaos needs it to detect duplicates.
-func (c *cluster) runsDemo() bool { return runsCommands && (!c.Application || c.Chaos) }
+func (c *cluster) runsDemo() bool {
+	return runsCommands && (!c.Application && c.Deploy == nil || c.Chaos)
+}
 
 // awaitSupervisors returns the application's supervisors, waiting briefly for the first one.
 func awaitSupervisors(ctx context.Context, cl *api.Client) (running []sup.Info) {

@@ -29,6 +29,14 @@ type Options struct {
 	// Application means that the executable has code of its own, which replaces the demo.
 	Application bool
 
+	// Deploy, if set, replaces the demo too. It is called once the nodes are ready, with their addresses
+	// and the flag that suggested commands need. If it fails, the cluster stops.
+	Deploy func(ctx context.Context, addrs []string, addrFlag string) error
+	// Tags holds the tags of nodes by their names, n1 and so on.
+	Tags map[string]map[string]string
+	// AlwaysShowAddr means that commands without --addr would reach another cluster.
+	AlwaysShowAddr bool
+
 	calm time.Duration // between the steps of chaos; 0 = calmFor
 
 	Executable string   // the supnode program
@@ -114,10 +122,6 @@ func (c *cluster) prepare() (cleanup func() error, err error) {
 	}
 	remove := cleanup
 	cleanup = func() error { return errors.Join(remove(), release()) }
-	shell, err := filepath.EvalSymlinks("/bin/sh")
-	if err != nil {
-		return cleanup, fmt.Errorf("find the shell for the demo: %w", err)
-	}
 	c.members = members(c.Nodes, c.BasePort, c.Dir)
 	if err := portsFree(c.members); err != nil {
 		return cleanup, err
@@ -135,7 +139,7 @@ func (c *cluster) prepare() (cleanup func() error, err error) {
 		}
 	}
 	for _, m := range c.members {
-		if err := writeConfig(m, c.members, shell, c.found); err != nil {
+		if err := c.writeConfig(m); err != nil {
 			return cleanup, fmt.Errorf("write a config file: %w", err)
 		}
 	}
@@ -280,11 +284,10 @@ func (c *cluster) run(ctx context.Context) error {
 	if err == nil {
 		err = c.startDemo(ctx, typed)
 	}
-	if err != nil {
-		close(following)
-		return err
+	if err == nil {
+		err = c.welcome(ctx, typed, urls)
 	}
-	if err := c.welcome(ctx, typed); err != nil {
+	if err != nil {
 		close(following)
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// welcome prints the running nodes and commands to try.
-func (c *cluster) welcome(ctx context.Context, cl *api.Client) error {
+// welcome prints the running nodes, deploys the user's workload, if any, and suggests commands.
+func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) error {
 	var running []sup.Info
-	if c.Application {
+	if c.Application && c.Deploy == nil {
 		running = awaitSupervisors(ctx, cl)
 	}
 	nodes, err := cl.Nodes(ctx)
@@ -49,7 +49,16 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if c.Application {
+	if c.Deploy != nil {
+		fmt.Fprintln(c.Out)
+		if err := c.Deploy(ctx, urls, c.addrFlag()); err != nil {
+			return err
+		}
+		if !c.runsDemo() {
+			fmt.Fprintf(c.Out, "\nKill a node to see its commands move; it is restarted after %s. Ctrl-C stops everything.\n\n", restartAfter)
+			return nil
+		}
+	} else if c.Application {
 		if c.describeApplication(info[leader].Behaviors, running); !c.runsDemo() {
 			return nil
 		}
@@ -80,7 +89,7 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client) error {
 
 // addrFlag returns the flag that suggested commands need to reach the cluster.
 func (c *cluster) addrFlag() string {
-	if url := c.members[0].url(); url != httpclient.DefaultAddr {
+	if url := c.members[0].url(); url != httpclient.DefaultAddr || c.AlwaysShowAddr {
 		return " --addr " + url
 	}
 	return ""
