@@ -103,6 +103,7 @@ func TestScaleAndCancelRollout(t *testing.T) {
 	b.press("Preview changes")
 	b.press("Apply")
 	b.sees(".rollout", "0 of 3 children updated. Replacing web.")
+	b.until("the progress bar is at zero, not indeterminate", `document.querySelector(".rollout progress")?.position === 0`)
 	b.confirm("Cancel rollout", "cancelled")
 	b.visit("supervisor/app")
 	b.sees(".rollout", "Rollout cancelled")

@@ -69,7 +69,8 @@ const reserved = new Set(["key", "unmanaged", "ref"]);
 
 function setProp(node, name, old, value) {
   if (reserved.has(name)) return;
-  if (name === "value" || name === "checked" || name === "indeterminate") {
+  // A progress element reports the value 0 while it has none, so its value is set as an attribute.
+  if ((name === "value" && node.localName !== "progress") || name === "checked" || name === "indeterminate") {
     if (value !== undefined && node[name] !== value) node[name] = value;
   } else if (old === value) {
     return;
