@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -68,7 +69,10 @@ func wantsStream(accept string) bool {
 // following returns a context that is canceled when the server closes or the token is revoked.
 func following(ctx context.Context) (context.Context, context.CancelFunc) {
 	closing, _ := ctx.Value(closingKey{}).(<-chan struct{})
-	var gone <-chan struct{}
+	var gone, pausing <-chan struct{}
+	if gate, ok := ctx.Value(gateKey{}).(*inplace.Gate); ok {
+		pausing = gate.Pausing()
+	}
 	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
 		gone = who.gone
 	}
@@ -76,6 +80,8 @@ func following(ctx context.Context) (context.Context, context.CancelFunc) {
 	go func() { // ends with the caller's cancel
 		select {
 		case <-closing:
+			cancel(sup.ShuttingDown(""))
+		case <-pausing:
 			cancel(sup.ShuttingDown(""))
 		case <-gone:
 			cancel(&sup.Problem{Code: sup.CodeUnauthorized, Detail: "the token has been revoked"})

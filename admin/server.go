@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -39,22 +40,31 @@ type Server struct {
 	pair     *keyPair
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when Serve has returned
+
+	gate      *inplace.Gate
+	inherited *inplace.Handover // may be nil
 }
 
 // Listen opens a TCP address, or none if addr is empty. If cert and key are set, the server uses
 // TLS. Call Handle and Serve to start serving. logger may be nil.
 func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
+	return ListenInPlace(new(inplace.Gate), nil, addr, cert, key, logger)
+}
+
+// ListenInPlace is Listen for the supnode command, which restarts in place. The server takes its
+// listeners from h if that has them, and pauses with gate.
+func ListenInPlace(gate *inplace.Gate, h *inplace.Handover, addr, cert, key string, logger hclog.Logger) (*Server, error) {
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
 	var l net.Listener
 	var err error
+	s := &Server{done: make(chan struct{}), gate: gate, inherited: h}
 	if addr != "" {
-		if l, err = net.Listen("tcp", addr); err != nil {
+		if l, err = s.open(inplace.AdminListener, func() (net.Listener, error) { return net.Listen("tcp", addr) }); err != nil {
 			return nil, listenError(addr, err)
 		}
 	}
-	s := &Server{done: make(chan struct{})}
 	if l != nil && cert != "" {
 		if s.pair, err = openKeyPair(cert, key, logger); err != nil {
 			l.Close()
@@ -64,6 +74,7 @@ func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 	}
 	closing := make(chan struct{})
 	base, cancel := context.WithCancel(context.WithValue(context.Background(), closingKey{}, (<-chan struct{})(closing)))
+	base = context.WithValue(base, gateKey{}, gate)
 	s.listener, s.cancel = l, cancel
 	conns := newConnLimiter(maxConnections())
 	s.http = &http.Server{
@@ -73,7 +84,11 @@ func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 			boundBody(w, r)
 			(*s.handler.Load()).ServeHTTP(w, r)
 		}),
-		ConnState: conns.changed, ConnContext: conns.with,
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			conns.changed(conn, state)
+			gate.TrackHTTP(conn, state)
+		},
+		ConnContext: conns.with,
 		BaseContext: func(net.Listener) context.Context { return base },
 		ErrorLog:    log.New(logger.StandardWriter(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}), "", 0),
 	}
@@ -82,6 +97,22 @@ func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 		conns.closeIdle()
 	}))
 	return s, nil
+}
+
+// open returns an inherited listener, or else a new one.
+func (s *Server) open(name string, listen func() (net.Listener, error)) (net.Listener, error) {
+	socket, err := s.inherited.TakeListener(name)
+	if err != nil {
+		return nil, err
+	}
+	if socket == nil {
+		l, err := listen()
+		if err != nil {
+			return nil, err
+		}
+		socket = l.(inplace.Socket)
+	}
+	return s.gate.Add(name, socket), nil
 }
 
 // listenError adds the cause and a remedy to a listen failure.
@@ -97,6 +128,9 @@ func listenError(addr string, err error) error {
 
 // closingKey is the context key of a channel that is closed at shutdown, to end streams.
 type closingKey struct{}
+
+// gateKey is the context key of the server's *inplace.Gate. Streams also end when it pauses.
+type gateKey struct{}
 
 // Addr returns the TCP listen address.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }

@@ -9,6 +9,7 @@ import (
 
 func (c *command) start() *cobra.Command {
 	var file string
+	var takeover bool
 	cmd := &cobra.Command{
 		Use: "start --config FILE", Short: "Run a node in the foreground",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -30,6 +31,9 @@ func (c *command) start() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if takeover {
+				return daemon.CheckTakeover(file, cfg, build(), c.In, c.Out)
+			}
 			p := c.program
 			return daemon.Run(cmd.Context(), daemon.Options{
 				ConfigFile: file, Config: cfg, LogOutput: c.Err, Version: build(),
@@ -39,5 +43,7 @@ func (c *command) start() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&file, "config", "", "the node's config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	cmd.Flags().BoolVar(&takeover, daemon.TakeoverFlag, false, "answer a running node that is about to restart in place")
+	_ = cmd.Flags().MarkHidden(daemon.TakeoverFlag)
 	return cmd
 }

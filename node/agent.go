@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/hostmem"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/crash"
@@ -76,8 +77,9 @@ func (c *Config) tags() (tags []fsm.Tag) {
 	return tags
 }
 
-// startAgent creates the agent and, if exec is enabled, starts the guardian.
-func (n *Node) startAgent() error {
+// startAgent creates the agent and, if exec is enabled, starts the guardian. With a handover,
+// both continue where the previous binary stopped.
+func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	n.agent = agent.NewDriver(agent.Options{
 		Agent: agent.Config{
 			Node: n.cfg.Name, ID: n.id.ID(), Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: n.cfg.tags(),
@@ -85,18 +87,29 @@ func (n *Node) startAgent() error {
 		},
 		Clock: n.clock, Connector: n.router, Remember: n.remember, Exit: n.cfg.Exit, Logger: n.log.Named("agent"),
 	})
+	if h != nil {
+		if err := n.agent.Import(h.Agent); err != nil {
+			return err
+		}
+	}
 	n.useBehaviors()
 	if !n.cfg.Exec.Enabled {
 		return nil
 	}
-	if socket := n.port.Socket(); socket != nil && n.cfg.HoldPort != nil {
+	if socket := n.port.Socket(); socket != nil && n.cfg.HoldPort != nil && h == nil {
 		n.cfg.HoldPort(socket)
 	}
-	exec, err := guardian.Start(guardian.Config{
+	c := guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
 		Bundles: n.guardianBundles(), Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
-	}, n.agent.Sink)
+	}
+	var exec *guardian.Runner
+	if h == nil {
+		exec, err = guardian.Start(c, n.agent.Sink)
+	} else {
+		exec, err = guardian.Resume(c, h, n.agent.Sink)
+	}
 	if err != nil {
 		return fmt.Errorf("start the guardian: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -72,9 +73,9 @@ func callBundleRPC[Q, A any](ctx context.Context, n *Node, q leaderRPC[Q, A], re
 	return a, err
 }
 
-// openBundles creates the bundle service. No command of this node may be running.
-func (n *Node) openBundles() (err error) {
-	c := bundles.Config{StoreDir: filepath.Join(n.cfg.DataDir, bundle.StoreDir), Grace: bundleGrace}
+// openBundles creates the bundle service. Without a handover, no command of this node may be running.
+func (n *Node) openBundles(h *inplace.Handover) (err error) {
+	c := bundles.Config{StoreDir: filepath.Join(n.cfg.DataDir, bundle.StoreDir), Grace: bundleGrace, Handover: h}
 	if n.cfg.Exec.Enabled && n.cfg.Exec.Uploads != "" {
 		c.CacheDir = filepath.Join(n.cfg.Exec.Uploads, string(n.cfg.Name)) // nodes on one host can share the setting
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
@@ -54,6 +55,7 @@ type Node struct {
 	exec    *guardian.Runner // nil if exec is disabled
 	logs    *guardian.Logs
 	keys    *secretkeys.Keys
+	process inplace.Process // nil if the node is embedded
 
 	life        *lifetime.Lifetime
 	peers       *peers.Client
@@ -113,6 +115,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			n.shutdown()
 		}
 	}()
+	h, err := n.inherit(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if n.keys, err = secretkeys.Open(cfg.Secrets.KeyFile, n.log); err != nil {
 		return nil, err
 	}
@@ -124,18 +130,23 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	// Lock the directory before binding the port: the lock proves that no other process runs this
 	// node (P1).
-	n.id, err = identity.Open(ctx, identity.Options{Dir: cfg.DataDir, Name: cfg.Name, Wait: lockWait})
-	if err != nil {
+	dir := identity.Options{Dir: cfg.DataDir, Name: cfg.Name, Wait: lockWait}
+	if h != nil {
+		dir.Locked = h.TakeFile(h.DataLock, filepath.Join(cfg.DataDir, identity.File))
+	}
+	if n.id, err = identity.Open(ctx, dir); err != nil {
 		return nil, err
 	}
-	if err := n.clearLeftovers(ctx); err != nil {
-		return nil, err
+	if h == nil {
+		if err := n.clearLeftovers(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if n.port, err = n.openPort(ctx); err != nil {
 		return nil, err
 	}
 	n.initNetworking()
-	if err := n.openBundles(); err != nil {
+	if err := n.openBundles(h); err != nil {
 		return nil, err
 	}
 	n.tasks.Go(func() { n.peers.WatchLatency(run, n.log) })
@@ -149,9 +160,14 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.life, n.log)
 	allowed, _ := n.cfg.Publish.prefixes() // validated above
 	n.publisher = n.commands.Publish(adapter{n}, allowed)
+	if h != nil {
+		if err := n.publisher.Restore(h); err != nil {
+			return nil, err
+		}
+	}
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.peers, n.log)
 	n.registerHandlers()
-	if err := n.startAgent(); err != nil {
+	if err := n.startAgent(h); err != nil {
 		return nil, err
 	}
 	n.registerBundleHandlers()

@@ -28,6 +28,9 @@ func (p *Port) accept() {
 			continue
 		}
 		delay = firstDelay
+		if t, ok := raw.(*net.TCPConn); ok && p.cfg.Listener != nil {
+			_ = t.SetKeepAliveConfig(keepAlive) // best effort, as in a listener that Open creates
+		}
 		c := &conn{Conn: raw, raw: raw, port: p, accepted: true}
 		if why := p.admit(c); why != "" {
 			raw.Close()

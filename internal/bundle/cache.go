@@ -45,7 +45,12 @@ type tree struct {
 
 // OpenCache opens the cache in dir, creating the directory if necessary. No command may be running
 // from it.
-func OpenCache(dir string) (_ *Cache, err error) {
+func OpenCache(dir string) (*Cache, error) { return openCache(dir, false, nil) }
+
+// ReopenCache is like OpenCache after a restart in place. It keeps the trees and the given copies.
+func ReopenCache(dir string, copies []string) (*Cache, error) { return openCache(dir, true, copies) }
+
+func openCache(dir string, inUse bool, copies []string) (_ *Cache, err error) {
 	if err := makeShared(dir); err != nil {
 		return nil, err
 	}
@@ -59,7 +64,7 @@ func OpenCache(dir string) (_ *Cache, err error) {
 	if err := CheckExec(c.dir); err != nil {
 		return nil, err
 	}
-	digests, err := scanDir(c.dir)
+	digests, err := scanDir(c.dir, copies...)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +72,7 @@ func OpenCache(dir string) (_ *Cache, err error) {
 	boot, _ := os.ReadFile(bootIDFile) // without one, trees are never reused
 	previous, _ := os.ReadFile(marker)
 	for _, d := range digests {
-		if len(boot) > 0 && bytes.Equal(boot, previous) {
+		if (inUse || len(boot) > 0) && bytes.Equal(boot, previous) {
 			c.trees[d] = &tree{used: time.Now()}
 		} else if err := removeAll(c.path(d)); err != nil {
 			return nil, err

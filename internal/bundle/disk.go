@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -57,16 +58,18 @@ func (w *syncWriter) Write(p []byte) (int, error) {
 	return n, errors.Join(w.file.Sync(), checkSpace(filepath.Dir(w.file.Name()), 0))
 }
 
-// scanDir removes the temporary entries of dir and returns the digests that name the others.
-func scanDir(dir string) (digests []sup.Digest, err error) {
+// scanDir removes the temporary entries of dir, except keep, and returns the digests that name the others.
+func scanDir(dir string, keep ...string) (digests []sup.Digest, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
+	keep = slices.Sorted(slices.Values(keep))
 	for _, e := range entries {
+		_, kept := slices.BinarySearch(keep, filepath.Join(dir, e.Name()))
 		if d := sup.Digest(sup.DigestPrefix + e.Name()); d.Valid() {
 			digests = append(digests, d)
-		} else if strings.HasPrefix(e.Name(), tempPrefix) {
+		} else if strings.HasPrefix(e.Name(), tempPrefix) && !kept {
 			err = errors.Join(err, removeAll(filepath.Join(dir, e.Name())))
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/supervisor"
@@ -38,20 +39,30 @@ type Options struct {
 
 // Run runs a node until it fails, the process is signaled or ctx is done.
 func Run(ctx context.Context, o Options) error {
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	defer signal.Stop(signals)
+	p, err := newProcess(o)
+	if err != nil {
+		return err
+	}
+	p.catchStops()
+	defer p.releaseStops()
 	queue := &logQueue{out: o.LogOutput}
 	defer queue.flush()
 	log := newLogger(o.Config.Log, queue)
 	queue.dropped = func(lines int) { log.Error("the log was blocked; lines were dropped", "lines", lines) }
-	defer reapOrphans()()
 	manager := &service{log: log}
 	manager.extendTimeout(startTimeout)
-	manager.releasePort()
-	reload, end := startReloader(o.ConfigFile, o.Config, log, signals, manager)
+	reload, end := startReloader(o.ConfigFile, o.Config, log, p.signals, manager, p.Attached)
 	defer end()
-	err := o.runNode(ctx, log, signals, reload)
+	p.log, p.queue, p.reload = log, queue, reload
+	if p.inherited != nil {
+		defer reapOrphans(p.inherited.GuardianPID)()
+	} else {
+		defer reapOrphans(0)()
+		err = manager.reclaimPort(ctx)
+	}
+	if err == nil {
+		err = p.runNode(ctx)
+	}
 	if err != nil {
 		manager.status("failed: " + err.Error())
 	}
@@ -67,18 +78,14 @@ func newLogger(l config.Log, out io.Writer) hclog.Logger {
 
 // runNode runs a node and its admin server until the node stops. The first signal starts a graceful
 // leave, and the second stops the node immediately.
-func (o Options) runNode(ctx context.Context, log hclog.Logger, signals <-chan os.Signal, reload *reloader) error {
-	cfg := o.Config
+func (p *process) runNode(ctx context.Context) error {
+	o, cfg, log, reload := p.Options, p.Config, p.log, p.reload
 	log.Info("starting node", "node", cfg.Node.Name, "admin", cfg.Admin.URL(), "node_port", cfg.Node.RPC.Listen,
 		"data_dir", cfg.Node.DataDir, "version", o.Version)
 	for _, w := range cfg.Warnings {
 		log.Warn(w)
 	}
-	cert, key := "", ""
-	if cfg.Admin.TLS != nil {
-		cert, key = cfg.Admin.TLS.Cert, cfg.Admin.TLS.Key
-	}
-	server, err := listenAdmin(cfg.Admin.Listen, cert, key, log, signals)
+	server, err := p.listenAdmin()
 	if server == nil {
 		return err
 	}
@@ -89,6 +96,11 @@ func (o Options) runNode(ctx context.Context, log hclog.Logger, signals <-chan o
 		}
 	}
 	gate := &startupGate{started: make(chan struct{})}
+	interrupts, accept := p.signals, func() {}
+	if p.inherited != nil {
+		// Clients wait in the listen queue, and a signal waits until the node can leave gracefully.
+		interrupts, accept = nil, sync.OnceFunc(p.gate.Pause(ctx))
+	}
 	server.Handle(gate.waiting())
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
@@ -98,10 +110,12 @@ func (o Options) runNode(ctx context.Context, log hclog.Logger, signals <-chan o
 	cfg.Node.HoldPort = func(port syscall.Conn) { storePort(port, log) }
 	cfg.Node.Waits = func(why string) {
 		server.Handle(gate.waiting(why))
+		accept()
 		manager.status("waiting: " + why)
 		manager.ready() // the other servers may be installed much later
 	}
-	n, err := startUnlessSignalled(ctx, cfg.Node, signals)
+	n, err := startUnlessSignalled(inplace.NewContext(ctx, p), cfg.Node, interrupts)
+	p.inherited.Close()
 	if n == nil {
 		return errors.Join(err, server.Close(0))
 	}
@@ -111,18 +125,20 @@ func (o Options) runNode(ctx context.Context, log hclog.Logger, signals <-chan o
 		return errors.Join(err, n.Close(), server.Close(0))
 	}
 	server.Handle(handler)
+	accept()
 	log.Info("node started", "node", cfg.Node.Name)
 	defer manager.readyWhenJoined(ctx, n, func() { gate.open(handler) })()
 	manager.watch(func() { n.Status() })
-	err = o.untilEnd(ctx, n, log, signals, served, manager)
+	err = p.untilEnd(ctx, n, served)
 	return errors.Join(err, server.Close(adminGrace))
 }
 
 // listenAdmin opens the admin address, waiting for the host to acquire it if necessary. It returns
 // a nil server if a signal interrupts the wait.
-func listenAdmin(addr, cert, key string, log hclog.Logger, signals <-chan os.Signal) (*admin.Server, error) {
+func (p *process) listenAdmin() (*admin.Server, error) {
+	addr, log, signals := p.Config.Admin.Listen, p.log, p.signals
 	for began, told := time.Now(), false; ; told = true {
-		server, err := admin.Listen(addr, cert, key, log.Named("admin"))
+		server, err := p.listen()
 		if err == nil || !rpc.NotThereYet(err) || time.Since(began) > rpc.AddressWait {
 			return server, err
 		}
@@ -169,8 +185,14 @@ func startUnlessSignalled(ctx context.Context, cfg node.Config, signals <-chan o
 }
 
 // untilEnd runs Options.Beside and returns when the node has stopped.
-func (o Options) untilEnd(ctx context.Context, n *node.Node, log hclog.Logger, signals <-chan os.Signal, served <-chan error, manager *service) error {
-	task := o.begin(ctx, n)
+func (p *process) untilEnd(ctx context.Context, n *node.Node, served <-chan error) error {
+	log, signals, manager, task := p.log, p.signals, p.reload.manager, &p.task
+	task.begin(ctx, func(ctx context.Context) error {
+		if p.Beside == nil {
+			return nil
+		}
+		return p.Beside(ctx, n)
+	})
 	var failure error
 	select {
 	case <-n.Done():

@@ -18,8 +18,9 @@ func init() {
 	}
 }
 
-// reapOrphans does init's job if this process is PID 1 of a container, until stop is called.
-func reapOrphans() (stop func()) {
+// reapOrphans does init's job if this process is PID 1 of a container, until stop is called. After a
+// restart in place the guardian is a child of the main thread too, but its runner reaps it.
+func reapOrphans(guardian int) (stop func()) {
 	if os.Getpid() != 1 {
 		return func() {}
 	}
@@ -30,8 +31,12 @@ func reapOrphans() (stop func()) {
 	reaper.Go(func() {
 		for range exits {
 			orphans, _ := os.ReadFile("/proc/self/task/1/children")
-			for field := range strings.FieldsSeq(string(orphans)) {
-				if pid, err := strconv.Atoi(field); err == nil {
+			fields := strings.Fields(string(orphans))
+			if _, err := os.Stat("/proc/" + strconv.Itoa(guardian)); err != nil {
+				guardian = 0 // its PID may be reused
+			}
+			for _, field := range fields {
+				if pid, err := strconv.Atoi(field); err == nil && pid != guardian {
 					_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil)
 				}
 			}

@@ -32,10 +32,9 @@ type reloader struct {
 	files []func()   // called on SIGHUP
 }
 
-// startReloader starts a reloader; end stops it.
-func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal, manager *service) (r *reloader, end func()) {
+// startReloader starts a reloader; end stops it. attached means that the node ends with its terminal.
+func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal, manager *service, attached bool) (r *reloader, end func()) {
 	r = &reloader{file: file, log: log, manager: manager, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
-	attached := !signal.Ignored(syscall.SIGHUP) && hasTerminal() // under nohup, the node outlives its terminal
 	signal.Notify(r.hangups, syscall.SIGHUP)
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup

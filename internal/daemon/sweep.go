@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strconv"
@@ -30,15 +31,18 @@ const (
 
 // Sweep kills the processes that exited nodes have left on this host.
 func Sweep(ctx context.Context, logOutput io.Writer) error {
-	log := newLogger(config.Log{Level: "info"}, logOutput)
+	return (&service{log: newLogger(config.Log{Level: "info"}, logOutput)}).sweep(ctx)
+}
+
+func (s *service) sweep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
 	killed, err := guardian.Sweep(ctx)
 	if killed > 0 {
-		log.Warn("killed processes left by an exited node", "processes", killed)
+		s.log.Warn("killed processes left by an exited node", "processes", killed)
 	}
 	if err == nil {
-		(&service{log: log}).releasePort()
+		s.releasePort()
 	}
 	return err
 }
@@ -59,17 +63,35 @@ func storePort(port syscall.Conn, log hclog.Logger) {
 	}
 }
 
-// releasePort undoes storePort. It also closes the duplicate that this process inherits if the
-// previous one was not followed by a sweep.
+// reclaimPort frees the node port at a start. This process has inherited the port if the previous
+// one was not followed by a successful sweep, and the port must stay open until one succeeds.
+func (s *service) reclaimPort(ctx context.Context) error {
+	if len(inheritedPorts()) == 0 {
+		s.releasePort()
+	} else if err := s.sweep(ctx); err != nil {
+		return fmt.Errorf("commands of the previous process are still running: %w", err)
+	}
+	return nil
+}
+
+// inheritedPorts returns the descriptors of the stored port that systemd passed to this process.
+func inheritedPorts() (fds []int) {
+	for i, name := range strings.Split(os.Getenv("LISTEN_FDNAMES"), ":") {
+		if name == storedPort && os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
+			fds = append(fds, firstPassedFD+i)
+		}
+	}
+	return fds
+}
+
+// releasePort undoes storePort, and closes the duplicate that this process may have inherited.
 func (s *service) releasePort() {
 	if !hasFDStore() {
 		return
 	}
 	s.notify("FDSTOREREMOVE=1\nFDNAME=" + storedPort)
-	for i, name := range strings.Split(os.Getenv("LISTEN_FDNAMES"), ":") {
-		if name == storedPort && os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
-			unix.Close(firstPassedFD + i)
-		}
+	for _, fd := range inheritedPorts() {
+		unix.Close(fd)
 	}
 }
 

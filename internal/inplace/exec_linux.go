@@ -6,7 +6,9 @@ import (
 	"io"
 	"math"
 	"os"
+	"runtime"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +21,13 @@ const envHandover = "SUPNODE_HANDOVER"
 
 // The handover is read before main runs, so that no child process inherits its descriptors.
 var received, errReceived = receive()
+
+// deathSignal is the main thread's parent death signal. It belongs to one thread, and the execve
+// keeps only that of its caller.
+var deathSignal = func() (signal int32) {
+	_, _, _ = unix.Syscall(unix.SYS_PRCTL, unix.PR_GET_PDEATHSIG, uintptr(unsafe.Pointer(&signal)), 0)
+	return signal
+}()
 
 // Received returns the handover of the previous binary, or nil after an ordinary start.
 func Received() (*Handover, error) { return received, errReceived }
@@ -61,6 +70,11 @@ func (h *Handover) Exec(path string, args, env []string) error {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return os.NewSyscallError("getrlimit", err)
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(deathSignal), 0, 0, 0); err != nil {
+		return os.NewSyscallError("prctl", err)
 	}
 	syscall.ForkLock.RLock() // no fork may inherit the descriptors
 	defer syscall.ForkLock.RUnlock()

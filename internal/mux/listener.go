@@ -26,9 +26,15 @@ type Listener struct {
 	Report  func(error)
 }
 
+// Socket is a listener with a deadline, such as a *net.TCPListener.
+type Socket interface {
+	net.Listener
+	SetDeadline(time.Time) error
+}
+
 // Serve accepts connections until stop or ctx is done. It then closes l and waits for the open
 // connections, which are reset when ctx is done.
-func (f Listener) Serve(ctx, stop context.Context, l *net.TCPListener) {
+func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 	var conns sync.WaitGroup
 	defer conns.Wait()
 	defer l.Close()

@@ -36,7 +36,7 @@ func Adopt(dir string) (Adopted, error) {
 	if !there {
 		return Adopted{}, fmt.Errorf("%s is not a node's data directory: it has no %s", dir, File)
 	}
-	db, err := lock(context.Background(), dir, adoptWait)
+	db, _, err := lock(context.Background(), dir, adoptWait, nil)
 	if err != nil {
 		return Adopted{}, err
 	}

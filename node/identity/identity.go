@@ -33,12 +33,15 @@ type Options struct {
 	Name sup.NodeName // must match the directory; if empty, any existing identity is accepted
 	// Wait bounds the wait for the lock. Zero means DefaultWait; a negative value does not wait.
 	Wait time.Duration
+	// Locked is the LockFile of the previous binary after a restart in place. Open takes ownership.
+	Locked *os.File
 }
 
 // Identity is an open data directory. Its methods may be called from any goroutine.
 type Identity struct {
-	dir string
-	db  *bbolt.DB
+	dir  string
+	db   *bbolt.DB
+	file *os.File // of db
 
 	mu  sync.Mutex // guards rec
 	rec record
@@ -59,11 +62,11 @@ func Open(ctx context.Context, o Options) (*Identity, error) {
 	if _, err := Empty(dir); err != nil {
 		return nil, err
 	}
-	db, err := lock(ctx, dir, o.Wait)
+	db, file, err := lock(ctx, dir, o.Wait, o.Locked)
 	if err != nil {
 		return nil, err
 	}
-	i := &Identity{dir: dir, db: db}
+	i := &Identity{dir: dir, db: db, file: file}
 	if err := i.admit(o.Name); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
@@ -149,34 +152,43 @@ func lostState(dir string) error {
 		"Put the file back if it was moved; otherwise %s", filepath.Join(dir, File), store.Path(filepath.Join(dir, RaftDir)), store.ReplaceAdvice)
 }
 
-// lock opens and exclusively locks state.db.
-func lock(ctx context.Context, dir string, wait time.Duration) (*bbolt.DB, error) {
+// lock opens and exclusively locks state.db, unless it is given the locked file.
+func lock(ctx context.Context, dir string, wait time.Duration, locked *os.File) (db *bbolt.DB, file *os.File, err error) {
 	path := filepath.Join(dir, File)
-	if err := store.Sound(path, 50*time.Millisecond); err != nil {
-		return nil, fmt.Errorf("%w: %s", err, store.ReplaceAdvice)
+	if locked == nil {
+		if err := store.Sound(path, 50*time.Millisecond); err != nil {
+			return nil, nil, fmt.Errorf("%w: %s", err, store.ReplaceAdvice)
+		}
+	}
+	open := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		if file, locked = locked, nil; file == nil {
+			file, err = os.OpenFile(name, flag, mode)
+		}
+		return file, err
 	}
 	began := time.Now()
-	var db *bbolt.DB
-	var err error
 	for {
-		db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: min(max(wait, 1), lockPoll)}) // 0 would wait forever
+		db, err = bbolt.Open(path, 0o600, &bbolt.Options{OpenFile: open, Timeout: min(max(wait, 1), lockPoll)}) // 0 would wait forever
 		if !errors.Is(err, berrors.ErrTimeout) || time.Since(began) >= wait || ctx.Err() != nil {
 			break
 		}
 	}
 	switch {
 	case err == nil:
-		return db, nil
+		return db, file, nil
 	case errors.Is(err, berrors.ErrTimeout):
-		return nil, &InUseError{Dir: dir, Holders: holders(path), waited: time.Since(began)}
+		return nil, nil, &InUseError{Dir: dir, Holders: holders(path), waited: time.Since(began)}
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
-		return nil, fmt.Errorf("%s is damaged (%w): %s", path, err, store.ReplaceAdvice)
+		return nil, nil, fmt.Errorf("%s is damaged (%w): %s", path, err, store.ReplaceAdvice)
 	}
-	return nil, fmt.Errorf("cannot open %s: %w", path, store.Explain(err))
+	return nil, nil, fmt.Errorf("cannot open %s: %w", path, store.Explain(err))
 }
 
 // Close unlocks the directory. All other components must have stopped.
 func (i *Identity) Close() error { return i.db.Close() }
+
+// LockFile returns the open file that holds the directory's lock. The caller must not close it.
+func (i *Identity) LockFile() *os.File { return i.file }
 
 // ID is the node's UUID, the same for the directory's life.
 func (i *Identity) ID() string { return i.get().ID }

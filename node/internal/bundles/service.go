@@ -21,6 +21,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -60,6 +61,8 @@ type Config struct {
 	StoreDir string
 	CacheDir string        // empty if the node does not run uploaded files
 	Grace    time.Duration // see DefaultGrace
+
+	Handover *inplace.Handover // nil unless commands have survived a restart in place
 }
 
 // Service is the bundle service of one node.
@@ -92,10 +95,15 @@ func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err e
 	if s.store, err = bundle.OpenStore(c.StoreDir); err != nil {
 		return nil, fmt.Errorf("open the bundle store: %w", err)
 	}
-	if c.CacheDir != "" {
-		if s.cache, err = bundle.OpenCache(c.CacheDir); err != nil {
-			return nil, fmt.Errorf("exec.uploads: %w", err)
-		}
+	switch {
+	case c.CacheDir == "":
+	case c.Handover != nil:
+		s.cache, err = bundle.ReopenCache(c.CacheDir, c.Handover.Copies)
+	default:
+		s.cache, err = bundle.OpenCache(c.CacheDir)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("exec.uploads: %w", err)
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil

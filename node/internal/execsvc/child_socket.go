@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/inplace"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -20,13 +21,17 @@ import (
 // record and checkpoint (S60). It returns when the listener is closed.
 func (s *Service) ServeChildSocket(listener net.Listener, k sup.Key, inc sup.Incarnation) {
 	h := &socketHandler{cluster: s.cluster, key: k, inc: inc}
+	h.seq.Store(s.restarts << 40) // above the checkpoints that the previous binary saved
+	if socket, ok := listener.(inplace.Socket); ok {
+		listener = s.childSockets.Add("", socket)
+	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /checkpoint", h.get)
 	mux.HandleFunc("PUT /checkpoint", h.put)
 	mux.HandleFunc("DELETE /checkpoint", h.delete)
 	mux.HandleFunc("GET /me", h.me)
 	srv := http.Server{
-		Handler: mux, MaxHeaderBytes: 8 << 10, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
+		Handler: mux, MaxHeaderBytes: 8 << 10, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute, ConnState: s.childSockets.TrackHTTP,
 		ErrorLog: s.log.Named("exec").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	_ = srv.Serve(listener) // fails when the listener is closed

@@ -103,7 +103,7 @@ func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(
 	defer cancel()
 	defer s.tunnels.track(cancel)()
 	s.logTunnelError(mux.Serve(ctx, carrier, func(ctx context.Context, read func(any) error) (mux.Upstream, *mux.Refusal) {
-		if s.draining.Load() {
+		if s.draining.Load() || s.paused.Load() {
 			return nil, refusalOf(s.life.ClosingErr())
 		}
 		upstream, err := s.limited(func() (mux.Upstream, error) { return dial(ctx, read) })

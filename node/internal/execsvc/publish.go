@@ -15,6 +15,7 @@ import (
 	proxyproto "github.com/pires/go-proxyproto"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -30,6 +31,9 @@ const (
 	bindRetry = 250 * time.Millisecond
 )
 
+// defaultAddr is the address of ports that only local clients use. It needs no permission.
+var defaultAddr = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
 // Publisher serves the published ports of one node.
 type Publisher struct {
 	*Service
@@ -39,6 +43,9 @@ type Publisher struct {
 	remote *mux.Client[sup.NodeName]
 	table  tableHolder
 	silent penalties
+
+	external, internal portGroup                         // the ports on other addresses and on defaultAddr
+	inherited          map[sup.ListenAddr]inplace.Socket // from Restore until Run serves them
 
 	mu    sync.Mutex
 	binds map[sup.ListenAddr]error // the result of the latest attempt to listen
@@ -78,9 +85,15 @@ func (p *Publisher) Run(ctx context.Context) {
 			if listeners[listen] == nil && t.listens(listen, p.peers.Name) {
 				stop, cancel := context.WithCancel(p.accepting)
 				listeners[listen] = cancel
-				tasks.Go(func() { p.listen(ctx, stop, listen) })
+				socket := p.inherited[listen]
+				delete(p.inherited, listen)
+				tasks.Go(func() { p.listen(ctx, stop, listen, socket) })
 			}
 		}
+		for _, socket := range p.inherited {
+			socket.Close() // its port is no longer published
+		}
+		p.inherited = nil
 		select {
 		case <-t.outdated:
 		case <-ctx.Done():
@@ -92,36 +105,49 @@ func (p *Publisher) Run(ctx context.Context) {
 // listens reports whether the node may have a listener.
 func (p *Publisher) listens() bool { return p != nil && len(p.table.load().ports) > 0 }
 
-// listen serves one port until stop is done. Its connections last until ctx is done.
-func (p *Publisher) listen(ctx, stop context.Context, listen sup.ListenAddr) {
+// listen serves one port until stop is done. Its connections last until ctx is done. It opens a
+// socket unless it is given one.
+func (p *Publisher) listen(ctx, stop context.Context, listen sup.ListenAddr, socket inplace.Socket) {
 	forwarder := mux.Listener{
 		Open: p.open, Timeout: publishTimeout,
 		Connect: func(ctx context.Context, client net.Conn) (mux.Upstream, error) {
-			return p.limited(func() (mux.Upstream, error) { return p.connect(ctx, listen, client) })
+			return p.groupOf(listen).count(func() (mux.Upstream, error) {
+				return p.limited(func() (mux.Upstream, error) { return p.connect(ctx, listen, client) })
+			})
 		},
 		Report: func(err error) {
 			p.log.Debug("cannot serve a connection to a published port", "listen", listen, "error", err)
 		},
 	}
-	for stop.Err() == nil && ctx.Err() == nil {
-		l, err := p.bind(listen, net.ListenConfig{})
-		p.recordBind(listen, err)
-		if err == nil {
-			forwarder.Serve(ctx, stop, l.(*net.TCPListener))
+	for socket == nil {
+		if stop.Err() != nil || ctx.Err() != nil {
 			return
 		}
-		_ = p.life.Sleep(stop, bindRetry) // the loop checks
+		if l, err := p.bind(listen, net.ListenConfig{}); err == nil {
+			socket = l.(*net.TCPListener)
+		} else {
+			p.recordBind(listen, err)
+			_ = p.life.Sleep(stop, bindRetry) // the loop checks
+		}
 	}
+	p.recordBind(listen, nil)
+	forwarder.Serve(ctx, stop, p.groupOf(listen).Add(listenerName(listen), socket))
+}
+
+// allows reports whether publish.allow permits an address.
+func (p *Publisher) allows(listen sup.ListenAddr) bool {
+	ip := listen.AddrPort().Addr()
+	return ip == defaultAddr || slices.ContainsFunc(p.allow, func(allowed netip.Prefix) bool { return allowed.Contains(ip) })
 }
 
 var errNotAllowed = errors.New("the address is not in the node's publish.allow")
 
 func (p *Publisher) bind(listen sup.ListenAddr, config net.ListenConfig) (net.Listener, error) {
-	ip, network := listen.AddrPort().Addr(), "tcp"
-	if ip != netip.AddrFrom4([4]byte{127, 0, 0, 1}) && !slices.ContainsFunc(p.allow, func(allowed netip.Prefix) bool { return allowed.Contains(ip) }) {
+	if !p.allows(listen) {
 		return nil, errNotAllowed
 	}
-	if ip.Is4() {
+	network := "tcp"
+	if listen.AddrPort().Addr().Is4() {
 		network = "tcp4" // or 0.0.0.0 would include IPv6
 	}
 	return config.Listen(context.Background(), network, string(listen))
@@ -219,7 +245,13 @@ func (p *Publisher) serveNode(from sup.NodeName, carrier net.Conn) {
 		if err != nil {
 			return nil, err
 		}
-		return piped(p.dialCommand(ctx, connectRequest{b.Key, b.Inc, b.Port}))
+		group := p.groupOf(q.Listen)
+		return group.count(func() (mux.Upstream, error) {
+			if group.paused.Load() {
+				return nil, p.life.ClosingErr()
+			}
+			return piped(p.dialCommand(ctx, connectRequest{b.Key, b.Inc, b.Port}))
+		})
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/node/internal/lifetime"
@@ -52,6 +53,10 @@ type Service struct {
 	tunnels   *tunnels
 	forwarded chan struct{} // one element per multiplexed connection
 	draining  atomic.Bool
+
+	paused       atomic.Bool // for a restart in place
+	childSockets inplace.Gate
+	restarts     uint64 // how often the process has restarted in place
 
 	publisher     atomic.Pointer[Publisher]
 	accepting     context.Context // done when the published ports close
