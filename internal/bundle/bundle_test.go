@@ -121,6 +121,16 @@ func TestPackingIgnoresFiles(t *testing.T) {
 	}
 }
 
+func TestClusterKeysAreNeverPacked(t *testing.T) {
+	dir := writeTree(t, map[string]string{"app": "a", "prod/" + ClusterMarker: "", "prod/n1/n1-key.pem": "key", IgnoreFile: "!prod"})
+	if got, want := must(Open(dir)), must(Open(writeTree(t, map[string]string{"app": "a"}))); got.Summary != want.Summary {
+		t.Errorf("got %+v, want %+v", got.Summary, want.Summary)
+	}
+	if _, err := Open(filepath.Join(dir, "prod")); err == nil || !strings.Contains(err.Error(), "keys") {
+		t.Errorf("the cluster's directory was not refused: %v", err)
+	}
+}
+
 func TestDotEnvMustBeIncludedByName(t *testing.T) {
 	for patterns, packed := range map[string]bool{
 		"*\n!src": false, "*\n!src/*": false, "*\n!src\n!src/.env": true, "!**/.env": true,

@@ -156,6 +156,14 @@ func walkTree(dir string, filter func(name string, d fs.DirEntry) (bool, error))
 	}
 }
 
+// ClusterMarker is a file in each directory that supnode init has written.
+const ClusterMarker = "supnode-cluster.yaml"
+
+func holdsCluster(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, ClusterMarker))
+	return err == nil
+}
+
 // walkDir visits a user's directory, without the files that are ignored.
 func walkDir(dir string) walker {
 	return func(visit visitor) error {
@@ -163,8 +171,12 @@ func walkDir(dir string) walker {
 		if err != nil {
 			return fmt.Errorf("%s: %w", IgnoreFile, err)
 		}
+		if holdsCluster(dir) {
+			return fmt.Errorf("%s holds a cluster's keys, and every user of a node can read a bundle; "+
+				"move the application to a directory of its own", dir)
+		}
 		return walkTree(dir, func(name string, d fs.DirEntry) (bool, error) {
-			always := d.Name() == ".git" || d.Name() == ".DS_Store" || name == IgnoreFile
+			always := d.Name() == ".git" || d.Name() == ".DS_Store" || name == IgnoreFile || d.IsDir() && holdsCluster(filepath.Join(dir, name))
 			skip, err := ignored.MatchesOrParentMatches(name)
 			switch {
 			case err != nil:

@@ -21,6 +21,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/rpc"
@@ -33,7 +34,7 @@ const (
 	TokenFile   = "admin.token"
 	tokensFile  = "tokens.yaml"
 	secretsFile = "secrets.key"
-	serversFile = "supnode-cluster.yaml"
+	serversFile = bundle.ClusterMarker
 )
 
 // MaxHosts limits the hosts of one run.
