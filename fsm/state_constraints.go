@@ -196,7 +196,8 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 			return why
 		}
 	}
-	if n.Status == MemberDraining && !c.startsInPlace(n) && s.fitsUndrained(c) { // a drained node is the last resort
+	// Apply never sums reservations, so NoRoom decides for a child that has one.
+	if n.Status == MemberDraining && c.Spec.Reserve == nil && s.avoidsDrained(c, n, new(Planned)) {
 		return "draining"
 	}
 	return ""
@@ -212,6 +213,9 @@ func (s *State) NoRoom(c *Child, n sup.NodeName, planned *Planned) string {
 		if why := rule.full(s, c, n, planned); why != "" {
 			return why
 		}
+	}
+	if c.Spec.Reserve != nil && s.avoidsDrained(c, s.Node(n), planned) {
+		return "draining"
 	}
 	return ""
 }

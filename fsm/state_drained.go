@@ -26,11 +26,11 @@ func (s *State) drainedHome(c *Child) sup.NodeName {
 	return home
 }
 
-// fitsUndrained reports whether a node that is up can run c and has room for it.
-func (s *State) fitsUndrained(c *Child) bool {
-	var none Planned
-	return slices.ContainsFunc(s.members, func(m *member) bool {
-		return m.node.Status == MemberUp && s.Ineligible(c, m.node) == "" && s.NoRoom(c, m.node.Name, &none) == ""
+// avoidsDrained reports whether n is drained, and a node that is up can run c and has room for it. A
+// drained node is the last resort.
+func (s *State) avoidsDrained(c *Child, n *Node, planned *Planned) bool {
+	return n.Status == MemberDraining && !c.startsInPlace(n) && slices.ContainsFunc(s.members, func(m *member) bool {
+		return m.node.Status == MemberUp && s.Ineligible(c, m.node) == "" && s.NoRoom(c, m.node.Name, planned) == ""
 	})
 }
 

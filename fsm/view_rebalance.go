@@ -16,13 +16,15 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 	for _, side := range b.sides {
 		for i := len(side.free) - 1; i >= 0 && len(b.moves) < limit; i-- {
 			c := side.free[i]
-			if to := b.preferredNode(c); to != nil && to != side {
+			to := b.preferredNode(c)
+			if to != nil && to != side {
 				b.shift(c, side, to)
 			}
+			if to != nil { // it is on or moving to its preferred node
+				side.free[i] = nil
+			}
 		}
-	}
-	for _, side := range b.sides { // children on or moving to their preferred node stay
-		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return b.preferredNode(c) != nil })
+		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return c == nil })
 	}
 	b.spreadSets(limit)
 	for len(b.moves) < limit && b.moveOne() {
@@ -35,6 +37,12 @@ type balance struct {
 	s     *State
 	sides []*nodeLoad // the nodes that may take children, by name
 	moves []sup.Move
+	room  Planned // the moves' targets; the memory that a move frees counts only once it is done
+}
+
+// fits reports whether a child can move to a node.
+func (b *balance) fits(c *Child, to *nodeLoad) bool {
+	return b.s.Ineligible(c, to.node) == "" && b.s.NoRoom(c, to.node.Name, &b.room) == ""
 }
 
 // nodeLoad is a node with its planned load.
@@ -47,9 +55,9 @@ type nodeLoad struct {
 	tried map[*nodeLoad]int // per target: entries of free from this index on are ineligible
 }
 
-// takeMovable takes the newest child that can move to the target, or nil. Eligibility is fixed during
+// takeMovable takes the newest child that can move to the target, or nil. Room only shrinks during
 // planning, so each child is examined once.
-func (x *nodeLoad) takeMovable(s *State, to *nodeLoad) *Child {
+func (x *nodeLoad) takeMovable(b *balance, to *nodeLoad) *Child {
 	if x.tried == nil {
 		x.tried = map[*nodeLoad]int{}
 	}
@@ -58,7 +66,7 @@ func (x *nodeLoad) takeMovable(s *State, to *nodeLoad) *Child {
 		i = len(x.free)
 	}
 	for i--; i >= 0; i-- {
-		if c := x.free[i]; c != nil && s.Ineligible(c, to.node) == "" {
+		if c := x.free[i]; c != nil && b.fits(c, to) {
 			x.free[i], x.tried[to] = nil, i
 			return c
 		}
@@ -79,9 +87,9 @@ func (s *State) newBalance() *balance {
 			} else if c.Toward != "" {
 				x.load--
 				toward[c.Toward]++
+				b.room.Add(c, c.Toward, 1)
 			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.Get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
-				_, needsRoom := c.NeedsRoom()
-				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && !needsRoom && s.Spread(c.Key.Supervisor) == "" {
+				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && c.Spec.MaxPerNode == 0 && s.Spread(c.Key.Supervisor) == "" {
 					x.free = append(x.free, c)
 				}
 			}
@@ -114,7 +122,7 @@ func (b *balance) preferredNode(c *Child) *nodeLoad {
 // open returns a node's entry in the plan if the node can take the child.
 func (b *balance) open(n sup.NodeName, c *Child) *nodeLoad {
 	i, ok := slices.BinarySearchFunc(b.sides, n, func(x *nodeLoad, n sup.NodeName) int { return cmp.Compare(x.node.Name, n) })
-	if !ok || n != c.Node && b.s.Ineligible(c, b.sides[i].node) != "" {
+	if !ok || n != c.Node && !b.fits(c, b.sides[i]) {
 		return nil
 	}
 	return b.sides[i]
@@ -123,6 +131,7 @@ func (b *balance) open(n sup.NodeName, c *Child) *nodeLoad {
 func (b *balance) shift(c *Child, from, to *nodeLoad) {
 	from.load--
 	to.load++
+	b.room.Add(c, to.node.Name, 1)
 	b.moves = append(b.moves, sup.Move{Supervisor: c.Key.Supervisor, Child: c.Key.Child, From: from.node.Name, To: to.node.Name, Incarnation: c.Inc})
 }
 
@@ -140,7 +149,7 @@ func (b *balance) moveOne() bool {
 			if from.load-to.load < 2 {
 				break
 			}
-			if c := from.takeMovable(b.s, to); c != nil {
+			if c := from.takeMovable(b, to); c != nil {
 				b.shift(c, from, to)
 				for _, x := range b.sides {
 					x.spent = x.spent && x.load-from.load < 2

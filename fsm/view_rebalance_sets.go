@@ -52,7 +52,7 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeNam
 		from := slices.MaxFunc(sources, fuller)
 		c, to := on[from][0], from
 		for _, x := range b.sides {
-			if fuller(x, to) < 0 && b.s.Ineligible(c, x.node) == "" {
+			if fuller(x, to) < 0 && b.fits(c, x) {
 				to = x
 			}
 		}

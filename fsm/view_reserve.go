@@ -8,6 +8,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// Overcommits returns the first child of a new supervisor whose reservation does not fit, if any.
+func (s *State) Overcommits(spec *sup.Spec) []Start {
+	return s.memoryShortage(s.expanded(spec), nil, func(sup.Key) bool { return true })
+}
+
 // memoryShortage returns the first child of a manifest whose new or larger reservation does not
 // fit, if any. It packs the most constrained and the largest children first.
 func (s *State) memoryShortage(spec *sup.Spec, changes []sup.Change, starts func(sup.Key) bool) []Start {

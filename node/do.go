@@ -129,6 +129,9 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if p := s.preflightPorts(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}
+	if p := s.preflightMemory(ctx, req.Command); p != nil {
+		return Outcome{}, p
+	}
 	if p := s.preflightApply(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}

@@ -93,6 +93,9 @@ func (s *server) preflightDryRun(ctx context.Context, q Query, a *Answer) {
 	if f.Problem != nil && len(a.Changes) > 0 && a.Changes[0].Action == sup.ChangeCreate { // creating stops nothing, so only warn
 		f.Problem, f.Warnings = nil, append([]string{f.Problem.Detail}, f.Warnings...)
 	}
+	if p := s.checkMemory(ctx, q.Manifest); p != nil {
+		f = preflight.Result{Problem: p}
+	}
 	if f.Problem == nil {
 		f.Problem = s.checkPorts(ctx, q.Manifest.Name, q.Manifest, true)
 	}

@@ -274,7 +274,7 @@ const (
 	cancelsMove         // the node that a Rebalance chose can't take it any more: Apply notes that
 	stays               // nothing would move it: it runs where it is as long as its node does
 	waits
-	unfit // no target can start its command
+	unfit // no target can start its command, or the one that a Rebalance chose is full
 )
 
 // decideMove decides whether a child can move now. Its supervisor must allow it and another node must
@@ -291,6 +291,8 @@ func (m *Machine) decideMove(w *entryPlan, c *fsm.Child, all bool) verdict {
 		switch {
 		case to == nil || m.st.Ineligible(c, to) != "":
 			return cancelsMove
+		case m.st.NoRoom(c, to.Name, &m.placer.room) != "":
+			return unfit
 		case m.candidate(m.know(to)):
 			return m.checkTargets(c, []sup.Candidate{{Name: to.Name}})
 		}

@@ -38,6 +38,9 @@ func (w *entryPlan) claimMemory(c *fsm.Child) bool {
 		return false
 	}
 	best := slices.MaxFunc(eligible, func(a, b sup.Candidate) int { return cmp.Compare(a.FreeMemory, b.FreeMemory) })
+	if to, ok := findCandidate(eligible, c.Toward); ok {
+		best = eligible[to]
+	}
 	pl.claims[c.Key] = claim{c, best.Name}
 	pl.room.Add(c, best.Name, 1)
 	return true

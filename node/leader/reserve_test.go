@@ -97,6 +97,39 @@ func TestDrainMovesOnlyWhatFits(t *testing.T) {
 	w.want(len(w.m.placer.claims) == 0, "claims remain: %v", w.m.placer.claims)
 }
 
+func TestReservingChildRestartsOnDrainedNodeAsLastResort(t *testing.T) {
+	for capacity, want := range map[int64]sup.NodeName{1: "n2", 2: "n1"} {
+		w := withMemory(t, capacity, 4)
+		w.reserving("a", "n2", 2, "1")
+		w.apply(fsm.Entry{Commands: []fsm.Command{{Drain: &fsm.Drain{Node: "n2"}}}})
+		w.exit(key("a", "1"), fsm.ReportEnded, sup.ExitError)
+		w.want(w.node(key("a", "1")) == want, "with %d GiB on n1, it restarted on %q", capacity, w.node(key("a", "1")))
+	}
+}
+
+func TestRebalanceMovesOnlyWhatFits(t *testing.T) {
+	for _, filled := range []bool{false, true} {
+		w := withMemory(t, 3, 12)
+		w.drain("n1", false)
+		w.reserving("a", "n9", 2, "1", "2", "3", "4", "5", "6")
+		w.drain("n1", true)
+		moves := w.st.PlanRebalance(10)
+		w.want(len(moves) == 1, "there is room for one move: %v", moves)
+		if filled { // after the plan was made
+			w.reserving("b", "n1", 3, "1")
+		}
+		w.apply(fsm.Entry{Commands: []fsm.Command{{Rebalance: &fsm.Rebalance{Moves: moves}}}})
+		w.m.rescanMoves()
+		w.alive(second)
+		if filled {
+			w.want(w.stopping("n2") == 0 && w.st.Rebalancing() == 0, "the move to a full node was not dropped")
+			continue
+		}
+		w.exit(key("a", string(moves[0].Child)), fsm.ReportMoved, sup.ExitShutdown)
+		w.wantReserved(2, 10)
+	}
+}
+
 func TestDryRunRefusesReservationsThatDoNotFit(t *testing.T) {
 	w := withMemory(t, 4, 4)
 	w.reserving("a", "n1", 2, "1", "2", "3")
