@@ -24,7 +24,10 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	*tx = *s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
 	tx.room = entryBudget(e.Most)
-	tx.agreed = e.Agreed
+	tx.agreed, tx.silent = e.Agreed, e.Silent
+	if len(e.Commands) == 1 && e.Commands[0].Establish != nil && s.has(feature.LastReplica) {
+		tx.silent = &Silence{All: true} // a new leader has heard from nobody
+	}
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
 		tx.applied.Changed = make([]sup.Key, 0, n)
 	}

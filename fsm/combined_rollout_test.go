@@ -77,7 +77,10 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 		return nil
 	}
 	idle := g.slots(func(c *Child) bool { return c.Spec.ReplicaOf != "" && c.Turn == nil && g.s.available(c, 0) })
-	urgent := keySet{}
+	urgent, hadTurn := keySet{}, keySet{}
+	for _, c := range g.slots(func(c *Child) bool { return c.Turn != nil }) {
+		hadTurn[c.Key] = true
+	}
 	for _, c := range g.slots(func(c *Child) bool { return c.inStep(StepQueued) && c.Turn == nil && c.Phase != Running }) {
 		urgent[c.Key] = c.Step.Urgent || c.isDown()
 	}
@@ -104,6 +107,11 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			moves := func(x Command) bool { return x.Move != nil && x.Move.Key == c.Key }
 			if slices.ContainsFunc(e.Commands, moves) { // failing replicas may exceed the limit afterwards (S53)
 				holders = slices.DeleteFunc(holders, func(x *Child) bool { return urgent[x.Key] })
+			}
+			if was.Unready() { // it is offered a turn among the failing replicas, in start order
+				holders = slices.DeleteFunc(holders, func(x *Child) bool {
+					return x.Order > c.Order && !hadTurn[x.Key] && x.Step != nil && (x.Step.Urgent || urgent[x.Key])
+				})
 			}
 			if c.Turn.Set != "" && len(holders) > limit {
 				g.Fatalf("%s was stopped although its set has %d turns and a limit of %d", c.Key, len(holders), limit)

@@ -35,6 +35,14 @@ func resolveScale(s *State, scale *Scale) (*ApplyManifest, *sup.Problem) {
 	return apply, p
 }
 
+// silence returns the nodes that the leader has not heard from at the next entry.
+func (g *scenario) silence() *Silence {
+	if !g.s.has(feature.LastReplica) {
+		return nil
+	}
+	return []*Silence{{Nodes: scenarioNodes[:1]}, {Nodes: scenarioNodes[1:]}, {All: true}, 10: nil}[g.s.index%11]
+}
+
 // scaledSets returns the sets that are being scaled, or may be during e.
 func (g *scenario) scaledSets(e Entry) (sets []sup.Key) {
 	add := func(apply *ApplyManifest) {
@@ -76,8 +84,12 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 				c.inStep(StepActive) && sv.record.Rollout.Force {
 				continue
 			}
-			set := g.s.Replicas(replicaSet(c))
-			if slices.ContainsFunc(set, g.s.serves) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
+			set := append(g.s.Replicas(replicaSet(c)), g.slots(func(x *Child) bool { // and their heirs, if the set is renamed
+				return x.Key.Supervisor == c.Key.Supervisor && isReplica(x) && x.Step != nil && x.Step.Heir == x.Key.Child &&
+					x.Step.Previous != nil && x.Step.Previous.Old.ReplicaOf == c.Spec.ReplicaOf && sv.named(replicaID(c.Spec.ReplicaOf, 1)) == nil
+			})...)
+			standsIn := func(x *Child) bool { return g.s.serves(x) && (x.Node == c.Node || !e.Silent.has(x.Node)) }
+			if slices.ContainsFunc(set, standsIn) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
 				continue
 			}
 			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()

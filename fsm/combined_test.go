@@ -94,7 +94,7 @@ func searchSize[T any](short, normal, long T) T {
 }
 
 // regressionSeeds have failed in long runs.
-var regressionSeeds = []uint64{12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
+var regressionSeeds = []uint64{4075, 12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
 
 // scenarioTimeout is far above the milliseconds that a scenario takes.
 const scenarioTimeout = time.Minute
@@ -199,8 +199,9 @@ func (g *scenario) randomEntry() {
 		commands = append(commands, oneOf(g, g.enabled.actions...).generate(g))
 	}
 	g.placing, g.keeps = !g.oneIn(6), g.oneIn(30)
+	g.silent = g.silence()
 	g.submit(oneOf(g, 0, time.Millisecond, 300*time.Millisecond, 2*time.Second), commands...)
-	g.placing, g.keeps = true, false
+	g.placing, g.keeps, g.silent = true, false, nil
 	if g.oneIn(30) {
 		g.compareReplica()
 	}

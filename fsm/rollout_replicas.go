@@ -68,13 +68,16 @@ func (sv *supervisor) freeTurns(c *Child) int {
 
 // MoveTurns returns how many running replicas of c's set, c included, may begin to move now.
 // paced is false if a move of c needs no turn.
-func (s *State) MoveTurns(c *Child) (free int, paced bool) {
+func (s *State) MoveTurns(c *Child) (free int, paced bool) { return s.MoveTurnsDuring(c, nil) }
+
+// MoveTurnsDuring is like MoveTurns, but does not rely on the replicas on silent nodes.
+func (s *State) MoveTurnsDuring(c *Child, silent *Silence) (free int, paced bool) {
 	switch sv := s.supervisors.Get(c.Key.Supervisor); {
 	case !sv.pacesMoves(c):
 		return 0, false
 	case c.Phase != Running: // moving it disrupts nothing
 		return sup.MaxCount, true
-	case sv.freeTurns(c) <= 0 || s.holdsMove(sv, c):
+	case sv.freeTurns(c) <= 0 || s.holdsMove(sv, c, silent):
 		return 0, true
 	default:
 		return sv.freeTurns(c), true
@@ -83,8 +86,8 @@ func (s *State) MoveTurns(c *Child) (free int, paced bool) {
 
 // holdsMove reports whether c is the last replica that serves. A leaving node stops it in any case,
 // so it does not wait for a sibling that is not going to start.
-func (s *State) holdsMove(sv *supervisor, c *Child) bool {
-	sibling := s.awaitedSibling(sv, c)
+func (s *State) holdsMove(sv *supervisor, c *Child, silent *Silence) bool {
+	sibling := s.awaitedSibling(sv, c, silent)
 	return sibling != nil && (s.outlook(sibling) != outlookAbsent || c.Node == "" || !s.Node(c.Node).Leaving())
 }
 

@@ -40,18 +40,20 @@ func (s *State) outlook(c *Child) outlook {
 }
 
 // awaitedSibling returns a replica that must serve before c may stop, because c is the last one
-// that does. It returns nil if c may stop.
-func (s *State) awaitedSibling(sv *supervisor, c *Child) *Child {
+// that does. It returns nil if c may stop. Replicas on other nodes do not count if those are silent.
+func (s *State) awaitedSibling(sv *supervisor, c *Child, silent *Silence) *Child {
 	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
 	switch {
 	case !s.serves(c) || !sv.pacesMoves(c) || c.Spec.PerNode: // each member serves only its node
 		return nil
 	case sv.scalesDown(c) && s.has(feature.LastReplica):
-		return s.bestReplica(c, policy, sv.remainingReplicas(c.Spec.ReplicaOf))
+		return s.bestReplica(c, policy, silent, s.remainingReplicas(sv, c.Spec.ReplicaOf))
 	case policy.Parallel(len(members)) >= len(members):
-		return nil
+		if n := len(members) + len(slices.Collect(s.heirsOf(sv, c.Spec.ReplicaOf))); policy.Parallel(n) >= n {
+			return nil
+		}
 	}
-	return s.bestReplica(c, policy, func(yield func(*Child) bool) {
+	return s.bestReplica(c, policy, silent, func(yield func(*Child) bool) {
 		for id := range members { // any order: bestReplica breaks ties by start order
 			other := sv.children.Get(id)
 			removed := sv.scalesDown(other) && s.has(feature.LastReplica)
@@ -59,12 +61,13 @@ func (s *State) awaitedSibling(sv *supervisor, c *Child) *Child {
 				return
 			}
 		}
+		s.heirsOf(sv, c.Spec.ReplicaOf)(yield)
 	})
 }
 
 // bestReplica returns the sibling with the best outlook, or nil if one can stand in for c or if
 // there is none.
-func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Child]) (best *Child) {
+func (s *State) bestReplica(c *Child, policy *sup.Update, silent *Silence, siblings iter.Seq[*Child]) (best *Child) {
 	healthy := policy.Healthy()
 	if !s.available(c, healthy) {
 		healthy = 0 // any running sibling is as good as c
@@ -72,9 +75,10 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Chi
 	strict := s.has(feature.LastReplica) && c.Schedule == nil && !c.Spec.IsJob()
 	for other := range siblings {
 		reverting := strict && other.Part == PartStarts // a cancellation is about to stop it
+		unheard := strict && other.Node != c.Node && silent.has(other.Node)
 		switch o := s.outlook(other); {
 		case other.Key == c.Key, other.passive(), !strict && (o == outlookAbsent || s.unreachable(other)):
-		case s.available(other, healthy) && s.serves(other) && !reverting:
+		case s.available(other, healthy) && s.serves(other) && !reverting && !unheard:
 			return nil
 		case best == nil, o < s.outlook(best), o == s.outlook(best) && other.Order < best.Order:
 			best = other
@@ -85,9 +89,9 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, siblings iter.Seq[*Chi
 
 // remainingReplicas yields the existing replicas of a set that the manifest being applied keeps,
 // under their own names or under new ones.
-func (sv *supervisor) remainingReplicas(set sup.ChildID) iter.Seq[*Child] {
+func (s *State) remainingReplicas(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	if !sv.lists(replicaID(set, 1)) {
-		return sv.renamedReplicas(set)
+		return s.renamedReplicas(sv, set)
 	}
 	return func(yield func(*Child) bool) {
 		for n := 1; sv.lists(replicaID(set, n)); n++ {
@@ -98,12 +102,37 @@ func (sv *supervisor) remainingReplicas(set sup.ChildID) iter.Seq[*Child] {
 	}
 }
 
-// renamedReplicas yields the replicas of a removed set that have heirs. They precede the others in
-// start order.
-func (sv *supervisor) renamedReplicas(set sup.ChildID) iter.Seq[*Child] {
+// renamedReplicas yields the replicas of a removed set that will have heirs, which precede the others
+// in start order, and the heirs that exist already.
+func (s *State) renamedReplicas(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
 		for c := range sv.children.All() {
-			if c.Spec.ReplicaOf == set && c.Step != nil && (c.Step.Heir == "" || !yield(c)) {
+			if c.Spec.ReplicaOf != set || c.Step == nil {
+				continue
+			}
+			if c.Step.Heir == "" {
+				break
+			}
+			if !yield(c) {
+				return
+			}
+		}
+		s.heirsOf(sv, set)(yield)
+	}
+}
+
+// heirsOf yields the replicas that have taken the places of those of a set that is being renamed.
+func (s *State) heirsOf(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		if !s.has(feature.LastReplica) || !sv.inRollingUpdate() || sv.record.Op.Next == nil || sv.lists(replicaID(set, 1)) {
+			return
+		}
+		for _, c := range slices.Backward(sv.children.Rows()) { // the rollout appends the children that it adds
+			switch {
+			case c == nil:
+			case c.Step == nil, c.inStep(StepQueued), c.Step.Previous != nil && c.Step.Heir != c.Key.Child:
+				return
+			case c.Step.Previous != nil && c.Step.Previous.Old.ReplicaOf == set && c.Spec.ReplicaOf != "" && !yield(c):
 				return
 			}
 		}
@@ -172,7 +201,7 @@ func (s *State) HeldReplica(n sup.Name) *Child {
 	}
 	replicas := s.Replicas(sup.Key{Supervisor: n, Child: lost.Spec.ReplicaOf})
 	i := slices.IndexFunc(replicas, func(c *Child) bool { return c.inStep(StepQueued) && s.serves(c) })
-	if i < 0 || s.awaitedSibling(sv, replicas[i]) == nil {
+	if i < 0 || s.awaitedSibling(sv, replicas[i], nil) == nil {
 		return nil
 	}
 	return replicas[i]

@@ -41,14 +41,15 @@ func (p *player) versions(n sup.Name) (list []string) {
 
 // TestRolloutRules starts v1 on three nodes and plays a script. Besides the commands of TestRules it
 // has "deploy VERSION", "force VERSION", "scale COUNT", "shrink COUNT" and "rename COUNT" (by an apply),
-// "roll" and "cancel", and the assertions "= VERSIONS", "rollout STATUS", "done N", "mixed BOOL",
-// "history LENGTH" and "refused TEXT".
+// "roll", "cancel", "elect" and "silent NODES", and the assertions "= VERSIONS", "rollout STATUS", "done N",
+// "mixed BOOL", "history LENGTH" and "refused TEXT".
 func TestRolloutRules(t *testing.T) {
 	const (
 		web         = `{"id": "web", "command": "/$V", "count": 3`
 		set         = web + `}`
 		slow        = web + `, "update": {"min_healthy_time": "10s"}}`
 		pair        = `{"id": "web", "command": "/$V", "count": 2, "backoff": {}}`
+		pairAtOnce  = `{"id": "web", "command": "/$V", "count": 2, "update": {"max_parallel": 2}}`
 		keep        = web + `, "on_disconnect": "keep"}`
 		keepPair    = `{"id": "web", "command": "/$V", "count": 2, "on_disconnect": "keep"}`
 		pairPerNode = `{"id": "web", "command": "/$V", "count": 2, "max_per_node": 1}`
@@ -83,7 +84,16 @@ func TestRolloutRules(t *testing.T) {
 			" | shrink 1 | = v1:backoff v1 | rollout failed | scale 0 | finish | = "},
 		"S52 renaming to a smaller set": {keepPair, "down n1 | rename 1 | finish | = v1:disconnected v1" +
 			" | register n1 resumes=y | finish | = v1 | rollout succeeded"},
-		"S52 scaling waits for a restart": {set, "restart app/web.1 | scale 1 | = v1:stopping v1 v1 | finish | = v1 | rollout succeeded"},
+		"S52 renaming to a smaller set in parallel": {pairAtOnce, "rename 1" + stopped + " | = v1 v1:starting" +
+			" | running app/www.1 | = v1:stopping v1 | finish | = v1 | rollout succeeded"},
+		"S52 renamed sibling is silent": {pair, "rename 2" + stopped + " | silent n1 n3 | running app/www.1 | = v1 v1" +
+			" | silent | = v1:stopping v1 | finish | rollout succeeded"},
+		"S52 scaling waits for a silent node": {pair, "silent n1 | scale 1 | finish | = v1 v1 | down n1 | = v1:restarting v1" +
+			" | finish | = v1 | rollout succeeded"},
+		"S52 a silent node pauses a rollout": {pair, "silent n2 | deploy v2 | move app/web.1 | = v1 v1 | silent n1 | = v1:stopping v1"},
+		"S52 a new leader has heard nobody":  {pair, "silent n2 | roll | elect | = v1 v1 | silent | = v1:stopping v1"},
+		"S52 forcing ignores silence":        {pair, "silent n2 | force v2 | = v1:stopping v1"},
+		"S52 scaling waits for a restart":    {set, "restart app/web.1 | scale 1 | = v1:stopping v1 v1 | finish | = v1 | rollout succeeded"},
 		"S52 cancel": {web + `, "update": {"max_parallel": 2, "min_healthy_time": "10s"}}`,
 			"deploy v2 | finish | ended app/web.3 error | cancel | = v2:stopping v2 v1:backoff"},
 		"S55 takeover": {keep, "down n3 | deploy v2 | finish | = v2 v2 v1:disconnected | deploy v3 | finish | = v3 v3 v1:disconnected" +
@@ -141,7 +151,16 @@ func TestRolloutRules(t *testing.T) {
 				case "shrink":
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.Replace(pair, "2", rest, 1), "v1")}})
 				case "rename":
-					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.NewReplacer("2", rest, "web", "www").Replace(pair), "v1")}})
+					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.NewReplacer(`"count": 2`, `"count": `+rest, "web", "www").Replace(c.children), "v1")}})
+				case "silent":
+					p.silent = &Silence{}
+					for n := range strings.FieldsSeq(rest) {
+						p.silent.Nodes = append(p.silent.Nodes, sup.NodeName(n))
+					}
+					p.apply()
+				case "elect":
+					p.silent = nil
+					p.apply(Command{Establish: &Establish{Term: 2, Leader: "n3"}})
 				case "scale":
 					scale := &Scale{Set: key("app", "web")}
 					if scale.Count, _ = strconv.Atoi(rest); c.children == nested {

@@ -17,6 +17,7 @@ type rolloutScan struct {
 	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
 	added      []*sup.ChildSpec       // new dependencies that have not been started
 	survivor   *Child                 // see awaitedSibling
+	paused     bool                   // a child waits for a silent node
 }
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
@@ -50,10 +51,13 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 // offerTurns begins the turn of each queued child that the limits allow.
 func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 	for _, c := range queued {
-		if !r.sv.record.hasSteps() || !r.mayBegin(c) {
+		if r.paused || !r.sv.record.hasSteps() || !r.mayBegin(c) {
 			continue
 		}
 		switch sibling := r.awaitedSibling(c); {
+		case sibling == nil && tx.silent != nil && !r.sv.record.Rollout.Force && tx.awaitedSibling(r.sv, c, tx.silent) != nil:
+			// Later children wait too, so that the order does not depend on the timing of heartbeats.
+			r.paused, tx.applied.AwaitsSilent = true, true
 		case sibling == nil:
 			if tx.beginTurn(r.sv, c) {
 				r.active++
@@ -203,11 +207,11 @@ func (r *rolloutScan) awaitedSibling(c *Child) *Child {
 	case r.sv.record.Rollout.Force:
 		return nil
 	case !r.sv.scalesDown(c):
-		return r.s.awaitedSibling(r.sv, c)
+		return r.s.awaitedSibling(r.sv, c, nil)
 	case !r.s.has(feature.LastReplica) || !r.s.serves(c):
 		return nil
 	case r.survivor == nil || r.survivor.Spec.ReplicaOf != c.Spec.ReplicaOf:
-		r.survivor = r.s.awaitedSibling(r.sv, c)
+		r.survivor = r.s.awaitedSibling(r.sv, c, nil)
 	}
 	return r.survivor
 }

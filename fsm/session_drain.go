@@ -89,7 +89,7 @@ func (tx *txn) move(c *Move) Result {
 			return stale()
 		}
 	}
-	switch free, paced := tx.MoveTurns(child); {
+	switch free, paced := tx.MoveTurnsDuring(child, tx.silent); {
 	case c.Unfit:
 		tx.editChild(sv, child).Unmovable = true
 		return Result{Status: OK}
@@ -149,7 +149,7 @@ func (s *State) moveObstacle(c *Child) string {
 	if c.Unmovable {
 		return "no other node can start its command; check the program, user, dir and exec.allow there"
 	}
-	if other := s.awaitedSibling(s.supervisors.Get(c.Key.Supervisor), c); other != nil && s.outlook(other) != outlookRecovering {
+	if other := s.awaitedSibling(s.supervisors.Get(c.Key.Supervisor), c, nil); other != nil && s.outlook(other) != outlookRecovering {
 		return fmt.Sprintf("it is the last available replica, and %s; `supnode restart %s` moves it anyway", s.describeSibling(other), c.Key)
 	}
 	return ""

@@ -21,6 +21,7 @@ type world struct {
 	keys    int
 	most    int      // the Most of every entry
 	outage  int64    // how far the agreed time is ahead of cluster time; negative if there is none
+	silent  *Silence // the Silent of every entry
 	keeps   bool     // checks that entries do not mutate records held by readers
 	log     [][]byte // encoded entries, in order
 	last    Applied
@@ -56,7 +57,7 @@ func (w *world) entry(commands ...Command) Entry { return w.entryAfter(0, comman
 // entryAfter is like entry, but advances cluster time by the given duration.
 func (w *world) entryAfter(ns int64, commands ...Command) Entry {
 	clock := max(w.s.clock, testClock) + ns
-	e := Entry{Clock: clock, Wall: testWall + clock, Commands: commands, Most: w.most}
+	e := Entry{Clock: clock, Wall: testWall + clock, Commands: commands, Most: w.most, Silent: w.silent}
 	for range w.s.Scheduled() {
 		if feature.RunRecords.In(w.s.version) && w.outage >= 0 {
 			e.Agreed = 1 + (clock-testClock+w.outage)/1e6

@@ -85,6 +85,7 @@ func (m *Machine) queueRequest(ev Asked) {
 		}}})
 		return
 	}
+	m.noteRequest(&ev.Command)
 	it := newItem(ev.Command, 0)
 	it.asked, it.id = true, ev.ID
 	*waiting = append(*waiting, it)

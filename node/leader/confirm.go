@@ -100,6 +100,9 @@ func (m *Machine) tickAt() Instant {
 		return never
 	}
 	c, h := &m.confirms, m.st.Lease().H
+	if m.silence.awaited && m.silence.answered {
+		return c.lastEntry
+	}
 	if m.st.NeedsTicks() {
 		return c.lastEntry + h
 	}

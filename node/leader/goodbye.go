@@ -15,6 +15,7 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	if !over && !v.saidGoodbye {
 		v.saidGoodbye = true
 		m.holdMoves()
+		m.awaitHeartbeats()
 	}
 	if !over && g.Within > 0 { // departures are rescanned every heartbeat, and the Moves must commit
 		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)

@@ -77,6 +77,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		m.confirms.lastChange = m.now
 	}
 	m.confirms.lastEntry = m.now
+	e.Silent, m.silence.answered = m.silentNodes(), false
 	if !m.usesRounds() {
 		p.renewals = m.grants.attachRenewals()
 	}
@@ -93,6 +94,7 @@ func (m *Machine) committed(ev Committed) {
 	if p.part {
 		m.parts.applied(ev.Applied.Index)
 	}
+	m.silence.awaited = ev.Applied.AwaitsSilent
 	var done acks
 	for i, it := range p.items {
 		var res fsm.Result

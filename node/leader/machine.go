@@ -100,6 +100,7 @@ type Machine struct {
 	shutdown    shutdown
 	cold        coldStart
 	checks      moveChecks
+	silence     silence
 
 	soleExtension *item // of the only server, until its agents have extended their leases
 }

@@ -118,6 +118,7 @@ func (m *Machine) candidate(v *member) bool {
 // hear records contact from v's live session, which also cancels a proof of its death (P2).
 func (m *Machine) hear(v *member) {
 	m.stopProbe(v)
+	m.noteHeartbeat(v.name)
 	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newest
 	was := m.candidate(v)
 	v.heard = m.now

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
@@ -118,4 +119,46 @@ func TestColdStartWaitsForKnownNodes(t *testing.T) {
 		}
 		w.wantReplicas(want)
 	}
+}
+
+// The node of web.1 falls silent just before a request that would stop web.2.
+func TestPlannedStopWaitsForHeartbeatOfSibling(t *testing.T) {
+	for name, request := range map[string]func(*world){
+		"scale": func(w *world) {
+			apply, _ := w.st.ScaleBase(&fsm.Scale{Set: key("site", "web"), Count: 1})
+			apply.Spec.Children = apply.Spec.Children[:1]
+			w.ask(fsm.Command{ApplyManifest: apply})
+		},
+		"drain": func(w *world) { w.drain("n3", false) },
+		"leave": func(w *world) {
+			w.from("n3", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n3"], Within: 30 * second}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := commanders(t)
+			w.m.cfg.Rounds = true
+			w.drain("n1", false)
+			w.startSet(2, sup.SpreadReplicas)
+			w.drain("n1", true)
+			w.want(w.node(key("site", "web.1")) == "n2" && w.node(key("site", "web.2")) == "n3", "unexpected placement")
+			w.run(10 * ms)
+			request(w)
+			w.step(w.renewal("n1", 2*second), w.renewal("n3", 2*second))
+			w.run(600 * ms)
+			w.want(w.st.Child(key("site", "web.2")).Phase == fsm.Running, "the last replica that serves was stopped")
+			w.renew("n2", 2*second)
+			w.settle()
+			w.want(w.st.Child(key("site", "web.2")).Phase == fsm.Stopping, "the stop did not follow the heartbeat at once")
+		})
+	}
+}
+
+func TestNodeThatMissesHeartbeatsIsSilent(t *testing.T) {
+	w := commanders(t)
+	w.run(900 * ms)
+	w.renew("n2", 2*second)
+	w.run(500 * ms)
+	w.ask(start("other", nil))
+	silent := w.log[len(w.log)-1].Entry.Silent
+	w.want(silent != nil && slices.Equal(silent.Nodes, []sup.NodeName{"n3"}), "silent: %+v", silent)
 }

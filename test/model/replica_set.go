@@ -35,8 +35,9 @@ func (ch *Child) hasFreeTurn() bool {
 func (ch *Child) awaitedSiblings() (awaited []*Child) {
 	for _, x := range ch.sup.Children {
 		switch {
-		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf, !ch.available(), ch.sup.inOrder():
-		case ch.isScaledAway() && !x.isWithinCount() && !x.isRenamed():
+		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf && !x.succeeds(ch.Spec.ReplicaOf):
+		case !ch.available(), ch.sup.inOrder():
+		case ch.isScaledAway() && !x.isWithinCount() && !x.isRenamed() && !x.succeeds(ch.Spec.ReplicaOf):
 		case x.available() && x.part != begins:
 			return nil
 		case !x.isScaledAway():
@@ -71,6 +72,13 @@ func (ch *Child) isRenamed() bool {
 	lacksSuccessor := func(x *Child) bool { return x.Spec.ReplicaOf == set && x.step != nil && x.step.successor == "" }
 	return s.listed(set+".1") == nil && ch.step != nil &&
 		!slices.ContainsFunc(s.Children[:slices.Index(s.Children, ch)+1], lacksSuccessor)
+}
+
+// succeeds reports whether ch has replaced a replica of a set that the manifest being applied removes.
+func (ch *Child) succeeds(set sup.ChildID) bool {
+	s := ch.sup
+	return set != "" && ch.step != nil && ch.step.successor == ch.Spec.ID && ch.step.previous != nil &&
+		ch.step.previous.spec.ReplicaOf == set && s.singly() && s.change.next != nil && s.listed(set+".1") == nil
 }
 
 // mayStart reports whether a replica is on its way to a node, or has one.

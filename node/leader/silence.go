@@ -1,0 +1,79 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxSilent bounds the nodes that one entry lists as silent.
+const maxSilent = 256
+
+// SilenceIgnored is the mutant for which replicas on silent nodes count as serving (S52).
+const SilenceIgnored Mutant = "silence_ignored"
+
+// silence tracks the live nodes that may be lost although their leases have not expired (S52). A node
+// is silent if it has missed its heartbeats, or has sent none since the latest planned change began.
+type silence struct {
+	since  Instant        // when that change was requested
+	nodes  []sup.NodeName // sorted; some may have been heard meanwhile
+	scanAt Instant        // when to look for further nodes
+
+	awaited  bool // the last applied entry held back a stop
+	answered bool // one of the nodes was heard after the last entry was built
+}
+
+// noteRequest calls awaitHeartbeats for a request that may stop replicas at once. Requests to a supervisor
+// that is rolling out only cancel or queue, and must not keep delaying that rollout.
+func (m *Machine) noteRequest(c *fsm.Command) {
+	switch {
+	case c.Drain != nil && !c.Drain.Undo, c.Rebalance != nil:
+		m.awaitHeartbeats()
+	case c.ApplyManifest != nil, c.Rollback != nil, c.RollingRestart != nil:
+		rec := m.st.Supervisor(c.Concerns().Supervisor)
+		if rec != nil && rec.Status == sup.StatusRunning && (rec.Rollout == nil || rec.Rollout.Status != sup.RolloutRunning) {
+			m.awaitHeartbeats()
+		}
+	}
+}
+
+// awaitHeartbeats makes every other node silent until its next heartbeat.
+func (m *Machine) awaitHeartbeats() { m.silence.since, m.silence.scanAt = m.now, m.now }
+
+// noteHeartbeat resumes the stops that may be waiting for a node.
+func (m *Machine) noteHeartbeat(n sup.NodeName) {
+	if _, silent := slices.BinarySearch(m.silence.nodes, n); silent {
+		m.silence.answered = true
+		m.departuresWait()
+	}
+}
+
+// silentNodes returns the nodes that are silent now, or nil.
+func (m *Machine) silentNodes() *fsm.Silence {
+	if !feature.LastReplica.In(m.st.Version()) || m.mutant(SilenceIgnored) {
+		return nil
+	}
+	s, l := &m.silence, m.st.Lease()
+	if m.now >= s.scanAt {
+		s.nodes, s.scanAt = s.nodes[:0], m.now+l.H/2
+		for n := range m.st.Nodes() {
+			if n.Live() && n.Name != m.cfg.Name {
+				s.nodes = append(s.nodes, n.Name)
+			}
+		}
+	}
+	since := max(s.since, m.now-max(2*l.H, l.TTL/3), 1)
+	s.nodes = slices.DeleteFunc(s.nodes, func(n sup.NodeName) bool {
+		v := m.members[n]
+		return v != nil && (v.heard >= since || m.renewals.collectGrants(v.session, false).heard >= since)
+	})
+	switch {
+	case len(s.nodes) == 0:
+		return nil
+	case len(s.nodes) > maxSilent:
+		return &fsm.Silence{All: true}
+	}
+	return &fsm.Silence{Nodes: slices.Clone(s.nodes)}
+}
