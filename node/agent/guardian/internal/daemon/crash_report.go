@@ -5,13 +5,11 @@ package daemon
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"github.com/supnode/supnode/node/crash"
@@ -120,28 +118,10 @@ func (w *reaper) attributeOOM(x *sup.Crash) {
 			used[c] += uint64(resident)
 		}
 	}
+	limit := uint64(hostmem.Limit())
 	for c, bytes := range used { // one at most
-		if bytes > memoryLimit()/2 {
+		if limit > 0 && bytes > limit/2 {
 			x.Child, x.Incarnation, x.Behavior = c.key, c.inc, sup.ExecBehavior
 		}
 	}
-}
-
-// memoryLimit is how much memory supnode and its commands can have, in bytes.
-func memoryLimit() uint64 {
-	limit := uint64(1 << 63)
-	if text, err := os.ReadFile("/proc/meminfo"); err == nil {
-		if f := strings.Fields(string(text)); len(f) > 1 { // MemTotal: N kB
-			total, _ := strconv.ParseUint(f[1], 10, 64)
-			limit = total << 10
-		}
-	}
-	file, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", wire.FDMemory))
-	for _, name := range []string{"memory.max", "memory.limit_in_bytes"} {
-		text, err := os.ReadFile(filepath.Join(filepath.Dir(file), name))
-		if own, wrong := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && wrong == nil {
-			limit = min(limit, own)
-		}
-	}
-	return limit
 }
