@@ -28,7 +28,7 @@ const asWeb = "TEST_AS_WEB"
 func init() {
 	if version := os.Getenv(asWeb); version != "" {
 		panic(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, "web_info{replica=%q,version=%q} 1\n", os.Getenv("SUPNODE_CHILD"), version)
+			fmt.Fprintf(w, "web_info{replica=%q,version=%q,node=%q} 1\n", os.Getenv("SUPNODE_CHILD"), version, os.Getenv("SUPNODE_NODE"))
 		})))
 	}
 }
@@ -51,7 +51,8 @@ func newShop(t *testing.T, servers, agents int) *shop {
 	return &shop{t: t, program: program, base: machine.Base(10) + 1,
 		Cluster: supnodetest.Start(t, servers, supnodetest.Agents(agents), supnodetest.Config(func(cfg *node.Config) {
 			cfg.LeaseTTL = 10 * time.Second
-			cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{program, "/usr/sbin/nginx"}}
+			cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{program, "/usr/sbin/nginx", "/bin/sh"}}
+			cfg.Capacity.Memory = 1 << 30
 			cfg.Publish.Allow = []string{"127.0.0.2"}
 		}))}
 }
@@ -164,6 +165,41 @@ func TestPublishedPortServesThroughChanges(t *testing.T) {
 		return false
 	})
 	s.awaitPage(s.url(5), `version="v2"`)
+}
+
+// Without a leader the table cannot change, so only the replicas' own nodes know of failed rechecks.
+func TestUnreadyReplicaIsRefusedByItsNode(t *testing.T) {
+	s, dir := newShop(t, 1, 2), t.TempDir()
+	entry, other := string(s.Names()[1]), string(s.Names()[2])
+	s.apply(fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 3, port: %d, command: %q, env: {%s: v1}, on_disconnect: keep,
+  ready: {command: [/bin/sh, -c, "test ! -e %s/$SUPNODE_NODE"], timeout: 1m, recheck: 100ms, failures: 1},
+  publish: {listen: %d, nodes: [%s]}}]}`, s.base, s.program, asWeb, dir, s.base+5, entry))
+	s.awaitPage(s.url(5), `node="n1"`, `node="`+entry, `node="`+other)
+	s.Kill("n1")
+	for _, c := range []struct{ unready, serving string }{{other, entry}, {entry, other}} {
+		os.Remove(filepath.Join(dir, c.serving))
+		writeConfig(t, dir, c.unready, "")
+		inRow := 0
+		s.Wait("only "+c.serving+" serves", func() bool {
+			if page, _ := getOnce(s.url(5)); !strings.Contains(page, `node="`+c.serving) {
+				inRow = -1
+			}
+			inRow++
+			return inRow == 6
+		})
+	}
+	writeConfig(t, dir, other, "")
+	s.awaitPage(s.url(5), `node="`+entry) // as a last resort
+}
+
+func TestNewSupervisorThatDoesNotFitIsRefused(t *testing.T) {
+	s := newShop(t, 1, 0)
+	for _, args := range [][]string{{"apply", "-", "--dry-run"}, {"apply", "-"}} {
+		if out, ok := s.run(s.web("v1", "reserve: {memory: 400MiB}"), args...); ok || !strings.Contains(out, "reserve.memory is 400MiB, and 224MiB of 1GiB") {
+			t.Errorf("%v: %s", args, out)
+		}
+	}
+	s.apply(s.web("v1", "reserve: {memory: 300MiB}"))
 }
 
 func TestUnusablePortsAreRefusedOrReported(t *testing.T) {

@@ -26,12 +26,12 @@ type buffer [maxFrame - 12]byte // a frame without its header
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // copyConn is like io.Copy, but holds no buffer while it waits for data.
-func copyConn(to, from net.Conn) error {
+func copyConn(to, from net.Conn, x *flow, toServer bool) error {
 	read := reader(from)
 	for {
 		buf, n, err := read()
 		if n > 0 {
-			err = write(to, buf[:n])
+			err = x.sending(toServer, func() error { return write(to, buf[:n]) })
 		}
 		if buf != nil {
 			buffers.Put(buf)

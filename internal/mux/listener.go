@@ -20,6 +20,8 @@ const (
 type Listener struct {
 	// Open has an element for each open connection, and may be shared. While it is full, clients wait.
 	Open chan struct{}
+	// Reserve is how many further connections this listener accepts while Open is full.
+	Reserve int
 	// Timeout bounds the time from accepting a connection until Connect returns.
 	Timeout time.Duration
 	Connect func(ctx context.Context, client net.Conn) (Upstream, error)
@@ -40,7 +42,7 @@ func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 	defer l.Close()
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	defer context.AfterFunc(stop, func() { _ = l.SetDeadline(time.Now().Add(backlogTimeout)) })()
-	pending := make(chan struct{}, MaxPending)
+	pending, reserve := make(chan struct{}, MaxPending), make(chan struct{}, f.Reserve)
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
@@ -50,12 +52,13 @@ func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 			time.Sleep(acceptRetry)
 			continue
 		}
-		if !f.admit(ctx, stop) {
+		counted := f.admit(ctx, stop, reserve)
+		if counted == nil {
 			Reset(conn)
 			return
 		}
 		conns.Go(func() {
-			defer func() { <-f.Open }()
+			defer func() { <-counted }()
 			connecting, cancel := context.WithTimeout(ctx, f.Timeout)
 			pending <- struct{}{}
 			upstream, err := f.Connect(connecting, conn)
@@ -73,18 +76,21 @@ func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 	}
 }
 
-// admit waits for room in Open, unless the listener is stopping.
-func (f Listener) admit(ctx, stop context.Context) bool {
+// admit waits for room in Open or in reserve, and returns the one that it took. It returns nil if the
+// listener is stopping.
+func (f Listener) admit(ctx, stop context.Context, reserve chan struct{}) chan struct{} {
 	select {
 	case f.Open <- struct{}{}:
-		return true
+		return f.Open
 	default:
 	}
 	select {
 	case f.Open <- struct{}{}:
-		return true
+		return f.Open
+	case reserve <- struct{}{}:
+		return reserve
 	case <-stop.Done():
 	case <-ctx.Done():
 	}
-	return false
+	return nil
 }

@@ -16,10 +16,18 @@ const resetDelay = 100 * time.Millisecond
 // on. A failure or the cancellation of ctx resets both, so that neither peer mistakes a truncated
 // stream for a complete one. A direction that arrived in full is delivered even if its carrier
 // then closes.
-func Pipe(ctx context.Context, a, b net.Conn) {
+func Pipe(ctx context.Context, a, b net.Conn) { (*Traffic)(nil).Pipe(ctx, a, b) }
+
+// Pipe is like the function Pipe, and counts the data between the client a and the server b.
+func (t *Traffic) Pipe(ctx context.Context, a, b net.Conn) {
+	x := &flow{Traffic: t}
+	defer x.setWaiting(false)
 	var failed atomic.Bool
-	pass := func(to, from net.Conn, done chan<- error) {
-		err := copyConn(to, from)
+	pass := func(to, from net.Conn, toServer bool, done chan<- error) {
+		err := copyConn(to, from, x, toServer)
+		if !toServer {
+			x.setWaiting(false) // no response will come
+		}
 		if err != nil {
 			failed.Store(true)
 		} else if c, ok := to.(interface{ CloseWrite() error }); ok && !failed.Load() {
@@ -30,8 +38,8 @@ func Pipe(ctx context.Context, a, b net.Conn) {
 	var copiers sync.WaitGroup
 	defer copiers.Wait()
 	fromA, fromB := make(chan error, 1), make(chan error, 1)
-	copiers.Go(func() { pass(b, a, fromA) })
-	copiers.Go(func() { pass(a, b, fromB) })
+	copiers.Go(func() { pass(b, a, true, fromA) })
+	copiers.Go(func() { pass(a, b, false, fromB) })
 	var lost <-chan struct{} // a stream that has reached EOF no longer reports a failure to its reader
 	for range 2 {
 		var err error

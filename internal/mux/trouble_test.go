@@ -236,3 +236,25 @@ func TestStoppedListenerFinishesOpenConnections(t *testing.T) {
 		t.Errorf("got %q, error %v", got, err)
 	}
 }
+
+func TestListenerServesFromReserveWhileOthersAreFlooded(t *testing.T) {
+	l := must(net.Listen("tcp", "127.0.0.1:0")).(*net.TCPListener)
+	f := Listener{Open: make(chan struct{}, 1), Reserve: 1, Timeout: time.Minute, Report: func(err error) { t.Error(err) },
+		Connect: func(context.Context, net.Conn) (Upstream, error) {
+			return func(_ context.Context, client net.Conn) { client.Write([]byte("response")); client.Close() }, nil
+		}}
+	f.Open <- struct{}{} // taken by another listener
+	ctx, stop := context.WithCancel(t.Context())
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer stop()
+	serving.Go(func() { f.Serve(ctx, ctx, l) })
+	for range 3 {
+		client := must(net.Dial("tcp", l.Addr().String()))
+		defer client.Close()
+		client.SetDeadline(time.Now().Add(time.Minute))
+		if got, err := io.ReadAll(client); err != nil || string(got) != "response" {
+			t.Fatalf("got %q, error %v", got, err)
+		}
+	}
+}

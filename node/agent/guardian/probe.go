@@ -118,6 +118,7 @@ func (r *Runner) advanceProbes(c *task) {
 	if why, changed := c.recheck.change(boottime.Now()); changed {
 		r.sink(agent.Rechecked{Key: c.spawn.Key, Inc: c.spawn.Inc, Unready: why})
 	}
+	c.unready.Store(c.recheck != nil && c.recheck.unready)
 	r.wakeAt(c, &c.probeTimer, next)
 }
 

@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"fmt"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -68,6 +69,7 @@ type task struct {
 	schedule    *probeSchedule     // nil unless probes are active
 	probeTimer  *time.Timer        // fires when the schedule needs attention
 	recheck     *recheck           // nil unless ready.recheck is active
+	unready     atomic.Bool        // the verdict of recheck, for other goroutines
 	hung        string             // exit detail if it was killed as unhealthy
 	asked       bool               // a stop is in progress
 	notify      notifyState

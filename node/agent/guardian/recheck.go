@@ -31,6 +31,14 @@ func newRecheck(ready *sup.Ready, now agent.Instant) *recheck {
 	}, now)}
 }
 
+// Unready reports whether an incarnation is failing its ready.recheck.
+func (r *Runner) Unready(k sup.Key, inc sup.Incarnation) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.tasks[id{k, inc}]
+	return c != nil && c.unready.Load()
+}
+
 // change reports whether the probes have changed the command's readiness, and why it is now
 // unready. v may be nil.
 func (v *recheck) change(now agent.Instant) (why string, changed bool) {

@@ -44,6 +44,9 @@ func (*Runner) Health() Health { return Health{} }
 // Signal returns false.
 func (*Runner) Signal(sup.Key, sup.Incarnation, unix.Signal) bool { return false }
 
+// Unready reports false.
+func (*Runner) Unready(sup.Key, sup.Incarnation) bool { return false }
+
 // Dial always fails.
 func (*Runner) Dial(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
 	return nil, errors.New("commands require Linux")

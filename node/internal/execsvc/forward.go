@@ -23,7 +23,7 @@ const methodForward = "forward"
 const (
 	// failoverTimeout bounds an attempt when there are replicas on other nodes to try.
 	failoverTimeout = time.Second
-	// drainTimeout is how long a graceful shutdown waits for forwarded connections.
+	// drainTimeout is how long a graceful shutdown waits for forwarded connections that are idle.
 	drainTimeout = 2 * time.Second
 )
 
@@ -44,7 +44,7 @@ func (s *Service) Forward(ctx context.Context, t Target, carrier net.Conn) {
 	s.serveCarrier(ctx, carrier, func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
 		return firstEndpoint(ctx, r, func(ctx context.Context, e endpoint) (mux.Upstream, error) {
 			if e.node == s.peers.Name {
-				return piped(s.dialCommand(ctx, e.connectRequest))
+				return s.piped(s.dialCommand(ctx, e.connectRequest))
 			}
 			return s.dialRemote(ctx, remote, e)
 		})
@@ -90,11 +90,11 @@ func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], 
 	case err != nil:
 		return nil, callError(e.Key, e.node, err, "port forwarding")
 	}
-	return piped(conn, nil)
+	return s.piped(conn, nil)
 }
 
-func piped(conn net.Conn, err error) (mux.Upstream, error) {
-	return func(ctx context.Context, client net.Conn) { mux.Pipe(ctx, client, conn) }, err
+func (s *Service) piped(conn net.Conn, err error) (mux.Upstream, error) {
+	return func(ctx context.Context, client net.Conn) { s.tunnels.traffic.Pipe(ctx, client, conn) }, err
 }
 
 // serveCarrier serves a carrier within the node's limit on forwarded connections.
@@ -141,16 +141,18 @@ func refusalOf(err error) *mux.Refusal {
 	return r
 }
 
-// Drain closes the published ports, refuses new forwarded connections, which sends clients to another node, and gives the open
-// ones a moment to finish.
+// Drain closes the published ports and refuses new forwarded connections, which sends clients to
+// another node. It then waits until the open ones have closed or become idle, or ctx is done.
 func (s *Service) Drain(ctx context.Context) {
 	s.draining.Store(true)
 	s.stopAccepting()
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
-	defer cancel()
 	// The pause after the last connection lets its carrier send what is queued.
+	used := time.Now()
 	for open := s.tunnels.active() || s.publisher.Load().listens(); open; {
-		open = len(s.forwarded) > 0
+		if s.tunnels.traffic.Active() {
+			used = time.Now()
+		}
+		open = len(s.forwarded) > 0 && time.Since(used) < drainTimeout
 		if s.life.Sleep(ctx, 50*time.Millisecond) != nil {
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -29,6 +30,8 @@ const (
 	publishTimeout = 10 * time.Second
 	// bindRetry is the pause before a node tries again to open a port.
 	bindRetry = 250 * time.Millisecond
+	// portReserve is how many connections a port can accept while others have used up the node's limit.
+	portReserve = 64
 )
 
 // defaultAddr is the address of ports that only local clients use. It needs no permission.
@@ -54,8 +57,10 @@ type Publisher struct {
 // Publish registers the handlers for published ports. Besides loopback, ports may listen on the
 // addresses in allow. The caller must call Run.
 func (s *Service) Publish(source Source, allow []netip.Prefix) *Publisher {
-	// A connection to a local command takes two of the node's forwarded connections.
-	p := &Publisher{Service: s, source: source, allow: allow, open: make(chan struct{}, cap(s.forwarded)/2), binds: map[sup.ListenAddr]error{}}
+	// A connection to a local command takes two of the node's forwarded connections, and a sixteenth
+	// of those is left for the ports' reserves.
+	open := make(chan struct{}, cap(s.forwarded)*15/32)
+	p := &Publisher{Service: s, source: source, allow: allow, open: open, binds: map[sup.ListenAddr]error{}}
 	p.table.init()
 	p.registerHandlers()
 	s.publisher.Store(p)
@@ -109,7 +114,7 @@ func (p *Publisher) listens() bool { return p != nil && len(p.table.load().ports
 // socket unless it is given one.
 func (p *Publisher) listen(ctx, stop context.Context, listen sup.ListenAddr, socket inplace.Socket) {
 	forwarder := mux.Listener{
-		Open: p.open, Timeout: publishTimeout,
+		Open: p.open, Reserve: portReserve, Timeout: publishTimeout,
 		Connect: func(ctx context.Context, client net.Conn) (mux.Upstream, error) {
 			return p.groupOf(listen).count(func() (mux.Upstream, error) {
 				return p.limited(func() (mux.Upstream, error) { return p.connect(ctx, listen, client) })
@@ -168,13 +173,16 @@ func (p *Publisher) connect(ctx context.Context, listen sup.ListenAddr, client n
 	for pause := minConnectRetry; ; pause = min(2*pause, maxConnectRetry) {
 		t := p.table.load()
 		if port := t.ports[listen]; port != nil {
-			failed := map[sup.NodeName]bool{}
+			failed, retrying := map[sup.NodeName]bool{}, pause > minConnectRetry
+			if retrying { // or every second attempt could begin with the same backend
+				port.turn.Add(uint64(rand.Uint32()))
+			}
 			for b := range port.candidates(p.avoids) {
 				if failed[b.Node] {
 					continue
 				}
 				var upstream mux.Upstream
-				if upstream, err = p.dialBackend(ctx, port, b, client); err == nil || ctx.Err() != nil {
+				if upstream, err = p.dialBackend(ctx, port, b, client, retrying || !b.Ready); err == nil || ctx.Err() != nil {
 					return upstream, err
 				}
 				if codeOf(err) == sup.CodeNodeUnreachable {
@@ -200,9 +208,11 @@ func (p *Publisher) avoids(node sup.NodeName) bool {
 type publishRequest struct {
 	Listen sup.ListenAddr `json:"listen"`
 	Run    backendID      `json:"run"`
+	// LastResort accepts an unready command, because the sender has found no ready one.
+	LastResort bool `json:"last_resort,omitempty"`
 }
 
-func (p *Publisher) dialBackend(ctx context.Context, port *publishedPort, b *fsm.Backend, client net.Conn) (mux.Upstream, error) {
+func (p *Publisher) dialBackend(ctx context.Context, port *publishedPort, b *fsm.Backend, client net.Conn, lastResort bool) (mux.Upstream, error) {
 	if port.spread && !p.avoids(b.Node) { // a last resort gets all the remaining time
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, p.peers.Port.Timeout(failoverTimeout))
@@ -214,18 +224,27 @@ func (p *Publisher) dialBackend(ctx context.Context, port *publishedPort, b *fsm
 				mux.Reset(conn)
 			}
 		}
-		return piped(conn, err)
+		return p.piped(conn, err)
 	}
 	if b.Node == p.peers.Name {
-		return p.limited(func() (mux.Upstream, error) { return pipe(p.dialCommand(ctx, connectRequest{b.Key, b.Inc, b.Port})) })
+		return p.limited(func() (mux.Upstream, error) { return pipe(p.dialLocal(ctx, b, lastResort)) })
 	}
-	conn, err := p.remote.Open(ctx, b.Node, publishRequest{port.Listen, idOf(b)})
+	conn, err := p.remote.Open(ctx, b.Node, publishRequest{port.Listen, idOf(b), lastResort})
 	if r, refused := errors.AsType[*mux.Refusal](err); refused {
 		return nil, &sup.Problem{Code: sup.Code(r.Code), Detail: r.Detail}
 	} else if err != nil {
 		return nil, callError(b.Key, b.Node, err, "published ports")
 	}
 	return pipe(conn, nil)
+}
+
+// dialLocal connects to a command on this node. The table learns of a failed recheck later than the
+// node does, and not at all without a leader.
+func (p *Publisher) dialLocal(ctx context.Context, b *fsm.Backend, lastResort bool) (net.Conn, error) {
+	if r := p.runner.Load(); !lastResort && r != nil && r.Unready(b.Key, b.Inc) {
+		return nil, notRunning(b.Key, "is unready")
+	}
+	return p.dialCommand(ctx, connectRequest{b.Key, b.Inc, b.Port})
 }
 
 func (p *Publisher) dialNode(ctx context.Context, node sup.NodeName) (io.ReadWriteCloser, error) {
@@ -250,7 +269,7 @@ func (p *Publisher) serveNode(from sup.NodeName, carrier net.Conn) {
 			if group.paused.Load() {
 				return nil, p.life.ClosingErr()
 			}
-			return piped(p.dialCommand(ctx, connectRequest{b.Key, b.Inc, b.Port}))
+			return p.piped(p.dialLocal(ctx, b, q.LastResort))
 		})
 	})
 }

@@ -2,11 +2,21 @@ package execsvc
 
 import (
 	"context"
+	"io"
 	"maps"
+	"net"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func servicesOf(backends ...fsm.Backend) fsm.Services {
@@ -48,10 +58,10 @@ func TestDestinationAdmitsOnlyPublishedBackends(t *testing.T) {
 		q    publishRequest
 		want sup.Code
 	}{
-		{"n1", publishRequest{"127.0.0.1:80", idOf(&b)}, ""},
-		{"n3", publishRequest{"127.0.0.1:80", idOf(&b)}, sup.CodeForbidden},
-		{"n1", publishRequest{"127.0.0.1:81", idOf(&b)}, sup.CodeForbidden},
-		{"n1", publishRequest{"127.0.0.1:80", previous}, sup.CodeNotRunning},
+		{"n1", publishRequest{Listen: "127.0.0.1:80", Run: idOf(&b)}, ""},
+		{"n3", publishRequest{Listen: "127.0.0.1:80", Run: idOf(&b)}, sup.CodeForbidden},
+		{"n1", publishRequest{Listen: "127.0.0.1:81", Run: idOf(&b)}, sup.CodeForbidden},
+		{"n1", publishRequest{Listen: "127.0.0.1:80", Run: previous}, sup.CodeNotRunning},
 	} {
 		if _, err := table.admit(c.from, c.q); codeOf(err) != c.want {
 			t.Errorf("%+v: got %v", c, err)
@@ -76,5 +86,55 @@ func TestTableNeverGoesBack(t *testing.T) {
 	h.update(fsm.Services{}, tableVersion{Gen: 2, Index: 1})
 	if len(h.load().Ports) != 0 {
 		t.Error("the table of a recovered cluster was ignored")
+	}
+}
+
+func TestCheckPortsWaitsForClosingListener(t *testing.T) {
+	addr := machine.Addr()
+	held, err := net.Listen("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer held.Close()
+	synctest.Test(t, func(t *testing.T) {
+		p := &Publisher{Service: &Service{peers: &peers.Client{Name: "n1", Port: new(rpc.Port)}}}
+		p.table.init()
+		added := fsm.Services{
+			Ports: []fsm.Service{{Listen: sup.ListenAddr(addr), Nodes: []sup.NodeName{"n1"}}},
+			Nodes: []fsm.ServiceNode{{Name: "n1", Live: true}},
+		}
+		if problem := p.CheckPorts(t.Context(), added); problem == nil || !strings.Contains(problem.Errors[0].Message, "in use") {
+			t.Errorf("a port that stays in use: got %v", problem)
+		}
+		time.AfterFunc(portsTimeout/2, func() { held.Close() })
+		if problem := p.CheckPorts(t.Context(), added); problem != nil {
+			t.Errorf("a port that is closing: got %v", problem)
+		}
+	})
+}
+
+func TestDrainWaitsForOpenRequests(t *testing.T) {
+	const limit = 30 * time.Second
+	for response, want := range map[time.Duration]time.Duration{0: drainTimeout, 10 * time.Second: 10*time.Second + drainTimeout, time.Hour: limit} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Service{life: lifetime.New("n1", nil), tunnels: newTunnels(), forwarded: make(chan struct{}, 1), stopAccepting: func() {}}
+			s.tunnels.track(func() {})
+			client, front := net.Pipe()
+			back, server := net.Pipe()
+			upstream, _ := s.limited(func() (mux.Upstream, error) { return s.piped(back, nil) })
+			go upstream(t.Context(), front) // the client never closes its connection
+			go io.Copy(io.Discard, client)
+			client.Write([]byte("request"))
+			server.Read(make([]byte, 100))
+			defer time.AfterFunc(response, func() { server.Write([]byte("response")) }).Stop()
+
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			began := time.Now()
+			s.Drain(ctx)
+			if took := time.Since(began); took.Round(time.Second) != want {
+				t.Errorf("with a response after %s, the drain took %s, want %s", response, took, want)
+			}
+		})
 	}
 }

@@ -38,7 +38,9 @@ type connectReply struct {
 
 // tunnels tracks the connections to close at shutdown.
 type tunnels struct {
-	mu      sync.Mutex        // guards all
+	traffic mux.Traffic // of the multiplexed connections
+
+	mu      sync.Mutex        // guards what follows
 	waiting map[string]ticket // tickets whose tunnel has not arrived
 	clients map[*func()]bool  // aborts the clients being served
 	closed  bool
@@ -131,7 +133,7 @@ func (s *Service) serveTunnels() {
 	})
 	handle(s, methodForward, func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
 		dial := func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
-			return piped(s.dialCommand(ctx, q))
+			return s.piped(s.dialCommand(ctx, q))
 		}
 		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
 	})
