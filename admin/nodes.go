@@ -16,6 +16,7 @@ type nodeList struct {
 
 func (a *api) nodeRoutes() {
 	a.outageRoutes()
+	a.nodeRestartRoute()
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/nodes", OperationID: "list-nodes", Responses: refuses(asking), Summary: "List nodes", Tags: []string{"nodes"},
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[nodeList], error) {

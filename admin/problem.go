@@ -54,7 +54,7 @@ var refusals = map[sup.Code]refusal{
 	sup.CodeIdempotencyKeyReused:  {http.StatusUnprocessableEntity, "The idempotency key belongs to another request", nil, false},
 	sup.CodeNodeUnreachable:       {http.StatusServiceUnavailable, "The node cannot be reached", []string{"node"}, false},
 	sup.CodeNodeInUse:             {http.StatusConflict, "The node is in use", nil, false},
-	sup.CodeRestartFailed:         {http.StatusConflict, "The node cannot restart in place", []string{"node"}, false},
+	sup.CodeRestartFailed:         {http.StatusConflict, "Restart failed", []string{"node"}, false},
 	sup.CodeBusy:                  {http.StatusTooManyRequests, "Too many requests", []string{"bound"}, true},
 	sup.CodePayloadTooLarge:       {http.StatusRequestEntityTooLarge, "The body is too large", []string{"bound"}, false},
 	sup.CodeQuotaExceeded:         {http.StatusConflict, "Quota exceeded", []string{"bound"}, false},

@@ -61,8 +61,8 @@ func absentNodes(nodes []supervisor.NodeInfo) string {
 		if n.Status == "up" || n.Status == "draining" {
 			up++
 		}
-		if n.Status != "up" {
-			absent = append(absent, fmt.Sprintf("%s %s", n.Name, n.Status))
+		if status := nodeStatus(n); status != "up" {
+			absent = append(absent, fmt.Sprintf("%s %s", n.Name, status))
 		}
 		if n.Status == "left" {
 			left++

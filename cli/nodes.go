@@ -28,7 +28,7 @@ func (c *command) nodes() *cobra.Command {
 				}
 				rows := [][]string{{"NAME", "STATUS", "ROLE", "CHILDREN", "LEASE", "ADDR", "TAGS"}}
 				for _, n := range l.Nodes {
-					rows = append(rows, []string{string(n.Name), n.Status, n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr, tags(n.Tags)})
+					rows = append(rows, []string{string(n.Name), nodeStatus(n), n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr, tags(n.Tags)})
 				}
 				if slices.ContainsFunc(l.Nodes, reservesMemory) {
 					rows[0] = append(rows[0], "RESERVED", "FREE")
@@ -50,7 +50,9 @@ func (c *command) nodes() *cobra.Command {
 				}
 				return pairs(c.Out, append([][2]string{
 					{"name", string(n.Name)},
-					{"status", n.Status},
+					{"status", nodeStatus(n)},
+					{"restart", describeRestart(n)},
+					{"guardian", describeGuardian(n)},
 					{"drained", drained(n)},
 					{"role", n.Role},
 					{"addr", n.Addr},
@@ -105,9 +107,9 @@ func (c *command) nodes() *cobra.Command {
 		},
 	}
 	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
-	rebalance, release := c.rebalance(), c.releaseNode()
-	c.addClientFlags(list, show, drain, undrain, release, remove, rebalance)
-	return group("nodes", "Manage nodes", c.adopt(), list, show, drain, undrain, release, remove, rebalance)
+	rebalance, release, restart := c.rebalance(), c.releaseNode(), c.restartNodes()
+	c.addClientFlags(list, show, restart, drain, undrain, release, remove, rebalance)
+	return group("nodes", "Manage nodes", c.adopt(), list, show, restart, drain, undrain, release, remove, rebalance)
 }
 
 // changeNode returns a command that calls method for one node.

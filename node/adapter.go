@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/locator"
@@ -42,11 +43,16 @@ func (a adapter) ClusterChanged()                           { a.agent.ClusterCha
 func (a adapter) MaybeRetire(ctx context.Context) bool      { return a.maybeRetire(ctx) }
 func (a adapter) ForeignCluster(e *rpc.RefusedError) string { return a.recovery.ForeignCluster(e) }
 
+func (a adapter) LeaseLeft() time.Duration {
+	return time.Duration(a.agent.Status().Deadline - a.clock.Now())
+}
+
 func (a adapter) Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
 	return a.authorize(ctx, from, needs)
 }
 
 func (a adapter) Submit(ctx context.Context, req request.Envelope) (Outcome, error) {
+	a.awaitResumed(ctx)
 	return a.submit(ctx, req)
 }
 

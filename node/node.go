@@ -72,6 +72,8 @@ type Node struct {
 	waiters     notify.Waiters
 	events      notify.Events
 
+	restarts restartSlot
+
 	roleMu     sync.Mutex             // serializes role changes and shutdown
 	serving    atomic.Pointer[server] // nil on an agent
 	authorizer atomic.Pointer[Judge]  // nil if this node has no tokens
@@ -171,6 +173,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.registerBundleHandlers()
+	peers.Handle(n.port, methodRestart, n.serveRestart)
 	if s != nil {
 		s.run()
 	}
@@ -228,6 +231,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if n.life.IsClosing() {
 		return n.Close()
 	}
+	n.restarts.close()
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ShutdownTimeout)
 	defer cancel()
 	if s := n.server(); s != nil {
@@ -256,6 +260,7 @@ func (n *Node) awaitShutdown() {
 // last.
 func (n *Node) shutdown() {
 	n.life.Stop()
+	n.restarts.close()
 	n.cancel()
 	n.roleMu.Lock()
 	server := n.server() // the role cannot change after this point

@@ -279,7 +279,7 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName, re
 	info := sup.NodeInfo{
 		Name: m.Name, Addr: m.Addr, Status: string(m.Status), Role: "agent", Tags: m.ConfiguredTags(),
 		Behaviors: slices.Clone(m.Behaviors), ChildCount: state.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
-		Drained: m.Drained, Admin: m.Admin, Orphans: listOrphans(state, m.Name),
+		Drained: m.Drained, Admin: m.Admin, Orphans: listOrphans(state, m.Name), Restart: m.RestartInfo(),
 	}
 	if m.Drained {
 		info.PerNodeCount = state.PerNodeCountOn(m.Name)

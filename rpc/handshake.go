@@ -370,6 +370,9 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	g.LeaseTTL = time.Duration(p.ttl.Load())
 	if l := p.lineage.Load(); l != nil {
 		g.Keeps = (*l).HasKeepCommands()
+		if holder, ok := (*l).(interface{ LeaseLeft() time.Duration }); ok {
+			g.LeaseTTL = max(g.LeaseTTL, holder.LeaseLeft())
+		}
 	}
 	out, err := opening(g)
 	if err != nil {

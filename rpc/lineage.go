@@ -7,7 +7,8 @@ import (
 )
 
 // Lineage lets nodes recognize clusters that were recovered from a common ancestor. Its methods are
-// called during handshakes and must not block.
+// called during handshakes and must not block. If it also has a method LeaseLeft() time.Duration, a
+// handshake reports that value as the TTL when it is larger.
 type Lineage interface {
 	// Ancestors returns the clusters from which the local one descends.
 	Ancestors() []string

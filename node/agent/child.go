@@ -62,7 +62,7 @@ func (m *Machine) spawn(sp lease.Spawn) {
 		}
 		return
 	}
-	if !m.live() || m.restart.active() && sp.Behavior != sup.ExecBehavior && !m.mutant(ActorsDuringRestart) { // U3
+	if !m.live() || m.restart.active() && sp.Behavior != sup.ExecBehavior { // U3
 		m.refused++
 		return
 	}

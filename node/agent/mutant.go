@@ -21,7 +21,6 @@ const (
 
 // The mutants of restarts in place.
 const (
-	ActorsDuringRestart   Mutant = "actors_during_restart"   // U3: a late order starts an actor
 	ExtensionOfAnyStep    Mutant = "extension_of_any_step"   // U4: the answer to an earlier step counts
 	ExtensionNotRetracted Mutant = "extension_not_retracted" // U5: the extended lease outlasts Resume
 	HandoverLosesMarks    Mutant = "handover_loses_marks"    // U5: the next process has no marks

@@ -20,6 +20,11 @@ func (c *Courier) Drain(ctx context.Context) {
 	})
 }
 
+// Flush waits until the queued messages and replies have been written, or ctx is done.
+func (c *Courier) Flush(ctx context.Context) {
+	_ = poll.Until(ctx, func() (bool, error) { return !c.hasUnwrittenFrames(), nil })
+}
+
 // hasUnwrittenFrames reports whether a working stream has frames to write. A peer that cannot be
 // reached is not waited for.
 func (c *Courier) hasUnwrittenFrames() bool {

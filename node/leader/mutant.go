@@ -49,7 +49,6 @@ const (
 // The mutants of restarts in place.
 const (
 	ExtendBeforeCommit Mutant = "extend_before_commit" // U4: an extension is granted before it is in the log
-	ExtendAfterDown    Mutant = "extend_after_down"    // U4, L4: or after the session's end is proposed
 	ExtensionIgnored   Mutant = "extension_ignored"    // U4: the session times out as usual
 	AgentsNotExtended  Mutant = "agents_not_extended"  // U4: a single server does not wait for its agents
 )

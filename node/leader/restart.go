@@ -72,7 +72,7 @@ func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
 	case s == nil || v == nil || res.Status == fsm.Stale:
 	case res.Problem != nil:
 		m.answerRestart(s, c, res.Problem.Detail)
-	case v.live && v.session == c.Session && !v.down || m.mutant(ExtendAfterDown):
+	case v.live && v.session == c.Session && !v.down:
 		v.extended = c.Extend > 0
 		m.answerRestart(s, c, "")
 	}

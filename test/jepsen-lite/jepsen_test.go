@@ -181,6 +181,12 @@ func TestPartitionsWithoutFastFailover(t *testing.T) {
 	runFaults(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
 }
 
+func TestRestartsInPlace(t *testing.T) {
+	long(t)
+	t.Parallel()
+	runFaults(t, "off", true, "reexec-all", "reexec-kill-leader", "reexec-pause-follower", "reexec-isolate-leader")
+}
+
 // After servers are replaced, added and removed, the cluster still survives the loss of its leader.
 func TestMembershipChanges(t *testing.T) {
 	long(t)

@@ -27,6 +27,14 @@ type foreignLease struct {
 // HasKeepCommands implements rpc.Lineage.
 func (t *Tracker) HasKeepCommands() bool { return t.running.Load() && t.node.HasKeepCommands() }
 
+// LeaseLeft lets a handshake report an extended lease; see rpc.Lineage.
+func (t *Tracker) LeaseLeft() time.Duration {
+	if !t.running.Load() {
+		return 0
+	}
+	return t.node.LeaseLeft()
+}
+
 // EarlyContact implements rpc.Lineage.
 func (t *Tracker) EarlyContact(peer sup.NodeName, ttl time.Duration, keeps bool) {
 	if ttl < 0 || ttl > fsm.MaxLeaseTTL {

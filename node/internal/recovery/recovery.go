@@ -180,6 +180,8 @@ type Node interface {
 	HasSession() bool
 	// HasKeepCommands reports whether the agent runs commands that outlive its lease.
 	HasKeepCommands() bool
+	// LeaseLeft returns how long the agent's lease still lasts.
+	LeaseLeft() time.Duration
 	// ClusterChanged tells the agent that the node has moved to another cluster.
 	ClusterChanged()
 }

@@ -24,6 +24,7 @@ type fakeAgent struct{ session, moved atomic.Bool }
 
 func (*fakeAgent) Replica() *replica.Replica { return nil }
 func (*fakeAgent) HasKeepCommands() bool     { return false }
+func (*fakeAgent) LeaseLeft() time.Duration  { return 0 }
 func (a *fakeAgent) ClusterChanged()         { a.moved.Store(true) }
 func (a *fakeAgent) HasSession() bool        { return a.session.Load() }
 

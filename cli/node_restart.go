@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func (c *command) restartNodes() *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use: "restart (NODE | --all)", Short: "Load a new binary or config file without restarting commands",
+		Long: "The node executes the installed binary in place and loads its config file. Its commands keep\n" +
+			"running, and its actors move to other nodes or restart. If the binary rejects the config, or the\n" +
+			"other servers would have no quorum, the current process keeps serving.",
+		Example: "  supnode nodes restart n1\n  supnode nodes restart --all",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if all {
+				return takes()(cmd, args)
+			}
+			return takes("NODE")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all {
+				return c.restartAllNodes(cmd.Context())
+			}
+			r, err := c.restartNode(cmd.Context(), supervisor.NodeName(args[0]))
+			if err != nil || c.output != "json" {
+				return err
+			}
+			return writeIndented(c.Out, r.pages[0].Body)
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "restart every node in turn, the leader last, and stop at the first failure")
+	return cmd
+}
+
+// restartNode restarts one node in place and shows its progress.
+func (c *command) restartNode(ctx context.Context, name supervisor.NodeName) (r result[supervisor.NodeInfo], err error) {
+	began := time.Now()
+	if c.output == "table" {
+		fmt.Fprintf(c.Err, "%s: checking the installed binary and the config file\n", name)
+	}
+	started, err := fetch(ctx, c, with((*api.Client).StartRestart, name))
+	if err != nil {
+		return r, err
+	}
+	r, err = pollUntil(ctx, c, c.timeout, with((*api.Client).Node, name), func(n supervisor.NodeInfo) (string, error) {
+		if finished, err := n.RestartFinished(started); finished {
+			return "", err
+		}
+		return fmt.Sprintf("%s: %s", name, describeRestart(n)), nil
+	})
+	if err == nil && c.output == "table" {
+		fmt.Fprintf(c.Out, "%s restarted in %s with version %s\n", name, time.Since(began).Round(100*time.Millisecond),
+			eventline.Printable(r.value.Restart.Version))
+	}
+	return r, err
+}
+
+// restartAllNodes lists the nodes again before each restart, because the leader may change.
+func (c *command) restartAllNodes(ctx context.Context) error {
+	handled := map[supervisor.NodeName]bool{}
+	for {
+		r, err := send(ctx, c, (*api.Client).Nodes)
+		if err = cmp.Or(err, r.decodeErr); err != nil {
+			return err
+		}
+		todo := slices.DeleteFunc(r.value, func(n supervisor.NodeInfo) bool { return handled[n.Name] })
+		if len(todo) == 0 {
+			return c.printAnswer(r.pages[0], func(httpclient.Answer) error { return nil })
+		}
+		order := []string{"agent", "follower", "leader"}
+		slices.SortStableFunc(todo, func(a, b supervisor.NodeInfo) int { return slices.Index(order, a.Role) - slices.Index(order, b.Role) })
+		next := todo[0]
+		handled[next.Name] = true
+		if status := fsm.NodeStatus(next.Status); status == fsm.MemberDown || status == fsm.MemberLeft {
+			fmt.Fprintf(c.Err, "supnode: warning: skipped %s because its status is %s\n", next.Name, status)
+			continue
+		}
+		if _, err := c.restartNode(ctx, next.Name); err != nil {
+			var rest []supervisor.NodeName
+			for _, n := range todo[1:] {
+				rest = append(rest, n.Name)
+			}
+			if len(rest) > 0 {
+				fmt.Fprintf(c.Err, "stopped before restarting %s\n", nodeList(rest))
+			}
+			return err
+		}
+	}
+}
+
+// nodeStatus is the status of a node for display. The API reports a restart separately.
+func nodeStatus(n supervisor.NodeInfo) string {
+	if n.Restart != nil && !n.Restart.Status.Finished() {
+		return "restarting"
+	}
+	return n.Status
+}
+
+// describeRestart describes a node's latest restart in place, or returns "".
+func describeRestart(n supervisor.NodeInfo) string {
+	r := n.Restart
+	if r == nil {
+		return ""
+	}
+	switch r.Status {
+	case supervisor.RestartMovingActors:
+		return "moving actors"
+	case supervisor.RestartExecuting:
+		return "starting version " + r.Version
+	case supervisor.RestartDone:
+		return "done, version " + r.Version
+	}
+	return fmt.Sprintf("%s: %s", r.Status, r.Reason)
+}
+
+func describeGuardian(n supervisor.NodeInfo) string {
+	if n.Restart == nil || n.Restart.GuardianVersion == 0 {
+		return ""
+	}
+	return fmt.Sprintf("version %d, until an ordinary restart", n.Restart.GuardianVersion)
+}

@@ -1,0 +1,31 @@
+package client
+
+import (
+	"context"
+
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// RestartNode has a node execute its installed binary and load its config file while its commands
+// keep running, and waits until it has. The restart continues if ctx ends. If it fails, the error is
+// a *supervisor.RestartFailedError.
+func (c *Client) RestartNode(ctx context.Context, name supervisor.NodeName) error {
+	started, err := c.StartRestart(ctx, name)
+	if err != nil {
+		return err
+	}
+	return poll.Until(ctx, func() (bool, error) {
+		now, err := c.Node(ctx, name)
+		if err != nil {
+			return false, err
+		}
+		return now.RestartFinished(started)
+	})
+}
+
+// StartRestart is like RestartNode, but returns the node's status once the restart has begun; see
+// [supervisor.NodeInfo.RestartFinished].
+func (c *Client) StartRestart(ctx context.Context, name supervisor.NodeName) (supervisor.NodeInfo, error) {
+	return fetch[supervisor.NodeInfo](ctx, c, post("nodes", string(name), "restart"))
+}
