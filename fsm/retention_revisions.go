@@ -152,9 +152,13 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 			if at > 0 {
 				addRevisionValues(changes, t.Revisions[at-1].Spec, r.Spec)
 			}
+			var images []sup.Image
+			for _, source := range r.Spec.Images() {
+				images = append(images, source.Image)
+			}
 			list = append(list, sup.Revision{
 				Revision: r.Number, Time: time.Unix(0, r.Wall).UTC(), Children: r.Children,
-				Changes: changes, MoreChanges: r.More,
+				Changes: changes, MoreChanges: r.More, Images: slices.Compact(images),
 			})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // maxBundleUsers bounds BundleUse.Users.
 const maxBundleUsers = 100
 
-// BundleUse describes who needs a bundle now.
+// BundleUse describes who needs a bundle or an image now.
 type BundleUse struct {
 	Users []string              // children, replica sets and templates
 	Nodes map[sup.NodeName]bool // nodes that could run one of them
@@ -20,8 +20,22 @@ type BundleUse struct {
 // BundleUses returns the bundles of the supervisors that are not stopped. Those of the last two
 // revisions are included even if they have no users, because a rollback would need them.
 func (s *State) BundleUses() map[sup.Digest]*BundleUse {
-	uses, seen := map[sup.Digest]*BundleUse{}, map[string]bool{}
-	use := func(d sup.Digest) *BundleUse {
+	if len(s.bundles) == 0 {
+		return nil
+	}
+	return usesOf(s, sup.ChildSpec.Bundles)
+}
+
+// ImageUses is like BundleUses for container images.
+func (s *State) ImageUses() map[sup.ImageSource]*BundleUse { return usesOf(s, sup.ChildSpec.Images) }
+
+func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*BundleUse {
+	type placed struct {
+		need  K
+		class string
+	}
+	uses, seen := map[K]*BundleUse{}, map[placed]bool{}
+	use := func(d K) *BundleUse {
 		if uses[d] == nil {
 			uses[d] = &BundleUse{Nodes: map[sup.NodeName]bool{}}
 		}
@@ -29,12 +43,12 @@ func (s *State) BundleUses() map[sup.Digest]*BundleUse {
 	}
 	add := func(user string, k sup.Key, spec sup.ChildSpec) {
 		spec.MaxPerNode = 0 // a full node may have room after a failover
-		for _, d := range spec.Bundles() {
+		for _, d := range needs(spec) {
 			u := use(d)
 			if len(u.Users) < maxBundleUsers && !slices.Contains(u.Users, user) {
 				u.Users = append(u.Users, user)
 			}
-			if class := string(d) + s.PlacementClass(&Child{Key: k, Spec: &spec}); !seen[class] {
+			if class := (placed{d, s.PlacementClass(&Child{Key: k, Spec: &spec})}); !seen[class] {
 				seen[class] = true
 				for _, n := range s.start(k, spec).Nodes {
 					u.Nodes[n.Name] = true
@@ -44,7 +58,7 @@ func (s *State) BundleUses() map[sup.Digest]*BundleUse {
 	}
 	for sv := range s.supervisors.All() {
 		rec := sv.record
-		if len(s.bundles) == 0 || rec.Status == sup.StatusStopped {
+		if rec.Status == sup.StatusStopped {
 			continue
 		}
 		if template := rec.Spec.ChildTemplate; template != nil {
@@ -59,7 +73,7 @@ func (s *State) BundleUses() map[sup.Digest]*BundleUse {
 		}
 		if t := s.trees.Get(rec.Name); t != nil {
 			for _, r := range t.Revisions[max(len(t.Revisions)-2, 0):] {
-				for _, d := range r.Spec.Bundles() {
+				for _, d := range needs(sup.ChildSpec{Supervisor: r.Spec}) {
 					use(d)
 				}
 			}

@@ -42,6 +42,9 @@ func (a ExecArgs) Bundles() (digests []Digest) {
 	if a.Bundle != "" {
 		digests = append(digests, a.Bundle)
 	}
+	if d := a.Image.Bundle(); d != "" {
+		digests = append(digests, d)
+	}
 	for _, name := range sortedKeys(a.Files) {
 		if from := a.Files[name].From; from != "" {
 			digests = append(digests, from)

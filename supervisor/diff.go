@@ -96,7 +96,9 @@ func (c ChildSpec) canonicalCommand() json.RawMessage {
 	if len(wrong) > 0 {
 		return nil
 	}
-	a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, DefaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
+	if a.Image == "" { // an image has its own defaults
+		a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, DefaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
+	}
 	if len(a.NormalExit) == 0 {
 		a.NormalExit = []int{0}
 	}

@@ -32,7 +32,7 @@ const MaxEnvFiles = 16
 // Field tags drive documentation and parsing: doc is the description, want names the expected value
 // in type errors, and text accepts a number as a string.
 type ExecArgs struct {
-	Command      string            `json:"command" doc:"Absolute path of the program, a path in the bundle, or a name to look up in PATH. Outside the bundle, the node's exec.allow must permit it."`
+	Command      string            `json:"command" required:"false" doc:"Absolute path of the program, a path in the bundle, or a name to look up in PATH. Outside the bundle, the node's exec.allow must permit it. With image, it is optional and replaces the entrypoint."`
 	Args         []string          `json:"args,omitempty" doc:"Command arguments."`
 	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment."`
 	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of an environment file, or a list of paths, read on the node at each start. Later settings override earlier ones." want:"the path of a file, or a list of paths"`
@@ -51,6 +51,11 @@ type ExecArgs struct {
 	Bundle       Digest            `json:"bundle,omitempty" doc:"Files to run the command from: a sha256:… digest or, with the supnode command, the path of a directory, tar or zip archive, or file." want:"a path or a sha256:… digest" since:"4"`
 	Writable     bool              `json:"writable,omitempty" doc:"Give each start its own writable copy of the bundle." since:"4"`
 	Files        map[string]File   `json:"files,omitempty" doc:"Files to write to ${FILES_DIR} at each start, by name. As a flag: NAME=PATH, NAME=secret:SECRET, NAME=content:TEXT or NAME=JSON." since:"4"`
+
+	Image         Image    `json:"image,omitempty" doc:"Container image to run the command in: a reference such as registry.example.com/web:2.1 or, with the supnode command, the path of an archive from docker save." want:"an image reference" since:"4"`
+	PullSecret    string   `json:"pull_secret,omitempty" doc:"Name of the secret with the registry's credentials: USER:PASSWORD or a Docker config.json." since:"4"`
+	ContainerPort int      `json:"container_port,omitempty" doc:"Port in the container to which port is mapped. Default: the container uses the host's network." since:"4"`
+	Volumes       []string `json:"volumes,omitempty" doc:"Paths on the node to mount in the container, as HOST_PATH:CONTAINER_PATH[:ro]." since:"4"`
 }
 
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
@@ -97,7 +102,7 @@ func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
 	if !ok {
 		return a
 	}
-	o.roots = roots{bundle: o.given("bundle"), files: o.given("files")}
+	o.roots = roots{bundle: o.given("bundle"), files: o.given("files"), image: o.given("image")}
 	o.fill("exec", &a)
 	for i, raw := range args[1:] {
 		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
@@ -125,9 +130,9 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	switch {
 	case strings.Contains(a.Command, "\x00"):
 		o.wrong("command", nul)
-	case a.Command == "" && !o.bad["command"]:
+	case a.Command == "" && !o.bad["command"] && !o.roots.image:
 		o.wrong("command", `exec needs a command, such as "/bin/sleep"`)
-	case strings.Contains(a.Command, "/") && !o.roots.resolve(a.Command):
+	case strings.Contains(a.Command, "/") && !o.roots.image && !o.roots.resolve(a.Command):
 		o.wrong("command", "%q is a relative path; use an absolute path or a name to look up in PATH", a.Command)
 	}
 	switch {
@@ -150,6 +155,7 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	}
 	v.execEnv(o, a)
 	v.execBundle(o, a)
+	v.execImage(o, a)
 	if s := a.StopSignal; s != "" && !slices.Contains(StopSignals, s) {
 		o.wrong("stop_signal", "%s", s.invalidReason())
 	}

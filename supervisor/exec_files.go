@@ -37,7 +37,10 @@ func (f File) Perm() (perm fs.FileMode, ok bool) {
 }
 
 // roots says which directories a command's paths may be relative to.
-type roots struct{ bundle, files bool }
+type roots struct {
+	bundle, files bool
+	image         bool // programs may be relative to the working directory
+}
 
 // resolve reports whether the node can make a path absolute.
 func (r roots) resolve(name string) bool {
@@ -94,16 +97,20 @@ func (o *object) file() (f File) {
 	return f
 }
 
-// fileSecrets returns the secrets that the files of a command name. It avoids parsing most commands;
-// JSON can hide any character in an escape.
-func fileSecrets(command json.RawMessage) (names []string) {
-	if !bytes.Contains(command, []byte(`"secret"`)) && !bytes.Contains(command, []byte(`\u00`)) {
+// commandSecrets returns the secrets that the files and the image of a command need. It avoids parsing
+// most commands; JSON can hide any character in an escape.
+func commandSecrets(command json.RawMessage) (names []string) {
+	if !bytes.Contains(command, []byte(`secret"`)) && !bytes.Contains(command, []byte(`\u00`)) {
 		return nil
 	}
 	var a struct {
-		Files map[string]struct{ Secret string }
+		Files      map[string]struct{ Secret string }
+		PullSecret string `json:"pull_secret"`
 	}
 	_ = json.Unmarshal(command, &a) // an invalid command does not start
+	if a.PullSecret != "" {
+		names = append(names, a.PullSecret)
+	}
 	for _, name := range sortedKeys(a.Files) {
 		if secret := a.Files[name].Secret; secret != "" {
 			names = append(names, secret)

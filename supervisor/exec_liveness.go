@@ -86,7 +86,7 @@ func (o *object) probeCommand(command []string) {
 		o.wrong("command", `a probe needs a command, such as ["/usr/bin/pg_isready", "-q"]`)
 		return
 	}
-	if strings.Contains(command[0], "/") && !o.roots.resolve(command[0]) {
+	if strings.Contains(command[0], "/") && !o.roots.image && !o.roots.resolve(command[0]) {
 		o.wrong("command[0]", "%q is a relative path; use an absolute path or a name to look up in PATH", command[0])
 	}
 	for i, s := range command {

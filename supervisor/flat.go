@@ -31,6 +31,11 @@ type FlatCommand struct {
 	Bundle       json.RawMessage `json:"bundle,omitempty"`
 	Writable     json.RawMessage `json:"writable,omitempty"`
 	Files        json.RawMessage `json:"files,omitempty"`
+
+	Image         json.RawMessage `json:"image,omitempty"`
+	PullSecret    json.RawMessage `json:"pull_secret,omitempty"`
+	ContainerPort json.RawMessage `json:"container_port,omitempty"`
+	Volumes       json.RawMessage `json:"volumes,omitempty"`
 }
 
 // nested converts a flat command to the behavior and args form.

@@ -20,7 +20,7 @@ type handoff struct {
 }
 
 const (
-	usePodman   = "use podman run, or run the program directly"
+	useImage    = "set image to run a container"
 	runDirectly = "run the program directly"
 )
 
@@ -28,12 +28,12 @@ var (
 	containerVerbs = []string{"run", "start", "restart", "exec", "up"}
 
 	handoffs = []handoff{
-		{"docker", containerVerbs, "", "the Docker daemon", usePodman},
-		{"docker-compose", containerVerbs, "", "the Docker daemon", usePodman},
-		{"nerdctl", containerVerbs, "", "containerd", usePodman},
-		{"ctr", containerVerbs, "", "containerd", usePodman},
-		{"podman-remote", containerVerbs, "", "the Podman service", usePodman},
-		{"podman", []string{"--remote", "--url", "--connection"}, "", "the Podman service", "use a local podman"},
+		{"docker", containerVerbs, "", "the Docker daemon", useImage},
+		{"docker-compose", containerVerbs, "", "the Docker daemon", useImage},
+		{"nerdctl", containerVerbs, "", "containerd", useImage},
+		{"ctr", containerVerbs, "", "containerd", useImage},
+		{"podman-remote", containerVerbs, "", "the Podman service", useImage},
+		{"podman", []string{"--remote", "--url", "--connection"}, "", "the Podman service", useImage},
 		{"kubectl", []string{"run", "exec"}, "", "Kubernetes", runDirectly},
 		{"lxc", []string{"launch", "start", "exec"}, "", "LXD", runDirectly},
 		{"incus", []string{"launch", "start", "exec"}, "", "Incus", runDirectly},

@@ -15,6 +15,7 @@ type Revision struct {
 	Children    int       `json:"children" doc:"Number of direct children, counting each replica."`
 	Changes     []Change  `json:"changes" doc:"The first ten differences from the previous revision."`
 	MoreChanges int       `json:"more_changes,omitempty" doc:"Number of further differences."`
+	Images      []Image   `json:"images,omitempty" doc:"Container images of the revision, with their digests." since:"4,optional"`
 }
 
 // Export is a manifest read back from the cluster.

@@ -2,6 +2,8 @@ package supervisor
 
 import (
 	"encoding/json"
+	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 )
@@ -9,7 +11,8 @@ import (
 const maxPort = 65535
 
 // SpawnArgs returns the args that the child is started with. If Port is set, PORT is added to the
-// command's environment and ${PORT} is expanded in its args, env and probes.
+// command's environment and ${PORT} is expanded in its args, env and probes. With container_port,
+// both stand for that port, and SUPNODE_HOST_PORT is set to Port.
 func (c ChildSpec) SpawnArgs() []json.RawMessage {
 	if c.Port == 0 {
 		return c.Args
@@ -19,6 +22,11 @@ func (c ChildSpec) SpawnArgs() []json.RawMessage {
 		return c.Args
 	}
 	port := strconv.Itoa(c.Port)
+	variables := map[string]any{"PORT": port}
+	if inside, mapped := command["container_port"]; mapped && inside != nil {
+		variables["SUPNODE_HOST_PORT"], port = port, fmt.Sprint(inside)
+		variables["PORT"] = port
+	}
 	for _, field := range []string{"args", "env", "ready", "liveness"} {
 		if value, ok := command[field]; ok {
 			command[field] = expandPort(value, port)
@@ -26,9 +34,9 @@ func (c ChildSpec) SpawnArgs() []json.RawMessage {
 	}
 	switch env := command["env"].(type) {
 	case nil:
-		command["env"] = map[string]any{"PORT": port}
+		command["env"] = variables
 	case map[string]any:
-		env["PORT"] = port
+		maps.Copy(env, variables)
 	}
 	values := []any{command}
 	for _, raw := range c.Args[1:] {

@@ -104,7 +104,7 @@ func (l *secretList) addChild(c *ChildSpec) {
 	case c.FlatCommand != nil:
 		l.addChild(new(c.nested()))
 	case c.Behavior == ExecBehavior && len(c.Args) > 0 && !bytes.Equal(c.Args[0], l.parsed):
-		l.names, l.parsed = append(l.names, fileSecrets(c.Args[0])...), c.Args[0]
+		l.names, l.parsed = append(l.names, commandSecrets(c.Args[0])...), c.Args[0]
 	}
 }
 

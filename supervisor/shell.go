@@ -34,7 +34,7 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 		expanded = append(expanded, FilesDir, "x")
 	}
 	expand := strings.NewReplacer(expanded...).Replace
-	if !slices.Contains(shells, path.Base(a.Command)) {
+	if a.Command != "" && !slices.Contains(shells, path.Base(a.Command)) { // an image's entrypoint may be a shell
 		for _, text := range a.Args {
 			if found := shellVariable.FindStringSubmatch(expand(text)); found != nil {
 				return warn(found[1], "args")

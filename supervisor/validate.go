@@ -265,6 +265,9 @@ func (v *validator) args(at string, c ChildSpec) {
 	v.argLimits(at, c)
 	if c.Behavior == ExecBehavior && len(v.errors) == before {
 		a := v.exec(at, c.SpawnArgs())
+		if a.ContainerPort != 0 && c.Port == 0 {
+			v.add(at+"args[0].container_port", "container_port requires port, the node's port that is mapped to it")
+		}
 		within := DefaultInitTimeout
 		if c.InitTimeout != nil {
 			within = *c.InitTimeout

@@ -13,7 +13,7 @@ func (r *reader) commands(v *value) {
 	if v == nil {
 		return
 	}
-	if v.field("command") != nil && v.field("behavior") == nil { // the flat form
+	if (v.field("command") != nil || v.field("image") != nil) && v.field("behavior") == nil { // the flat form
 		r.texts(v, reflect.TypeFor[supervisor.ExecArgs]())
 		return
 	}

@@ -1,0 +1,195 @@
+package supervisor
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Image names a container image (docs/containers.md). It is either REPOSITORY[:TAG][@DIGEST], or the
+// Digest of a bundle that holds the output of `docker save`.
+type Image string
+
+// Limits on containers.
+const (
+	MaxVolumes = 64
+	maxImage   = 512
+)
+
+var imageSyntax = regexp.MustCompile(`^` +
+	`(?:((?:[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)+|localhost)(?::\d+)?|(?:[A-Za-z0-9][A-Za-z0-9-]*|\[[0-9a-f:]+\]):\d+)/)?` + // registry
+	`([a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*)` + // path
+	`(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$`)
+
+// Bundle returns the bundle that holds an uploaded image, or "" for an image in a registry.
+func (i Image) Bundle() Digest {
+	if d := Digest(i); d.Valid() {
+		return d
+	}
+	return ""
+}
+
+// Split returns the parts of a reference to a registry, with Docker's defaults: nginx is
+// docker.io/library/nginx with the tag latest. repository is empty for any other Image.
+func (i Image) Split() (repository, tag string, digest Digest) {
+	m := imageSyntax.FindStringSubmatch(string(i))
+	if m == nil || len(i) > maxImage || i[0] == '-' || strings.HasPrefix(string(i), DigestPrefix) {
+		return "", "", ""
+	}
+	registry, name := cmp.Or(m[1], "docker.io"), m[2]
+	if registry == "docker.io" && !strings.Contains(name, "/") {
+		name = "library/" + name
+	}
+	return registry + "/" + name, cmp.Or(m[3], "latest"), Digest(m[4])
+}
+
+// Pinned reports whether the image is named by its contents.
+func (i Image) Pinned() bool { return strings.Contains(string(i), DigestPrefix) }
+
+// Short abbreviates the digest for messages.
+func (i Image) Short() string {
+	name, hex, _ := strings.Cut(string(i), DigestPrefix)
+	if len(hex) != 64 {
+		return string(i)
+	}
+	return name + Digest(DigestPrefix+hex).Short()
+}
+
+// ImageSource is an image together with the secret that gives access to it.
+type ImageSource struct {
+	Image      Image  `json:"image"`
+	PullSecret string `json:"pull_secret"`
+}
+
+// ImageInfo describes an image that is in use or is being pulled.
+type ImageInfo struct {
+	Image    Image        `json:"image"`
+	Users    []string     `json:"users,omitempty" doc:"Up to 100 children, replica sets and templates that use the image."`
+	Nodes    []NodeName   `json:"nodes,omitempty" doc:"Nodes that have the image."`
+	Pulling  []NodeName   `json:"pulling,omitempty" doc:"Nodes that are pulling the image."`
+	Failures []NodeReason `json:"failures,omitempty" doc:"Nodes whose last pull failed."`
+}
+
+// Images returns the distinct images of the child and of any spec nested in it.
+func (c ChildSpec) Images() (all []ImageSource) {
+	var last json.RawMessage // replicas repeat it
+	c.visitContainers(func(command *json.RawMessage) bool {
+		var s ImageSource
+		if !bytes.Equal(*command, last) && json.Unmarshal(*command, &s) == nil && s.Image != "" {
+			all = append(all, s)
+		}
+		last = *command
+		return false
+	})
+	slices.SortFunc(all, func(a, b ImageSource) int {
+		return cmp.Or(cmp.Compare(a.Image, b.Image), cmp.Compare(a.PullSecret, b.PullSecret))
+	})
+	return slices.Compact(all)
+}
+
+// Images returns the distinct images of the manifest, including those of templates and of replica
+// sets without replicas.
+func (s Spec) Images() []ImageSource { return ChildSpec{Supervisor: &s}.Images() }
+
+// WithImages returns a copy of the manifest in which the given images are replaced.
+func (s Spec) WithImages(replacements map[Image]Image) Spec {
+	s = s.Clone()
+	root := ChildSpec{Supervisor: &s}
+	root.visitContainers(func(command *json.RawMessage) bool {
+		var fields map[string]json.RawMessage
+		var image Image
+		if json.Unmarshal(*command, &fields) != nil || json.Unmarshal(fields["image"], &image) != nil || replacements[image] == "" {
+			return false
+		}
+		fields["image"] = inJSON(replacements[image])
+		*command = inJSON(fields)
+		return true
+	})
+	return s
+}
+
+// visitContainers visits the commands that may have an image. visit reports whether it has changed
+// one. Unless it does, nothing is written.
+func (c *ChildSpec) visitContainers(visit func(command *json.RawMessage) bool) (changed bool) {
+	s := c.Supervisor
+	switch {
+	case s == nil && c.FlatCommand != nil:
+		nested := c.nested()
+		if changed = nested.visitContainers(visit); changed {
+			*c = nested
+		}
+		return changed
+	case s == nil:
+		return c.Behavior == ExecBehavior && len(c.Args) > 0 && mayHoldImage(c.Args[0]) && visit(&c.Args[0])
+	}
+	for i := range s.Children {
+		changed = s.Children[i].visitContainers(visit) || changed
+	}
+	if s.ChildTemplate != nil {
+		changed = s.ChildTemplate.visitContainers(visit) || changed
+	}
+	for i := range s.EmptySets {
+		set := &s.EmptySets[i]
+		changed = set.Spec.visitContainers(visit) || changed
+		var subtree ChildSpec
+		if mayHoldImage(set.Subtree) && json.Unmarshal(set.Subtree, &subtree.Supervisor) == nil && subtree.visitContainers(visit) {
+			set.Subtree, changed = inJSON(subtree.Supervisor), true
+		}
+	}
+	return changed
+}
+
+// mayHoldImage avoids parsing most commands. JSON can hide any character in an escape.
+func mayHoldImage(raw []byte) bool {
+	return bytes.Contains(raw, []byte(`"image"`)) || bytes.Contains(raw, []byte(`\u00`))
+}
+
+// execImage validates the fields of a container.
+func (v *validator) execImage(o *object, a *ExecArgs) {
+	if !o.given("image") {
+		for _, name := range []string{"pull_secret", "container_port", "volumes"} {
+			if o.given(name) {
+				o.wrong(name, "%s requires image", name)
+			}
+		}
+		return
+	}
+	switch repository, _, _ := a.Image.Split(); {
+	case o.bad["image"], repository != "", a.Image.Bundle() != "":
+	case strings.HasPrefix(string(a.Image), ".") || path.IsAbs(string(a.Image)):
+		o.wrong("image", "%.100q is a path, which only the supnode command resolves; run `supnode bundles put` and use the sha256:… that it prints", string(a.Image))
+	default:
+		o.wrong("image", "%.100q is not an image reference, such as registry.example.com/shop/web:2.1", string(a.Image))
+	}
+	if why := WrongSecretName(a.PullSecret); o.given("pull_secret") && !o.bad["pull_secret"] && why != "" {
+		o.wrong("pull_secret", "%s", why)
+	}
+	if o.given("container_port") && !o.bad["container_port"] && (a.ContainerPort < 1 || a.ContainerPort > maxPort) {
+		o.wrong("container_port", "%d is not between 1 and %d", a.ContainerPort, maxPort)
+	}
+	if a.Group != "" && a.User == "" {
+		o.wrong("group", "in a container, group requires user")
+	}
+	if len(a.Volumes) > MaxVolumes {
+		o.wrong("volumes", "too many volumes: %d (the limit is %d)", len(a.Volumes), MaxVolumes)
+		return
+	}
+	var targets []string
+	for _, volume := range a.Volumes {
+		source, rest, _ := strings.Cut(volume, ":")
+		target, mode, hasMode := strings.Cut(rest, ":")
+		switch {
+		case !path.IsAbs(target) || path.Clean(target) == "/" || hasMode && mode != "ro" && mode != "rw" || strings.Contains(volume, "\x00"):
+			o.wrong("volumes", "%.200q is not HOST_PATH:CONTAINER_PATH, optionally followed by :ro", volume)
+		case !path.IsAbs(source) && !(o.roots.files && strings.HasPrefix(source, FilesDir)) && !(o.roots.bundle && strings.HasPrefix(source, "${BUNDLE_DIR}")):
+			o.wrong("volumes", "%.200q is not an absolute path on the node, nor in the child's ${FILES_DIR} or ${BUNDLE_DIR}; named volumes are not supported", source)
+		case slices.Contains(targets, path.Clean(target)):
+			o.wrong("volumes", "%.200q is mounted twice", target)
+		}
+		targets = append(targets, path.Clean(target))
+	}
+}
