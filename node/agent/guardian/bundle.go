@@ -14,23 +14,26 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian/internal/account"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 var errNoUploads = errors.New("this node does not run uploaded files; set exec.uploads in its config file")
 
-// taskBundles holds the bundles of an incarnation until it exits.
+// taskBundles holds the bundles and the image of an incarnation until it exits.
 type taskBundles struct {
 	cancel context.CancelFunc // releases them
 	dir    string             // the tree of the command's bundle, or its writable copy
+	image  podman.Image
 	err    error
 }
 
-// awaitBundles reports whether a task must wait for its bundles. If so, it is prepared again when
+// awaitBundles reports whether a task must wait for its bundles or image. If so, it is prepared again when
 // they are ready, so that init_timeout does not include a download.
 func (r *Runner) awaitBundles(c *task) bool {
-	if c.bundles != nil || len(sup.ChildSpec{Behavior: sup.ExecBehavior, Args: c.spawn.Args}.Bundles()) == 0 {
+	spec := sup.ChildSpec{Behavior: sup.ExecBehavior, Args: c.spawn.Args}
+	if c.bundles != nil || len(spec.Bundles())+len(spec.Images()) == 0 {
 		return false
 	}
 	p, err := ParseProgram(c.spawn.Args)
@@ -44,6 +47,9 @@ func (r *Runner) awaitBundles(c *task) bool {
 		var release func()
 		held.dir, release, held.err = p.acquire(ctx, r.config)
 		defer release()
+		if held.err == nil {
+			held.image, held.err = p.acquireImage(ctx, r.config, c.spawn)
+		}
 		r.mu.Lock()
 		r.fresh = append(r.fresh, c)
 		r.wakeLoop()
@@ -61,23 +67,30 @@ func (p Program) acquire(ctx context.Context, c Config) (dir string, release fun
 			f()
 		}
 	}
-	if c.Bundles == nil {
-		return "", release, errNoUploads
-	}
+	inContainer := p.Image != ""
+	p.Image = "" // an uploaded image is needed only until Podman has loaded it
 	for _, d := range sup.ExecArgs(p).Bundles() {
+		if c.Bundles == nil {
+			return "", release, errNoUploads
+		}
 		f, err := c.Bundles.Acquire(ctx, d)
 		if err != nil {
 			return "", release, err
 		}
 		releases = append(releases, f)
 	}
+	if p.Bundle == "" {
+		return "", release, nil
+	}
 	if !p.Writable {
 		dir, _ = c.Bundles.Dir(p.Bundle)
 		return dir, release, nil
 	}
-	who, _, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
-	if err != nil {
-		return "", release, err
+	var who *account.Credentials
+	if !inContainer {
+		if who, _, err = account.Allowed(c.Users).Resolve(p.User, p.Group); err != nil {
+			return "", release, err
+		}
 	}
 	uid, gid := -1, -1
 	if who != nil {
@@ -111,12 +124,16 @@ func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
 	}
 	p = p.expand(strings.NewReplacer("${BUNDLE_DIR}", b.dir, "${ARCH}", runtime.GOARCH))
 	p.Env["BUNDLE_DIR"] = cmp.Or(p.Env["BUNDLE_DIR"], b.dir)
-	if !filepath.IsAbs(p.Dir) && !strings.HasPrefix(p.Dir, "${") {
+	usesEntrypoint := p.Command == "" && p.Dir == "" // which expects the image's own directory
+	if !filepath.IsAbs(p.Dir) && !strings.HasPrefix(p.Dir, "${") && !usesEntrypoint {
 		p.Dir = filepath.Join(b.dir, p.Dir)
 	}
 	for _, program := range p.programs() {
 		if strings.Contains(*program, "/") && !filepath.IsAbs(*program) && !strings.HasPrefix(*program, "${") {
 			*program = filepath.Join(b.dir, *program)
+		}
+		if p.Image != "" && !strings.HasPrefix(*program, b.dir+"/") {
+			continue // it is in the image
 		}
 		if err := b.check(p, *program); err != nil {
 			return p, c, err
@@ -165,8 +182,8 @@ func (p Program) unpackedBundles(c Config) (b *taskBundles, ok bool) {
 	return &taskBundles{dir: dir}, !slices.ContainsFunc(digests, func(d sup.Digest) bool { _, ok := c.Bundles.Dir(d); return !ok })
 }
 
-// expand returns a copy of p with variables replaced in its command, dir, args, env and probe
-// commands. The copy's Env is not nil.
+// expand returns a copy of p with variables replaced in its command, dir, args, env, volumes and
+// probe commands. The copy's Env is not nil.
 func (p Program) expand(variables *strings.Replacer) Program {
 	all := func(words []string) []string {
 		words = slices.Clone(words)
@@ -180,6 +197,7 @@ func (p Program) expand(variables *strings.Replacer) Program {
 		env[name] = variables.Replace(value)
 	}
 	p.Command, p.Dir, p.Args, p.Env = variables.Replace(p.Command), variables.Replace(p.Dir), all(p.Args), env
+	p.Volumes = all(p.Volumes)
 	if p.Ready != nil {
 		p.Ready = new(*p.Ready)
 		p.Ready.Command = all(p.Ready.Command)

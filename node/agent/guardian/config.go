@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -39,6 +40,9 @@ type Config struct {
 
 	// Bundles is nil if commands cannot use uploaded files.
 	Bundles Bundles
+	// Containers is nil if commands cannot have an image. Volumes lists the paths that they may mount.
+	Containers *podman.Engine
+	Volumes    Allow
 
 	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
 	// commands get no child socket.

@@ -62,6 +62,7 @@ type savedProcess struct {
 
 type savedReadiness struct {
 	ProbeSpawn *wire.Spawn
+	Launching  bool
 	Over       bool
 	Prior      []sockdiag.Inode
 }
@@ -120,7 +121,7 @@ func (c *task) save(h *inplace.Handover) (savedTask, error) {
 		}
 	}
 	if w := c.readiness; w != nil {
-		p.Readiness = &savedReadiness{ProbeSpawn: saveProbeSpawn(w.probeSpawn), Over: w.over}
+		p.Readiness = &savedReadiness{ProbeSpawn: saveProbeSpawn(w.probeSpawn), Launching: w.launching, Over: w.over}
 		for _, l := range w.prior {
 			p.Readiness.Prior = append(p.Readiness.Prior, l.Inode)
 		}
@@ -203,7 +204,10 @@ func (c *task) restoreProbes(p *savedProcess, gap int64) {
 		c.probeSpawn = *p.ProbeSpawn
 	}
 	if w := p.Readiness; w != nil {
-		c.readiness = &readiness{spec: *c.program.ready(c.spawn), over: w.Over}
+		c.readiness = &readiness{launching: w.Launching, over: w.Over}
+		if spec := c.program.ready(c.spawn); spec != nil { // a container may have none
+			c.readiness.spec = *spec
+		}
 		if w.ProbeSpawn != nil {
 			c.readiness.probeSpawn = *w.ProbeSpawn
 		}
@@ -255,7 +259,9 @@ func (r *Runner) reattach(c *task) {
 		if c.slowAt != 0 {
 			r.startInitTimer(c, c.slowAt)
 		}
-		r.startReadyTimer(c)
+		if !c.launching() {
+			r.startReadyTimer(c)
+		}
 	}
 	if c.bundles == nil {
 		return
@@ -265,6 +271,7 @@ func (r *Runner) reattach(c *task) {
 	r.work.Go(func() {
 		// The cache keeps unused trees for a while after a start, so they are still there.
 		original, _ := ParseProgram(c.spawn.Args)
+		original.Image = "" // as in acquire
 		for _, d := range sup.ExecArgs(original).Bundles() {
 			if release, err := r.config.Bundles.Acquire(ctx, d); err == nil {
 				defer release()

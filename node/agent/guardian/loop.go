@@ -203,6 +203,9 @@ func (r *Runner) prepare(c *task) {
 				p.childSocket = r.openChildSocket(c, &p.ready)
 				r.enableNotify(&p.ready, p.program)
 			}
+			if p.err == nil && p.program.Image != "" {
+				p.err = r.containerize(&p)
+			}
 		}
 		select {
 		case r.loop.prepared <- p:
@@ -226,6 +229,7 @@ func (r *Runner) onPrepared(p preparedTask) {
 	case c.phase != preparation: // it was stopped meanwhile
 		r.discard(p)
 	case p.err != nil:
+		c.program = p.program
 		r.discard(p)
 		r.finish(c, c.initFailed(c.spawn.Mask().Apply(p.err.Error())))
 	default:
@@ -239,6 +243,7 @@ func (r *Runner) onPrepared(p preparedTask) {
 // discard releases the resources of a task that will not start.
 func (r *Runner) discard(p preparedTask) {
 	r.removeFiles(p.files)
+	r.releaseContainer(p.task.spawn, p.program)
 	if p.output != nil {
 		p.output.discard()
 	}
@@ -327,7 +332,9 @@ func (r *Runner) send(o wire.Order, fd int) {
 
 // signal signals a command's process group, or only its main process.
 func (r *Runner) signal(c *task, s unix.Signal, main bool) {
-	if r.guardian != nil && !r.loop.leaving {
+	if c.isContainer() && (main || s != unix.SIGKILL) {
+		c.signalContainer(s, main)
+	} else if r.guardian != nil && !r.loop.leaving {
 		r.send(wire.Order{Signal: &wire.Signal{ID: c.number, Signal: int(s), Main: main}}, -1)
 	}
 }
@@ -348,7 +355,7 @@ func (r *Runner) onReport(msg wire.Report) {
 			r.onProbeExit(p, *msg.Exit)
 		}
 		if c := r.loop.numbers[msg.Exit.ID]; c != nil {
-			c.left, c.ran = msg.Exit.Left, time.Since(c.began)
+			c.left, c.ran = msg.Exit.Left && !c.isContainer(), time.Since(c.began)
 			fenced := !c.spawn.Keep && !r.leases(c)
 			r.clear(c, syscall.WaitStatus(msg.Exit.Status), fenced)
 		}
@@ -384,7 +391,7 @@ func (r *Runner) onStarted(s wire.Started) {
 		r.serveChildSocket(c) // only now can its clients be identified
 		if c.readiness == nil {
 			r.markReady(c)
-		} else {
+		} else if !c.launching() {
 			r.awaitReady(c)
 		}
 		r.applyRequests(c)

@@ -58,6 +58,9 @@ func (r *Runner) onNotified(c *task, n *wire.Notification) {
 	if n.PID != 0 {
 		r.track(c, n.PID, c.mark)
 	}
+	if n.PID != 0 && c.launching() {
+		r.onContainerLaunched(c)
+	}
 	s := &c.notify
 	r.mu.Lock()
 	c.isReady = c.isReady || n.Ready && c.starting() && c.readiness.spec.Notify

@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
@@ -86,6 +87,9 @@ func (r *Runner) processes(c *task) (list []int) {
 
 // pidOf returns the host PID of a command's main process, or 0 if it has exited.
 func (r *Runner) pidOf(c *task) int {
+	if c.isContainer() {
+		return cmp.Or(c.containerMain(), c.pid)
+	}
 	if r.config.Isolation == Group || r.guardian == nil {
 		return c.pid
 	}

@@ -111,6 +111,9 @@ func (r *Runner) removeConn(c *task) {
 
 // dialPort tries the routes of a port in turn, resolving them first if they are older than maxAge.
 func (r *Runner) dialPort(ctx context.Context, c *task, port int, maxAge time.Duration) (*net.TCPConn, error) {
+	if c.program.ContainerPort != 0 {
+		return r.dialContainerPort(ctx, c, port)
+	}
 	var routes []route
 	oldest := time.Now().Add(-maxAge) // before waiting for the lock, so that a burst resolves once
 	err := c.withPort(ctx, port, func(p *portCache) (err error) {

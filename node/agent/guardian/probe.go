@@ -152,7 +152,9 @@ func (r *Runner) beginProbe(c *task, v *probeSchedule) {
 		ctx, cancel := context.WithTimeout(r.probing(c), time.Duration(l.Timeout))
 		p.cancel = cancel
 		dial := new(net.Dialer).DialContext
-		if c.starting() {
+		if c.program.ContainerPort != 0 {
+			dial = r.containerDialer(c)
+		} else if c.starting() {
 			dial = r.readinessDialer(c)
 		}
 		r.probes.Add(1)

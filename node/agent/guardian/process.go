@@ -214,6 +214,8 @@ func (r *Runner) advanceStop(c *task) {
 	switch {
 	case !c.signalled && conns > 0 && boottime.Now() < drainBy:
 		next = drainBy
+	case !c.signalled && c.isContainer() && boottime.Now() < next && c.containerMain() == 0:
+		next = min(next, boottime.Now()+int64(launchPoll)) // interrupting podman could leave network rules behind
 	case !c.signalled:
 		c.signalled = true
 		if c.suspended {
@@ -271,6 +273,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 		delete(r.tasks, name)
 	}
 	r.mu.Unlock()
+	r.releaseContainer(c.spawn, c.program)
 	r.sink(e)
 }
 

@@ -202,7 +202,7 @@ func lookUp(name string, env []string) (string, error) {
 
 // order builds the spawn requests for a command and its liveness probe, and sets up readiness.
 func (p Program) order(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, w *readiness, err error) {
-	if runs, probeSpawn, err = p.prepare(c, a); err != nil {
+	if runs, probeSpawn, err = p.prepare(c, a); err != nil || p.Image != "" { // see containerize
 		return runs, probeSpawn, nil, err
 	}
 	if why := fileperm.Changeable(runs.Path); why != "" {
@@ -234,6 +234,9 @@ func (p Program) environ(c Config, a agent.Spawn) (_ []string, _ *account.Creden
 	if p, err = p.withSecrets(a.Secrets, c.DenyEnv); err != nil {
 		return nil, nil, err
 	}
+	if p.Image != "" { // it has its own users and inherits nothing
+		return p.environment(a.Spawn, string(c.Node), c.NodeID, files, nil), nil, nil
+	}
 	who, theirs, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
 	if err != nil {
 		return nil, nil, err
@@ -245,6 +248,10 @@ func (p Program) environ(c Config, a agent.Spawn) (_ []string, _ *account.Creden
 func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, err error) {
 	env, who, err := p.environ(c, a)
 	if err != nil {
+		return runs, probeSpawn, err
+	}
+	if p.Image != "" {
+		runs, err = p.prepareContainer(c, a, env)
 		return runs, probeSpawn, err
 	}
 	file, err := p.resolve(c.Allow, env)

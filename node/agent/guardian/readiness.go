@@ -21,6 +21,7 @@ type readiness struct {
 	spec       sup.Ready
 	probeSpawn wire.Spawn          // its probe, if that is a command
 	timer      *time.Timer         // for ready.after
+	launching  bool                // podman has not started the container yet
 	over       bool                // the command is ready
 	prior      []sockdiag.Listener // see priorListeners
 	conflict   error               // describes a prior listener; guarded by task.portLock
@@ -56,6 +57,9 @@ func (w *readiness) close() {
 
 // starting reports whether the command is running but not yet ready.
 func (c *task) starting() bool { return c.phase >= runs && c.readiness != nil && !c.readiness.over }
+
+// launching reports whether the command is a container that podman has yet to start.
+func (c *task) launching() bool { return c.readiness != nil && c.readiness.launching }
 
 // order returns the spawn request of a command probe.
 func (p *probe) order() *wire.Spawn {
@@ -116,6 +120,8 @@ func (r *Runner) killUnready(c *task) {
 	}
 	why := "was not ready within " + time.Duration(c.spawn.InitTimeout).String() + " (init_timeout)"
 	switch {
+	case c.launching():
+		why += ": podman did not start the container"
 	case c.schedule != nil && c.schedule.why != "":
 		why += ": " + c.schedule.why
 	case c.readiness.spec.Notify:
@@ -145,6 +151,9 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 		r.sink(agent.Started{Key: c.spawn.Key, Inc: c.spawn.Inc})
 	case e.Reason == sup.ExitNormal || e.Reason == sup.ExitError:
 		why := cmp.Or(e.Detail, describe(status))
+		if c.launching() && r.config.Containers != nil {
+			r.config.Containers.Forget(c.program.Image)
+		}
 		if why != c.hung {
 			why = "ended before it was ready: " + why
 		}
@@ -153,6 +162,7 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 			why += ": " + text
 		}
 		e = c.initFailed(why)
+		e.Unfit = c.launching() // like a command that cannot be forked
 	}
 	r.finish(c, e)
 }

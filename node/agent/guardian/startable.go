@@ -55,6 +55,9 @@ func (r *Runner) startable(args []json.RawMessage) error {
 	if err != nil {
 		return err
 	}
+	if p.Image != "" {
+		return p.checkContainer(r.config)
+	}
 	bundles, known := p.unpackedBundles(r.config)
 	if !known {
 		return nil

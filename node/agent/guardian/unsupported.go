@@ -9,6 +9,7 @@ import (
 	"net"
 
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -68,6 +69,9 @@ func Sweep(context.Context) (killed int, err error) { return 0, nil }
 
 // FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }
+
+// Containers returns nil.
+func (*Runner) Containers() map[podman.ID]bool { return nil }
 
 // Snapshot returns nil.
 func (*Runner) Snapshot() []CommandSnapshot { return nil }

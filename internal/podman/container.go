@@ -1,0 +1,126 @@
+package podman
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// ID identifies the container of an incarnation. It ends the names of the container and its secrets.
+type ID string
+
+// IDOf returns the ID of an incarnation's container on a node.
+func IDOf(nodeID string, k sup.Key, inc sup.Incarnation) ID {
+	sum := sha256.Sum256(fmt.Append(nil, nodeID, " ", k, " ", inc.Token()))
+	return ID(fmt.Sprintf("%x", sum[:8]))
+}
+
+// Container describes a container to run.
+type Container struct {
+	ID      ID
+	Key     sup.Key
+	Node    sup.NodeName
+	Image   string // its ID
+	Program sup.ExecArgs
+	Env     []string // the container's variables, which replace Program.Env
+	EnvFile string   // where they are written; needed until the container runs
+	Volumes []string // operands of --volume, which replace Program.Volumes
+	Port    int      // on the host, if Program.ContainerPort is set
+}
+
+var (
+	notInName    = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
+	variableName = regexp.MustCompile(`^[^\s#,"*][^\s,"*]*$`)
+)
+
+// maxEnvLine is below the longest line that Podman reads from an environment file.
+const maxEnvLine = 32 << 10
+
+func (e *Engine) name(c Container) string {
+	return fmt.Sprintf("%s%.64s-%s", e.prefix, notInName.ReplaceAllString(c.Key.String(), "-"), c.ID)
+}
+
+// CheckVariables returns an error if Podman cannot pass one of the variables to a container.
+func CheckVariables(env []string) error {
+	for _, entry := range env {
+		if name, _, _ := strings.Cut(entry, "="); !variableName.MatchString(name) {
+			return fmt.Errorf(`%.100q cannot be a variable in a container; remove white space and the characters #,"* from its name`, name)
+		}
+	}
+	return nil
+}
+
+// RunArgs stores a container's variables and returns the command line that starts it.
+//
+// podman exits once the container runs. Before that, it sends MAINPID to NOTIFY_SOCKET to pass its
+// role to conmon, which removes the container when it exits and then exits with its status.
+func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
+	p := c.Program
+	args := []string{
+		"podman", local, "run", "--detach", "--rm", "--pull=never", "--name=" + e.name(c),
+		"--label=supnode.node=" + string(c.Node), "--label=supnode.child=" + c.Key.String(),
+		"--init",                   // the first process of a PID namespace ignores signals that it does not handle
+		"--cgroups=disabled",       // stay in the command's cgroup
+		"--cap-drop=MKNOD",         // no cgroup restricts devices
+		"--log-driver=passthrough", // write to the command's output
+		"--no-healthcheck",         // systemd would run it, outside the command
+		"--systemd=false", "--http-proxy=false", "--security-opt=label=disable", "--env-file=" + c.EnvFile,
+	}
+	add := func(when bool, format string, values ...any) {
+		if when {
+			args = append(args, fmt.Sprintf(format, values...))
+		}
+	}
+	notifies := p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify
+	add(notifies, "--sdnotify=container")
+	add(!notifies, "--sdnotify=conmon")
+	add(p.ContainerPort == 0, "--network=host")
+	add(p.ContainerPort != 0, "--network=bridge")
+	add(p.ContainerPort != 0, "--publish=%d:%d", c.Port, p.ContainerPort)
+	add(p.User != "", "--user=%s", strings.TrimSuffix(p.User+":"+p.Group, ":"))
+	add(p.Dir != "", "--workdir=%s", p.Dir)
+	add(p.Umask != "", "--umask=%s", p.Umask)
+	add(p.StdinOpen, "--interactive")
+	if l := p.Limits; l != nil && l.OpenFiles > 0 {
+		// The flag replaces all configured limits, and the built-in one for processes may be too high to set.
+		var own unix.Rlimit
+		add(unix.Getrlimit(unix.RLIMIT_NPROC, &own) == nil, "--ulimit=nproc=%d:%d", int64(own.Cur), int64(own.Max))
+		add(true, "--ulimit=nofile=%d:%[1]d", l.OpenFiles)
+	}
+	entrypoint, _ := json.Marshal([]string{p.Command}) // a list, or Podman would try to parse the command as one
+	add(p.Command != "", "--entrypoint=%s", entrypoint)
+	for _, volume := range c.Volumes {
+		add(true, "--volume=%s", volume)
+	}
+	// Values stay out of the command line, which everyone can read, and out of podman's environment,
+	// where they could run code as root. The file has no syntax for line breaks.
+	var file strings.Builder
+	for i, entry := range c.Env {
+		if len(entry) < maxEnvLine && !strings.ContainsAny(entry, "\r\n") {
+			file.WriteString(entry + "\n")
+			continue
+		}
+		name, value, _ := strings.Cut(entry, "=")
+		secret := fmt.Sprintf("%s%d-%s", e.prefix, i, c.ID)
+		ctx, cancel := context.WithTimeout(ctx, localTimeout)
+		_, err := command{args: []string{"secret", "create", secret, "-"}, stdin: value}.run(ctx)
+		if cancel(); err != nil {
+			return nil, fmt.Errorf("cannot store the variable %s: %w", name, err)
+		}
+		add(true, "--secret=%s,type=env,target=%s", secret, name)
+	}
+	return append(append(args, c.Image), p.Args...), os.WriteFile(c.EnvFile, []byte(file.String()), 0o600)
+}
+
+// ExecArgs returns the command line that runs a program in a container, with one more variable.
+func (e *Engine) ExecArgs(c Container, variable string, program []string) []string {
+	return append([]string{"podman", local, "exec", "--env=" + variable, e.name(c)}, program...)
+}

@@ -1,0 +1,217 @@
+package podman
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const inventoryFile = "images.json"
+
+// inventory lets a container start without a call of podman, and tells the images that this node
+// has pulled from those that others have. If it is lost, images are found again but never removed.
+type inventory struct {
+	Images map[sup.Image]*entry `json:"images"` // by Key
+	Pulled map[string]*pulled   `json:"pulled"` // by ID
+}
+
+type entry struct {
+	Image
+	used time.Time
+}
+
+type pulled struct {
+	Names []string `json:"names"` // that the node's pulls have added
+	at    time.Time
+}
+
+func (e *Engine) load() {
+	text, err := os.ReadFile(filepath.Join(e.config.DataDir, inventoryFile))
+	var saved inventory
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		e.config.Log.Warn("cannot read the list of pulled images; they will not be removed", "error", err)
+	}
+	e.inventory = inventory{map[sup.Image]*entry{}, map[string]*pulled{}}
+	for key, x := range saved.Images {
+		if x != nil {
+			e.inventory.Images[key] = &entry{x.Image, time.Now()}
+		}
+	}
+	for id, x := range saved.Pulled {
+		if x != nil {
+			e.inventory.Pulled[id] = &pulled{x.Names, time.Now()}
+		}
+	}
+}
+
+// save requires e.mu.
+func (e *Engine) save() {
+	path := filepath.Join(e.config.DataDir, inventoryFile)
+	text, _ := json.Marshal(e.inventory) // it holds only strings
+	err := os.WriteFile(path+".new", text, 0o600)
+	if err == nil {
+		err = os.Rename(path+".new", path)
+	}
+	if err != nil {
+		e.config.Log.Warn("cannot save the list of pulled images", "error", err)
+	}
+}
+
+func (e *Engine) lookUp(key sup.Image) (Image, bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	x := e.inventory.Images[key]
+	if x == nil {
+		return Image{}, false
+	}
+	x.used = time.Now()
+	return x.Image, true
+}
+
+// Forget makes the next Pull look for an image again, in case it was removed from Podman.
+func (e *Engine) Forget(image sup.Image) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.inventory.Images, Key(image))
+}
+
+// Status is what a node knows about its images, by Key.
+type Status struct {
+	Stored   []sup.Image          `cbor:"1,keyasint,omitempty"`
+	Pulling  []sup.Image          `cbor:"2,keyasint,omitempty"`
+	Failures map[sup.Image]string `cbor:"3,keyasint,omitempty"`
+}
+
+// Status returns the current status.
+func (e *Engine) Status() Status {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := Status{Stored: slices.Collect(maps.Keys(e.inventory.Images)), Failures: map[sup.Image]string{}}
+	for k := range e.pulls {
+		s.Pulling = append(s.Pulling, k.image)
+	}
+	for key, f := range e.failures {
+		s.Failures[key] = strings.ToValidUTF8(f.err.Error(), "?")
+	}
+	return s
+}
+
+// listed is an image in the output of podman images.
+type listed struct {
+	ID         string
+	Names      []string
+	Containers int
+}
+
+func listImages(ctx context.Context) (map[string]listed, error) {
+	var list []listed
+	out, err := run(ctx, "images", "--all", "--format=json")
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &list)
+	}
+	byID := map[string]listed{}
+	for _, image := range list {
+		byID[image.ID] = image
+	}
+	return byID, err
+}
+
+// pullAndRecord pulls an image, and makes it the node's to remove unless Podman had it already.
+func (e *Engine) pullAndRecord(ctx context.Context, transport, name string, env []string) (inspection, error) {
+	before, err := listImages(ctx)
+	if err != nil {
+		return inspection{}, err
+	}
+	id, err := command{args: []string{"pull", "--quiet", transport + name}, env: env}.run(ctx)
+	if err != nil {
+		return inspection{}, err
+	}
+	found, err := inspect(ctx, id)
+	if err != nil {
+		return found, err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	old, existed := before[found.ID]
+	if !existed && e.inventory.Pulled[found.ID] == nil {
+		e.inventory.Pulled[found.ID] = &pulled{}
+	}
+	if p := e.inventory.Pulled[found.ID]; p != nil {
+		p.at = time.Now()
+		for _, added := range append(found.RepoTags, name) {
+			if !slices.Contains(old.Names, added) && !slices.Contains(p.Names, added) {
+				p.Names = append(p.Names, added)
+			}
+		}
+		e.save()
+	}
+	return found, nil
+}
+
+// Collect removes the images that this node has pulled, unless they are in keep, were needed within
+// grace, or have been given a container or another name by someone else.
+func (e *Engine) Collect(ctx context.Context, keep []sup.Image, grace time.Duration) error {
+	began := time.Now()
+	stored, err := listImages(ctx)
+	if err != nil {
+		return err
+	}
+	for _, id := range e.expire(keep, stored, began, grace) {
+		_, failed := run(ctx, "untag", id) // rmi refuses an image with several names
+		if failed == nil {
+			_, failed = run(ctx, "rmi", "--no-prune", id)
+		}
+		if err = errors.Join(err, failed); failed == nil {
+			e.config.Log.Info("removed unused image", "id", id)
+		}
+	}
+	return err
+}
+
+// expire updates the inventory from a listing that began at the given time, and returns the IDs of
+// the images to remove.
+func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.Time, grace time.Duration) (unused []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	maps.DeleteFunc(e.failures, func(key sup.Image, f failure) bool {
+		return !slices.Contains(keep, key) && began.Sub(f.at) > retryDelay
+	})
+	size, needed := len(e.inventory.Images)+len(e.inventory.Pulled), map[string]bool{}
+	for key, x := range e.inventory.Images {
+		switch _, exists := stored[x.ID]; {
+		case !exists && x.used.Before(began):
+			delete(e.inventory.Images, key)
+		case slices.Contains(keep, key):
+			x.used, needed[x.ID] = began, true
+		case began.Sub(x.used) < grace:
+			needed[x.ID] = true
+		default:
+			delete(e.inventory.Images, key)
+		}
+	}
+	for id, p := range e.inventory.Pulled {
+		image, exists := stored[id]
+		foreign := slices.ContainsFunc(image.Names, func(name string) bool { return !slices.Contains(p.Names, name) })
+		switch {
+		case !exists && p.at.Before(began):
+			delete(e.inventory.Pulled, id)
+		case exists && !needed[id] && began.Sub(p.at) >= grace && image.Containers == 0 && !foreign && len(e.pulls) == 0:
+			unused = append(unused, id)
+		}
+	}
+	if size != len(e.inventory.Images)+len(e.inventory.Pulled) {
+		e.save()
+	}
+	return unused
+}

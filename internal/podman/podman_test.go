@@ -1,0 +1,68 @@
+package podman
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestUserTextIsNeverAFlag(t *testing.T) {
+	e := New(Config{DataDir: t.TempDir(), Log: hclog.NewNullLogger()})
+	defer e.Close()
+	const flag = "--privileged"
+	c := Container{
+		ID: "1", Key: sup.Key{Supervisor: "a/b", Child: "c@n1"}, Image: "abc", Env: []string{"PASSWORD=hunter2"}, EnvFile: filepath.Join(t.TempDir(), "env"),
+		Program: sup.ExecArgs{Command: flag, Args: []string{flag}, User: flag, Group: flag, Dir: flag}, Volumes: []string{flag},
+	}
+	args, err := e.RunArgs(t.Context(), c)
+	if err != nil || slices.Index(args, flag) != slices.Index(args, c.Image)+1 || strings.Contains(strings.Join(args, " "), "hunter2") {
+		t.Errorf("got %q, %v", args, err)
+	}
+	if env, err := os.ReadFile(c.EnvFile); string(env) != "PASSWORD=hunter2\n" {
+		t.Errorf("the environment file has %q, %v", env, err)
+	}
+	if args := e.ExecArgs(c, "A=b", []string{flag}); !strings.HasSuffix(args[len(args)-2], "-a-b-c-n1-1") {
+		t.Errorf("got %q", args)
+	}
+	for _, entry := range []string{"A,type=mount=x", "#A=x", " A=x", "A\nB=x"} {
+		if err := CheckVariables([]string{entry}); err == nil {
+			t.Errorf("%q was accepted", entry)
+		}
+	}
+}
+
+func TestStopSignalsOfImages(t *testing.T) {
+	for text, want := range map[string]sup.StopSignal{"": "", "3": "SIGQUIT", "WINCH": "SIGWINCH", "SIGRTMIN+3": "SIGRTMIN+3", "37": "SIGRTMIN+3", "x": ""} {
+		if got := signalName(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestCredentialsOmitHelpers(t *testing.T) {
+	if _, err := os.Stat("/dev/shm"); err != nil {
+		t.Skip("needs /dev/shm")
+	}
+	const want = `{"auths":{"r.example.com":{"auth":"YTpi"}}}`
+	for _, secret := range []string{"a:b\n", `{"credsStore": "x", "auths": {"r.example.com": {"auth": "YTpi"}}}`} {
+		env, remove, err := writeCredentials("r.example.com/web", secret)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, file, _ := strings.Cut(env[0], "=")
+		got, _ := os.ReadFile(file)
+		remove()
+		if _, err := os.Stat(file); string(got) != want || err == nil {
+			t.Errorf("%s: got %s; after removal: %v", secret, got, err)
+		}
+	}
+	if _, _, err := writeCredentials("r.example.com/web", "hunter2"); err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got %v", err)
+	}
+}
