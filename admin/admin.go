@@ -79,6 +79,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.serverRoutes()
 	a.snapshotRoutes()
 	a.bundleRoutes()
+	a.imageRoutes()
 	a.supervisorRoutes()
 	a.applyRoutes()
 	a.historyRoutes()

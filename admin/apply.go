@@ -77,7 +77,7 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 
 // dryRun previews the apply of a prepared manifest.
 func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string) (*struct{ Body changeList }, error) {
-	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec})
+	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec, PullImages: true})
 	if err != nil {
 		return nil, err
 	}

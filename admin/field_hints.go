@@ -43,7 +43,7 @@ var fieldsIn, durations = func() (map[string][]string, []string) {
 var foreignFields = map[string]string{
 	"replicas": "count", "instances": "count", "depends_on": "after", "environment": "env", "cwd": "dir",
 	"working_dir": "dir", "script": "command", "healthcheck": "liveness", "cron": "schedule",
-	"ports": "publish", "services": "children", "apps": "children",
+	"entrypoint": "command", "ports": "publish", "services": "children", "apps": "children",
 }
 
 // fieldHint suggests a correction for the unknown field at location.

@@ -11,8 +11,8 @@ import (
 )
 
 // Upload stores a directory, a tar or zip archive or a single file as a bundle, and returns the
-// digest for ExecArgs.Bundle. It transfers nothing if the cluster has the bundle already. A bundle
-// that no spec refers to is deleted after an hour.
+// digest for ExecArgs.Bundle or, for the output of docker save, ExecArgs.Image. It transfers nothing if
+// the cluster has the bundle already. A bundle that no spec refers to is deleted after an hour.
 func (c *Client) Upload(ctx context.Context, path string) (supervisor.Digest, error) {
 	source, err := bundle.Open(path)
 	if err != nil {
@@ -35,4 +35,9 @@ func (c *Client) Upload(ctx context.Context, path string) (supervisor.Digest, er
 // Bundles lists the cluster's bundles, newest first.
 func (c *Client) Bundles(ctx context.Context) ([]supervisor.BundleInfo, error) {
 	return fetchAll[supervisor.BundleInfo](ctx, c, get("bundles"))
+}
+
+// Images lists the container images that are in use or are being pulled.
+func (c *Client) Images(ctx context.Context) ([]supervisor.ImageInfo, error) {
+	return fetchAll[supervisor.ImageInfo](ctx, c, get("images"))
 }

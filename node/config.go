@@ -122,6 +122,8 @@ type ExecConfig struct {
 	Logs      guardian.LogConfig
 	Cgroup    string // auto | off | the directory of a cgroup v2 for commands with limits; default auto
 	Uploads   string // directory for the unpacked bundles; if empty, commands cannot use uploaded files
+
+	Containers ContainersConfig
 }
 
 // FieldError describes an invalid Config field. Field is its path in the config file.

@@ -132,6 +132,9 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if p := s.preflightMemory(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}
+	if p := s.pinImages(ctx, &req.Command); p != nil {
+		return Outcome{}, p
+	}
 	if p := s.preflightApply(ctx, req.Command); p != nil {
 		return Outcome{}, p
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/images"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -62,7 +63,7 @@ func (s *server) configDrift() (words []string) {
 		var changes []sup.Change
 		s.replica.FSM.View(func(state *fsm.State) {
 			if h := state.Supervisor(m.Name); h != nil && h.Status != sup.StatusStarting {
-				changes, _ = state.Changes(&m)
+				changes, _ = state.Changes(images.AsRecorded(state, &m))
 			}
 		})
 		if len(changes) > 0 {

@@ -25,6 +25,7 @@ import (
 	"github.com/supnode/supnode/node/internal/checkpoint"
 	"github.com/supnode/supnode/node/internal/delivery"
 	"github.com/supnode/supnode/node/internal/execsvc"
+	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/notify"
@@ -68,6 +69,7 @@ type Node struct {
 	publisher   *execsvc.Publisher
 	preflight   *preflight.Checker
 	bundles     *bundles.Service
+	images      *images.Service
 	metrics     *metrics
 	waiters     notify.Waiters
 	events      notify.Events
@@ -151,6 +153,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.openBundles(h); err != nil {
 		return nil, err
 	}
+	if err := n.openImages(); err != nil {
+		return nil, err
+	}
 	n.tasks.Go(func() { n.peers.WatchLatency(run, n.log) })
 	n.registerBootstrapHandlers()
 	s, err := n.startServer(ctx)
@@ -174,6 +179,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n.registerBundleHandlers()
 	peers.Handle(n.port, methodRestart, n.serveRestart)
+	n.serveImages(run)
 	if s != nil {
 		s.run()
 	}
@@ -289,6 +295,7 @@ func (n *Node) shutdown() {
 		n.port.Close()
 	}
 	n.tasks.Wait()
+	n.closeImages()
 	n.callbacks.Close()
 	if n.guard != nil {
 		n.guard.Release()

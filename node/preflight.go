@@ -9,9 +9,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// preflightApply waits for the nodes to unpack a manifest's bundles. It returns a problem if applying
-// the manifest to a running supervisor is certain to fail. Retries are not checked, so they get the
-// recorded outcome.
+// preflightApply waits for the nodes to unpack a manifest's bundles and pull its images. It returns a
+// problem if applying the manifest to a running supervisor is certain to fail, or if one of its containers
+// cannot start. Retries are not checked, so they get the recorded outcome.
 func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Problem {
 	if cmd.StartChild != nil {
 		return s.preflightStartChild(ctx, cmd)
@@ -28,10 +28,11 @@ func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Probl
 	}
 	var starts []fsm.Start
 	running, hasBundles := false, len(apply.Spec.Bundles()) > 0
+	hasImages := len(apply.Spec.Images()) > 0
 	s.replica.FSM.View(func(state *fsm.State) {
 		h := state.Supervisor(apply.Spec.Name)
 		running = h != nil && h.Status == sup.StatusRunning
-		if _, _, asked := state.Outcome(cmd.Request.Key); asked || !running && !hasBundles || running && cmd.StartSupervisor != nil {
+		if _, _, asked := state.Outcome(cmd.Request.Key); asked || !running && !hasBundles && !hasImages || running && cmd.StartSupervisor != nil {
 			return
 		}
 		changes, _ := state.Changes(&apply.Spec)
@@ -40,8 +41,11 @@ func (s *server) preflightApply(ctx context.Context, cmd fsm.Command) *sup.Probl
 	if hasBundles {
 		s.bundles.Prefetch(ctx, starts)
 	}
+	if hasImages {
+		s.images.Prefetch(ctx, starts)
+	}
 	if !running { // creating stops nothing
-		return nil
+		starts = containerStarts(starts)
 	}
 	f := s.node.preflight.Check(ctx, starts)
 	if f.Problem != nil {
@@ -66,7 +70,8 @@ func (s *server) preflightStartChild(ctx context.Context, cmd fsm.Command) *sup.
 			}
 			child = new(template.Make(sup.NthChild(rec.NextOrder+1), cmd.StartChild.Args))
 		}
-		if child != nil && len(child.Bundles()) > 0 && state.Child(sup.Key{Supervisor: rec.Name, Child: child.ID}) == nil {
+		isContainer := cmd.StartChild.Spec != nil && len(child.Images()) > 0
+		if child != nil && (len(child.Bundles()) > 0 || isContainer) && state.Child(sup.Key{Supervisor: rec.Name, Child: child.ID}) == nil {
 			spec := sup.Spec{Name: rec.Name, Selector: rec.Spec.Selector, Children: []sup.ChildSpec{*child}}
 			starts = state.Starts(&spec, []sup.Change{{Action: sup.ChangeStart, Child: child.ID}}, preflight.MaxChildren)
 		}
@@ -91,7 +96,10 @@ func (s *server) preflightDryRun(ctx context.Context, q Query, a *Answer) {
 	})
 	f := s.node.preflight.Check(ctx, starts)
 	if f.Problem != nil && len(a.Changes) > 0 && a.Changes[0].Action == sup.ChangeCreate { // creating stops nothing, so only warn
-		f.Problem, f.Warnings = nil, append([]string{f.Problem.Detail}, f.Warnings...)
+		detail := f.Problem.Detail
+		if f.Problem = s.node.preflight.Check(ctx, containerStarts(starts)).Problem; f.Problem == nil {
+			f.Warnings = append([]string{detail}, f.Warnings...)
+		}
 	}
 	if p := s.checkMemory(ctx, q.Manifest); p != nil {
 		f = preflight.Result{Problem: p}

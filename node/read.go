@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
@@ -91,6 +92,11 @@ func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
 	if lead == nil {
 		return Answer{}, s.node.router.NotLeader()
 	}
+	var unpinned *sup.Problem
+	if q.Kind == QueryChanges && q.PullImages && q.Manifest != nil { // this may take longer than the timeout
+		q.Manifest = new(*q.Manifest)
+		*q.Manifest, unpinned = s.images.Pin(ctx, *q.Manifest)
+	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
 	index, err := lead.Driver.ReadIndex(ctx)
@@ -103,6 +109,8 @@ func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
 	a, err := s.answer(q)
 	switch {
 	case err != nil:
+	case unpinned != nil:
+		a.Fails = unpinned
 	case q.Kind == QueryChanges:
 		s.preflightDryRun(ctx, q, &a)
 	case q.Kind == QueryCluster && q.Set != nil:
@@ -222,6 +230,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		if q.Manifest == nil {
 			return a, fmt.Errorf("query %q has no manifest", q.Kind)
 		}
+		q.Manifest = images.AsRecorded(state, q.Manifest)
 		changes, p := state.Changes(q.Manifest)
 		if p != nil {
 			return a, p

@@ -81,6 +81,7 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 	if err := n.authorize(ctx, from, role); err != nil {
 		return nil, err
 	}
+	q.PullImages = q.PullImages && n.authorize(ctx, from, sup.RoleOperator) == nil
 	var a Answer
 	var err error
 	if s := n.server(); s != nil && q.Stale {

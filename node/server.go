@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/internal/bootstrap"
 	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/replica"
@@ -27,6 +28,7 @@ type server struct {
 	members  *membership.Manager
 	time     *agreedtime.Sampler
 	bundles  *bundles.Leader
+	images   *images.Leader
 
 	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
 	applies atomic.Uint64 // number of applied entries
@@ -60,6 +62,7 @@ func (n *Node) openServer() (*server, error) {
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.bundles = bundles.NewLeader(n.bundles, bundleCluster{s})
+	s.images = images.NewLeader(n.images, r.FSM.View, n.keys.Decrypt)
 	s.members.Blocks = func(ctx context.Context, m voters.Move) string {
 		return cmp.Or(s.bundles.Blocks(ctx, m), s.lacksSecretKeys(ctx, m.Vote))
 	}

@@ -55,6 +55,8 @@ type Query struct {
 	ReplicaOf sup.ChildID `cbor:"71,keyasint,omitempty" since:"3,optional"`
 	// HasPort limits a QueryChildren to commands with a port. An older server ignores it.
 	HasPort bool `cbor:"230,keyasint,omitempty" since:"4,optional"`
+	// PullImages makes a QueryChanges resolve tags, as an apply does. Otherwise they keep their digests.
+	PullImages bool `cbor:"300,keyasint,omitempty" since:"4,optional"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.

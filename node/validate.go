@@ -128,6 +128,7 @@ func (v *validation) rest() {
 	if n := v.Exec.Logs.MaxTotal; n != 0 && n < 1<<20 {
 		v.wrong("exec.logs.max_total", "%d bytes is too small: use at least 1MiB", n)
 	}
+	v.containers()
 	for i, m := range v.Manifests {
 		for _, e := range m.WithDefaults().Validate() {
 			v.wrong(fmt.Sprintf("supervisors[%d].%s", i, e.Location), "%s", e.Message)

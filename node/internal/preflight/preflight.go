@@ -181,14 +181,14 @@ func evaluate(st fsm.Start, replies func(sup.NodeName) (why string, known bool))
 	switch {
 	case len(wrong) == len(st.Nodes):
 		return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: append(wrong, st.Why...),
-			Detail: fmt.Sprintf("child %s cannot start: %s", st.Key, formatReasons(wrong))}, ""
+			Detail: fmt.Sprintf("child %s cannot start: %s", st.Key, FormatReasons(wrong))}, ""
 	case len(wrong)+len(silent) == len(st.Nodes):
 		warning = fmt.Sprintf("cannot check whether child %s can start: %s did not answer within %s", st.Key, strings.Join(silent, ", "), timeout)
 		if len(wrong) > 0 {
-			warning += "; " + formatReasons(wrong)
+			warning += "; " + FormatReasons(wrong)
 		}
 	case len(wrong) > 0:
-		warning = fmt.Sprintf("child %s cannot start on every eligible node: %s; the other nodes will be tried", st.Key, formatReasons(wrong))
+		warning = fmt.Sprintf("child %s cannot start on every eligible node: %s; the other nodes will be tried", st.Key, FormatReasons(wrong))
 	}
 	return nil, warning
 }
@@ -198,15 +198,15 @@ func noEligibleNode(st fsm.Start) *sup.Problem {
 	for _, r := range st.Why {
 		if r.Reason != behavior {
 			return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: st.Why,
-				Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, formatReasons(st.Why))}
+				Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, FormatReasons(st.Why))}
 		}
 	}
 	return &sup.Problem{Code: sup.CodeBehaviorNotFound, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Behavior: st.Spec.Behavior,
 		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s", st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}
 }
 
-// formatReasons joins reasons, grouping nodes that have the same one.
-func formatReasons(reasons []sup.NodeReason) string {
+// FormatReasons joins reasons, grouping nodes that have the same one.
+func FormatReasons(reasons []sup.NodeReason) string {
 	var order []string
 	who := map[string][]string{}
 	for _, r := range reasons {

@@ -1,0 +1,38 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// imageLister is the optional part of a Backend that knows about container images.
+type imageLister interface {
+	Images(context.Context) ([]sup.ImageInfo, error)
+}
+
+type imageList struct {
+	Images []sup.ImageInfo `json:"images"`
+}
+
+func (a *api) imageRoutes() {
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/images", OperationID: "list-images", Summary: "List container images", Tags: []string{"bundles"},
+		Description: "Lists the images of the current and previous revisions and those that are being pulled, with the nodes that have them.",
+		Responses:   refuses(asking, sup.CodeOlderNodes),
+	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body imageList }, error) {
+		ctx, err := in.apply(ctx)
+		if err != nil {
+			return nil, err
+		}
+		lister, err := capability[imageLister](a)
+		if err != nil {
+			return nil, err
+		}
+		list, err := lister.Images(ctx)
+		return &struct{ Body imageList }{imageList{append([]sup.ImageInfo{}, list...)}}, err
+	})
+}

@@ -1,0 +1,303 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/preflight"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// maxImages bounds the distinct images of a manifest.
+	maxImages = 200
+	// maxReported bounds the images that the leader remembers of one node.
+	maxReported = 4096
+	// livenessInterval is how often the leader checks that a node which is pulling still has its lease.
+	livenessInterval = time.Second
+)
+
+// Leader holds the part of the service that runs on the leader.
+type Leader struct {
+	local   *Service
+	view    func(func(*fsm.State))
+	decrypt func(*fsm.Secret) ([]byte, bool)
+
+	mu       sync.Mutex // guards the fields below
+	uses     map[sup.ImageSource]*fsm.BundleUse
+	usesAt   time.Time
+	reported map[sup.NodeName]podman.Status // replaced as a whole, never modified
+	waiting  map[*waitingPull]bool
+}
+
+// waitingPull is a pull for which a request waits.
+type waitingPull struct {
+	node  sup.NodeName
+	image sup.Image
+}
+
+// NewLeader returns the Leader of a server, given access to its state and keys.
+func NewLeader(local *Service, view func(func(*fsm.State)), decrypt func(*fsm.Secret) ([]byte, bool)) *Leader {
+	return &Leader{local: local, view: view, decrypt: decrypt, reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{}}
+}
+
+// Pin returns a manifest with the current digest added to every image that has only a tag. It fails
+// unless some node can pull each image.
+func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem) {
+	sources := spec.Images()
+	if len(sources) == 0 {
+		return spec, nil
+	} else if len(sources) > maxImages {
+		return spec, sup.InvalidSpec([]sup.FieldError{{Location: "image", Message: fmt.Sprintf("too many images: %d (the limit is %d)", len(sources), maxImages)}})
+	}
+	var eligible map[sup.ImageSource][]*fsm.Node
+	var all []*fsm.Node
+	l.view(func(s *fsm.State) {
+		eligible = nodesByImage(s.Starts(&spec, spec.Creation(), preflight.MaxChildren))
+		all = slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
+		sources = slices.DeleteFunc(sources, func(source sup.ImageSource) bool { // Apply refuses these
+			return source.Image.Bundle() != "" && s.Bundle(source.Image.Bundle()) == nil
+		})
+	})
+	pins := map[sup.Image]sup.Image{}
+	for _, source := range sources {
+		nodes := eligible[source]
+		if len(nodes) == 0 { // a template, or a set without replicas
+			nodes = all
+		}
+		digest, p := l.pullOnAny(ctx, source, nodes)
+		if p != nil {
+			return spec, p
+		}
+		if !source.Image.Pinned() {
+			pins[source.Image] = source.Image + "@" + sup.Image(digest)
+		}
+	}
+	return spec.WithImages(pins), nil
+}
+
+// AsRecorded returns a manifest with the digests that the running supervisor has for its tags.
+func AsRecorded(s *fsm.State, spec *sup.Spec) *sup.Spec {
+	if !slices.ContainsFunc(spec.Images(), func(source sup.ImageSource) bool { return !source.Image.Pinned() }) {
+		return spec
+	}
+	current, _ := s.Manifest(spec.Name, 0) // empty if there is none
+	pins := map[sup.Image]sup.Image{}
+	for _, source := range current.Images() {
+		if _, _, digest := source.Image.Split(); digest != "" {
+			pins[source.Image[:len(source.Image)-len("@"+digest)]] = source.Image
+		}
+	}
+	return new(spec.WithImages(pins))
+}
+
+func nodesByImage(starts []fsm.Start) map[sup.ImageSource][]*fsm.Node {
+	nodes := map[sup.ImageSource][]*fsm.Node{}
+	for _, st := range starts {
+		for _, source := range st.Spec.Images() {
+			nodes[source] = append(nodes[source], st.Nodes...)
+		}
+	}
+	for source, list := range nodes {
+		slices.SortFunc(list, func(a, b *fsm.Node) int { return cmp.Compare(a.Name, b.Name) })
+		nodes[source] = slices.Compact(list)
+	}
+	return nodes
+}
+
+// pullOnAny returns an image's digest. It asks one node, and the others only if that one fails.
+func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []*fsm.Node) (sup.Digest, *sup.Problem) {
+	q, err := l.request(source)
+	if err != nil {
+		return "", sup.InvalidSpec([]sup.FieldError{{Location: "pull_secret", Message: err.Error()}})
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var digest *sup.Digest
+	var reasons []sup.NodeReason
+	first := min(len(nodes), 1)
+	for _, round := range [][]*fsm.Node{nodes[:first], nodes[first:]} {
+		l.pullOnEach(ctx, q, round, func(node sup.NodeName, reply pullReply) {
+			if reply.Failure != "" {
+				reasons = append(reasons, sup.NodeReason{Node: node, Reason: reply.Failure})
+			} else {
+				digest = &reply.Digest
+				cancel()
+			}
+		})
+		if digest != nil {
+			return *digest, nil
+		}
+	}
+	slices.SortFunc(reasons, func(a, b sup.NodeReason) int { return cmp.Compare(a.Node, b.Node) })
+	return "", &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons,
+		Detail: fmt.Sprintf("no node can run image %s: %s", source.Image.Short(), cmp.Or(preflight.FormatReasons(reasons), "no node is up"))}
+}
+
+// Prefetch waits until the nodes that could run the starts have pulled their images, or have failed to.
+func (l *Leader) Prefetch(ctx context.Context, starts []fsm.Start) {
+	for source, nodes := range nodesByImage(starts) {
+		if q, err := l.request(source); err == nil {
+			l.pullOnEach(ctx, q, nodes, func(sup.NodeName, pullReply) {}) // the preflight check reports failures
+		}
+	}
+}
+
+// pullOnEach passes the reply of each node to done, one at a time.
+func (l *Leader) pullOnEach(ctx context.Context, q pullRequest, nodes []*fsm.Node, done func(sup.NodeName, pullReply)) {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	slots := make(chan struct{}, peers.MaxFanOut)
+	for _, n := range nodes {
+		slots <- struct{}{}
+		wg.Go(func() {
+			reply := l.pullOn(ctx, q, n)
+			<-slots
+			mu.Lock()
+			defer mu.Unlock()
+			done(n.Name, reply)
+		})
+	}
+	wg.Wait()
+}
+
+var errNodeLost = errors.New("the node was lost during the pull")
+
+func (l *Leader) pullOn(ctx context.Context, q pullRequest, n *fsm.Node) (reply pullReply) {
+	w := &waitingPull{n.Name, podman.Key(q.Image)}
+	l.mu.Lock()
+	l.waiting[w] = true
+	l.mu.Unlock()
+	defer func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.waiting, w)
+		if status := l.reported[n.Name]; reply.Failure == "" && q.Image.Pinned() && !slices.Contains(status.Stored, w.image) {
+			status.Stored = append(slices.Clip(status.Stored), w.image) // ahead of the node's next report
+			l.reported[n.Name] = status
+		}
+	}()
+	ctx, cancel := context.WithTimeout(ctx, podman.PullTimeout)
+	defer cancel()
+	if n.Name == l.local.Peers.Name {
+		return l.local.pull(ctx, q)
+	}
+	called := make(chan error, 1)
+	go func() { called <- l.local.Peers.Port.Call(ctx, n.Addr, n.Name, methodPull, q, &reply) }()
+	for {
+		select {
+		case err := <-called:
+			if err != nil {
+				reply.Failure = peers.Describe(err)
+			}
+			return reply
+		case <-time.After(livenessInterval):
+		}
+		live := false
+		if l.view(func(s *fsm.State) { live = isLive(s, n.Name) }); !live {
+			cancel()
+			<-called
+			return pullReply{Failure: errNodeLost.Error()}
+		}
+	}
+}
+
+func isLive(s *fsm.State, name sup.NodeName) bool { return s.Node(name) != nil && s.Node(name).Live() }
+
+// request adds the value of the pull secret to an image.
+func (l *Leader) request(source sup.ImageSource) (pullRequest, error) {
+	q := pullRequest{Image: source.Image}
+	if source.PullSecret == "" {
+		return q, nil
+	}
+	var stored *fsm.Secret
+	if l.view(func(s *fsm.State) { stored = s.Secret(source.PullSecret) }); stored == nil {
+		return q, fmt.Errorf("secret %q does not exist; create it with `supnode secrets put %[1]s`", source.PullSecret)
+	}
+	q.Credentials = stored.Current.Value
+	if ok := true; stored.Current.KeyID != "" {
+		if q.Credentials, ok = l.decrypt(stored); !ok {
+			return q, fmt.Errorf("the leader lacks the key of secret %q", source.PullSecret)
+		}
+	}
+	return q, nil
+}
+
+// currentUses returns State.ImageUses, at most maxAge old. It requires l.mu.
+func (l *Leader) currentUses(maxAge time.Duration) map[sup.ImageSource]*fsm.BundleUse {
+	if time.Since(l.usesAt) >= maxAge {
+		l.view(func(s *fsm.State) {
+			l.uses = s.ImageUses()
+			maps.DeleteFunc(l.reported, func(name sup.NodeName, _ podman.Status) bool { return !isLive(s, name) })
+		})
+		l.usesAt = time.Now()
+	}
+	return l.uses
+}
+
+// Plan answers a PlanRequest. A node gets only the credentials of children that it could be given.
+func (l *Leader) Plan(q PlanRequest) (p Plan) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := q.Status; len(s.Stored)+len(s.Pulling)+len(s.Failures) <= maxReported {
+		l.reported[q.Node] = s
+	}
+	for source, use := range l.currentUses(planInterval) {
+		key := podman.Key(source.Image)
+		if p.Keep = append(p.Keep, key); use.Nodes[q.Node] && !slices.Contains(q.Status.Stored, key) {
+			if pull, err := l.request(source); err == nil {
+				p.Pull = append(p.Pull, pull)
+			}
+		}
+	}
+	return p
+}
+
+// Describe lists the images that are in use, that a rollback would need or that are being pulled.
+func (l *Leader) Describe() []sup.ImageInfo {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	byKey := map[sup.Image]*sup.ImageInfo{}
+	of := func(image sup.Image) *sup.ImageInfo {
+		key := podman.Key(image)
+		byKey[key] = cmp.Or(byKey[key], &sup.ImageInfo{Image: image})
+		return byKey[key]
+	}
+	for source, use := range l.currentUses(0) {
+		info := of(source.Image)
+		info.Image, info.Users = min(info.Image, source.Image), append(info.Users, use.Users...) // several tags may name it
+	}
+	for w := range l.waiting {
+		info := of(w.image)
+		info.Pulling = append(info.Pulling, w.node)
+	}
+	var all []sup.ImageInfo
+	nodes := slices.Sorted(maps.Keys(l.reported))
+	for key, info := range byKey {
+		for _, node := range nodes {
+			switch s := l.reported[node]; {
+			case slices.Contains(s.Stored, key):
+				info.Nodes = append(info.Nodes, node)
+			case slices.Contains(s.Pulling, key):
+				info.Pulling = append(info.Pulling, node)
+			case s.Failures[key] != "":
+				info.Failures = append(info.Failures, sup.NodeReason{Node: node, Reason: s.Failures[key]})
+			}
+		}
+		slices.Sort(info.Users)
+		slices.Sort(info.Pulling)
+		info.Pulling = slices.DeleteFunc(slices.Compact(info.Pulling), func(n sup.NodeName) bool { return slices.Contains(info.Nodes, n) })
+		all = append(all, *info)
+	}
+	slices.SortFunc(all, func(a, b sup.ImageInfo) int { return cmp.Compare(a.Image, b.Image) })
+	return all
+}
