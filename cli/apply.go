@@ -93,7 +93,9 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		return err
 	}
 	for i := range files {
-		if err := files[i].ask(ctx, cl, true); err != nil {
+		stopPulls := c.showPulls(ctx, files[i].manifest.body())
+		err := files[i].ask(ctx, cl, true)
+		if stopPulls(); err != nil {
 			return err
 		}
 		c.warn(&files[i], nil)
@@ -127,7 +129,9 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		files[i].force = force
 		stopProgress := c.showProgress(ctx, files[i].Supervisor)
 		stopDistribution := c.showDistribution(ctx, files[i].sources)
+		stopPulls := c.showPulls(ctx, files[i].manifest.body())
 		err := files[i].ask(ctx, cl, false)
+		stopPulls()
 		stopDistribution()
 		if stopProgress(); err != nil {
 			return c.stoppedAt(files, i, markPending(files[i].Supervisor, err))

@@ -235,6 +235,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"pid", when(ch.PID != 0, fmt.Sprint(ch.PID))},
 		{"incarnation", token(ch)},
 		{"behavior", ch.Behavior},
+		{"image", string(imageOf(ch))},
 		{"args", args(ch.Args)},
 		{"restart", string(ch.Restart)},
 		{"selector", selector(ch.Selector)},

@@ -18,7 +18,7 @@ import (
 type fields map[string]any
 
 // shorthands are the one-letter flags that docker run users expect.
-var shorthands = map[string]string{"env": "e", "user": "u", "dir": "w"}
+var shorthands = map[string]string{"env": "e", "user": "u", "dir": "w", "volumes": "v"}
 
 // flags adds a flag for every struct field except those in but: ready.tcp becomes --ready-tcp.
 func (into fields) flags(cmd *cobra.Command, of reflect.Type, but ...string) {

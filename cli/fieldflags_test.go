@@ -37,6 +37,10 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"files":          {"--files=a=" + digest, "--files=b=secret:db", "--files=c=content:x=y", `--files=d={"content": "", "expand": true}`},
 		"stop_signal_to": {"--stop-signal-to=main"},
 		"normal_exit":    {"--normal-exit=0,3", "--normal-exit=5"},
+		"image":          {"--image=nginx:1"},
+		"pull_secret":    {"--pull-secret=login"},
+		"container_port": {"--container-port=80"},
+		"volumes":        {"--volumes=/a:/b", "-v", "/c,d:/e:ro"},
 	}
 	want := supervisor.ExecArgs{Command: "/x", Args: []string{"-a"},
 		Env: map[string]string{"A": "b=c", "D": ""}, EnvFile: []string{"/a b", "/c"}, Dir: "/d", StopSignal: "SIGINT",
@@ -45,6 +49,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Ready:    &supervisor.Ready{TCP: "127.0.0.1:80", Interval: 2e9, Timeout: 3e9},
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
 		Group: "www", Watchdog: 30e9, Bundle: digest, Writable: true,
+		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
 		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}
 	cmd := &cobra.Command{}
@@ -62,10 +67,10 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		}
 		line = append(line, lines[name]...)
 	}
-	if err := cmd.ParseFlags(line); err != nil {
+	if err := cmd.ParseFlags(append(line, "--entrypoint=/x")); err != nil {
 		t.Fatal(err)
 	}
-	body, err := f.body([]string{"/x", "-a"})
+	body, err := f.body([]string{"-a"})
 	var spec supervisor.ChildSpec
 	if err != nil || json.Unmarshal(body, &spec) != nil {
 		t.Fatal(err)

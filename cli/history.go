@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -61,6 +62,10 @@ func (c *command) printRevisions(ans httpclient.Answer) error {
 		return err
 	}
 	rows := [][]string{{"REVISION", "TIME", "CHILDREN", "CHANGES"}}
+	hasImages := slices.ContainsFunc(list.Revisions, func(r supervisor.Revision) bool { return len(r.Images) > 0 })
+	if hasImages {
+		rows[0] = append(rows[0], "IMAGES")
+	}
 	for _, r := range list.Revisions {
 		var changes []string
 		for _, ch := range r.Changes[:min(len(r.Changes), 3)] {
@@ -70,7 +75,15 @@ func (c *command) printRevisions(ans httpclient.Answer) error {
 		if more := len(r.Changes) + r.MoreChanges - len(changes); more > 0 {
 			changes = append(changes, fmt.Sprintf("%d more", more))
 		}
-		rows = append(rows, []string{fmt.Sprint(r.Revision), clock(r.Time), fmt.Sprint(r.Children), strings.Join(changes, ", ")})
+		row := []string{fmt.Sprint(r.Revision), clock(r.Time), fmt.Sprint(r.Children), strings.Join(changes, ", ")}
+		if hasImages {
+			var images []string
+			for _, image := range r.Images {
+				images = append(images, image.Short())
+			}
+			row = append(row, strings.Join(images, ", "))
+		}
+		rows = append(rows, row)
 	}
 	return table(c.Out, rows)
 }

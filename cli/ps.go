@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,6 +123,13 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "DETAIL"}}
 	for _, ch := range children {
 		rows = append(rows, psRow(ch))
+	}
+	if slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool { return imageOf(ch) != "" }) {
+		column := len(rows[0]) - 1
+		rows[0] = slices.Insert(rows[0], column, "IMAGE")
+		for i, ch := range children {
+			rows[i+1] = slices.Insert(rows[i+1], column, imageOf(ch).Short())
+		}
 	}
 	return table(c.Out, rows)
 }

@@ -26,19 +26,22 @@ func (c *command) run() *cobra.Command {
 			"lost. The command becomes the child \"main\" of a new supervisor NAME.\n\n" +
 			"If the command fails within its first second, its exit is reported and the status is 1. With\n" +
 			"--restart transient or temporary, NAME can be reused once the command has finished.\n\n" +
+			"With --image, the words after -- are optional and replace the image's arguments, as in docker run.\n" +
+			"--entrypoint replaces its entrypoint.\n\n" +
 			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
 			"  supnode run api --bundle ./dist -- ./api --verbose\n" +
+			"  supnode run www --image nginx:1.27 --port 8080 --container-port 80\n" +
 			"  supnode run backup --cron '30 2 * * *' --time-zone Europe/Berlin -- /opt/bin/backup\n" +
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
+			if usesEntrypoint := len(args) == 1 && f.exec["image"] != nil; !usesEntrypoint && (cmd.ArgsLenAtDash() != 1 || len(args) < 2) {
 				return usagef("expected a name, then -- and the command; usage: %s", cmd.UseLine())
 			}
 			return takes("NAME")(cmd, args[:1])
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c.warnRelativePaths(f, args[2:])
+			c.warnRelativePaths(f, args[min(2, len(args)):])
 			if err := f.checkTimeout(cmd); err != nil {
 				return err
 			}
@@ -62,6 +65,7 @@ func (c *command) run() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			defer c.showPulls(cmd.Context(), body)()
 			if waits {
 				return c.runJob(cmd.Context(), args[0], body)
 			}

@@ -18,8 +18,8 @@ import (
 
 // childFlags holds the flags that describe a child, mostly derived from the spec's struct tags.
 type childFlags struct {
-	spec, exec    fields
-	selector, pin string
+	spec, exec                fields
+	selector, pin, entrypoint string
 }
 
 // describeChild adds the child flags, except for the fields in but.
@@ -29,6 +29,7 @@ func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "per_node", "selector", "supervisor", "-", "")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args")
 	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, spread, or JSON: {\"custom\": NAME} (default: the supervisor's)")
+	cmd.Flags().StringVar(&f.entrypoint, "entrypoint", "", "with --image, the program that replaces the image's entrypoint")
 	cmd.Flags().StringVar(&f.pin, "node", "", "pin the child to this node")
 	return f
 }
@@ -74,13 +75,14 @@ func (c *command) startChild() *cobra.Command {
 				c.warnAboutChild(request.Body)
 				return m.place(c.show(cmd.Context(), request, c.printChild))
 			}
-			if dash != 1 || len(args) < 2 || f.spec["id"] == nil {
+			usesEntrypoint := len(args) == 1 && f.exec["image"] != nil
+			if !usesEntrypoint && (dash != 1 || len(args) < 2) || f.spec["id"] == nil {
 				return usagef("specify --id ID -- COMMAND [ARG…], or a FILE with a child spec, or --args for a simple_one_for_one supervisor")
 			}
 			if err := f.checkTimeout(cmd); err != nil {
 				return err
 			}
-			c.warnRelativePaths(f, args[2:])
+			c.warnRelativePaths(f, args[min(2, len(args)):])
 			body, err := f.body(args[1:])
 			if err != nil {
 				return err
@@ -112,7 +114,7 @@ func (c *command) warnAboutChild(body []byte) {
 // describing returns the child spec flags that were set.
 func describing(cmd *cobra.Command) (names []string) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if _, field := flag.Value.(*fieldFlag); field || flag.Name == "selector" || flag.Name == "node" {
+		if _, field := flag.Value.(*fieldFlag); field || flag.Name == "selector" || flag.Name == "node" || flag.Name == "entrypoint" {
 			names = append(names, flag.Name)
 		}
 	})
@@ -147,7 +149,7 @@ func absoluteCommand(command string) string {
 // warnRelativePaths warns about relative file arguments that the command will not find.
 func (c *command) warnRelativePaths(f *childFlags, args []string) {
 	here, err := os.Getwd()
-	if err != nil || f.exec["dir"] != nil || f.exec["bundle"] != nil {
+	if err != nil || f.exec["dir"] != nil || f.exec["bundle"] != nil || f.exec["image"] != nil {
 		return
 	}
 	for _, word := range args {
@@ -163,9 +165,17 @@ func (f *childFlags) body(command []string) ([]byte, error) {
 	if f.pin != "" && f.selector != "" {
 		return nil, usagef("--node cannot be combined with --selector")
 	}
-	f.exec["command"], f.exec["args"] = command[0], command[1:]
-	if f.exec["bundle"] == nil {
-		f.exec["command"] = absoluteCommand(command[0])
+	switch {
+	case f.exec["image"] != nil:
+		if f.exec["args"] = command; f.entrypoint != "" {
+			f.exec["command"] = f.entrypoint
+		}
+	case f.entrypoint != "":
+		return nil, usagef("--entrypoint requires --image")
+	case f.exec["bundle"] != nil:
+		f.exec["command"], f.exec["args"] = command[0], command[1:]
+	default:
+		f.exec["command"], f.exec["args"] = absoluteCommand(command[0]), command[1:]
 	}
 	f.spec["args"] = []any{f.exec}
 	if f.spec["behavior"] == nil {

@@ -71,7 +71,7 @@ func (u *uploads) spec(fields map[string]json.RawMessage) (err error) {
 	switch behavior := string(fields["behavior"]); {
 	case behavior == `"`+supervisor.ExecBehavior+`"`:
 		return editList(fields, "args", 1, u.command)
-	case fields["command"] != nil:
+	case fields["command"] != nil || fields["image"] != nil:
 		return u.command(fields)
 	}
 	return editList(fields, "children", math.MaxInt, u.spec)
@@ -79,7 +79,7 @@ func (u *uploads) spec(fields map[string]json.RawMessage) (err error) {
 
 // command resolves the fields of supervisor.ExecArgs.
 func (u *uploads) command(fields map[string]json.RawMessage) error {
-	if err := u.files(fields); err != nil {
+	if err := errors.Join(u.files(fields), u.image(fields)); err != nil {
 		return err
 	}
 	var path string

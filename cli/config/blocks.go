@@ -336,8 +336,9 @@ func (l *loader) exec() {
 	l.notZero("exec.logs.max_age", int64(in.Logs.MaxAge), "at least 1m")
 	l.notZero("exec.logs.max_total", int64(in.Logs.MaxTotal), "at least 1MiB, or leave it out")
 	l.out.Node.Exec = node.ExecConfig{Enabled: in.Enabled, Isolation: in.Isolation, Allow: in.Allow, DenyEnv: in.DenyEnv, Users: in.Users, Cgroup: in.Cgroup,
-		Uploads: l.abs("exec.uploads", in.Uploads),
-		Logs:    guardian.LogConfig{MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge), MaxTotal: int64(in.Logs.MaxTotal)}}
+		Containers: node.ContainersConfig(in.Containers),
+		Uploads:    l.abs("exec.uploads", in.Uploads),
+		Logs:       guardian.LogConfig{MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge), MaxTotal: int64(in.Logs.MaxTotal)}}
 	if err := guardian.Deny(in.DenyEnv).Check(); err != nil {
 		l.errorf("exec.deny_env", "%s", err)
 	}
@@ -346,7 +347,7 @@ func (l *loader) exec() {
 		l.warn("exec.allow without exec.enabled: true: no command may run")
 	case !in.Enabled && in.Uploads != "":
 		l.warn("exec.uploads without exec.enabled: true: no command may run")
-	case in.Uploads != "": // bundles can run any code
+	case in.Uploads != "", len(in.Allow) == 0 && len(in.Containers.Images) > 0: // bundles and containers need no exec.allow
 	case in.Enabled && len(in.Allow) == 0:
 		l.warn("exec.enabled without exec.allow: no command may run")
 	case in.Enabled && len(in.DenyEnv) == 0 && slices.ContainsFunc(in.Allow, isLiteral):

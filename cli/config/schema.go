@@ -81,6 +81,13 @@ type execBlock struct {
 	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
 	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/exec.md."`
 	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/bundles.md."`
+
+	Containers containersPart `yaml:"containers" doc:"Containers, which need Podman and root. See docs/containers.md."`
+}
+
+type containersPart struct {
+	Images  []string `yaml:"images" doc:"Globs that an image's registry and path must match, such as docker.io/library/*. The name uploaded stands for uploaded archives. An empty list allows no containers."`
+	Volumes []string `yaml:"volumes" doc:"Globs that the resolved absolute path of a volume must match. An empty list allows none."`
 }
 
 type logsPart struct {
