@@ -19,6 +19,7 @@ contents:
   - {src: packaging/supnode.service, dst: /usr/lib/systemd/system/supnode.service}
   - {src: packaging/supnode.sysusers, dst: /usr/lib/sysusers.d/supnode.conf}
   - {src: packaging/supnode.yaml, dst: /etc/supnode/supnode.yaml, type: config|noreplace}
+  - {src: packaging/containers.conf, dst: /usr/share/supnode/containers.conf}
   - {src: docs/*.md, dst: /usr/share/doc/supnode/}
   - {src: "${BUILT}/man/*", dst: /usr/share/man/man1/, expand: true}
   - {src: "${BUILT}/supnode.bash", dst: /usr/share/bash-completion/completions/supnode, expand: true}

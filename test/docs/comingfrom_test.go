@@ -74,6 +74,9 @@ func with(manifest, key, fields string) string {
 			indent = ""
 		}
 	}
+	if key == "container_port" || key == "volumes" {
+		fields += "\n    image: nginx\n    port: 8080"
+	}
 	if key == "command" {
 		key, fields = "(command|args)", strings.Replace(fields, ", args:", "\n    args:", 1)
 	}

@@ -1,0 +1,197 @@
+package containers
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/internal/podman"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+)
+
+var otherArch = map[bool]string{true: "arm64", false: "amd64"}[runtime.GOARCH == "amd64"]
+
+const featureManifest = `name: shop
+restart_intensity: {exceeded: wait}
+children:
+  - id: web
+    image: %s/shop/web:1
+    pull_secret: login
+    bundle: ./dist
+    command: ./start
+    args: [--flag, 1.10]
+    user: app
+    umask: "027"
+    env: {LD_PRELOAD: /only/in/the/container, LINES: "a\nb"}
+    secrets: {PASSWORD: db, KEY: key}
+    files: {app.conf: {content: configured}}
+    volumes: ["${FILES_DIR}/app.conf:/etc/app.conf:ro"]
+    limits: {open_files: 99}
+    port: 8000
+    container_port: 8080
+    ready: {command: [sh, -c, 'test "$SUPNODE_PROBE" = ready && wget -qO- "127.0.0.1:$PORT"'], timeout: 1m}
+    init_timeout: 2m
+    shutdown_timeout: 1m
+`
+
+const start = `#!/bin/sh
+echo "user=$(id -u) umask=$(umask) files=$(ulimit -n) $(cat /etc/app.conf) $(cat "$FILES_DIR/app.conf") $(cat motd) port=$PORT"
+echo "password=${#PASSWORD} key=$(echo "$KEY" | wc -l) lines=$(echo "$LINES" | wc -l) inherited=[$CONTAINERS_CONF]" > /dev/stderr
+touch new 2> /dev/null || echo "the bundle is read-only"
+exec /server "$@"
+`
+
+func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	digest := s.push("v1", "shop/web:1", "")
+	h := s.startHosts(1, steadyLease)
+	s.write("dist/start", start)
+	s.write("dist/motd", "bundled")
+	s.write("shop.yaml", fmt.Sprintf(featureManifest, s.private))
+	h.cli(`echo ` + login + ` | supnode secrets put login; echo password-42 | supnode secrets put db; printf 'key-line-1\nkey-line-2\n' | supnode secrets put key`)
+	h.cli("supnode apply --watch 0 shop.yaml")
+	h.awaitOutput("supnode logs shop/web", "user=1234 umask=0027 files=99 configured configured bundled port=8080",
+		"password=11 key=2 lines=2 inherited=[]", "the bundle is read-only", "serving with --flag 1.10")
+	s.contains(h.cli("supnode children show shop web"), s.private+"/shop/web:1@"+digest)
+	if lines := s.run("n1", `cat /proc/[0-9]*/cmdline 2> /dev/null | tr '\0' ' '`); strings.Contains(lines, "password-42") || strings.Contains(lines, "key-line") {
+		t.Errorf("a secret is in a command line: %s", lines)
+	}
+	h.refuses("supnode secrets delete login", "shop")
+	h.awaitOutput("supnode top", "shop/web")
+	h.cli("supnode children signal shop web HUP")
+	h.awaitOutput("supnode logs shop/web", "got HUP")
+	h.cli("supnode children restart shop web")
+	h.awaitOutput("supnode logs shop/web", "stopped by USR1")
+
+	// The child socket accepts the container's processes. busybox has no client for it, so borrow one.
+	if _, err := os.Stat("/usr/bin/curl"); err == nil {
+		s.contains(h.cli(`supnode run socket --wait --image `+registry+`/shop/web:1 -v /usr:/usr:ro -- sh -c `+
+			`'ln -s usr/lib usr/lib64 /; /usr/bin/curl -s --unix-socket "$SUPNODE_CHILD_SOCKET" http://me/me'`), `"supervisor":"socket"`)
+	}
+
+	s.run("builder", "podman save -q -o web.tar v1")
+	s.contains(h.cli(`supnode run job --wait --image ./web.tar -w /www -- sh -c 'cat index.html; exit 3' || echo " status $?"`), "v1", "status 3")
+	h.refuses("supnode run lost --wait --image ./web.tar -w /nowhere -- true", "/nowhere")
+	h.cli(`supnode run stubborn --image ./web.tar --stop-signal SIGTERM --shutdown-timeout 100ms --port 8001 --container-port 80 --ready-tcp localhost:80 --ready-timeout 30s`)
+	h.cli("supnode children stop stubborn main")
+	s.contains(h.cli("supnode children show stubborn main"), "did not stop within")
+	h.awaitClean()
+	h.cli("supnode sup stop shop")
+	await.Nil(t, "Podman's secrets to be removed", func() error { return lacks("["+s.run("n1", "podman secret ls --format '{{.Name}}'")+"]", "[]") })
+
+	s.push("foreign", "shop/foreign:1", "--arch "+otherArch)
+	s.write("outside/.keep", "")
+	s.must(os.Symlink(s.path("outside"), s.path("volumes/link")))
+	for fields, cause := range map[string]string{
+		"image: " + registry + "/shop/web:2":                                                    "manifest unknown",
+		"image: " + s.private + "/shop/web:1":                                                   "unauthorized",
+		"image: " + registry + "/shop/foreign:1":                                                "built for linux/" + otherArch,
+		"image: " + registry + "/other/web":                                                     "exec.containers.images",
+		"image: " + registry + "/shop/web:1, pull_secret: missing":                              `"missing" does not exist`,
+		"image: " + registry + "/shop/web:1, volumes: ['" + s.path("volumes/missing") + ":/a']": "does not exist on this node",
+		"image: " + registry + "/shop/web:1, volumes: ['" + s.path("volumes/link") + ":/a']":    "exec.containers.volumes",
+	} {
+		s.write("bad.yaml", "{name: bad, children: [{id: web, "+fields+"}]}")
+		h.refuses("supnode apply --dry-run bad.yaml", cause)
+	}
+}
+
+func TestEngineResolvesAndCollectsImages(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("mine", "shop/mine:1", "")
+	s.push("adopted", "shop/adopted:1", "")
+	single := s.push("v1", "shop/single:1", "")
+	s.build("foreign", "--arch "+otherArch)
+	index := s.run("builder", `{ podman manifest create both; podman manifest add both containers-storage:localhost/v1
+		podman manifest add both containers-storage:localhost/foreign
+		podman manifest push -q --all --digestfile digest both docker://`+registry+`/shop/web:1; } > /dev/null 2>&1; cat digest`)
+	s.run("n1", "podman pull -q "+registry+"/shop/mine:1")
+	config := podman.Config{DataDir: s.dir, Allows: func(string) bool { return true }, Log: hclog.NewNullLogger()}
+	e := podman.New(config)
+	// The second pull finds an image with several digests, of which the registry's must be chosen.
+	for _, c := range []struct{ name, digest string }{{"web", index}, {"single", single}, {"mine", ""}, {"adopted", ""}} {
+		got, err := e.Pull(t.Context(), sup.Image(s.private+"/shop/"+c.name+":1"), []byte(login))
+		if err != nil || c.digest != "" && string(got.Digest) != c.digest || got.StopSignal != "SIGUSR1" {
+			t.Fatalf("%s: got %+v, %v; want %s", c.name, got, err, c.digest)
+		}
+	}
+	e.Close()
+	s.run("n1", "podman tag "+s.private+"/shop/adopted:1 precious")
+	e = podman.New(config)
+	defer e.Close()
+	stored := func(want int) {
+		t.Helper()
+		if got := s.run("n1", "podman images --quiet | sort -u"); len(strings.Fields(got)) != want {
+			t.Errorf("want %d images:\n%s", want, s.run("n1", "podman images"))
+		}
+	}
+	s.must(e.Collect(t.Context(), nil, time.Hour))
+	s.must(e.Collect(t.Context(), []sup.Image{sup.Image(s.private + "/shop/web@" + index)}, 0))
+	stored(3)
+	s.must(e.Collect(t.Context(), nil, 0))
+	stored(2)
+	s.contains(s.run("n1", "podman images"), "shop/mine", "precious")
+
+	t.Setenv("PATH", "")
+	s.contains(fmt.Sprint(e.Check("nginx")), "podman is not in PATH")
+}
+
+// BenchmarkStart compares the time until a container's program runs, from `podman run` and from a
+// request to a node. The program reports by connecting to the benchmark.
+func BenchmarkStart(b *testing.B) {
+	s := enter(b)
+	if s == nil {
+		return
+	}
+	image := registry + "/shop/web@" + s.push("v1", "shop/web:1", "")
+	h := s.startHosts(1, steadyLease)
+	listener, err := net.Listen("tcp", "127.0.0.1:9000")
+	s.must(err)
+	h.cli("echo '{name: shop}' | supnode sup start -")
+	starts := map[string]func(){
+		"podman": func() { s.run("n1", "podman run --rm --cgroups=disabled --network host "+image+" nc 127.0.0.1 9000") },
+		"supnode": func() {
+			child := fmt.Sprintf(`{"id": "w", "restart": "temporary", "image": %q, "args": ["nc", "127.0.0.1", 9000]}`, image)
+			res, err := client.Post("http://"+h.Node("n1").Admin+"/v1/supervisors/shop/children", "application/json", strings.NewReader(child))
+			s.must(err)
+			if res.Body.Close(); res.StatusCode >= 300 {
+				b.Fatal(res.Status)
+			}
+		},
+	}
+	times := map[string][]time.Duration{}
+	for range 21 {
+		for _, name := range []string{"supnode", "podman"} {
+			accepted := make(chan time.Time, 1)
+			go func() {
+				if conn, err := listener.Accept(); err == nil {
+					accepted <- time.Now()
+					conn.Close()
+				}
+			}()
+			began := time.Now()
+			starts[name]()
+			times[name] = append(times[name], (<-accepted).Sub(began))
+			h.awaitClean()
+			time.Sleep(300 * time.Millisecond) // for the node's sweep
+		}
+	}
+	median := func(name string) float64 { slices.Sort(times[name]); return times[name][10].Seconds() * 1000 }
+	b.ReportMetric(median("podman"), "podman-ms")
+	b.ReportMetric(median("supnode"), "supnode-ms")
+	b.ReportMetric(median("supnode")/median("podman"), "ratio")
+}
