@@ -47,11 +47,12 @@ var (
 		"lapse_clears_marks", "lapse_clears_reports"}
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
-		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn"}
+		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
+		"silence_ignored"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
-		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free"}
+		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
 		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants"}
@@ -91,6 +92,8 @@ func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 			e = fakeReports(s, e, fsm.Placed, fsm.Report{Kind: fsm.ReportRunning})
 		case "bounds_ignored":
 			e = unbound(e)
+		case "members_expanded_once":
+			expandOnce(s, e)
 		case "choice_ignored":
 			e = ignoreSelector(s, e)
 		case "stops_not_awaited":

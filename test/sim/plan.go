@@ -42,6 +42,7 @@ type Plan struct {
 	Keep        keepPlan
 	Lineage     lineagePlan
 	Rollouts    rolloutPlan
+	PerNode     bool  // adds a per-node set
 	Relay       bool  // servers relay streams
 	CutLinks    bool  // single links of the leader fail
 	Shutdown    bool  // the cluster is shut down once, and restarted when the faults end

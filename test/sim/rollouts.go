@@ -18,6 +18,8 @@ type rolloutPlan struct {
 	Budget bool
 	// LoseLeader elects another leader after every entry that advances a rollout or a move.
 	LoseLeader bool
+	// Pair adds a set of two that is changed while the host of one is cut off (S52).
+	Pair bool
 }
 
 // coreReplicas is the smallest count. Replicas beyond it may be scaled down, which is exempt from S51.
@@ -43,6 +45,12 @@ const (
 )
 
 func (w *World) beginRollouts() {
+	if w.plan.PerNode {
+		w.after(second, tagClient, w.operatePerNode)
+	}
+	if w.plan.Rollouts.Pair {
+		w.after(second, tagClient, w.operatePair)
+	}
 	for i := range w.plan.Rollouts.Services {
 		s := &service{
 			w: w, name: sup.Name(fmt.Sprint("service", i)), nested: w.percent(30),
@@ -201,14 +209,15 @@ func (w *World) losesLeaderAt(data []byte) bool {
 	}))
 }
 
-// RolloutMutants each make the state machine ignore one field of a manifest.
-var RolloutMutants = []string{"max_parallel_ignored", "min_healthy_time_ignored", "after_ignored"}
+// RolloutMutants each make the state machine ignore one rule of rollouts.
+var RolloutMutants = []string{"max_parallel_ignored", "min_healthy_time_ignored", "after_ignored", "last_replica_ignored"}
 
 func mutateRollouts(name string, e fsm.Entry) {
 	for _, c := range e.Commands {
 		if c.ApplyManifest == nil {
 			continue
 		}
+		c.ApplyManifest.Force = name == "last_replica_ignored"
 		for i := range c.ApplyManifest.Spec.Children {
 			switch child := &c.ApplyManifest.Spec.Children[i]; {
 			case child.Update == nil:

@@ -24,9 +24,24 @@ func withMovingReplicas(p *Plan) {
 	p.Rollouts.Static, p.Rollouts.Services, p.Commit, p.Belief = true, 4, 100*millisecond, second
 }
 
+// withPair changes a set of two while the host of one replica is cut off.
+var withPair = rough(every{faultElect: 1500}, func(p *Plan) { p.Rollouts.Pair, p.Clients, p.Plain, p.Until = true, 1, 1, 12*second })
+
+func addPerNode(p *Plan) {
+	p.PerNode, p.Clients, p.GoShare = true, 1, min(p.GoShare, 50)
+	p.Mixed, p.Every[faultInstall] = false, 0
+}
+
+// withChangingHosts has a per-node set on hosts that are lost, removed, drained and added.
+var withChangingHosts = rough(every{faultReboot: 1500, faultForget: 300, faultDrain: 1500, faultLeave: 3000}, func(p *Plan) {
+	addPerNode(p)
+	p.Plain = 3
+})
+
 func TestRollouts(t *testing.T) {
 	for name, tune := range map[string]func(*Plan){
 		"progress under all faults": addRollouts,
+		"last replica":              withPair,
 		"budget under moves":        withMovingReplicas,
 		"budget under faults":       withRollouts(every{faultDrain: 1000, faultRebalance: 1500, faultElect: 1000, faultBreak: 700, faultKill: 4000}),
 		"leader lost at every step": func(p *Plan) {
@@ -42,6 +57,16 @@ func TestRollouts(t *testing.T) {
 			stats, _, n := swarm(t, keepSeeds(budget(1, 2, 100)), o, time.Time{})
 			t.Logf("%d rollouts, %d checked stops, %d elections", stats.Rollouts, stats.Turns, stats.Faults[faultElect])
 			if n >= 8 && stats.Rollouts < n {
+				t.Error("too little happened to test the rules")
+			}
+		})
+	}
+}
+
+func TestPerNodeSets(t *testing.T) {
+	for name, tune := range map[string]func(*Plan){"all faults": addPerNode, "changing hosts": withChangingHosts} {
+		t.Run(name, func(t *testing.T) {
+			if stats, _, n := swarm(t, keepSeeds(budget(1, 2, 40)), Options{Tune: tune}, time.Time{}); stats.Rollouts < n {
 				t.Error("too little happened to test the rules")
 			}
 		})

@@ -126,6 +126,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 	l.hung = kind == inProcess && l.stubborn && w.percent(20)
 	r.p.h.lives = append(r.p.h.lives, l)
 	w.ledger.checkStart(l)
+	w.checkMember(l)
 	w.attemptStarted(l, s.Attempt)
 	fails := !w.calm && w.percent(w.plan.InitFails)
 	w.after(w.between(300*microsecond, 60*millisecond), tagRunner, func() {
@@ -192,6 +193,7 @@ func (r *runner) stop(s agent.Stop) {
 		}
 		w.checkShutdownOrder(l)
 		w.checkBudget(l)
+		w.checkLastReplica(l)
 		w.ledger.asksToStop(l)
 		l.stopping = true
 		switch {

@@ -83,6 +83,9 @@ func (w *World) unsettled() string {
 	if w.schedules.pending != "" {
 		return w.schedules.pending
 	}
+	if why := w.unsettledMembers(); why != "" {
+		return why
+	}
 	for _, c := range w.people {
 		if c.open > 0 {
 			return fmt.Sprintf("client %d has %d requests open", c.i, c.open)

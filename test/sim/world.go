@@ -130,6 +130,9 @@ type World struct {
 	ledger          ledger
 	people          []*client
 	services        []*service
+	perNode         perNode
+	isolated        *host // cut off by operatePair
+	pairVersion     int
 	asks            []*clientRequest // every request, for failure reports
 	ids             uint64
 }
