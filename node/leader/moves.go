@@ -90,7 +90,7 @@ func (m *Machine) moveChildren() {
 	m.expireMoves()
 	for n := range m.st.Nodes() {
 		v := m.know(n)
-		all := n.Status == fsm.MemberDraining || v.leaving
+		all := n.Status == fsm.MemberDraining || v.leaving || v.restarting
 		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || m.skipsMoves(v) || !m.mayDrain(n) {
 			delete(mv.of, n.Name)
 			continue
@@ -204,7 +204,7 @@ func (m *Machine) listMoves(v *member, d *departure, all bool) {
 	d.needed = m.neededByMoves(v)
 	for c := range m.st.On(v.name) {
 		switch {
-		case m.isMoving(c):
+		case m.isMoving(c), !v.departs(c):
 		case c.Phase == fsm.Stopping && c.Why == fsm.WhyMove:
 			m.open(c)
 			m.moves.commit(c.Key, m.now)
@@ -282,7 +282,7 @@ const (
 // be eligible, because a drain never stops a child that cannot start elsewhere.
 func (m *Machine) decideMove(w *entryPlan, c *fsm.Child, all bool) verdict {
 	switch may := m.st.Moves(c); {
-	case may.Stays != "":
+	case may.Stays != "", m.members[c.Node].restarting && !m.fitsElsewhere(c):
 		return stays
 	case !may.Now, m.moves.busy[c.Key.Supervisor] > 0 && m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder():
 		return waits
@@ -412,7 +412,7 @@ func (m *Machine) rescanMoves() {
 
 // stopInPlace tells a leaving node to stop its unmovable children once all others have moved.
 func (m *Machine) stopInPlace(v *member, d *departure) {
-	if d.stays == 0 || d.waits > d.jobs || d.open != [lanes]int{} || v.stream == nil || d.told == v.stream.id || !m.st.Node(v.name).Leaving() {
+	if d.stays == 0 || d.waits > d.jobs || d.open != [lanes]int{} || v.stream == nil || d.told == v.stream.id || !m.st.Node(v.name).Leaving() && !v.restarting {
 		return
 	}
 	for _, todo := range d.todo {

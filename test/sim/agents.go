@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/supnode/supnode/format"
@@ -20,19 +21,30 @@ type agentDriver struct {
 	over    bool
 
 	changedCluster bool
+	restarting     bool             // in place
+	restartStep    *fsm.RestartStep // the newest
 }
 
 func newAgentDriver(p *process) *agentDriver { return &agentDriver{p: p} }
 
 // begin creates the state machine of a newly started process.
 func (a *agentDriver) begin() {
+	a.machine = agent.New(a.config())
+	a.run()
+}
+
+func (a *agentDriver) config() agent.Config {
 	h := a.p.h
 	w := h.w
-	a.machine = agent.New(agent.Config{
+	return agent.Config{
 		Node: h.name, ID: h.identity(), Addr: h.addr, Voter: h.disk.runs,
 		Tags: h.tags(), Behaviors: w.plan.behaviors(), Level: uint64(h.reads),
 		Settings: w.plan.Settings, Gen: h.gen, Seed: w.rng.Uint64(), Mutant: agent.Mutant(w.mutant.agent()),
-	})
+		Extension: w.plan.extension(),
+	}
+}
+
+func (a *agentDriver) run() {
 	a.step(agent.Tick{})
 	a.dial(0)
 }
@@ -69,6 +81,7 @@ func (a *agentDriver) do(act agent.Action) {
 		if len(act.Frame.Reports) > lease.MaxBatch {
 			w.fail("bound", "%s sends %d reports in a frame", h.name, len(act.Frame.Reports))
 		}
+		a.restartStep = cmp.Or(act.Frame.RestartStep, a.restartStep)
 		if s := a.stream; s != nil && s.id == act.Stream {
 			s.frame(act.Frame)
 			a.awaitGrant(s, act.Frame.Renew)
@@ -80,7 +93,12 @@ func (a *agentDriver) do(act agent.Action) {
 	case agent.Spawn:
 		w.stats.Spawns++
 		a.p.runner.spawn(act)
+	case agent.RestartProgress:
+		a.restartProgress(act)
 	case agent.Stop:
+		if l := a.p.runner.find(act.Key, act.Inc); a.restarting && (l == nil || l.kind == inProcess) {
+			w.ledger.moves(act.Key, act.Inc)
+		}
 		a.p.runner.stop(act)
 	case agent.Kill:
 		a.p.runner.kill(act)
@@ -152,6 +170,9 @@ func (a *agentDriver) down(s *stream) {
 func (a *agentDriver) received(stream uint64, f lease.ToAgent) {
 	if f.Grant != nil {
 		a.granted = f.Grant.Seq
+	}
+	if r := f.RestartStep; r != nil && a.p.h.w.mutant.is("restart_refusal_ignored") {
+		f.RestartStep = &lease.RestartReply{Session: r.Session, Seq: r.Seq}
 	}
 	a.step(agent.Received{Stream: stream, Frame: f})
 }

@@ -120,6 +120,8 @@ func (w *World) injectFault(k faultKind) bool {
 		return w.raft.hang()
 	case faultFreeze:
 		return w.freezeDisks(w.length(ttl))
+	case faultRestart:
+		return w.restartInPlace(h)
 	case faultServers:
 		return w.changeServers()
 	case faultDisk:
@@ -266,8 +268,13 @@ func (w *World) setTTL() {
 	}
 }
 
-// longestTTL is the longest that setTTL sets.
-func (p *Plan) longestTTL() int64 { return 2 * p.Settings.LeaseTTL }
+// longestTTL is the longest lease: an extension, or the longest TTL that setTTL sets.
+func (p *Plan) longestTTL() int64 {
+	if p.Every[faultRestart] > 0 {
+		return p.extension()
+	}
+	return 2 * p.Settings.LeaseTTL
+}
 
 // heal ends all faults, resumes paused processes and boots stopped hosts. Only timeouts that are
 // already running can fire afterwards.

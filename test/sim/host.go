@@ -99,6 +99,20 @@ func (h *host) kill(back int64) {
 	}
 	w := h.w
 	w.tracef("%s process %d ends", h.name, p.id)
+	p.end()
+	if h.guard != nil {
+		h.guard.orphan()
+		h.exemptCommands()
+	}
+	h.changed()
+	if back >= 0 {
+		h.bootIn(back)
+	}
+}
+
+// end discards the memory of a process.
+func (p *process) end() {
+	h, w := p.h, p.h.w
 	w.struck = w.now
 	p.dead, h.proc = true, nil
 	if p.lead != nil {
@@ -113,14 +127,6 @@ func (h *host) kill(back int64) {
 	w.net.endOf(p)
 	for _, l := range h.living(inProcess) {
 		l.end(sup.ExitKilled)
-	}
-	if h.guard != nil {
-		h.guard.orphan()
-		h.exemptCommands()
-	}
-	h.changed()
-	if back >= 0 {
-		h.bootIn(back)
 	}
 }
 
@@ -198,6 +204,7 @@ type process struct {
 	lead      *leadership // while it believes that it leads
 	former    *leadership // its previous leadership, whose driver may still run
 	backlog   []delivery  // deliveries received while paused
+	next      *process    // that replaced it in place
 	draining  bool
 	leaving   bool  // it is leaving, and may stop children on its own
 	stopped   int64 // true time since which it is paused
@@ -259,6 +266,8 @@ func (p *process) begin() {
 func (p *process) post(d int64, tag tag, source uint64, do func()) {
 	p.h.w.after(d, tag, func() {
 		switch {
+		case p.next != nil && source == sourceRunner:
+			p.next.post(0, tag, source, do)
 		case p.dead:
 		case p.paused || len(p.backlog) > 0:
 			p.backlog = append(p.backlog, delivery{source, do})

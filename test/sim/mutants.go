@@ -44,18 +44,20 @@ func (m *mutation) among(known []string) string {
 var (
 	AgentMutants = []string{"no_self_fence", "lease_from_answer", "spawn_without_session_check", "spawn_without_incarnation_check",
 		"stop_does_not_raise_mark", "register_before_stopped", "fence_not_first_on_resume", "register_any_nonce", "register_with_session",
-		"lapse_clears_marks", "lapse_clears_reports"}
+		"lapse_clears_marks", "lapse_clears_reports",
+		"extension_of_any_step", "extension_not_retracted", "handover_loses_marks", "handover_loses_reports"}
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
-		"silence_ignored"}
+		"silence_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
-		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once"}
+		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once", "restart_steps_replayed"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
-		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants"}
+		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
+		"restart_refusal_ignored"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}
@@ -128,6 +130,8 @@ func ignorePreconditions(name string, s *fsm.State, c fsm.Command) fsm.Command {
 		down := *c.NodeDown
 		down.Crash = nil
 		c.NodeDown = &down
+	case name == "restart_steps_replayed" && c.RestartStep != nil:
+		replayRestartSteps(s, c.RestartStep)
 	case name == "report_any_incarnation" && c.Report != nil:
 		if slot := s.Child(c.Report.Key); slot != nil {
 			c.Report.Inc = slot.Inc

@@ -163,6 +163,16 @@ var mutants = []struct {
 	{"sibling_taken_for_own", withLineage(restoreTwice), 20, []string{"I4"}},
 	{"bootstrap_ignores_leases", withLineage(rebuildServers), 20, []string{"I3"}},
 	{"bootstrap_ignores_keeps", withLineage(rebuildServers), 20, []string{"I3"}},
+	// Restarts in place.
+	{"restart_steps_replayed", withRestarts(nil, func(p *Plan) { p.Stale = 50 }), 20, []string{"I3", "I4"}},
+	{"restart_refusal_ignored", slowRestarts(3), 10, []string{"L8"}},
+	{"extension_ignored", withRestarts(nil, func(p *Plan) { p.GoShare = 0 }), 10, safety},
+	{"extend_before_commit", withRestarts(nil, func(p *Plan) { p.Commit = 50 * millisecond }), 5, []string{"U4"}},
+	{"extension_of_any_step", withRestarts(nil, func(p *Plan) { p.Commit, p.Stale = 200*millisecond, 50 }), 40, []string{"U4"}},
+	{"agents_not_extended", slowRestarts(1), 5, []string{"L8"}},
+	{"extension_not_retracted", withRestarts(every{faultPartition: 1500}, cutOffAgents), 20, safety},
+	{"handover_loses_marks", withRestarts(nil, func(p *Plan) { p.GoShare, p.Stale, p.Crash = 0, 50, 500*millisecond }), 60, safety},
+	{"handover_loses_reports", withRestarts(nil, func(p *Plan) { p.GoShare, p.Crash, p.Commit = 0, 500*millisecond, 100*millisecond }), 40, []string{"I4"}},
 	// The relay.
 	{"no_relay", slowCutLinks, 5, []string{"A8"}},
 	{"no_early_search", slowCutLinks, 40, []string{"A8"}},

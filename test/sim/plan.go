@@ -93,6 +93,7 @@ const (
 	faultRecover                        // all servers but one are lost, or a backup is restored
 	faultInstall                        // a node is upgraded in a cluster that started at the previous version
 	faultFreeze                         // the disks of some or all servers block writes for a while
+	faultRestart                        // a node restarts in place
 	faultKinds
 )
 
@@ -101,7 +102,7 @@ const (
 const firstOperation = faultDrain
 
 var faultNames = [faultKinds]string{"break", "pause", "pause_both", "pause_guardian", "kill", "kill_both", "kill_guardian",
-	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze"}
+	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze", "restart"}
 
 func (p Plan) String() string {
 	var b strings.Builder
@@ -244,4 +245,4 @@ func (p *Plan) drawMost(seed uint64) {
 }
 
 // usual is the percentage of seeds that have each kind of fault.
-var usual = [faultKinds]int{30, 40, 6, 15, 40, 15, 20, 15, 35, 25, 30, 8, 7, 12, 20, 15, 8, 10, 20, 20, 5, 100, 20}
+var usual = [faultKinds]int{30, 40, 6, 15, 40, 15, 20, 15, 35, 25, 30, 8, 7, 12, 20, 15, 8, 10, 20, 20, 5, 100, 20, 15}

@@ -197,6 +197,8 @@ func (w *World) recordEffects(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 				w.ledger.expired(c.NodeDown.Session)
 			}
 			w.tracef("index %d: %s down, session %s: %s", a.Index, c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Why)
+		case c.RestartStep != nil:
+			w.restartSteps[c.RestartStep.Session] = max(w.restartSteps[c.RestartStep.Session], c.RestartStep.Seq)
 		case c.Upgrade != nil:
 			w.stats.Upgrades++
 		case c.CarryOn != nil:

@@ -53,7 +53,7 @@ func (w *World) settle() {
 // longest returns the lease timing for the longest TTL that this history may have used.
 func (w *World) longest() fsm.Lease {
 	l := w.plan.Settings.Lease()
-	if w.plan.Every[faultSetTTL] > 0 || w.plan.Every[faultRestore] > 0 || w.plan.Every[faultRecover] > 0 {
+	if w.plan.Every[faultSetTTL] > 0 || w.plan.Every[faultRestore] > 0 || w.plan.Every[faultRecover] > 0 || w.plan.Every[faultRestart] > 0 {
 		l.TTL = w.plan.longestTTL()
 	}
 	return l
@@ -113,6 +113,9 @@ func (w *World) unsettled() string {
 	for n := range st.Nodes() {
 		if n.Status != fsm.MemberUp {
 			note("member %s is %s", n.Name, n.Status)
+		}
+		if n.Restarting() {
+			note("member %s is restarting", n.Name)
 		}
 	}
 	for _, o := range st.Orphans("") {

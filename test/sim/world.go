@@ -6,6 +6,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime/debug"
+
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Options of a run.
@@ -44,6 +46,7 @@ type Stats struct {
 	Resumes, Abandons, Releases                       int // of keep commands
 	Runs, NightlyRuns                                 int // of scheduled children
 	Rollouts, Turns                                   int // of services
+	Execs                                             int // restarts in place
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
@@ -75,6 +78,7 @@ func (s *Stats) add(t Stats) {
 	s.Relayed += t.Relayed
 	s.Runs += t.Runs
 	s.NightlyRuns += t.NightlyRuns
+	s.Execs += t.Execs
 	s.Panics += t.Panics
 	s.ShutdownStops += t.ShutdownStops
 	s.Resumes += t.Resumes
@@ -133,7 +137,8 @@ type World struct {
 	perNode         perNode
 	isolated        *host // cut off by operatePair
 	pairVersion     int
-	asks            []*clientRequest // every request, for failure reports
+	asks            []*clientRequest       // every request, for failure reports
+	restartSteps    map[sup.Session]uint64 // the newest that was committed
 	ids             uint64
 }
 
@@ -186,6 +191,7 @@ const maxTurn = 20_000
 
 func newWorld(seed uint64, o Options) *World {
 	w := &World{seed: seed, rng: rand.New(rand.NewPCG(seed, 0x5eed)), style: rand.New(rand.NewPCG(seed, 0x7374796c65))}
+	w.restartSteps = map[sup.Session]uint64{}
 	w.trace.out = o.Trace
 	w.trace.num(seed)
 	w.plan = draw(w.rng)

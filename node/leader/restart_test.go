@@ -1,0 +1,89 @@
+package leader
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func (w *world) restartStep(n sup.NodeName, c fsm.RestartStep) {
+	w.serial++
+	c.Node, c.Session, c.Seq = n, w.session[n], w.serial
+	w.from(n, lease.FromAgent{RestartStep: &c})
+}
+
+func (w *world) announce(n sup.NodeName) {
+	w.restartStep(n, fsm.RestartStep{Announce: &fsm.Restarting{Level: format.Version}})
+	w.settle()
+}
+
+func (w *world) resume(n sup.NodeName) {
+	w.restartStep(n, fsm.RestartStep{Resume: &fsm.Resumed{Behaviors: w.st.Node(n).Behaviors, Level: format.Version}})
+	w.settle()
+}
+
+func TestU3RestartMovesActorsThenStopsTheRestInOrder(t *testing.T) {
+	w := commanders(t)
+	w.m.cfg.OrderedShutdown = true
+	pinned, preferred := sup.OnNode("n2"), &sup.Selector{Kind: sup.SelectNode, Node: "n2", Fallback: sup.SelectLeastLoaded}
+	s := sup.Spec{Name: "app", Children: []sup.ChildSpec{
+		{ID: "first", Behavior: "job", Selector: pinned},
+		{ID: "second", Behavior: "job", Selector: pinned},
+		{ID: "movable", Behavior: "job", Selector: preferred},
+		{ID: "command", Behavior: "exec", Selector: preferred, Args: sup.Args(sup.ExecArgs{Command: "/db"})},
+	}}
+	w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s.WithDefaults()}})
+	w.settle()
+	w.running()
+	w.seen()
+	w.announce("n2")
+	for _, id := range []string{"movable", "second", "first"} {
+		w.run(second / 10)
+		stops := w.stops(w.seen(), "n2")
+		w.want(len(stops) > 0 && !slices.ContainsFunc(stops, func(s lease.Stop) bool {
+			return s.Key != key("app", id) || s.InPlace == (id == "movable")
+		}), "stops %+v, want %s", stops, id)
+		if id == "movable" {
+			w.report(stops[0].Key, fsm.ReportMoved, sup.ExitShutdown)
+			w.settle()
+			w.running()
+		} else {
+			w.from("n2", lease.FromAgent{Stopped: []lease.Held{{Key: stops[0].Key, Inc: stops[0].Inc}}})
+		}
+	}
+	w.run(second)
+	w.want(len(w.stops(w.seen(), "n2")) == 0 && w.node(key("app", "movable")) != "n2", "the command was stopped, or the actor has not moved")
+}
+
+func TestU2PinnedChildWaitsForRestartingNode(t *testing.T) {
+	w := commanders(t)
+	w.announce("n2")
+	w.ask(start("app", sup.OnNode("n2"), "a"))
+	w.run(second)
+	c := w.st.Child(key("app", "a"))
+	w.want(c != nil && c.Wants && c.PendingReason == "", "the start did not wait: %+v", c)
+	w.resume("n2")
+	w.want(w.node(key("app", "a")) == "n2", "it was not placed after the restart")
+}
+
+func TestU4ExtensionOutlastsItsLeaderUntilResume(t *testing.T) {
+	for _, resumes := range []bool{false, true} {
+		w := commanders(t)
+		w.announce("n2")
+		w.restartStep("n2", fsm.RestartStep{Extend: 30 * second})
+		w.settle()
+		w.lead()
+		w.ready("n2")
+		if resumes {
+			w.resume("n2")
+		}
+		w.run(38 * second)
+		w.want(w.st.Node("n2").Live() != resumes, "resumed: %t; n2 is %s after 38 s", resumes, w.st.Node("n2").Status)
+		w.run(second)
+		w.want(!w.st.Node("n2").Live(), "n2 outlives its extension")
+	}
+}
