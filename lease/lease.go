@@ -85,6 +85,8 @@ type ToAgent struct {
 	RestartStep *RestartReply `cbor:"280,keyasint,omitempty" since:"4"`
 	// Extend tells the holder of a session to extend its lease because the only server restarts (U4).
 	Extend *sup.Session `cbor:"281,keyasint,omitempty" since:"4"`
+	// Retract says that the only server has canceled its restart.
+	Retract bool `cbor:"282,keyasint,omitempty" since:"4"`
 }
 
 // RestartReply reports that a RestartStep was applied or refused.

@@ -83,6 +83,8 @@ func (m *Machine) beginRestart(ev Restart) {
 		m.emit(RestartProgress{Failure: "it has no lease; see `supnode status`"})
 	case r.active() || r.unreported:
 		m.emit(RestartProgress{Failure: "its previous restart has not finished"})
+	case r.stage == coveringServer && (r.step != nil || m.deadline > m.granted): // a refusal would end the extension
+		m.emit(RestartProgress{Failure: "the only server is restarting; wait until it has finished"})
 	default:
 		*r = restart{stage: announcing, within: ev.Within, failAt: m.now + m.stepTimeout(), unreported: true}
 		m.beginStep(fsm.RestartStep{Announce: &ev.To})
@@ -121,6 +123,12 @@ func (m *Machine) coverServer(s sup.Session) {
 	if s == m.session && m.live() && !r.unreported && r.failure == "" && (r.stage != coveringServer || r.step == nil) {
 		*r = restart{stage: coveringServer, term: m.leaderTerm}
 		m.beginStep(fsm.RestartStep{Extend: m.extension()})
+	}
+}
+
+func (m *Machine) uncoverServer() {
+	if r := &m.restart; r.stage == coveringServer {
+		r.stage, r.step = retracting, nil
 	}
 }
 
@@ -174,7 +182,7 @@ func (m *Machine) restarting() {
 	case r.stage == extending && late:
 		m.cancelRestart("the leases were not extended in time; see `supnode nodes list`")
 	case r.stage == coveringServer && r.term != m.leaderTerm:
-		r.stage, r.step = retracting, nil
+		m.uncoverServer()
 	}
 	if r.stage == retracting {
 		m.retract()

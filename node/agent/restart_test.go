@@ -165,3 +165,15 @@ func TestU5DriverRestsAfterExportAndFencesAfterLongGap(t *testing.T) {
 		next.end(t)
 	})
 }
+
+func TestU4AgentKeepsItsExtensionWhileTheOnlyServerRestarts(t *testing.T) {
+	r := leased(t, 1)
+	r.frame(lease.ToAgent{Extend: new(session(1))})
+	r.answer()
+	if got := find[RestartProgress](r.step(Restart{Within: sec})); len(got) != 1 || got[0].Failure == "" || r.m.left() <= ttl {
+		t.Errorf("a restart of the agent did %+v", r.got)
+	}
+	if steps := restartSteps(r.frame(lease.ToAgent{Retract: true})); len(steps) != 1 || steps[0].Resume == nil || r.m.left() > ttl {
+		t.Errorf("the server's cancellation did %+v", r.got)
+	}
+}

@@ -134,6 +134,9 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	if f.RestartStep != nil {
 		m.stepAnswered(*f.RestartStep)
 	}
+	if current && f.Retract {
+		m.uncoverServer()
+	}
 	if f.Extend != nil {
 		m.coverServer(*f.Extend)
 	}

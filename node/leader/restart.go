@@ -61,6 +61,17 @@ func (m *Machine) extendAgents(ask bool) {
 	}
 }
 
+// retractAgents ends the extensions that extendAgents asked for.
+func (m *Machine) retractAgents() {
+	m.soleExtension = nil
+	for n := range m.st.Nodes() {
+		if v := m.know(n); v.connected() && !n.Voter && !v.restarting {
+			v.extended = false
+			m.send(v.stream, lease.ToAgent{Retract: true})
+		}
+	}
+}
+
 // restartStepApplied answers a committed step. An extension is a lease, so a session whose end is
 // proposed gets none (L4).
 func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
@@ -78,6 +89,9 @@ func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
 	}
 	if c.Resume != nil {
 		m.death.look(m.now) // the session may time out sooner now
+		if n := m.st.Node(c.Node); c.Resume.Failure != "" && n != nil && n.Voter && !n.Restarting() && m.st.ServerCount() == 1 {
+			m.retractAgents()
+		}
 	}
 	m.extendAgents(false)
 }
