@@ -20,22 +20,31 @@ import (
 
 var pictures = flag.Bool("pictures", false, "regenerate the screenshots in the documentation")
 
-// TestScreenshots checks the documentation's screenshots, or regenerates them with -pictures.
 const (
-	pictureWidth, pictureHeight = 1100, 850
+	pictureWidth, pictureHeight = 1100, 960
 	mostBytes                   = 100 << 10
 )
 
+// TestScreenshots checks the documentation's screenshots, or regenerates them with -pictures.
 func TestScreenshots(t *testing.T) {
 	if !*pictures && !machine.Long() {
 		t.Skip("long test")
 	}
 	c := start(t)
 	const serves = `for i in $(seq 999); do echo "GET /items/$i 200"; seq $((i % 7 * 90000)) | cksum >/dev/null; sleep 2; done`
+	published := machine.Addr()
+	if *pictures {
+		published = "8080"
+	}
+	v1, v2 := c.upload(works), c.upload("echo v2; "+works)
+	c.ask("PUT", "/v1/secrets/shop-db", `"example"`)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 5, "within": "10m", "exceeded": "wait"}, "children": [
-		{"id": "web", "count": 3, "command": "/bin/sleep", "args": ["1000"], "env": {"RELEASE": "v1"}}, `+command("search", serves)+`,
-		{"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`, `+command("worker-1", works)+`, `+command("worker-2", works)+`]}}]}`)
-	c.ask("POST", "/v1/supervisors", `{"name": "reports", "strategy": "one_for_all", "selector": "round_robin", "children": [`+command("collect", works)+`, `+command("render", works)+`]}`)
+		{"id": "web", "count": 3, "bundle": "`+v1+`", "command": "./run", "env": {"RELEASE": "v1"}, "secrets": {"DB_PASSWORD": "shop-db"},
+			"port": 8000, "publish": "`+published+`", "reserve": {"memory": "512MiB"}},
+		{"id": "search", "bundle": "`+c.upload(serves)+`", "command": "./run", "secrets": {"DB_PASSWORD": "shop-db"}, "reserve": {"memory": "1GiB"}},
+		{"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`, `+command("worker", works)+`]}}]}`)
+	c.ask("POST", "/v1/supervisors", `{"name": "host", "children": [{"id": "exporter", "per_node": true, "command": "/bin/sleep", "args": ["1000"]},
+		{"id": "trim", "per_node": true, "command": "/bin/true", "schedule": {"cron": "@weekly"}}]}`)
 	b := open(t, c.page("n1"))
 	b.size(pictureWidth, pictureHeight)
 	b.sees("h1", "Cluster is healthy")
@@ -51,12 +60,13 @@ func TestScreenshots(t *testing.T) {
 	}
 	b.press("Overview")
 	b.sees("main", "Node n3 is down")
-	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 9`)
+	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 8`)
 	b.sees(".lost-nodes", "Slowest recovery")
+	b.sees("h1", "2 problems") // the exporter of n3 is neither a problem nor expected to move
 	b.picture("lost")
 
 	b.visit("apply/shop")
-	b.fill("#manifest", strings.Replace(b.manifest(), "RELEASE: v1", "RELEASE: v2\n    update: {min_healthy_time: 4s}", 1))
+	b.fill("#manifest", strings.NewReplacer(v1, v2, "RELEASE: v1", "RELEASE: v2", "count: 3", "count: 3\n    update: {min_healthy_time: 4s}").Replace(b.manifest()))
 	b.press("Preview changes")
 	b.sees(".changes ins", "v2")
 	b.picture("editor")

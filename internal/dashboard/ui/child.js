@@ -9,8 +9,9 @@ import { age, clock, count, describeExit, duration, now, number, preciseDuration
 import { isStale, statusOf } from "./health.js";
 import { LogPane } from "./log.js";
 import { resource } from "./poll.js";
+import { link } from "./routes.js";
 import { scheduleActions, scheduleSection } from "./schedules.js";
-import { eventsOf, store } from "./store.js";
+import { commandOf, eventsOf, store } from "./store.js";
 import { usageCharts } from "./usage.js";
 
 const maxRuns = 12;
@@ -86,11 +87,25 @@ function runList(all, c) {
     h("span", { class: r.exit?.reason === "error" ? "error" : "muted" }, describeExit(r.exit) || current)))));
 }
 
+const abbreviated = (name) => h("code", { title: name }, name.replace(/(sha256:\w{12})\w+/, "$1"));
+
+function delivered(c) {
+  const { image, bundle, files = {}, volumes } = commandOf(c);
+  return [
+    ["Image", image && abbreviated(image)],
+    ["Bundle", bundle && h("a", { href: link.bundles() }, abbreviated(bundle))],
+    ["Secrets", Object.entries(c.secrets ?? {}).map(([variable, name]) => `${variable}: ${name}`).join(", ")],
+    ["Files", Object.entries(files).map(([name, f]) => (f.secret ? `${name} (secret ${f.secret})` : name)).join(", ")],
+    ["Volumes", volumes?.join(", ")],
+  ];
+}
+
 const spec = (c) => section("Spec", "",
   facts(
+    ...delivered(c),
     ["Behavior", c.behavior], ["Restart", c.restart], ["Selector", typeof c.selector === "string" ? c.selector : prettyJSON(c.selector)],
-    ["Replica of", c.replica_of], ["Port", c.port], ["Reserved memory", c.reserve?.memory], ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
-    ["Secrets", Object.entries(c.secrets ?? {}).map(([variable, name]) => `${variable}: ${name}`).join(", ")],
+    ["Replica of", c.replica_of && `${c.replica_of}${c.per_node ? " (per node)" : ""}`], ["Port", c.port], ["Reserved memory", c.reserve?.memory],
+    ["After", c.after?.join(", ")], ["Names", c.names?.join(", ")],
     ["Published at", c.publish?.map(p => p.listen + (p.nodes ? ` on ${p.nodes.join(" ")}` : "")).join(", ")],
     ["Labels", Object.entries(c.labels ?? {}).map(pair => pair.join("=")).join(", ")],
     ["On disconnect", c.on_disconnect], ["Replace after", c.replace_after], ["Shutdown timeout", c.shutdown_timeout],

@@ -13,7 +13,7 @@ export const failovers = memo(() => {
   for (const e of store.events) {
     const key = eventKey(e);
     if (e.type === "node_failure_detected") {
-      const affected = e.affected_children ?? [];
+      const affected = (e.affected_children ?? []).filter((c) => !c.child.endsWith(`@${e.node}`)); // per-node children never move
       const failure = { time: Date.parse(e.time), affected: affected.length, missing: affected.length, recovery: 0 };
       result.byEvent.set(e.id, failure);
       for (const c of affected) awaited.set(eventKey(c), failure);

@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { age, capitalize, childCount, count, describeExit, duration, humanize, number, parseDuration, sanitize } from "./format.js";
 import { link, onlyProblems } from "./routes.js";
-import { eventsOf, inTree, isTopLevel, keyOf, lastNodeOf, memo, store, workers } from "./store.js";
+import { childrenOf, eventsOf, inTree, isTopLevel, keyOf, lastNodeOf, memo, store, workers } from "./store.js";
 
 const recentCrash = 60_000; // the server's definition of "crashing"
 const crashLoopGap = 10 * 60_000; // a longer pause between crashes starts a new count
@@ -22,8 +22,11 @@ export const hasFailed = (s) => s.status === "stopped" && ["max_restarts_exceede
 const unknown = { label: "unknown", level: "idle" };
 const levels = { running: "ok", exited: "idle", stopped: "idle", idle: "idle", passive: "idle" };
 
+/** Reports whether a per-node child waits for its node, in which case the server does not count it as desired. */
+export const awaitsOwnNode = (c) => c.per_node && c.status === "pending" && ["down", "left"].includes(store.nodes.get(c.selector.node)?.status);
+
 /** Returns a child's status as {label, level}. */
-export const statusOf = (c) => (isStale() ? unknown : problemOf(c) ?? { label: c.status, level: levels[c.status] ?? "busy" });
+export const statusOf = (c) => (isStale() ? unknown : problemOf(c) ?? { label: c.status, level: levels[awaitsOwnNode(c) ? "idle" : c.status] ?? "busy" });
 
 export const nodeStatusOf = (n) => (isStale() ? unknown : { label: n.status, level: { up: "ok", down: "error" }[n.status] ?? "warn" });
 
@@ -33,7 +36,8 @@ export function supervisorStatusOf(s) {
   if (s.status === "stopped") return { label: "stopped", level: "idle" };
   const counts = countsOf(s);
   const level = counts.ready < counts.desired || counts.crashing > 0 ? "warn" : "ok";
-  return { label: describeCounts(counts, "ready"), level: counts.desired === 0 && level === "ok" ? "idle" : level };
+  const scheduled = counts.desired + counts.stopped === 0 && childrenOf(s.name).filter((c) => c.schedule).length;
+  return { label: scheduled ? `${number(scheduled)} scheduled` : describeCounts(counts, "ready"), level: counts.desired === 0 && level === "ok" ? "idle" : level };
 }
 
 export const describeCounts = ({ ready, desired, stopped }, noun) => `${number(ready)}/${number(desired)} ${noun}${stopped ? `, ${number(stopped)} stopped` : ""}`;
@@ -68,6 +72,7 @@ export function problemOf(c) {
   const exit = c.last_exit;
   if (c.hanging) return { label: "hanging", level: "error", detail: "It was stopped, but its code has not returned. It cannot be replaced until then." };
   if (c.unready) return { label: "unready", level: "warn", detail: `It is out of rotation: ${c.unready}` };
+  if (awaitsOwnNode(c)) return undefined; // the node is the problem
   if (c.status === "pending") return { label: "pending", level: c.per_node ? "warn" : "error", detail: c.pending_reason, since: exit?.at };
   if (c.status === "disconnected") {
     const next = c.replace_after ? `It is replaced after ${c.replace_after}.` : "It is not replaced until the node returns or is released.";
@@ -102,7 +107,7 @@ function scheduleProblem(s) {
 export const problems = memo(() => {
   if (isUnreachable()) return [];
   if (isLeaderless()) return [noLeader()];
-  return [...nodeProblems(), ...serverProblems(), ...supervisorProblems(), ...childProblems()]
+  return [...nodeProblems(), ...serverProblems(), ...supervisorProblems(), ...portProblems(), ...childProblems()]
     .sort((a, b) => (b.level === "error") - (a.level === "error"));
 });
 
@@ -155,6 +160,14 @@ function* supervisorProblems() {
     } else if (s.status !== "stopped" && s.rollout?.status === "failed" && isTopLevel(s)) {
       yield { ...common, level: "warn", title: `The last rollout of ${s.name} failed`, detail: `${s.rollout.done} of ${childCount(s.rollout.total)} updated.`, since: s.rollout.ended_at };
     }
+  }
+}
+
+function* portProblems() {
+  for (const { listen, supervisor, problems: failures } of store.ports) {
+    if (!failures?.length) continue;
+    yield { key: `port ${listen}`, level: "warn", title: `Port ${listen} is closed on ${failures.length > 1 ? count(failures.length, "node") : failures[0].node}`,
+      detail: failures.map((f) => `${f.node}: ${f.reason}`).join("; "), href: link.supervisor(supervisor) };
   }
 }
 

@@ -3,8 +3,8 @@
 import { icon } from "./components.js";
 import { h } from "./dom.js";
 import { Dots } from "./dots.js";
-import { childCount, since } from "./format.js";
-import { isStale, problemOf, statusOf } from "./health.js";
+import { bytes, childCount, since } from "./format.js";
+import { awaitsOwnNode, isStale, problemOf, statusOf } from "./health.js";
 import { link, onlyProblems } from "./routes.js";
 import { displayNodeOf, keyOf, store, workers } from "./store.js";
 
@@ -16,14 +16,16 @@ export class NodeCards {
   positions = new Map(); // of each chip at the last render
 
   render() {
-    const active = workers().filter((c) => !["exited", "stopped", "idle", "passive"].includes(c.status));
+    const active = workers().filter((c) => !["exited", "stopped", "idle", "passive"].includes(c.status) && !awaitsOwnNode(c));
     const nodes = [...store.nodes.values()].filter((n) => n.status !== "left");
     this.byNode = new Map([...nodes.map((n) => [n.name, []]), ...Map.groupBy(active, displayNodeOf)]);
+    const reserves = nodes.some((n) => n.memory?.reserved_bytes > 0);
     this.dense = active.length > maxNamed;
     return h("ul", { class: "node-cards" }, [...this.byNode].map(([name, children]) => {
       const n = store.nodes.get(name);
       return h("li", { key: name, class: `node-card ${n?.status ?? "unplaced"}` },
         n ? cardHeader(n, children) : [h("h3", {}, "Not placed"), h("p", { class: "muted" }, "Waiting to start")],
+        reserves && n?.memory && n.status !== "down" && reservation(n.memory),
         this.dense ? this.grid(name, children) : chips(children));
     }));
   }
@@ -73,6 +75,9 @@ function cardHeader(n, children) {
     h("p", { class: "muted" }, isStale() ? "status unknown" : detail[n.status] ?? [childCount(children.length), waiting > 0 && `, ${waiting} waiting to restart`]),
   ];
 }
+
+const reservation = ({ reserved_bytes: reserved, capacity_bytes: capacity }) => h("p", { key: "memory", class: `memory muted ${reserved > capacity ? "full" : ""}` },
+  h("i", { class: "bar", style: { "--left": String(Math.min(1, reserved / capacity)) } }), `${bytes(reserved)} of ${bytes(capacity)} reserved`);
 
 const chips = (children) => [...Map.groupBy(children, (c) => c.supervisor)].map(([supervisor, members]) => h("div",
   { key: `group ${supervisor}`, class: "group" },

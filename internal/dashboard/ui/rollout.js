@@ -4,7 +4,7 @@ import { action } from "./actions.js";
 import { badge, childLink, muted, section } from "./components.js";
 import { h } from "./dom.js";
 import { childCount, clock, count, humanize, number, since } from "./format.js";
-import { isStale } from "./health.js";
+import { awaitsOwnNode, isStale, problemOf } from "./health.js";
 import { childrenOf, notify } from "./store.js";
 import { table } from "./table.js";
 
@@ -61,7 +61,10 @@ function setActions(supervisor, [id, replicas]) {
 
 function readyReplicas([, replicas]) {
   if (isStale()) return "unknown";
-  return `${replicas.filter((c) => c.status === "running" && !c.unready).length}/${replicas.length}`;
+  const ready = replicas.filter((c) => c.status === "running" && !c.unready).length;
+  if (replicas[0]?.schedule) return ready > 0 ? `${ready} running` : "idle";
+  const desired = replicas.filter((c) => problemOf(c) || !(["exited", "passive"].includes(c.status) || awaitsOwnNode(c))).length;
+  return desired === 0 && replicas.length > 0 ? replicas[0].status : `${ready}/${desired}`;
 }
 
 export function replicaSets(s) {

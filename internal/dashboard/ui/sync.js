@@ -4,7 +4,7 @@
 import { get, getAll, stale } from "./api.js";
 import { hasFailed } from "./health.js";
 import { poll } from "./poll.js";
-import { eventKey, inTree, keyOf, notify, reset, store } from "./store.js";
+import { bundlesOf, eventKey, inTree, keyOf, notify, reset, store, workers } from "./store.js";
 
 const statusTimeout = 4000;
 const eventPage = 1000;
@@ -13,6 +13,7 @@ const maxEvents = 20_000;
 const smallCluster = 300; // up to this many children are listed on every poll
 const maxSingleReads = 12; // in a larger cluster, this many changed children are read individually
 const relistInterval = 15_000; // some transitions have no event
+const portsInterval = 5000; // the node asks all others
 
 /** Discards the store's content and starts to load it again. */
 export function connect() {
@@ -30,6 +31,19 @@ export function connect() {
       Object.assign(store, { connection: "lost", error });
     }
     notify();
+  });
+  watchPorts(signal);
+}
+
+/** Polls the published ports separately, because the answer waits for unresponsive nodes. */
+function watchPorts(signal) {
+  let listedAt = 0;
+  poll(1000, signal, async () => {
+    if (!workers().some((c) => c.publish)) store.ports = [];
+    else if (Date.now() - listedAt >= portsInterval) {
+      const list = await get(["v1", "ports"]).catch(() => undefined); // refresh reports a lost connection
+      if (list && !signal.aborted) [store.ports, listedAt] = [list.ports ?? [], Date.now()];
+    }
   });
 }
 
@@ -49,7 +63,7 @@ async function refresh(progress) {
   const schedules = [...children.values()].some((c) => c.schedule) ? await getAll("schedules") : [];
   Object.assign(store, {
     nodes: byName(nodes), supervisors: byName(supervisors), children, schedules: new Map(schedules.map((s) => [eventKey(s), s])),
-    usesBundles: [...children.values()].some((c) => c.args?.[0]?.bundle),
+    usesBundles: [...children.values()].some((c) => bundlesOf(c).length > 0),
   });
   await loadLastFailures();
   if (store.loaded && !progress.backfilled) {

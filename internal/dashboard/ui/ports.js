@@ -1,0 +1,38 @@
+// The table of published ports.
+
+import { badge, childLink, section } from "./components.js";
+import { h } from "./dom.js";
+import { count } from "./format.js";
+import { isStale } from "./health.js";
+import { link } from "./routes.js";
+import { childrenOf, store } from "./store.js";
+import { table } from "./table.js";
+
+const maxNamedNodes = 4;
+
+function target({ supervisor, child }) {
+  if (store.children.has(`${supervisor}/${child}`)) return childLink(supervisor, child);
+  return h("a", { href: link.supervisor(supervisor), class: "name" }, `${supervisor}/${child}`); // a replica set
+}
+
+function listeners({ nodes }) {
+  if (isStale()) return "unknown";
+  return nodes?.length > 0 && nodes.length <= maxNamedNodes ? nodes.join(", ") : count(nodes?.length ?? 0, "node");
+}
+
+// The list of children is more recent than that of ports.
+function readiness({ supervisor, child }) {
+  if (isStale()) return { level: "idle", label: "unknown" };
+  const ready = childrenOf(supervisor).filter((c) => [c.id, c.replica_of].includes(child) && c.status === "running" && !c.unready).length;
+  return { level: ready > 0 ? "ok" : "warn", label: String(ready) };
+}
+
+const columns = [
+  { title: "Address", cell: (p) => h("code", {}, p.listen) },
+  { title: "Target", cell: target },
+  { title: "Open on", cell: listeners },
+  { title: "Ready", cell: (p) => badge(readiness(p)) },
+];
+
+export const portSection = (ports) => ports.length > 0
+  && section("Published ports", "", table("Published ports", columns, ports, (p) => p.listen));

@@ -1,0 +1,70 @@
+package browser
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// upload stores a bundle with one shell script, ./run, and returns its digest.
+func (c *testCluster) upload(script string) string {
+	c.t.Helper()
+	script = "#!/bin/sh\n" + script
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	w.WriteHeader(&tar.Header{Name: "run", Mode: 0o755, Size: int64(len(script))})
+	w.Write([]byte(script))
+	w.Close()
+	ctx, cancel := context.WithTimeout(c.t.Context(), await.Patience)
+	defer cancel()
+	var stored struct{ Digest string }
+	if _, err := c.client.Do(ctx, "POST", "/v1/bundles", nil, archive.Bytes(), &stored, ""); err != nil {
+		c.t.Fatal(err)
+	}
+	return stored.Digest
+}
+
+func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	c := start(t)
+	digest, addr := c.upload(works), machine.Addr()
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "spread", "children": [{"id": "web", "count": 3, "bundle": "`+digest+`",
+		"command": "./run", "files": {"motd": {"content": "hello"}}, "port": 8000, "publish": "`+addr+`", "reserve": {"memory": "64MiB"}}]}`)
+	c.ask("POST", "/v1/supervisors", `{"name": "host", "children": [{"id": "trim", "per_node": true, "command": "/bin/true", "schedule": {"cron": "@yearly"}}]}`)
+	b := open(t, c.page("n1"))
+	b.sees("h1", "Cluster is healthy")
+	b.sees(".node-card .memory", "64.0 MiB of ")
+	b.sees(".sups li", "host 3 scheduled")
+	b.sees("[aria-label='Published ports'] tr", addr+" shop/web")
+	b.sees("[aria-label='Published ports'] .state.ok", "3")
+	for _, width := range []int64{390, 1280} {
+		b.size(width, 900)
+		b.check("the overview", false)
+	}
+
+	b.visit("supervisor/host")
+	b.sees("[aria-label='Replica sets'] tr", "trim (per node) idle")
+	b.visit("child/shop/web.1")
+	b.sees(".facts", "Files motd")
+	b.press(digest[:19])
+	b.sees("[aria-label=Bundles] tr", "shop/web")
+
+	// The nodes share a host, so a port that only one of them cannot open is simulated.
+	b.do(chromedp.Evaluate[chromedp.Void](`{
+		const real = fetch, problems = [{node: "n2", reason: "address already in use"}];
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			if (!String(url).includes("v1/ports")) return response;
+			return Response.json({ports: (await response.json()).ports.map((p) => ({...p, problems}))});
+		};
+	} undefined`))
+	b.press("Overview")
+	b.sees("h1", "Port "+addr+" is closed on n2")
+	b.sees(".problem .why", "n2: address already in use")
+}
