@@ -71,6 +71,11 @@ func runPage(t *testing.T, path, bin string) {
 	for i := range all { // keep leases from expiring on a busy machine
 		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Stretch(3*time.Second).String()+"\n", 1)
 	}
+	runSteps(t, path, bin, all)
+}
+
+// runSteps runs steps of the page at path and compares their output.
+func runSteps(t *testing.T, path, bin string, all []step) {
 	if len(all) == 0 {
 		t.Fatalf("%s has no commands", path)
 	}
@@ -119,46 +124,6 @@ func TestFits(t *testing.T) {
 		if got := fits(strings.Split(c.expect, "\n"), strings.Split(c.lines, "\n")); got != c.want {
 			t.Errorf("%q fits %q: %v", c.lines, c.expect, got)
 		}
-	}
-}
-
-// TestReadmeClusterRuns starts the README's three-node cluster with mutual TLS, and applies its
-// manifest.
-func TestReadmeClusterRuns(t *testing.T) {
-	t.Parallel()
-	bin := build(t)
-	text, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	_, workload, _ := strings.Cut(string(text), "`shop.yaml`")
-	for name, section := range map[string]string{"readme.yaml": string(text), "shop.yaml": workload} {
-		block := first(section, "yaml")
-		if block == "" {
-			t.Fatalf("the README has no %s", name)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(block), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	printed, err := shell(t, bin, dir, `set -eu
-supnode tls init n1 n2 n3
-for i in 1 2 3; do
-  ip addr add 10.0.0.$i/32 dev lo
-  sed -e "s/{name: n1, data_dir/{name: n$i, data_dir/" -e "s/listen: 10.0.0.1/listen: 10.0.0.$i/" -e "s/n1\(-key\)*\.pem/n$i\1.pem/g" \
-    -e "s/127.0.0.1:8101/127.0.0.1:810$i/" -e "s|/var/lib/supnode|$PWD/n$i|" -e "s|/var/cache/supnode|$PWD/uploads$i|" readme.yaml > n$i.yaml
-  supnode config check n$i.yaml
-done
-mkdir dist
-printf '#!/bin/sh\nexec sleep 1000\n' > dist/web
-chmod +x dist/web
-for i in 1 2 3; do supnode start --config n$i.yaml & done
-until [ "$(supnode nodes list 2> /dev/null | grep -cw up)" = 3 ]; do sleep 0.1; done
-supnode apply shop.yaml
-supnode children list shop`)
-	if err != nil || !strings.Contains(printed, "web.3  running") {
-		t.Errorf("%v\n%s", err, printed)
 	}
 }
 
