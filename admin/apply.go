@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -61,22 +62,23 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if spec, err = manifest(ctx, spec, wrong...); err != nil {
 		return nil, err
 	}
+	warnings := slices.Concat(intensityWarnings(spec.Name, &in.Body), probeWarnings(spec.Name, &in.Body), a.spreadWarnings(ctx, spec.Name, &in.Body))
 	if in.DryRun {
-		return a.dryRun(ctx, &spec, in.etag())
+		return a.dryRun(ctx, &spec, in.etag(), warnings...)
 	}
 	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force}
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	list := changeList{Changes: []sup.Change{}, Warnings: spec.WarningsAt(time.Now())}
+	list := changeList{Changes: []sup.Change{}, Warnings: append(spec.WarningsAt(time.Now()), warnings...)}
 	list.Changes = append(list.Changes, done.Changes...)
 	list.Warnings = append(list.Warnings, a.drift(ctx, &spec)...)
 	return &struct{ Body changeList }{list}, nil
 }
 
 // dryRun previews the apply of a prepared manifest.
-func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string) (*struct{ Body changeList }, error) {
+func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings ...string) (*struct{ Body changeList }, error) {
 	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec, PullImages: true})
 	if err != nil {
 		return nil, err
@@ -84,7 +86,7 @@ func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string) (*struct{
 	if p := sup.CheckETag(spec.Name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
 		return nil, p
 	}
-	list := changeList{Changes: []sup.Change{}, ETag: ans.ETag, Warnings: spec.WarningsAt(time.Now())}
+	list := changeList{Changes: []sup.Change{}, ETag: ans.ETag, Warnings: append(spec.WarningsAt(time.Now()), warnings...)}
 	list.Schedules = previewSchedules(spec, time.Now())
 	list.Changes, list.Warnings = append(list.Changes, ans.Changes...), append(list.Warnings, ans.Apart...)
 	if ans.Fails != nil {

@@ -47,37 +47,38 @@ func (to route) validate(body []byte) *sup.Problem {
 	if len(wrong) == 0 {
 		return nil
 	}
-	if len(wrong) < maxFieldErrors {
-		wrong = append(wrong, to.rest(v, wrong)...)
+	var t reflect.Type
+	if to.schema.Ref != "" {
+		t = to.schemas.TypeFromRef(to.schema.Ref)
+	}
+	root, isSpec := map[reflect.Type]string{reflect.TypeFor[sup.Spec](): ofSupervisor, reflect.TypeFor[sup.ChildSpec](): ofChild}[t]
+	if !isSpec {
+		return invalid(withHints(v, otherRequest, wrong)...)
+	}
+	complete := len(wrong) < maxFieldErrors
+	wrong = withoutMisspelled(withHints(v, root, wrong), root)
+	if complete {
+		wrong = append(wrong, rest(v, root, wrong)...)
 	}
 	return invalid(wrong...)
 }
 
 // rest runs semantic validation on a spec without its schema violations, so that the client learns
 // all errors at once.
-func (to route) rest(body any, known []sup.FieldError) (more []sup.FieldError) {
-	if to.schema.Ref == "" {
-		return nil
-	}
+func rest(body any, root string, known []sup.FieldError) (more []sup.FieldError) {
 	for _, e := range known {
 		remove(body, e.Location)
 	}
 	data, _ := json.Marshal(body)
-	var err error
-	switch to.schemas.TypeFromRef(to.schema.Ref) {
-	case reflect.TypeFor[sup.Spec]():
-		var spec sup.Spec
-		if json.Unmarshal(data, &spec) == nil {
-			more = spec.WithDefaults().Validate()
+	var spec sup.Spec
+	var child sup.ChildSpec
+	if root == ofSupervisor && json.Unmarshal(data, &spec) == nil {
+		more = explained(spec, spec.WithDefaults().Validate(), known...)
+	} else if root == ofChild && json.Unmarshal(data, &child) == nil {
+		_, _, err := toStart("", child)
+		if p, ok := errors.AsType[*sup.Problem](err); ok {
+			more = explained(child, p.Errors, known...)
 		}
-	case reflect.TypeFor[sup.ChildSpec]():
-		var spec sup.ChildSpec
-		if json.Unmarshal(data, &spec) == nil {
-			_, _, err = toStart("", spec)
-		}
-	}
-	if p := new(sup.Problem); errors.As(err, &p) {
-		more = p.Errors
 	}
 	return slices.DeleteFunc(more, func(e sup.FieldError) bool {
 		return slices.ContainsFunc(known, func(k sup.FieldError) bool {
@@ -89,7 +90,7 @@ func (to route) rest(body any, known []sup.FieldError) (more []sup.FieldError) {
 
 // remove deletes a value from JSON. A list element becomes null.
 func remove(body any, location string) {
-	steps := strings.FieldsFunc(location, func(r rune) bool { return strings.ContainsRune(".[]", r) })
+	steps := locationSteps(location)
 	for i, step := range steps {
 		last := i == len(steps)-1
 		switch in := body.(type) {
@@ -99,7 +100,7 @@ func remove(body any, location string) {
 			}
 		case []any:
 			n, err := strconv.Atoi(step)
-			if err != nil || n >= len(in) {
+			if err != nil || n < 0 || n >= len(in) {
 				return
 			}
 			if body = in[n]; last {

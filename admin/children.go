@@ -214,7 +214,7 @@ func toStart(of sup.Name, c sup.ChildSpec) (*fsm.StartChild, sup.ChildInfo, erro
 	}
 	spec := c.WithDefaults()
 	if wrong := spec.Validate(); len(wrong) > 0 {
-		return nil, sup.ChildInfo{}, invalid(wrong...)
+		return nil, sup.ChildInfo{}, invalid(explained(spec, wrong)...)
 	}
 	compactArgs(spec)
 	cmd.Spec = &spec

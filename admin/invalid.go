@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"regexp"
 	"slices"
@@ -79,8 +80,10 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 		e.Message = fmt.Sprintf("expected true or false, got %q", d.Value)
 	case validation.MsgExpectedString:
 		switch n, number := d.Value.(float64); {
-		case number && slices.Contains(durations, name):
+		case number && slices.Contains(manifestObjects.durations, name):
 			e.Message = fmt.Sprintf(`expected a duration, such as "%vs" or "500ms"`, n)
+		case number && n != math.Trunc(n): // 1.10 has arrived as 1.1
+			e.Message = "expected a string; put the number in quotes"
 		case number || d.Value == true || d.Value == false:
 			e.Message = fmt.Sprintf("expected a string; put %v in quotes", d.Value)
 		}
@@ -89,13 +92,19 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 			e.Message = "expected array, such as [--port, 8080]"
 		}
 	case validation.MsgUnexpectedProperty:
-		e.Message = fmt.Sprintf("unknown field %q", name) + fieldHint(e.Location)
+		e.Message = fmt.Sprintf("%s %q", unknownField, name)
 	case validation.MsgExpectedObject:
-		if fields := fieldsIn[name]; fields != nil {
+		if fields := manifestObjects.names[canonicalHolder(name)]; fields != nil {
 			e.Message = "expected object; its fields are " + strings.Join(fields, ", ")
 		}
 	case validation.MsgExpectedMatchExactlyOneSchema:
 		e.Message = sup.SelectorForms
+		if m, _ := d.Value.(map[string]any); len(m) > 0 && m["node"] == nil && m["custom"] == nil && m["fallback"] == nil {
+			e.Message += "; to choose nodes by their tags, write require: {zone: a}"
+		} else if is && sup.NodeName(text).Valid() {
+			kinds := []string{"local_first", "round_robin", "least_loaded", "random", "spread"}
+			e.Message += cmp.Or(suggestValue(text, kinds), fmt.Sprintf("; for a node, write {node: %s}", text))
+		}
 		if name == "publish" {
 			e.Message = sup.PublishForms
 		}
@@ -108,12 +117,15 @@ var chosen = regexp.MustCompile(`^expected value to be one of "(.*)"$`)
 
 // restarts maps the restart policies of other tools to supnode's restart types.
 var restarts = map[string]sup.Restart{
-	"always": sup.Permanent, "unless-stopped": sup.Permanent, "on-failure": sup.Transient, "unexpected": sup.Transient, "no": sup.Temporary, "never": sup.Temporary,
+	"always": sup.Permanent, "unlessstopped": sup.Permanent, "any": sup.Permanent, "yes": sup.Permanent,
+	"onfailure": sup.Transient, "onabnormal": sup.Transient, "unexpected": sup.Transient,
+	"no": sup.Temporary, "never": sup.Temporary, "none": sup.Temporary,
 }
 
 // suggestValue suggests the closest known value.
 func suggestValue(text string, known []string) string {
-	if here := string(restarts[strings.ToLower(text)]); slices.Contains(known, here) {
+	policy, _, _ := strings.Cut(text, ":") // as in on-failure:3
+	if here := string(restarts[foldName(policy)]); slices.Contains(known, here) {
 		return fmt.Sprintf("; the equivalent of %s is %s", text, here)
 	}
 	if like := textutil.Closest(text, known); like != "" {

@@ -9,15 +9,16 @@ import (
 )
 
 // ManifestSchema returns a self-contained JSON Schema of a manifest, for editors. It is the schema
-// that the API validates manifests against.
+// that the API validates manifests against, plus the top-level keys that a file's reader ignores.
 func ManifestSchema() ([]byte, error) {
 	registry := schemas()
 	root := registry.Schema(reflect.TypeFor[sup.Spec](), true, "")
-	text, err := json.Marshal(map[string]any{
-		"$schema":     "http://json-schema.org/draft-07/schema#",
-		"title":       "supnode manifest",
-		"allOf":       []any{root},
-		"definitions": registry.Map(),
-	})
+	top := *registry.SchemaFromRef(root.Ref)
+	top.Title, top.Extensions = "supnode manifest", map[string]any{
+		"$schema":           "http://json-schema.org/draft-07/schema#",
+		"patternProperties": map[string]any{"^x-": map[string]any{"description": "Ignored; a place for YAML anchors."}},
+		"definitions":       registry.Map(),
+	}
+	text, err := json.Marshal(&top)
 	return bytes.ReplaceAll(text, []byte("#/components/schemas/"), []byte("#/definitions/")), err
 }

@@ -101,7 +101,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if spec, err = manifest(ctx, spec); err != nil {
 		return nil, err
 	}
-	warnings := spec.WarningsAt(time.Now())
+	warnings := append(spec.WarningsAt(time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if slices.ContainsFunc(spec.Children, func(c sup.ChildSpec) bool { return c.Schedule != nil }) {
 		// Scheduled commands do not run now, so only the preflight check can reveal a mistake.
 		warnings = append(warnings, a.drift(ctx, &spec)...)
@@ -122,7 +122,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 // manifest validates a spec and fills in its defaults.
 func manifest(ctx context.Context, spec sup.Spec, wrong ...sup.FieldError) (sup.Spec, error) {
 	spec, more := spec.Prepared()
-	if wrong = append(wrong, more...); len(wrong) > 0 {
+	if wrong = append(wrong, explained(spec, more)...); len(wrong) > 0 {
 		return spec, invalid(wrong...)
 	}
 	compactArgs(spec.Children...)

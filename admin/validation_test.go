@@ -23,7 +23,7 @@ func TestAllManifestErrorsAreReported(t *testing.T) {
 			{Location: "children[1].args", Message: "expected array, such as [--port, 8080]"},
 			{Location: "children[2].args[0].dir", Message: `"y" is a relative path; use an absolute path`},
 			{Location: "children[2].id", Message: `"c/" is not a child id; use 1 to 128 letters, digits, _, - or ., not beginning with a dot`},
-			{Location: "restart_intensity.max_restarts", Message: "expected integer, such as 3"},
+			{Location: "restart_intensity.max_restarts", Message: "expected a number; write 3, without quotes or leading zeros"},
 			{Location: "strategy", Message: `expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"`},
 		}},
 		{"/v1/supervisors", `{"name": "pool", "strategy": "one-for-one", "children": [{"id": 7, "behavior": "exec", "restart": "always",

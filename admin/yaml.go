@@ -61,7 +61,7 @@ func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedMa
 	var wrong yamlfile.Errors
 	for _, e := range fields {
 		locate := file.Errorf
-		if strings.HasPrefix(e.Message, "unknown field") {
+		if strings.HasPrefix(e.Message, unknownField) {
 			locate = file.ErrorAtKey
 		}
 		wrong = append(wrong, locate(e.Location, "%s: %s", e.Location, e.Message))
@@ -83,6 +83,7 @@ func (a *api) validateManifest(text []byte) (sup.Name, []sup.FieldError) {
 		return "", []sup.FieldError{fieldError(&huma.ErrorDetail{Location: "body", Message: explain(text, &spec, err).Error()})}
 	}
 	_, wrong := spec.Prepared()
+	wrong = explained(spec, wrong)
 	if spec.Name == "" {
 		wrong = append(wrong, sup.FieldError{Location: "name", Message: "this field is required"})
 	}

@@ -79,7 +79,7 @@ func TestHintsForManifestMistakes(t *testing.T) {
 		`replicas: 3`:                       `did you mean "count"?`,
 		`depends_on: [db]`:                  `did you mean "after"?`,
 		`strategy: one_for_all`:             "it is a field of a supervisor",
-		`schedule: "@daily"`:                "its fields are cron",
+		`schedule: "@daily"`:                `write schedule: {cron: "@daily"}`,
 		`schedule: {timezone: UTC}`:         `did you mean "time_zone"?`,
 		`ready: {tcp: "localhost:${PORT}"}`: "requires the child's port",
 	} {

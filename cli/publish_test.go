@@ -141,7 +141,7 @@ func TestPublishedPortServesThroughChanges(t *testing.T) {
 		t.Fatal(out)
 	}
 	publish = fmt.Sprintf("on_disconnect: keep, publish: {listen: %d, nodes: [%s]}", s.base+5, agent)
-	if out, _ := s.run(s.web("v2", publish), "apply", "-", "--dry-run"); !strings.Contains(out, "publish") || strings.Contains(out, "restart") {
+	if out, _ := s.run(s.web("v2", publish), "apply", "-", "--dry-run"); !strings.Contains(out, "publish") || strings.Contains(out, " restart ") {
 		t.Errorf("dry run:\n%s", out)
 	}
 	s.apply(s.web("v2", publish))

@@ -2,6 +2,8 @@ package supervisor
 
 import (
 	"fmt"
+	"math"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -29,7 +31,31 @@ func (s *Size) UnmarshalText(b []byte) error {
 		*s = Size(n) * u.bytes
 		return nil
 	}
+	if meant, ok := guessSize(text); ok {
+		return fmt.Errorf("%q is not a size; write %s", text, meant)
+	}
 	return fmt.Errorf(`%q is not a size; use a value such as "64MiB" or "1GiB"`, text)
+}
+
+var looseSize = regexp.MustCompile(`^(?i)(\d{1,15}(?:\.\d+)?) ?([kmgt]?)i?(b?)$`)
+
+// guessSize reads the spellings of other tools. They are not accepted, because those tools disagree:
+// 512M is decimal in Kubernetes and binary in Compose, and 512 is bytes in both but MiB in Nomad.
+func guessSize(text string) (Size, bool) {
+	m := looseSize.FindStringSubmatch(text)
+	if m == nil {
+		return 0, false
+	}
+	n, _ := strconv.ParseFloat(m[1], 64)
+	unit := strings.ToLower(m[2])
+	if unit == "" && m[3] == "" && n < 1<<16 { // too small for bytes
+		unit = "m"
+	}
+	bytes := n * map[string]float64{"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40}[unit]
+	if bytes >= 1<<23 && unit != "" { // 0.1g is no whole number of bytes
+		bytes = math.Round(bytes/(1<<20)) * (1 << 20)
+	}
+	return Size(min(bytes, 1<<62)), bytes >= 1 && bytes < 1<<62
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -28,11 +28,13 @@ var invisible = []cause{
 }
 
 var causes = []cause{
+	{regexp.MustCompile(`\b(cron|schedule):\s+[*@]([^\w]|$|hourly|daily|weekly|monthly|yearly|every)`), `put the expression in quotes, as in cron: "*/5 * * * *"`},
 	{regexp.MustCompile("^\\s*```"), "remove the Markdown code fences"},
 	{regexp.MustCompile(`\{\{|\{%|\$\{`), "templates are not expanded, and text with braces needs quotes"},
 	{joined, missingSpace},
 	{regexp.MustCompile(`"[^"]*\\[^"\\/bfnrt][^"]*"`), "use single quotes or double each backslash"},
 	{regexp.MustCompile(`[\s\[,][@%` + "`" + `]`), "text that begins with this character needs quotes"},
+	{regexp.MustCompile(`([:,-]\s|[\[,])\s*[*&]([^\w]|$)`), "text that begins with * or & needs quotes"},
 }
 
 // hint returns the first cause that matches a line, as a suffix for an error message.

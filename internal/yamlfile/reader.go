@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -121,12 +122,19 @@ func (r *reader) readScalar(v *value, n *yaml.Node) {
 
 var jsonNumber = regexp.MustCompile(`^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][-+]?[0-9]+)?$`)
 
+// ambiguousOctal matches numbers such as 010, which is eight in YAML 1.1 and ten in YAML 1.2. They are
+// text, which suits modes and is an error where a number is expected.
+var ambiguousOctal = regexp.MustCompile(`^[-+]?0+[1-9][0-9]+$`)
+
 // numberOrString resolves a plain scalar. JSON numbers that are not integers keep their spelling.
 func numberOrString(text string) any {
 	if !strings.Contains("0123456789+-.", text[:1]) {
 		return text
 	}
 	digits := strings.ReplaceAll(text, "_", "")
+	if ambiguousOctal.MatchString(digits) {
+		return text
+	}
 	if n, err := strconv.ParseInt(digits, 0, 64); err == nil {
 		return n
 	}
@@ -147,6 +155,10 @@ func (r *reader) readMapping(v *value, n *yaml.Node, depth int) {
 	v.kind = mapping
 	seen := map[string]place{}
 	var merged []field
+	if cut := cutAtComma(n); cut != nil {
+		r.errorf(position(cut), "inside { }, a comma ends this value; put the whole value in quotes")
+		return
+	}
 	for kv := range slices.Chunk(n.Content, 2) {
 		key, item := r.read(kv[0], depth), r.read(kv[1], depth+1)
 		_, isString := key.scalar.(string)
@@ -173,6 +185,18 @@ func (r *reader) readMapping(v *value, n *yaml.Node, depth int) {
 			v.fields = append(v.fields, f)
 		}
 	}
+}
+
+// cutAtComma returns the value in a mapping such as {cron: 0 9 * * 1,3} whose rest became a key, or nil.
+func cutAtComma(n *yaml.Node) *yaml.Node {
+	for i := 2; i < len(n.Content) && n.Style&yaml.FlowStyle != 0; i += 2 {
+		before, key := n.Content[i-1], n.Content[i]
+		adjacent := key.Line == before.Line && key.Column == before.Column+utf8.RuneCountInString(before.Value)+1
+		if isPlain(before) && !isEmpty(before) && isPlain(key) && isEmpty(n.Content[i+1]) && adjacent {
+			return before
+		}
+	}
+	return nil
 }
 
 func (r *reader) mergedFields(from *value) (fields []field) {

@@ -20,7 +20,7 @@ func TestValuesAreReadAsWritten(t *testing.T) {
 		"dash as an argument":     {"a: [cat, -, --]", `{"a":["cat","-","--"]}`},
 		"hash after dashes":       {"a: [cat, -]\nb: --#c", `{"a":["cat","-"],"b":"--#c"}`},
 		"comment after a quote":   {`a: "b"#c`, `{"a":"b"}`},
-		"numbers":                 {"[0x1F, 017, 09, 1_000, +1, .5, 2001-01-01, 1:30]", `[31,15,"09",1000,1,0.5,"2001-01-01","1:30"]`},
+		"numbers":                 {"[0x1F, 0o17, 017, -0_10, 007, 09, 1_000, +1, .5, 2001-01-01, 1:30]", `[31,15,"017","-0_10",7,"09",1000,1,0.5,"2001-01-01","1:30"]`},
 	} {
 		if f, err := Parse("f", []byte(c.src)); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -49,6 +49,19 @@ func TestLimitsApplyBeforeExpansion(t *testing.T) {
 		}
 		if mb := (after.TotalAlloc - before.TotalAlloc) >> 20; mb > 64 {
 			t.Errorf("%s: allocated %d MiB", name, mb)
+		}
+	}
+}
+
+func TestMissingQuotesGiveOneErrorThatSaysSo(t *testing.T) {
+	for _, src := range []string{
+		"schedule:\n  cron: */5 * * * *\n", "cron: * * * * *", "schedule: {cron: */5 * * * *}", "schedule: */5 * * * *", "cron: @daily",
+		"schedule: {cron: 0 9 * * 1,3,5}", "schedule: {cron: 0,30 * * * *}", "{cron: 0 9 * * MON,FRI, time_zone: UTC}",
+		"args: [*.txt]", "args:\n- *.txt", "args: [-h, *]", "env: {HOSTS: a,b}",
+	} {
+		_, err := Parse("f", []byte(src))
+		if errs, _ := err.(Errors); len(errs) != 1 || !strings.Contains(errs[0].Message, "quotes") {
+			t.Errorf("%q: %v", src, err)
 		}
 	}
 }

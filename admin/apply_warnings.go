@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/node"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxWarningsOfKind bounds each kind of warning about a tree of supervisors.
+const maxWarningsOfKind = 5
+
+// eachSupervisor visits a manifest and the manifests of its sub-supervisors.
+func eachSupervisor(name sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.Spec)) {
+	visit(name, spec)
+	for _, c := range spec.Children {
+		if c.Supervisor != nil {
+			eachSupervisor(name.Sub(c.ID), c.Supervisor, visit)
+		}
+	}
+}
+
+// intensityWarnings names the supervisors in which one crashing command would stop other children,
+// without the manifest having asked for that. spec is as it was written, without defaults.
+func intensityWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
+	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
+		several := len(s.Children) > 1 || slices.ContainsFunc(s.Children, func(c sup.ChildSpec) bool {
+			return c.PerNode || c.Count != nil && *c.Count > 1
+		})
+		crashes := several && slices.ContainsFunc(s.Children, restartsAtOnce) || s.ChildTemplate != nil && restartsAtOnce(*s.ChildTemplate)
+		if d := sup.DefaultIntensity; s.Intensity == nil && crashes && len(warnings) < maxWarningsOfKind {
+			warnings = append(warnings, fmt.Sprintf("%s has the default restart_intensity, so a command that crashes %d times within %s stops all of its "+
+				"children; set restart_intensity: {exceeded: wait} to keep them running, or {exceeded: stop} to confirm", name, d.MaxRestarts+1, d.Within))
+		}
+	})
+	return warnings
+}
+
+// restartsAtOnce reports whether a child is a command that is restarted without a delay. A backoff
+// that is too short has a warning of its own.
+func restartsAtOnce(c sup.ChildSpec) bool {
+	return (c.FlatCommand != nil || c.Behavior == sup.ExecBehavior) && c.Restart != sup.Temporary && c.Schedule == nil && c.Backoff == nil
+}
+
+var composeProbe = regexp.MustCompile(`"command"\s*:\s*\[\s*"CMD(-SHELL)?"`)
+
+// probeWarnings names the children whose probe was copied from the test of a Compose healthcheck.
+func probeWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
+	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
+		for _, c := range s.Children {
+			if c.FlatCommand != nil && (composeProbe.Match(c.Liveness) || composeProbe.Match(c.Ready)) && len(warnings) < maxWarningsOfKind {
+				warnings = append(warnings, fmt.Sprintf("a probe of %s would run a program named CMD; leave out CMD, or replace CMD-SHELL with /bin/sh, -c", name.Sub(c.ID)))
+			}
+		}
+	})
+	return warnings
+}
+
+// spreadWarnings names the supervisors that spread over a tag that no node has. It returns nil if the
+// nodes cannot be listed.
+func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec) (warnings []string) {
+	var tags map[string]bool
+	var err error
+	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
+		if s.Spread == "" || len(warnings) == maxWarningsOfKind {
+			return
+		}
+		if tags == nil {
+			tags, err = a.nodeTags(ctx)
+		}
+		if err != nil || tags[s.Spread] {
+			return
+		}
+		hint := "set it in node.tags, or write selector: spread to distribute replicas over the nodes"
+		if known := slices.Sorted(maps.Keys(tags)); len(known) > 0 {
+			const shown = 10
+			hint += "; known tags: " + strings.Join(known[:min(len(known), shown)], ", ")
+		}
+		warnings = append(warnings, fmt.Sprintf("spread has no effect on %s because no node has the tag %q; %s", name, s.Spread, hint))
+	})
+	return warnings
+}
+
+func (a *api) nodeTags(ctx context.Context) (map[string]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, driftWithin)
+	defer cancel()
+	tags := map[string]bool{}
+	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryNodes})
+	for _, n := range ans.Nodes {
+		for tag := range n.Tags {
+			tags[tag] = true
+		}
+	}
+	return tags, err
+}
