@@ -1,9 +1,11 @@
 // Command forward compares `supnode forward` and published ports with a chain of as many HAProxy
-// processes in TCP mode. See bench/README.md.
+// processes in TCP mode, and checks the limits of published ports. Its arguments select stages. See
+// bench/README.md.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"net"
@@ -37,21 +39,31 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx); err != nil {
+	if err := run(ctx, os.Args[1:]); err != nil {
 		log.Fatal(err)
 	}
 }
 
 type bench struct {
 	*cluster.Cluster
-	server  string   // address of the command
-	publish []string // published addresses on n1 and n2
-	proxies sync.WaitGroup
+	server   string   // address of the command
+	publish  []string // its published addresses, one for each node
+	idlePort string   // the published address of the stage "idle"
+	proxies  sync.WaitGroup
 }
 
-func run(ctx context.Context) error {
-	if _, err := exec.LookPath("haproxy"); err != nil {
-		return fmt.Errorf("install the haproxy package: %w", err)
+var stages = map[string]func(*bench, context.Context) error{
+	"open": (*bench).holdPublished, "haproxy": (*bench).compareWithHAProxy, "saturate": (*bench).saturate, "idle": (*bench).idle,
+}
+
+func run(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		names = []string{"open", "haproxy", "saturate", "idle"} // memory first, while the heaps are small
+	}
+	for _, name := range names {
+		if stages[name] == nil {
+			return fmt.Errorf("unknown stage %q; choose from open, haproxy, saturate and idle", name)
+		}
 	}
 	dir, err := os.MkdirTemp("", "supnode-bench-")
 	if err != nil {
@@ -68,13 +80,25 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	b := &bench{Cluster: c, server: machine.Addr(), publish: machine.Addrs(2)}
+	b := &bench{Cluster: c, server: machine.Addr(), publish: machine.Addrs(3), idlePort: machine.Addr()}
 	defer b.proxies.Wait()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	if err := b.startServer(ctx); err != nil {
 		return err
 	}
+	for _, name := range names {
+		err = errors.Join(err, stages[name](b, ctx))
+	}
+	return err
+}
+
+func (b *bench) compareWithHAProxy(ctx context.Context) error {
+	if _, err := exec.LookPath("haproxy"); err != nil {
+		return fmt.Errorf("install the haproxy package: %w", err)
+	}
+	ctx, stopProxies := context.WithCancel(ctx)
+	defer stopProxies()
 	fmt.Printf("%-36s %9s %9s %6s  %s\n", "", "supnode", "HAProxy", "ratio", "target")
 	chain, err := b.haproxy(ctx, b.server)
 	if err != nil {
@@ -96,10 +120,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := holdOpen("publish", b.publish[1], 10_000, b.printMemory); err != nil {
-		return err
-	}
-	return holdOpen("forward", forward, 10_000, b.printMemory)
+	return holdOpen("forward", []string{forward}, func() error { return nil })
 }
 
 func compareBoth(name, setupTarget, throughputTarget, ours, haproxy string) error {
@@ -107,24 +128,6 @@ func compareBoth(name, setupTarget, throughputTarget, ours, haproxy string) erro
 		return err
 	}
 	return compare(name+"-hop: throughput, MiB/s", throughputTarget, throughput, ours, haproxy)
-}
-
-// printMemory prints the resident memory of the two nodes that carry connections.
-func (b *bench) printMemory() error {
-	for _, name := range []string{"n1", "n2"} {
-		pid, _ := b.Node(name).PID() // reading fails if it has exited
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		if err != nil {
-			return err
-		}
-		_, rest, _ := strings.Cut(string(status), "VmRSS:")
-		var kib int
-		if _, err := fmt.Sscan(rest, &kib); err != nil {
-			return err
-		}
-		fmt.Printf("  %s: %d MiB resident\n", name, kib>>10)
-	}
-	return nil
 }
 
 func (b *bench) startServer(ctx context.Context) error {
@@ -136,12 +139,16 @@ func (b *bench) startServer(ctx context.Context) error {
 		return err
 	}
 	_, port, _ := net.SplitHostPort(b.server)
-	apply := exec.CommandContext(ctx, b.Binary, "apply", "-", "--addr", b.Node("n1").Admin)
-	apply.Stdin = strings.NewReader(fmt.Sprintf(`{name: echo, children: [{id: main, selector: {node: n1}, command: %q, args: [serve, %q],
-  ready: {tcp: %[2]q}, port: %s, publish: [{listen: %q, nodes: [n1]}, {listen: %q, nodes: [n2]}]}]}`, self, b.server, port, b.publish[0], b.publish[1]))
-	out, err := apply.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("start the server: %w: %s", err, out)
+	return b.apply(ctx, fmt.Sprintf(`{name: echo, children: [{id: main, selector: {node: n1}, command: %q, args: [serve, %q],
+  ready: {tcp: %[2]q}, port: %s, publish: [{listen: %q, nodes: [n1]}, {listen: %q, nodes: [n2]}, {listen: %q, nodes: [n3]}]}]}`,
+		self, b.server, port, b.publish[0], b.publish[1], b.publish[2]))
+}
+
+func (b *bench) apply(ctx context.Context, manifest string) error {
+	apply := exec.CommandContext(ctx, b.Binary, "apply", "-", "--timeout", "5m", "--addr", b.Node("n1").Admin)
+	apply.Stdin = strings.NewReader(manifest)
+	if out, err := apply.CombinedOutput(); err != nil {
+		return fmt.Errorf("apply: %w: %s", err, out)
 	}
 	return nil
 }

@@ -101,24 +101,3 @@ func compare(name, target string, measure func(string) (float64, error), forward
 	fmt.Printf("%-36s %9.0f %9.0f %6.2f  %s\n", name, median(ours), median(theirs), median(ours)/median(theirs), target)
 	return nil
 }
-
-// holdOpen opens n connections in one burst and uses each twice. A lost lease would break them.
-func holdOpen(name, addr string, n int, whileOpen func() error) error {
-	start := time.Now()
-	var conns []net.Conn
-	for range n {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		conns = append(conns, conn)
-	}
-	for i := range 2 * n {
-		if err := call(conns[i%n], ping, 1); err != nil {
-			return fmt.Errorf("connection %d of %d: %w", i%n+1, n, err)
-		}
-	}
-	fmt.Printf("%s: %d open connections each answered twice in %.1f s\n", name, n, time.Since(start).Seconds())
-	return whileOpen()
-}
