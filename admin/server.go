@@ -84,14 +84,11 @@ func ListenInPlace(gate *inplace.Gate, h *inplace.Handover, addr, cert, key stri
 			boundBody(w, r)
 			(*s.handler.Load()).ServeHTTP(w, r)
 		}),
-		ConnState: func(conn net.Conn, state http.ConnState) {
-			conns.changed(conn, state)
-			gate.TrackHTTP(conn, state)
-		},
-		ConnContext: conns.with,
+		ConnState: conns.changed, ConnContext: conns.with,
 		BaseContext: func(net.Listener) context.Context { return base },
 		ErrorLog:    log.New(logger.StandardWriter(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}), "", 0),
 	}
+	gate.Watch(s.http)
 	s.http.RegisterOnShutdown(sync.OnceFunc(func() {
 		close(closing)
 		conns.closeIdle()

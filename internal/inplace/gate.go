@@ -60,8 +60,27 @@ func (g *Gate) Add(name string, s Socket) Socket {
 	return l
 }
 
-// TrackHTTP is a hook for http.Server.ConnState that makes Pause wait for requests.
-func (g *Gate) TrackHTTP(conn net.Conn, state http.ConnState) {
+// Watch makes Pause wait for the requests of a server whose Handler is set. While the gate is paused,
+// each response closes its connection, so that the client's next request waits in the listen queue.
+func (g *Gate) Watch(s *http.Server) {
+	handler, changed := s.Handler, s.ConnState
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-g.Pausing():
+			w.Header().Set("Connection", "close")
+		default:
+		}
+		handler.ServeHTTP(w, r)
+	})
+	s.ConnState = func(conn net.Conn, state http.ConnState) {
+		if changed != nil {
+			changed(conn, state)
+		}
+		g.track(conn, state)
+	}
+}
+
+func (g *Gate) track(conn net.Conn, state http.ConnState) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.requests == nil {

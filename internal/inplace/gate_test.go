@@ -1,6 +1,7 @@
 package inplace
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -23,10 +24,11 @@ func listen(t *testing.T, g *Gate) Socket {
 
 // serve answers with name, after calling before.
 func serve(g *Gate, l net.Listener, name string, before func()) {
-	server := http.Server{ConnState: g.TrackHTTP, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		before()
 		io.WriteString(w, name)
 	})}
+	g.Watch(&server)
 	go server.Serve(l)
 }
 
@@ -85,6 +87,27 @@ func TestResumeServesQueuedConnections(t *testing.T) {
 		resume()
 		if got := answer(); got != "old" {
 			t.Errorf("got %q", got)
+		}
+	}
+}
+
+func TestPauseEndsKeepAlive(t *testing.T) {
+	var g Gate
+	l := listen(t, &g)
+	serve(&g, l, "old", func() {})
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	answers := bufio.NewReader(conn)
+	for _, paused := range []bool{false, true} {
+		if paused {
+			g.Pause(t.Context())
+		}
+		io.WriteString(conn, "HEAD / HTTP/1.1\r\nHost: web\r\n\r\n")
+		if answer, err := http.ReadResponse(answers, &http.Request{Method: http.MethodHead}); err != nil || answer.Close != paused {
+			t.Fatalf("with paused=%v, got %+v, %v", paused, answer, err)
 		}
 	}
 }

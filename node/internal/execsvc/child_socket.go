@@ -31,9 +31,10 @@ func (s *Service) ServeChildSocket(listener net.Listener, k sup.Key, inc sup.Inc
 	mux.HandleFunc("DELETE /checkpoint", h.delete)
 	mux.HandleFunc("GET /me", h.me)
 	srv := http.Server{
-		Handler: mux, MaxHeaderBytes: 8 << 10, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute, ConnState: s.childSockets.TrackHTTP,
+		Handler: mux, MaxHeaderBytes: 8 << 10, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		ErrorLog: s.log.Named("exec").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
+	s.childSockets.Watch(&srv)
 	_ = srv.Serve(listener) // fails when the listener is closed
 	_ = srv.Close()
 }
