@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/supnode/supnode/internal/inplace"
 )
 
@@ -68,4 +70,14 @@ func (n *Node) inherit(ctx context.Context) (*inplace.Handover, error) {
 		n.cfg.RPC.Listener = port
 	}
 	return h, err
+}
+
+// leadIfAlone spares the only voter its election timeout after a restart in place.
+func (s *server) leadIfAlone() {
+	if len(s.election.OtherVoters()) > 0 || s.replica.Raft.State() != raft.Follower {
+		return
+	}
+	if err := s.replica.TimeoutNow(s.ctx, s.node.peers.ID()); err != nil {
+		s.node.log.Debug("cannot start an election early", "error", err)
+	}
 }

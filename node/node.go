@@ -183,6 +183,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if s != nil {
 		s.run()
 	}
+	if s != nil && h != nil {
+		s.tasks.Go(s.leadIfAlone)
+	}
 	n.tasks.Go(func() { n.pollRevoked(run) })
 	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
