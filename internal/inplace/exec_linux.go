@@ -7,6 +7,8 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"strconv"
+	"strings"
 	"syscall"
 	"unsafe"
 
@@ -48,8 +50,22 @@ func receive() (*Handover, error) {
 	h, err := Decode(data)
 	if err == nil {
 		setFlags(h.fds, unix.FD_CLOEXEC)
+		reapChildren(h.GuardianPID)
 	}
 	return h, err
+}
+
+// reapChildren reaps the previous binary's other child processes when they exit. The execve has made
+// them children of the main thread.
+func reapChildren(guardian int) {
+	children, _ := os.ReadFile(fmt.Sprintf("/proc/self/task/%d/children", os.Getpid()))
+	for field := range strings.FieldsSeq(string(children)) {
+		if pid, _ := strconv.Atoi(field); pid != guardian {
+			if child, err := os.FindProcess(pid); err == nil {
+				go func() { _, _ = child.Wait() }() // lives as long as the child
+			}
+		}
+	}
 }
 
 // Exec replaces the process with a program that gets h from Received. It returns only if that fails.
