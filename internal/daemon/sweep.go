@@ -29,6 +29,9 @@ const (
 	firstPassedFD = 3
 )
 
+// killLeftovers is replaced in tests.
+var killLeftovers = guardian.Sweep
+
 // Sweep kills the processes that exited nodes have left on this host.
 func Sweep(ctx context.Context, logOutput io.Writer) error {
 	return (&service{log: newLogger(config.Log{Level: "info"}, logOutput)}).sweep(ctx)
@@ -37,7 +40,7 @@ func Sweep(ctx context.Context, logOutput io.Writer) error {
 func (s *service) sweep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	killed, err := guardian.Sweep(ctx)
+	killed, err := killLeftovers(ctx)
 	if killed > 0 {
 		s.log.Warn("killed processes left by an exited node", "processes", killed)
 	}

@@ -85,6 +85,21 @@ func TestPackagedUnit(t *testing.T) {
 			t.Error(out)
 		}
 	})
+	t.Run("a restart in place keeps commands and their limits", func(t *testing.T) {
+		sh(t, `supnode run kept --limits-memory 16MiB -- sh -c \
+			'echo $$ > /tmp/kept; until [ -e /tmp/grow ]; do sleep 1; done; exec dd if=/dev/zero of=/dev/null bs=64M count=1'`)
+		eventually(t, `test -s /tmp/kept`)
+		const state = `systemctl show -p MainPID,NRestarts,NFileDescriptorStore n1; cat /tmp/kept /proc/$(cat /tmp/kept)/cgroup`
+		before := sh(t, state)
+		sh(t, `supnode nodes restart n1`)
+		eventually(t, `[ $(systemctl show -P SubState n1) = running ]`)
+		if after := sh(t, state); after != before {
+			t.Errorf("the state was\n%s\nand is\n%s", before, after)
+		}
+		sh(t, `supnode run later --wait --limits-memory 64MiB -- true; touch /tmp/grow`)
+		eventually(t, `journalctl --unit n1 | grep 'kept/main.*its limit of 16MiB'`)
+		try(`supnode stop kept`) // it may have given up already
+	})
 	t.Run("reloads and restarts work", func(t *testing.T) {
 		pid := sh(t, `systemctl reload n1; systemctl show -P MainPID n1`)
 		sh(t, `kill -KILL $1`, pid)

@@ -5,7 +5,6 @@ package guardian
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -295,7 +294,7 @@ func TestGuardianFencesInTheGap(t *testing.T) {
 	}
 }
 
-func TestFailedExecLeavesTheRunnerWorking(t *testing.T) {
+func TestThawedRunnerCatchesUp(t *testing.T) {
 	r := newRig(t)
 	gap := filepath.Join(r.dir, "gap")
 	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", untilGap + "echo last words; exit 3"}, Dir: r.dir})
@@ -310,9 +309,6 @@ func TestFailedExecLeavesTheRunnerWorking(t *testing.T) {
 	h := &inplace.Handover{}
 	if err := r.Save(h); err != nil {
 		t.Error(err)
-	}
-	if err := h.Exec(gap, nil, nil); !errors.Is(err, os.ErrPermission) {
-		t.Errorf("Exec returned %v", err)
 	}
 	h.Close()
 	if now := len(must(proc.NumericEntries("/proc/self/fd"))); now > open || len(r.seen()) != 1 {

@@ -35,7 +35,18 @@ func greeter() actor.Behavior {
 	return b
 }
 
+// task notes its start and its end.
+func task(ctx context.Context, _ *node.Node) error {
+	fmt.Println("task started")
+	<-ctx.Done()
+	fmt.Println("task stopped")
+	return nil
+}
+
 func main() {
+	if os.Getenv("GREETER_TASK") != "" {
+		supnode.MainWith(supnode.Program{Beside: task})
+	}
 	notes := os.Getenv("GREETER_BESIDE")
 	if notes == "" {
 		supnode.Main(greeter())

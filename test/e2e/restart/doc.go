@@ -1,0 +1,2 @@
+// Package restart tests restarts in place with real processes.
+package restart
