@@ -55,11 +55,12 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 	b.press(digest[:19])
 	b.sees("[aria-label=Bundles] tr", "shop/web")
 
-	// The nodes share a host, so a port that only one of them cannot open is simulated.
+	// A port that only one node cannot open needs several hosts, and an image needs Podman. Simulate both.
 	b.do(chromedp.Evaluate[chromedp.Void](`{
 		const real = fetch, problems = [{node: "n2", reason: "address already in use"}];
 		window.fetch = async (url, options) => {
 			const response = await real(url, options);
+			if (String(url).includes("v1/children")) return new Response((await response.text()).replaceAll('"bundle":"', '"image":"example.com/web:2@'));
 			if (!String(url).includes("v1/ports")) return response;
 			return Response.json({ports: (await response.json()).ports.map((p) => ({...p, problems}))});
 		};
@@ -67,4 +68,6 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 	b.press("Overview")
 	b.sees("h1", "Port "+addr+" is closed on n2")
 	b.sees(".problem .why", "n2: address already in use")
+	b.visit("child/shop/web.1")
+	b.sees(".facts", "Image example.com/web:2@"+digest[:19]+" ")
 }
