@@ -37,7 +37,7 @@ func (u *uploads) file(name string, file map[string]json.RawMessage) error {
 		return nil
 	}
 	base := path.Base(name) // by which the node tells a file from a directory
-	digest, err := u.resolve(from, func(local string) (*bundle.Source, error) {
+	digest, err := u.resolve(from, base, func(local string) (*bundle.Source, error) {
 		s, err := bundle.OpenAs(local, base)
 		if err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -25,5 +26,17 @@ func TestFilesThatCannotBeUploaded(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), "files.conf.from: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", from, err, want)
 		}
+	}
+}
+
+func TestSharedPathIsReadOnce(t *testing.T) {
+	u, reads := uploads{opened: map[localPath]supervisor.Digest{}}, 0
+	for _, as := range []string{"", "", "conf", "conf"} {
+		if _, err := u.resolve("dist", as, func(string) (*bundle.Source, error) { reads++; return &bundle.Source{}, nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if reads != 2 {
+		t.Errorf("the path was read %d times, want once as a bundle and once as a file", reads)
 	}
 }

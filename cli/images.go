@@ -82,7 +82,7 @@ func (u *uploads) image(command map[string]json.RawMessage) error {
 	if json.Unmarshal(command["image"], &path) != nil || !imagePath.MatchString(path) {
 		return nil
 	}
-	digest, err := u.resolve(path, bundle.Open)
+	digest, err := u.resolve(path, "", bundle.Open)
 	if err != nil {
 		return fmt.Errorf("image: %w", err)
 	}

@@ -19,14 +19,20 @@ import (
 type uploads struct {
 	dir     string // base of relative paths
 	sources []*bundle.Source
-	changed bool
+	opened  map[localPath]supervisor.Digest
+}
+
+// A localPath is read once, however many children name it.
+type localPath struct {
+	path string
+	as   string // the name of its entry in files, or "" for a bundle
 }
 
 // resolveUploads returns a spec with its paths resolved relative to dir, and its bundles.
 func resolveUploads(spec []byte, dir string) ([]byte, []*bundle.Source, error) {
-	u := uploads{dir: dir}
+	u := uploads{dir: dir, opened: map[localPath]supervisor.Digest{}}
 	resolved, err := editObject(spec, u.spec)
-	if err != nil || !u.changed {
+	if err != nil || len(u.sources) == 0 {
 		return spec, nil, err
 	}
 	return resolved, u.sources, nil
@@ -86,7 +92,7 @@ func (u *uploads) command(fields map[string]json.RawMessage) error {
 	if json.Unmarshal(fields["bundle"], &path) != nil || path == "" {
 		return nil
 	}
-	digest, err := u.resolve(path, bundle.Open)
+	digest, err := u.resolve(path, "", bundle.Open)
 	if err != nil {
 		return fmt.Errorf("bundle: %w", err)
 	}
@@ -95,7 +101,7 @@ func (u *uploads) command(fields map[string]json.RawMessage) error {
 }
 
 // resolve returns the digest of a path, or the path itself if it is a digest.
-func (u *uploads) resolve(path string, open func(string) (*bundle.Source, error)) (supervisor.Digest, error) {
+func (u *uploads) resolve(path, as string, open func(string) (*bundle.Source, error)) (supervisor.Digest, error) {
 	switch {
 	case strings.HasPrefix(path, supervisor.DigestPrefix):
 		return supervisor.Digest(path), nil
@@ -104,11 +110,15 @@ func (u *uploads) resolve(path string, open func(string) (*bundle.Source, error)
 	case !filepath.IsAbs(path):
 		path = filepath.Join(u.dir, path)
 	}
+	if digest, ok := u.opened[localPath{path, as}]; ok {
+		return digest, nil
+	}
 	source, err := open(path)
 	if err != nil {
 		return "", err
 	}
-	if u.changed = true; !slices.ContainsFunc(u.sources, func(s *bundle.Source) bool { return s.Digest == source.Digest }) {
+	u.opened[localPath{path, as}] = source.Digest
+	if !slices.ContainsFunc(u.sources, func(s *bundle.Source) bool { return s.Digest == source.Digest }) {
 		u.sources = append(u.sources, source)
 	}
 	return source.Digest, nil
