@@ -24,6 +24,20 @@ func optional[T any](b Backend) (T, error) {
 // adapter implements Node for any Backend. A method that the backend lacks returns an error.
 type adapter struct{ Backend }
 
+// otherLeader returns the leader, or "" if it is unknown or is this node. Every response needs it, and
+// Status compares the config file's manifests with the state.
+func (a adapter) otherLeader() (leader sup.NodeName) {
+	if b, ok := a.Backend.(interface{ Leader() sup.NodeName }); ok {
+		leader = b.Leader()
+	} else {
+		leader = a.Status().Leader
+	}
+	if leader == a.Name() {
+		return ""
+	}
+	return leader
+}
+
 func (a adapter) Permit(ctx context.Context) error {
 	if b, ok := a.Backend.(interface{ Permit(context.Context) error }); ok {
 		return b.Permit(ctx)

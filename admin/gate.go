@@ -27,7 +27,7 @@ const answerTimeout = 30 * time.Second
 // gate is the middleware in front of every route: concurrency limit, origin check, authorization
 // and body validation.
 type gate struct {
-	node   Node
+	node   adapter
 	mux    *http.ServeMux
 	origin *http.CrossOriginProtection
 	slots  chan struct{} // semaphore for requests in progress
@@ -258,7 +258,7 @@ func (s *statusOnly) WriteHeader(status int)      { s.status = status }
 // answer wraps a ResponseWriter to add the leader header and a write deadline.
 type answer struct {
 	http.ResponseWriter
-	node  Node
+	node  adapter
 	begun bool
 	code  int // 0 until a response is written
 }
@@ -273,8 +273,8 @@ func (a *answer) begin() {
 func (a *answer) WriteHeader(status int) {
 	if !a.begun {
 		a.begun, a.code = true, status
-		if s := a.node.Status(); s.Leader != "" && s.Leader != s.Node {
-			a.Header().Set("X-Supnode-Leader", string(s.Leader))
+		if leader := a.node.otherLeader(); leader != "" {
+			a.Header().Set("X-Supnode-Leader", string(leader))
 		}
 		_ = http.NewResponseController(a.ResponseWriter).SetWriteDeadline(time.Now().Add(answerTimeout))
 	}

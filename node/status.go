@@ -18,6 +18,7 @@ import (
 	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/store"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // minFree is the free space that a ready server needs. A full disk is fatal.
@@ -41,6 +42,9 @@ func (n *Node) Status() Status {
 	}
 	return s
 }
+
+// Leader returns the leader in this node's view, or "". It is much cheaper than Status.
+func (n *Node) Leader() sup.NodeName { return n.router.LeaderName() }
 
 // Ready reports whether the node knows a leader, has caught up and holds a lease, with the result
 // of each check.

@@ -3,11 +3,13 @@ package supnodetest_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var deposit = actor.DefineCall[int, int]("wallet.deposit")
@@ -239,8 +242,7 @@ func TestLeavingNodeFinishesTheCallsItRelays(t *testing.T) {
 	}
 }
 
-// BenchmarkClientCall compares a client's call with a plain HTTP round trip, and reports the heap
-// that each call leaves behind.
+// BenchmarkClientCall compares a client's call with a plain HTTP round trip.
 func BenchmarkClientCall(b *testing.B) {
 	b.Run("http", func(b *testing.B) {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }))
@@ -257,16 +259,45 @@ func BenchmarkClientCall(b *testing.B) {
 	b.Run("call", func(b *testing.B) {
 		c := supnodetest.Start(b, 1, supnodetest.Behaviors(oldWallet()))
 		startWallet(b, c.Node("n1"), "n1")
-		heap := func() float64 {
-			var m runtime.MemStats
-			runtime.GC()
-			runtime.ReadMemStats(&m)
-			return float64(m.HeapAlloc)
-		}
-		a, before := c.Client().Ref("app", "a"), heap()
+		a := c.Client().Ref("app", "a")
 		for b.Loop() {
-			wantBalance(b, b.Context(), a, 0, 0)
+			if _, err := deposit.Call(b.Context(), a, 0); err != nil {
+				b.Fatal(err)
+			}
 		}
-		b.ReportMetric((heap()-before)/float64(b.N), "retained-B/op")
 	})
+}
+
+var clientCalls = flag.Int("calls", 10_000, "number of calls in TestClientCallsRetainNoMemory")
+
+// The test is not parallel, since it measures the heap of the whole process.
+func TestClientCallsRetainNoMemory(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	const callers, allowed = 8, 1 << 20
+	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
+	startWallet(t, c.Node("n1"), "n1")
+	a, ctx := c.Client().Ref("app", "a"), within(t, time.Hour)
+	heapAfter := func(calls int) int64 {
+		var all sync.WaitGroup
+		for range callers {
+			all.Go(func() {
+				for i := 0; i < calls/callers && !t.Failed(); i++ {
+					if _, err := deposit.Call(ctx, a, 0); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		all.Wait()
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // the first one only ages the pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heapAfter(500)
+	growth := heapAfter(*clientCalls) - before
+	if t.Logf("%d calls grew the heap by %d bytes", *clientCalls, growth); growth > allowed {
+		t.Errorf("at most %d bytes are allowed", allowed)
+	}
 }
