@@ -2,8 +2,8 @@
 //
 //	go run ./examples/auction dev
 //
-// Each node's log, such as n1.log, shows the results of the lots that closed there. The test checks the
-// results through node kills, a restart of the cluster and a rolling upgrade from an earlier build.
+// Each node's log, such as n1.log, shows the results of the lots that closed there. A test in test/program
+// checks the results through node kills and a rolling upgrade from the earlier build in testdata/v0.
 package main
 
 import (
@@ -28,7 +28,20 @@ func main() {
 	behaviors.Register(lotBehavior(func(lot string, r Result) {
 		fmt.Printf("%s goes to %s for %d euros\n", lot, r.Best.Bidder, r.Best.Euros)
 	}))
-	supnode.MainWith(supnode.Program{Behaviors: behaviors, Beside: sell})
+	supnode.MainWith(supnode.Program{Behaviors: behaviors, Beside: keepSelling})
+}
+
+// keepSelling retries sell, since an error from Beside would stop the node.
+func keepSelling(ctx context.Context, n *node.Node) error {
+	for err := sell(ctx, n); err != nil; err = sell(ctx, n) {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+			fmt.Println("retrying after an error:", err)
+		}
+	}
+	return nil
 }
 
 // sell opens a lot for five seconds and bids on it.

@@ -1,0 +1,159 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/client"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/process"
+)
+
+type bid struct {
+	Bidder string
+	Euros  int
+}
+
+// The messages of examples/auction.
+var (
+	openLot  = actor.DefineCall[time.Time, struct{}]("lot.open")
+	placeBid = actor.DefineCall[bid, bool]("lot.place")
+)
+
+// auctionHouse is three processes of the auction example, in either build.
+type auctionHouse struct {
+	t      *testing.T
+	dir    string
+	admins []string
+	nodes  [3]*process.Process
+	all    []*process.Process // including those that have exited
+	lots   *sup.Handle
+	round  int
+}
+
+const lotCount = 6
+
+func startAuctionHouse(t *testing.T, program string) *auctionHouse {
+	h := &auctionHouse{t: t, dir: t.TempDir(), admins: machine.Addrs(3)}
+	var servers []string
+	for i, addr := range machine.Addrs(3) {
+		servers = append(servers, fmt.Sprintf("{name: n%d, addr: %q}", i, addr))
+	}
+	for i, admin := range h.admins {
+		config := fmt.Sprintf("node: {name: n%d, data_dir: n%[1]d}\ncluster: {servers: [%s]}\nadmin: {listen: %q}\n", i, strings.Join(servers, ", "), admin)
+		if err := os.WriteFile(filepath.Join(h.dir, fmt.Sprint(i, ".yaml")), []byte(config), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.start(program, 0, 1, 2)
+	c, err := client.New(client.Config{Addrs: h.admins})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	await.Nil(t, "the supervisor starts", func() error {
+		h.lots, err = sup.Ensure(t.Context(), c, sup.Options{
+			Name: "lots", Strategy: sup.SimpleOneForOne, Selector: sup.RoundRobin, ChildTemplate: &sup.ChildSpec{Behavior: "lot"},
+		})
+		return err
+	})
+	return h
+}
+
+func (h *auctionHouse) start(program string, nodes ...int) {
+	for _, i := range nodes {
+		h.nodes[i] = process.Start(h.t, exec.Command(program, "start", "--config", filepath.Join(h.dir, fmt.Sprint(i, ".yaml"))))
+		h.all = append(h.all, h.nodes[i])
+	}
+	for _, i := range nodes {
+		h.nodes[i].Ready(h.admins[i])
+	}
+}
+
+// forEachLot retries f until it has succeeded for every lot.
+func (h *auctionHouse) forEachLot(what string, f func(ctx context.Context, lot actor.Ref, i int) error) {
+	for i := range lotCount {
+		await.Nil(h.t, what, func() error {
+			ctx, cancel := context.WithTimeout(h.t.Context(), 10*time.Second)
+			defer cancel()
+			lot, err := h.lots.GetOrStart(ctx, sup.ChildID(fmt.Sprint("lot-", i)))
+			if err != nil {
+				return err
+			}
+			return f(ctx, lot, i)
+		})
+	}
+}
+
+func (h *auctionHouse) closeIn(d time.Duration) {
+	h.forEachLot("the alarm is set", func(ctx context.Context, lot actor.Ref, _ int) error {
+		_, err := openLot.Call(ctx, lot, time.Now().Add(d))
+		return err
+	})
+}
+
+func (h *auctionHouse) best(i int) bid { return bid{fmt.Sprint("bidder-", h.round), 10*h.round + i} }
+
+// bid checks that the previous round's bids still lead, and raises them.
+func (h *auctionHouse) bid() {
+	h.forEachLot("the last bid still leads", func(ctx context.Context, lot actor.Ref, i int) error {
+		leads, err := placeBid.Call(ctx, lot, bid{"cheapskate", h.best(i).Euros})
+		if leads && h.round > 0 {
+			h.t.Fatalf("lot %d has lost the bid of round %d", i, h.round)
+		}
+		return err
+	})
+	h.round++
+	h.forEachLot("a bid is placed", func(ctx context.Context, lot actor.Ref, i int) error {
+		_, err := placeBid.Call(ctx, lot, h.best(i))
+		return err
+	})
+}
+
+// The two builds store a lot differently, so an old node that ran an upgraded lot would erase its bid.
+func TestAuctionsCloseThroughKillsAndUpgrade(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	earlier, current := machine.Program(t, "examples/auction/testdata/v0"), machine.Program(t, "examples/auction")
+	h := startAuctionHouse(t, earlier)
+	h.closeIn(time.Hour)
+	h.bid()
+	h.nodes[0].Kill()
+	h.bid()
+	h.start(earlier, 0)
+	for i := range h.nodes {
+		h.nodes[i].Leaves(os.Interrupt)
+		h.start(current, i)
+		h.bid()
+	}
+	h.closeIn(2 * time.Second)
+	for _, p := range h.nodes {
+		p.Kill()
+	}
+	h.start(current, 0, 1, 2)
+	for i := range lotCount { // no message is sent, so only alarms can close the lots
+		prefix := fmt.Sprintf("lot-%d goes to ", i)
+		await.True(t, "the lot closes", func() (closed bool) {
+			for _, p := range h.all {
+				said := p.Said()
+				for line := range strings.Lines(said[:strings.LastIndex(said, "\n")+1]) {
+					result, found := strings.CutPrefix(line, prefix)
+					if want := fmt.Sprintf("%s for %d euros\n", h.best(i).Bidder, h.best(i).Euros); found && result != want {
+						t.Fatalf("got %q, want %q", line, want)
+					}
+					closed = closed || found
+				}
+			}
+			return closed
+		})
+	}
+}
