@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -18,7 +19,7 @@ const (
 	// MinFree is the disk space that bundles leave free, because a server stops when its log cannot
 	// grow. A disk smaller than ten times this keeps a tenth.
 	MinFree = 1 << 30
-	// syncStep bounds the unsynced bytes of a file, which could delay a sync of the Raft log.
+	// syncStep bounds the bytes of one sync, which could delay a sync of the Raft log.
 	syncStep = 8 << 20
 	// tempPrefix marks files and directories that are incomplete or being removed.
 	tempPrefix = "tmp-"
@@ -43,10 +44,13 @@ func checkSpace(dir string, size int64) error {
 	return err
 }
 
-// syncWriter syncs a file and checks the free space after every syncStep bytes.
+// syncWriter syncs a file and checks the free space after every syncStep bytes. A sync runs while the
+// next step is written, so the owner must call wait before it closes the file.
 type syncWriter struct {
 	file     *os.File
 	unsynced int
+	syncing  sync.WaitGroup
+	err      error // of the last sync
 }
 
 func (w *syncWriter) Write(p []byte) (int, error) {
@@ -55,7 +59,16 @@ func (w *syncWriter) Write(p []byte) (int, error) {
 		return n, err
 	}
 	w.unsynced = 0
-	return n, errors.Join(w.file.Sync(), checkSpace(filepath.Dir(w.file.Name()), 0))
+	if err := w.wait(); err != nil {
+		return n, err
+	}
+	w.syncing.Go(func() { w.err = w.file.Sync() })
+	return n, checkSpace(filepath.Dir(w.file.Name()), 0)
+}
+
+func (w *syncWriter) wait() error {
+	w.syncing.Wait()
+	return w.err
 }
 
 // scanDir removes the temporary entries of dir, except keep, and returns the digests that name the others.

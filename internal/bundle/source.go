@@ -73,7 +73,8 @@ func newSource(path string, walk walker) (*Source, error) {
 // Pack writes the bundle's archive. It calls progress, unless that is nil, with the bytes of file
 // content packed so far. It does not hash the files again, so the receiver must check the digest.
 func (s *Source) Pack(w io.Writer, progress func(done int64)) error {
-	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	const window = 1 << 20 // the decoder would move a larger one in memory after every MiB
+	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
 	if err != nil {
 		return err
 	}

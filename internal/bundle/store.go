@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"errors"
 	"hash"
 	"hash/crc32"
@@ -57,8 +58,9 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	}
 	defer os.Remove(f.Name()) // a no-op after the rename
 	defer f.Close()
-	sum := crc32.NewIEEE()
-	if summary, err = Verify(io.TeeReader(archive, io.MultiWriter(&syncWriter{file: f}, sum)), want); err != nil {
+	w, sum := &syncWriter{file: f}, crc32.NewIEEE()
+	summary, err = Verify(io.TeeReader(archive, io.MultiWriter(w, sum)), want)
+	if err := cmp.Or(err, w.wait()); err != nil {
 		return summary, err
 	}
 	if err := f.Sync(); err != nil {

@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -105,7 +106,9 @@ func (x *extractor) add(h *tar.Header, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if _, err = io.CopyBuffer(&syncWriter{file: f}, content, x.buffer); err == nil {
+	w := &syncWriter{file: f}
+	_, err = io.CopyBuffer(w, content, x.buffer)
+	if err = cmp.Or(err, w.wait()); err == nil {
 		at := unix.NsecToTimeval(x.modified.UnixNano())
 		err = errors.Join(f.Chmod(fs.FileMode(h.Mode&x.mask)), unix.Futimes(int(f.Fd()), []unix.Timeval{at, at}))
 	}
