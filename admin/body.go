@@ -101,7 +101,24 @@ func parse(data []byte) (v any, err error) {
 	if !utf8.Valid(data) {
 		return nil, errors.New("invalid UTF-8")
 	}
+	if bytes.Count(data, []byte(":")) == countKeys(v) { // a repeated key would add a colon
+		return v, nil
+	}
 	return v, noDuplicates(data)
+}
+
+func countKeys(v any) (n int) {
+	switch v := v.(type) {
+	case map[string]any:
+		for _, member := range v {
+			n += 1 + countKeys(member)
+		}
+	case []any:
+		for _, element := range v {
+			n += countKeys(element)
+		}
+	}
+	return n
 }
 
 // explain adds the location to a JSON error.
