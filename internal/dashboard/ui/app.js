@@ -33,7 +33,7 @@ const tabs = [
   { label: "Children", href: link.children(),
     views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView } },
   { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
-  { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => store.usesBundles },
+  { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => can("list-bundles") && store.cluster.version >= 4 },
   { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
   { label: "Secrets", href: link.secrets(), views: { secrets: secretsView }, visible: () => can("list-secrets") && store.cluster.version >= 4 },
   { label: "Events", href: link.events(), views: { events: eventsView } },
