@@ -24,7 +24,6 @@ export function reset(connection = "connecting") {
     children: new Map(), // by SUP/ID, in start order
     schedules: new Map(), // by SUP/ID
     ports: [],
-    usesBundles: false,
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
     events: [],
     memos: new Map(),
@@ -63,12 +62,6 @@ export const inTree = (name, root) => `${name}/`.startsWith(`${root}/`);
 
 /** Returns the fields of a command, or {} for another child. */
 export const commandOf = (c) => (c.behavior === "exec" && c.args?.[0]) || {};
-
-/** Returns the uploads that a child uses, which can include an image. */
-export function bundlesOf(c) {
-  const { bundle, image, files = {} } = commandOf(c);
-  return [bundle, image, ...Object.values(files).map((f) => f.from)].filter((name) => name?.startsWith("sha256:"));
-}
 
 const bySupervisor = memo(() => Map.groupBy(store.children.values(), (c) => c.supervisor), () => store.children);
 export const childrenOf = (name) => bySupervisor().get(name) ?? [];

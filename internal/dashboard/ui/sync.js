@@ -4,7 +4,7 @@
 import { get, getAll, stale } from "./api.js";
 import { hasFailed } from "./health.js";
 import { poll } from "./poll.js";
-import { bundlesOf, eventKey, inTree, keyOf, notify, reset, store, workers } from "./store.js";
+import { eventKey, inTree, keyOf, notify, reset, store, workers } from "./store.js";
 
 const statusTimeout = 4000;
 const eventPage = 1000;
@@ -63,7 +63,6 @@ async function refresh(progress) {
   const schedules = [...children.values()].some((c) => c.schedule) ? await getAll("schedules") : [];
   Object.assign(store, {
     nodes: byName(nodes), supervisors: byName(supervisors), children, schedules: new Map(schedules.map((s) => [eventKey(s), s])),
-    usesBundles: [...children.values()].some((c) => bundlesOf(c).length > 0),
   });
   await loadLastFailures();
   if (store.loaded && !progress.backfilled) {
