@@ -133,9 +133,9 @@ func (r *Runner) checkWatchdog(c *task) {
 	case s.aborted:
 		c.forced = c.hung
 		r.signal(c, unix.SIGKILL, false)
-	case !r.leases(c) || boottime.Now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
-		// Without a lease the command could not be restarted. If this check is late, supnode was
-		// paused and keepalives may be unread.
+	case !r.leases(c) || r.loop.freezing || boottime.Now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
+		// Without a lease the command could not be restarted. Keepalives may be unread during a
+		// freeze, or if this check is late because supnode was paused.
 		r.resetWatchdog(c)
 	default:
 		r.abort(c, "watchdog timeout: no WATCHDOG=1 within "+s.watchdog.String())
