@@ -55,6 +55,7 @@ func (c *command) dev() *cobra.Command {
 				return err
 			}
 			if len(files) > 0 {
+				o.Containers = slices.ContainsFunc(files, func(f applied) bool { return len(f.spec().Images()) > 0 })
 				o.Deploy = func(ctx context.Context, addrs []string, addrFlag string) error {
 					return c.deploy(ctx, files, addrs, o.Command, addrFlag)
 				}
@@ -136,14 +137,19 @@ func (c *command) deploy(ctx context.Context, files []applied, addrs []string, p
 	return nil
 }
 
+// spec returns the decoded manifest, or an empty one if it is invalid, which the cluster explains.
+func (f applied) spec() (spec supervisor.Spec) {
+	if json.Unmarshal(f.manifest.body(), &spec) != nil {
+		return supervisor.Spec{}
+	}
+	return spec.WithDefaults()
+}
+
 // createMissingSecrets gives random values to the secrets that manifests name and the cluster lacks.
 func (c *command) createMissingSecrets(ctx context.Context, cl *api.Client, files []applied) error {
 	var names []string
 	for _, f := range files {
-		var spec supervisor.Spec
-		if json.Unmarshal(f.manifest.body(), &spec) == nil { // the cluster explains an invalid one
-			names = append(names, spec.WithDefaults().SecretNames()...)
-		}
+		names = append(names, f.spec().SecretNames()...)
 	}
 	if len(names) == 0 {
 		return nil

@@ -34,6 +34,8 @@ type Options struct {
 	Deploy func(ctx context.Context, addrs []string, addrFlag string) error
 	// Tags holds the tags of nodes by their names, n1 and so on.
 	Tags map[string]map[string]string
+	// Containers lets the nodes run any image, with any volume.
+	Containers bool
 	// AlwaysShowAddr means that commands without --addr would reach another cluster.
 	AlwaysShowAddr bool
 

@@ -75,6 +75,9 @@ func (c *cluster) config(m member) string {
 		if bundle.CheckExec(filepath.Dir(m.config)) == nil {
 			fmt.Fprintf(&b, "  uploads: ./uploads      # run bundles from here\n")
 		}
+		if c.Containers {
+			fmt.Fprintf(&b, "  containers: {images: [\"**\"], volumes: [\"/**\"]}\n")
+		}
 		fmt.Fprintf(&b, "publish:\n  allow: [0.0.0.0, \"::\"]\n")
 	}
 	return b.String()

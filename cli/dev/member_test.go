@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/cli/config"
 )
 
 func TestEditedConfigIsNeverOverwritten(t *testing.T) {
@@ -31,5 +33,20 @@ func TestEditedConfigIsNeverOverwritten(t *testing.T) {
 	}
 	if text, err := generate(7300); err == nil || text != edited {
 		t.Errorf("with other flags: %v\n%s", err, text)
+	}
+}
+
+func TestConfigHasTagsAndContainers(t *testing.T) {
+	if !runsCommands {
+		t.Skip("commands require Linux")
+	}
+	o := Options{Containers: true, Tags: map[string]map[string]string{"n1": {"zone": "010"}}}
+	c := &cluster{Options: o, members: members(1, 7100, t.TempDir())}
+	if err := c.writeConfig(c.members[0]); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(c.members[0].config)
+	if err != nil || cfg.Node.Tags["zone"] != "010" || len(cfg.Node.Exec.Containers.Images) == 0 {
+		t.Errorf("loaded %+v, %v", cfg, err)
 	}
 }

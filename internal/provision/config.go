@@ -36,6 +36,7 @@ func nodeConfig(n Node, servers []server) []byte {
 	}
 	line("\nexec:  # whoever has an operator or admin token can run any program here")
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
+	line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see containers.md")
 	line("\npublish:\n  allow: [0.0.0.0, \"::\"]  # manifests may open ports to the network")
 	if n.Server {
 		line("\nsecrets:\n  key_file: %s", secretsFile)
