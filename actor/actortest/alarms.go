@@ -39,7 +39,13 @@ func (a *Actor) FireAlarm(name string) {
 func (a *Actor) Restart() *Actor {
 	a.t.Helper()
 	a.Stop()
-	return started(a.t, a.behavior)(begin(a.t, a.behavior, actor.Options{Encode: a.encode}, saved{a.latestState(), a.alarms}, a.args))
+	next := started(a.t, a.behavior)(begin(a.t, a.behavior, actor.Options{Encode: a.encode}, saved{a.latestState(), a.alarms}, a.args))
+	next.mu.Lock()
+	defer next.mu.Unlock()
+	if next.kept == nil {
+		next.kept = a.kept
+	}
+	return next
 }
 
 // latestState returns the checkpoint that the next incarnation restores.

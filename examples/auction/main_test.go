@@ -19,6 +19,9 @@ func TestAlarmClosesLotAfterRestart(t *testing.T) {
 	if a = a.Restart(); !a.Alarms()["close"].Equal(until) {
 		t.Fatalf("alarms: %v", a.Alarms())
 	}
+	if saved := (lot{}); !a.Kept(&saved) || saved.Cents != 1000 {
+		t.Errorf("the checkpoint is %+v", saved)
+	}
 	a.FireAlarm("close")
 	if want := (Result{Bid{"alice", 10}, true}); announced != want || len(a.Alarms()) > 0 {
 		t.Errorf("announced %v, want %v; alarms left: %v", announced, want, a.Alarms())
