@@ -5,10 +5,12 @@ import (
 	"archive/zip"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -309,6 +311,23 @@ func TestCheckPlatform(t *testing.T) {
 	}
 }
 
+// withChecksums repairs the tar headers in an archive, since hardly any mutation would get past them.
+func withChecksums(archive []byte) []byte {
+	archive = bytes.Clone(archive)
+	for block := range slices.Chunk(archive, 512) {
+		if len(block) < 512 || string(block[257:262]) != "ustar" {
+			continue
+		}
+		copy(block[148:], "        ")
+		sum := 0
+		for _, b := range block {
+			sum += int(b)
+		}
+		copy(block[148:], fmt.Sprintf("%06o\x00", sum))
+	}
+	return archive
+}
+
 // FuzzUnpack checks that an archive writes only below its directory and that the tree has the
 // archive's digest.
 func FuzzUnpack(f *testing.F) {
@@ -318,6 +337,7 @@ func FuzzUnpack(f *testing.F) {
 	f.Add(tarOf(tar.Header{Name: "d/a", Mode: 0o6755}, tar.Header{Name: "h", Typeflag: tar.TypeLink, Linkname: "d/a"},
 		tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../x"}))
 	f.Fuzz(func(t *testing.T, archive []byte) {
+		archive = withChecksums(archive)
 		if s, err := Verify(bytes.NewReader(archive), ""); err == nil && s.Size > 1<<20 {
 			t.Skip("sparse or highly compressed")
 		}
