@@ -28,9 +28,9 @@ func TestBundleInTheArgsOfATemplateChild(t *testing.T) {
 func TestHistoryNamesAChangedBundle(t *testing.T) {
 	p := newPlayer(t, 4)
 	p.register("n1", "exec")
-	for _, d := range []sup.Digest{testDigest("1"), testDigest("2")} {
+	for i, d := range []sup.Digest{testDigest("1"), testDigest("2")} {
 		p.apply(Command{ListBundle: &ListBundle{Digest: d, Size: 1, Entries: 1}})
-		web := sup.ChildSpec{ID: "web", Count: new(2), Behavior: sup.ExecBehavior, Args: bundledArgs(d)}
+		web := sup.ChildSpec{ID: "web", Count: new(2 + i), Behavior: sup.ExecBehavior, Args: bundledArgs(d)}
 		spec, wrong := sup.Spec{Name: "shop", Children: []sup.ChildSpec{{ID: "app", Supervisor: &sup.Spec{Children: []sup.ChildSpec{web}}}}}.Prepared()
 		p.want("errors", wrong, "[]")
 		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec, Home: "n1"}})

@@ -42,7 +42,8 @@ func addRevisionValues(changes []sup.Change, from, to *sup.Spec) {
 	for i, ch := range changes {
 		k := changedKey(to.Name, ch)
 		old, next := packedChild(from, k), packedChild(to, k)
-		if old == nil || next == nil || ch.From != nil || size > maxValueBytes/MaxRevisions {
+		changed := ch.Action == sup.ChangeRestart || ch.Action == sup.ChangeSet && ch.From == nil // as for a scheduled child
+		if !changed || old == nil || next == nil || size > maxValueBytes/MaxRevisions {
 			continue
 		}
 		changes[i].Values = old.FieldChanges(*next)
