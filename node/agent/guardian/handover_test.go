@@ -119,12 +119,14 @@ func startRestarting(t *testing.T) *restarting {
 	r.Process = process.Start(t, cmd)
 	t.Cleanup(func() {
 		r.Kill()
-		if err := lockGone(r.dir+"/guardian.lock", await.Patience); err != nil || len(leftovers(nodeID)) > 0 {
-			t.Errorf("commands survived the restarted process: %v, %v", leftovers(nodeID), err)
-		}
 		if t.Failed() {
 			t.Log(r.Said())
 		}
+		if err := lockGone(r.dir+"/guardian.lock", await.Patience); err != nil {
+			t.Error(err)
+		}
+		// The guardian counts as a leftover while it exits, because its command line is gone.
+		await.True(t, "the commands die with the restarted process", func() bool { return len(leftovers(nodeID)) == 0 })
 	})
 	return r
 }
