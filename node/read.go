@@ -309,7 +309,7 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName, re
 	case m.Voter:
 		info.Role = "follower"
 	}
-	if lead := s.election.Leadership(); lead != nil && m.Live() { // an ended session has no lease
+	if lead := s.election.Leadership(); lead != nil && m.Live() && m.ExtendedUntil <= state.Clock() { // it tracks only ordinary leases
 		if left, ok := lead.Driver.LeaseLeft(m.Name); ok {
 			d := sup.Duration(max(0, left))
 			info.LeaseExpiresIn = &d

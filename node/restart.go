@@ -157,7 +157,7 @@ func (n *Node) beginRestart(ctx context.Context, req restartRequest) (sup.NodeIn
 			}
 			return err
 		})
-		n.log.Warn("restart in place failed; this process keeps serving", "error", failure)
+		n.log.Warn("restart in place failed", "error", failure)
 	}, func() {
 		release()
 		ended <- failure

@@ -91,6 +91,7 @@ on n1 supnode cluster set lease_ttl=10s
 on a1 systemctl stop supnode
 until_says 'a1 *left' supnode nodes list
 on n1 supnode nodes remove a1
+on n1 supnode nodes restart --all
 on n1 supnode cluster upgrade
 on n1 supnode snapshot save backup
 on n1 supnode snapshot inspect backup

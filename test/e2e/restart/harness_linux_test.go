@@ -118,6 +118,13 @@ func (h *host) install(binary string) {
 
 // start starts the node, with the words of prefix before its command line.
 func (h *host) start(prefix ...string) *host {
+	h.launch(prefix...)
+	h.Ready(h.admin)
+	return h
+}
+
+// launch is like start, but does not wait until the node is ready.
+func (h *host) launch(prefix ...string) {
 	args := append(prefix, h.path("supnode"), "start", "--config", h.path("node.yaml"))
 	h.Process = process.Start(h.t, exec.Command(args[0], args[1:]...))
 	h.t.Cleanup(func() {
@@ -134,8 +141,6 @@ func (h *host) start(prefix ...string) *host {
 			return syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		})
 	})
-	h.Ready(h.admin)
-	return h
 }
 
 func (h *host) try(args ...string) (string, error) {
