@@ -55,7 +55,8 @@ func (c *command) contexts() *cobra.Command {
 					return fmt.Errorf("the context %s is built in", contexts.Local)
 				}
 				_, err := f.Get(args[0])
-				if delete(f.Contexts, args[0]); f.Current == args[0] {
+				delete(f.Contexts, args[0])
+				if f.Current == args[0] {
 					f.Current = ""
 				}
 				return err
