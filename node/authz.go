@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/rpc"
@@ -21,6 +22,22 @@ const methodPermit = "permit"
 // docs/security.md.
 func (n *Node) Guard(judge Judge) {
 	n.authorizer.Store(&judge)
+	n.port.SetGuarded()
+}
+
+// deferAuthorization makes forwarded requests wait for Guard. After a restart in place, they and the
+// agents' handshakes are already in the listen queue, and a single server leads at once.
+func (n *Node) deferAuthorization() {
+	waiting := new(Judge)
+	*waiting = func(token string, needs sup.Role) *sup.Problem {
+		for n.authorizer.Load() == waiting {
+			if n.life.Sleep(context.Background(), 5*time.Millisecond) != nil {
+				return sup.ShuttingDown(n.cfg.Name)
+			}
+		}
+		return (*n.authorizer.Load())(token, needs)
+	}
+	n.authorizer.Store(waiting)
 	n.port.SetGuarded()
 }
 

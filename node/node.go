@@ -149,6 +149,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if n.port, err = n.openPort(ctx); err != nil {
 		return nil, err
 	}
+	if n.process != nil && n.process.RequiresTokens() {
+		n.deferAuthorization()
+	}
 	n.initNetworking()
 	if err := n.openBundles(h); err != nil {
 		return nil, err

@@ -115,6 +115,8 @@ func (p *process) listen() (*admin.Server, error) {
 
 func (p *process) Inherited() *inplace.Handover { return p.inherited }
 
+func (p *process) RequiresTokens() bool { return len(p.Config.Admin.Tokens) > 0 }
+
 func (p *process) Pause(ctx context.Context) (resume func()) {
 	var resumeTask func()
 	var task sync.WaitGroup

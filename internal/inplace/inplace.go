@@ -20,6 +20,8 @@ type Process interface {
 	Exec(ctx context.Context, h *Handover) error
 	// Inherited returns what the previous binary handed over, or nil after an ordinary start.
 	Inherited() *Handover
+	// RequiresTokens reports whether the process calls Node.Guard as soon as the node has started.
+	RequiresTokens() bool
 }
 
 // Binary describes the installed binary.

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/supnode/supnode/internal/inplace"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+type processWithTokens struct{ inplace.Process }
+
+func (processWithTokens) Inherited() *inplace.Handover { return nil }
+func (processWithTokens) RequiresTokens() bool         { return true }
+
+func TestDaemonIsGuardedFromItsFirstHandshake(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a real node")
+	}
+	addr := machine.Addr()
+	n, err := Start(inplace.NewContext(t.Context(), processWithTokens{}), Config{
+		Name: "n1", DataDir: t.TempDir(), Servers: []Server{{Name: "n1", Addr: addr}}, RPC: RPCConfig{Listen: addr},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	judge := n.authorizer.Load()
+	if judge == nil {
+		t.Fatal("the node serves forwarded requests without an authorizer")
+	}
+	verdict := make(chan *sup.Problem, 1)
+	go func() { verdict <- (*judge)("", sup.RoleAdmin) }()
+	await.True(t, "the leader's handshake asks for tokens", n.router.LeaderGuarded)
+	denied := &sup.Problem{Code: sup.CodeForbidden}
+	n.Guard(func(string, sup.Role) *sup.Problem { return denied })
+	if got := <-verdict; got != denied {
+		t.Errorf("a request that arrived before Guard got %v", got)
+	}
+}
