@@ -48,7 +48,10 @@ func (i Image) Split() (repository, tag string, digest Digest) {
 }
 
 // Pinned reports whether the image is named by its contents.
-func (i Image) Pinned() bool { return strings.Contains(string(i), DigestPrefix) }
+func (i Image) Pinned() bool {
+	_, _, digest := i.Split()
+	return digest != "" || i.Bundle() != ""
+}
 
 // Short abbreviates the digest for messages.
 func (i Image) Short() string {

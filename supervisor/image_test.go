@@ -31,6 +31,17 @@ func TestImageReferences(t *testing.T) {
 	}
 }
 
+func TestOnlyADigestPinsAnImage(t *testing.T) {
+	for image, want := range map[string]bool{
+		imageDigest: true, "web@" + imageDigest: true, "web:2@" + imageDigest: true,
+		"web:2": false, "tools/" + imageDigest: false, "r.example.com/web-sha256:2": false,
+	} {
+		if got := Image(image).Pinned(); got != want {
+			t.Errorf("%s: got %t, want %t", image, got, want)
+		}
+	}
+}
+
 func FuzzImage(f *testing.F) {
 	f.Add("r.example.com:443/shop/web:2@" + imageDigest)
 	f.Fuzz(func(t *testing.T, text string) {
