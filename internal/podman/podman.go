@@ -55,7 +55,7 @@ type Config struct {
 // Engine is one node's use of Podman, which it may share with other nodes and users.
 type Engine struct {
 	config Config
-	prefix string // of the names of the node's containers and secrets
+	prefix string // of the names of the node's containers, secrets and credentials
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -80,6 +80,7 @@ func New(c Config) *Engine {
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.load()
+	e.removeStaleCredentials()
 	e.RequestSweep()
 	return e
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -45,13 +46,39 @@ func TestStopSignalsOfImages(t *testing.T) {
 	}
 }
 
-func TestCredentialsOmitHelpers(t *testing.T) {
-	if _, err := os.Stat("/dev/shm"); err != nil {
-		t.Skip("needs /dev/shm")
+// engineWithCredentials returns an Engine that can write credentials, or skips the test.
+func engineWithCredentials(t *testing.T, dataDir string) *Engine {
+	if err := unix.Access(credentialsDir, unix.W_OK); err != nil {
+		t.Skipf("needs a writable %s: %v", credentialsDir, err)
 	}
+	e := New(Config{DataDir: dataDir, Log: hclog.NewNullLogger()})
+	t.Cleanup(e.Close)
+	return e
+}
+
+func TestStartRemovesOnlyTheNodesCredentials(t *testing.T) {
+	dataDir := t.TempDir()
+	env, remove, err := engineWithCredentials(t, dataDir).writeCredentials("r.example.com/web", "a:b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer remove()
+	_, file, _ := strings.Cut(env[0], "=")
+	engineWithCredentials(t, t.TempDir())
+	if _, err := os.Stat(file); err != nil {
+		t.Errorf("another node removed the credentials: %v", err)
+	}
+	engineWithCredentials(t, dataDir)
+	if _, err := os.Stat(file); err == nil {
+		t.Error("the credentials of an interrupted pull survived a restart")
+	}
+}
+
+func TestCredentialsOmitHelpers(t *testing.T) {
+	e := engineWithCredentials(t, t.TempDir())
 	const want = `{"auths":{"r.example.com":{"auth":"YTpi"}}}`
 	for _, secret := range []string{"a:b\n", `{"credsStore": "x", "auths": {"r.example.com": {"auth": "YTpi"}}}`} {
-		env, remove, err := writeCredentials("r.example.com/web", secret)
+		env, remove, err := e.writeCredentials("r.example.com/web", secret)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +89,7 @@ func TestCredentialsOmitHelpers(t *testing.T) {
 			t.Errorf("%s: got %s; after removal: %v", secret, got, err)
 		}
 	}
-	if _, _, err := writeCredentials("r.example.com/web", "hunter2"); err == nil || strings.Contains(err.Error(), "hunter2") {
+	if _, _, err := e.writeCredentials("r.example.com/web", "hunter2"); err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -168,7 +168,7 @@ func (e *Engine) fetch(ctx context.Context, k pullKey) (Image, error) {
 	if repository == "" {
 		return e.fetchUpload(ctx, k.image.Bundle())
 	}
-	env, remove, err := writeCredentials(repository, k.credentials)
+	env, remove, err := e.writeCredentials(repository, k.credentials)
 	if err != nil {
 		return Image{}, err
 	}
@@ -254,8 +254,21 @@ func (e *Engine) fetchUpload(ctx context.Context, d sup.Digest) (Image, error) {
 	return found.image("")
 }
 
+// credentialsDir is in memory.
+const credentialsDir = "/dev/shm"
+
+// removeStaleCredentials removes those of pulls that a crash or a restart in place has interrupted.
+func (e *Engine) removeStaleCredentials() {
+	dirs, _ := filepath.Glob(filepath.Join(credentialsDir, e.prefix+"auth-*")) // the pattern is valid
+	for _, dir := range dirs {
+		if err := os.RemoveAll(dir); err != nil {
+			e.config.Log.Warn("cannot remove registry credentials", "dir", dir, "error", err)
+		}
+	}
+}
+
 // writeCredentials returns the variables that give podman the value of a pull secret.
-func writeCredentials(repository, secret string) (env []string, remove func(), err error) {
+func (e *Engine) writeCredentials(repository, secret string) (env []string, remove func(), err error) {
 	if secret = strings.TrimSpace(secret); secret == "" {
 		return nil, func() {}, nil
 	}
@@ -269,7 +282,7 @@ func writeCredentials(repository, secret string) (env []string, remove func(), e
 	if json.Unmarshal([]byte(secret), &config) != nil || len(config.Auths) == 0 {
 		return nil, nil, errors.New(`pull_secret must hold USER:PASSWORD or a Docker config.json with "auths"`)
 	}
-	dir, err := os.MkdirTemp("/dev/shm", "supnode-auth-")
+	dir, err := os.MkdirTemp(credentialsDir, e.prefix+"auth-")
 	if err != nil {
 		return nil, nil, err
 	}
