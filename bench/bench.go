@@ -84,6 +84,7 @@ func (b *bench) experiments() []experiment {
 		{"nomad", "supnode under the same load", 1, true, b.withCommands("off", (*c).asPeer)},
 		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
 		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
+		{"bundles", "restarts with a bundle", 1, false, b.withCommands("loopback", (*c).bundleCrashes)},
 		{"short-lease", "shortest lease", 1, false, b.shortestLease},
 		{"large", "large cluster", 1, true, b.largeCluster},
 	}

@@ -61,6 +61,19 @@ func (s *commandCluster) bundles(ctx context.Context) error {
 	return err
 }
 
+// bundleCrashes compares the restarts of a command without and with a bundle.
+func (s *commandCluster) bundleCrashes(ctx context.Context) error {
+	if err := s.timeCrashes(ctx, plainCrash); err != nil {
+		return err
+	}
+	digest, err := exec.CommandContext(ctx, s.supnode, "bundles", "put", s.bench.child, "--addr", s.Node("n1").Admin).Output()
+	if err != nil {
+		return fmt.Errorf("bundles put: %w", err)
+	}
+	s.bundle = strings.TrimSpace(string(digest))
+	return s.timeCrashes(ctx, bundleCrash)
+}
+
 // write creates dist and a manifest that runs it.
 func (b bundleShape) write(dir string) error {
 	random := rand.NewChaCha8([32]byte{byte(b.files)})

@@ -22,7 +22,8 @@ type commandCluster struct {
 	*version
 	client *cluster.Client
 	bench  *bench
-	pools  int // number of pools created
+	pools  int    // number of pools created
+	bundle string // the digest that new pools run with, or ""
 }
 
 // withCommands returns an experiment that runs steps on a new cluster.
@@ -85,9 +86,12 @@ func (s *commandCluster) startPool(ctx context.Context, n int, selector any) (p 
 		return nil, nil, err
 	}
 	var children []any
+	command := map[string]any{"command": s.bench.child, "args": childArgs(p.dir)}
+	if s.bundle != "" {
+		command["bundle"] = s.bundle
+	}
 	for i := range n {
-		children = append(children, map[string]any{"id": fmt.Sprintf("w%d", i+1), "behavior": "exec",
-			"args": []any{map[string]any{"command": s.bench.child, "args": childArgs(p.dir)}}})
+		children = append(children, map[string]any{"id": fmt.Sprintf("w%d", i+1), "behavior": "exec", "args": []any{command}})
 	}
 	manifest := map[string]any{"name": p.name, "strategy": "one_for_one", "selector": selector, "children": children,
 		"restart_intensity": map[string]any{"max_restarts": 10_000, "within": "1s"}}

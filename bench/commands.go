@@ -39,8 +39,10 @@ func (s *commandCluster) manifests(ctx context.Context) error {
 	return nil
 }
 
-// crashes measures the time from SIGKILL of a command on a follower to its next start record.
-func (s *commandCluster) crashes(ctx context.Context) error {
+func (s *commandCluster) crashes(ctx context.Context) error { return s.timeCrashes(ctx, commandCrash) }
+
+// timeCrashes measures the time from SIGKILL of a command on a follower to its next start record.
+func (s *commandCluster) timeCrashes(ctx context.Context, m *metric) error {
 	_, node, err := s.roles(ctx)
 	if err != nil {
 		return err
@@ -70,7 +72,7 @@ func (s *commandCluster) crashes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.time(commandCrash, newest(lives)[key].Start.Sub(killed))
+		s.time(m, newest(lives)[key].Start.Sub(killed))
 	}
 	return p.stop(ctx)
 }

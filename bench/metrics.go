@@ -118,6 +118,8 @@ var (
 	unchangedBundle = define("bundles", "Apply an unchanged bundle of 50 MiB", "s", atMost(1))
 	bundleCLIMemory = define("bundles", "Deploy: added memory of the CLI", "MiB", atMost(64))
 	bundleMemory    = define("bundles", "Deploy: added memory of a node", "MiB", atMost(64))
+	plainCrash      = define("bundles", "Command restart without a bundle", "s", nil)
+	bundleCrash     = define("bundles", "Command restart with a bundle", "s", ratio(tolerance, "without", sum(plainCrash)))
 )
 
 // The shortest lease.
