@@ -41,6 +41,12 @@ func TestHandoffToAnotherServiceWarns(t *testing.T) {
 	}
 }
 
+func TestDockerWarningPointsToImage(t *testing.T) {
+	if got := commandSpec("docker", "run", "nginx").handoffWarning("w"); !strings.Contains(got, "set image") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func FuzzHandoffWarning(f *testing.F) {
 	f.Add("A=1 exec docker run x; (systemctl 'start' y) &")
 	f.Fuzz(func(t *testing.T, script string) {

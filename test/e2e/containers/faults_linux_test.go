@@ -41,7 +41,7 @@ func TestContainersNeverOverlap(t *testing.T) {
 		return
 	}
 	s.push("v1", "shop/web:stable", "")
-	h := s.startHosts(3, machine.Stretch(2*time.Second))
+	h := s.startHosts(3, machine.Stretch(3*time.Second))
 	s.write("shop.yaml", fmt.Sprintf(replicated, "", s.path("volumes/trace")))
 	h.cli("supnode apply --watch 0 shop.yaml")
 	await.Nil(t, "every node to have the image", func() error { // a node may have been down during the apply
@@ -150,6 +150,15 @@ func TestDeployOfMovedTagFailsNoRequest(t *testing.T) {
 	s.contains(h.cli("supnode images list"), "shop/web", first[:19], second[:19])
 
 	s.stopRegistry()
+	// A restart in place keeps the containers, and the new process can stop them.
+	const list = "podman ps -a --quiet | sort"
+	h.awaitClean()
+	before := s.run("n1", list)
+	h.cli("supnode nodes restart n1")
+	serves("v2")
+	if after := s.run("n1", list); after != before {
+		t.Errorf("the containers were\n%s\nand are now\n%s", before, after)
+	}
 	h.cli("supnode sup rollback --watch 0 shop 1")
 	serves("v1")
 	// The node removes its own dead containers when it starts, and no others.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/supnode/supnode/internal/podman"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/process"
 )
 
 var otherArch = map[bool]string{true: "arm64", false: "amd64"}[runtime.GOARCH == "amd64"]
@@ -86,6 +88,17 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 	h.cli(`supnode run stubborn --image ./web.tar --stop-signal SIGTERM --shutdown-timeout 100ms --port 8001 --container-port 80 --ready-tcp localhost:80 --ready-timeout 30s`)
 	h.cli("supnode children stop stubborn main")
 	s.contains(h.cli("supnode children show stubborn main"), "did not stop within")
+	// logger is busybox's only client for datagram sockets.
+	s.write("notify.sh", `ln -s "$NOTIFY_SOCKET" /dev/log; httpd -p 81 -h /www; logger "$(printf '\nREADY=1\n.')"; exec sleep 1000`)
+	h.cli(`supnode run notify --image ./web.tar --ready-notify --init-timeout 2m --port 8002 --container-port 80 -- sh -c "$(cat notify.sh)"`)
+	forward := exec.CommandContext(t.Context(), os.Getenv(envBinary), "forward", "9081", "notify/main:81", "--addr", h.Node("n1").Admin)
+	process.Start(t, forward).Await("another port of the container", func() error { body, _ := get("127.0.0.1:9081"); return lacks(body, "v1") })
+	h.cli("supnode sup stop notify")
+	s.write("kinds.yaml", `{name: kinds, children: [{id: each, image: ./web.tar, per_node: true, on_disconnect: keep},
+  {id: cron, image: ./web.tar, args: [echo, on time], schedule: {cron: "0 0 1 1 *"}}]}`)
+	h.cli("supnode apply --watch 0 kinds.yaml; supnode schedules run kinds cron")
+	h.awaitOutput("supnode logs kinds/each@n1; supnode logs kinds/cron", "serving with defaults", "on time")
+	h.cli("supnode sup stop kinds")
 	h.awaitClean()
 	h.cli("supnode sup stop shop")
 	await.Nil(t, "Podman's secrets to be removed", func() error { return lacks("["+s.run("n1", "podman secret ls --format '{{.Name}}'")+"]", "[]") })

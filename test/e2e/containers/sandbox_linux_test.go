@@ -104,6 +104,8 @@ func newSandbox(t testing.TB) *sandbox {
 	s.private = private.Listener.Addr().String()
 	const insecure = "[[registry]]\nlocation = %q\ninsecure = true\n"
 	t.Setenv("CONTAINERS_REGISTRIES_CONF", s.write("registries.conf", fmt.Sprintf(insecure+insecure, registry, s.private)))
+	// Some builds of Podman ignore the variable.
+	s.run("builder", `conf=/etc/containers/registries.conf; [ ! -e $conf ] || mount --bind registries.conf $conf`)
 	await.Nil(t, "the registry", func() error { _, err := get(registry); return err })
 	s.build("probe", "")
 	if out, err := s.try("builder", "podman run --rm --init --cgroups=disabled probe true"); err != nil {
