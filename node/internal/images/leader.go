@@ -223,12 +223,14 @@ func (l *Leader) request(source sup.ImageSource) (pullRequest, error) {
 	if l.view(func(s *fsm.State) { stored = s.Secret(source.PullSecret) }); stored == nil {
 		return q, fmt.Errorf("secret %q does not exist; create it with `supnode secrets put %[1]s`", source.PullSecret)
 	}
-	q.Credentials = stored.Current.Value
-	if ok := true; stored.Current.KeyID != "" {
-		if q.Credentials, ok = l.decrypt(stored); !ok {
-			return q, fmt.Errorf("the leader lacks the key of secret %q", source.PullSecret)
-		}
+	value, ok := stored.Current.Value, true
+	if stored.Current.KeyID != "" {
+		value, ok = l.decrypt(stored)
 	}
+	if !ok {
+		return q, fmt.Errorf("the leader lacks the key of secret %q", source.PullSecret)
+	}
+	q.Credentials = value
 	return q, nil
 }
 
