@@ -182,6 +182,9 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for _, named := range names {
 			name, k := named.Name, named.Key
+			if c := g.s.Child(k); k.Child.IsMember() && (c == nil || c.Why == WhyTerminate) {
+				continue // a member of a per-node set goes with its node
+			}
 			rec := g.s.Supervisor(topLevel(k.Supervisor))
 			if holder, _ := g.s.NameOf(name); holder != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
 				g.Fatalf("%s lost the name %q", k, name)
