@@ -85,6 +85,7 @@ func (b *bench) experiments() []experiment {
 		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
 		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
 		{"bundles", "restarts with a bundle", 1, false, b.withCommands("loopback", (*c).bundleCrashes)},
+		{"in-place", "restarts in place", 1, false, b.withCommands("loopback", (*c).restartsInPlace)},
 		{"short-lease", "shortest lease", 1, false, b.shortestLease},
 		{"large", "large cluster", 1, true, b.largeCluster},
 	}

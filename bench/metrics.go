@@ -129,6 +129,12 @@ var (
 	shortLeaderLost   = define("short-lease", "Leader lost with it, 100 commands", "s", atMost(1))
 )
 
+// Restarts in place.
+var (
+	inPlace100 = define("in-place", "Restart in place, 100 commands", "s", atMost(1))
+	inPlace2k  = define("in-place", "Restart in place, 2,000 commands", "s", ratio(20, "100 commands", sum(inPlace100)))
+)
+
 // The comparison with Nomad.
 var (
 	nomadRows   = definePeer("Nomad", nil)
