@@ -22,6 +22,16 @@ func newEmptySet(index int, c ChildSpec) EmptySet {
 	return e
 }
 
+// Held returns the decoded Subtree and its location. Package format uses it to check the versions of
+// fields that are stored as JSON.
+func (e EmptySet) Held() (place string, v any) {
+	var subtree Spec
+	if json.Unmarshal(e.Subtree, &subtree) != nil {
+		return "", nil
+	}
+	return "supervisor", subtree
+}
+
 // Collapsed reverses the expansion done by Prepared: each replica set becomes one child with a
 // count. A set's count is its highest replica number. Dependencies on children that no longer
 // precede the dependent are dropped. It fails if the replicas of a set have different specs.
