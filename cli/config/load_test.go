@@ -168,7 +168,7 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 		{"tag that is no text", "zone: a", "zone: 7", `n1.yaml:4:16: node.tags.zone must be text, and 7 is the number 7; put it in quotes`},
 		{"duration without unit", "400ms", "400", `n1.yaml:11:23: "400" is not a duration; use a value such as "500ms", "3s" or "1m30s"`},
 		{"negative duration", "20s", "-20s", `n1.yaml:5:21: "-20s" must be a positive duration, such as "500ms" or "3s"`},
-		{"size without unit", "32MiB", "32", `n1.yaml:14:18: "32" is not a size; use a value such as "64MiB" or "1GiB"`},
+		{"size without unit", "32MiB", "32", `n1.yaml:14:18: "32" is not a size; write 32MiB`},
 		{"tiny history", "32MiB", "1KiB", `n1.yaml:14:18: cluster.event_history: 1024 bytes is too little: use at least 64KiB`},
 		{"two servers", "    - {name: n3, addr: 127.0.0.1:7103}\n", "", `n1.yaml:8:5: cluster.servers: has 2 servers: list 1, 3 or 5, the same on every node`},
 		{"no servers", "  servers:\n    - {name: n1, addr: 127.0.0.1:7101}\n    - {name: n2, addr: 127.0.0.1:7102}\n    - {name: n3, addr: 127.0.0.1:7103}\n", "", `n1.yaml:6:1: cluster.servers: has 0 servers: list 1, 3 or 5, the same on every node`},
