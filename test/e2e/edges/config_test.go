@@ -67,7 +67,7 @@ func TestEachInvalidConfigField(t *testing.T) {
 		"heartbeat_interval":      {"500ms", "2s", "11:23", []string{"more than a third of lease_ttl", "lower it, or raise lease_ttl"}},
 		"lease_ttl":               {"lease_ttl: 3s", "lease_ttl: 2m", "12:14", []string{"too long", "at most 1m0s"}},
 		"fast_failover":           {"fast_failover: loopback", "fast_failover: yes", "13:18", []string{"loopback, refused, off"}},
-		"event_history":           {"64MiB", "64M", "14:18", []string{`"64M" is not a size`, `"64MiB"`}},
+		"event_history":           {"64MiB", "64M", "14:18", []string{`"64M" is not a size`, "write 64MiB"}},
 		"rpc.listen":              {"listen: 127.0.0.1:29101", "listen: 127.0.0.1:0", "16:11", []string{"no port between 1 and 65535"}},
 		"rpc.advertise":           {"advertise: 127.0.0.1:29101", "advertise: 127.0.0.1:29109", "17:14", []string{"must match the addr 127.0.0.1:29101", "of n1 in cluster.servers"}},
 		"rpc.insecure":            {"  insecure: false\nadmin", "  insecure: maybe\nadmin", "18:13", []string{"rpc.insecure must be true or false", `"maybe"`}},
