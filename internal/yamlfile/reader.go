@@ -20,6 +20,7 @@ type reader struct {
 	masked  bool                // the source was passed through mask
 	total   size                // the size of all documents so far, with aliases expanded
 	anchors map[*yaml.Node]size // the complete anchored nodes of this document
+	keys    map[string]bool     // the matches of keyAfterComma, once hasColon has needed them
 	errs    Errors
 }
 
@@ -155,7 +156,7 @@ func (r *reader) readMapping(v *value, n *yaml.Node, depth int) {
 	v.kind = mapping
 	seen := map[string]place{}
 	var merged []field
-	if cut := cutAtComma(n); cut != nil {
+	if cut := r.cutAtComma(n); cut != nil {
 		r.errorf(position(cut), "inside { }, a comma ends this value; put the whole value in quotes")
 		return
 	}
@@ -188,15 +189,29 @@ func (r *reader) readMapping(v *value, n *yaml.Node, depth int) {
 }
 
 // cutAtComma returns the value in a mapping such as {cron: 0 9 * * 1,3} whose rest became a key, or nil.
-func cutAtComma(n *yaml.Node) *yaml.Node {
+func (r *reader) cutAtComma(n *yaml.Node) *yaml.Node {
 	for i := 2; i < len(n.Content) && n.Style&yaml.FlowStyle != 0; i += 2 {
 		before, key := n.Content[i-1], n.Content[i]
 		adjacent := key.Line == before.Line && key.Column == before.Column+utf8.RuneCountInString(before.Value)+1
-		if isPlain(before) && !isEmpty(before) && isPlain(key) && isEmpty(n.Content[i+1]) && adjacent {
+		if isPlain(before) && !isEmpty(before) && isPlain(key) && isEmpty(n.Content[i+1]) && adjacent && !r.hasColon(key.Value) {
 			return before
 		}
 	}
 	return nil
+}
+
+var keyAfterComma = regexp.MustCompile(`,([\w-]+) *:`)
+
+// hasColon reports whether the file writes a word as a key after a comma. The parser gives the same
+// nodes for {a: 1,b} and for {a: 1,b: }, in which b is left empty on purpose.
+func (r *reader) hasColon(word string) bool {
+	if r.keys == nil {
+		r.keys = map[string]bool{}
+		for _, m := range keyAfterComma.FindAllStringSubmatch(r.file.src, -1) {
+			r.keys[m[1]] = true
+		}
+	}
+	return r.keys[word]
 }
 
 func (r *reader) mergedFields(from *value) (fields []field) {

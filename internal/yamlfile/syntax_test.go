@@ -17,6 +17,7 @@ func TestValuesAreReadAsWritten(t *testing.T) {
 		"Unicode line breaks":     {"a: \"x\u0085y\u2028z\x1b\"", "{\"a\":\"x\u0085y\\u2028z\\u001b\"}"},
 		"surrogate pair":          {`{"a":"\ud83d\ude00 \\ud83d"}`, `{"a":"😀 \\ud83d"}`},
 		"no space after a colon":  {`{a:[1],b:{c:"d e"},f:'it''s {g:h}'}`, `{"a":[1],"b":{"c":"d e"},"f":"it's {g:h}"}`},
+		"empty value after comma": {"{a: 1s,b: ,c: 2,d: }", `{"a":"1s","b":null,"c":2,"d":null}`},
 		"dash as an argument":     {"a: [cat, -, --]", `{"a":["cat","-","--"]}`},
 		"hash after dashes":       {"a: [cat, -]\nb: --#c", `{"a":["cat","-"],"b":"--#c"}`},
 		"comment after a quote":   {`a: "b"#c`, `{"a":"b"}`},
