@@ -49,6 +49,9 @@ func TestSelect(t *testing.T) {
 	if _, err := Select(Settings{}, Settings{Addrs: addr("x:1")}, invalid); err != nil {
 		t.Errorf("an invalid file affects an explicit address: %v", err)
 	}
+	if _, err := Select(Settings{Context: Local, Addrs: addr("x:1")}, Settings{}, invalid); err != nil {
+		t.Errorf("an invalid file affects the built-in context, which supnode dev uses: %v", err)
+	}
 }
 
 func TestConcurrentUpdatesAreAllSavedPrivately(t *testing.T) {

@@ -19,7 +19,7 @@ type Connection struct {
 
 // Select combines the flags, the environment and the saved contexts, in this order of precedence.
 // A saved token goes only to its own context's addresses, unless the flags name both the context
-// and other addresses. An explicit address works even if the file is invalid.
+// and other addresses. An explicit address, or Local by name, works even if the file is invalid.
 func Select(flags, env Settings, load func() (File, error)) (Connection, error) {
 	if flags.Context != "" { // the environment may describe another cluster
 		env = Settings{}
@@ -31,7 +31,7 @@ func Select(flags, env Settings, load func() (File, error)) (Connection, error) 
 	var conn Connection
 	f, err := load()
 	conn.Name = cmp.Or(flags.Context, env.Context, f.Current, Local)
-	if err == nil {
+	if err == nil || cmp.Or(flags.Context, env.Context) == Local {
 		conn.Context, err = f.Get(conn.Name)
 	}
 	switch {
