@@ -94,8 +94,8 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			}
 			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
-				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil && x.Step != nil &&
-					(x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
+				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil &&
+					(x.Step == nil || x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
 				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x))
 			})
 			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)))
