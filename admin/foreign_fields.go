@@ -56,7 +56,7 @@ var translations = map[string][]translation{
 		{names: "imagePullSecrets auth", write: "pull_secret"},
 		{names: "pull_policy imagePullPolicy force_pull", note: "apply pins a tag to its current digest; apply again to update it"},
 		{names: "arguments argv", write: "args"},
-		{names: "build artifact artifacts source", write: "bundle: ./dist", note: "apply uploads that directory"},
+		{names: "build artifact artifacts source", write: "bundle: ./dist", note: "apply uploads that directory; for a Dockerfile, build it and write image: ./app.tar from docker save"},
 		{names: "healthcheck check checks livenessProbe", write: "liveness: {http: " + probeURL + "}"},
 		{names: "readiness readinessProbe startupProbe wait_ready", write: "ready: {http: " + probeURL + "}"},
 		{names: "startsecs min_uptime", write: "ready: {after: 5s}"},

@@ -130,7 +130,7 @@ func portMappingHint(text string) string {
 	if port == "" || port == listen { // the command and the node cannot listen on the same port
 		return fmt.Sprintf(`write publish: "%s:%s", and give the command another port with port (and container_port, for an image)`, ip, listen)
 	}
-	return fmt.Sprintf(`write %s as publish: {listen: "%s:%s", port: %s}`, text, ip, listen, port)
+	return fmt.Sprintf(`write %s as publish: {listen: "%s:%s", port: %s}; for an image, write publish: "%[2]s:%[3]s", container_port: %[4]s and another port`, text, ip, listen, port)
 }
 
 // shapes holds an example of each field whose value has another form in other tools, by holder.

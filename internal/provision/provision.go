@@ -215,10 +215,8 @@ func (p *Plan) Write(newToken func() string, tokenEntry func(token string) strin
 // writeShared writes the files that stay on the user's machine. The list of servers comes last and
 // marks them as complete.
 func (p *Plan) writeShared(newToken func() string, tokenEntry func(string) string) error {
-	if entries, _ := os.ReadDir(p.Dir); len(entries) == 0 {
-		if err := p.create(".gitignore", "# This directory holds private keys.\n*\n"); err != nil {
-			return err
-		}
+	if err := p.hideFromGit(); err != nil {
+		return err
 	}
 	if !exists(p.path(rpc.CAFile)) {
 		if _, err := rpc.NewCA(p.Dir, 0); err != nil {
@@ -242,6 +240,20 @@ func (p *Plan) writeShared(newToken func() string, tokenEntry func(string) strin
 		list += fmt.Sprintf("- {name: %q, addr: %q}\n", s.Name, s.Addr)
 	}
 	return p.create(serversFile, list)
+}
+
+// hideFromGit makes Git ignore a new directory, or only the keys and tokens if it has other files.
+func (p *Plan) hideFromGit() error {
+	const name = ".gitignore"
+	if entries, _ := os.ReadDir(p.Dir); len(entries) == 0 {
+		return p.create(name, "# This directory holds private keys.\n*\n")
+	}
+	f, err := os.OpenFile(p.path(name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "\n# Keys and tokens from supnode init.\n*-key.pem\n%s\n%s\n%s\n", secretsFile, tokensFile, TokenFile)
+	return errors.Join(err, f.Close())
 }
 
 // create writes a private file unless it exists.

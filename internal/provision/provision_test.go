@@ -111,6 +111,24 @@ func TestHostDirectoriesAreComplete(t *testing.T) {
 	}
 }
 
+func TestGitIgnoresKeysInAnExistingDirectory(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("dist"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	mustInit(t, dir, "n1=10.0.0.1", false)
+	files := contents(t, dir)
+	patterns := strings.Split(files[".gitignore"], "\n")
+	for name, private := range map[string]bool{
+		"dist": true, "ca-key.pem": true, "n1/n1-key.pem": true, "admin.token": true, "n1/tokens.yaml": true, "n1/secrets.key": true, "shop.yaml": false,
+	} {
+		ignored := slices.ContainsFunc(patterns, func(p string) bool { ok, _ := filepath.Match(p, filepath.Base(name)); return ok })
+		if _, written := files[name]; ignored != private || private && name != "dist" && !written {
+			t.Errorf("%s: ignored is %t, written is %t", name, ignored, written)
+		}
+	}
+}
+
 func TestNumberOfServers(t *testing.T) {
 	var hosts []Host
 	for i, want := range []int{1, 1, 3, 3, 5, 5, 5} {
