@@ -52,7 +52,7 @@ func (a adapter) Authorize(ctx context.Context, from sup.NodeName, needs sup.Rol
 }
 
 func (a adapter) Submit(ctx context.Context, req request.Envelope) (Outcome, error) {
-	a.awaitResumed(ctx)
+	a.awaitResumed(ctx) // the end of a restart fails all of the node's claims (U5)
 	return a.submit(ctx, req)
 }
 

@@ -251,8 +251,7 @@ func (s *server) checkStandIns(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// awaitResumed delays the claim of a delivery until the node's restart has ended, because that fails
-// all of its claims (U5).
+// awaitResumed waits, at most for the leader timeout, until a restart in place has ended.
 func (n *Node) awaitResumed(ctx context.Context) {
 	if n.agent.Status().Resuming {
 		ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
