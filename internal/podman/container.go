@@ -84,6 +84,7 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	add(!notifies, "--sdnotify=conmon")
 	add(p.ContainerPort == 0, "--network=host")
 	add(p.ContainerPort != 0, "--network=bridge")
+	add(p.ContainerPort != 0, "--sysctl=net.ipv4.ip_unprivileged_port_start=0") // as Docker does, for images without root
 	add(p.ContainerPort != 0, "--publish=%d:%d", c.Port, p.ContainerPort)
 	add(p.User != "", "--user=%s", strings.TrimSuffix(p.User+":"+p.Group, ":"))
 	add(p.Dir != "", "--workdir=%s", p.Dir)

@@ -85,7 +85,7 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 	s.run("builder", "podman save -q -o web.tar v1")
 	s.contains(h.cli(`supnode run job --wait --image ./web.tar -w /www -- sh -c 'cat index.html; exit 3' || echo " status $?"`), "v1", "status 3")
 	h.refuses("supnode run lost --wait --image ./web.tar -w /nowhere -- true", "/nowhere")
-	h.cli(`supnode run stubborn --image ./web.tar --stop-signal SIGTERM --shutdown-timeout 100ms --port 8001 --container-port 80 --ready-tcp localhost:80 --ready-timeout 30s`)
+	h.cli(`supnode run stubborn --image ./web.tar --user 1000 --stop-signal SIGTERM --shutdown-timeout 100ms --port 8001 --container-port 80 --ready-tcp localhost:80 --ready-timeout 30s`)
 	h.cli("supnode children stop stubborn main")
 	s.contains(h.cli("supnode children show stubborn main"), "did not stop within")
 	// logger is busybox's only client for datagram sockets.
