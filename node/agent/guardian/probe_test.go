@@ -207,19 +207,19 @@ func TestProbeFailureAfterExitIsIgnored(t *testing.T) {
 func TestExited(t *testing.T) {
 	const three, killed = syscall.WaitStatus(3 << 8), syscall.WaitStatus(syscall.SIGKILL)
 	for name, c := range map[string]struct {
-		task   task
+		task   *task
 		status syscall.WaitStatus
 		fenced bool
 		reason sup.ExitReason
 		detail string
 	}{
-		"failure":                         {task{}, three, false, sup.ExitError, "exit status 3"},
-		"success":                         {task{}, 0, false, sup.ExitNormal, ""},
-		"hung":                            {task{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
-		"success before the probe's kill": {task{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
-		"fenced":                          {task{}, killed, true, sup.ExitKilled, leaseOver},
-		"killed externally":               {task{}, killed, false, sup.ExitError, "signal: killed"},
-		"asked":                           {task{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
+		"failure":                         {&task{}, three, false, sup.ExitError, "exit status 3"},
+		"success":                         {&task{}, 0, false, sup.ExitNormal, ""},
+		"hung":                            {&task{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
+		"success before the probe's kill": {&task{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
+		"fenced":                          {&task{}, killed, true, sup.ExitKilled, leaseOver},
+		"killed externally":               {&task{}, killed, false, sup.ExitError, "signal: killed"},
+		"asked":                           {&task{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
 	} {
 		if e := c.task.exited(c.status, c.fenced); e.Reason != c.reason || e.Detail != c.detail {
 			t.Errorf("%s: %+v", name, e)

@@ -198,9 +198,11 @@ func changeByCommand(d *scenario) {
 	supnode := func(args ...string) []string {
 		cmd := exec.CommandContext(d.ctx, programs.supnode, args...)
 		cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+d.Node("n2").Admin)
-		out, err := cmd.CombinedOutput()
+		var warnings strings.Builder
+		cmd.Stderr = &warnings
+		out, err := cmd.Output()
 		if err != nil {
-			d.t.Fatalf("supnode %q: %v\n%s", args, err, out)
+			d.t.Fatalf("supnode %q: %v\n%s%s", args, err, out, &warnings)
 		}
 		return strings.Fields(string(out))
 	}
