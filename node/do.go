@@ -105,6 +105,29 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 	}
 }
 
+// prepareCommand completes a command and checks what Apply cannot, from the view of this server.
+func (s *server) prepareCommand(ctx context.Context, cmd *fsm.Command) *sup.Problem {
+	if p := s.resolveScale(cmd); p != nil {
+		return p
+	}
+	if p := request.CheckTemplate(*cmd, s.replica.FSM.View); p != nil {
+		return p
+	}
+	if p := s.prepareSecrets(ctx, cmd); p != nil {
+		return p
+	}
+	if p := s.preflightPorts(ctx, *cmd); p != nil {
+		return p
+	}
+	if p := s.preflightMemory(ctx, *cmd); p != nil {
+		return p
+	}
+	if p := s.pinImages(ctx, cmd); p != nil {
+		return p
+	}
+	return s.preflightApply(ctx, *cmd)
+}
+
 // execute checks and proposes a command and waits for its outcome.
 func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, error) {
 	lead := s.election.Leadership()
@@ -117,25 +140,10 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if err := s.checkVersion(req.Command); err != nil {
 		return Outcome{}, err
 	}
-	if p := s.resolveScale(&req.Command); p != nil {
-		return Outcome{}, p
-	}
-	if p := request.CheckTemplate(req.Command, s.replica.FSM.View); p != nil {
-		return Outcome{}, p
-	}
-	if p := s.prepareSecrets(ctx, &req.Command); p != nil {
-		return Outcome{}, p
-	}
-	if p := s.preflightPorts(ctx, req.Command); p != nil {
-		return Outcome{}, p
-	}
-	if p := s.preflightMemory(ctx, req.Command); p != nil {
-		return Outcome{}, p
-	}
-	if p := s.pinImages(ctx, &req.Command); p != nil {
-		return Outcome{}, p
-	}
-	if p := s.preflightApply(ctx, req.Command); p != nil {
+	if p := s.prepareCommand(ctx, &req.Command); p != nil {
+		if _, err := lead.Driver.ReadIndex(ctx); errors.Is(err, leader.ErrOver) { // its successor may accept the command
+			return Outcome{}, s.node.router.NotLeader()
+		}
 		return Outcome{}, p
 	}
 	if set := req.Command.Set; set != nil {

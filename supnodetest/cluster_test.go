@@ -2,6 +2,7 @@ package supnodetest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -237,5 +238,26 @@ func TestFailurePrintsNodeLogs(t *testing.T) {
 		if !strings.Contains(f.said.String(), words) {
 			t.Errorf("%q is not in %s", words, f.said.String())
 		}
+	}
+}
+
+// The supervisor may exist by now, and only the new leader would know.
+func TestCutOffLeaderRefusesNothingFromItsOwnState(t *testing.T) {
+	t.Parallel()
+	c := supnodetest.Start(t, 3)
+	leader := c.Leader()
+	scale := fsm.Command{ApplyManifest: &fsm.ApplyManifest{
+		Spec: supervisor.Spec{Name: "pool"}, Scale: &fsm.Scale{Set: supervisor.Key{Supervisor: "pool", Child: "w"}, Count: 2},
+	}}
+	notFound := func(timeout time.Duration) bool {
+		_, err := c.Node(leader).Do(within(t, timeout), scale, "")
+		return errors.As(err, new(*supervisor.SupervisorNotFoundError))
+	}
+	if !notFound(time.Minute) {
+		t.Fatal("the connected leader found the supervisor")
+	}
+	c.CutOff(leader)
+	if notFound(time.Second) {
+		t.Error("the cut-off leader gave a final answer")
 	}
 }
