@@ -207,7 +207,7 @@ func changeByCommand(d *scenario) {
 		return strings.Fields(string(out))
 	}
 	differences := []string{d.name, "stop", "b", "-", d.name, "start", "c", "-"}
-	if out := supnode("apply", "--dry-run", file); len(out) < 6 || !slices.Equal(out[4:len(out)-2], differences) { // the etag follows
+	if out := supnode("apply", "--dry-run", file); len(out) < 4 || !slices.Equal(out[4:], differences) {
 		d.t.Errorf("supnode apply --dry-run printed %q", out)
 	}
 	d.checkStarts(before, map[string]int{"a": 0, "b": 0})
