@@ -121,6 +121,7 @@ func (s *shop) load(address string) (stop func()) {
 }
 
 func TestPublishedPortServesThroughChanges(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	s := newShop(t, 3, 1)
 	agent := s.Names()[3]
 	publish := fmt.Sprintf("on_disconnect: keep, publish: [{listen: %d, nodes: [%s]}, %d]", s.base+5, agent, s.base+6)

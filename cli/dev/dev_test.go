@@ -242,6 +242,7 @@ func TestPausedNodeDoesNotBlockShutdown(t *testing.T) {
 
 // Chaos mode faults one node after another and reports the commands' own observations each time.
 func TestChaosMovesCommandsAndNoneRunsTwice(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := begin(t, dev.Options{Nodes: 3, BasePort: machine.Base(3), Chaos: true}.Hurry())
 	s.await(`^Dashboard: http://127.0.0.1:\d+\n`)

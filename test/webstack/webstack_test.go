@@ -20,6 +20,7 @@ const (
 )
 
 func TestPlannedChangesFailNoRequest(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	s := start(t)
 	before := s.incarnations()
 

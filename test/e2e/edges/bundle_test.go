@@ -12,9 +12,11 @@ import (
 
 	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestDeployFromDirectory(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	l := newSingleServer(t, "")
 	config, err := os.ReadFile(l.file)

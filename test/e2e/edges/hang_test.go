@@ -61,6 +61,7 @@ func (w *testCluster) outlast(t *testing.T, through string) {
 // A leader with a hung disk transfers leadership. No child stops, and the server catches up when
 // its disk recovers.
 func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w, disks := startOnDisks(t)
 	if status, _, output := supnode(t, "raft", "transfer-leadership", "n1", "--addr", w.url("n2", "")); status != 0 {
@@ -94,6 +95,7 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 
 // Leases and linearizable reads need no disk, and every server reports the stall.
 func TestStallOfAllDisksStopsNoChild(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w, disks := startOnDisks(t)
 	unharmed := w.undisturbed(t)
