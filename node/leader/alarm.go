@@ -4,38 +4,88 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The delay after a refused activation doubles within these bounds. The leader never gives up, since
-// an alarm is delivered at least once.
-const minWakeRetry, maxWakeRetry = int64(time.Second), int64(time.Minute)
+const (
+	// maxWaking bounds the activated children that have yet to handle their alarms. A burst thus
+	// proceeds at the speed of the nodes, instead of piling up work that would delay their renewals.
+	maxWaking = 512
+	// wakeTimeout is how long a child counts towards maxWaking, so that slow handlers and children
+	// without a node only delay the others.
+	wakeTimeout = int64(2 * time.Second)
+	// The delay after a refused activation doubles within these bounds. The leader never gives up, since
+	// an alarm is delivered at least once.
+	minWakeRetry, maxWakeRetry = int64(time.Second), int64(time.Minute)
+)
 
-// Passive children with an alarm share the timers, the agreed time and the command limit of scheduled
-// children. An idle alarm costs one heap entry.
+// alarms activates passive children. Until their alarms are due, they share the timers and the agreed
+// time of scheduled children, at the cost of one heap entry each.
+type alarms struct {
+	overdue timerHeap         // by due time, in Unix milliseconds
+	waking  timerHeap         // by the Instant of wakeTimeout
+	retry   map[sup.Key]int64 // the last delay of each child whose activation was refused
+}
 
 func hasWakeTime(c *fsm.Child) bool {
 	_, ok := c.WakeAt()
 	return ok
 }
 
-// examineAlarm returns the command that activates a passive child whose alarm is due, or sets its timer.
-func (m *Machine) examineAlarm(c *fsm.Child) *fsm.Command {
+// examineAlarm queues a passive child whose alarm is due, or sets its timer.
+func (m *Machine) examineAlarm(c *fsm.Child) {
 	s := &m.scheduler
 	at, _ := c.WakeAt()
-	if at > (m.now+s.time.Offset)/millisecond || m.now >= s.time.Until {
+	if at > m.wallTime() || m.now >= s.time.Until {
 		s.due.set(c.Key, max(at, 0)) // the distant past does not fit into nanoseconds
-		return nil
+	} else {
+		s.alarms.overdue.set(c.Key, at)
 	}
-	return &fsm.Command{Activate: &fsm.Activate{Key: c.Key}}
 }
 
-// wakeCommitted is called with the result of such a command.
-func (m *Machine) wakeCommitted(a *fsm.Activate, res fsm.Result) {
+// wakeAt returns when the next overdue child can be activated, or never.
+func (m *Machine) wakeAt() Instant {
 	s := &m.scheduler
-	delay := min(max(2*s.wakeRetry[a.Key], minWakeRetry), maxWakeRetry)
-	m.scheduleCommitted(a.Key)
-	if c := m.st.Child(a.Key); res.Status == fsm.Refused && c != nil && hasWakeTime(c) {
-		s.wakeRetry[a.Key] = delay
-		s.review.set(a.Key, m.now+delay)
+	switch {
+	case s.alarms.overdue.len() == 0 || len(s.proposed) >= maxScheduleCommands:
+		return never
+	case s.alarms.waking.len() < maxWaking:
+		return m.now
+	}
+	_, timeout := s.alarms.waking.first()
+	return timeout
+}
+
+// wakeChildren activates overdue children, the earliest first.
+func (m *Machine) wakeChildren() {
+	a := &m.scheduler.alarms
+	for m.wakeAt() <= m.now {
+		if a.waking.len() >= maxWaking {
+			slowest, _ := a.waking.first()
+			a.waking.remove(slowest)
+		}
+		k, _ := a.overdue.first()
+		a.overdue.remove(k)
+		a.waking.set(k, m.now+wakeTimeout)
+		m.proposeFor(k, fsm.Command{Activate: &fsm.Activate{Key: k}})
+	}
+}
+
+// wakeCommitted is called with the result of an activation.
+func (m *Machine) wakeCommitted(k sup.Key, res fsm.Result) {
+	s := &m.scheduler
+	delay := min(max(2*s.alarms.retry[k], minWakeRetry), maxWakeRetry)
+	m.scheduleCommitted(k)
+	if c := m.st.Child(k); res.Status == fsm.Refused && c != nil && hasWakeTime(c) {
+		s.alarms.waking.remove(k)
+		s.alarms.retry[k] = delay
+		s.review.set(k, m.now+delay)
+	}
+}
+
+// alarmsSaved is called after a child has saved its alarms, as it does when it has handled one.
+func (m *Machine) alarmsSaved(c *fsm.Checkpoint) {
+	if len(c.Alarms.Data) == 0 || c.Alarms.Due > m.wallTime() {
+		m.scheduler.alarms.waking.remove(c.Key)
 	}
 }

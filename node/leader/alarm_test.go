@@ -9,8 +9,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestAlarmsAreSilentUntilDueAndWakePassiveChildren(t *testing.T) {
-	const count, due = 2*maxScheduleCommands + 1, 100 * second
+func TestAlarmsWakeBoundedNumberOfChildrenWhenDue(t *testing.T) {
+	const count, due = maxWaking + 100, 100 * second
 	w := newWorld(t)
 	w.quick = true
 	session := w.member("n1")
@@ -38,6 +38,14 @@ func TestAlarmsAreSilentUntilDueAndWakePassiveChildren(t *testing.T) {
 	w.run(due/2 - second)
 	w.want(w.st.Index() == idle && w.st.WantingCount() == 0, "pending alarms wrote %d entries", w.st.Index()-idle)
 	w.run(2 * second)
+	w.want(w.st.WantingCount() == maxWaking, "%d children were activated at once", w.st.WantingCount())
+	for c := range w.st.Wanting() {
+		w.step(Asked{ID: 1, Command: fsm.Command{Checkpoint: &fsm.Checkpoint{Key: c.Key, OnlyAlarms: true, Alarms: &fsm.Alarms{}}}})
+		break
+	}
+	w.run(100 * ms)
+	w.want(w.st.WantingCount() == maxWaking+1, "%d children were activated after one alarm was handled", w.st.WantingCount())
+	w.run(wakeTimeout)
 	w.want(w.st.WantingCount() == count, "%d of %d children were activated", w.st.WantingCount(), count)
 	for _, p := range of[Propose](w.seen()) {
 		w.want(len(p.Entry.Commands) <= maxScheduleCommands, "an entry has %d commands", len(p.Entry.Commands))

@@ -158,6 +158,8 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		m.do(Answer{ID: it.id, Result: res})
 		if c.Rebalance != nil {
 			m.rescanMoves()
+		} else if c.Checkpoint != nil && c.Checkpoint.Alarms != nil {
+			m.alarmsSaved(c.Checkpoint)
 		}
 	case c.Move != nil:
 		if res.Status == fsm.OK && !c.Move.Unfit {
@@ -186,7 +188,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	case c.Abandon != nil:
 		m.disconnects.abandoned(res, m.now)
 	case c.Activate != nil:
-		m.wakeCommitted(c.Activate, res)
+		m.wakeCommitted(c.Activate.Key, res)
 	case c.AdvanceSchedule != nil:
 		m.scheduleCommitted(c.AdvanceSchedule.Key)
 	case c.ExpireRun != nil:

@@ -235,6 +235,7 @@ func (m *Machine) timers() {
 	m.retireTTL()
 	m.releaseHold()
 	m.runSchedules()
+	m.wakeChildren()
 	if m.now >= m.placer.againAt {
 		m.placer.rescan, m.placer.againAt = true, never
 	}

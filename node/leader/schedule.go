@@ -39,12 +39,11 @@ type scheduler struct {
 	review   timerHeap // by Instant: children that changed, and run deadlines
 	proposed map[sup.Key]bool
 	used     bool // there is or was a schedule in this term
-
-	wakeRetry map[sup.Key]int64 // the last delay of each passive child whose activation was refused
+	alarms   alarms
 }
 
 func (m *Machine) startScheduler() {
-	m.scheduler.proposed, m.scheduler.wakeRetry = map[sup.Key]bool{}, map[sup.Key]int64{}
+	m.scheduler.proposed, m.scheduler.alarms.retry = map[sup.Key]bool{}, map[sup.Key]int64{}
 	for c := range m.st.Scheduled() {
 		m.scheduleChanged(c.Key)
 	}
@@ -59,19 +58,23 @@ func (m *Machine) agreedTime() int64 {
 	if !s.used || m.now >= s.time.Until || !feature.RunRecords.In(m.st.Version()) {
 		return 0
 	}
-	return (m.now + s.time.Offset) / millisecond
+	return m.wallTime()
 }
+
+// wallTime returns the Unix time in milliseconds, according to the last agreement.
+func (m *Machine) wallTime() int64 { return (m.now + m.scheduler.time.Offset) / millisecond }
 
 // scheduleChanged is called for every child that an entry has changed.
 func (m *Machine) scheduleChanged(k sup.Key) {
 	s := &m.scheduler
+	s.alarms.overdue.remove(k)
 	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) {
 		s.review.set(k, m.now)
 		s.used = true
 	} else {
 		s.review.remove(k)
 		s.due.remove(k)
-		delete(s.wakeRetry, k)
+		delete(s.alarms.retry, k)
 	}
 }
 
@@ -98,7 +101,7 @@ func (m *Machine) nextSchedule() (sup.Key, Instant) {
 
 func (m *Machine) scheduleWake() Instant {
 	_, at := m.nextSchedule()
-	return max(at, m.now+1)
+	return max(min(at, m.wakeAt()), m.now+1)
 }
 
 func (m *Machine) runSchedules() {
@@ -110,20 +113,26 @@ func (m *Machine) runSchedules() {
 		}
 		s.review.remove(k)
 		s.due.remove(k)
-		if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) && !s.proposed[k] {
+		switch c := m.st.Child(k); {
+		case c == nil || s.proposed[k]:
+		case c.Schedule != nil:
 			if cmd := m.examineSchedule(c); cmd != nil {
-				s.proposed[k] = true
-				m.queues.own = append(m.queues.own, newItem(*cmd, 0))
+				m.proposeFor(k, *cmd)
 			}
+		case hasWakeTime(c):
+			m.examineAlarm(c)
 		}
 	}
 }
 
+// proposeFor queues the one command that the scheduler may have in flight for a child.
+func (m *Machine) proposeFor(k sup.Key, cmd fsm.Command) {
+	m.scheduler.proposed[k] = true
+	m.queues.own = append(m.queues.own, newItem(cmd, 0))
+}
+
 // examineSchedule returns the command that a scheduled child needs now, or sets its timers.
 func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
-	if c.Schedule == nil {
-		return m.examineAlarm(c)
-	}
 	s, st, spec := &m.scheduler, c.Schedule, c.LatestSpec().Schedule
 	if deadline := c.RunDeadline(); deadline != 0 && !m.mutant(ScheduleNeverExpires) {
 		if deadline <= m.clusterTime() {
@@ -144,7 +153,7 @@ func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
 	if invalid != nil || !m.st.MayAdvance(c) { // ScheduleInfo reports a zone that this host lacks
 		return nil
 	}
-	cursor, now := calendar.Cursor(st.Cursor), (m.now+s.time.Offset)/millisecond
+	cursor, now := calendar.Cursor(st.Cursor), m.wallTime()
 	var delay int64 // the cursor ignores jitter, so that changing it repeats no time
 	if st.Armed {
 		delay = spec.Delay(c.Key).Milliseconds()

@@ -18,6 +18,8 @@ type childTimer struct {
 	index int
 }
 
+func (h *timerHeap) len() int { return len(h.queue) }
+
 // first returns the earliest timer, or never.
 func (h *timerHeap) first() (sup.Key, int64) {
 	if len(h.queue) == 0 {
