@@ -101,11 +101,7 @@ func (n *Node) version() int {
 // Permit returns an error if the leader would reject the client in ctx, so that a node without
 // tokens cannot be used to bypass the cluster's. It returns nil on a node with its own tokens.
 func (n *Node) Permit(ctx context.Context) error {
-	if n.authorizer.Load() != nil {
-		return nil
-	}
-	n.awaitResumed(ctx) // a new process learns from its first leader whether the cluster has tokens
-	if !n.agent.Status().Resuming && !n.router.LeaderGuarded() {
+	if n.authorizer.Load() != nil || !n.router.LeaderGuarded() {
 		return nil
 	}
 	_, err := permitRPC.call(ctx, n, struct{}{})

@@ -2,8 +2,10 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -13,6 +15,32 @@ type processWithTokens struct{ inplace.Process }
 
 func (processWithTokens) Inherited() *inplace.Handover { return nil }
 func (processWithTokens) RequiresTokens() bool         { return true }
+
+func TestRestartedAgentRemembersThatTokensAreRequired(t *testing.T) {
+	t.Parallel()
+	addrs := machine.Addrs(2)
+	server := startAlone(t.Context(), t, addrs[0])
+	server.Guard(func(string, sup.Role) *sup.Problem { return &sup.Problem{Code: sup.CodeForbidden} })
+	cfg := Config{Name: "a1", DataDir: t.TempDir(), Servers: server.cfg.Servers, RPC: RPCConfig{Listen: addrs[1]}}
+	first, err := Start(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	await.True(t, "the agent saves the requirement", first.id.RequiresTokens)
+	first.Close()
+	server.Close()
+
+	second, err := Start(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer second.Close()
+	ctx := rpc.ForClient(WithLeaderTimeout(t.Context(), time.Millisecond), rpc.Client{Role: sup.RoleViewer})
+	if second.Permit(ctx) == nil {
+		t.Error("a client without a token is permitted while no leader is known")
+	}
+}
 
 func TestDaemonIsGuardedFromItsFirstHandshake(t *testing.T) {
 	if testing.Short() {

@@ -83,7 +83,7 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 	return ""
 }
 
-// learnServers keeps the address book up to date until ctx is done.
+// learnServers keeps the address book, and whether the leader requires tokens, up to date until ctx is done.
 func (n *Node) learnServers(ctx context.Context) {
 	tick := time.NewTicker(membership.HealthInterval)
 	defer tick.Stop()
@@ -97,7 +97,7 @@ func (n *Node) learnServers(ctx context.Context) {
 				next = time.Now().Add(revokedEvery)
 			}
 		}
-		if err := n.peers.Book.Update(now); err != nil {
+		if err := errors.Join(n.peers.Book.Update(now), n.id.SetRequiresTokens(n.router.LeaderGuarded())); err != nil {
 			n.life.Fatal(err)
 			return
 		}

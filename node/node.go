@@ -332,6 +332,7 @@ func (n *Node) initNetworking() {
 	book := peers.NewBook(servers, n.id.Servers(), n.id.SetServers)
 	n.peers = peers.NewClient(peers.ServerID(n.cfg.Name, n.id.ID()), n.port, book, terms)
 	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
+	n.router.SetLeaderGuarded(n.id.RequiresTokens())
 	n.recovery = recovery.New(adapter{n}, n.id, n.peers, n.life, n.log)
 	n.bootstrap = bootstrap.New(bootstrap.Config{
 		Name: n.cfg.Name, DataDir: n.cfg.DataDir, Servers: servers, Waits: n.cfg.Waits,

@@ -57,6 +57,9 @@ func New(n Node, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Ro
 // LeaderGuarded reports whether the last known leader requires client tokens.
 func (r *Router) LeaderGuarded() bool { return r.guarded.Load() }
 
+// SetLeaderGuarded sets the result of LeaderGuarded until the next handshake with a leader.
+func (r *Router) SetLeaderGuarded(guarded bool) { r.guarded.Store(guarded) }
+
 // LeaderName returns the leader, or "" if unknown. It relies on the agent's stream where Raft is
 // absent, blocked on the disk or cut off from the leader.
 func (r *Router) LeaderName() sup.NodeName {

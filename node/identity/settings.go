@@ -1,0 +1,64 @@
+package identity
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/supnode/supnode/node/store"
+	"go.etcd.io/bbolt"
+)
+
+// settingsBucket holds what the node last learned from a leader. Older versions ignore unknown keys.
+var settingsBucket = []byte("lease")
+
+// LeaseTTL returns the saved lease_ttl of the cluster, or 0.
+func (i *Identity) LeaseTTL() time.Duration {
+	ttl, _ := time.ParseDuration(i.setting("ttl"))
+	return ttl
+}
+
+// SetLeaseTTL saves the cluster's lease_ttl.
+func (i *Identity) SetLeaseTTL(ttl time.Duration) error {
+	if ttl == i.LeaseTTL() {
+		return nil
+	}
+	return i.saveSetting("ttl", ttl.String())
+}
+
+// RequiresTokens reports whether the last known leader required client tokens.
+func (i *Identity) RequiresTokens() bool { return i.setting("tokens") == "true" }
+
+// SetRequiresTokens saves whether the leader requires client tokens.
+func (i *Identity) SetRequiresTokens(required bool) error {
+	if required == i.RequiresTokens() {
+		return nil
+	}
+	return i.saveSetting("tokens", strconv.FormatBool(required))
+}
+
+// setting returns "" if the value is unknown or unreadable.
+func (i *Identity) setting(key string) (value string) {
+	_ = i.db.View(func(tx *bbolt.Tx) error {
+		if b := tx.Bucket(settingsBucket); b != nil {
+			value = string(b.Get([]byte(key)))
+		}
+		return nil
+	})
+	return value
+}
+
+func (i *Identity) saveSetting(key, value string) error {
+	err := i.db.Update(func(tx *bbolt.Tx) error {
+		b, err := tx.CreateBucketIfNotExists(settingsBucket)
+		if err != nil {
+			return err
+		}
+		return b.Put([]byte(key), []byte(value))
+	})
+	if err != nil {
+		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
+	}
+	return nil
+}
