@@ -24,9 +24,9 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	*tx = *s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
 	tx.room = entryBudget(e.Most)
-	tx.agreed, tx.silent = e.Agreed, e.Silent
+	tx.agreed, tx.unresponsive = e.Agreed, e.Unresponsive
 	if len(e.Commands) == 1 && e.Commands[0].Establish != nil && s.has(feature.LastReplica) {
-		tx.silent = &Silence{All: true} // a new leader has heard from nobody
+		tx.unresponsive = &Unresponsive{All: true} // no node has sent a new leader a heartbeat yet
 	}
 	if n := len(e.Commands) + len(e.Placements); n > 64 {
 		tx.applied.Changed = make([]sup.Key, 0, n)

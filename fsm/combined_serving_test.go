@@ -35,12 +35,12 @@ func resolveScale(s *State, scale *Scale) (*ApplyManifest, *sup.Problem) {
 	return apply, p
 }
 
-// silence returns the nodes that the leader has not heard from at the next entry.
-func (g *scenario) silence() *Silence {
+// unresponsiveNodes returns the nodes that the leader has not heard from at the next entry.
+func (g *scenario) unresponsiveNodes() *Unresponsive {
 	if !g.s.has(feature.LastReplica) {
 		return nil
 	}
-	return []*Silence{{Nodes: scenarioNodes[:1]}, {Nodes: scenarioNodes[1:]}, {All: true}, 10: nil}[g.s.index%11]
+	return []*Unresponsive{{Nodes: scenarioNodes[:1]}, {Nodes: scenarioNodes[1:]}, {All: true}, 10: nil}[g.s.index%11]
 }
 
 // scaledSets returns the sets that are being scaled, or may be during e.
@@ -88,7 +88,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 				return x.Key.Supervisor == c.Key.Supervisor && isReplica(x) && x.Step != nil && x.Step.Heir == x.Key.Child &&
 					x.Step.Previous != nil && x.Step.Previous.Old.ReplicaOf == c.Spec.ReplicaOf && sv.named(replicaID(c.Spec.ReplicaOf, 1)) == nil
 			})...)
-			standsIn := func(x *Child) bool { return g.s.serves(x) && (x.Node == c.Node || !e.Silent.has(x.Node)) }
+			standsIn := func(x *Child) bool { return g.s.serves(x) && (x.Node == c.Node || !e.Unresponsive.has(x.Node)) }
 			if slices.ContainsFunc(set, standsIn) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
 				continue
 			}

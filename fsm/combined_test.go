@@ -199,9 +199,9 @@ func (g *scenario) randomEntry() {
 		commands = append(commands, oneOf(g, g.enabled.actions...).generate(g))
 	}
 	g.placing, g.keeps = !g.oneIn(6), g.oneIn(30)
-	g.silent = g.silence()
+	g.unresponsive = g.unresponsiveNodes()
 	g.submit(oneOf(g, 0, time.Millisecond, 300*time.Millisecond, 2*time.Second), commands...)
-	g.placing, g.keeps, g.silent = true, false, nil
+	g.placing, g.keeps, g.unresponsive = true, false, nil
 	if g.oneIn(30) {
 		g.compareReplica()
 	}

@@ -28,8 +28,8 @@ type txn struct {
 	room int
 	// agreed is the entry's Agreed.
 	agreed int64
-	// silent is the entry's Silent.
-	silent *Silence
+	// unresponsive is the entry's Unresponsive.
+	unresponsive *Unresponsive
 	// countedOp is a copy that countInitDone made in this entry and may modify again.
 	countedOp *Op
 	// edits counts the changes to records.

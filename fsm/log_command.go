@@ -24,8 +24,8 @@ type Entry struct {
 	// Agreed is the wall time on which the servers agree (T1), in Unix ms. It is 0 if there is none
 	// or no schedule needs it.
 	Agreed int64 `cbor:"260,keyasint,omitempty" since:"4"`
-	// Silent is nil if the proposer has heard from every live node.
-	Silent *Silence `cbor:"320,keyasint,omitempty" since:"4"`
+	// Unresponsive is nil if the proposer has heard from every live node.
+	Unresponsive *Unresponsive `cbor:"320,keyasint,omitempty" since:"4"`
 }
 
 // Command is a union: exactly one pointer besides Request is set. commandKinds declares how each
@@ -456,8 +456,8 @@ type Applied struct {
 	Completed []Completion   // requests completed by this entry, including those in Results
 	LastEvent uint64         // id of the newest event after this entry
 	Restored  bool           // no entry: the whole state was replaced by a snapshot; everything may have changed
-	// AwaitsSilent is set if a rollout is waiting for a node in the entry's Silent.
-	AwaitsSilent bool
+	// AwaitsHeartbeat is set if a rollout is waiting for a node in the entry's Unresponsive.
+	AwaitsHeartbeat bool
 }
 
 // stale is the result of a command whose precondition does not hold; it changed nothing.

@@ -144,7 +144,7 @@ func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
 			case c.inStep(StepNested):
 				levels = append(levels, tx.subtree(c))
 			case c.inStep(StepActive) && c.Phase == Running && c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob() &&
-				tx.awaitedSibling(sv, c, tx.silent) == nil: // ready, but not yet available
+				tx.awaitedSibling(sv, c, tx.unresponsive) == nil: // ready, but not yet available
 				c = tx.editChild(sv, c)
 				tx.awaitStartInApply(sv, c)
 				c.Swap = c.Step.Previous

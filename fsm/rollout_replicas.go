@@ -70,14 +70,14 @@ func (sv *supervisor) freeTurns(c *Child) int {
 // paced is false if a move of c needs no turn.
 func (s *State) MoveTurns(c *Child) (free int, paced bool) { return s.MoveTurnsDuring(c, nil) }
 
-// MoveTurnsDuring is like MoveTurns, but does not rely on the replicas on silent nodes.
-func (s *State) MoveTurnsDuring(c *Child, silent *Silence) (free int, paced bool) {
+// MoveTurnsDuring is like MoveTurns, but does not rely on the replicas on unresponsive nodes.
+func (s *State) MoveTurnsDuring(c *Child, unresponsive *Unresponsive) (free int, paced bool) {
 	switch sv := s.supervisors.Get(c.Key.Supervisor); {
 	case !sv.pacesMoves(c):
 		return 0, false
 	case c.Phase != Running: // moving it disrupts nothing
 		return sup.MaxCount, true
-	case sv.freeTurns(c) <= 0 || s.holdsMove(sv, c, silent):
+	case sv.freeTurns(c) <= 0 || s.holdsMove(sv, c, unresponsive):
 		return 0, true
 	default:
 		return sv.freeTurns(c), true
@@ -86,8 +86,8 @@ func (s *State) MoveTurnsDuring(c *Child, silent *Silence) (free int, paced bool
 
 // holdsMove reports whether c is the last replica that serves. A leaving node stops it in any case,
 // so it does not wait for a sibling that is not going to start.
-func (s *State) holdsMove(sv *supervisor, c *Child, silent *Silence) bool {
-	sibling := s.awaitedSibling(sv, c, silent)
+func (s *State) holdsMove(sv *supervisor, c *Child, unresponsive *Unresponsive) bool {
+	sibling := s.awaitedSibling(sv, c, unresponsive)
 	return sibling != nil && (s.outlook(sibling) != outlookAbsent || c.Node == "" || !s.Node(c.Node).Leaving())
 }
 

@@ -40,20 +40,20 @@ func (s *State) outlook(c *Child) outlook {
 }
 
 // awaitedSibling returns a replica that must serve before c may stop, because c is the last one
-// that does. It returns nil if c may stop. Replicas on other nodes do not count if those are silent.
-func (s *State) awaitedSibling(sv *supervisor, c *Child, silent *Silence) *Child {
+// that does. It returns nil if c may stop. Replicas on other nodes do not count if those are unresponsive.
+func (s *State) awaitedSibling(sv *supervisor, c *Child, unresponsive *Unresponsive) *Child {
 	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
 	switch {
 	case !s.serves(c) || !sv.pacesMoves(c) || c.Spec.PerNode: // each member serves only its node
 		return nil
 	case sv.scalesDown(c) && s.has(feature.LastReplica):
-		return s.bestReplica(c, policy, silent, s.remainingReplicas(sv, c.Spec.ReplicaOf))
+		return s.bestReplica(c, policy, unresponsive, s.remainingReplicas(sv, c.Spec.ReplicaOf))
 	case policy.Parallel(len(members)) >= len(members):
 		if n := len(members) + len(slices.Collect(s.heirsOf(sv, c.Spec.ReplicaOf))); policy.Parallel(n) >= n {
 			return nil
 		}
 	}
-	return s.bestReplica(c, policy, silent, func(yield func(*Child) bool) {
+	return s.bestReplica(c, policy, unresponsive, func(yield func(*Child) bool) {
 		for id := range members { // any order: bestReplica breaks ties by start order
 			other := sv.children.Get(id)
 			removed := sv.scalesDown(other) && s.has(feature.LastReplica)
@@ -67,7 +67,7 @@ func (s *State) awaitedSibling(sv *supervisor, c *Child, silent *Silence) *Child
 
 // bestReplica returns the sibling with the best outlook, or nil if one can stand in for c or if
 // there is none.
-func (s *State) bestReplica(c *Child, policy *sup.Update, silent *Silence, siblings iter.Seq[*Child]) (best *Child) {
+func (s *State) bestReplica(c *Child, policy *sup.Update, unresponsive *Unresponsive, siblings iter.Seq[*Child]) (best *Child) {
 	healthy := policy.Healthy()
 	if !s.available(c, healthy) {
 		healthy = 0 // any running sibling is as good as c
@@ -75,10 +75,10 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, silent *Silence, sibli
 	strict := s.has(feature.LastReplica) && c.Schedule == nil && !c.Spec.IsJob()
 	for other := range siblings {
 		reverting := strict && other.Part == PartStarts // a cancellation is about to stop it
-		unheard := strict && other.Node != c.Node && silent.has(other.Node)
+		doubtful := strict && other.Node != c.Node && unresponsive.has(other.Node)
 		switch o := s.outlook(other); {
 		case other.Key == c.Key, other.passive(), !strict && (o == outlookAbsent || s.unreachable(other)):
-		case s.available(other, healthy) && s.serves(other) && !reverting && !unheard:
+		case s.available(other, healthy) && s.serves(other) && !reverting && !doubtful:
 			return nil
 		case best == nil, o < s.outlook(best), o == s.outlook(best) && other.Order < best.Order:
 			best = other

@@ -41,7 +41,7 @@ func (p *player) versions(n sup.Name) (list []string) {
 
 // TestRolloutRules starts v1 on three nodes and plays a script. Besides the commands of TestRules it
 // has "deploy VERSION", "force VERSION", "scale COUNT", "shrink COUNT" and "rename COUNT" (by an apply),
-// "roll", "cancel", "elect" and "silent NODES", and the assertions "= VERSIONS", "rollout STATUS", "done N",
+// "roll", "cancel", "elect" and "unresponsive NODES", and the assertions "= VERSIONS", "rollout STATUS", "done N",
 // "mixed BOOL", "history LENGTH" and "refused TEXT".
 func TestRolloutRules(t *testing.T) {
 	const (
@@ -86,14 +86,14 @@ func TestRolloutRules(t *testing.T) {
 			" | register n1 resumes=y | finish | = v1 | rollout succeeded"},
 		"S52 renaming to a smaller set in parallel": {pairAtOnce, "rename 1" + stopped + " | = v1 v1:starting" +
 			" | running app/www.1 | = v1:stopping v1 | finish | = v1 | rollout succeeded"},
-		"S52 renamed sibling is silent": {pair, "rename 2" + stopped + " | silent n1 n3 | running app/www.1 | = v1 v1" +
-			" | silent | = v1:stopping v1 | finish | rollout succeeded"},
-		"S52 scaling waits for a silent node": {pair, "silent n1 | scale 1 | finish | = v1 v1 | down n1 | = v1:restarting v1" +
+		"S52 renamed sibling is unresponsive": {pair, "rename 2" + stopped + " | unresponsive n1 n3 | running app/www.1 | = v1 v1" +
+			" | unresponsive | = v1:stopping v1 | finish | rollout succeeded"},
+		"S52 scaling waits for an unresponsive node": {pair, "unresponsive n1 | scale 1 | finish | = v1 v1 | down n1 | = v1:restarting v1" +
 			" | finish | = v1 | rollout succeeded"},
-		"S52 a silent node pauses a rollout": {pair, "silent n2 | deploy v2 | move app/web.1 | = v1 v1 | silent n1 | = v1:stopping v1"},
-		"S52 a new leader has heard nobody":  {pair, "silent n2 | roll | elect | = v1 v1 | silent | = v1:stopping v1"},
-		"S52 forcing ignores silence":        {pair, "silent n2 | force v2 | = v1:stopping v1"},
-		"S52 scaling waits for a restart":    {set, "restart app/web.1 | scale 1 | = v1:stopping v1 v1 | finish | = v1 | rollout succeeded"},
+		"S52 an unresponsive node pauses a rollout": {pair, "unresponsive n2 | deploy v2 | move app/web.1 | = v1 v1 | unresponsive n1 | = v1:stopping v1"},
+		"S52 a new leader waits for heartbeats":     {pair, "unresponsive n2 | roll | elect | = v1 v1 | unresponsive | = v1:stopping v1"},
+		"S52 forcing ignores unresponsive nodes":    {pair, "unresponsive n2 | force v2 | = v1:stopping v1"},
+		"S52 scaling waits for a restart":           {set, "restart app/web.1 | scale 1 | = v1:stopping v1 v1 | finish | = v1 | rollout succeeded"},
 		"S52 cancel": {web + `, "update": {"max_parallel": 2, "min_healthy_time": "10s"}}`,
 			"deploy v2 | finish | ended app/web.3 error | cancel | = v2:stopping v2 v1:backoff"},
 		"S55 takeover": {keep, "down n3 | deploy v2 | finish | = v2 v2 v1:disconnected | deploy v3 | finish | = v3 v3 v1:disconnected" +
@@ -152,14 +152,14 @@ func TestRolloutRules(t *testing.T) {
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.Replace(pair, "2", rest, 1), "v1")}})
 				case "rename":
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, strings.NewReplacer(`"count": 2`, `"count": `+rest, "web", "www").Replace(c.children), "v1")}})
-				case "silent":
-					p.silent = &Silence{}
+				case "unresponsive":
+					p.unresponsive = &Unresponsive{}
 					for n := range strings.FieldsSeq(rest) {
-						p.silent.Nodes = append(p.silent.Nodes, sup.NodeName(n))
+						p.unresponsive.Nodes = append(p.unresponsive.Nodes, sup.NodeName(n))
 					}
 					p.apply()
 				case "elect":
-					p.silent = nil
+					p.unresponsive = nil
 					p.apply(Command{Establish: &Establish{Term: 2, Leader: "n3"}})
 				case "scale":
 					scale := &Scale{Set: key("app", "web")}

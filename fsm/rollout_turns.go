@@ -17,7 +17,7 @@ type rolloutScan struct {
 	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
 	added      []*sup.ChildSpec       // new dependencies that have not been started
 	survivor   *Child                 // see awaitedSibling
-	paused     bool                   // a child waits for a silent node
+	paused     bool                   // a child waits for an unresponsive node
 }
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
@@ -55,9 +55,9 @@ func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 			continue
 		}
 		switch sibling := r.awaitedSibling(c); {
-		case sibling == nil && tx.silent != nil && !r.sv.record.Rollout.Force && tx.awaitedSibling(r.sv, c, tx.silent) != nil:
+		case sibling == nil && tx.unresponsive != nil && !r.sv.record.Rollout.Force && tx.awaitedSibling(r.sv, c, tx.unresponsive) != nil:
 			// Later children wait too, so that the order does not depend on the timing of heartbeats.
-			r.paused, tx.applied.AwaitsSilent = true, true
+			r.paused, tx.applied.AwaitsHeartbeat = true, true
 		case sibling == nil:
 			if tx.beginTurn(r.sv, c) {
 				r.active++

@@ -89,7 +89,7 @@ func (tx *txn) move(c *Move) Result {
 			return stale()
 		}
 	}
-	switch free, paced := tx.MoveTurnsDuring(child, tx.silent); {
+	switch free, paced := tx.MoveTurnsDuring(child, tx.unresponsive); {
 	case c.Unfit:
 		tx.editChild(sv, child).Unmovable = true
 		return Result{Status: OK}

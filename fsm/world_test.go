@@ -12,20 +12,20 @@ import (
 // world plays leader, nodes and clients around a State: it makes entries, and with placing set it proposes nodes in the
 // same entry, as a leader does.
 type world struct {
-	eager   bool // see placeSteps
-	t       tb
-	s       *State
-	placing bool
-	custom  map[string]string // results of the leader's custom selectors: a node, or ! and a reason
-	draw    uint64
-	keys    int
-	most    int      // the Most of every entry
-	outage  int64    // how far the agreed time is ahead of cluster time; negative if there is none
-	silent  *Silence // the Silent of every entry
-	keeps   bool     // checks that entries do not mutate records held by readers
-	log     [][]byte // encoded entries, in order
-	last    Applied
-	placed  []Placement // by the last entry
+	eager        bool // see placeSteps
+	t            tb
+	s            *State
+	placing      bool
+	custom       map[string]string // results of the leader's custom selectors: a node, or ! and a reason
+	draw         uint64
+	keys         int
+	most         int           // the Most of every entry
+	outage       int64         // how far the agreed time is ahead of cluster time; negative if there is none
+	unresponsive *Unresponsive // the Unresponsive of every entry
+	keeps        bool          // checks that entries do not mutate records held by readers
+	log          [][]byte      // encoded entries, in order
+	last         Applied
+	placed       []Placement // by the last entry
 }
 
 // tb is what testing.T and rapid.T have in common.
@@ -57,7 +57,7 @@ func (w *world) entry(commands ...Command) Entry { return w.entryAfter(0, comman
 // entryAfter is like entry, but advances cluster time by the given duration.
 func (w *world) entryAfter(ns int64, commands ...Command) Entry {
 	clock := max(w.s.clock, testClock) + ns
-	e := Entry{Clock: clock, Wall: testWall + clock, Commands: commands, Most: w.most, Silent: w.silent}
+	e := Entry{Clock: clock, Wall: testWall + clock, Commands: commands, Most: w.most, Unresponsive: w.unresponsive}
 	for range w.s.Scheduled() {
 		if feature.RunRecords.In(w.s.version) && w.outage >= 0 {
 			e.Agreed = 1 + (clock-testClock+w.outage)/1e6

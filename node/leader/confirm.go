@@ -100,7 +100,7 @@ func (m *Machine) tickAt() Instant {
 		return never
 	}
 	c, h := &m.confirms, m.st.Lease().H
-	if m.silence.awaited && m.silence.answered {
+	if m.unresponsive.awaited && m.unresponsive.answered {
 		return c.lastEntry
 	}
 	if m.st.NeedsTicks() {

@@ -77,7 +77,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		m.confirms.lastChange = m.now
 	}
 	m.confirms.lastEntry = m.now
-	e.Silent, m.silence.answered = m.silentNodes(), false
+	e.Unresponsive, m.unresponsive.answered = m.unresponsiveNodes(), false
 	if !m.usesRounds() {
 		p.renewals = m.grants.attachRenewals()
 	}
@@ -94,7 +94,7 @@ func (m *Machine) committed(ev Committed) {
 	if p.part {
 		m.parts.applied(ev.Applied.Index)
 	}
-	m.silence.awaited = ev.Applied.AwaitsSilent
+	m.unresponsive.awaited = ev.Applied.AwaitsHeartbeat
 	var done acks
 	for i, it := range p.items {
 		var res fsm.Result

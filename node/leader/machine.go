@@ -96,11 +96,11 @@ type Machine struct {
 	parts     parts
 	scheduler scheduler
 
-	disconnects disconnects
-	shutdown    shutdown
-	cold        coldStart
-	checks      moveChecks
-	silence     silence
+	disconnects  disconnects
+	shutdown     shutdown
+	cold         coldStart
+	checks       moveChecks
+	unresponsive unresponsive
 
 	soleExtension *item // of the only server, until its agents have extended their leases
 }

@@ -138,7 +138,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 	}
 	m.moves.scheduleScan(d.next)
 	w := &entryPlan{m: m, classes: map[class]*choice{}}
-	silent := m.silentNodes()
+	unresponsive := m.unresponsiveNodes()
 	var stops []lease.Stop
 	for lane := range d.todo {
 		for len(d.todo[lane]) > 0 && d.open[lane] < laneWidth[lane] {
@@ -159,7 +159,7 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 					d.waits++
 					continue
 				}
-				free, paced := m.st.MoveTurnsDuring(c, silent)
+				free, paced := m.st.MoveTurnsDuring(c, unresponsive)
 				force := paced && (v.forceAt != 0 && m.now >= v.forceAt || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
 					d.waits++

@@ -153,12 +153,12 @@ func TestPlannedStopWaitsForHeartbeatOfSibling(t *testing.T) {
 	}
 }
 
-func TestNodeThatMissesHeartbeatsIsSilent(t *testing.T) {
+func TestNodeThatMissesHeartbeatsIsUnresponsive(t *testing.T) {
 	w := commanders(t)
 	w.run(900 * ms)
 	w.renew("n2", 2*second)
 	w.run(500 * ms)
 	w.ask(start("other", nil))
-	silent := w.log[len(w.log)-1].Entry.Silent
+	silent := w.log[len(w.log)-1].Entry.Unresponsive
 	w.want(silent != nil && slices.Equal(silent.Nodes, []sup.NodeName{"n3"}), "silent: %+v", silent)
 }

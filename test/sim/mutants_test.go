@@ -146,7 +146,7 @@ var mutants = []struct {
 	{"min_healthy_time_ignored", withRollouts(nil), 10, []string{"S51"}},
 	{"after_ignored", withRollouts(nil), 10, []string{"S57"}},
 	{"last_replica_ignored", withPair, 20, []string{"S52"}},
-	{"silence_ignored", withPair, 20, []string{"S52"}},
+	{"unresponsive_ignored", withPair, 20, []string{"S52"}},
 	{"members_expanded_once", withChangingHosts, 20, []string{"I4"}},
 	// The servers.
 	{"emptied_disk_votes", rough(every{faultDisk: 600, faultPartition: 700}, func(p *Plan) { p.Settings.FastFailover = "loopback" }), 60, []string{"I10"}},

@@ -8,15 +8,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxSilent bounds the nodes that one entry lists as silent.
-const maxSilent = 256
+// maxUnresponsive bounds the nodes that one entry lists as unresponsive.
+const maxUnresponsive = 256
 
-// SilenceIgnored is the mutant for which replicas on silent nodes count as serving (S52).
-const SilenceIgnored Mutant = "silence_ignored"
+// UnresponsiveIgnored is the mutant for which replicas on unresponsive nodes count as serving (S52).
+const UnresponsiveIgnored Mutant = "unresponsive_ignored"
 
-// silence tracks the live nodes that may be lost although their leases have not expired (S52). A node
-// is silent if it has missed its heartbeats, or has sent none since the latest planned change began.
-type silence struct {
+// unresponsive tracks the live nodes that may be lost although their leases have not expired (S52). A node
+// is unresponsive if it has missed its heartbeats, or has sent none since the latest planned change began.
+type unresponsive struct {
 	since  Instant        // when that change was requested
 	nodes  []sup.NodeName // sorted; some may have been heard meanwhile
 	scanAt Instant        // when to look for further nodes
@@ -39,23 +39,23 @@ func (m *Machine) noteRequest(c *fsm.Command) {
 	}
 }
 
-// awaitHeartbeats makes every other node silent until its next heartbeat.
-func (m *Machine) awaitHeartbeats() { m.silence.since, m.silence.scanAt = m.now, m.now }
+// awaitHeartbeats makes every other node unresponsive until its next heartbeat.
+func (m *Machine) awaitHeartbeats() { m.unresponsive.since, m.unresponsive.scanAt = m.now, m.now }
 
 // noteHeartbeat resumes the stops that may be waiting for a node.
 func (m *Machine) noteHeartbeat(n sup.NodeName) {
-	if _, silent := slices.BinarySearch(m.silence.nodes, n); silent {
-		m.silence.answered = true
+	if _, unresponsive := slices.BinarySearch(m.unresponsive.nodes, n); unresponsive {
+		m.unresponsive.answered = true
 		m.departuresWait()
 	}
 }
 
-// silentNodes returns the nodes that are silent now, or nil.
-func (m *Machine) silentNodes() *fsm.Silence {
-	if !feature.LastReplica.In(m.st.Version()) || m.mutant(SilenceIgnored) {
+// unresponsiveNodes returns the nodes that are unresponsive now, or nil.
+func (m *Machine) unresponsiveNodes() *fsm.Unresponsive {
+	if !feature.LastReplica.In(m.st.Version()) || m.mutant(UnresponsiveIgnored) {
 		return nil
 	}
-	s, l := &m.silence, m.st.Lease()
+	s, l := &m.unresponsive, m.st.Lease()
 	if m.now >= s.scanAt {
 		s.nodes, s.scanAt = s.nodes[:0], m.now+l.H/2
 		for n := range m.st.Nodes() {
@@ -72,8 +72,8 @@ func (m *Machine) silentNodes() *fsm.Silence {
 	switch {
 	case len(s.nodes) == 0:
 		return nil
-	case len(s.nodes) > maxSilent:
-		return &fsm.Silence{All: true}
+	case len(s.nodes) > maxUnresponsive:
+		return &fsm.Unresponsive{All: true}
 	}
-	return &fsm.Silence{Nodes: slices.Clone(s.nodes)}
+	return &fsm.Unresponsive{Nodes: slices.Clone(s.nodes)}
 }

@@ -6,15 +6,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Silence names the live nodes that the leader has not heard from lately. They may be lost although
+// Unresponsive names the live nodes that the leader has not heard from lately. They may be lost although
 // their leases have yet to expire, so no planned stop relies on their replicas (S52).
-type Silence struct {
+type Unresponsive struct {
 	Nodes []sup.NodeName `cbor:"1,keyasint,omitempty"` // sorted
 	All   bool           `cbor:"2,keyasint,omitempty"` // there are too many to list
 }
 
-// has reports whether a node is silent. s may be nil.
-func (s *Silence) has(n sup.NodeName) bool {
+// has reports whether a node is unresponsive. s may be nil.
+func (s *Unresponsive) has(n sup.NodeName) bool {
 	if s == nil || n == "" {
 		return false
 	}
