@@ -1,0 +1,49 @@
+package fsm
+
+import (
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{
+	childOptions: []func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
+		if c.Supervisor != nil || !g.s.has(feature.Bundles) {
+			return
+		}
+		args := sup.ExecArgs{Image: "registry.example.com/web@" + sup.Image(testDigest(oneOf(g, "a", "b")))}
+		if b := oneOf(g, g.s.Bundles()...); b != nil && g.oneIn(3) {
+			args.Image = sup.Image(b.Digest)
+		} else if name := oneOf(g, scenarioSecrets...); g.s.Secret(name) != nil || g.oneIn(20) {
+			args.PullSecret = name
+		}
+		if g.oneIn(2) {
+			args.Volumes = []string{"/srv/data:/data:ro"}
+		}
+		if g.oneIn(2) {
+			c.Port, args.ContainerPort = 8000, 80
+		}
+		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(args)
+	}},
+	invariant: imagesAreInUse,
+})
+
+// imagesAreInUse checks that no node would remove the image of a child that it may have to start. The
+// invariants of bundles and secrets cover uploaded images and pull secrets.
+func imagesAreInUse(g *scenario, _ Entry) func(Applied) {
+	return func(Applied) {
+		if g.s.index%8 != 0 {
+			return
+		}
+		uses := g.s.ImageUses()
+		for _, c := range g.slots(anyChild) {
+			if c.IsSupervisor() || g.s.Supervisor(c.Key.Supervisor).Status == sup.StatusStopped {
+				continue
+			}
+			for _, image := range c.Spec.Images() {
+				if uses[image] == nil || len(uses[image].Users) == 0 {
+					g.Fatalf("%s needs %s, which has no users", c.Key, image.Image.Short())
+				}
+			}
+		}
+	}
+}
