@@ -10,6 +10,7 @@ import (
 
 // begin runs init, publishes the child and handles its first messages.
 func (c *cell) begin(b Behavior, args Args, timeout time.Duration) {
+	growStack()
 	c.label()
 	returned := false
 	defer func() {
@@ -19,6 +20,15 @@ func (c *cell) begin(b Behavior, args Args, timeout time.Duration) {
 	}()
 	c.start(b, args, timeout)
 	returned = true
+}
+
+// growStack enlarges a new goroutine's stack in one step, while it has no frames to copy. Decoding the
+// args would otherwise enlarge it several times.
+//
+//go:noinline
+func growStack() {
+	var frame [4 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
