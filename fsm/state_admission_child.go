@@ -94,7 +94,7 @@ func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem 
 		return invalidField("port", "port %d overlaps with child %q; choose another port", other.Port, other.ID)
 	}
 	lowest := 0 // so that the message does not depend on the order of records
-	for of, c := range s.declared(true) {
+	for of, c := range s.declared(publishing) {
 		for _, p := range c.Publish {
 			if at := p.Listen.Port(); ports[at] && topLevel(of) == top.record.Name && (lowest == 0 || at < lowest) {
 				lowest = at

@@ -34,29 +34,43 @@ func walkChild(n sup.Name, c *sup.ChildSpec, visit func(sup.Name, *sup.ChildSpec
 	return visit(n, c)
 }
 
+// specScope selects the specs that declared yields.
+type specScope uint8
+
+const (
+	allSpecs specScope = iota
+	// publishing may omit specs that publish nothing.
+	publishing
+	// listening also omits the initial children that a start has yet to add. It is evaluated after
+	// every entry, so it must not visit each child of a large supervisor while that starts.
+	listening
+)
+
 // declared yields the worker specs that are in effect or may take effect without a further admission:
-// those of children, of reverts, and of operations that are in progress or queued. If published is
-// set, it may omit specs that publish nothing.
-func (s *State) declared(published bool) iter.Seq2[sup.Name, *sup.ChildSpec] {
+// those of children, of reverts, and of operations that are in progress or queued.
+func (s *State) declared(scope specScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 	return func(yield func(sup.Name, *sup.ChildSpec) bool) {
 		for sv := range s.supervisors.All() {
-			if rec := sv.record; rec.Status != sup.StatusStopped && !(published && rec.simple()) && !sv.walkDeclared(published, yield) {
+			if rec := sv.record; rec.Status != sup.StatusStopped && (scope == allSpecs || !rec.simple()) && !sv.walkDeclared(scope, yield) {
 				return
 			}
 		}
 	}
 }
 
-func (sv *supervisor) walkDeclared(published bool, visit func(sup.Name, *sup.ChildSpec) bool) bool {
-	rec := sv.record
-	if !published || sv.replicas.publishers > 0 || sv.subs > 0 || rec.Op != nil {
+func (sv *supervisor) walkDeclared(scope specScope, visit func(sup.Name, *sup.ChildSpec) bool) bool {
+	rec, op := sv.record, sv.record.Op
+	if scope == allSpecs || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting {
 		for c := range sv.children.All() {
 			if !walkChild(rec.Name, c.Spec, visit) || c.Swap != nil && !walkChild(rec.Name, c.Swap.Old, visit) {
 				return false
 			}
 		}
 	}
-	if op := rec.Op; op != nil && !(walkManifest(rec.Name, op.Next, visit) && walkManifest(rec.Name, &sup.Spec{Children: op.Rest}, visit)) {
+	if op != nil && !walkManifest(rec.Name, op.Next, visit) {
+		return false
+	}
+	if op != nil && scope != listening && !walkManifest(rec.Name, &sup.Spec{Children: op.Rest}, visit) {
 		return false
 	}
 	for _, q := range rec.Queue {
@@ -91,7 +105,7 @@ func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Proble
 	// Choose the lowest port and holder, so that the message does not depend on the order of records.
 	var port int
 	var holder string
-	for of, c := range s.declared(true) {
+	for of, c := range s.declared(publishing) {
 		for _, p := range c.Publish {
 			at := p.Listen.Port()
 			if _, wanted := ports[at]; wanted && topLevel(of) != own {

@@ -50,7 +50,7 @@ func (s *State) Services() (t Services) {
 		list   string
 	}
 	seen := map[nodesOf]bool{} // replicas repeat their set's list
-	for n, c := range s.declared(true) {
+	for n, c := range s.declared(listening) {
 		for _, p := range c.Publish {
 			if services[p.Listen] == nil {
 				services[p.Listen] = &Service{Listen: p.Listen, Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
@@ -141,7 +141,11 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 		return added, nil
 	}
 	current := map[sup.ListenAddr][]sup.NodeName{}
-	for of, c := range s.declared(len(published) == 0) {
+	scope := allSpecs
+	if len(published) == 0 {
+		scope = publishing
+	}
+	for of, c := range s.declared(scope) {
 		replaced, other := whole && topLevel(of) == n, sup.Key{Supervisor: of, Child: c.ID}
 		if k, ok := published[c.Port]; ok && !replaced {
 			return added, invalidField("publish", "%s cannot publish port %d, because it is the port of %s; choose another port", k, c.Port, other)
