@@ -123,11 +123,16 @@ func (c *actorCluster) startChildren(ctx context.Context) error {
 			return err
 		}
 		pool.N = load.n
-		_, took, err := c.Load(ctx, c.leader, pool, load.callers)
+		err := c.Profile(ctx, fmt.Sprint("callers-", load.callers), serversExcept(noNode), func() error {
+			_, took, err := c.Load(ctx, c.leader, pool, load.callers)
+			if err == nil {
+				c.add(load.metric, float64(pool.N)/took.Seconds())
+			}
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		c.add(load.metric, float64(pool.N)/took.Seconds())
 	}
 	return nil
 }

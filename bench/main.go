@@ -39,7 +39,7 @@ func runBenchmark() (err error) {
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
 	flag.IntVar(&b.agents, "agents", 1000, "number of agents of the large cluster, at least 10")
 	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, more than 10,000")
-	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of the goals failover, memory, bulk and large")
+	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of the goals start, failover, memory, bulk and large")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6
