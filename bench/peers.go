@@ -22,7 +22,7 @@ import (
 const (
 	peerCommands = 30
 	// peerSettle lets the work after a deployment end before peerWindow is measured.
-	peerSettle, peerWindow = 45 * time.Second, 60 * time.Second
+	peerSettle, peerWindow = 80 * time.Second, 60 * time.Second
 	shell                  = "/bin/sh"
 )
 

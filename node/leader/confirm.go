@@ -8,8 +8,8 @@ import (
 
 const (
 	// idleTick is the longest time between two entries, in ns. Each one writes at least four pages on
-	// every server.
-	idleTick = 10e9
+	// every server. A leader that writes nothing for 30 s is replaced (L6).
+	idleTick = 20e9
 	// idleDivisor relates the time between Ticks to the time since the last other entry. A leader
 	// change loses the cluster time since the last entry, which is thus a small part of any timer.
 	idleDivisor = 4

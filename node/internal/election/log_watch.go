@@ -12,17 +12,22 @@ const (
 	hungSamples = 5
 	// maxIdle is how long the log may make no progress at all while Raft retries.
 	maxIdle = 3 * replica.IOTimeout
+	// maxSettled replaces maxIdle while the whole log is applied. It exceeds the time between Ticks.
+	maxSettled = 2 * maxIdle
 )
 
 // logState is a sample of the log's progress.
 type logState struct {
 	committed, applied, written uint64
 	writing                     bool
+	settled                     bool // the whole log is committed and applied
 }
 
 func (m *Manager) sampleLog() logState {
 	writing, written := m.replica.Store.Writing()
-	return logState{committed: m.replica.Raft.CommitIndex(), applied: m.replica.FSM.Index(), written: written, writing: writing > 0}
+	s := logState{committed: m.replica.Raft.CommitIndex(), applied: m.replica.FSM.Index(), written: written, writing: writing > 0}
+	s.settled = !s.writing && s.committed == m.replica.Raft.LastIndex() && s.applied == m.replica.Committed()
+	return s
 }
 
 // logWatch transfers leadership when the leader's log stalls. Raft would not, because heartbeats
@@ -60,14 +65,18 @@ func (w logWatch) run(ctx context.Context) bool {
 			still = 0
 		}
 		last = now
+		limit := maxIdle
+		if now.settled {
+			limit = maxSettled
+		}
 		switch {
 		case hung == hungSamples:
 			if w.handOver(ctx, "a disk write is stalled", false) {
 				return true
 			}
 			hung = 0 // retry while the disk hangs
-		case still >= int(maxIdle/period):
-			if w.handOver(ctx, "nothing was written, committed or applied for "+maxIdle.String(), true) {
+		case still >= int(limit/period):
+			if w.handOver(ctx, "nothing was written, committed or applied for "+limit.String(), true) {
 				return true
 			}
 			still = 0

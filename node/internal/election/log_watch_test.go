@@ -87,3 +87,11 @@ func TestL6StalledLogEndsLeadership(t *testing.T) {
 		t.Errorf("another server was asked after %s, lagging %t", asked, lagging)
 	}
 }
+
+func TestL6SettledLogWaitsForTheNextTick(t *testing.T) {
+	t.Parallel()
+	asked, _ := watched(t, func(time.Duration) logState { return logState{committed: 9, applied: 9, settled: true} })
+	if asked < maxSettled || asked > maxSettled+testStall/4 {
+		t.Errorf("another server was asked after %s", asked)
+	}
+}
