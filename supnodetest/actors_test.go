@@ -242,30 +242,41 @@ func TestLeavingNodeFinishesTheCallsItRelays(t *testing.T) {
 	}
 }
 
-// BenchmarkClientCall compares a client's call with a plain HTTP round trip.
+// BenchmarkClientCall alternates between a client's calls and plain HTTP round trips, so that their
+// ratio does not depend on the machine's current speed.
 func BenchmarkClientCall(b *testing.B) {
-	b.Run("http", func(b *testing.B) {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }))
-		defer s.Close()
-		for b.Loop() {
-			res, err := s.Client().Post(s.URL, "application/json", strings.NewReader("{}"))
-			if err != nil {
+	const batch = 100
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }))
+	defer echo.Close()
+	c := supnodetest.Start(b, 1, supnodetest.Behaviors(oldWallet()))
+	startWallet(b, c.Node("n1"), "n1")
+	a := c.Client().Ref("app", "a")
+	timed := func(f func() error) time.Duration {
+		began := time.Now()
+		for range batch {
+			if err := f(); err != nil {
 				b.Fatal(err)
+			}
+		}
+		return time.Since(began)
+	}
+	var plain, calls time.Duration
+	for b.Loop() {
+		plain += timed(func() error {
+			res, err := echo.Client().Post(echo.URL, "application/json", strings.NewReader("{}"))
+			if err != nil {
+				return err
 			}
 			io.Copy(io.Discard, res.Body)
-			res.Body.Close()
-		}
-	})
-	b.Run("call", func(b *testing.B) {
-		c := supnodetest.Start(b, 1, supnodetest.Behaviors(oldWallet()))
-		startWallet(b, c.Node("n1"), "n1")
-		a := c.Client().Ref("app", "a")
-		for b.Loop() {
-			if _, err := deposit.Call(b.Context(), a, 0); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
+			return res.Body.Close()
+		})
+		calls += timed(func() error {
+			_, err := deposit.Call(b.Context(), a, 0)
+			return err
+		})
+	}
+	b.ReportMetric(float64(calls)/float64(b.N*batch), "ns/op")
+	b.ReportMetric(float64(calls)/float64(plain), "x-http")
 }
 
 var clientCalls = flag.Int("calls", 10_000, "number of calls in TestClientCallsRetainNoMemory")
