@@ -49,7 +49,7 @@ func (s *State) awaitedSibling(sv *supervisor, c *Child, unresponsive *Unrespons
 	case sv.scalesDown(c) && s.has(feature.LastReplica):
 		return s.bestReplica(c, policy, unresponsive, s.remainingReplicas(sv, c.Spec.ReplicaOf))
 	case policy.Parallel(len(members)) >= len(members):
-		if n := len(members) + len(slices.Collect(s.heirsOf(sv, c.Spec.ReplicaOf))); policy.Parallel(n) >= n {
+		if n := len(members) + len(slices.Collect(s.existingHeirs(sv, c.Spec.ReplicaOf))); policy.Parallel(n) >= n {
 			return nil
 		}
 	}
@@ -61,7 +61,7 @@ func (s *State) awaitedSibling(sv *supervisor, c *Child, unresponsive *Unrespons
 				return
 			}
 		}
-		s.heirsOf(sv, c.Spec.ReplicaOf)(yield)
+		s.existingHeirs(sv, c.Spec.ReplicaOf)(yield)
 	})
 }
 
@@ -91,7 +91,7 @@ func (s *State) bestReplica(c *Child, policy *sup.Update, unresponsive *Unrespon
 // under their own names or under new ones.
 func (s *State) remainingReplicas(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	if !sv.lists(replicaID(set, 1)) {
-		return s.renamedReplicas(sv, set)
+		return s.replicasAcrossRename(sv, set)
 	}
 	return func(yield func(*Child) bool) {
 		for n := 1; sv.lists(replicaID(set, n)); n++ {
@@ -102,41 +102,55 @@ func (s *State) remainingReplicas(sv *supervisor, set sup.ChildID) iter.Seq[*Chi
 	}
 }
 
-// renamedReplicas yields the replicas of a removed set that will have heirs, which precede the others
-// in start order, and the heirs that exist already.
-func (s *State) renamedReplicas(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
+// replicasAcrossRename yields the replicas that carry on a set that the manifest removes: those that
+// still await their heirs, and then the heirs. An heir is the new child that replaces a removed one
+// under another name.
+func (s *State) replicasAcrossRename(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
 		for c := range sv.children.All() {
 			if c.Spec.ReplicaOf != set || c.Step == nil {
 				continue
 			}
 			if c.Step.Heir == "" {
-				break
+				break // heirs are assigned in start order, so no later replica has one
 			}
 			if !yield(c) {
 				return
 			}
 		}
-		s.heirsOf(sv, set)(yield)
+		s.existingHeirs(sv, set)(yield)
 	}
 }
 
-// heirsOf yields the replicas that have taken the places of those of a set that is being renamed.
-func (s *State) heirsOf(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
+// existingHeirs yields the replicas that have already replaced those of a set that the manifest
+// renames, newest first. It yields nothing for any other set.
+func (s *State) existingHeirs(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
-		if !s.has(feature.LastReplica) || !sv.inRollingUpdate() || sv.record.Op.Next == nil || sv.lists(replicaID(set, 1)) {
+		applying := sv.inRollingUpdate() && sv.record.Op.Next != nil
+		if !s.has(feature.LastReplica) || !applying || sv.lists(replicaID(set, 1)) {
 			return
 		}
-		for _, c := range slices.Backward(sv.children.Rows()) { // the rollout appends the children that it adds
-			switch {
-			case c == nil:
-			case c.Step == nil, c.inStep(StepQueued), c.Step.Previous != nil && c.Step.Heir != c.Key.Child:
+		// A rollout appends the children that it adds, so the search ends at the first older child.
+		for _, c := range slices.Backward(sv.children.Rows()) {
+			if c == nil {
+				continue // a deleted row
+			}
+			if !c.mayBeNewInRollout() {
 				return
-			case c.Step.Previous != nil && c.Step.Previous.Old.ReplicaOf == set && c.Spec.ReplicaOf != "" && !yield(c):
+			}
+			replaced := c.Step.Previous
+			isHeir := replaced != nil && replaced.Old.ReplicaOf == set && c.Spec.ReplicaOf != ""
+			if isHeir && !yield(c) {
 				return
 			}
 		}
 	}
+}
+
+// mayBeNewInRollout reports whether the running rollout may have added c: it has begun its step, and
+// either replaced no child or is the heir of the child that it replaced.
+func (c *Child) mayBeNewInRollout() bool {
+	return c.Step != nil && !c.inStep(StepQueued) && (c.Step.Previous == nil || c.Step.Heir == c.Key.Child)
 }
 
 // lists reports whether the manifest being applied has a child. Unlike named, it never builds the
