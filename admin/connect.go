@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -126,12 +127,7 @@ func (t muxTunnel) Serve(ctx context.Context, carrier net.Conn) {
 		defer cancel()
 		t.node.Forward(ctx, t.key, t.name, t.port, carrier)
 	})
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(reauthorizeInterval):
-		}
+	for poll.Sleep(ctx, reauthorizeInterval) {
 		if p, ok := errors.AsType[*sup.Problem](t.permit(ctx)); ok && (p.Code == sup.CodeUnauthorized || p.Code == sup.CodeForbidden) {
 			return
 		}

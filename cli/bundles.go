@@ -15,6 +15,7 @@ import (
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -139,7 +140,7 @@ func (c *command) showDistribution(ctx context.Context, sources []*bundle.Source
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := map[supervisor.Digest]int{}
-		for wait(ctx, time.Second); ctx.Err() == nil && len(sources) > 0 && eventline.IsTerminal(c.Err); wait(ctx, time.Second) {
+		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && len(sources) > 0 && eventline.IsTerminal(c.Err) {
 			listed, _ := fetch(ctx, c, (*api.Client).Bundles) // the apply reports errors
 			for _, b := range listed {
 				last, known := shown[b.Digest]

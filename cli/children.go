@@ -229,7 +229,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"child", string(ch.Supervisor) + "/" + string(ch.ID)},
 		{"type", string(ch.Type)},
 		{"status", string(ch.Status)},
-		{"reason", orElse(ch.PendingReason, malfunction(ch))},
+		{"reason", cmp.Or(ch.PendingReason, malfunction(ch))},
 		{"next start", retry},
 		{"node", string(ch.Node)},
 		{"pid", when(ch.PID != 0, fmt.Sprint(ch.PID))},
@@ -317,11 +317,4 @@ func lastExit(ch supervisor.ChildInfo) string {
 	default:
 		return fmt.Sprintf("%s (%s)", e.Reason, e.Detail)
 	}
-}
-
-func orElse(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }

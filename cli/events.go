@@ -116,13 +116,6 @@ func (c *command) passGap(err error, since *uint64) bool {
 	return true
 }
 
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage) error {
 	if c.output == "json" {
 		_, err := fmt.Fprintf(c.Out, "%s\n", raw)

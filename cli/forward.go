@@ -24,6 +24,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/tunnel"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/supervisor"
@@ -185,7 +186,7 @@ func (f *forwarder) serve(stop context.Context, l *net.TCPListener) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	defer cancel()
 	defer context.AfterFunc(stop, func() {
-		wait(ctx, f.drain)
+		poll.Sleep(ctx, f.drain)
 		cancel()
 	})()
 	f.entries = f.cluster.PerAddress()
@@ -210,7 +211,7 @@ func (f *forwarder) connect(ctx context.Context) (mux.Upstream, error) {
 	var failure atomic.Pointer[error] // the latest, but a node's refusal says more than a network error
 	first := int(f.preferred.Load())
 	winner, upstream := mux.Race(ctx, len(f.entries), forwardFailover, func(ctx context.Context, i int, next func()) mux.Upstream {
-		for ; ctx.Err() == nil; wait(ctx, forwardRetry) {
+		for ; ctx.Err() == nil; poll.Sleep(ctx, forwardRetry) {
 			upstream, err := f.dial(ctx, f.entries[(first+i)%len(f.entries)])
 			if err == nil {
 				return upstream

@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -56,7 +57,7 @@ func (c *command) showPulls(ctx context.Context, body []byte) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := map[supervisor.Image]string{}
-		for wait(ctx, time.Second); ctx.Err() == nil && c.output == "table" && bytes.Contains(body, []byte(`"image"`)); wait(ctx, time.Second) {
+		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && c.output == "table" && bytes.Contains(body, []byte(`"image"`)) {
 			all, _ := fetch(ctx, c, (*api.Client).Images) // the request reports errors
 			for _, i := range all {
 				line := fmt.Sprintf("image %s: %s%s", i.Image.Short(), pullStatus(i), when(len(i.Nodes) > 0, fmt.Sprintf(", done on %d", len(i.Nodes))))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // The default and maximum of --lines.
@@ -104,7 +105,7 @@ func (c *command) printLog(ctx context.Context, cl *httpclient.Client, q httpcli
 			fmt.Fprintf(c.Err, "supnode: %s; retrying\n", err)
 		}
 		troubled = true
-		wait(ctx, retryEvery)
+		poll.Sleep(ctx, retryEvery)
 	}
 }
 

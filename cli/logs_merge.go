@@ -13,6 +13,7 @@ import (
 
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -116,7 +117,7 @@ func (m *logMerger) follow(ctx context.Context, commands []supervisor.Key) error
 				})
 			}
 		}
-		wait(streams, rescanEvery)
+		poll.Sleep(streams, rescanEvery)
 		if now, err := m.commands(streams, m.query.Supervisor, false); err == nil || !httpclient.Passing(err) {
 			commands = now
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -60,7 +61,7 @@ func (c *command) printName(ans httpclient.Answer) error {
 	if err := ans.Into(&n); err != nil {
 		return err
 	}
-	where := orElse(string(n.Status), "not running")
+	where := cmp.Or(string(n.Status), "not running")
 	if n.Node != "" {
 		where += " on " + string(n.Node)
 	}

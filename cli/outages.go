@@ -11,6 +11,7 @@ import (
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -85,9 +86,7 @@ func (c *command) awaitShutdown(ctx context.Context) error {
 			shown = len(leaving)
 			fmt.Fprintf(c.Err, "waiting for %s\n", nodeList(leaving))
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 200*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -147,7 +148,7 @@ func (c *command) printEntries(entries []store.Entry, asJSON bool) error {
 		if l.Time != nil {
 			at = l.Time.Format(time.RFC3339Nano)
 		}
-		rows = append(rows, []string{fmt.Sprint(l.Index), fmt.Sprint(l.Term), at, l.Kind, orElse(strings.Join(l.What, ", "), l.Wrong)})
+		rows = append(rows, []string{fmt.Sprint(l.Index), fmt.Sprint(l.Term), at, l.Kind, cmp.Or(strings.Join(l.What, ", "), l.Wrong)})
 	}
 	if asJSON {
 		return nil

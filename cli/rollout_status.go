@@ -9,6 +9,7 @@ import (
 	"time"
 
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -98,7 +99,7 @@ func (c *command) showProgress(ctx context.Context, sup string) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := ""
-		for wait(ctx, delay); ctx.Err() == nil && c.output == "table"; wait(ctx, interval) {
+		for poll.Sleep(ctx, delay); ctx.Err() == nil && c.output == "table"; poll.Sleep(ctx, interval) {
 			s, err := fetch(ctx, c, with((*api.Client).Supervisor, supervisor.Name(sup)))
 			if err != nil {
 				continue

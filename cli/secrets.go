@@ -161,7 +161,7 @@ func summarizeUsers[T ~string](users []T) string {
 func (c *command) printSecrets(secrets []supervisor.SecretInfo) error {
 	rows := [][]string{{"NAME", "VERSION", "UPDATED", "KEY", "USERS"}}
 	for _, s := range secrets {
-		key := orElse(s.Key, "unencrypted") + when(s.KeyMissing, " (missing)")
+		key := cmp.Or(s.Key, "unencrypted") + when(s.KeyMissing, " (missing)")
 		rows = append(rows, []string{s.Name, strconv.FormatUint(s.Version, 10), s.UpdatedAt.Format(time.RFC3339), key, summarizeUsers(s.Users)})
 	}
 	return table(c.Out, rows)

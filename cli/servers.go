@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -72,7 +73,7 @@ func (c *command) joins(cmd *cobra.Command, r httpclient.Request, done string) e
 		return err
 	})
 	if err == nil && is.Role == "joining" {
-		err = fmt.Errorf("%s is not a voter yet: %s; the promotion continues in the background, see `supnode servers list`", is.Name, orElse(is.Why, "replicating the log"))
+		err = fmt.Errorf("%s is not a voter yet: %s; the promotion continues in the background, see `supnode servers list`", is.Name, cmp.Or(is.Why, "replicating the log"))
 	}
 	return err
 }

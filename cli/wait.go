@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -26,7 +27,7 @@ func pollUntil[T any](
 	ctx, cancel := withTimeout(ctx, timeout)
 	defer cancel()
 	var reached time.Time
-	for shown := "no response"; ; wait(ctx, watchEvery) {
+	for shown := "no response"; ; poll.Sleep(ctx, watchEvery) {
 		r, err := send(ctx, c, op)
 		switch {
 		case ctx.Err() != nil:

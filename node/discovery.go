@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
@@ -28,13 +29,11 @@ func (n *Node) learnCluster(ctx context.Context) {
 			n.checkConfiguredServers(ctx)
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
-			if n.server() == nil { // back off, because agents poll over the network
-				pause = min(2*pause, membership.ReconcileInterval)
-			}
+		}
+		if n.server() == nil { // back off, because agents poll over the network
+			pause = min(2*pause, membership.ReconcileInterval)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/images"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -30,10 +31,8 @@ func (n *Node) startManifests(ctx context.Context) {
 				return
 			}
 			n.log.Warn("cannot start supervisor from the config file; will retry", "supervisor", m.Name, "error", err, "backoff", wait)
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, wait) {
 				return
-			case <-time.After(wait):
 			}
 			wait = min(2*wait, time.Minute)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -38,10 +39,8 @@ func (n *Node) pollRevoked(ctx context.Context) {
 			}
 			n.port.SetRevoked(until)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, revokedEvery) {
 			return
-		case <-time.After(revokedEvery):
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // accept accepts connections until Close.
@@ -19,10 +21,8 @@ func (p *Port) accept() {
 				return
 			}
 			p.log.Error("cannot accept connections on the node port; retrying", "error", err, "retry_in", delay)
-			select {
-			case <-p.ctx.Done():
+			if !poll.Sleep(p.ctx, delay) {
 				return
-			case <-time.After(delay):
 			}
 			delay = min(2*delay, maxDelay)
 			continue

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,9 +132,9 @@ func Open(cfg Config) (*Port, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	cfg.HandshakeTimeout = orDefault(cfg.HandshakeTimeout, DefaultHandshakeTimeout)
-	cfg.WriteTimeout = orDefault(cfg.WriteTimeout, DefaultWriteTimeout)
-	cfg.BindWait = orDefault(cfg.BindWait, DefaultBindWait)
+	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, DefaultHandshakeTimeout)
+	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout)
+	cfg.BindWait = cmp.Or(cfg.BindWait, DefaultBindWait)
 	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, parcels: 1, conns: map[*conn]struct{}{}, methods: map[string]Handler{},
 		routes:  map[sup.NodeName]*conn{},
 		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
@@ -192,13 +193,6 @@ func Open(cfg Config) (*Port, error) {
 		p.tasks.Go(func() { p.tls.files.Run(p.ctx) })
 	}
 	return p, nil
-}
-
-func orDefault(d, def time.Duration) time.Duration {
-	if d == 0 {
-		return def
-	}
-	return d
 }
 
 // allowPlain rejects plain text on an address that other hosts can reach.

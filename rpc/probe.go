@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -88,10 +89,7 @@ func probe(ctx context.Context, addr string, dial dialFunc, resolve resolveFunc)
 			pause = probeMinDelay // the connection was accepted, so redial promptly
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		poll.Sleep(ctx, pause)
 		pause = min(2*pause, probeMaxDelay)
 	}
 	return false, nil

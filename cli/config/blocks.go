@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -27,7 +28,7 @@ func (l *loader) node() {
 		l.missingf("node.name", "node.name is missing: set a unique name, such as n1")
 	}
 	if in.DataDir == "" {
-		l.missingf("node.data_dir", "node.data_dir is missing: set a directory used only by this node, such as ./data/%s", orElse(in.Name, "n1"))
+		l.missingf("node.data_dir", "node.data_dir is missing: set a directory used only by this node, such as ./data/%s", cmp.Or(in.Name, "n1"))
 	}
 	if n := sup.NodeName(in.Name); in.Name != "" && !n.Valid() {
 		l.badName("node.name", n)
@@ -92,7 +93,7 @@ func (l *loader) rpc() {
 		l.wrong["rpc.listen"], l.wrong["rpc.advertise"] = true, true
 	}
 	out.Insecure = in.Insecure
-	if out.Agents = sup.Role(orElse(in.Agents, string(sup.RoleOperator))); out.Agents != sup.RoleOperator && out.Agents != sup.RoleViewer {
+	if out.Agents = sup.Role(cmp.Or(in.Agents, string(sup.RoleOperator))); out.Agents != sup.RoleOperator && out.Agents != sup.RoleViewer {
 		l.errorf("rpc.agents", "invalid role %q: expected operator or viewer", in.Agents)
 	}
 	switch {
@@ -123,7 +124,7 @@ func (l *loader) listens() {
 	case own == "" && in.Listen == "":
 		l.missingf("rpc.listen", "rpc.listen is missing: %s is not in cluster.servers, so it needs a HOST:PORT to listen on", name)
 	case own == "":
-		out.Listen, out.Advertise = in.Listen, orElse(in.Advertise, in.Listen)
+		out.Listen, out.Advertise = in.Listen, cmp.Or(in.Advertise, in.Listen)
 		if wildcard(out.Advertise) {
 			l.errorf("rpc.listen", "other nodes cannot dial rpc.listen %s: set rpc.advertise to a reachable HOST:PORT", in.Listen)
 		}
@@ -133,7 +134,7 @@ func (l *loader) listens() {
 		l.errorf("rpc.listen", "rpc.listen %s differs from the addr %s of %s in cluster.servers: make them equal, or set "+
 			"rpc.advertise: %s if that address is forwarded here", in.Listen, own, name, own)
 	default:
-		out.Listen, out.Advertise = orElse(in.Listen, own), own
+		out.Listen, out.Advertise = cmp.Or(in.Listen, own), own
 	}
 }
 
@@ -179,7 +180,7 @@ func (l *loader) admin() {
 		l.plainNodePort(false)
 		return
 	}
-	listen := orElse(in.Listen, DefaultAdmin)
+	listen := cmp.Or(in.Listen, DefaultAdmin)
 	if wrong := checkAddr(listen, true); wrong != "" {
 		l.errorf("admin.listen", "admin.listen %s", wrong)
 	}
@@ -246,7 +247,7 @@ func (l *loader) socket() {
 	if len(out.Socket) > maxSocketPath {
 		l.errorf("admin.socket", "admin.socket %s is too long: the limit is %d bytes", out.Socket, maxSocketPath)
 	}
-	mode, err := strconv.ParseUint(orElse(in.SocketMode, "0600"), 8, 32)
+	mode, err := strconv.ParseUint(cmp.Or(in.SocketMode, "0600"), 8, 32)
 	if err != nil || mode > 0o777 {
 		l.errorf("admin.socket_mode", "invalid mode %q: expected octal digits, such as \"0660\"", in.SocketMode)
 	}
@@ -363,7 +364,7 @@ func isLiteral(glob string) bool { return !strings.ContainsAny(glob, `*?[\`) }
 func (l *loader) log() {
 	in := l.in.Log
 	levels, formats := []string{"trace", "debug", "info", "warn", "error"}, []string{"text", "json"}
-	level, format := orElse(in.Level, "info"), orElse(in.Format, "text")
+	level, format := cmp.Or(in.Level, "info"), cmp.Or(in.Format, "text")
 	if !slices.Contains(levels, level) {
 		l.errorf("log.level", "%q is not a log level: use one of %s", level, strings.Join(levels, ", "))
 	}

@@ -185,10 +185,3 @@ func wildcard(addr string) bool {
 	ip := net.ParseIP(host)
 	return err == nil && (host == "" || (ip != nil && ip.IsUnspecified()))
 }
-
-func orElse(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
-}

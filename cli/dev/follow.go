@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -40,10 +41,7 @@ func follow(ctx context.Context, nodes []*httpclient.Client, since uint64, to ch
 				return
 			}
 		}
-		select {
-		case <-time.After(lookEvery):
-		case <-ctx.Done():
-		}
+		poll.Sleep(ctx, lookEvery)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -160,10 +162,8 @@ func (g *Gate) Save(h *Handover) {
 // Await polls a condition until it holds or ctx is done, and reports whether it holds.
 func Await(ctx context.Context, condition func() bool) bool {
 	for !condition() {
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pollInterval) {
 			return false
-		case <-time.After(pollInterval):
 		}
 	}
 	return true

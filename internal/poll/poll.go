@@ -14,10 +14,18 @@ func Until(ctx context.Context, check func() (bool, error)) error {
 		if done, err := check(); done || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !Sleep(ctx, pause) {
 			return ctx.Err()
-		case <-time.After(pause):
 		}
+	}
+}
+
+// Sleep waits for d. It returns false if ctx is done first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
 }

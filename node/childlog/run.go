@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -45,10 +45,8 @@ func OfRun(ctx context.Context, from Source, k sup.Key, q Query, current func(co
 func (s *runStream) Next(ctx context.Context) (Piece, error) {
 	for len(s.pending) == 0 {
 		if s.idle {
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, pauseFor) {
 				return Piece{}, ctx.Err()
-			case <-time.After(pauseFor):
 			}
 			run, err := s.refresh(ctx)
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // pendingCall is an outstanding call. The goroutine that removes it from peerConn.calls completes
@@ -63,7 +64,7 @@ func (l *peerConn) sweepLater() {
 
 // sweep expires overdue calls until no calls remain.
 func (l *peerConn) sweep() {
-	for pause(l.c.ctx, sweepEvery) == nil {
+	for poll.Sleep(l.c.ctx, sweepEvery) {
 		l.mu.Lock()
 		now := time.Now()
 		for id, w := range l.calls {

@@ -156,14 +156,3 @@ func timeoutError(ctx context.Context, why error) error {
 	}
 	return ctx.Err()
 }
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -236,7 +237,7 @@ func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error)
 		m.sent = !errors.Is(err, errUnsent)
 		switch {
 		case errors.Is(err, errUnsent):
-			if pause(ctx, retryEvery) != nil {
+			if !poll.Sleep(ctx, retryEvery) {
 				return a, timeoutError(ctx, err)
 			}
 			if !m.deadline.IsZero() && time.Now().After(m.deadline) {

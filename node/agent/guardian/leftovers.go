@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
@@ -52,13 +53,11 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 			continue
 		}
 		clean = 0
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pause) {
 			return len(seen), fmt.Errorf("cannot kill process %d, left over from a previous run of this node; stop it manually: %w",
 				living, errors.Join(refused, ctx.Err()))
-		case <-time.After(pause):
-			pause = min(2*pause, maxLeftoverRound)
 		}
+		pause = min(2*pause, maxLeftoverRound)
 	}
 	return len(seen), nil
 }

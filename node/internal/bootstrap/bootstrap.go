@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -140,10 +141,8 @@ func (b *Bootstrapper) Run(ctx context.Context) (*Decision, error) {
 			b.log.Warn("waiting to bootstrap or join the cluster", "reason", reason)
 			next = time.Now().Add(logInterval)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pause) {
 			return nil, fmt.Errorf("waiting to bootstrap or join the cluster: %s: %w", reason, ctx.Err())
-		case <-time.After(pause):
 		}
 	}
 }

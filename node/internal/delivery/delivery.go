@@ -232,7 +232,7 @@ func (s *Service) acquire(life, client context.Context, claim fsm.Command) (fsm.
 // record retries until the outcome is recorded or life is done, and returns the recorded outcome.
 // It calls unreached after the first failure.
 func (s *Service) record(life context.Context, d fsm.Delivered, unreached func()) (kept *fsm.Outcome) {
-	for ; life.Err() == nil; sleep(life, recordRetry) {
+	for ; life.Err() == nil; poll.Sleep(life, recordRetry) {
 		r, err := s.cluster.Record(life, d)
 		if err == nil {
 			return r
@@ -271,13 +271,6 @@ func replyOf(k sup.Key, o fsm.Outcome) (json.RawMessage, error) {
 			o.Unkept, fsm.MaxReply, fsm.MaxReplies))
 	}
 	return o.Reply, nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // Cluster submits commands to the leader.

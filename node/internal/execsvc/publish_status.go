@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -140,9 +141,7 @@ func (p *Publisher) CheckPorts(ctx context.Context, added fsm.Services) *sup.Pro
 		if !inUse || time.Now().After(deadline) {
 			return problem
 		}
-		select {
-		case <-time.After(bindRetry):
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, bindRetry) {
 			return problem
 		}
 	}

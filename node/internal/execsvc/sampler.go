@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -48,12 +49,7 @@ func (p point) sample() sup.UsageSample {
 }
 
 func (s *sampler) run(ctx context.Context) {
-	for wait := sampleInterval; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for wait := sampleInterval; poll.Sleep(ctx, wait); {
 		s.mu.Lock()
 		s.refresh()
 		for _, c := range s.commands {

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/voters"
@@ -142,14 +142,12 @@ func (m *Manager) find(ctx context.Context, name sup.NodeName) (reply JoinReply,
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, findInterval) {
 			why := "no node of that name is up: start it with this cluster's servers in cluster.servers"
 			if live {
 				why = fmt.Sprintf("it does not answer: %s", peers.Describe(err))
 			}
 			return reply, &sup.Problem{Code: sup.CodeNodeUnreachable, Node: name, Detail: fmt.Sprintf("cannot add server %s: %s", name, why)}
-		case <-time.After(findInterval):
 		}
 	}
 }

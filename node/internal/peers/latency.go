@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -84,10 +86,8 @@ func (c *Client) WatchLatency(ctx context.Context, log hclog.Logger) {
 			log.Warn("the network is too slow for lease_ttl", "detail", advice)
 			warnedAt, advised = time.Now(), need
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pause+40*time.Duration(c.Stagger.Load())) { // about 50 pings a second per server
 			return
-		case <-time.After(pause + 40*time.Duration(c.Stagger.Load())): // about 50 pings a second per server
 		}
 	}
 }

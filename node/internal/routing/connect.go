@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/rpc"
@@ -30,10 +31,7 @@ func (r *Router) Run(ctx context.Context) {
 	var delay time.Duration
 	for {
 		if conn == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(delay):
-			}
+			poll.Sleep(ctx, delay)
 			if conn = r.search(ctx, r.LeaderName(), func() { r.stream.Store(nil) }); conn == nil {
 				return
 			}
