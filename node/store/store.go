@@ -54,7 +54,6 @@ type Options struct {
 
 // Store is an open store.
 type Store struct {
-	dir      string
 	log      *guardedLog
 	recent   *recentLog
 	snaps    *snapshots
@@ -97,7 +96,7 @@ func Open(o Options) (*Store, error) {
 	guarded := &guardedLog{inner: log, latch: latch, verify: o.Verify, latency: &latency{open: map[*write]struct{}{}}}
 	snaps := &snapshots{inner: files, latch: latch, dir: o.Dir, verify: o.VerifySnapshot}
 	snaps.newest.Store(&newest)
-	return &Store{dir: o.Dir, log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost, checking: make(chan struct{}, 1)}, nil
+	return &Store{log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost, checking: make(chan struct{}, 1)}, nil
 }
 
 // verify checks the log and the snapshots, and drops superseded entries. It returns the position of

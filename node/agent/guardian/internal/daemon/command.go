@@ -20,7 +20,6 @@ import (
 // command is the guardian's record of a command, from its fork until its exit is acknowledged.
 type command struct {
 	id      uint64
-	session sup.Session
 	pid     int // the main process and its process group
 	key     sup.Key
 	inc     sup.Incarnation
@@ -116,7 +115,7 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 		w.report(wire.Report{Started: failed})
 		return
 	}
-	c := &command{id: s.ID, session: s.Session, pid: pid, key: s.Key, inc: s.Inc, mark: m, start: start, of: of, notify: notify}
+	c := &command{id: s.ID, pid: pid, key: s.Key, inc: s.Inc, mark: m, start: start, of: of, notify: notify}
 	c.keep = s.Keep || probesKeep
 	w.sparing = w.sparing || c.keep
 	if notify != nil {
