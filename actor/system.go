@@ -1,6 +1,7 @@
 package actor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -155,9 +156,7 @@ func NewSystem(o Options) *System {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	if o.CallTimeout == 0 {
-		o.CallTimeout = DefaultCallTimeout
-	}
+	o.CallTimeout = cmp.Or(o.CallTimeout, DefaultCallTimeout)
 	return &System{o: o, cells: newTable(), weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
 		buffers: newBuffers(), behaviors: map[string]*behaviorInfo{}, empty: make(chan struct{}),
 		monitors: map[*cell]map[*monitor]struct{}{}}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -245,9 +246,7 @@ func (a *api) childAfter(ctx context.Context, done fsm.Outcome, key sup.Key, kno
 			}
 		}
 	}
-	if known.Restart == "" {
-		known.Restart = sup.Permanent
-	}
+	known.Restart = cmp.Or(known.Restart, sup.Permanent)
 	return childView(known)
 }
 

@@ -38,8 +38,7 @@ func fromHuma(status int, msg string, errs []error) *sup.Problem {
 	}
 	var fields []sup.FieldError
 	for _, err := range errs {
-		var d *huma.ErrorDetail
-		if errors.As(err, &d) {
+		if d, ok := errors.AsType[*huma.ErrorDetail](err); ok {
 			fields = append(fields, fieldError(d))
 		} else if err != nil {
 			fields = append(fields, sup.FieldError{Location: "body", Message: err.Error()})

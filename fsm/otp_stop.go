@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,10 +16,7 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 		return refused(tx.supervisorNotFound(c.Name))
 	}
 	rec := sv.record
-	reason := truncate(c.Reason, MaxReason)
-	if reason == "" {
-		reason = sup.ReasonShutdown
-	}
+	reason := cmp.Or(truncate(c.Reason, MaxReason), sup.ReasonShutdown)
 	if k, sub := c.Name.Parent(); sub && rec.Status != sup.StatusStopped {
 		byItself := rec.stopping()
 		res := tx.terminateChild(key, &TerminateChild{Key: k, Now: c.Now})

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -17,10 +18,7 @@ func (tx *txn) startFromTemplate(sv *supervisor, key string, c *StartChild) Resu
 
 func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
 	rec := sv.record
-	limit := rec.Spec.MaxChildren
-	if limit == 0 {
-		limit = MaxChildren
-	}
+	limit := cmp.Or(rec.Spec.MaxChildren, MaxChildren)
 	if sv.children.Len() >= limit {
 		return refused(tx.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -133,50 +134,25 @@ func (e *FieldError) Error() string { return e.Field + ": " + e.Problem }
 
 // WithDefaults returns c with unset fields set to their defaults.
 func (c Config) WithDefaults() Config {
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&c.ShutdownTimeout, DefaultShutdownTimeout)
-	def(&c.HeartbeatInterval, DefaultHeartbeatInterval)
-	def(&c.LeaseTTL, DefaultLeaseTTL)
-	if c.FastFailover == "" {
-		c.FastFailover = DefaultFastFailover
-	}
-	if c.EventHistory == 0 {
-		c.EventHistory = DefaultEventHistory
-	}
-	if c.RPC.Advertise == "" {
-		c.RPC.Advertise = c.RPC.Listen
-	}
-	if c.RPC.Agents == "" {
-		c.RPC.Agents = sup.RoleOperator
-	}
-	if c.Exec.Isolation == "" {
-		c.Exec.Isolation = "group"
-	}
-	if c.Exec.Cgroup == "" {
-		c.Exec.Cgroup = guardian.CgroupAuto
-	}
-	if c.Exec.Logs.MaxSize == 0 {
-		c.Exec.Logs.MaxSize = guardian.DefaultLogSize
-	}
-	if c.Exec.Logs.MaxFiles == 0 {
-		c.Exec.Logs.MaxFiles = guardian.DefaultLogFiles
-	}
-	if c.Exec.Logs.MaxAge == 0 {
-		c.Exec.Logs.MaxAge = guardian.DefaultLogAge
-	}
+	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, DefaultShutdownTimeout)
+	c.HeartbeatInterval = cmp.Or(c.HeartbeatInterval, DefaultHeartbeatInterval)
+	c.LeaseTTL = cmp.Or(c.LeaseTTL, DefaultLeaseTTL)
+	c.FastFailover = cmp.Or(c.FastFailover, DefaultFastFailover)
+	c.EventHistory = cmp.Or(c.EventHistory, DefaultEventHistory)
+	c.RPC.Advertise = cmp.Or(c.RPC.Advertise, c.RPC.Listen)
+	c.RPC.Agents = cmp.Or(c.RPC.Agents, sup.RoleOperator)
+	c.Exec.Isolation = cmp.Or(c.Exec.Isolation, "group")
+	c.Exec.Cgroup = cmp.Or(c.Exec.Cgroup, guardian.CgroupAuto)
+	c.Exec.Logs.MaxSize = cmp.Or(c.Exec.Logs.MaxSize, guardian.DefaultLogSize)
+	c.Exec.Logs.MaxFiles = cmp.Or(c.Exec.Logs.MaxFiles, guardian.DefaultLogFiles)
+	c.Exec.Logs.MaxAge = cmp.Or(c.Exec.Logs.MaxAge, guardian.DefaultLogAge)
 	if c.Slog != nil {
 		c.Logger = logbridge.ToHCLog(c.Slog)
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
-	if c.Version == "" {
-		c.Version = "devel"
-	}
+	c.Version = cmp.Or(c.Version, "devel")
 	return c
 }
 

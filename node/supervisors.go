@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -50,9 +51,7 @@ func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, err
 
 // StopSupervisor implements supervisor.Cluster.
 func (n *Node) StopSupervisor(ctx context.Context, s sup.Name, reason string) error {
-	if reason == "" {
-		reason = sup.ReasonShutdown
-	}
+	reason = cmp.Or(reason, sup.ReasonShutdown)
 	_, err := n.Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: s, Reason: reason, Now: atOnce(ctx)}}, idempotencyKey(ctx))
 	return err
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -43,9 +44,7 @@ type CA struct {
 // NewCA creates ca.pem and ca-key.pem (mode 0600) in dir. It never overwrites a file. If valid is
 // zero, it uses DefaultCAValidity.
 func NewCA(dir string, valid time.Duration) (*CA, error) {
-	if valid == 0 {
-		valid = DefaultCAValidity
-	}
+	valid = cmp.Or(valid, DefaultCAValidity)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("create CA: %w", err)
@@ -109,9 +108,7 @@ func (ca *CA) IssueNode(dir string, node sup.NodeName, hosts []string, valid tim
 	if !node.Valid() {
 		return TLSFiles{}, errors.New(node.Wrong())
 	}
-	if valid == 0 {
-		valid = DefaultNodeValidity
-	}
+	valid = cmp.Or(valid, DefaultNodeValidity)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return TLSFiles{}, fmt.Errorf("issue %s: %w", node, err)

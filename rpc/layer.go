@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -181,10 +183,7 @@ func (l *Layer[A]) Close() error {
 		l.port.mu.Unlock()
 		l.mu.Lock()
 		close(l.done)
-		var open []*raftConn
-		for c := range l.conns {
-			open = append(open, c)
-		}
+		open := slices.Collect(maps.Keys(l.conns))
 		l.mu.Unlock()
 		for _, c := range open {
 			c.conn.Close()

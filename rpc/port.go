@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -330,10 +332,7 @@ func (p *Port) Close() error {
 	p.mu.Lock()
 	first := !p.closed
 	p.closed = true
-	var open []*conn
-	for c := range p.conns {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(p.conns))
 	p.mu.Unlock()
 	var err error
 	if first {

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"math"
@@ -72,18 +73,10 @@ func (b *Backoff) UnmarshalJSON(text []byte) error {
 
 // WithDefaults returns b with zero fields set to their defaults.
 func (b Backoff) WithDefaults() Backoff {
-	if b.Initial == 0 {
-		b.Initial = DefaultBackoff.Initial
-	}
-	if b.Max == 0 {
-		b.Max = max(DefaultBackoff.Max, b.Initial)
-	}
-	if b.Factor == 0 {
-		b.Factor = DefaultBackoff.Factor
-	}
-	if b.ResetAfter == 0 {
-		b.ResetAfter = DefaultBackoff.ResetAfter
-	}
+	b.Initial = cmp.Or(b.Initial, DefaultBackoff.Initial)
+	b.Max = cmp.Or(b.Max, max(DefaultBackoff.Max, b.Initial))
+	b.Factor = cmp.Or(b.Factor, DefaultBackoff.Factor)
+	b.ResetAfter = cmp.Or(b.ResetAfter, DefaultBackoff.ResetAfter)
 	return b
 }
 

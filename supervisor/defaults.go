@@ -1,5 +1,7 @@
 package supervisor
 
+import "cmp"
+
 // The default timeouts of a child (S14, S14a).
 const (
 	DefaultShutdownTimeout Duration = 5e9
@@ -19,16 +21,12 @@ func (s Spec) WithDefaults() Spec {
 
 // filled fills in all defaults except the selector, which a sub-supervisor inherits.
 func (s Spec) filled() Spec {
-	if s.Strategy == "" {
-		s.Strategy = OneForOne
-	}
+	s.Strategy = cmp.Or(s.Strategy, OneForOne)
 	if s.Intensity == nil {
 		in := DefaultIntensity
 		s.Intensity = &in
 	} else if in := *s.Intensity; in.Within == 0 || in.Exceeded == ExceededStop {
-		if in.Within == 0 {
-			in.Within = DefaultIntensity.Within
-		}
+		in.Within = cmp.Or(in.Within, DefaultIntensity.Within)
 		if in.Exceeded == ExceededStop { // normalize the explicit default
 			in.Exceeded = ""
 		}
@@ -37,9 +35,7 @@ func (s Spec) filled() Spec {
 	if s.StopOrder == StopReverse || s.Strategy == SimpleOneForOne { // simple_one_for_one always stops concurrently
 		s.StopOrder = ""
 	}
-	if s.AutoShutdown == "" {
-		s.AutoShutdown = NeverShutdown
-	}
+	s.AutoShutdown = cmp.Or(s.AutoShutdown, NeverShutdown)
 	if s.Children != nil {
 		children := make([]ChildSpec, len(s.Children))
 		for i, c := range s.Children {

@@ -1,9 +1,11 @@
 package actortest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -51,10 +53,7 @@ func (f *Cluster) Emit(e supervisor.Event) {
 	f.mu.Lock()
 	e.ID = uint64(len(f.events)) + 1
 	f.events = append(f.events, e)
-	listeners := make([]*listener, 0, len(f.listeners))
-	for l := range f.listeners {
-		listeners = append(listeners, l)
-	}
+	listeners := slices.Collect(maps.Keys(f.listeners))
 	f.mu.Unlock()
 	for _, l := range listeners {
 		l.callback(e)
@@ -197,9 +196,7 @@ func (f *Cluster) StopSupervisor(_ context.Context, n supervisor.Name, reason st
 	if err != nil {
 		return err
 	}
-	if reason == "" {
-		reason = supervisor.ReasonShutdown
-	}
+	reason = cmp.Or(reason, supervisor.ReasonShutdown)
 	p.stopped, p.reason, p.children = true, reason, nil
 	return nil
 }

@@ -270,8 +270,7 @@ func (s *stream) unreachable(ctx context.Context, err error) {
 }
 
 func reason(err error) string {
-	var p *sup.Problem
-	if errors.As(err, &p) && p.Detail != "" {
+	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Detail != "" {
 		return p.Detail
 	}
 	return err.Error()

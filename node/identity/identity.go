@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,9 +50,7 @@ type Identity struct {
 
 // Open locks the data directory and verifies that it belongs to this node.
 func Open(ctx context.Context, o Options) (*Identity, error) {
-	if o.Wait == 0 {
-		o.Wait = DefaultWait
-	}
+	o.Wait = cmp.Or(o.Wait, DefaultWait)
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("node.data_dir %s: %w", o.Dir, err)

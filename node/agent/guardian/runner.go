@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,15 +30,9 @@ func (c *Config) complete() error {
 	if c.NodeID == "" || c.DataDir == "" || c.Lock == nil {
 		return errors.New("guardian: NodeID, DataDir and Lock are required")
 	}
-	if c.ping == 0 {
-		c.ping = pingInterval
-	}
-	if c.Isolation == "" {
-		c.Isolation = Group
-	}
-	if c.Executable == "" {
-		c.Executable = "/proc/self/exe"
-	}
+	c.ping = cmp.Or(c.ping, pingInterval)
+	c.Isolation = cmp.Or(c.Isolation, Group)
+	c.Executable = cmp.Or(c.Executable, "/proc/self/exe")
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

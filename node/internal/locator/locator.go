@@ -2,6 +2,7 @@
 package locator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,10 +130,7 @@ func (l *Locator) fresh(c cached) bool {
 
 // route converts p, preferring the locally known address of a server.
 func (l *Locator) route(p Place) courier.Place {
-	addr := l.book.Addr(p.Node)
-	if addr == "" {
-		addr = p.Addr
-	}
+	addr := cmp.Or(l.book.Addr(p.Node), p.Addr)
 	return courier.Place{
 		Node: p.Node, Addr: addr, Incarnation: actor.Incarnation(max(p.Incarnation, p.Assigned)),
 		Transitional: p.Assigned != 0, OnDemand: p.OnDemand,

@@ -126,9 +126,7 @@ func (m *Manager) find(ctx context.Context, name sup.NodeName) (reply JoinReply,
 		m.replica.FSM.View(func(s *fsm.State) {
 			if member := s.Node(name); member != nil && member.Live() {
 				live = true
-				if addr == "" {
-					addr = member.Addr
-				}
+				addr = cmp.Or(addr, member.Addr)
 			}
 		})
 		if addr != "" {

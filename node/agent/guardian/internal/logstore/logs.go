@@ -3,6 +3,7 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -33,15 +34,9 @@ const (
 )
 
 func (c LogConfig) withDefaults() LogConfig {
-	if c.MaxSize == 0 {
-		c.MaxSize = DefaultLogSize
-	}
-	if c.MaxFiles == 0 {
-		c.MaxFiles = DefaultLogFiles
-	}
-	if c.MaxAge == 0 {
-		c.MaxAge = DefaultLogAge
-	}
+	c.MaxSize = cmp.Or(c.MaxSize, DefaultLogSize)
+	c.MaxFiles = cmp.Or(c.MaxFiles, DefaultLogFiles)
+	c.MaxAge = cmp.Or(c.MaxAge, DefaultLogAge)
 	return c
 }
 
